@@ -1,6 +1,6 @@
-//! What the front end promises, seen from outside.
+//! Integration tests of the `levelhead` binary and its console.
 //!
-//! Marked as tests throughout, so that helpers may unwrap as the tests themselves may.
+//! The whole crate is `cfg(test)`, so that helpers may use `unwrap` as tests do.
 #![cfg(test)]
 
 mod cli;

@@ -1,4 +1,4 @@
-//! The guides do what they say: their commands are run as they are printed, one after the other.
+//! Runs the commands in the guides verbatim and in order.
 
 use std::{
     fs,
@@ -15,7 +15,7 @@ const EXEC: &str = include_str!("../../../../docs/guides/exec.md");
 const REMOTE: &str = include_str!("../../../../docs/operating/remote-access.md");
 const PROVIDER: &str = include_str!("../../../../examples/exec-provider.py");
 
-/// A shell in the directory of a run, where the program is called by its name.
+/// A shell in the run's directory, with `levelhead` on its `PATH`.
 pub(crate) fn shell(world: &World, line: &str) -> Command {
     let program = Path::new(env!("CARGO_BIN_EXE_levelhead"));
     let path = std::env::var("PATH").unwrap_or_default();
@@ -27,8 +27,8 @@ pub(crate) fn shell(world: &World, line: &str) -> Command {
     shell
 }
 
-/// Runs the commands of a guide in order, and tells `seen` of each that is over, with all that it printed. A driver
-/// that the guide starts runs on beside the others, and is ended behind the last.
+/// Runs a guide's commands in order, and passes each one and its output to `seen`. A driver that
+/// the guide starts runs in the background until the last command has finished.
 pub(crate) fn follow(world: &World, guide: &str, mut seen: impl FnMut(&str, &str)) {
     let mut driver: Option<Child> = None;
     for line in guide.lines().filter_map(|line| line.strip_prefix("$ ")) {
@@ -53,7 +53,7 @@ pub(crate) fn follow(world: &World, guide: &str, mut seen: impl FnMut(&str, &str
     }
 }
 
-/// Gives the run of a guide's file the identity of `world`, whose guard leaves nothing behind.
+/// Gives the guide's config file the UUID of `world`, so that its cleanup covers the run.
 fn adopt(world: &World) {
     let text = fs::read_to_string(world.file()).unwrap();
     let (head, rest) = text.split_once("uuid = \"").unwrap();
@@ -61,9 +61,8 @@ fn adopt(world: &World) {
     world.write_raw(&format!("{head}uuid = \"{}\"{rest}", world.uuid()));
 }
 
-/// The guide for processes: up, kept by a driver, wider, at rest, replaced, and down without a rest.
 #[test]
-fn the_guide_for_processes_does_what_it_says() {
+fn process_guide_works() {
     let world = World::new("");
     fs::remove_file(world.file()).unwrap();
     follow(&world, PROCESS, |line, text| match line {
@@ -94,9 +93,8 @@ fn the_guide_for_processes_does_what_it_says() {
     });
 }
 
-/// The guide for a program of one's own: proven by the battery, up, wider, and down without a rest.
 #[test]
-fn the_guide_for_exec_does_what_it_says() {
+fn exec_guide_works() {
     let world = World::new("");
     let (_, rest) = EXEC.split_once("```toml\n").unwrap();
     let (file, _) = rest.split_once("```").unwrap();
@@ -120,7 +118,7 @@ fn the_guide_for_exec_does_what_it_says() {
 
 /// Certificates created as the remote access page describes work for a network connection.
 #[test]
-fn the_certificates_of_the_page_let_in() {
+fn documented_certificates_allow_remote_access() {
     let world = World::new(&servers("web", 1));
     if !Command::new("openssl").arg("version").output().is_ok_and(|out| out.status.success()) {
         crate::skip::missing("openssl");
@@ -137,9 +135,9 @@ fn the_certificates_of_the_page_let_in() {
     let words =
         ["driver", "FILE", "--listen", listen, "--tls-cert", paths[0], "--tls-key", paths[1]];
     let mut driver = world.spawn("network", &words);
-    let port = until("it says where it listens", || {
-        let said = fs::read_to_string(world.dir().join("network.err")).ok()?;
-        let at = said.split("address=127.0.0.1:").nth(1)?;
+    let port = until("it logs its address", || {
+        let logged = fs::read_to_string(world.dir().join("network.err")).ok()?;
+        let at = logged.split("address=127.0.0.1:").nth(1)?;
         let port = at.split(|c: char| !c.is_ascii_digit()).next()?.to_owned();
         (!port.is_empty()).then_some(port)
     });
@@ -150,8 +148,7 @@ fn the_certificates_of_the_page_let_in() {
     assert_eq!(code(ended(&mut driver)), 143);
 }
 
-/// The example of a provider is as short as its guide says.
 #[test]
-fn the_example_provider_has_forty_lines_at_most() {
+fn example_provider_has_at_most_forty_lines() {
     assert!(PROVIDER.lines().count() <= 40);
 }

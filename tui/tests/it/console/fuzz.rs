@@ -1,4 +1,4 @@
-//! Whatever comes in whatever order, on a screen of whatever size: no panic, and no change unconfirmed.
+//! Random messages at any screen size cause no panic and no unconfirmed change.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -17,11 +17,11 @@ use tui::console::{
 };
 
 use super::{
-    holds::{looking, operation, release},
+    holds::{inspecting, operation, release},
     support::fixture::{AT, Console, plan, run_view},
 };
 
-/// Consoles in every state that looks different.
+/// A console in each visually distinct state.
 fn consoles() -> Vec<Console> {
     let mut all = Vec::new();
     for keys in [
@@ -42,7 +42,7 @@ fn consoles() -> Vec<Console> {
         all.push(console);
     }
     for answer in [Ok(Box::new(release(false))), Err(refusal())] {
-        let (mut console, id) = looking(120, 36);
+        let (mut console, id) = inspecting(120, 36);
         all.push(clone(&console));
         console.msg(Msg::Reply(Reply::Release(id, answer)));
         all.push(console);
@@ -84,7 +84,8 @@ fn every_state_can_be_painted_at_every_size() {
     let mut sizes: Vec<(u16, u16)> = (0..=60).flat_map(|w| (0..=30).map(move |h| (w, h))).collect();
     sizes.extend([(80, 24), (110, 30), (200, 100), (1, 100), (200, 1)]);
     for (at, mut console) in consoles().into_iter().enumerate() {
-        // Some states meet every size, the others every size at which they look different, by turns.
+        // Some states are painted at every size. The others take turns at the sizes where the
+        // layout changes.
         let shown = |size: &&(u16, u16)| {
             let turn = usize::from(size.0.wrapping_add(size.1)) % 4 == at % 4;
             at % 7 == 0 || (size.0 >= 39 && size.1 >= 9 && turn)
@@ -94,14 +95,14 @@ fn every_state_can_be_painted_at_every_size() {
             let mut terminal = Terminal::new(TestBackend::new(*width, *height)).unwrap();
             terminal.draw(|frame| view::draw(&console.model, frame)).unwrap();
         }
-        // A frame may come before the message that tells its size.
+        // A frame may be painted before its resize message arrives.
         console.msg(Msg::Resize { width: 200, height: 100 });
         console.screen(7, 3);
         console.screen(60, 16);
     }
 }
 
-/// One thing that happens.
+/// One input to the console.
 #[derive(Clone, Debug)]
 enum Act {
     Key(Key),
@@ -168,14 +169,14 @@ fn variant(gone: usize, generation: u64) -> RunView {
     view
 }
 
-/// Plays acts, and keeps what the other side of the link would know.
+/// Plays inputs, and tracks what the driver would know.
 struct Play {
     console: Console,
     asked: Vec<u64>,
     sent: Vec<u64>,
     looked: Vec<u64>,
     listed: Vec<u64>,
-    told: Vec<u64>,
+    reported: Vec<u64>,
     shown: BTreeSet<PlanHash>,
 }
 
@@ -183,8 +184,8 @@ impl Play {
     fn new() -> Self {
         let console = Console::new(120, 36);
         let none = Vec::new;
-        let (asked, sent, looked, listed, told) = (none(), none(), none(), none(), none());
-        Self { console, asked, sent, looked, listed, told, shown: BTreeSet::new() }
+        let (asked, sent, looked, listed, reported) = (none(), none(), none(), none(), none());
+        Self { console, asked, sent, looked, listed, reported, shown: BTreeSet::new() }
     }
 
     fn take(&mut self, cmds: Vec<Cmd>) {
@@ -203,7 +204,7 @@ impl Play {
                     );
                 }
                 Cmd::Operations { id } => self.listed.push(id),
-                Cmd::Explain { id, .. } => self.told.push(id),
+                Cmd::Explain { id, .. } => self.reported.push(id),
                 Cmd::WriteBack { .. }
                 | Cmd::Copy(_)
                 | Cmd::Reconnect
@@ -218,12 +219,12 @@ impl Play {
     fn act(&mut self, act: &Act) {
         match act {
             Act::Key(key) => {
-                let cmds = self.console.hasty_key(*key);
+                let cmds = self.console.key_without_frame(*key);
                 self.take(cmds);
             }
             Act::Type(text) => {
                 for c in text.chars() {
-                    let cmds = self.console.hasty_key(Key::Char(c));
+                    let cmds = self.console.key_without_frame(Key::Char(c));
                     self.take(cmds);
                 }
             }
@@ -263,7 +264,7 @@ impl Play {
                 }
             }
             Act::Told => {
-                if let Some(id) = self.told.pop() {
+                if let Some(id) = self.reported.pop() {
                     self.console.msg(Msg::Reply(Reply::Explained(id, Err(refusal()))));
                 }
             }
@@ -273,7 +274,7 @@ impl Play {
         }
     }
 
-    /// A selected slot that is still there and shown stays selected.
+    /// Checks that a selected slot stays selected while it exists and is visible.
     fn snapshot(&mut self, gone: usize, generation: u64) {
         let view = variant(gone, generation);
         let before = self.console.model.selected().cloned();
@@ -305,7 +306,7 @@ fn refusal() -> Refusal {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 64, failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// P3, and that no order of events breaks the console.
+    /// Also checks that no sequence of inputs panics.
     #[test]
     fn nothing_is_applied_that_was_not_shown(acts in proptest::collection::vec(act(), 1..120)) {
         let mut play = Play::new();
@@ -315,15 +316,15 @@ proptest! {
         play.console.screen(120, 36);
     }
 
-    /// Without filters and folding, a slot that is still there stays selected.
+    /// Without filters or folding, an existing slot stays selected.
     #[test]
-    fn the_selection_stays_on_its_id(
+    fn selection_stays_on_its_id(
         steps in 0..13_usize,
         gone in proptest::collection::vec(0..10_usize, 1..20),
     ) {
         let mut console = Console::new(80, 24);
         for _ in 0..steps {
-            console.hasty_key(Key::Down);
+            console.key_without_frame(Key::Down);
         }
         for which in gone {
             let view = variant(which, 42);

@@ -1,4 +1,5 @@
-//! Time travel: the fleet as of an earlier pass, read off the ribbons, and nothing that changes from there.
+//! The read-only history view, which reconstructs the fleet at an earlier pass from the stage
+//! ribbons.
 
 use std::sync::Arc;
 
@@ -20,7 +21,7 @@ fn row(console: &Console, slot: &str) -> Option<String> {
 }
 
 #[test]
-fn a_step_back_shows_where_every_node_stood_then() {
+fn stepping_back_shows_earlier_stages() {
     let mut console = Console::new(120, 36);
     assert!(row(&console, "gpu-workers-10").unwrap().contains("Starting"));
     console.key(Key::Char('['));
@@ -39,7 +40,7 @@ fn a_step_back_shows_where_every_node_stood_then() {
 }
 
 #[test]
-fn a_node_that_was_not_there_yet_is_not_shown() {
+fn node_is_hidden_before_it_existed() {
     let mut view = run_view();
     let node = view.nodes.iter_mut().find(|node| node.slot.index == 10).unwrap();
     node.ribbon = "............NN".to_owned();
@@ -50,9 +51,9 @@ fn a_node_that_was_not_there_yet_is_not_shown() {
     assert!(row(&console, "gpu-workers-10").is_none());
 }
 
-/// P3: what is confirmed was seen as it is, and the past is not as it is.
+/// A confirmation must be based on the current state.
 #[test]
-fn nothing_changes_from_the_past() {
+fn history_view_is_read_only() {
     let mut console = Console::new(120, 36);
     console.type_in("[");
     for keys in ["+", "-", "=", "p", "W", "U", "5r", "5v"] {
@@ -68,7 +69,7 @@ fn nothing_changes_from_the_past() {
 }
 
 #[test]
-fn the_past_stands_still_while_the_run_goes_on() {
+fn history_view_stays_put_while_the_run_continues() {
     let mut console = Console::new(120, 36);
     console.type_in("[");
     let before = row(&console, "gpu-workers-10");
@@ -89,15 +90,15 @@ fn the_past_stands_still_while_the_run_goes_on() {
 }
 
 #[test]
-fn a_pass_tells_what_it_moved() {
+fn pass_view_lists_its_changes() {
     let mut console = Console::new(120, 36);
     console.type_in("3");
     console.key(Key::Enter);
     let shown = text(&console);
-    for told in
+    for reported in
         ["Pass 418", "trigger: observation", "gpu-workers-10  lease-created -> endpoint-known"]
     {
-        assert!(shown.contains(told), "{told} in {shown}");
+        assert!(shown.contains(reported), "{reported} in {shown}");
     }
     assert!(shown.contains("StartBootstrap sent"), "{shown}");
     console.type_in("[");
@@ -109,7 +110,7 @@ fn a_pass_tells_what_it_moved() {
 }
 
 #[test]
-fn a_command_leads_to_a_pass_and_says_if_it_is_not_kept() {
+fn command_jumps_to_a_pass_or_reports_it_missing() {
     let mut console = Console::new(120, 36);
     console.type_in(":pass 416");
     console.key(Key::Enter);
@@ -122,9 +123,8 @@ fn a_command_leads_to_a_pass_and_says_if_it_is_not_kept() {
     assert!(text(&console).contains("LIVE"));
 }
 
-/// Stepping through every pass that a ribbon holds never panics, whatever its letters.
 #[test]
-fn any_ribbon_can_be_walked() {
+fn any_ribbon_can_be_stepped_through() {
     for ribbon in ["", "N", "?", "日本", "dddddddddddddddddddddddddddddddddd", "XF.N?LEBHd"] {
         let mut view: RunView = run_view();
         view.ribbon_len = 40;
@@ -137,11 +137,11 @@ fn any_ribbon_can_be_walked() {
         }
         let mut console = Console::with(super::support::fixture::options(), 80, 24, view);
         for _ in 0..45 {
-            console.hasty_key(Key::Char('['));
+            console.key_without_frame(Key::Char('['));
             console.screen(80, 24);
         }
         for _ in 0..45 {
-            console.hasty_key(Key::Char(']'));
+            console.key_without_frame(Key::Char(']'));
         }
         assert!(console.screen(80, 24).backend().to_string().contains("LIVE"));
     }

@@ -1,4 +1,5 @@
-//! The ways out of a hold from the console: a release by its hash, and open operations that lead to a plan (P6).
+//! Clearing holds from the console: releasing by hash, and planning the recovery of open
+//! operations.
 
 use driver::view::{
     CheckpointView, Edit, RecoveryOperationView, RecoveryVerb, Refusal, RefusalKind, ReleaseView,
@@ -54,23 +55,23 @@ pub(crate) fn operation() -> RecoveryOperationView {
     }
 }
 
-/// A console that asked for a fresh look at the hold, and the request's number.
-pub(crate) fn looking(width: u16, height: u16) -> (Console, u64) {
+/// A console that has requested a new inspection of the hold, and the request id.
+pub(crate) fn inspecting(width: u16, height: u16) -> (Console, u64) {
     let mut console = Console::new(width, height);
-    let id = look_at_hold(&mut console);
+    let id = inspect_hold(&mut console);
     (console, id)
 }
 
-/// Has a console ask for a fresh look at the hold; the request's number.
-pub(crate) fn look_at_hold(console: &mut Console) -> u64 {
+/// Makes the console request a new inspection of the hold. Returns the request id.
+pub(crate) fn inspect_hold(console: &mut Console) -> u64 {
     match console.type_in("5r").as_slice() {
         [Cmd::Survey { id, subject }] if subject == "db-replica-0" => *id,
-        other => panic!("r must look anew, not {other:?}"),
+        other => panic!("r must request an inspection, not {other:?}"),
     }
 }
 
 fn prompted() -> Console {
-    let (mut console, id) = looking(120, 36);
+    let (mut console, id) = inspecting(120, 36);
     console.msg(Msg::Reply(Reply::Release(id, Ok(Box::new(release(false))))));
     console
 }
@@ -80,7 +81,7 @@ fn has(console: &Console, text: &str) -> bool {
 }
 
 #[test]
-fn a_hold_is_released_by_its_hash_once_its_name_was_typed() {
+fn hold_is_released_after_typing_its_name() {
     let mut console = prompted();
     assert!(has(&console, "no lease of db-replica-0 is listed"));
     assert!(console.key(Key::Enter).is_empty(), "nothing was typed");
@@ -98,22 +99,22 @@ fn a_hold_is_released_by_its_hash_once_its_name_was_typed() {
     assert!(!console.model.has_popup() && has(&console, "released db-replica-0"));
 }
 
-/// P3: a name that was typed before the look could be read confirms nothing.
+/// A name typed before the inspection result was visible confirms nothing.
 #[test]
-fn what_was_typed_ahead_releases_nothing() {
+fn typeahead_releases_nothing() {
     let mut console = prompted();
     for c in "db-replica-0".chars() {
-        assert!(console.hasty_key(Key::Char(c)).is_empty());
+        assert!(console.key_without_frame(Key::Char(c)).is_empty());
     }
-    assert!(console.hasty_key(Key::Enter).is_empty());
+    assert!(console.key_without_frame(Key::Enter).is_empty());
     console.paint();
-    assert!(console.hasty_key(Key::Enter).is_empty(), "the frame has only just come");
-    assert!(console.key(Key::Enter).is_empty(), "what was typed ahead does not stand there");
+    assert!(console.key_without_frame(Key::Enter).is_empty(), "the frame has only just come");
+    assert!(console.key(Key::Enter).is_empty(), "typeahead is discarded");
 }
 
 #[test]
-fn a_release_that_is_refused_says_why_and_looks_again() {
-    let (mut console, id) = looking(120, 36);
+fn refused_release_shows_why_and_inspects_again() {
+    let (mut console, id) = inspecting(120, 36);
     let refusal = Refusal {
         kind: RefusalKind::Stale,
         message: "what was seen has changed".to_owned(),
@@ -126,7 +127,7 @@ fn a_release_that_is_refused_says_why_and_looks_again() {
 }
 
 #[test]
-fn a_link_that_breaks_leaves_the_outcome_of_a_release_unknown() {
+fn disconnect_leaves_the_release_outcome_unknown() {
     let mut console = prompted();
     console.type_in("db-replica-0");
     assert!(matches!(console.key(Key::Enter).as_slice(), [Cmd::Release(_)]));
@@ -135,7 +136,7 @@ fn a_link_that_breaks_leaves_the_outcome_of_a_release_unknown() {
 }
 
 #[test]
-fn an_open_operation_leads_to_a_plan_that_is_confirmed_like_any_other() {
+fn open_operation_leads_to_a_normal_plan() {
     let mut console = Console::new(120, 36);
     let ordered = console.type_in("5v");
     let [Cmd::Operations { id }] = ordered.as_slice() else { panic!("{ordered:?}") };
@@ -153,11 +154,11 @@ fn an_open_operation_leads_to_a_plan_that_is_confirmed_like_any_other() {
     assert!(console.model.has_popup());
     let ordered = console.key(Key::Char('r'));
     let [Cmd::Plan { edit, .. }] = ordered.as_slice() else { panic!("{ordered:?}") };
-    assert_eq!(*edit, wanted, "planned again, it is the same that is planned");
+    assert_eq!(*edit, wanted, "replanning requests the same edit");
 }
 
 #[test]
-fn a_console_that_only_looks_offers_no_way_out() {
+fn read_only_console_offers_no_release() {
     let read_only = Options { read_only: true, ..options() };
     let mut console = Console::with(read_only, 120, 36, run_view());
     assert!(console.type_in("5rv").is_empty());

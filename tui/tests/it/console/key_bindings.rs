@@ -1,4 +1,4 @@
-//! Keys that an operator bound otherwise, filters that count ages, and what a frame cost.
+//! Remapped keys, input validation, and the frame time display.
 
 use driver::view::{ChangeKind, DemandView};
 use ratatui::{Terminal, backend::TestBackend};
@@ -35,7 +35,7 @@ fn shown(console: &Console) -> String {
 }
 
 #[test]
-fn another_key_does_it_and_the_old_one_does_nothing() {
+fn remapped_key_replaces_the_default() {
     let mut console = remapped();
     console.key(Key::Char('x'));
     assert!(!shown(&console).contains("problems  2/9"), "the old key is free");
@@ -45,16 +45,16 @@ fn another_key_does_it_and_the_old_one_does_nothing() {
     assert!(matches!(console.key(Key::Ctrl('p')).as_slice(), [Cmd::Plan { .. }]));
 }
 
-/// A count that no group may have is refused with the bound, however it is asked for, and never made another one.
+/// However the count is entered, the error names the limit and the value is never clamped.
 #[test]
-fn a_count_beyond_the_bound_is_refused_and_told() {
+fn count_over_the_limit_is_refused() {
     for digits in ["100001", "99999999", "999999999999999"] {
         let mut console = Console::with(options(), 120, 36, run_view());
         console.key(Key::Char('='));
         digits.chars().for_each(|digit| drop(console.key(Key::Char(digit))));
         console.key(Key::Enter);
-        let told = shown(&console);
-        assert!(told.contains("a group can have at most 100000 nodes"), "{told}");
+        let reported = shown(&console);
+        assert!(reported.contains("a group can have at most 100000 nodes"), "{reported}");
         console.key(Key::Esc);
         assert!(shown(&console).contains("no draft"), "{}", shown(&console));
 
@@ -67,7 +67,7 @@ fn a_count_beyond_the_bound_is_refused_and_told() {
 }
 
 #[test]
-fn footer_help_and_boxes_tell_the_keys_as_they_are_bound() {
+fn footer_help_and_popups_show_the_current_bindings() {
     let mut console = remapped();
     let footer = shown(&console);
     assert!(footer.contains("Ctrl-P plan") && footer.contains("z problems"), "{footer}");
@@ -76,16 +76,16 @@ fn footer_help_and_boxes_tell_the_keys_as_they_are_bound() {
     console.key(Key::Char('?'));
     let help = shown(&console);
     assert!(help.contains("z              show only problems"), "{help}");
-    assert!(help.contains(". close"), "the foot of the box as well: {help}");
+    assert!(help.contains(". close"), "the popup footer shows it too: {help}");
     console.key(Key::Esc);
-    assert!(console.model.has_popup(), "Esc closes it no more");
+    assert!(console.model.has_popup(), "Esc no longer closes it");
     console.key(Key::Char('.'));
     assert!(!console.model.has_popup());
 }
 
-/// A record shows what its keys did then, whoever plays it.
+/// A recording replays with the bindings that it was made with.
 #[test]
-fn a_record_keeps_what_its_keys_meant() {
+fn recording_keeps_its_key_bindings() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("record");
     let console = remapped();
@@ -112,9 +112,9 @@ fn a_record_keeps_what_its_keys_meant() {
     assert!(terminal.backend().to_string().contains("problems  2/9"));
 }
 
-/// A guardrail raises what must be said, shows why, and what was said goes to the driver.
+/// A guardrail raises the required confirmation, and the typed name is sent to the driver.
 #[test]
-fn a_plan_under_a_guardrail_asks_for_its_name_and_tells_its_reason() {
+fn guardrail_requires_the_name_and_shows_its_reason() {
     let mut shown_plan =
         plan(&[("cpu-batch", 1, 2, &[("cpu-batch-1", ChangeKind::Create, false)])]);
     shown_plan.demand = Some(DemandView {
@@ -137,25 +137,24 @@ fn a_plan_under_a_guardrail_asks_for_its_name_and_tells_its_reason() {
     assert!(matches!(ask, Ask::Apply { typed: Some(typed), .. } if typed == "prod"));
 }
 
-/// What time alone lets through comes by itself, and what has no sense is told where it is typed.
 #[test]
-fn a_filter_is_told_as_wrong_where_it_is_typed() {
+fn invalid_filter_is_reported_in_the_input_line() {
     let mut console = Console::new(120, 36);
     console.type_in("/re:(");
     let text = shown(&console);
     assert!(text.contains("re:( is not a valid regex: unclosed group"), "{text}");
     assert!(text.contains("Fleet 9"), "nothing is hidden: {text}");
     console.key(Key::Enter);
-    assert!(shown(&console).contains("/re:(_"), "it stays to be mended");
+    assert!(shown(&console).contains("/re:(_"), "the input stays editable");
     console.key(Key::Esc);
     console.type_in(":filter stag:boot");
     console.key(Key::Enter);
     assert!(shown(&console).contains("unknown filter stag:"), "{}", shown(&console));
 }
 
-/// What a frame cost is shown with the next one: it never asks for a frame of its own.
+/// The time is shown with the next frame.
 #[test]
-fn what_a_frame_cost_is_shown_and_asks_for_no_frame() {
+fn frame_time_is_shown_without_forcing_a_redraw() {
     let mut console = Console::new(120, 36);
     console.type_in(":perf");
     console.key(Key::Enter);

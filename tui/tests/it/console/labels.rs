@@ -1,4 +1,4 @@
-//! Letters, tracks and filters.
+//! Stage letters, ribbons, progress tracks and filters.
 
 use driver::view::NodeView;
 use reconciler_core::{hold::HoldCode, observed::StageName};
@@ -11,9 +11,9 @@ use super::support::fixture::{ago, node, run_view};
 
 const LETTERS: [char; 10] = ['.', 'N', 'L', 'E', 'B', 'H', 'd', 'F', '?', 'X'];
 
-/// One set of words: what the console has room for is a part of the name that every other output has.
+/// The console's short label is a substring of the name that all other output uses.
 #[test]
-fn the_word_of_a_stage_is_a_part_of_its_name() {
+fn stage_label_is_part_of_its_name() {
     for stage in StageName::ALL {
         let word = word(stage);
         assert!(stage.as_str().contains(&word.to_lowercase()), "{word} for {}", stage.as_str());
@@ -21,13 +21,13 @@ fn the_word_of_a_stage_is_a_part_of_its_name() {
     }
 }
 
-/// D1: a pass takes a node one step or none.
+/// A pass advances a node by at most one stage.
 #[test]
-fn no_step_forward_may_be_left_out() {
+fn no_stage_may_be_skipped() {
     let life = ['.', 'N', 'L', 'E', 'B', 'H', 'd'];
     for (at, from) in life.iter().enumerate() {
         for (to_at, to) in life.iter().enumerate().skip(at + 2) {
-            // A lease may carry its endpoint, and a job may end while it boots.
+            // A lease may already have its endpoint, and a job may finish during bootstrap.
             let known = matches!((from, to), ('L', 'B') | ('B', 'd'));
             assert_eq!(legal(*from, *to), known, "{from}{to} ({at} to {to_at})");
         }
@@ -45,9 +45,9 @@ fn nothing_may_stay_and_every_letter_is_known() {
     assert!(!legal('Z', 'Z'));
 }
 
-/// D8: deletion once begun is never cancelled.
+/// Deletion is never cancelled once it has started.
 #[test]
-fn what_is_being_deleted_ends_or_is_held() {
+fn deleting_node_ends_or_is_held() {
     let after: Vec<char> = LETTERS.into_iter().filter(|to| legal('X', *to)).collect();
     assert_eq!(after, ['.', 'F', '?', 'X']);
 }
@@ -65,7 +65,7 @@ fn every_living_node_may_fail_be_held_or_be_deleted() {
 }
 
 #[test]
-fn a_ribbon_is_cut_on_the_left_and_filled_on_the_left() {
+fn ribbon_is_truncated_and_padded_on_the_left() {
     let text =
         |letters, width| ribbon(letters, width).into_iter().map(|(c, _)| c).collect::<String>();
     assert_eq!(text("NLEB", 6), "..NLEB");
@@ -89,7 +89,7 @@ fn words_fit_their_column_and_letters_are_known() {
 }
 
 #[test]
-fn a_track_says_how_far_a_failed_or_held_node_came() {
+fn track_shows_how_far_a_failed_or_held_node_got() {
     use Place::{Ahead, Broken, Current, Done, Held};
     let failed =
         NodeView { stage: StageName::Failed, reached: StageName::EndpointKnown, ..node("a-0") };
@@ -114,7 +114,7 @@ fn kept(filter: &str) -> Vec<String> {
 }
 
 #[test]
-fn a_filter_takes_words_and_keys_together() {
+fn filter_combines_words_and_keys() {
     assert_eq!(kept("").len(), 9);
     assert_eq!(kept("gpu").len(), 4);
     assert_eq!(kept("gpu stage:boot"), ["gpu-workers-9"]);
@@ -133,13 +133,13 @@ fn a_filter_takes_words_and_keys_together() {
 }
 
 #[test]
-fn a_half_typed_key_hides_nothing() {
+fn half_typed_key_hides_nothing() {
     assert_eq!(kept("stage:").len(), 9);
     assert_eq!(kept("hold:").len(), 9);
 }
 
 #[test]
-fn a_filter_takes_patterns_ages_and_what_is_turned_round() {
+fn filter_supports_patterns_ages_and_negation() {
     assert_eq!(kept("re:^gpu-workers-1[01]$"), ["gpu-workers-10", "gpu-workers-11"]);
     assert_eq!(kept("re:QUOTA|crash"), ["db-replica-0", "gpu-workers-11"]);
     assert_eq!(kept("!re:^gpu").len(), kept("!gpu").len());
@@ -150,9 +150,9 @@ fn a_filter_takes_patterns_ages_and_what_is_turned_round() {
     assert_eq!(kept("!age>2h"), young);
 }
 
-/// Nothing is hidden by what makes no sense, and it is told; what is only half typed is not even that.
+/// A half-typed filter is not reported as an error.
 #[test]
-fn a_filter_that_makes_no_sense_hides_nothing_and_says_so() {
+fn invalid_filter_hides_nothing_and_is_reported() {
     for bad in
         ["re:(", "re:[z-a]", "age>5x", "age=5m", "stag:boot", "hold:perhaps", "re:(a{99}){99}{99}"]
     {

@@ -1,4 +1,4 @@
-//! The box of a node: what the driver says of it in full, and its lines of the fleet text (P7).
+//! The node detail popup, with the driver's explanation of the node.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use tui::console::{
 
 use super::support::fixture::{Console, run_view};
 
-/// A console with the box of db-replica-0 open, and the question that it asked.
+/// A console with the popup of `db-replica-0` open, and the id of its request.
 fn opened() -> (Console, u64) {
     let mut console = Console::new(120, 36);
     console.type_in("jjjj");
@@ -19,11 +19,11 @@ fn opened() -> (Console, u64) {
             let id = *id;
             (console, id)
         }
-        other => panic!("the box of a node asks for what is said of it, not {other:?}"),
+        other => panic!("the popup must request an explanation, not {other:?}"),
     }
 }
 
-fn said() -> Box<ExplainView> {
+fn explanation() -> Box<ExplainView> {
     let node = run_view().nodes.into_iter().find(|node| node.slot.to_string() == "db-replica-0");
     let fact = |name: &str, value| FactView { name: name.to_owned(), value };
     Box::new(ExplainView {
@@ -48,10 +48,10 @@ fn text(console: &Console) -> String {
 }
 
 #[test]
-fn the_box_of_a_node_tells_what_decided_it() {
+fn popup_shows_the_deciding_rule() {
     let (mut console, id) = opened();
-    assert!(!text(&console).contains("rule"), "nothing is made up before it is said");
-    console.msg(Msg::Reply(Reply::Explained(id, Ok(said()))));
+    assert!(!text(&console).contains("rule"), "no rule is shown before the response");
+    console.msg(Msg::Reply(Reply::Explained(id, Ok(explanation()))));
     let shown = text(&console);
     for part in ["rule", "failures", "it failed 5 times in a row; levelhead release db-replica-0"] {
         assert!(shown.contains(part), "{part}: {shown}");
@@ -64,34 +64,34 @@ fn the_box_of_a_node_tells_what_decided_it() {
     assert!(text(&console).contains("rule"));
 }
 
-/// One question at a time, another one once the node is another, and none of passes that left it alone.
+/// One request is in flight at a time. A new one is sent only when the node has changed.
 #[test]
-fn what_is_said_follows_the_node() {
+fn explanation_is_refreshed_when_the_node_changes() {
     let (mut console, id) = opened();
     let mut later = run_view();
     let at = later.nodes.iter().position(|node| node.slot.to_string() == "db-replica-0").unwrap();
     later.nodes[at].failures += 1;
     let news = |view| Msg::Snapshot(Arc::new(view));
     assert!(console.msg(news(later.clone())).is_empty(), "the first answer is still awaited");
-    let again = console.msg(Msg::Reply(Reply::Explained(id, Ok(said()))));
+    let again = console.msg(Msg::Reply(Reply::Explained(id, Ok(explanation()))));
     let [Cmd::Explain { id: second, .. }] = again.as_slice() else { panic!("{again:?}") };
     assert_ne!(*second, id);
-    console.msg(Msg::Reply(Reply::Explained(*second, Ok(said()))));
+    console.msg(Msg::Reply(Reply::Explained(*second, Ok(explanation()))));
     later.nodes[at].ribbon.push('R');
     assert!(console.msg(news(later.clone())).is_empty(), "only a pass went by");
     console.key(Key::Esc);
     later.nodes[at].failures += 1;
-    assert!(console.msg(news(later)).is_empty(), "nobody looks");
+    assert!(console.msg(news(later)).is_empty(), "the popup is closed");
 }
 
-/// A driver that is lost while it is asked is asked again when it is back; what it refuses is told.
+/// A refusal from the driver is shown.
 #[test]
-fn a_question_that_was_lost_is_asked_again() {
+fn lost_request_is_resent_after_reconnecting() {
     let (mut console, id) = opened();
     console.msg(Msg::LinkLost(Lost::new(reconciler_core::time::Timestamp::ZERO, "gone")));
     let again = console.msg(Msg::Snapshot(Arc::new(run_view())));
     let [Cmd::Explain { id: second, .. }] = again.as_slice() else { panic!("{again:?}") };
-    console.msg(Msg::Reply(Reply::Explained(id, Ok(said()))));
+    console.msg(Msg::Reply(Reply::Explained(id, Ok(explanation()))));
     assert!(!text(&console).contains("rule"), "that was an answer to the lost question");
     let refusal = Refusal {
         kind: RefusalKind::Invalid,

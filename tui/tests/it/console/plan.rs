@@ -1,4 +1,4 @@
-//! From a draft to an applied plan: nothing changes before it was shown and confirmed (P3).
+//! From draft to applied plan: nothing changes until it was shown and confirmed.
 
 use std::sync::Arc;
 
@@ -29,7 +29,7 @@ fn applied(cmds: &[Cmd]) -> Option<&Confirmed> {
     }
 }
 
-/// A console at the prompt of `shown`, before any frame of it.
+/// A console at the confirmation prompt for `shown`, before its first frame.
 fn prompted(shown: &PlanView) -> Console {
     let mut console = Console::new(120, 36);
     let (id, _) = console.ask("+");
@@ -51,7 +51,7 @@ fn refusal(kind: RefusalKind) -> Refusal {
 }
 
 #[test]
-fn a_draft_is_asked_for_as_counts_and_none_means_the_live_shape() {
+fn plan_request_has_the_draft_counts_or_none() {
     let (_, edit) = Console::new(120, 36).ask("++>-");
     let counts = [("cpu-batch".parse().unwrap(), 13)].into_iter().collect();
     assert_eq!(edit, Edit::Counts { counts });
@@ -60,7 +60,7 @@ fn a_draft_is_asked_for_as_counts_and_none_means_the_live_shape() {
 }
 
 #[test]
-fn a_plan_that_only_makes_nodes_is_applied_by_a_or_by_tab_and_enter() {
+fn create_only_plan_is_applied_by_a_or_tab_and_enter() {
     let mut console = prompted(&create());
     let cmds = console.key(Key::Char('a'));
     let confirmed = applied(&cmds).expect("a applies");
@@ -79,7 +79,7 @@ fn a_plan_that_only_makes_nodes_is_applied_by_a_or_by_tab_and_enter() {
 }
 
 #[test]
-fn destroying_what_does_not_serve_takes_a_y() {
+fn destroying_unready_nodes_requires_y() {
     let mut console = prompted(&destroy(false));
     assert!(applied(&console.key(Key::Char('a'))).is_none());
     console.key(Key::Tab);
@@ -88,7 +88,7 @@ fn destroying_what_does_not_serve_takes_a_y() {
 }
 
 #[test]
-fn destroying_what_serves_takes_the_name_of_the_group() {
+fn destroying_ready_nodes_requires_the_group_name() {
     let mut console = prompted(&destroy(true));
     assert!(applied(&console.type_in("y")).is_none());
     assert!(applied(&console.key(Key::Enter)).is_none());
@@ -100,7 +100,7 @@ fn destroying_what_serves_takes_the_name_of_the_group() {
 }
 
 #[test]
-fn replacing_and_emptying_take_a_name_too_and_two_groups_that_of_the_run() {
+fn replacing_or_emptying_requires_the_group_or_run_name() {
     let replace = plan(&[("cpu-batch", 2, 2, &[("cpu-batch-1", ChangeKind::Replace, false)])]);
     let empty = plan(&[("cpu-batch", 2, 0, &[("cpu-batch-1", ChangeKind::Destroy, false)])]);
     for shown in [replace, empty] {
@@ -118,7 +118,7 @@ fn replacing_and_emptying_take_a_name_too_and_two_groups_that_of_the_run() {
 }
 
 #[test]
-fn a_plan_of_nothing_cannot_be_applied() {
+fn empty_plan_cannot_be_applied() {
     let mut console = prompted(&plan(&[("cpu-batch", 2, 2, &[])]));
     for key in [Key::Char('a'), Key::Char('y'), Key::Tab, Key::Enter] {
         assert!(applied(&console.key(key)).is_none());
@@ -126,28 +126,31 @@ fn a_plan_of_nothing_cannot_be_applied() {
 }
 
 #[test]
-fn keys_typed_before_the_plan_could_be_read_confirm_nothing() {
+fn typeahead_confirms_nothing() {
     let mut console = prompted(&create());
-    assert!(applied(&console.hasty_key(Key::Char('a'))).is_none(), "no frame yet");
+    assert!(applied(&console.key_without_frame(Key::Char('a'))).is_none(), "no frame yet");
     console.paint();
     console.ms += 149;
-    assert!(applied(&console.hasty_key(Key::Char('a'))).is_none(), "too soon after the frame");
+    assert!(
+        applied(&console.key_without_frame(Key::Char('a'))).is_none(),
+        "too soon after the frame"
+    );
 
     let mut console = prompted(&create());
     console.paint();
     console.ms += 150;
-    assert!(applied(&console.hasty_key(Key::Char('a'))).is_some());
+    assert!(applied(&console.key_without_frame(Key::Char('a'))).is_some());
 
     let mut console = prompted(&destroy(true));
     for c in "cpu-batch".chars() {
-        console.hasty_key(Key::Char(c));
+        console.key_without_frame(Key::Char(c));
     }
     assert!(applied(&console.key(Key::Enter)).is_none(), "the name was typed ahead");
 }
 
-/// A paste comes as keys, close behind each other: what it holds may be typed, and answers no question.
+/// A paste arrives as keys in quick succession. It can fill a field, but cannot confirm a prompt.
 #[test]
-fn keys_of_a_paste_confirm_nothing() {
+fn pasted_keys_confirm_nothing() {
     let seen = |shown: &PlanView| {
         let mut console = prompted(shown);
         console.paint();
@@ -157,25 +160,25 @@ fn keys_of_a_paste_confirm_nothing() {
     let paste = |console: &mut Console, keys: &[Key]| {
         for key in keys {
             console.ms += 49;
-            assert!(applied(&console.hasty_key(*key)).is_none(), "{key}");
+            assert!(applied(&console.key_without_frame(*key)).is_none(), "{key}");
         }
     };
     let mut console = seen(&create());
     paste(&mut console, &[Key::Char('x'), Key::Char('a'), Key::Tab, Key::Enter]);
     assert!(has(&console, "press Enter again"));
     console.ms += 50;
-    assert!(applied(&console.hasty_key(Key::Char('a'))).is_some());
+    assert!(applied(&console.key_without_frame(Key::Char('a'))).is_some());
 
     let mut console = seen(&destroy(false));
     paste(&mut console, &[Key::Char('x'), Key::Char('y')]);
     console.ms += 50;
-    assert!(applied(&console.hasty_key(Key::Char('y'))).is_some());
+    assert!(applied(&console.key_without_frame(Key::Char('y'))).is_some());
 
     let mut console = seen(&destroy(true));
     let name: Vec<Key> = "cpu-batch".chars().map(Key::Char).chain([Key::Enter]).collect();
     paste(&mut console, &name);
     console.ms += 50;
-    assert!(applied(&console.hasty_key(Key::Enter)).is_some(), "the name may be pasted");
+    assert!(applied(&console.key_without_frame(Key::Enter)).is_some(), "the name may be pasted");
 
     let mut console = Console::with(Options { embedded: true, ..options() }, 120, 36, run_view());
     console.key(Key::Char('q'));
@@ -184,7 +187,7 @@ fn keys_of_a_paste_confirm_nothing() {
 }
 
 #[test]
-fn a_plan_on_a_screen_too_small_to_show_it_cannot_be_confirmed() {
+fn plan_cannot_be_confirmed_on_a_too_small_screen() {
     let mut console = prompted(&create());
     console.paint();
     console.msg(Msg::Resize { width: 30, height: 8 });
@@ -194,7 +197,7 @@ fn a_plan_on_a_screen_too_small_to_show_it_cannot_be_confirmed() {
 }
 
 #[test]
-fn a_plan_made_on_an_older_shape_must_be_made_again() {
+fn stale_plan_must_be_made_again() {
     let mut console = prompted(&create());
     console.paint();
     let moved = RunView { generation: Generation::new(43), ..run_view() };
@@ -205,7 +208,7 @@ fn a_plan_made_on_an_older_shape_must_be_made_again() {
 }
 
 #[test]
-fn each_outcome_has_its_own_face() {
+fn each_outcome_is_shown_differently() {
     let cases = [
         (RefusalKind::Stale, "Stale"),
         (RefusalKind::Forbidden, "Refused"),
@@ -235,7 +238,7 @@ fn each_outcome_has_its_own_face() {
 }
 
 #[test]
-fn a_link_that_breaks_during_an_apply_leaves_it_unknown_until_an_answer_comes() {
+fn disconnect_leaves_the_apply_unknown_until_a_response() {
     let mut console = prompted(&create());
     let cmds = console.key(Key::Char('a'));
     let id = applied(&cmds).expect("a applies").id();
@@ -247,7 +250,7 @@ fn a_link_that_breaks_during_an_apply_leaves_it_unknown_until_an_answer_comes() 
 }
 
 #[test]
-fn a_driver_that_takes_over_leaves_an_apply_unknown() {
+fn driver_takeover_leaves_the_apply_unknown() {
     let mut console = prompted(&create());
     assert!(applied(&console.key(Key::Char('a'))).is_some());
     let mut other = run_view();
@@ -259,17 +262,17 @@ fn a_driver_that_takes_over_leaves_an_apply_unknown() {
 }
 
 #[test]
-fn an_enter_typed_ahead_neither_confirms_nor_calls_the_plan_off() {
+fn typeahead_enter_neither_confirms_nor_cancels() {
     let mut console = Console::new(120, 36);
     let (id, _) = console.ask("+");
-    assert!(console.hasty_key(Key::Enter).is_empty());
+    assert!(console.key_without_frame(Key::Enter).is_empty());
     console.msg(Msg::Reply(Reply::Plan(id, Ok(create().into()))));
-    assert!(console.hasty_key(Key::Enter).is_empty());
+    assert!(console.key_without_frame(Key::Enter).is_empty());
     assert!(has(&console, "Apply plan?"));
 }
 
 #[test]
-fn looking_elsewhere_cancels_nothing_and_the_outcome_still_shows() {
+fn leaving_the_popup_cancels_nothing() {
     let mut console = prompted(&create());
     let cmds = console.key(Key::Char('a'));
     let id = applied(&cmds).expect("a applies").id();
@@ -282,7 +285,7 @@ fn looking_elsewhere_cancels_nothing_and_the_outcome_still_shows() {
 }
 
 #[test]
-fn an_answer_to_an_older_question_is_not_shown() {
+fn response_to_an_older_request_is_ignored() {
     let mut console = Console::new(120, 36);
     let (old, _) = console.ask("+");
     console.key(Key::Esc);
@@ -295,7 +298,7 @@ fn an_answer_to_an_older_question_is_not_shown() {
 }
 
 #[test]
-fn a_live_count_that_moves_under_a_draft_is_a_conflict_until_the_plan_is_seen() {
+fn live_count_change_under_a_draft_is_a_conflict() {
     let mut console = Console::new(120, 36);
     console.type_in("+");
     assert!(has(&console, "2>3*"));
@@ -312,7 +315,7 @@ fn a_live_count_that_moves_under_a_draft_is_a_conflict_until_the_plan_is_seen() 
 }
 
 #[test]
-fn a_read_only_console_says_so_and_hides_its_verbs() {
+fn read_only_console_hides_its_actions() {
     let options = Options { read_only: true, ..options() };
     let mut console = Console::with(options, 120, 36, run_view());
     assert!(has(&console, "[RO]"));
@@ -324,7 +327,7 @@ fn a_read_only_console_says_so_and_hides_its_verbs() {
 }
 
 #[test]
-fn without_a_link_drafts_wait() {
+fn drafts_are_kept_while_disconnected() {
     let mut console = Console::new(120, 36);
     console.type_in("+");
     console.msg(Msg::LinkLost(Lost::new(Timestamp::ZERO, "connection refused")));
@@ -334,7 +337,7 @@ fn without_a_link_drafts_wait() {
 }
 
 #[test]
-fn a_count_is_typed_in_a_field_and_undone_by_u() {
+fn count_is_typed_in_a_field_and_undone_by_u() {
     let mut console = Console::new(120, 36);
     console.type_in("=12x");
     console.key(Key::Enter);

@@ -1,4 +1,5 @@
-//! A record shows again what was shown: the console is a fold of its messages.
+//! Recording and replay. The console's state depends only on its messages, so a replay shows the
+//! same screens.
 
 use std::{
     fs::{self, File},
@@ -29,8 +30,8 @@ fn shot(model: &Model) -> String {
     terminal.backend().to_string()
 }
 
-/// What happens to a console, with a moment before each message.
-fn story() -> Vec<Msg> {
+/// The messages of a sample session.
+fn session() -> Vec<Msg> {
     let clock = Console::new(120, 36);
     let mut later = run_view();
     later.generation = Generation::new(43);
@@ -65,7 +66,7 @@ fn record(dir: &std::path::Path) -> (std::path::PathBuf, Vec<String>) {
         Recorder::begin(File::create(&path).unwrap(), &options(), (120, 36)).unwrap();
     let mut model = Model::new(options(), 120, 36);
     let mut shots = Vec::new();
-    for msg in story() {
+    for msg in session() {
         recorder.note(&msg).unwrap();
         drop(update(&mut model, msg));
         shots.push(shot(&model));
@@ -79,7 +80,7 @@ fn player(path: &std::path::Path) -> Player {
 }
 
 #[test]
-fn what_was_recorded_is_shown_again_forward_and_back() {
+fn recording_replays_forwards_and_backwards() {
     let dir = tempfile::tempdir().unwrap();
     let (path, shots) = record(dir.path());
     let mut player = player(&path);
@@ -87,10 +88,10 @@ fn what_was_recorded_is_shown_again_forward_and_back() {
     while player.forward() {
         again.push(shot(player.model()));
     }
-    // The second of two snapshots that are the same is not kept.
-    let told: Vec<&String> =
+    // A snapshot that equals the previous one is not recorded.
+    let reported: Vec<&String> =
         shots.iter().enumerate().filter(|(at, _)| *at != 6).map(|it| it.1).collect();
-    assert_eq!(again.iter().collect::<Vec<_>>(), told);
+    assert_eq!(again.iter().collect::<Vec<_>>(), reported);
     player.back();
     player.back();
     player.advance();
@@ -101,7 +102,7 @@ fn what_was_recorded_is_shown_again_forward_and_back() {
 }
 
 #[test]
-fn a_snapshot_is_kept_as_its_difference() {
+fn snapshot_is_stored_as_a_diff() {
     let dir = tempfile::tempdir().unwrap();
     let (path, _) = record(dir.path());
     let text = fs::read_to_string(path).unwrap();
@@ -110,7 +111,7 @@ fn a_snapshot_is_kept_as_its_difference() {
 }
 
 #[test]
-fn what_is_no_record_is_told_so_with_its_line() {
+fn invalid_recording_is_reported_with_its_line() {
     let dir = tempfile::tempdir().unwrap();
     let (path, _) = record(dir.path());
     let read = |text: &str| Player::read(text.as_bytes(), options(), (80, 24)).unwrap_err();
@@ -122,13 +123,13 @@ fn what_is_no_record_is_told_so_with_its_line() {
         TapeError::Unknown
     ));
     let broken = text.replacen("{\"line\":\"delta\"", "{\"line\":\"del", 1);
-    let TapeError::Line { line, .. } = read(&broken) else { panic!("a broken line is told") };
+    let TapeError::Line { line, .. } = read(&broken) else { panic!("expected a line error") };
     assert_eq!(line, text.lines().position(|line| line.contains("\"delta\"")).unwrap() + 1);
 }
 
-/// A console that was killed leaves the middle of a line at most, and everything before it is shown.
+/// A killed console leaves at most one partial line, and everything before it is replayed.
 #[test]
-fn a_record_that_is_cut_off_is_played_as_far_as_it_is_whole() {
+fn truncated_recording_plays_up_to_the_cut() {
     let dir = tempfile::tempdir().unwrap();
     let (path, shots) = record(dir.path());
     let whole = fs::read(path).unwrap();

@@ -1,4 +1,4 @@
-//! When the screen is stale: only when something on it reads differently.
+//! The screen is redrawn only when its content would change.
 
 use driver::view::{RunState, RunView};
 use reconciler_core::time::{Millis, Timestamp};
@@ -23,7 +23,7 @@ fn tick(console: &mut Console, later: u64) -> bool {
 }
 
 #[test]
-fn a_steady_fleet_is_not_painted_again_before_an_age_reads_differently() {
+fn steady_fleet_is_redrawn_only_when_an_age_changes() {
     let mut console = Console::with(options(), 120, 36, steady());
     assert!(console.model.take_dirty());
     // The node is 2 h 11 min 40 s old.
@@ -34,14 +34,14 @@ fn a_steady_fleet_is_not_painted_again_before_an_age_reads_differently() {
 }
 
 #[test]
-fn where_no_age_is_seen_nothing_is_ever_stale() {
+fn screen_without_ages_is_never_stale() {
     let mut console = Console::with(options(), 80, 24, steady());
     assert!(console.model.take_dirty());
     assert!(!tick(&mut console, 86_400_000));
 }
 
 #[test]
-fn a_countdown_is_painted_every_second() {
+fn countdown_is_redrawn_every_second() {
     let mut console = Console::new(80, 24);
     assert!(console.model.take_dirty());
     let painted = (1..=12).filter(|second| tick(&mut console, second * 1_000)).count();
@@ -49,7 +49,7 @@ fn a_countdown_is_painted_every_second() {
 }
 
 #[test]
-fn a_snapshot_makes_the_screen_stale_and_a_clock_that_goes_back_does_no_harm() {
+fn snapshot_forces_a_redraw_and_clock_rewind_is_harmless() {
     let mut console = Console::new(120, 36);
     assert!(console.model.take_dirty());
     let back =

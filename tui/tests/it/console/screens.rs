@@ -1,4 +1,4 @@
-//! Whole screens at the sizes that they are drawn for.
+//! Snapshots of whole screens at each supported size.
 
 use std::{fmt::Write as _, sync::Arc};
 
@@ -13,7 +13,7 @@ use tui::console::{
 };
 
 use super::{
-    holds::{look_at_hold, operation, release},
+    holds::{inspect_hold, operation, release},
     support::fixture::{AT, Console, ago, options, plan, run_view},
 };
 
@@ -27,7 +27,7 @@ fn shoot(name: &str, keys: &str) {
     });
 }
 
-/// The text of a screen at every size, and its colours and modifiers in the palette of sixteen.
+/// Snapshots a screen's text at every size, and its styles in the 16-colour palette.
 fn each(name: &str, act: impl Fn(&mut Console)) {
     let mut styles = String::new();
     for (width, height) in SIZES {
@@ -38,16 +38,16 @@ fn each(name: &str, act: impl Fn(&mut Console)) {
             if color == Color::Mono {
                 snap(name, &console, width, height);
             } else if height > 9 {
-                let look = look(&console, width, height);
-                writeln!(styles, "{width}x{height}\n{look}").unwrap();
+                let style_map = style_map(&console, width, height);
+                writeln!(styles, "{width}x{height}\n{style_map}").unwrap();
             }
         }
     }
     assert_snapshot!(format!("{name}_styles"), styles);
 }
 
-/// How every cell looks: a dot where it looks like nothing special, else a letter that is explained below.
-fn look(console: &Console, width: u16, height: u16) -> String {
+/// The style of every cell: a dot for the default, otherwise a letter that a legend explains.
+fn style_map(console: &Console, width: u16, height: u16) -> String {
     let terminal = console.screen(width, height);
     let buffer = terminal.backend().buffer();
     let mut kinds: Vec<String> = Vec::new();
@@ -83,42 +83,42 @@ fn snap(name: &str, console: &Console, width: u16, height: u16) {
 }
 
 #[test]
-fn the_fleet() {
+fn fleet_pane() {
     shoot("fleet", "");
 }
 
 #[test]
-fn the_groups_with_a_draft() {
+fn groups_pane_with_a_draft() {
     shoot("groups", "1jjj++");
 }
 
 #[test]
-fn the_passes() {
+fn passes_pane() {
     shoot("passes", "3j");
 }
 
 #[test]
-fn the_events() {
+fn events_pane() {
     shoot("events", "4");
 }
 
 #[test]
-fn the_holds() {
+fn holds_pane() {
     shoot("holds", "5");
 }
 
 #[test]
-fn the_help() {
+fn help_popup() {
     shoot("help", "?");
 }
 
 #[test]
-fn the_detail_of_a_node() {
+fn node_detail_popup() {
     shoot("detail", "jjjj\n");
 }
 
 #[test]
-fn a_plan_to_confirm_by_name() {
+fn plan_confirmed_by_name() {
     each("plan", |console| {
         let (id, _) = console.ask("-");
         let shown = plan(&[
@@ -139,34 +139,34 @@ fn a_plan_to_confirm_by_name() {
 }
 
 #[test]
-fn the_past() {
+fn history_view() {
     shoot("past", "[[");
 }
 
 #[test]
-fn one_pass() {
+fn pass_popup() {
     shoot("pass", "3\n");
 }
 
 #[test]
-fn the_overview() {
+fn overview_pane() {
     shoot("overview", "ojjj");
 }
 
 #[test]
-fn the_fleet_by_trouble() {
+fn fleet_sorted_by_problems() {
     shoot("trouble", "sss");
 }
 
 #[test]
-fn a_command_on_its_way() {
+fn command_being_typed() {
     shoot("command", ":s");
 }
 
 #[test]
-fn a_hold_to_be_released() {
+fn release_prompt() {
     each("release", |console| {
-        let id = look_at_hold(console);
+        let id = inspect_hold(console);
         console.msg(Msg::Reply(Reply::Release(id, Ok(Box::new(release(false))))));
         console.type_in("db-rep");
     });
@@ -183,7 +183,7 @@ fn open_operations() {
 }
 
 #[test]
-fn a_lost_link() {
+fn lost_connection() {
     each("lost", |console| {
         let retry = Some(Retry { nth: 6, at: Timestamp::from_millis(AT + 4_000) });
         let lost = Lost { retry, ..Lost::new(ago(47), "connection refused") };
@@ -192,7 +192,7 @@ fn a_lost_link() {
 }
 
 #[test]
-fn a_driver_of_another_version() {
+fn incompatible_driver() {
     each("incompatible", |console| {
         let lost = Lost { incompatible: true, ..Lost::new(ago(3), "its views have the form 9") };
         console.msg(Msg::LinkLost(lost));
@@ -200,22 +200,22 @@ fn a_driver_of_another_version() {
 }
 
 #[test]
-fn a_driver_that_says_nothing() {
+fn lagging_driver() {
     each("lagging", |console| drop(console.msg(Msg::Lagging(ago(14)))));
 }
 
 #[test]
-fn leaving_with_a_draft() {
+fn quit_prompt_with_a_draft() {
     shoot("quit", "+q");
 }
 
 #[test]
-fn the_whole_text_of_an_event() {
+fn full_event_text() {
     shoot("wrapped", "4jw");
 }
 
 #[test]
-fn what_became_of_a_plan() {
+fn plan_outcomes() {
     let refusal = |kind| Refusal {
         kind,
         message: "what the plan was made from has changed".to_owned(),
@@ -236,7 +236,7 @@ fn what_became_of_a_plan() {
 }
 
 #[test]
-fn counts_on_their_way_into_the_file() {
+fn save_counts_prompt() {
     each("write_back", |console| {
         let file = FileView {
             path: "cluster.toml".to_owned(),
@@ -251,14 +251,14 @@ fn counts_on_their_way_into_the_file() {
 }
 
 #[test]
-fn the_fleet_in_unicode() {
+fn fleet_in_unicode() {
     let console = Console::with(Options { ascii: false, ..options() }, 120, 36, run_view());
     snap("unicode", &console, 120, 36);
 }
 
-/// Mono: no colour at all, and the selected row is reversed over its whole width.
+/// No colour is used, and the selected row is reversed across its full width.
 #[test]
-fn the_styles_without_colour() {
+fn monochrome_styles() {
     let mut console = Console::new(80, 24);
     console.key(Key::Char('j'));
     let terminal = console.screen(80, 24);
@@ -289,7 +289,7 @@ fn the_styles_without_colour() {
 }
 
 #[test]
-fn sixteen_colours_stay_on_the_terminals_own_background() {
+fn sixteen_colours_keep_the_terminal_background() {
     let options = Options { color: Color::Sixteen, ..options() };
     let console = Console::with(options, 120, 36, run_view());
     let terminal = console.screen(120, 36);
@@ -321,7 +321,7 @@ fn hostile_text_never_reaches_the_screen() {
 }
 
 #[test]
-fn before_the_first_snapshot_the_screen_says_what_it_waits_for() {
+fn placeholder_is_shown_before_the_first_snapshot() {
     let model = tui::console::model::Model::new(options(), 80, 24);
     let console = Console { model, ms: 0 };
     let screen = console.screen(80, 24).backend().to_string();

@@ -1,4 +1,4 @@
-//! Selection by id, panes, views and leaving.
+//! Selection by id, panes, views and quitting.
 
 use std::sync::Arc;
 
@@ -22,7 +22,7 @@ fn without(slots: &[&str]) -> RunView {
 }
 
 #[test]
-fn the_selection_stays_on_its_slot_while_rows_come_and_go_above_it() {
+fn selection_follows_its_slot_as_rows_change() {
     let mut console = Console::new(120, 36);
     console.type_in("jjjj");
     assert_eq!(console.model.selected(), Some(&slot("db-replica-0")));
@@ -35,7 +35,7 @@ fn the_selection_stays_on_its_slot_while_rows_come_and_go_above_it() {
 }
 
 #[test]
-fn the_nearest_row_takes_over_from_a_slot_that_is_gone() {
+fn nearest_row_is_selected_when_the_slot_is_gone() {
     let mut console = Console::new(120, 36);
     console.type_in("jjjj");
     console.msg(Msg::Snapshot(Arc::new(without(&["db-replica-0"]))));
@@ -43,7 +43,7 @@ fn the_nearest_row_takes_over_from_a_slot_that_is_gone() {
 }
 
 #[test]
-fn a_group_folds_and_unfolds() {
+fn group_folds_and_unfolds() {
     let mut console = Console::new(120, 36);
     let rows = |console: &Console| console.screen(120, 36).backend().to_string();
     assert!(rows(&console).contains("cpu-batch-1"));
@@ -68,7 +68,7 @@ fn panes_are_reached_by_number_and_by_tab() {
 }
 
 #[test]
-fn a_filter_lives_while_it_is_typed_and_escape_brings_the_old_one_back() {
+fn filter_applies_while_typing_and_escape_restores_it() {
     let mut console = Console::new(120, 36);
     let screen = |console: &Console| console.screen(120, 36).backend().to_string();
     console.type_in("/stage:boot");
@@ -84,7 +84,7 @@ fn a_filter_lives_while_it_is_typed_and_escape_brings_the_old_one_back() {
 }
 
 #[test]
-fn a_paused_view_stands_still_and_says_how_far_it_is_behind() {
+fn paused_view_freezes_and_shows_its_lag() {
     let mut console = Console::new(120, 36);
     console.type_in(" ");
     let later =
@@ -98,7 +98,7 @@ fn a_paused_view_stands_still_and_says_how_far_it_is_behind() {
 }
 
 #[test]
-fn q_closes_the_top_view_first_and_asks_where_a_driver_would_end() {
+fn q_closes_the_top_view_and_asks_before_stopping_a_driver() {
     let mut console = Console::new(120, 36);
     console.type_in("?");
     assert!(console.model.has_popup());
@@ -114,7 +114,7 @@ fn q_closes_the_top_view_first_and_asks_where_a_driver_would_end() {
 }
 
 #[test]
-fn a_draft_is_not_lost_without_a_word() {
+fn quitting_warns_about_a_draft() {
     let mut console = Console::new(120, 36);
     assert!(console.type_in("+q").is_empty());
     let shown = console.screen(120, 36).backend().to_string();
@@ -123,7 +123,7 @@ fn a_draft_is_not_lost_without_a_word() {
 }
 
 #[test]
-fn control_c_quits_when_it_comes_twice_in_time() {
+fn double_ctrl_c_quits() {
     let mut console = Console::new(120, 36);
     assert!(console.key(Key::Ctrl('c')).is_empty());
     console.ms += 3_000;
@@ -132,7 +132,7 @@ fn control_c_quits_when_it_comes_twice_in_time() {
 }
 
 #[test]
-fn stopping_a_process_that_holds_a_driver_is_asked_twice() {
+fn suspending_an_embedded_driver_asks_twice() {
     let mut console = Console::new(120, 36);
     assert_eq!(console.key(Key::Ctrl('z')), [Cmd::Suspend]);
     let mut console = Console::with(Options { embedded: true, ..options() }, 120, 36, run_view());

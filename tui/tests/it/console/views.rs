@@ -1,4 +1,4 @@
-//! Orders, the overview, commands by name, copying, and writing counts back.
+//! Sorting, the overview, `:` commands, copying, and saving counts.
 
 use driver::view::{ChangeKind, Edit, FileView, NodeView, RunView};
 use tui::console::{
@@ -27,7 +27,7 @@ fn slots(console: &Console) -> Vec<String> {
 }
 
 #[test]
-fn an_order_moves_the_rows_and_never_the_selection() {
+fn sorting_keeps_the_selection() {
     let mut console = Console::new(120, 36);
     console.type_in("jjjj");
     let chosen = console.model.selected().cloned();
@@ -49,7 +49,7 @@ fn an_order_moves_the_rows_and_never_the_selection() {
     assert_eq!(slots(&console).first().map(String::as_str), Some("db-replica-0"));
     assert_eq!(console.model.selected(), chosen.as_ref());
     console.type_in("s");
-    assert_eq!(slots(&console), by_slot, "around the end the groups are back");
+    assert_eq!(slots(&console), by_slot, "the sort order wraps around");
 }
 
 fn wide(n: u32) -> RunView {
@@ -58,7 +58,7 @@ fn wide(n: u32) -> RunView {
 }
 
 #[test]
-fn the_overview_shows_every_node_and_the_worst_where_there_is_no_room() {
+fn overview_shows_every_node_or_the_worst_per_cell() {
     let mut view = wide(10_000);
     view.nodes[7_777].hold = Some(reconciler_core::hold::HoldCode::Refused);
     let mut console = Console::with(options(), 120, 36, view);
@@ -73,9 +73,9 @@ fn the_overview_shows_every_node_and_the_worst_where_there_is_no_room() {
     assert_eq!(console.model.selected(), Some(&RowId::Group("web".parse().unwrap())));
 }
 
-/// Every verb of the command line is known behind the colon: done here, or given out as it is typed in a shell.
+/// Each one either runs in the console or is shown as a shell command.
 #[test]
-fn every_verb_is_known_behind_the_colon() {
+fn every_subcommand_is_known_to_the_command_line() {
     let help = std::process::Command::new(env!("CARGO_BIN_EXE_levelhead")).arg("--help").output();
     let help = String::from_utf8(help.unwrap().stdout).unwrap();
     let verbs = help.lines().take_while(|line| *line != "Options:");
@@ -91,7 +91,7 @@ fn every_verb_is_known_behind_the_colon() {
 }
 
 #[test]
-fn what_a_shell_does_is_given_out_as_it_is_typed_there() {
+fn shell_only_command_is_shown_for_pasting() {
     let mut console = Console::new(120, 36);
     command(&mut console, "go gpu-workers-9");
     let line = "levelhead logs gpu-workers-9 --file cluster.toml";
@@ -99,9 +99,9 @@ fn what_a_shell_does_is_given_out_as_it_is_typed_there() {
     assert!(text(&console).contains(line));
 }
 
-/// What is asked for by a verb is planned and confirmed like a draft, which stays what it is.
+/// The command is planned and confirmed like a draft, and the existing draft is kept.
 #[test]
-fn a_verb_leads_to_a_plan_and_leaves_the_draft() {
+fn command_leads_to_a_plan_and_keeps_the_draft() {
     let mut console = Console::new(120, 36);
     command(&mut console, "scale cpu-batch 5");
     let asked = command(&mut console, "stop cpu-batch-0");
@@ -114,7 +114,7 @@ fn a_verb_leads_to_a_plan_and_leaves_the_draft() {
     let shown = text(&console);
     assert!(shown.contains("Apply plan?  stop cpu-batch-0"), "{shown}");
     assert!(shown.contains("Stops 1; leases are kept."), "{shown}");
-    assert!(console.key(Key::Enter).is_empty(), "what serves is stopped by its name alone");
+    assert!(console.key(Key::Enter).is_empty(), "stopping ready nodes requires the name");
     let again = console.key(Key::Ctrl('r'));
     assert!(
         matches!(again.as_slice(), [Cmd::Plan { edit: Edit::Stop { .. }, .. }]),
@@ -122,9 +122,9 @@ fn a_verb_leads_to_a_plan_and_leaves_the_draft() {
     );
     console.key(Key::Esc);
     assert!(text(&console).contains("2>5*"));
-    for (line, told) in [("update cpu-batch x", "update GROUP pause|"), ("rm", "rm GROUP")] {
+    for (line, reported) in [("update cpu-batch x", "update GROUP pause|"), ("rm", "rm GROUP")] {
         assert!(command(&mut console, line).is_empty());
-        assert!(text(&console).contains(told), "{line}");
+        assert!(text(&console).contains(reported), "{line}");
     }
     command(&mut console, "explain gpu-workers-9");
     assert!(console.model.has_popup());
@@ -137,7 +137,7 @@ fn command(console: &mut Console, line: &str) -> Vec<Cmd> {
 }
 
 #[test]
-fn a_command_does_what_its_key_does() {
+fn command_does_what_its_key_does() {
     let mut console = Console::new(120, 36);
     command(&mut console, "scale cpu-batch 5");
     assert!(text(&console).contains("2>5*"));
@@ -157,14 +157,14 @@ fn a_command_does_what_its_key_does() {
     assert!(text(&console).contains("unknown group nowhere"));
     console.key(Key::Char(':'));
     console.type_in("go");
-    assert!(text(&console).contains(":go_"), "what is typed is seen, whatever was told before");
+    assert!(text(&console).contains(":go_"), "the input replaces an earlier message");
     assert!(!text(&console).contains("unknown group"));
     console.key(Key::Esc);
     assert!(matches!(command(&mut console, "q").as_slice(), [Cmd::Quit(_)]));
 }
 
 #[test]
-fn a_command_is_completed_as_far_as_it_can_only_be_one() {
+fn command_is_completed_while_unambiguous() {
     let mut console = Console::new(120, 36);
     console.type_in(":sc");
     console.key(Key::Tab);
@@ -178,7 +178,7 @@ fn a_command_is_completed_as_far_as_it_can_only_be_one() {
 }
 
 #[test]
-fn what_is_selected_is_copied_and_of_a_hold_its_command() {
+fn copy_takes_the_selection_or_the_hold_command() {
     let copied = |cmds: Vec<Cmd>| match cmds.as_slice() {
         [Cmd::Copy(text)] => text.clone(),
         other => panic!("{other:?}"),
@@ -211,9 +211,9 @@ fn followed() -> RunView {
     RunView { file: Some(file), ..run_view() }
 }
 
-/// D14: the file is written with the live counts only after they were shown and a yes.
+/// The file is written only after the counts were shown and confirmed.
 #[test]
-fn live_counts_are_written_back_once_they_were_shown() {
+fn live_counts_are_saved_after_confirmation() {
     let mut console = Console::with(options(), 120, 36, followed());
     assert!(console.type_in("W").is_empty());
     assert!(text(&console).contains("cpu-batch  count = 1 -> 2"));
@@ -234,9 +234,9 @@ fn live_counts_are_written_back_once_they_were_shown() {
     assert!(console.type_in("Wy").is_empty() && !console.model.has_popup());
 }
 
-/// Blue and yellow stand where green and red do.
+/// Blue and yellow replace green and red.
 #[test]
-fn the_palette_for_the_colour_blind_has_neither_red_nor_green() {
+fn colour_blind_palette_has_no_red_or_green() {
     use ratatui::style::Color as Ansi;
     let blind = Options { color: tui::console::options::Color::Blind, ..options() };
     let console = Console::with(blind, 120, 36, run_view());

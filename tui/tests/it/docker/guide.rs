@@ -1,4 +1,4 @@
-//! The guide does what it says: its commands are run as they are printed, one after the other.
+//! Runs the commands in the Docker guide verbatim and in order.
 
 use std::{fs, process::Command};
 
@@ -9,7 +9,7 @@ const GUIDE: &str = include_str!("../../../../docs/guides/docker.md");
 const EXAMPLE: &str = include_str!("../../../../examples/web-stack.toml");
 
 #[test]
-fn the_guide_does_what_it_says() {
+fn docker_guide_works() {
     let Some(fleet) = Fleet::new("") else { return };
     if !Command::new("docker").arg("version").output().is_ok_and(|out| out.status.success()) {
         crate::skip::missing("the docker command");
@@ -30,5 +30,5 @@ fn the_guide_does_what_it_says() {
         "levelhead scale web=2 --file web-stack.toml --yes" => assert_eq!(fleet.nodes().len(), 4),
         _ => {}
     });
-    fleet.is_bare();
+    fleet.assert_cleaned_up();
 }

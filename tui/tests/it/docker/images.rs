@@ -41,7 +41,7 @@ fn build(fleet: &Fleet, config: ContainerConfig) -> (String, String) {
 }
 
 #[test]
-fn a_node_without_a_command_runs_the_entrypoint_and_cmd_of_its_image() {
+fn node_without_a_command_runs_the_entrypoint_and_cmd_of_its_image() {
     let Some(fleet) = Fleet::new("") else { return };
     let entrypoint = Some(words(&["sh", "-c", "echo got $0; exec sleep 3600"]));
     let cmd = Some(words(&["argument"]));
@@ -62,7 +62,7 @@ fn a_node_without_a_command_runs_the_entrypoint_and_cmd_of_its_image() {
 }
 
 #[test]
-fn a_failing_healthcheck_is_shown_until_it_passes() {
+fn failing_healthcheck_is_shown_until_it_passes() {
     let Some(mut fleet) = Fleet::new("") else { return };
     let healthcheck = Some(HealthConfig {
         test: Some(words(&["CMD", "cat", "/tmp/well"])),
@@ -89,7 +89,7 @@ fn a_failing_healthcheck_is_shown_until_it_passes() {
 }
 
 #[test]
-fn a_moved_tag_is_reported_and_the_old_image_is_kept_until_it_is_rolled_out() {
+fn moved_tag_is_reported_and_the_old_image_is_kept_until_it_is_rolled_out() {
     let Some(mut fleet) = Fleet::new("") else { return };
     let (image, old) = build(&fleet, ContainerConfig::default());
     let file = sleepers(1).replace(IMAGE, &image);
@@ -115,7 +115,7 @@ fn a_moved_tag_is_reported_and_the_old_image_is_kept_until_it_is_rolled_out() {
     assert!(!fleet.world.expect(0, &UP).err.contains("now names"));
     assert_eq!(fleet.node("web-0").image, new);
     fleet.world.expect(0, &DOWN);
-    fleet.is_bare();
+    fleet.assert_cleaned_up();
     fleet.untag(&image);
 }
 
@@ -135,7 +135,7 @@ fn load_foreign(fleet: &Fleet, image: &str) {
 }
 
 #[test]
-fn an_image_of_another_architecture_is_refused_at_the_plan() {
+fn image_of_another_architecture_is_refused_at_the_plan() {
     let Some(fleet) = Fleet::new("") else { return };
     let image = format!("levelhead-test/foreign:{}", fleet.world.uuid());
     load_foreign(&fleet, &image);
@@ -145,7 +145,7 @@ fn an_image_of_another_architecture_is_refused_at_the_plan() {
         let refused = fleet.world.expect(71, command).err;
         assert!(refused.contains("is built for linux/s390x"), "{refused}");
     }
-    fleet.is_bare();
+    fleet.assert_cleaned_up();
     fleet.world.write(&file.replace("init", "platform = \"linux/s390x\"\ninit"));
     assert_eq!(fleet.world.json(&["plan", "FILE"])["create"], 1);
     fleet.untag(&image);

@@ -1,4 +1,4 @@
-//! What `down` leaves at the engine: the volumes that are declared as kept, and nothing else.
+//! `down` leaves only the volumes that are declared as kept.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use super::{
     support::fleet::{Fleet, IMAGE, group, provider},
 };
 
-/// The names of the volumes of all nodes, each with the place where it is mounted.
+/// The names of all nodes' volumes, with their mount points.
 fn volumes(fleet: &Fleet) -> BTreeMap<String, String> {
     let mut found = BTreeMap::new();
     for one in fleet.nodes().into_values().flatten() {
@@ -23,10 +23,9 @@ fn volumes(fleet: &Fleet) -> BTreeMap<String, String> {
     found
 }
 
-/// D8: after `down` the engine, asked for each by its name, has neither the volumes of the attempts nor the empty ones that their
-/// image asked for, those of a node that was replaced included; what is declared as kept is there.
+/// Per-attempt volumes and empty image volumes are removed, including those of replaced nodes.
 #[test]
-fn down_leaves_the_volumes_that_are_kept_and_no_other() {
+fn down_leaves_only_kept_volumes() {
     let Some(mut fleet) = Fleet::new("") else { return };
     let image = fleet.ask(image_with_a_volume(&fleet.docker, fleet.world.uuid()));
     let kept = format!("levelhead-test-{}", fleet.world.uuid());
@@ -48,7 +47,7 @@ fn down_leaves_the_volumes_that_are_kept_and_no_other() {
     let at = |place: &str| all.values().filter(|at| *at == place).count();
     assert_eq!((at("/own"), at("/cache"), at("/kept")), (3, 2, 1), "{all:?}");
     fleet.world.expect(0, &["down", "FILE", "--yes"]);
-    fleet.is_bare();
+    fleet.assert_cleaned_up();
     for (name, place) in &all {
         let is_there = fleet.ask(fleet.docker.inspect_volume(name)).is_ok();
         assert_eq!(is_there, *name == kept, "{name} at {place}");

@@ -1,4 +1,4 @@
-//! The life of a fleet of containers: up, wider, narrower, down; jobs, hooks, secrets; and nothing left behind.
+//! The life cycle of containers: scaling, stopping, jobs, hooks, logs and secrets.
 
 use std::fs;
 
@@ -7,9 +7,9 @@ use rustix::process::Signal;
 use super::support::fleet::{Fleet, group, provider, sleepers};
 use crate::support::world::until;
 
-/// R75, C11: a fleet grows and shrinks at its end, one container for each slot, and `down` leaves nothing.
+/// Each slot has one container, the highest indices go first, and `down` leaves nothing.
 #[test]
-fn a_fleet_of_containers_grows_shrinks_and_goes() {
+fn fleet_scales_up_and_down_and_is_removed() {
     let file = provider("networks = [\"none\"]\nvolumes = [{ name = \"data\", path = \"/data\" }]")
         + &group("web", 0, r#"["sleep", "3600"]"#, "");
     let Some(fleet) = Fleet::new(&file) else {
@@ -17,7 +17,7 @@ fn a_fleet_of_containers_grows_shrinks_and_goes() {
     };
     let world = &fleet.world;
     world.expect(0, &["up", "FILE", "--yes"]);
-    fleet.is_bare();
+    fleet.assert_cleaned_up();
     world.expect(0, &["scale", "web=20", "--file", "FILE", "--yes"]);
     let wide = fleet.ids();
     assert_eq!(wide.len(), 20);
@@ -26,12 +26,11 @@ fn a_fleet_of_containers_grows_shrinks_and_goes() {
     assert_eq!(left.keys().collect::<Vec<_>>(), ["web-0", "web-1", "web-2"]);
     assert!(left.iter().all(|(slot, id)| wide[slot] == *id), "{wide:?} and {left:?}");
     world.expect(0, &["down", "FILE", "--yes"]);
-    fleet.is_bare();
+    fleet.assert_cleaned_up();
 }
 
-/// D1: a stop ends what runs in a container and keeps it; a start runs it again.
 #[test]
-fn a_stopped_container_rests_and_is_started_again() {
+fn stopped_container_is_kept_and_started_again() {
     let Some(fleet) = Fleet::new(&sleepers(1)) else { return };
     let world = &fleet.world;
     world.expect(0, &["up", "FILE", "--yes"]);
@@ -42,10 +41,11 @@ fn a_stopped_container_rests_and_is_started_again() {
     world.expect(0, &["start", "web", "--file", "FILE", "--yes"]);
     assert!(fleet.node("web-0").runs);
     world.expect(0, &["down", "FILE", "--yes"]);
-    fleet.is_bare();
+    fleet.assert_cleaned_up();
 }
 
-/// R180: a job that ends well is completed and keeps its output; gates wait for it; hooks run beside the node.
+/// A successful job completes and keeps its output, gates wait for it, and hooks run next to the
+/// node.
 #[test]
 fn jobs_gates_and_hooks_work_on_containers() {
     let job =
@@ -67,12 +67,12 @@ fn jobs_gates_and_hooks_work_on_containers() {
     assert_eq!((fleet.nodes()["web-0"].len(), hooks), (2, 1));
     fleet.world.expect(0, &["down", "FILE", "--yes"]);
     assert_eq!(fs::read_to_string(data.path().join("log")).unwrap(), "web-0 in\nweb-0 out\n");
-    fleet.is_bare();
+    fleet.assert_cleaned_up();
 }
 
-/// `logs` shows what a container wrote, without the secrets of its group, and follows what is still to come.
+/// `logs` redacts the group's secrets and can follow new output.
 #[test]
-fn the_output_of_a_container_is_shown() {
+fn logs_shows_container_output() {
     let command = r#"["sh", "-c", "echo it is $LEVELHEAD_SLOT; exec sleep 3600"]"#;
     let file = provider("networks = [\"none\"]") + &group("web", 1, command, "");
     let Some(fleet) = Fleet::new(&file) else { return };
@@ -90,12 +90,11 @@ fn the_output_of_a_container_is_shown() {
     assert_eq!(crate::support::world::code(crate::support::world::ended(&mut follows)), 130);
     fleet.world.expect(65, &["logs", "web-7", "--file", "FILE"]);
     fleet.world.expect(0, &["down", "FILE", "--yes"]);
-    fleet.is_bare();
+    fleet.assert_cleaned_up();
 }
 
-/// P8: a secret stands in nothing that Levelhead writes, however much it is told to log.
 #[test]
-fn a_secret_of_a_container_stands_in_no_file_of_ours() {
+fn secret_is_in_no_file_at_any_log_level() {
     let canary = "canary-9b1f6d";
     let file = provider("networks = [\"none\"]")
         + &group("web", 1, r#"["sh", "-c", "echo key $API_KEY; exit 1"]"#, "")
@@ -117,13 +116,12 @@ fn a_secret_of_a_container_stands_in_no_file_of_ours() {
     crate::support::world::ended(&mut driver);
     let events = fleet.world.expect(0, &["events", "FILE"]).out;
     assert!(events.contains("last output: key"), "{events}");
-    assert_eq!(holders(fleet.world.state(), canary), [""; 0]);
+    assert_eq!(files_containing(fleet.world.state(), canary), [""; 0]);
     fleet.world.stop_drivers();
 }
 
-/// P8: what the engine shows of a node holds a secret in the secret's own variable, and nowhere else.
 #[test]
-fn a_secret_of_a_container_stands_in_its_own_variable_alone() {
+fn secret_is_only_in_its_own_environment_variable() {
     let canary = "canary-57c2e1";
     let file = provider("networks = [\"none\"]")
         + &group("web", 1, r#"["sleep", "3600"]"#, "").replace(
@@ -150,17 +148,17 @@ fn a_secret_of_a_container_stands_in_its_own_variable_alone() {
         assert!(!rest.contains(canary), "{}", one.name);
     }
     fleet.world.expect(0, &["down", "FILE", "--yes"]);
-    fleet.is_bare();
+    fleet.assert_cleaned_up();
 }
 
-/// The files below `dir` that hold `text`.
-fn holders(dir: &std::path::Path, text: &str) -> Vec<String> {
+/// The files below `dir` that contain `text`.
+fn files_containing(dir: &std::path::Path, text: &str) -> Vec<String> {
     let mut found = Vec::new();
     for entry in fs::read_dir(dir).unwrap() {
         let entry = entry.unwrap();
         let kind = entry.file_type().unwrap();
         if kind.is_dir() {
-            found.extend(holders(&entry.path(), text));
+            found.extend(files_containing(&entry.path(), text));
         } else if kind.is_file() {
             let bytes = fs::read(entry.path()).unwrap();
             if bytes.windows(text.len()).any(|part| part == text.as_bytes()) {
@@ -171,9 +169,9 @@ fn holders(dir: &std::path::Path, text: &str) -> Vec<String> {
     found
 }
 
-/// R158: a container keeps the mounts that it was made with, and what differs from the declared ones is told.
+/// A container keeps its original mounts, and a difference from the config is reported.
 #[test]
-fn other_mounts_are_drift() {
+fn changed_mounts_are_drift() {
     let file = |name: &str| {
         let volumes =
             format!(r#"[{{ name = "a", path = "/a" }}, {{ name = "{name}", path = "/b" }}]"#);
@@ -186,8 +184,11 @@ fn other_mounts_are_drift() {
     world.expect(0, &["up", "FILE", "--yes"]);
     assert!(drift().is_null());
     world.write(&file("new"));
-    let told = drift();
-    assert_eq!([&told["kind"], &told["expected"], &told["found"]], ["mounts", "new:/b", "old:/b"]);
+    let reported = drift();
+    assert_eq!(
+        [&reported["kind"], &reported["expected"], &reported["found"]],
+        ["mounts", "new:/b", "old:/b"]
+    );
     world.expect(0, &["down", "FILE", "--yes"]);
-    fleet.is_bare();
+    fleet.assert_cleaned_up();
 }

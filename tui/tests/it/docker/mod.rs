@@ -1,4 +1,4 @@
-//! The real program on a real Docker Engine.
+//! End-to-end tests against a real Docker Engine.
 
 mod agent;
 pub(crate) mod daemon;

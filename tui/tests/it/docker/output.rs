@@ -12,7 +12,7 @@ fn file(options: &str, script: &str, more: &str) -> String {
 }
 
 #[test]
-fn the_output_of_the_last_three_attempts_outlives_their_containers() {
+fn output_of_the_last_three_attempts_outlives_their_containers() {
     let script =
         "echo attempt $LEVELHEAD_ORDINAL >&2; [ $LEVELHEAD_ORDINAL = 5 ] && exec sleep 3600";
     let file =
@@ -26,7 +26,7 @@ fn the_output_of_the_last_three_attempts_outlives_their_containers() {
 }
 
 #[test]
-fn the_size_limit_holds_without_a_driver_and_after_removal() {
+fn size_limit_holds_without_a_driver_and_after_removal() {
     let script = "until [ -e /tmp/go ]; do sleep 0.1; done; seq 20000; echo the end; sleep 3600";
     let file = file("log_max_bytes = 8192", script, "");
     let Some(fleet) = Fleet::new(&file) else { return };
@@ -42,7 +42,7 @@ fn the_size_limit_holds_without_a_driver_and_after_removal() {
 }
 
 #[test]
-fn a_log_is_limited_by_default() {
+fn log_is_limited_by_default() {
     let Some(fleet) = Fleet::new(&sleepers(1)) else { return };
     fleet.world.expect(0, &UP);
     let container = fleet.ask(fleet.docker.inspect_container(&fleet.node("web-0").id, None));
@@ -53,7 +53,7 @@ fn a_log_is_limited_by_default() {
 }
 
 #[test]
-fn a_job_that_ends_without_a_driver_is_completed() {
+fn job_that_ends_without_a_driver_is_completed() {
     let file = file("", "until [ -e /tmp/go ]; do sleep 0.1; done", "kind = \"job\"");
     let Some(mut fleet) = Fleet::new(&file) else { return };
     fleet.world.drive();

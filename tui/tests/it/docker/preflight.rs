@@ -1,4 +1,4 @@
-//! What is found out before a container is touched.
+//! Checks that run before any container is changed.
 
 use bollard::query_parameters::{RemoveImageOptions, TagImageOptions};
 
@@ -11,9 +11,9 @@ use crate::support::world::until_true;
 const UP: [&str; 3] = ["up", "FILE", "--yes"];
 const DOWN: [&str; 3] = ["down", "FILE", "--yes"];
 
-/// D16, R88: an image that is not there, or cannot be pulled, costs no node, whoever confirms.
+/// An image that is missing or cannot be pulled affects no node, however the change is confirmed.
 #[test]
-fn a_missing_image_is_refused_with_nothing_touched() {
+fn missing_image_is_refused_before_any_change() {
     let file = sleepers(2) + "update = { mode = \"recreate\" }\n";
     let Some(mut fleet) = Fleet::new(&file) else { return };
     fleet.world.expect(0, &UP);
@@ -22,20 +22,21 @@ fn a_missing_image_is_refused_with_nothing_touched() {
     let pulling = typo.replace("init", "pull = \"missing\"\ninit");
     for (file, words) in [(pulling, "cannot be pulled"), (typo, "not on the engine")] {
         fleet.world.write(&file);
-        let told = fleet.world.expect(71, &UP).err;
-        assert!(told.contains(words), "{told}");
+        let reported = fleet.world.expect(71, &UP).err;
+        assert!(reported.contains(words), "{reported}");
     }
     fleet.world.drive();
-    until_true("it is told", || {
+    until_true("it is reported", || {
         fleet.world.status()["file"].to_string().contains("is unavailable")
     });
     fleet.world.expect(71, &UP);
     assert_eq!(fleet.ids(), before);
 }
 
-/// D16, C14: a plan is bound to what its tag means, and a revision to that for as long as something is of it.
+/// A plan is bound to the image that its tag resolved to, and so is a revision while any node uses
+/// it.
 #[test]
-fn an_image_is_locked_from_the_plan_until_nothing_runs_it() {
+fn image_is_locked_from_the_plan_until_nothing_runs_it() {
     let Some(fleet) = Fleet::new("") else { return };
     let (repo, other) = ("levelhead-test/moving", "levelhead-test/busybox:2");
     if fleet.ask(fleet.docker.inspect_image(other)).is_err() {
@@ -67,16 +68,16 @@ fn an_image_is_locked_from_the_plan_until_nothing_runs_it() {
     fleet.ask(fleet.docker.remove_image(&image, None::<RemoveImageOptions>, None)).unwrap();
 }
 
-/// C1 to C5: the battery takes the image of the provider's group, and needs no volume.
+/// The suite uses the image of the provider's group, and needs no volume.
 #[test]
-fn an_engine_passes_the_battery_from_the_command_line() {
+fn engine_passes_the_conformance_suite() {
     let Some(fleet) = Fleet::new(&sleepers(1)) else { return };
     fleet.world.expect(0, &["doctor", "--file", "FILE", "--provider", "box"]);
 }
 
-/// C4, C5: a provider stays declared until its nodes are gone.
+/// A provider must stay declared until its nodes are gone.
 #[test]
-fn a_provider_with_nodes_is_not_renamed() {
+fn provider_with_nodes_cannot_be_renamed() {
     let Some(fleet) = Fleet::new(&sleepers(1)) else { return };
     fleet.world.expect(0, &UP);
     let renamed = sleepers(1).replace(".box]", ".crate]").replace("\"box\"", "\"crate\"");
@@ -86,12 +87,12 @@ fn a_provider_with_nodes_is_not_renamed() {
     fleet.world.expect(0, &UP);
     fleet.world.write(&renamed);
     fleet.world.expect(0, &DOWN);
-    fleet.is_bare();
+    fleet.assert_cleaned_up();
 }
 
-/// C10, P7: agents that cannot reach their driver, and nodes that would share a fixed port, are refused in the file.
+/// Covers agents that cannot reach their driver, and nodes that would share a fixed port.
 #[test]
-fn what_can_never_come_up_is_not_valid() {
+fn config_that_can_never_come_up_is_invalid() {
     let agents = sleepers(1).replace("count", "join.mode = \"agent\"\ncount");
     let fixed = |count| {
         let file = sleepers(count).replace("networks = [\"none\"]", "ports.http = \"19871:80\"");
@@ -111,22 +112,22 @@ fn what_can_never_come_up_is_not_valid() {
     }
 }
 
-/// P7: a fixed port is one node's, whichever group asks for it, and in a file as well as live.
+/// This applies across groups, and to live edits as well as the file.
 #[test]
-fn a_fixed_port_is_not_shared() {
+fn fixed_port_cannot_be_shared() {
     let file = |web, api| {
         let groups =
             [("web", web), ("api", api)].map(|(name, count)| group(name, count, "[\"x\"]", ""));
         provider("ports.http = \"19872:80\"")
             + &groups.concat().replace("settle", "ports = [\"http\"]\nsettle")
     };
-    let told = crate::support::world::World::new(&file(1, 1)).expect(65, &["validate"]).err;
-    assert!(told.contains("cannot share the fixed port 19872"), "{told}");
+    let reported = crate::support::world::World::new(&file(1, 1)).expect(65, &["validate"]).err;
+    assert!(reported.contains("cannot share the fixed port 19872"), "{reported}");
     let Some(fleet) = Fleet::new(&file(0, 0)) else { return };
     fleet.world.expect(0, &UP);
     fleet.world.expect(0, &["scale", "web=1", "--dry-run"]);
     for counts in [["web=2", "api=0"], ["web=1", "api=1"]] {
-        let told = fleet.world.expect(65, &["scale", counts[0], counts[1], "--yes"]).err;
-        assert!(told.contains("cannot share the fixed port 19872"), "{told}");
+        let reported = fleet.world.expect(65, &["scale", counts[0], counts[1], "--yes"]).err;
+        assert!(reported.contains("cannot share the fixed port 19872"), "{reported}");
     }
 }

@@ -19,7 +19,7 @@ fn stopped(fleet: &Fleet) -> (String, String) {
 }
 
 #[test]
-fn the_stop_signal_goes_to_the_stop_target() {
+fn stop_signal_goes_to_the_stop_target() {
     let script = "trap 'echo main; done=1' USR1; (trap 'echo child; exit' USR1; echo up; while :; do sleep 1 & wait; done) & \
                   until [ $done ]; do wait; done; sleep 0.5";
     for (target, reaches_child) in [("main", false), ("group", true)] {
@@ -35,14 +35,14 @@ fn the_stop_signal_goes_to_the_stop_target() {
 }
 
 #[test]
-fn a_group_cannot_be_signalled_without_an_init_process() {
+fn group_cannot_be_signalled_without_an_init_process() {
     let file = file("true", "stop_target = \"group\"").replace("init = true", "");
     let refused = World::new(&file).expect(65, &["validate"]).err;
     assert!(refused.contains("add init = true"), "{refused}");
 }
 
 #[test]
-fn a_container_gets_its_user_and_an_open_stdin() {
+fn container_gets_its_user_and_an_open_stdin() {
     let script = "echo up as $(id -u):$(id -g); cat; echo end of input";
     let keys = "stdin = \"open\"\nuser = \"1234:99\"";
     let Some(fleet) = Fleet::new(&file(script, keys)) else { return };
@@ -50,7 +50,7 @@ fn a_container_gets_its_user_and_an_open_stdin() {
 }
 
 #[test]
-fn a_kill_after_the_grace_period_is_reported() {
+fn kill_after_the_grace_period_is_reported() {
     for (script, grace, kills) in [("trap '' TERM; ", "1s", 1), ("", "1m", 0)] {
         let file = file(
             &format!("{script}echo up; exec sleep 3600"),

@@ -41,7 +41,7 @@ fn kill(fleet: &Fleet) {
 
 fn delete_all(fleet: &Fleet, image: &str) -> String {
     let down = fleet.world.expect(0, &["down", "FILE", "--volumes", "--yes"]);
-    fleet.is_bare();
+    fleet.assert_cleaned_up();
     if image != IMAGE {
         fleet.ask(fleet.docker.remove_image(image, None::<RemoveImageOptions>, None)).unwrap();
     }
@@ -49,7 +49,7 @@ fn delete_all(fleet: &Fleet, image: &str) -> String {
 }
 
 #[test]
-fn the_data_directory_survives_a_crash_and_a_surge_sets_it_aside() {
+fn data_directory_survives_a_crash_and_a_surge_sets_it_aside() {
     let Some(fleet) = Fleet::new("") else { return };
     up(&fleet, IMAGE, "{data}", "a", "");
     until_rows(&fleet, "/levelhead/data", "a");
@@ -58,10 +58,11 @@ fn the_data_directory_survives_a_crash_and_a_surge_sets_it_aside() {
     until_rows(&fleet, "/levelhead/data", "aa");
 
     let surge = "update = { max_surge = 1, observation = \"0s\" }";
-    let said = up(&fleet, IMAGE, "{data}", "b", surge);
+    let printed_text = up(&fleet, IMAGE, "{data}", "b", surge);
     assert!(
-        said.contains("starts with empty data") && said.contains("kept data of db-0"),
-        "{said}"
+        printed_text.contains("starts with empty data")
+            && printed_text.contains("kept data of db-0"),
+        "{printed_text}"
     );
     until_rows(&fleet, "/levelhead/data", "b");
     up(&fleet, IMAGE, "{data}", "c", "");
@@ -73,7 +74,7 @@ fn the_data_directory_survives_a_crash_and_a_surge_sets_it_aside() {
 }
 
 #[test]
-fn the_volume_of_an_image_survives_a_crash_and_an_update() {
+fn volume_of_an_image_survives_a_crash_and_an_update() {
     let Some(fleet) = Fleet::new("") else { return };
     let image = fleet.ask(image_with_a_volume(&fleet.docker, fleet.world.uuid()));
     up(&fleet, &image, "/cache", "a", "");
@@ -81,6 +82,6 @@ fn the_volume_of_an_image_survives_a_crash_and_an_update() {
     kill(&fleet);
     up(&fleet, &image, "/cache", "b", "");
     until_rows(&fleet, "/cache", "ab");
-    let said = delete_all(&fleet, &image);
-    assert!(said.contains("delete data of db-0: volume levelhead-"), "{said}");
+    let printed_text = delete_all(&fleet, &image);
+    assert!(printed_text.contains("delete data of db-0: volume levelhead-"), "{printed_text}");
 }

@@ -1,4 +1,4 @@
-//! Access to the files that the release made.
+//! Access to the files that release 0.1 produced.
 
 use std::{fs, path::Path, process::Command};
 

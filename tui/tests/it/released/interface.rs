@@ -1,4 +1,4 @@
-//! Verbs, flags, variables, routes, metrics and JSON fields of the release still exist.
+//! The subcommands, flags, variables, routes, metrics and JSON fields of release 0.1 still exist.
 
 use std::{
     io::{Read as _, Write as _},
@@ -38,7 +38,7 @@ fn assert_has_fields(now: &Value, released: &Value, path: &str) {
 }
 
 #[test]
-fn every_verb_keeps_its_flags_and_variables() {
+fn every_command_keeps_its_flags_and_variables() {
     let world = World::new("");
     for line in fixture("flags.txt").lines() {
         let (verb, flags) = line.split_once(": ").unwrap();

@@ -35,19 +35,19 @@ fn assert_adopted(mut world: World) {
 
 #[cfg(feature = "docker")]
 #[test]
-fn a_version_1_file_keeps_its_revisions() {
-    let catalogue = ProviderRegistry::new([
+fn version_1_file_keeps_its_revisions() {
+    let registry = ProviderRegistry::new([
         Arc::new(ProcessFactory) as Arc<dyn executor::plugin::ProviderFactory>,
         Arc::new(ExecFactory),
         Arc::new(executor::provider::docker::DockerFactory),
     ]);
-    let loaded = check(&Source::new("cluster.toml", fixture("all-keys.toml")), &catalogue).unwrap();
+    let loaded = check(&Source::new("cluster.toml", fixture("all-keys.toml")), &registry).unwrap();
     let groups = loaded.shape.groups().map(|group| format!("{} {}", group.group, group.revision));
     assert_eq!(groups.collect::<Vec<_>>(), fixture("revisions.txt").lines().collect::<Vec<_>>());
 }
 
 #[test]
-fn a_state_directory_opens_whole_and_its_nodes_are_adopted() {
+fn state_directory_opens_healthy_and_its_nodes_are_adopted() {
     let world = released_run();
     world.expect(0, &["journal", "verify"]);
     let released = fixture("events.jsonl");
@@ -58,7 +58,7 @@ fn a_state_directory_opens_whole_and_its_nodes_are_adopted() {
 }
 
 #[test]
-fn a_backup_is_restored_and_its_nodes_are_adopted() {
+fn backup_is_restored_and_its_nodes_are_adopted() {
     let world = released_run();
     fs::write(world.state().join("journal.db"), "lost").unwrap();
     let hash = world.json(&["journal", "restore", "backup.db"])["hash"].clone();

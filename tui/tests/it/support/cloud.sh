@@ -1,6 +1,6 @@
 #!/bin/sh
-# A cloud in a directory, for the tests: an instance is a directory with files, and what stands in `fault` is how
-# the cloud misbehaves. Every call is noted in `calls` before it is answered.
+# A fake cloud for the tests. Each instance is a directory, and the file `fault` selects how the
+# cloud misbehaves. Every call is appended to `calls` before it is answered.
 cloud=$1
 read -r ask
 call=$(printf '%s' "$ask" | sed -n 's/^{"version":1,"call":"\([^"]*\)".*/\1/p')
@@ -12,7 +12,7 @@ echo "$call $slot $attempt" >> "$cloud/calls"
 at=$cloud/instances/$attempt
 ok() { printf '{"ok":%s}\n' "$1"; exit 0; }
 
-# What one instance is, from its files.
+# JSON for one instance, built from its files.
 lease() { printf '"slot":"%s","attempt":"%s","fence":%s,"lease":{"id":"i-%s"}' "$(cat "$1/slot")" "${1##*/}" "$(cat "$1/fence")" "${1##*/}"; }
 work() { if [ -e "$1/running" ]; then printf '{"state":"running","handle":{"of":"%s"}}' "${1##*/}"; else printf '{"state":"absent"}'; fi; }
 make() {

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Machines in a directory, for the tests: each is a directory, and a process once it was started."""
+"""An exec provider for the tests. Each machine is a directory, plus a process once started."""
 import json, os, shutil, signal, subprocess, sys, time
 
 home = sys.argv[1]

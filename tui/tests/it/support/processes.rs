@@ -1,31 +1,31 @@
-//! Who is alive: the processes of one run as `/proc` shows them, told by the run's UUID in their environment.
+//! Finds a run's processes in `/proc` by the run UUID in their environment.
 
 use std::{collections::BTreeMap, fs};
 
 use rustix::process::{Pid, Signal, kill_process};
 
-/// Leading processes by slot.
-pub(crate) type Census = BTreeMap<String, Vec<i32>>;
+/// The pids of process group leaders, by slot.
+pub(crate) type PidsBySlot = BTreeMap<String, Vec<i32>>;
 
 struct Process {
     pid: i32,
     slot: String,
-    leads: bool,
+    is_leader: bool,
 }
 
-/// The processes of the run, one for each workload: those that lead their process group.
-pub(crate) fn census(run: &str) -> Census {
-    let mut census = Census::new();
-    for process in processes(run).into_iter().filter(|process| process.leads) {
-        census.entry(process.slot).or_default().push(process.pid);
+/// The run's workloads, each represented by its process group leader.
+pub(crate) fn workload_pids(run: &str) -> PidsBySlot {
+    let mut pids = PidsBySlot::new();
+    for process in processes(run).into_iter().filter(|process| process.is_leader) {
+        pids.entry(process.slot).or_default().push(process.pid);
     }
-    census
+    pids
 }
 
-/// Kills whatever of the run is alive, by its process ids.
+/// Kills every live process of the run by pid.
 pub(crate) fn kill_all(run: &str) {
     for process in processes(run) {
-        // It may have ended since it was seen.
+        // The process may have exited since it was listed.
         if let Err(error) = kill_process(Pid::from_raw(process.pid).unwrap(), Signal::KILL) {
             eprintln!("{} is gone: {error}", process.pid);
         }
@@ -40,7 +40,7 @@ fn processes(run: &str) -> Vec<Process> {
 }
 
 fn process(pid: i32, wanted: &str) -> Option<Process> {
-    // A process may end while it is looked at, and a zombie has no environment left.
+    // The process may exit while it is read, and a zombie has no environment.
     let environ = fs::read(format!("/proc/{pid}/environ")).ok()?;
     let variables: Vec<&[u8]> = environ.split(|byte| *byte == 0).collect();
     let is_ours = variables.contains(&wanted.as_bytes());
@@ -54,5 +54,5 @@ fn process(pid: i32, wanted: &str) -> Option<Process> {
     let (_, rest) = stat.rsplit_once(") ")?;
     let mut fields = rest.split(' ');
     let (state, group) = (fields.next()?, fields.nth(1)?.parse::<i32>().ok()?);
-    (state != "Z" && state != "X").then_some(Process { pid, slot, leads: group == pid })
+    (state != "Z" && state != "X").then_some(Process { pid, slot, is_leader: group == pid })
 }

@@ -1,5 +1,5 @@
-//! Ends what a run started when the test program itself is ended by a signal: then no guard is dropped, and nodes
-//! outlive their driver on purpose.
+//! Cleans up runs when the test binary is terminated by a signal. No destructors run in that case,
+//! and nodes are designed to outlive their driver.
 
 use std::{
     collections::BTreeMap,
@@ -18,15 +18,15 @@ use signal_hook::{
 
 use super::processes::kill_all;
 
-/// The runs that are under way: UUID and state directory.
+/// The state directory of each active run, by UUID.
 static RUNS: Mutex<BTreeMap<String, PathBuf>> = Mutex::new(BTreeMap::new());
 
 fn runs() -> MutexGuard<'static, BTreeMap<String, PathBuf>> {
     RUNS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Takes a run into care until it is released.
-pub(crate) fn guard(uuid: &str, state: &Path) {
+/// Registers a run for cleanup until it is released.
+pub(crate) fn register(uuid: &str, state: &Path) {
     static LISTENING: Once = Once::new();
     LISTENING.call_once(|| {
         let mut signals = Signals::new([SIGHUP, SIGINT, SIGTERM]).unwrap();
@@ -40,15 +40,15 @@ pub(crate) fn guard(uuid: &str, state: &Path) {
     runs().insert(uuid.to_owned(), state.to_owned());
 }
 
-/// Forgets a run that has ended.
+/// Unregisters a run that has been cleaned up.
 pub(crate) fn release(uuid: &str) {
     runs().remove(uuid);
 }
 
-/// Ends the drivers of a state directory first, so that nothing is started again, and then the nodes.
+/// Kills the drivers first, so that they restart nothing, and then the nodes.
 fn end(uuid: &str, state: &Path) {
     for pid in drivers(state).into_iter().filter_map(Pid::from_raw) {
-        // One that ended meanwhile is as gone.
+        // The driver may already have exited.
         kill_process(pid, Signal::KILL).unwrap_or_default();
     }
     kill_all(uuid);

@@ -1,5 +1,4 @@
-//! One run of the real program: a directory of its own with a file and a state directory, real processes, and a
-//! guard that leaves nothing behind. What `/proc` says about a run is in `census`.
+//! A test run of the real binary, with its own config file and state directory, cleaned up on drop.
 
 use std::{
     collections::BTreeMap,
@@ -16,16 +15,16 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use super::{
-    processes::{Census, census, kill_all},
+    processes::{PidsBySlot, kill_all, workload_pids},
     watchdog,
 };
 
-/// How long anything may take: a loaded machine is slow, a machine that is stuck is stuck.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(90);
-/// Time between two looks at a predicate.
-pub(crate) const LOOK: Duration = Duration::from_millis(10);
+/// The timeout for every wait. It is generous because a loaded machine is slow.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(90);
+/// The delay between two checks of a condition.
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// What a command came to.
+/// The exit code and output of a finished command.
 #[derive(Debug)]
 pub(crate) struct Done {
     pub(crate) code: i32,
@@ -34,46 +33,46 @@ pub(crate) struct Done {
 }
 
 impl Done {
-    /// What it said on stderr is to be done next.
+    /// The suggestion on the `next:` line of stderr.
     pub(crate) fn next(&self) -> &str {
         let next = self.err.lines().find_map(|line| line.strip_prefix("next: "));
-        next.unwrap_or_else(|| panic!("nothing leads on: {self:?}"))
+        next.unwrap_or_else(|| panic!("no suggested next step: {self:?}"))
     }
 }
 
-/// A run in a directory of its own.
+/// A run in its own temporary directory.
 pub(crate) struct World {
     drivers: Vec<Child>,
     uuid: String,
     state: PathBuf,
-    /// The file that commands are given.
+    /// The config file that is passed to commands.
     named: PathBuf,
     dir: TempDir,
 }
 
-/// Waits until `found` gives something, and says `what` was awaited if it never does.
+/// Polls `found` until it returns a value. Panics on timeout, naming the condition `what`.
 pub(crate) fn until<T>(what: &str, mut found: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     loop {
         if let Some(found) = found() {
             return found;
         }
-        assert!(Instant::now() < deadline, "in vain waited until {what}");
-        thread::sleep(LOOK);
+        assert!(Instant::now() < deadline, "timed out waiting until {what}");
+        thread::sleep(POLL_INTERVAL);
     }
 }
 
-/// Waits until `holds`.
+/// Polls until `holds` returns true.
 pub(crate) fn until_true(what: &str, mut holds: impl FnMut() -> bool) {
     until(what, || holds().then_some(()));
 }
 
-/// A group of nodes that serve a page each; they are ready soon and do not become stable within a test.
+/// A group of HTTP servers that become ready quickly, but not stable within a test.
 pub(crate) fn servers(name: &str, count: u32) -> String {
     group(name, count, r#"["{levelhead}", "node", "--port", "{port}"]"#)
 }
 
-/// A group with a command of its own.
+/// A group that runs `command`.
 pub(crate) fn group(name: &str, count: u32, command: &str) -> String {
     format!(
         "[group.{name}]\ncount = {count}\n\
@@ -82,7 +81,8 @@ pub(crate) fn group(name: &str, count: u32, command: &str) -> String {
     )
 }
 
-/// The same file for workloads that end at once: also one whose end is noticed late has not joined before.
+/// Lengthens the settle time, so that a workload that exits immediately never joins, even if its
+/// exit is noticed late.
 pub(crate) fn unsettled(body: &str) -> String {
     body.replace("settle = \"50ms\"", "settle = \"1m\"")
 }
@@ -99,19 +99,19 @@ impl World {
     pub(crate) fn at(dir: TempDir, state: PathBuf, body: &str) -> Self {
         let uuid = uuid::Uuid::new_v4().to_string();
         let named = dir.path().join("cluster.toml");
-        watchdog::guard(&uuid, &state);
+        watchdog::register(&uuid, &state);
         let world = Self { drivers: Vec::new(), uuid, state, named, dir };
         world.write(body);
         world
     }
 
-    /// Writes the file anew, at once and in whole.
+    /// Replaces the config file atomically with a header and `body`.
     pub(crate) fn write(&self, body: &str) {
         let head = format!("version = 1\nrun = \"it\"\nuuid = \"{}\"\n", self.uuid);
         self.write_raw(&format!("{head}{body}"));
     }
 
-    /// Writes the file with nothing added.
+    /// Replaces the config file with exactly `text`.
     pub(crate) fn write_raw(&self, text: &str) {
         let new = self.dir.path().join("new.toml");
         fs::write(&new, text).unwrap();
@@ -130,24 +130,26 @@ impl World {
         &self.state
     }
 
-    /// The file that a driver follows.
+    /// The config file that a driver watches.
     pub(crate) fn file(&self) -> PathBuf {
         self.dir.path().join("cluster.toml")
     }
 
-    /// From now on commands name another file of the same run: they need one that they can read.
-    pub(crate) fn look_through_a_copy(&mut self) {
+    /// Passes a copy of the config file to later commands, so that they work while the original is
+    /// broken.
+    pub(crate) fn use_config_copy(&mut self) {
         self.named = self.dir.path().join("copy.toml");
         fs::copy(self.file(), &self.named).unwrap();
     }
 
-    /// The program with `words`; `FILE` stands for the run's file.
+    /// A `levelhead` command with `words` as arguments. `FILE` is replaced by the config file's
+    /// path.
     pub(crate) fn command(&self, words: &[&str]) -> Command {
         let mut command = Command::new(env!("CARGO_BIN_EXE_levelhead"));
         for variable in ["LEVELHEAD_STATE_DIR", "LEVELHEAD_FILE", "LEVELHEAD_CONFIG", "RUST_LOG"] {
             command.env_remove(variable);
         }
-        // The settings of whoever runs the tests are not those of the tests.
+        // Ignore the settings of the user who runs the tests.
         command.env("XDG_CONFIG_HOME", self.dir.path());
         command.current_dir(self.dir.path()).arg("--state-dir").arg(&self.state);
         command.stdin(Stdio::null());
@@ -161,13 +163,13 @@ impl World {
         command
     }
 
-    /// Starts the program with its output in files named after `name`.
+    /// Starts a command with its output in `{name}.out` and `{name}.err`.
     pub(crate) fn spawn(&self, name: &str, words: &[&str]) -> Child {
         let file = |end: &str| File::create(self.dir.path().join(format!("{name}.{end}"))).unwrap();
         self.command(words).stdout(file("out")).stderr(file("err")).spawn().unwrap()
     }
 
-    /// Runs the program to its end.
+    /// Runs a command to completion.
     pub(crate) fn run(&self, words: &[&str]) -> Done {
         let name = format!("run-{:?}", thread::current().id());
         let mut child = self.spawn(&name, words);
@@ -178,9 +180,9 @@ impl World {
         Done { code: code(status), out: read("out"), err: read("err") }
     }
 
-    /// Runs a printed command as it stands, in a shell that knows nothing of the run.
+    /// Runs a suggested command verbatim, in a shell without the run's variables.
     pub(crate) fn paste(&self, command: &str) -> Done {
-        let words = command.strip_prefix("levelhead ").expect("a command of the program");
+        let words = command.strip_prefix("levelhead ").expect("a levelhead command");
         let mut shell = Command::new("sh");
         for variable in ["LEVELHEAD_STATE_DIR", "LEVELHEAD_FILE", "RUST_LOG"] {
             shell.env_remove(variable);
@@ -192,20 +194,20 @@ impl World {
         Done { code: code(output.status), out: text(&output.stdout), err: text(&output.stderr) }
     }
 
-    /// Runs the program, which must end with `code`.
+    /// Runs a command and asserts its exit code.
     pub(crate) fn expect(&self, code: i32, words: &[&str]) -> Done {
         let done = self.run(words);
         assert_eq!(done.code, code, "{words:?}: {done:?}");
         done
     }
 
-    /// Runs the program with `--json`, and reads its only document.
+    /// Runs a command with `--json`, and parses its output.
     pub(crate) fn json(&self, words: &[&str]) -> Value {
         let words: Vec<&str> = words.iter().copied().chain(["--json"]).collect();
         serde_json::from_str(&self.expect(0, &words).out).unwrap()
     }
 
-    /// Starts a driver and waits until it answers; gives its process id.
+    /// Starts a driver, waits until it responds, and returns its pid.
     pub(crate) fn drive(&mut self) -> u32 {
         let child = self.spawn(&format!("driver-{}", self.drivers.len()), &["driver", "FILE"]);
         let pid = child.id();
@@ -215,29 +217,29 @@ impl World {
     }
 
     fn driver_pid(&self) -> Option<u64> {
-        // The socket appears shortly after the lock is taken, and until then nobody answers.
+        // The socket appears shortly after the lock is taken, so `status` may fail until then.
         let done = self.run(&["status", "FILE", "--json"]);
         let view: Value = serde_json::from_str(&done.out).ok()?;
         view["driver"]["pid"].as_u64()
     }
 
-    /// Sends `signal` to the driver that was started last, and gives its exit code.
+    /// Sends `signal` to the most recently started driver, and returns its exit code.
     pub(crate) fn end_driver(&mut self, signal: Signal) -> i32 {
         let mut child = self.drivers.pop().unwrap();
         send(&child, signal);
         code(ended(&mut child))
     }
 
-    /// Kills every driver, where what it would do afterwards is in the way.
+    /// Kills every driver of this run.
     pub(crate) fn stop_drivers(&mut self) {
         for mut driver in self.drivers.drain(..) {
-            // It may have ended by itself; either way it is gone afterwards.
+            // The driver may already have exited.
             drop(driver.kill());
             drop(driver.wait());
         }
     }
 
-    /// How the run stands.
+    /// The output of `status --json`.
     pub(crate) fn status(&self) -> Value {
         self.json(&["status", "FILE"])
     }
@@ -255,11 +257,11 @@ impl World {
     }
 
     /// The live workloads by slot.
-    pub(crate) fn alive(&self) -> Census {
-        census(&self.uuid)
+    pub(crate) fn alive(&self) -> PidsBySlot {
+        workload_pids(&self.uuid)
     }
 
-    /// The live workloads by slot, each of which has exactly one.
+    /// The pid of each slot's workload. Asserts that each slot has exactly one.
     pub(crate) fn pids(&self) -> BTreeMap<String, i32> {
         let one = |(slot, pids): (String, Vec<i32>)| {
             assert_eq!(pids.len(), 1, "{slot} has the processes {pids:?}");
@@ -268,7 +270,7 @@ impl World {
         self.alive().into_iter().map(one).collect()
     }
 
-    /// Waits until the run stands as `word` says, with some shape to stand by.
+    /// Waits until the run has a config applied and its state is `word`.
     pub(crate) fn until_state(&self, word: &str) -> Value {
         until(&format!("the run is {word}"), || {
             let view = self.status();
@@ -276,10 +278,11 @@ impl World {
         })
     }
 
-    /// Waits until the journal has the pass that is shown now: a driver shows a pass before it is on disk.
+    /// Waits until the current pass is in the journal. A driver publishes a pass before it is on
+    /// disk.
     pub(crate) fn until_written(&self) {
         let shown = self.status()["pass"].as_u64().unwrap();
-        until_true("what is shown is written", || {
+        until_true("the current pass is in the journal", || {
             let last = Reader::open(&self.state).unwrap().passes(1).unwrap();
             last.first().is_some_and(|row| row.pass.get() >= shown)
         });
@@ -319,20 +322,20 @@ pub(crate) fn node<'a>(view: &'a Value, slot: &str) -> &'a Value {
     nodes.iter().find(|node| node["slot"] == slot).unwrap_or(&Value::Null)
 }
 
-/// Sends `signal` to a child that was not waited for.
+/// Sends `signal` to a child that has not been reaped.
 pub(crate) fn send(child: &Child, signal: Signal) {
     let pid = i32::try_from(child.id()).unwrap();
     kill_process(Pid::from_raw(pid).unwrap(), signal).unwrap();
 }
 
-/// Kills a process at once.
+/// Sends SIGKILL to a process.
 pub(crate) fn kill(pid: i32) {
     kill_process(Pid::from_raw(pid).unwrap(), Signal::KILL).unwrap();
 }
 
-/// Waits for a child; one that does not end is killed and fails the test.
+/// Waits for a child. On timeout, kills it and fails the test.
 pub(crate) fn ended(child: &mut Child) -> ExitStatus {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     loop {
         if let Some(status) = child.try_wait().unwrap() {
             return status;
@@ -340,13 +343,13 @@ pub(crate) fn ended(child: &mut Child) -> ExitStatus {
         if Instant::now() >= deadline {
             child.kill().unwrap();
             child.wait().unwrap();
-            panic!("the program did not end");
+            panic!("the command did not exit");
         }
-        thread::sleep(LOOK);
+        thread::sleep(POLL_INTERVAL);
     }
 }
 
-/// The exit code; that of the shell for a signal.
+/// The exit code, or 128 plus the signal number, as in a shell.
 pub(crate) fn code(status: ExitStatus) -> i32 {
     use std::os::unix::process::ExitStatusExt as _;
     status.code().unwrap_or_else(|| 128 + status.signal().unwrap_or(0))

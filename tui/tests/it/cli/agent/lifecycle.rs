@@ -1,4 +1,4 @@
-//! Workloads that run under agents, as real processes: who is let in, what is told, and what outlives what.
+//! Agents as real processes: joining, exit reporting, and surviving the driver.
 
 use std::{
     collections::BTreeMap,
@@ -14,9 +14,9 @@ use serde_json::Value;
 use crate::support::world::{World, code, ended, kill, node, until, until_true};
 
 const JOIN: &str = "[group.web.join]\nmode = \"agent\"\n";
-const STAYS: &str = r#"["sleep", "86395"]"#;
+const LONG_RUNNING: &str = r#"["sleep", "86395"]"#;
 
-/// `count` nodes of `command` that join by agents, with these lines of a policy.
+/// A group of `count` nodes that run `command` under an agent, with extra `policy` lines.
 pub(crate) fn web(count: u32, command: &str, policy: &str) -> String {
     format!(
         "[group.web]\ncount = {count}\n{JOIN}\
@@ -25,7 +25,7 @@ pub(crate) fn web(count: u32, command: &str, policy: &str) -> String {
     )
 }
 
-/// The agent of a slot and its workload.
+/// The pids of a slot's agent and workload.
 fn pair(world: &World, slot: &str) -> Option<(i32, i32)> {
     let mut pids = world.alive().remove(slot)?;
     // Oldest first: process ids wrap around, so a probe can have a lower one than the workload.
@@ -50,7 +50,6 @@ pub(crate) fn pairs(world: &World, slots: &[&str]) -> BTreeMap<String, (i32, i32
     slots.iter().map(pair).collect()
 }
 
-/// The environment of a process.
 fn environ(pid: i32) -> BTreeMap<String, String> {
     let bytes = fs::read(format!("/proc/{pid}/environ")).unwrap();
     let text = String::from_utf8(bytes).unwrap();
@@ -59,15 +58,14 @@ fn environ(pid: i32) -> BTreeMap<String, String> {
 }
 
 pub(crate) fn explained(world: &World, slot: &str) -> String {
-    let told = world.expect(0, &["explain", slot, "--file", "FILE"]).out;
-    told.split_whitespace().collect::<Vec<_>>().join(" ")
+    let reported = world.expect(0, &["explain", slot, "--file", "FILE"]).out;
+    reported.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 pub(crate) fn reason(world: &World, slot: &str) -> String {
     node(&world.status(), slot)["reason"].as_str().unwrap_or_default().to_owned()
 }
 
-/// Every file below `dir`.
 fn files(dir: &Path) -> Vec<PathBuf> {
     let mut all = Vec::new();
     for entry in fs::read_dir(dir).unwrap() {
@@ -82,10 +80,11 @@ fn files(dir: &Path) -> Vec<PathBuf> {
     all
 }
 
-/// An agent with another's environment, changed by `change`; gives its exit code and what it said.
+/// Runs an agent with the environment of process `of`, overridden by `change`. Returns its exit
+/// code and output.
 fn impostor(world: &World, of: i32, change: &[(&str, &str)]) -> (i32, String) {
     let mark = world.dir().join("impostor");
-    let said = world.dir().join("impostor.err");
+    let logged = world.dir().join("impostor.err");
     let mut child = Command::new(env!("CARGO_BIN_EXE_levelhead"))
         .args(["agent", "--", "touch"])
         .arg(&mark)
@@ -93,24 +92,24 @@ fn impostor(world: &World, of: i32, change: &[(&str, &str)]) -> (i32, String) {
         .envs(environ(of))
         .envs(change.iter().copied())
         .stdin(Stdio::null())
-        .stderr(fs::File::create(&said).unwrap())
+        .stderr(fs::File::create(&logged).unwrap())
         .spawn()
         .unwrap();
     let status = ended(&mut child);
     assert!(!mark.exists(), "it started its workload");
-    (code(status), fs::read_to_string(said).unwrap())
+    (code(status), fs::read_to_string(logged).unwrap())
 }
 
-/// R57: a node joins once its agent says that the workload runs; its token is in its environment and nowhere else.
+/// A node joins once its agent reports a running workload. The token is only in its environment.
 #[test]
-fn a_node_joins_by_its_agent() {
-    let mut world = World::new(&web(2, STAYS, ""));
+fn node_joins_through_its_agent() {
+    let mut world = World::new(&web(2, LONG_RUNNING, ""));
     world.drive();
     world.until_state("converged");
     let all = pairs(&world, &["web-0", "web-1"]);
-    let told = explained(&world, "web-0");
-    assert!(told.contains("agent of session 1"), "{told}");
-    assert!(!told.contains("agent lost since"), "{told}");
+    let reported = explained(&world, "web-0");
+    assert!(reported.contains("agent of session 1"), "{reported}");
+    assert!(!reported.contains("agent lost since"), "{reported}");
     let events = world.events_of("agent", "web-1");
     assert!(events.iter().any(|event| event["text"] == "the agent joined"), "{events:?}");
     for (agent, workload) in all.values() {
@@ -128,31 +127,34 @@ fn a_node_joins_by_its_agent() {
     assert_eq!(identity.mode() & 0o777, 0o600);
 }
 
-/// A wrong token joins nobody, and a good one joins the first alone that shows it; neither starts anything.
+/// A token is valid only for the first agent that presents it. A rejected agent starts nothing.
 #[test]
-fn a_wrong_or_used_token_never_joins() {
-    let mut world = World::new(&web(2, STAYS, ""));
+fn invalid_or_used_token_is_rejected() {
+    let mut world = World::new(&web(2, LONG_RUNNING, ""));
     world.drive();
     world.until_state("converged");
     let all = pairs(&world, &["web-0", "web-1"]);
     let (agent, _) = all["web-0"];
-    let (exit, said) = impostor(&world, agent, &[]);
-    assert!(exit == 71 && said.contains("the token was used by another agent"), "{exit}: {said}");
+    let (exit, logged) = impostor(&world, agent, &[]);
+    assert!(
+        exit == 71 && logged.contains("the token was used by another agent"),
+        "{exit}: {logged}"
+    );
     let other = environ(all["web-1"].0)["LEVELHEAD_AGENT_TOKEN"].clone();
     for wrong in ["", "00", other.as_str()] {
-        let (exit, said) = impostor(&world, agent, &[("LEVELHEAD_AGENT_TOKEN", wrong)]);
-        assert!(exit == 71 && said.contains("the token is invalid"), "{exit}: {said}");
+        let (exit, logged) = impostor(&world, agent, &[("LEVELHEAD_AGENT_TOKEN", wrong)]);
+        assert!(exit == 71 && logged.contains("the token is invalid"), "{exit}: {logged}");
     }
-    let (exit, said) = impostor(&world, agent, &[("LEVELHEAD_AGENT_CERT", "00")]);
-    assert!(exit == 64 && said.contains("LEVELHEAD_AGENT_CERT"), "{exit}: {said}");
-    assert_eq!(pairs(&world, &["web-0", "web-1"]), all, "who is there stays there");
+    let (exit, logged) = impostor(&world, agent, &[("LEVELHEAD_AGENT_CERT", "00")]);
+    assert!(exit == 64 && logged.contains("LEVELHEAD_AGENT_CERT"), "{exit}: {logged}");
+    assert_eq!(pairs(&world, &["web-0", "web-1"]), all, "the joined agents are unaffected");
     world.until_state("converged");
 }
 
-/// P2: an agent outlives its driver, its workload does not notice, and the next driver knows it.
+/// The workload is unaffected, and the next driver recognises the agent.
 #[test]
-fn an_agent_and_its_workload_outlive_their_driver() {
-    let mut world = World::new(&web(2, STAYS, ""));
+fn agent_and_workload_survive_the_driver() {
+    let mut world = World::new(&web(2, LONG_RUNNING, ""));
     world.drive();
     world.until_state("converged");
     let before = pairs(&world, &["web-0", "web-1"]);
@@ -171,15 +173,14 @@ fn an_agent_and_its_workload_outlive_their_driver() {
     until_true("both joined the new driver", || joined(before["web-0"].0));
     assert_eq!(pairs(&world, &["web-0", "web-1"]), before);
     let (agent, _) = before["web-0"];
-    let (exit, said) = impostor(&world, agent, &[]);
-    assert!(exit == 71 && said.contains("used by another agent"), "{exit}: {said}");
+    let (exit, logged) = impostor(&world, agent, &[]);
+    assert!(exit == 71 && logged.contains("used by another agent"), "{exit}: {logged}");
 }
 
-/// R59: how a workload ended is told as it was, by code or by signal.
 #[test]
-fn the_end_of_a_workload_is_told() {
+fn exit_code_or_signal_is_reported() {
     let restart = "[group.web.policy.restart]\nattempts = 1\n";
-    for (command, said) in [
+    for (command, logged) in [
         (r#"["sh", "-c", "echo last words >&2; sleep 0.3; exit 7"]"#, "7"),
         (r#"["sh", "-c", "echo last words >&2; sleep 0.3; kill -SEGV $$"]"#, "signal 11"),
         (r#"["no-such-program-at-all"]"#, "was not found in PATH"),
@@ -188,14 +189,14 @@ fn the_end_of_a_workload_is_told() {
         world.drive();
         until_true("it failed", || !node(&world.status(), "web-0")["hold"].is_null());
         let why = reason(&world, "web-0");
-        assert!(why.contains(said), "{why}");
-        assert!(why.contains("last words") || said.contains("PATH"), "{why}");
+        assert!(why.contains(logged), "{why}");
+        assert!(why.contains("last words") || logged.contains("PATH"), "{why}");
     }
 }
 
-/// A job that ends while no driver runs is not run twice: its agent keeps the end until a driver wrote it down.
+/// The agent keeps the exit status until a driver has recorded it, so the job does not run twice.
 #[test]
-fn the_end_of_a_job_waits_for_a_driver() {
+fn job_result_is_kept_until_a_driver_returns() {
     let mut world = World::new("");
     let go = world.dir().join("go");
     let runs = world.dir().join("runs");
@@ -220,32 +221,31 @@ fn the_end_of_a_job_waits_for_a_driver() {
     assert_eq!(fs::read_to_string(runs).unwrap(), "x\n");
 }
 
-/// A stop is passed on, and gets its grace; who does not heed it is ended.
+/// A workload that ignores the stop signal is killed after the grace period.
 #[test]
-fn a_stop_is_passed_on_with_its_grace() {
+fn stop_is_forwarded_with_its_grace_period() {
     let mut world = World::new("");
-    let polite = world.dir().join("polite");
+    let trapped = world.dir().join("trapped");
     let command = format!(
         r#"["sh", "-c", "trap 'echo told > {0}; exit 0' TERM; : > {0}; while true; do sleep 0.05; done"]"#,
-        polite.display()
+        trapped.display()
     );
     world.write(&web(1, &command, ""));
     world.drive();
     world.until_state("converged");
-    until_true("it heeds a stop", || polite.exists());
+    until_true("it traps SIGTERM", || trapped.exists());
     world.expect(0, &["scale", "web=0", "--yes", "--file", "FILE"]);
-    assert_eq!(fs::read_to_string(&polite).unwrap(), "told\n");
+    assert_eq!(fs::read_to_string(&trapped).unwrap(), "told\n");
     until_true("nothing is left", || world.alive().is_empty());
     world.write(&web(1, r#"["sh", "-c", "trap '' TERM; while true; do sleep 0.05; done"]"#, ""));
-    until_true("the file is taken up", || world.status()["want"] == 1);
+    until_true("the file is applied", || world.status()["want"] == 1);
     world.until_state("converged");
     world.expect(0, &["scale", "web=0", "--yes", "--file", "FILE"]);
     until_true("nothing is left", || world.alive().is_empty());
 }
 
-/// What the workload leaves behind ends below its agent, which lets it go.
 #[test]
-fn what_a_workload_leaves_behind_is_reaped() {
+fn orphaned_children_are_reaped() {
     let leaves =
         r#"["sh", "-c", "(sh -c 'sleep 0.1 & sleep 0.1 & sleep 0.1 &'); exec sleep 86394"]"#;
     let mut world = World::new(&web(1, leaves, ""));
@@ -261,10 +261,10 @@ fn children(of: i32) -> Vec<i32> {
     text.split_whitespace().map(|pid| pid.parse().unwrap()).collect()
 }
 
-/// An agent that is killed takes no workload with it unseen: the attempt is over, and a fresh one follows.
+/// The old workload must not keep running beside the new attempt.
 #[test]
-fn an_agent_that_is_killed_is_replaced_with_its_workload() {
-    let mut world = World::new(&web(1, STAYS, ""));
+fn killed_agent_is_replaced_with_its_workload() {
+    let mut world = World::new(&web(1, LONG_RUNNING, ""));
     world.drive();
     world.until_state("converged");
     let before = pairs(&world, &["web-0"])["web-0"];
@@ -278,39 +278,39 @@ fn an_agent_that_is_killed_is_replaced_with_its_workload() {
     assert_eq!(world.alive()["web-0"].len(), 2, "nothing of the first is left");
 }
 
-/// R172, C9: what an agent asks counts as any answer; where it is missed, its node is suspect and the driver asks.
+/// While the agent is lost, the node is suspect and the driver runs the probe itself.
 #[test]
-fn an_agent_asks_its_workload() {
+fn agent_runs_probes() {
     let mut world = World::new("");
     let mark = world.dir().join("well");
     let probe = format!(
         "[group.web.policy.probes]\nreadiness = {{ exec = [\"test\", \"-e\", \"{}.{{slot}}\"], interval = \"100ms\", failures = 1 }}\n",
         mark.display()
     );
-    world.write(&web(1, STAYS, &probe));
+    world.write(&web(1, LONG_RUNNING, &probe));
     world.drive();
     let waits = "its readiness probe fails: the command exited with 1";
-    until_true("it is asked, and does not serve", || reason(&world, "web-0").contains(waits));
+    until_true("its readiness probe fails", || reason(&world, "web-0").contains(waits));
     fs::write(format!("{}.web-0", mark.display()), "").unwrap();
     world.until_state("converged");
     let (agent, workload) = pairs(&world, &["web-0"])["web-0"];
     let tell = |signal| kill_process(Pid::from_raw(agent).unwrap(), signal).unwrap();
     tell(Signal::STOP);
-    until_true("it is missed", || explained(&world, "web-0").contains("agent lost since"));
+    until_true("its agent is lost", || explained(&world, "web-0").contains("agent lost since"));
     let json = world.expect(0, &["explain", "web-0", "--file", "FILE", "--json"]).out;
     assert!(json.contains(r#""agent not heard since""#), "JSON keeps the released name: {json}");
     assert!(reason(&world, "web-0").starts_with("suspect"));
     assert_eq!(node(&world.status(), "web-0")["ready"], true, "silence is not failure");
     fs::remove_file(format!("{}.web-0", mark.display())).unwrap();
-    until_true("the driver asks", || reason(&world, "web-0").contains(waits));
+    until_true("the driver runs the probe", || reason(&world, "web-0").contains(waits));
     tell(Signal::CONT);
     until_true("it is back", || !explained(&world, "web-0").contains("agent lost since"));
     assert_eq!(pairs(&world, &["web-0"])["web-0"], (agent, workload));
 }
 
-/// A node of a program of the user's own joins as any other; the program gets the token with the secrets.
+/// The provider program receives the token along with the secrets.
 #[test]
-fn a_node_of_an_exec_provider_joins_by_its_agent() {
+fn exec_provider_node_joins_through_its_agent() {
     if Command::new("python3").arg("--version").output().is_err() {
         crate::skip::missing("python3");
         return;
@@ -322,7 +322,7 @@ fn a_node_of_an_exec_provider_joins_by_its_agent() {
          secrets = true\nagent = \"{}\"\nlisting_period_ms = 200\n",
         env!("CARGO_BIN_EXE_levelhead")
     );
-    let nodes = web(1, STAYS, "").replacen("count", "provider = \"own\"\ncount", 1);
+    let nodes = web(1, LONG_RUNNING, "").replacen("count", "provider = \"own\"\ncount", 1);
     world.write(&(provider + &nodes));
     world.drive();
     world.until_state("converged");

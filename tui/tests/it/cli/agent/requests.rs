@@ -1,4 +1,4 @@
-//! What agents are asked, and what they tell while their workloads run, with real processes.
+//! Probes and log requests that agents serve while their workloads run.
 
 use std::{fs, process::Command};
 
@@ -7,8 +7,8 @@ use rustix::process::{Pid, Signal, kill_process};
 use super::lifecycle::{explained, pairs, reason, web};
 use crate::support::world::{World, code, ended, node, send, until, until_true};
 
-/// The provider of a program of the user's own, whose nodes have the agent; nothing, with its reason, where that cannot be.
-fn own(world: &World) -> Option<String> {
+/// Declares an exec provider whose nodes run the agent. Returns `None` if the test is skipped.
+fn exec_provider(world: &World) -> Option<String> {
     if Command::new("python3").arg("--version").output().is_err() {
         crate::skip::missing("python3");
         return None;
@@ -21,9 +21,9 @@ fn own(world: &World) -> Option<String> {
     ))
 }
 
-/// R172: requests and connections are asked by the agent as commands are, at the ports of the node itself.
+/// The agent runs HTTP and TCP probes against the node's own ports.
 #[test]
-fn an_agent_asks_over_the_network_of_its_node() {
+fn agent_runs_network_probes() {
     let probes = "[group.web.policy.probes]\n\
          startup = { tcp = \"http\", interval = \"100ms\", failures = 100 }\n\
          readiness = { http = \"/\", interval = \"1s\", timeout = \"1s\", failures = 1 }\n";
@@ -33,30 +33,29 @@ fn an_agent_asks_over_the_network_of_its_node() {
     world.drive();
     world.until_state("converged");
     let (agent, workload) = pairs(&world, &["web-0"])["web-0"];
-    let tell = |pid, signal| kill_process(Pid::from_raw(pid).unwrap(), signal).unwrap();
-    tell(workload, Signal::STOP);
+    let signal_agent = |pid, signal| kill_process(Pid::from_raw(pid).unwrap(), signal).unwrap();
+    signal_agent(workload, Signal::STOP);
     let waits = "its readiness probe fails: timed out after 1000 ms";
     until_true("it does not serve", || reason(&world, "web-0").contains(waits));
-    tell(workload, Signal::CONT);
+    signal_agent(workload, Signal::CONT);
     world.until_state("converged");
-    // Whoever asks is the agent: until it is missed nobody else does.
-    tell(agent, Signal::STOP);
-    until_true("it cannot be asked", || {
+    // Only the agent probes the node, until it is considered lost.
+    signal_agent(agent, Signal::STOP);
+    until_true("the probe cannot run", || {
         explained(&world, "web-0").contains("cannot run the probe: its agent is not responding")
     });
     assert_eq!(node(&world.status(), "web-0")["ready"], true, "unknown is not failure");
-    tell(agent, Signal::CONT);
-    until_true("it is asked again", || {
+    signal_agent(agent, Signal::CONT);
+    until_true("the probe runs again", || {
         !explained(&world, "web-0").contains("cannot run the probe")
     });
     assert_eq!(pairs(&world, &["web-0"])["web-0"], (agent, workload));
 }
 
-/// D16: what a provider cannot ask by a command its nodes' agents can, and what they write is shown while they run.
 #[test]
-fn an_agent_asks_and_tells_where_its_provider_does_neither() {
+fn agent_serves_probes_and_logs_when_the_provider_cannot() {
     let mut world = World::new("");
-    let Some(provider) = own(&world) else { return };
+    let Some(provider) = exec_provider(&world) else { return };
     let well = world.dir().join("well");
     let probe = format!(
         "[group.web.policy.probes]\nreadiness = {{ exec = [\"test\", \"-e\", \"{}\"], interval = \"100ms\", failures = 1 }}\n",
@@ -71,10 +70,10 @@ fn an_agent_asks_and_tells_where_its_provider_does_neither() {
     world.write(&(provider + &nodes));
     world.drive();
     let fails = "its readiness probe fails: the command exited with 1";
-    until_true("its agent asks", || reason(&world, "web-0").contains(fails));
+    until_true("its agent runs the probe", || reason(&world, "web-0").contains(fails));
     fs::write(&well, "").unwrap();
     world.until_state("converged");
-    let shown = until("its output is told", || {
+    let shown = until("its output is available", || {
         let shown = world.run(&["logs", "web-0", "--file", "FILE"]);
         (!shown.out.is_empty()).then_some(shown)
     });
@@ -82,9 +81,9 @@ fn an_agent_asks_and_tells_where_its_provider_does_neither() {
     assert!(shown.err.contains("agent of web-0"), "{shown:?}");
     let mut follows = world.spawn("logs", &["logs", "web-0", "--file", "FILE", "--follow"]);
     let followed = || fs::read_to_string(world.dir().join("logs.out")).unwrap_or_default();
-    until_true("what there was is shown", || followed() == "begun by web-0\n");
+    until_true("the existing output is shown", || followed() == "begun by web-0\n");
     fs::write(&more, "one more\nand another\n").unwrap();
-    until_true("what comes is shown, and nothing twice", || {
+    until_true("new output is shown once", || {
         followed() == "begun by web-0\none more\nand another\n"
     });
     send(&follows, Signal::INT);
@@ -93,9 +92,9 @@ fn an_agent_asks_and_tells_where_its_provider_does_neither() {
     until_true("nothing is left", || world.alive().is_empty());
 }
 
-/// P5: an agent leaves a driver alone that is older than one that it has seen, and its workload goes on.
+/// The agent rejects a driver with a lower fence than it has seen, and keeps its workload running.
 #[test]
-fn an_agent_leaves_an_older_driver_alone() {
+fn agent_rejects_a_stale_driver() {
     let mut world = World::new(&web(1, r#"["sleep", "86392"]"#, ""));
     world.drive();
     world.until_state("converged");
@@ -121,7 +120,7 @@ fn an_agent_leaves_an_older_driver_alone() {
     rename("old", "state");
     world.drive();
     let older = "is stale: its fence 2 is lower than 3";
-    until_true("it is left alone", || agent_log(&world, "new").contains(older));
+    until_true("it is left untouched", || agent_log(&world, "new").contains(older));
     assert_eq!(pairs(&world, &["web-0"]), before);
     world.end_driver(Signal::KILL);
     rename("state", "old");
@@ -134,22 +133,21 @@ fn an_agent_leaves_an_older_driver_alone() {
     assert_eq!(pairs(&world, &["web-0"]), before);
 }
 
-/// P7: an agent that cannot reach its driver says so, and the failure of its node quotes it.
 #[test]
-fn an_agent_that_never_joins_is_quoted() {
+fn join_timeout_quotes_the_agent_output() {
     let policy = "restart = { attempts = 1 }\ntimeouts = { bootstrap = \"10s\" }\n";
-    // Nobody listens there.
+    // Nothing listens on this port.
     let address = "[agent]\naddress = \"127.0.0.1:1\"\n";
     let mut world = World::new(&(address.to_owned() + &web(1, r#"["true"]"#, policy)));
     world.drive();
-    until_true("its failure is told", || {
+    until_true("its failure is reported", || {
         let why = world.status()["holds"].to_string();
         why.contains("it did not join in time; last output: ")
             && why.contains("cannot reach the driver: Connection refused")
     });
 }
 
-/// What the agent of the only node wrote, in the state directory that is now called `state`.
+/// The log of the only node's agent, in the state directory currently named `state`.
 fn agent_log(world: &World, state: &str) -> String {
     let places = world.dir().join(state).join("providers/process");
     let leases = fs::read_dir(places).unwrap().map(|entry| entry.unwrap().path());

@@ -1,5 +1,4 @@
-//! An exec provider that lies, stumbles and forgets: nothing is made twice and nothing is destroyed on hearsay
-//! (P1, C1 to C5).
+//! An unreliable exec provider must not cause duplicate creations or unconfirmed deletions.
 
 use std::{collections::BTreeSet, fs, path::PathBuf};
 
@@ -9,14 +8,14 @@ use crate::support::world::{World, node, until, until_true};
 
 const NODES: u32 = 9;
 
-/// A run on a cloud of its own.
+/// A run with its own fake cloud.
 struct Cloud {
     world: World,
     dir: PathBuf,
 }
 
 impl Cloud {
-    /// A cloud without faults, and a file that wants `count` instances of it.
+    /// Creates a healthy cloud and a config file that declares `count` instances.
     fn new(count: u32) -> Self {
         let world = World::new("");
         let dir = world.dir().join("cloud");
@@ -41,7 +40,7 @@ impl Cloud {
         ));
     }
 
-    /// How the cloud misbehaves from now on; at once for the calls that begin later.
+    /// Sets the fault mode for all later calls.
     fn fault(&self, fault: &str) {
         let new = self.dir.join("fault.new");
         fs::write(&new, fault).unwrap();
@@ -55,14 +54,14 @@ impl Cloud {
         calls.lines().filter_map(of).collect()
     }
 
-    /// What the cloud really holds.
+    /// The instances that actually exist.
     fn instances(&self) -> BTreeSet<String> {
         let entries = fs::read_dir(self.dir.join("instances")).unwrap();
         let names = entries.map(|entry| entry.unwrap().file_name().into_string().unwrap());
         names.filter(|name| !name.contains('.')).collect()
     }
 
-    /// Puts an instance into the cloud that no record accounts for.
+    /// Adds an instance that the journal has no record of.
     fn plant(&self, slot: &str, attempt: &str) {
         let at = self.dir.join("instances").join(attempt);
         fs::create_dir(&at).unwrap();
@@ -70,7 +69,7 @@ impl Cloud {
         fs::write(at.join("fence"), "1").unwrap();
     }
 
-    /// Waits for so many more listings that at least `n` began after this call.
+    /// Waits until at least `n` more listings have started.
     fn until_listed(&self, n: usize) {
         let before = self.calls("list-owned").len();
         until_true("it is listed again", || self.calls("list-owned").len() > before + n);
@@ -83,7 +82,7 @@ impl Cloud {
     }
 }
 
-/// Everything up under a driver, with the calls that made it so.
+/// A converged run with a driver.
 fn driven() -> Cloud {
     let mut cloud = Cloud::new(NODES);
     cloud.world.drive();
@@ -93,7 +92,7 @@ fn driven() -> Cloud {
     cloud
 }
 
-/// Nothing was made, destroyed, started or ended since everything was up.
+/// Asserts that nothing was created, destroyed, started or stopped since the run converged.
 fn untouched(cloud: &Cloud, instances: &BTreeSet<String>) {
     assert_eq!(cloud.instances(), *instances);
     assert_eq!(cloud.calls("create-lease").len(), NODES as usize);
@@ -102,9 +101,9 @@ fn untouched(cloud: &Cloud, instances: &BTreeSet<String>) {
     assert_eq!(cloud.calls("destroy-lease"), [""; 0]);
 }
 
-/// A listing that cannot be understood shows nothing: the last state is kept, and the trouble is told (C1).
+/// The last known state is kept, and the provider error is reported.
 #[test]
-fn a_listing_that_makes_no_sense_changes_nothing() {
+fn malformed_listing_changes_nothing() {
     let cloud = driven();
     let instances = cloud.instances();
     for fault in ["bare-list", "html", "half", "exit", "hang"] {
@@ -122,10 +121,10 @@ fn a_listing_that_makes_no_sense_changes_nothing() {
     untouched(&cloud, &instances);
 }
 
-/// Too much is missing at once, and no look by id can say what is true: the group is held, nothing is made or
-/// destroyed, and the hold ends by itself once the listing is whole (C1, D6).
+/// Too many nodes are missing and inspection by id fails. Nothing is created or destroyed, and the
+/// hold clears once the listing is complete.
 #[test]
-fn a_listing_that_lacks_too_much_holds_the_group() {
+fn listing_with_too_many_missing_nodes_holds_the_group() {
     let cloud = driven();
     let instances = cloud.instances();
     for fault in ["nothing", "blind-third"] {
@@ -144,7 +143,7 @@ fn a_listing_that_lacks_too_much_holds_the_group() {
         let view = cloud.world.until_state("converged");
         assert_eq!(view["holds"], Value::Array(Vec::new()));
     }
-    // The same again while every look by id says that the node is there.
+    // Repeat, with inspection by id reporting that each node exists.
     cloud.fault("third");
     cloud.until_listed(4);
     untouched(&cloud, &instances);
@@ -152,12 +151,11 @@ fn a_listing_that_lacks_too_much_holds_the_group() {
     cloud.world.until_state("converged");
     untouched(&cloud, &instances);
     let holds = cloud.world.events_of("hold", "vm");
-    assert!(holds.iter().all(|hold| hold["count"] == 1), "told once each: {holds:?}");
+    assert!(holds.iter().all(|hold| hold["count"] == 1), "each is reported once: {holds:?}");
 }
 
-/// A creation that failed and happened all the same is found and adopted: there is no second one (C2, D7).
 #[test]
-fn a_creation_that_happened_all_the_same_is_adopted() {
+fn failed_creation_that_took_effect_is_adopted() {
     let mut cloud = Cloud::new(3);
     cloud.fault("made-anyway");
     cloud.world.drive();
@@ -169,10 +167,9 @@ fn a_creation_that_happened_all_the_same_is_adopted() {
     }
 }
 
-/// A creation that was reported and never happened is not believed for ever, and not repeated under the same
-/// identity while it may still appear (C2, C3).
+/// The creation is not repeated under the same identity while the instance may still appear.
 #[test]
-fn a_creation_that_never_happened_is_made_good() {
+fn reported_creation_that_never_happened_is_replaced() {
     let mut cloud = Cloud::new(2);
     cloud.fault("made-nothing");
     cloud.world.drive();
@@ -187,9 +184,8 @@ fn a_creation_that_never_happened_is_made_good() {
     assert_eq!(made.into_iter().collect::<Vec<_>>(), ["vm-0", "vm-1"]);
 }
 
-/// A destroy is believed when the absence is seen, and not before (C5, D8).
 #[test]
-fn a_destroy_is_over_when_the_absence_was_seen() {
+fn destroy_completes_only_when_absence_is_confirmed() {
     let mut cloud = Cloud::new(3);
     cloud.world.drive();
     cloud.world.until_state("converged");
@@ -204,7 +200,7 @@ fn a_destroy_is_over_when_the_absence_was_seen() {
     cloud.world.until_state("converged");
     assert_eq!(cloud.instances().len(), 2);
 
-    // A destroy that failed and happened all the same is not repeated for ever.
+    // A destroy that reported failure but took effect is not retried for ever.
     cloud.fault("gone-anyway");
     cloud.want(1);
     until_true("one is left", || {
@@ -216,15 +212,14 @@ fn a_destroy_is_over_when_the_absence_was_seen() {
     assert_eq!(cloud.calls("create-lease").len(), 3);
 }
 
-/// An instance of ours that no record accounts for is told and counted, and never destroyed (C4).
 #[test]
-fn an_orphan_is_told_and_left_alone() {
+fn orphan_is_reported_and_not_destroyed() {
     let mut cloud = Cloud::new(2);
     cloud.world.drive();
     cloud.world.until_state("converged");
     let stray = "00000000-0000-4000-8000-000000000001";
     cloud.plant("vm-7", stray);
-    let orphans = until("the orphan is told", || {
+    let orphans = until("the orphan is reported", || {
         let orphans = cloud.world.status()["orphans"].clone();
         (orphans != Value::Array(Vec::new())).then_some(orphans)
     });
@@ -236,14 +231,13 @@ fn an_orphan_is_told_and_left_alone() {
     let left: Vec<String> = cloud.instances().into_iter().collect();
     assert_eq!(left, [stray]);
     assert!(cloud.calls("destroy-lease").iter().all(|call| !call.contains(stray)));
-    let told = cloud.world.events().into_iter().filter(|e| e["kind"] == "orphan").count();
-    assert_eq!(told, 1);
+    let reported = cloud.world.events().into_iter().filter(|e| e["kind"] == "orphan").count();
+    assert_eq!(reported, 1);
 }
 
-/// A listing may show what there is and say nothing of how it fares: each workload is looked at by its id then, and
-/// its end is noticed (C3).
+/// If a listing omits workload states, each workload is inspected by id.
 #[test]
-fn a_listing_that_says_nothing_of_workloads_hides_no_end() {
+fn exit_is_detected_when_listings_omit_workloads() {
     let cloud = driven();
     cloud.fault("silent");
     cloud.until_listed(1);
@@ -261,9 +255,8 @@ fn a_listing_that_says_nothing_of_workloads_hides_no_end() {
     assert_eq!(cloud.calls("create-lease").len(), NODES as usize + 1);
 }
 
-/// A start that reports success and started nothing never counts as a node that serves (C5).
 #[test]
-fn a_start_that_started_nothing_brings_nothing_up() {
+fn start_without_a_workload_never_becomes_ready() {
     let mut cloud = Cloud::new(1);
     cloud.fault("started-nothing");
     cloud.world.drive();

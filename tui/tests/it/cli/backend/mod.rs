@@ -1,4 +1,4 @@
-//! Backends of providers: their identity, their listings, and the data that passes through them.
+//! Provider backends: their identity, their listings, and the data exchanged with them.
 
 mod account;
 pub(crate) mod exec;

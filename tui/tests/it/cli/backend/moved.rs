@@ -38,7 +38,7 @@ fn other_arguments_are_refused_until_the_leases_are_gone() {
 }
 
 #[test]
-fn the_suggested_command_confirms_a_renamed_backend() {
+fn suggested_command_confirms_a_renamed_backend() {
     let (world, first) = two_nodes();
     let renamed = Account(world.dir().join("renamed"));
     fs::rename(&first.0, &renamed.0).unwrap();
@@ -52,7 +52,7 @@ fn the_suggested_command_confirms_a_renamed_backend() {
 }
 
 #[test]
-fn a_provider_with_leases_keeps_its_name_and_kind() {
+fn provider_with_leases_keeps_its_name_and_kind() {
     let (world, first) = two_nodes();
     let local = "[group.web]\ncount = 2\nprovider = \"cloud\"\nboot.command = [\"true\"]\n";
     let renamed = file("first", "web").replace("cloud", "sky");
@@ -68,7 +68,7 @@ fn a_provider_with_leases_keeps_its_name_and_kind() {
 
 /// This is the situation after a backup was restored into an empty state directory.
 #[test]
-fn the_journal_alone_knows_the_backend_of_each_lease() {
+fn journal_alone_knows_the_backend_of_each_lease() {
     let (world, _first) = two_nodes();
     fs::remove_dir_all(world.state().join("backends")).unwrap();
     let _second = Account::new(&world, "second");
@@ -79,7 +79,7 @@ fn the_journal_alone_knows_the_backend_of_each_lease() {
 }
 
 #[test]
-fn an_equal_backend_id_needs_no_confirmation() {
+fn equal_backend_id_needs_no_confirmation() {
     let world = World::new(&file("first", "web"));
     let first = Account::new(&world, "first");
     first.set("id", "account 1");
@@ -91,7 +91,7 @@ fn an_equal_backend_id_needs_no_confirmation() {
 }
 
 #[test]
-fn a_backend_that_changes_under_a_driver_is_not_believed() {
+fn backend_change_under_a_running_driver_is_refused() {
     let mut world = World::new(&file("current", "web"));
     let [first, second] = ["first", "second"].map(|name| Account::new(&world, name));
     first.set("id", "account-1");

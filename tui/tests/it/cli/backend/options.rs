@@ -1,33 +1,32 @@
-//! The options of providers: a plan is bound to them, an open operation is not (R78, R85).
+//! Provider options are part of a plan's hash, but do not bind an open operation.
 
 use rustix::process::Signal;
 
 use crate::support::world::{World, group, unsettled, until_true};
 
 /// One node at a provider with `options`.
-fn under(options: &str) -> String {
+fn with_options(options: &str) -> String {
     format!("[provider.process]\n{options}\n{}", group("web", 1, r#"["sleep", "86393"]"#))
 }
 
-/// R78, R85: an option that is changed or taken away makes a plan stale; one that is spelled otherwise does not.
+/// Changing or removing an option makes a plan stale. Respelling it does not.
 #[test]
-fn a_plan_is_good_under_its_own_options_alone() {
-    let world = World::new(&under("log_max_bytes = 8192"));
+fn changed_options_make_a_plan_stale() {
+    let world = World::new(&with_options("log_max_bytes = 8192"));
     let shown = world.json(&["plan", "FILE"]);
     let apply = ["apply", "--confirm", shown["hash"].as_str().unwrap(), "FILE"];
     for other in ["log_max_bytes = 8193", ""] {
-        world.write(&under(other));
+        world.write(&with_options(other));
         world.expect(70, &apply);
         assert!(world.leases().is_empty(), "{other}");
     }
-    world.write(&under("log_max_bytes=8_192 # the same"));
+    world.write(&with_options("log_max_bytes=8_192 # the same"));
     world.expect(0, &apply);
 }
 
-/// R78, R82: who makes a plan is no part of what it says of the providers.
 #[test]
-fn options_are_bound_alike_with_a_driver_and_without() {
-    let mut world = World::new(&under("log_max_bytes = 8192"));
+fn options_hash_the_same_with_and_without_a_driver() {
+    let mut world = World::new(&with_options("log_max_bytes = 8192"));
     let bound = |world: &World| {
         world.json(&["plan", "FILE"])["bound"]["capability"].as_str().unwrap().to_owned()
     };
@@ -37,10 +36,10 @@ fn options_are_bound_alike_with_a_driver_and_without() {
     assert_eq!(bound(&world), without);
 }
 
-/// R78: options may be what has to be mended before an operation can end.
+/// The options may need fixing before an operation can finish.
 #[test]
-fn an_open_operation_is_recovered_under_other_options() {
-    let file = |options| unsettled(&under(options));
+fn open_operation_recovers_with_changed_options() {
+    let file = |options| unsettled(&with_options(options));
     let mut world = World::new(&file(""));
     world.drive();
     until_true("the node runs", || world.alive().len() == 1);

@@ -8,7 +8,7 @@ use super::account::{Account, DOWN, UP, file};
 use crate::support::world::{World, node, servers, until_true};
 
 #[test]
-fn a_malformed_listing_entry_does_not_hide_a_lost_machine() {
+fn malformed_listing_entry_does_not_hide_a_lost_machine() {
     let mut world = World::new(&file("first", "web"));
     let account = Account::new(&world, "first");
     account.set("extra", r#"[{"slot": "someone else's machine"}, 7]"#);
@@ -22,7 +22,7 @@ fn a_malformed_listing_entry_does_not_hide_a_lost_machine() {
 }
 
 #[test]
-fn a_foreign_directory_does_not_hide_a_lost_process() {
+fn foreign_directory_does_not_hide_a_lost_process() {
     let mut world = World::new(&servers("web", 2));
     world.expect(0, &UP);
     world.expect(0, &["stop", "web-0", "--file", "FILE", "--yes"]);
@@ -69,7 +69,7 @@ fn identifiers_that_look_like_secrets_are_never_rewritten() {
 }
 
 #[test]
-fn the_program_gets_the_stop_settings_and_can_report_a_kill() {
+fn program_gets_the_stop_settings_and_can_report_a_kill() {
     let settings = "boot.stop_signal = \"INT\"\nboot.stop_target = \"main\"\n\
                     boot.stdin = \"open\"\nboot.user = \"app:web\"\n";
     let world = World::new(&(file("first", "web") + settings));

@@ -46,14 +46,14 @@ fn unguarded(options: &Options, wake: StoreWake) -> Result<Backends, OpenError> 
 fn old_fleet() -> (World, Account) {
     let world = World::new(&file("first", "web"));
     let first = Account::new(&world, "first");
-    let catalogue = ProviderRegistry::new([Arc::new(ExecFactory) as Arc<dyn ProviderFactory>]);
-    let loaded = config::load(&world.file(), &catalogue).unwrap();
+    let registry = ProviderRegistry::new([Arc::new(ExecFactory) as Arc<dyn ProviderFactory>]);
+    let loaded = config::load(&world.file(), &registry).unwrap();
     let options = Options {
         paths: StatePaths::new(world.state()),
         run: loaded.shape.run.clone(),
         uuid: loaded.shape.uuid,
         providers: loaded.providers,
-        catalogue,
+        catalogue: registry,
         base_dir: world.dir().to_owned(),
         secrets: Secrets::default(),
         parallelism: loaded.parallelism,

@@ -1,4 +1,4 @@
-//! Verbs that were said yes to beforehand: they get through however fast the nodes move, in the time that they have.
+//! Commands run with `--yes` succeed while nodes keep changing, and respect `--timeout`.
 
 use std::time::{Duration, Instant};
 
@@ -6,7 +6,7 @@ use rustix::process::Signal;
 
 use crate::support::world::{World, until_true};
 
-/// Nodes that end all the time, and come back at once.
+/// A run whose nodes keep exiting and restarting.
 fn churning() -> World {
     let command = r#"["sh", "-c", "exec sleep 0.$(($$ % 5 + 1))"]"#;
     World::new(&format!(
@@ -16,10 +16,10 @@ fn churning() -> World {
     ))
 }
 
-/// P3: a plan that was consented to unseen is made between two passes, so churn neither delays nor refuses it; and it
-/// is shown what was done where that is not what was shown before.
+/// A pre-approved plan is made between two passes, so churn cannot delay or invalidate it. If it
+/// differs from the preview, the applied plan is printed.
 #[test]
-fn a_yes_gets_through_however_fast_the_nodes_end() {
+fn yes_succeeds_while_nodes_churn() {
     let mut world = churning();
     world.drive();
     let mut instead = 0;
@@ -29,7 +29,7 @@ fn a_yes_gets_through_however_fast_the_nodes_end() {
         assert!(scaled.err.contains("accepted as generation"), "{scaled:?}");
         instead += u32::from(scaled.err.contains("applying this plan instead:\n~ group web"));
     }
-    assert!(instead > 0, "nothing moved, so nothing was shown");
+    assert!(instead > 0, "no plan was superseded, so the test showed nothing");
     world.expect(0, &["restart", "web", "--yes", "--detach", "--file", "FILE"]);
     world.expect(0, &["stop", "web", "--yes", "--file", "FILE"]);
     world.expect(0, &["start", "web", "--yes", "--detach", "--file", "FILE"]);
@@ -38,9 +38,8 @@ fn a_yes_gets_through_however_fast_the_nodes_end() {
     until_true("nothing is left", || world.leases().is_empty());
 }
 
-/// R84: a hash that a person confirmed stands for that plan alone, whatever else would get through.
 #[test]
-fn a_hash_that_a_person_confirmed_is_refused_once_the_nodes_moved() {
+fn confirmed_hash_is_refused_after_nodes_change() {
     let mut world = churning();
     world.drive();
     let dry = world.json(&["scale", "web=3", "--dry-run", "--file", "FILE"]);
@@ -51,19 +50,19 @@ fn a_hash_that_a_person_confirmed_is_refused_once_the_nodes_moved() {
     assert!(refused.err.contains("nothing was changed"), "{refused:?}");
 }
 
-/// A `--timeout` counts from the start of its verb, also while a provider is silent, and what is waited for is told.
+/// `--timeout` counts from the start of the command, even while a provider does not respond.
 #[test]
-fn a_timeout_bounds_the_first_look_as_well() {
+fn timeout_covers_the_initial_inspection() {
     let mut world = World::new(
         "[provider.silent]\nkind = \"exec\"\nprogram = [\"/bin/sh\", \"-c\", \"exec sleep 25\"]\n\
          timeout_ms = 25000\n\
          [group.web]\ncount = 1\nprovider = \"silent\"\n[group.web.boot]\ncommand = [\"serve\"]\n",
     );
-    let late = |world: &World, words: &[&str], told: &str| {
+    let late = |world: &World, words: &[&str], reported: &str| {
         let begun = Instant::now();
         let done = world.expect(75, words);
         assert!(begun.elapsed() < Duration::from_secs(15), "{:?}: {done:?}", begun.elapsed());
-        assert!(done.err.contains(told), "{done:?}");
+        assert!(done.err.contains(reported), "{done:?}");
         assert!(done.err.contains("within --timeout 2s"), "{done:?}");
     };
     let silent = "waiting for a plan (providers to inspect first: ";

@@ -1,5 +1,5 @@
-//! Each verb that changes a run, by hand of its plan: a dry run shows what it would do and changes nothing, and the
-//! hash that it printed does exactly that, once (R84, R85).
+//! Every mutating command has a dry run that changes nothing and prints a hash. That hash applies
+//! exactly the printed plan, once.
 
 use std::fs;
 
@@ -7,47 +7,54 @@ use serde_json::Value;
 
 use super::lifecycle::counters;
 use crate::support::{
-    processes::Census,
+    processes::PidsBySlot,
     world::{World, kill, node, servers, until_true},
 };
 
-/// A job that does its work at once.
+/// A job that completes immediately.
 const SETUP: &str = "[group.setup]\nkind = \"job\"\ncount = 1\n\
                      [group.setup.boot]\ncommand = [\"true\"]\nsettle = \"20ms\"\n";
 
 /// A hash that no plan has.
 const NO_PLAN: &str = "0000000000000000000000000000000000000000000000000000000000000000";
 
-/// What a run amounts to for whoever asks whether something changed.
-fn standing(world: &World) -> (Census, Vec<String>, Option<String>) {
+/// The state that is compared to detect whether a command changed anything.
+fn observable_state(world: &World) -> (PidsBySlot, Vec<String>, Option<String>) {
     let journal = world.state().join("journal.db").exists().then(|| counters(world));
     (world.alive(), world.leases(), journal)
 }
 
-/// Shows `words`, tries a wrong hash, and carries out what was printed; gives the plan.
+/// Dry-runs `words`, tries a wrong hash, then runs the printed command. Returns the plan.
 fn confirmed(world: &World, words: &[&str], file: &[&str]) -> Value {
-    let before = standing(world);
+    let before = observable_state(world);
     let with = |more: &[&'static str]| [words, more, file].concat();
     let plan = world.json(&with(&["--dry-run"]));
     let shown = world.expect(0, &with(&["--dry-run"]));
     let wrong = world.expect(70, &with(&["--confirm", NO_PLAN]));
     assert!(wrong.err.contains("the hash does not match the current plan"), "{wrong:?}");
     let asked = world.expect(71, &with(&[]));
-    assert_eq!(standing(world), before, "{words:?} changed something before it was confirmed");
+    assert_eq!(
+        observable_state(world),
+        before,
+        "{words:?} changed something before it was confirmed"
+    );
 
     let next = shown.out.lines().find_map(|line| line.strip_prefix("next: "));
     let next = next.unwrap_or_else(|| panic!("{words:?} leads on: {shown:?}"));
     let hash = plan["hash"].as_str().unwrap();
     let leads = format!("levelhead {} --confirm {hash} ", words.join(" "));
     assert!(next.starts_with(&leads), "{next} against {leads}");
-    assert!(asked.err.contains(next), "nobody can be asked, and the way on is printed: {asked:?}");
+    assert!(
+        asked.err.contains(next),
+        "without a terminal, the command to confirm is printed: {asked:?}"
+    );
     let done = world.paste(next);
     assert_eq!(done.code, 0, "{next}: {done:?}");
     plan
 }
 
 #[test]
-fn every_verb_shows_its_plan_and_does_what_its_hash_stands_for() {
+fn every_command_applies_the_plan_of_its_dry_run() {
     let world = World::new(&format!("{}{SETUP}", servers("web", 2)));
     let named: &[&str] = &["--file", "FILE"];
     let count = |plan: &Value, what: &str| plan[what].as_u64();
@@ -85,7 +92,7 @@ fn every_verb_shows_its_plan_and_does_what_its_hash_stands_for() {
     assert!(world.alive().is_empty() && world.leases().is_empty());
 }
 
-/// The operations, steps and events of a journal, but for when they were written.
+/// The operations, steps and events in the journal, without timestamps.
 fn journaled(world: &World) -> [Vec<Value>; 3] {
     let timeless = |line: &str| {
         let mut row: Value = serde_json::from_str(line).unwrap();
@@ -103,7 +110,7 @@ fn journaled(world: &World) -> [Vec<Value>; 3] {
     })
 }
 
-/// R87: from the same beginning, `apply` and a confirmed `up` journal the same rows, identities and keys included.
+/// The rows match down to their identities and idempotency keys.
 #[test]
 fn apply_and_up_journal_the_same_rows() {
     let world = World::new(&servers("web", 1));
@@ -119,26 +126,25 @@ fn apply_and_up_journal_the_same_rows() {
     assert_eq!(by_apply, by_up);
 }
 
-/// R86: `plan` and `up --dry-run` show one plan, `up` uses it up for `apply` as well, and none both shows and does.
+/// `plan` and `up --dry-run` print the same plan. Once `up` has applied it, `apply` cannot.
 #[test]
-fn up_is_plan_and_apply_in_one() {
+fn up_combines_plan_and_apply() {
     let world = World::new(&servers("web", 1));
     let shown = world.json(&["up", "--dry-run", "FILE"]);
     assert_eq!(shown, world.json(&["plan", "FILE"]));
     let hash = shown["hash"].as_str().unwrap();
     world.expect(64, &["up", "--dry-run", "--confirm", hash, "FILE"]);
     world.expect(64, &["up", "--confirm", hash, "--yes", "FILE"]);
-    assert!(!world.state().join("journal.db").exists(), "nothing was begun");
+    assert!(!world.state().join("journal.db").exists(), "nothing was started");
     world.expect(0, &["up", "--confirm", hash, "FILE"]);
-    let before = standing(&world);
+    let before = observable_state(&world);
     let again = world.expect(0, &["apply", "--confirm", hash, "FILE"]);
     assert!(again.err.contains("already succeeded"), "{again:?}");
-    assert_eq!(standing(&world), before);
+    assert_eq!(observable_state(&world), before);
 }
 
-/// The same of a run that has a driver: a plan that another change overtook does nothing, of `up` and `down` as well.
 #[test]
-fn what_up_and_down_showed_is_refused_once_something_moved() {
+fn stale_up_and_down_plans_are_refused() {
     let mut world = World::new(&servers("web", 1));
     world.drive();
     world.until_state("converged");
@@ -148,33 +154,33 @@ fn what_up_and_down_showed_is_refused_once_something_moved() {
     let up = hash(&["up", "--dry-run", "FILE"]);
     world.expect(0, &["stop", "web-1", "--yes", "--file", "FILE"]);
     world.until_written();
-    let before = standing(&world);
+    let before = observable_state(&world);
     for words in [["down", "--confirm", &down, "FILE"], ["up", "--confirm", &up, "FILE"]] {
         let refused = world.expect(70, &words);
         assert!(refused.err.contains("the live generation is 3"), "{refused:?}");
     }
-    assert_eq!(standing(&world), before);
+    assert_eq!(observable_state(&world), before);
     world.expect(64, &["down", "--dry-run", "--confirm", &down, "FILE"]);
     world.expect(64, &["down", "--confirm", &down, "--yes", "FILE"]);
-    assert_eq!(standing(&world), before);
+    assert_eq!(observable_state(&world), before);
 }
 
-/// R83: a plan without a look says so, in words and as data; what happened meanwhile is not in it, and it confirms
-/// nothing.
+/// An offline plan is marked as such in text and JSON, ignores later changes, and cannot be
+/// applied.
 #[test]
-fn an_offline_plan_looks_at_nothing_and_says_so() {
+fn offline_plan_inspects_nothing() {
     let world = World::new(&servers("web", 2));
     world.expect(0, &["up", "--yes", "FILE"]);
     kill(world.pids()["web-1"]);
     until_true("the node is gone", || world.alive().len() == 1);
-    let before = standing(&world);
+    let before = observable_state(&world);
     let unseen = world.json(&["plan", "--offline", "FILE"]);
     assert_eq!((&unseen["offline"], &unseen["empty"]), (&Value::Bool(true), &Value::Bool(true)));
     let seen = world.json(&["plan", "FILE"]);
     assert_eq!((&seen["offline"], &seen["empty"]), (&Value::Bool(false), &Value::Bool(false)));
-    let told = world.expect(0, &["plan", "--offline", "FILE"]);
-    assert!(told.out.contains("offline: based on the journal only"), "{told:?}");
-    assert!(!told.out.contains("--confirm"), "{told:?}");
+    let reported = world.expect(0, &["plan", "--offline", "FILE"]);
+    assert!(reported.out.contains("offline: based on the journal only"), "{reported:?}");
+    assert!(!reported.out.contains("--confirm"), "{reported:?}");
     world.write(&servers("web", 3));
     let wider = world.json(&["plan", "--offline", "FILE"]);
     assert_eq!(wider["create"], 1);
@@ -183,5 +189,5 @@ fn an_offline_plan_looks_at_nothing_and_says_so() {
     let refused = world.expect(65, &["apply", "--plan", &kept, "FILE"]);
     assert!(refused.err.contains("made with --offline"), "{refused:?}");
     world.expect(64, &["plan", "--offline", "--attach", "nowhere.sock", "FILE"]);
-    assert_eq!(standing(&world), before);
+    assert_eq!(observable_state(&world), before);
 }

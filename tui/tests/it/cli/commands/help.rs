@@ -1,4 +1,4 @@
-//! Help that teaches: what to do next in a directory, and the manual pages.
+//! Next-step suggestions, manual pages and shell completion.
 
 use std::{fs, process::Command};
 
@@ -6,9 +6,9 @@ use rustix::process::Signal;
 
 use crate::support::world::{World, servers};
 
-/// `levelhead` alone leads from an empty directory to a run that is kept, one step after the other.
+/// Running `levelhead` alone leads step by step from an empty directory to a supervised run.
 #[test]
-fn the_bare_program_says_what_to_do_next() {
+fn no_arguments_suggests_the_next_step() {
     let mut world = World::new(&servers("web", 1));
     let next = |world: &World| world.expect(0, &[]).out;
     let text = fs::read_to_string(world.file()).unwrap();
@@ -18,7 +18,7 @@ fn the_bare_program_says_what_to_do_next() {
     assert!(next(&world).contains("levelhead validate"), "{}", next(&world));
     world.write_raw(&text);
     assert!(next(&world).contains("levelhead up cluster.toml"), "{}", next(&world));
-    assert!(!world.state().join("journal.db").exists(), "to look changes nothing");
+    assert!(!world.state().join("journal.db").exists(), "the suggestion writes nothing");
     world.drive();
     world.until_state("converged");
     let kept = next(&world);
@@ -28,23 +28,23 @@ fn the_bare_program_says_what_to_do_next() {
 }
 
 #[test]
-fn help_and_version_are_verbs() {
+fn help_and_version_are_subcommands() {
     let world = World::new("");
     let out = |words: &[&str]| world.expect(0, words).out;
     assert_eq!(out(&["version"]), out(&["--version"]));
     assert_eq!(out(&["help"]), out(&["-h"]));
     assert_eq!(out(&["help", "token", "add"]), out(&["token", "add", "--help"]));
     world.expect(64, &["help", "no-such-verb"]);
-    // After a verb, these words are still file names.
+    // After a subcommand, these words are still file names.
     for name in ["help", "version"] {
         out(&["init", name]);
         assert!(out(&["validate", name]).contains("is valid"));
     }
 }
 
-/// There is a page for the whole and for each verb that is to be known, and `man` can read it.
+/// The program and each visible subcommand have a page that `man` can render.
 #[test]
-fn every_verb_has_a_manual_page() {
+fn every_command_has_a_manual_page() {
     let world = World::new("");
     let page = world.expect(0, &["man"]).out;
     assert!(page.contains(".TH levelhead 1"), "{page}");
@@ -64,9 +64,9 @@ fn every_verb_has_a_manual_page() {
     }
 }
 
-/// A shell completes with the names that the run has now; where there is no bash, that much is not shown.
+/// The completion itself is tested only if bash is installed.
 #[test]
-fn a_shell_completes_live_names() {
+fn shell_completes_live_names() {
     let mut world = World::new(&servers("web", 2));
     world.drive();
     world.until_state("converged");
@@ -77,7 +77,7 @@ fn a_shell_completes_live_names() {
     for shell in ["bash", "zsh", "fish"] {
         let script = world.expect(0, &["completions", shell]).out;
         assert!(script.contains("levelhead names"), "{shell}");
-        // What the help hides is not offered.
+        // Hidden commands are not offered.
         for hidden in ["a tiny HTTP page", "names for shell completion", "fixture"] {
             assert!(!script.contains(hidden), "{shell} offers {hidden}");
         }
@@ -106,14 +106,14 @@ fn a_shell_completes_live_names() {
             crate::skip::missing("bash");
             return;
         };
-        let said = String::from_utf8_lossy(&output.stdout).into_owned();
-        assert!(said.contains(wanted), "{typed}: {said} {output:?}");
+        let printed_text = String::from_utf8_lossy(&output.stdout).into_owned();
+        assert!(printed_text.contains(wanted), "{typed}: {printed_text} {output:?}");
     }
 }
 
-/// The verb says which names are offered, whatever options and names stand around it.
+/// The subcommand selects the completions, regardless of surrounding options and names.
 #[test]
-fn bash_asks_for_the_names_that_the_verb_takes() {
+fn bash_completes_the_names_that_the_command_takes() {
     let world = World::new("");
     let script = world.dir().join("live.bash");
     fs::write(&script, world.expect(0, &["completions", "bash"]).out).unwrap();

@@ -1,4 +1,5 @@
-//! Wrong words and wrong files: the documented exit code, the place of the fault, and nothing done.
+//! Invalid arguments and files give the documented exit code and error location, and change
+//! nothing.
 
 use serde_json::Value;
 
@@ -9,9 +10,8 @@ fn error(done: &Done) -> Value {
     serde_json::from_str::<Value>(line).unwrap()["error"].clone()
 }
 
-/// A file that is not valid is refused with line and column of each fault.
 #[test]
-fn a_bad_file_is_refused_with_the_place_of_its_faults() {
+fn invalid_file_is_refused_with_line_and_column() {
     let world =
         World::new("[group.web]\ncount = \"many\"\n[group.web.boot]\ncomand = [\"true\"]\n");
     let refused = world.expect(65, &["validate", "FILE"]);
@@ -25,9 +25,8 @@ fn a_bad_file_is_refused_with_the_place_of_its_faults() {
     assert!(!world.state().exists(), "nothing is written for a file that is not valid");
 }
 
-/// R80: a plan that was kept is done as it was shown, and refused if a byte of it was changed; nothing is written.
 #[test]
-fn a_kept_plan_is_done_and_a_changed_one_refused() {
+fn saved_plan_applies_unless_it_was_edited() {
     let world = World::new(&servers("web", 2));
     let kept = world.expect(0, &["plan", "FILE", "--json"]).out;
     let file = world.file().with_file_name("plan.json");
@@ -57,7 +56,7 @@ fn a_kept_plan_is_done_and_a_changed_one_refused() {
     let text = world.expect(0, &["status", "FILE", "--fixture"]).out;
     let lines = text.lines().filter(|line| line.starts_with("web-") && line.contains("lease="));
     assert_eq!(lines.count(), 2, "a line per slot: {text}");
-    // R106: done again it changes nothing, and once something else was declared it is used up.
+    // Reapplying the plan is a no-op. After another change, it is refused.
     let again = world.expect(0, &["apply", "FILE", "--plan", path]);
     assert!(again.err.contains("already succeeded"), "{again:?}");
     world.expect(0, &["down", "--yes", "FILE"]);
@@ -65,9 +64,8 @@ fn a_kept_plan_is_done_and_a_changed_one_refused() {
     assert!(world.pids().is_empty());
 }
 
-/// What cannot be read is told as such, and broken syntax hides no fault in silence.
 #[test]
-fn what_the_next_look_may_find_is_said() {
+fn syntax_error_warns_that_it_may_hide_others() {
     let world = World::new("[group.web]\ncount = \n");
     let broken = world.expect(65, &["validate", "FILE"]);
     assert!(broken.err.contains("may hide others"), "{broken:?}");
@@ -76,16 +74,15 @@ fn what_the_next_look_may_find_is_said() {
     assert!(gone.err.contains("next: `levelhead init"), "{gone:?}");
 }
 
-/// A run that was never driven has no events, and that is no fault.
 #[test]
-fn a_run_without_a_journal_has_no_events() {
+fn run_without_a_journal_has_no_events() {
     let world = World::new(&servers("web", 1));
     assert_eq!(world.expect(0, &["events", "FILE"]).out, "");
 }
 
-/// With `--json` stderr is one object, also where a plan was made before the failure.
+/// With `--json`, stderr is one object even if a plan was made before the failure.
 #[test]
-fn a_failure_is_one_object_for_programs() {
+fn json_failure_is_one_object() {
     let world = World::new(&servers("web", 1));
     for words in [&["up", "FILE", "--json"][..], &["driver", "gone.toml", "--log-format", "json"]] {
         let refused = world.run(words);
@@ -94,24 +91,23 @@ fn a_failure_is_one_object_for_programs() {
     }
 }
 
-/// A file that is gone hides neither its driver nor what it says of it.
 #[test]
-fn a_file_that_is_gone_does_not_hide_its_run() {
+fn deleted_config_file_does_not_hide_its_run() {
     let mut world = World::new(&servers("web", 1));
     world.drive();
     world.until_state("converged");
     std::fs::remove_file(world.file()).unwrap();
-    let told = || world.run(&["status", "FILE", "--json"]);
+    let reported = || world.run(&["status", "FILE", "--json"]);
     crate::support::world::until_true("the driver noticed it", || {
-        let view: Value = serde_json::from_str(&told().out).unwrap_or_default();
+        let view: Value = serde_json::from_str(&reported().out).unwrap_or_default();
         view["driver"].is_object() && view["file"]["problem"].is_string()
     });
     world.write(&servers("web", 1));
 }
 
-/// Words that make no sense, files that are not there, groups that nobody declared.
+/// Covers invalid arguments, missing files and unknown groups.
 #[test]
-fn what_makes_no_sense_has_its_exit_code() {
+fn invalid_input_has_its_documented_exit_code() {
     let world = World::new(&servers("web", 1));
     world.expect(64, &["fly"]);
     world.expect(64, &["up", "--no-such-option", "FILE"]);
@@ -130,12 +126,11 @@ fn what_makes_no_sense_has_its_exit_code() {
     assert!(unknown.err.contains("wbe") && unknown.err.contains("web"), "{unknown:?}");
     assert_eq!(world.pids(), pids);
     world.expect(71, &["down", "FILE"]);
-    assert_eq!(world.pids(), pids, "nobody could be asked, so nothing was done");
+    assert_eq!(world.pids(), pids, "nothing changes without confirmation");
 }
 
-/// Whatever speaks JSON gives one document, on success and on failure.
 #[test]
-fn every_json_form_can_be_read() {
+fn json_output_is_always_one_document() {
     let world = World::new(&servers("web", 1));
     assert_eq!(world.json(&["plan", "FILE"])["create"], 1);
     assert_eq!(world.json(&["up", "--yes", "FILE"])["state"], "converged");

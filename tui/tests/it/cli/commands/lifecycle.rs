@@ -1,4 +1,4 @@
-//! The life of a run: up, again, other counts, another command, down; on real processes.
+//! The life cycle of a run: up, scale, update and down.
 
 use std::{
     collections::BTreeMap,
@@ -14,7 +14,7 @@ use serde_json::Value;
 
 use crate::support::world::{World, group, node, servers, until, until_true};
 
-/// Everything that a journal counts, but the fence, which rises with each owner.
+/// The journal's counters, except the fence, which rises with each driver.
 pub(crate) fn counters(world: &World) -> String {
     let found = Reader::open(world.state()).unwrap().recovered().unwrap();
     let generation = found.shape.as_ref().map(|row| row.shape.generation);
@@ -39,13 +39,13 @@ fn slots(pids: &BTreeMap<String, i32>) -> Vec<&str> {
     pids.keys().map(String::as_str).collect()
 }
 
-/// The shipped example comes up, stays as it is when asked again (R73), and goes without a trace (D8).
+/// A second `up` changes nothing, and `down` leaves nothing behind.
 #[test]
-fn the_example_comes_up_once_and_goes_without_a_trace() {
+fn example_comes_up_idempotently_and_goes_down_cleanly() {
     let world = World::new("");
     let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("../examples/local.toml");
     let example = fs::read_to_string(example).unwrap();
-    // Of its own: an identity, and nodes that do not become stable while the test looks.
+    // Use a unique UUID, and keep nodes from becoming stable during the test.
     let text = example.replace("6c1f3a52-8f0b-4b9e-9d4e-2a7c51e0d9b4", world.uuid());
     assert_eq!(text.matches(world.uuid()).count(), 1);
     let stable = |group: &str| format!("[group.{group}.policy]\nstable = \"30m\"\n");
@@ -72,9 +72,8 @@ fn the_example_comes_up_once_and_goes_without_a_trace() {
     assert!(listening.is_empty(), "{listening:?} still listen");
 }
 
-/// More nodes take the next indices, fewer take away the highest, and the others are not touched (D9).
 #[test]
-fn counts_grow_and_shrink_at_the_high_end() {
+fn scaling_adds_and_removes_the_highest_indices() {
     let world = World::new(&servers("web", 3));
     world.expect(0, &["up", "--yes", "FILE"]);
     let three = world.pids();
@@ -90,9 +89,9 @@ fn counts_grow_and_shrink_at_the_high_end() {
     assert!(two.iter().all(|(slot, pid)| five[slot] == *pid), "{five:?} {two:?}");
 }
 
-/// Another command replaces each node, and at no instant has a slot two processes (D10).
+/// A slot never has two processes at once.
 #[test]
-fn another_command_replaces_each_node_without_an_overlap() {
+fn changed_command_replaces_nodes_without_overlap() {
     let world = World::new(&servers("web", 3));
     world.expect(0, &["up", "--yes", "FILE"]);
     let before = world.pids();

@@ -1,12 +1,11 @@
-//! A person's own settings, and the console as numbered questions.
+//! User settings, and the accessible console with its numbered menus.
 
 use std::{fs, io::Write as _, process::Stdio};
 
 use crate::support::world::{World, code, ended, servers, until_true};
 
-/// A key that cannot be bound so is refused with its place, before anything is begun.
 #[test]
-fn settings_that_make_no_sense_are_refused_at_their_place() {
+fn invalid_settings_are_refused_with_their_location() {
     let world = World::new(&servers("web", 1));
     let path = world.dir().join("mine.toml");
     let named = path.display().to_string();
@@ -30,9 +29,9 @@ fn settings_that_make_no_sense_are_refused_at_their_place() {
     assert!(gone.err.contains("config path"), "{gone:?}");
 }
 
-/// What counts is shown with where it comes from; without a file that is the table of the program.
+/// Without a settings file, the built-in defaults are shown.
 #[test]
-fn settings_are_shown_with_where_they_come_from() {
+fn settings_are_shown_with_their_source() {
     let world = World::new(&servers("web", 1));
     let usual = world.expect(0, &["config", "path"]).out;
     assert!(usual.trim().ends_with("levelhead/config.toml"), "{usual}");
@@ -43,14 +42,14 @@ fn settings_are_shown_with_where_they_come_from() {
     let shown = world.expect(0, &["config", "show", "--config", &path.display().to_string()]).out;
     let line = shown.lines().find(|line| line.starts_with("problems")).unwrap();
     assert!(line.contains("[\"z\", \"Ctrl-P\"]") && line.ends_with("mine.toml:2"), "{line}");
-    // What is shown can be written back as it is.
+    // The output is itself a valid settings file.
     fs::write(&path, &shown).unwrap();
     world.expect(0, &["config", "show", "--config", &path.display().to_string()]);
 }
 
-/// Every change is led to by numbers, planned, shown, and confirmed by as much as it asks for.
+/// Each change is chosen by number, planned, shown and confirmed.
 #[test]
-fn an_accessible_console_asks_by_numbers() {
+fn accessible_console_uses_numbered_menus() {
     let world = World::new(&servers("web", 2));
     let file = |name: &str| fs::File::create(world.dir().join(name)).unwrap();
     let mut console = world.command(&["console", "--accessible", "FILE"]);

@@ -1,4 +1,5 @@
-//! Stop, start, restart, rm and run on real processes: each shown, confirmed by a hash, and kept across drivers.
+//! `stop`, `start`, `restart`, `rm` and `run`: each is planned, confirmed, and survives a driver
+//! restart.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -26,8 +27,8 @@ fn ports(view: &Value) -> BTreeMap<String, String> {
     nodes.map(|node| (text(&node["slot"]), text(&node["endpoint"]))).collect()
 }
 
-/// The most nodes that were without their workload at a time, as the journal tells it.
-fn most_away(world: &World) -> usize {
+/// The largest number of workloads that were down at once, according to the journal.
+fn max_unavailable(world: &World) -> usize {
     let mut away = BTreeSet::new();
     let mut most = 0;
     for event in world.events() {
@@ -42,16 +43,16 @@ fn most_away(world: &World) -> usize {
     most
 }
 
-/// A stopped group keeps leases and ports, rests as it is wanted, also under another driver, and starts again on them.
+/// A stopped group keeps its leases and ports, also across drivers.
 #[test]
-fn a_stopped_group_rests_until_it_is_started() {
+fn stopped_group_stays_stopped_until_started() {
     let mut world = World::new(&servers("web", 2));
     world.expect(0, &["up", "--yes", "FILE"]);
     let (ports_before, leases) = (ports(&world.status()), world.leases());
 
     let shown = world.json(&["stop", "web", "--dry-run", "--file", "FILE"]);
     assert_eq!((shown["stop"].as_u64(), shown["steps"].as_array().unwrap().len()), (Some(2), 2));
-    assert_eq!(world.alive().len(), 2, "a dry run changes nothing (R84)");
+    assert_eq!(world.alive().len(), 2, "a dry run changes nothing");
     let hash = shown["hash"].as_str().unwrap();
     world.expect(0, &["stop", "web", "--confirm", hash, "--file", "FILE"]);
     assert!(world.alive().is_empty());
@@ -59,16 +60,16 @@ fn a_stopped_group_rests_until_it_is_started() {
     let again = world.expect(0, &["stop", "web", "--confirm", hash, "--file", "FILE"]);
     assert!(again.err.contains("already succeeded"), "{again:?}");
 
-    // Live edits survive drivers (D14): nothing is started by one that comes later.
+    // Live edits survive a driver restart, so the new driver starts nothing.
     world.drive();
     let view = world.until_state("converged");
     assert_eq!(node(&view, "web-0")["stage"], "endpoint-known");
     assert_eq!(node(&view, "web-0")["reason"], "stopped on request");
     assert_eq!((view["groups"][0]["off"].as_u64(), view["want"].as_u64()), (Some(2), Some(0)));
-    let told = world.expect(0, &["status", "FILE"]).out;
+    let reported = world.expect(0, &["status", "FILE"]).out;
     assert!(
-        told.contains("web: 0 stopped in ") && told.contains(", 2 stopped live"),
-        "the loser is named: {told}"
+        reported.contains("web: 0 stopped in ") && reported.contains(", 2 stopped live"),
+        "the loser is named: {reported}"
     );
     assert!(world.alive().is_empty());
     world.expect(0, &["start", "web-1", "--yes", "--file", "FILE"]);
@@ -81,14 +82,13 @@ fn a_stopped_group_rests_until_it_is_started() {
     assert!(["web-0", "web-1"].iter().all(|slot| node(&view, slot)["attempt"] == 1), "{view}");
 }
 
-/// A restart ends and starts one node after another on its own lease, while every other one runs.
 #[test]
-fn a_restart_is_one_after_another() {
+fn restart_handles_one_node_at_a_time() {
     let world = World::new(&servers("web", 3));
     world.expect(0, &["up", "--yes", "FILE"]);
     let (before, leases) = (world.pids(), world.leases());
     world.expect(0, &["restart", "web", "--yes", "--file", "FILE"]);
-    assert_eq!(most_away(&world), 1, "one at a time");
+    assert_eq!(max_unavailable(&world), 1, "one at a time");
     let after = world.pids();
     assert!(before.iter().all(|(slot, pid)| after[slot] != *pid), "{before:?} {after:?}");
     assert_eq!(world.leases(), leases);
@@ -99,19 +99,18 @@ fn a_restart_is_one_after_another() {
         after.iter().filter(|(s, pid)| now[*s] != **pid).map(|(s, _)| s).collect();
     assert_eq!(changed, ["web-1"]);
     let up = world.expect(0, &["up", "--yes", "FILE"]);
-    assert_eq!(world.pids(), now, "applying the file begins nothing anew: {up:?}");
+    assert_eq!(world.pids(), now, "applying the file restarts nothing: {up:?}");
 }
 
-/// A driver that is killed in the middle of a restart leaves it to the next one: each node begins anew once, and none
-/// twice at a time (R102).
+/// The next driver finishes the restart. Each node restarts once, one at a time.
 #[test]
-fn a_restart_outlives_its_driver() {
+fn restart_survives_a_killed_driver() {
     let mut world = World::new(&servers("web", 3));
     world.drive();
     world.until_state("converged");
     let before = world.pids();
     world.expect(0, &["restart", "web", "--yes", "--detach", "--file", "FILE"]);
-    until_true("the first has begun anew", || {
+    until_true("the first node has restarted", || {
         world.alive().get("web-0").is_some_and(|pids| !pids.contains(&before["web-0"]))
     });
     world.end_driver(Signal::KILL);
@@ -122,9 +121,8 @@ fn a_restart_outlives_its_driver() {
     assert!(before.iter().all(|(slot, pid)| after[slot] != *pid), "{before:?} {after:?}");
 }
 
-/// `rm` takes a group away, live; the file still has it, and `up` brings it back.
 #[test]
-fn a_removed_group_is_gone_until_the_file_is_applied() {
+fn removed_group_returns_when_the_file_is_applied() {
     let world = World::new(&format!("{}{}", servers("web", 1), servers("api", 2)));
     world.expect(0, &["up", "--yes", "FILE"]);
     let before = world.pids();
@@ -152,9 +150,9 @@ fn a_removed_group_is_gone_until_the_file_is_applied() {
     }
 }
 
-/// A job that exits with 0 completes its node; nothing runs it again until someone asks, and then as a fresh attempt.
+/// A job that exits with 0 is complete. Running it again uses a new attempt.
 #[test]
-fn a_job_completes_and_runs_again_when_asked() {
+fn completed_job_reruns_only_on_request() {
     let mut world = World::new(&job("setup", "echo ran >> ../../../../../count"));
     let ran = |world: &World| {
         fs::read_to_string(world.dir().join("count")).unwrap_or_default().lines().count()
@@ -172,7 +170,7 @@ fn a_job_completes_and_runs_again_when_asked() {
     world.expect(0, &["up", "--yes", "FILE"]);
     world.drive();
     world.until_state("converged");
-    assert_eq!(ran(&world), 1, "what is done stays done");
+    assert_eq!(ran(&world), 1, "a completed job is not rerun");
 
     world.expect(0, &["run", "setup", "--yes", "--file", "FILE"]);
     assert_eq!(ran(&world), 2);
@@ -180,9 +178,9 @@ fn a_job_completes_and_runs_again_when_asked() {
     assert!(world.alive().is_empty());
 }
 
-/// A job that takes long is under way, also once its node counts as stable: who waits for it comes up at its end.
+/// A job stays in progress past its stable interval, and its dependents start when it completes.
 #[test]
-fn a_long_job_is_waited_for() {
+fn dependents_wait_for_a_long_job() {
     let setup = job("setup", "sleep 1").replace("30m", "100ms");
     let web = servers("web", 1).replacen('\n', "\nafter = { setup = \"completed\" }\n", 1);
     let world = World::new(&format!("{setup}{web}"));
@@ -191,9 +189,9 @@ fn a_long_job_is_waited_for() {
     assert_eq!(world.pids().keys().collect::<Vec<_>>(), ["web-0"]);
 }
 
-/// A job that fails is tried as often as its policy allows and then held; mended, it completes.
+/// The job is retried up to its limit and then held. It completes once it is fixed.
 #[test]
-fn a_job_that_fails_is_held() {
+fn failing_job_is_held() {
     let world = World::new(&job("setup", "exit 3"));
     let up = world.expect(72, &["up", "--yes", "FILE"]);
     let view = world.status();
@@ -208,9 +206,9 @@ fn a_job_that_fails_is_held() {
     assert_eq!(node(&world.status(), "setup-0")["completed"], true);
 }
 
-/// A job whose end nobody saw is held with its lease, and a release lets it run again (clarification 11).
+/// The job keeps its lease while it is held, and a release runs it again.
 #[test]
-fn a_job_whose_end_nobody_saw_is_held() {
+fn job_with_unknown_exit_status_is_held() {
     let mut world =
         World::new(&job("setup", "until [ -e ../../../../../go ]; do sleep 0.05; done"));
     world.drive();

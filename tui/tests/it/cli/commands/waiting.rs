@@ -1,5 +1,5 @@
-//! When waiting is over: verbs end when only a person can lead on, name what is not there, and print commands that
-//! work as they stand (P6, P7).
+//! Commands stop waiting when an operator must act. They list the outstanding work and suggest
+//! commands that can be pasted.
 
 use serde_json::Value;
 
@@ -15,7 +15,7 @@ fn web(command: &str, update: &str) -> String {
 
 /// A run whose update is paused after its first node.
 fn paused() -> World {
-    // The second node waits for longer than the pause can take to arrive.
+    // Delay the second node long enough for the pause to arrive.
     let slowly = "observation = \"4m\"\n";
     let mut world = World::new(&web(BEFORE, slowly));
     world.drive();
@@ -33,19 +33,19 @@ fn paused() -> World {
     world
 }
 
-/// The commands that were printed to go on with, as they stand.
+/// The suggested `next:` commands in the output.
 fn printed(done: &Done) -> Vec<String> {
     let next = |line: &str| line.strip_prefix("next: ").map(str::to_owned);
     done.err.lines().chain(done.out.lines()).filter_map(next).collect()
 }
 
-/// 72: a verb that waits for a paused update ends, names what is not there, and its command lets the update go on.
+/// The command exits with 72, lists the outstanding nodes, and suggests how to resume.
 #[test]
-fn a_verb_does_not_wait_for_a_paused_update() {
+fn command_does_not_wait_for_a_paused_update() {
     let world = paused();
     let up = world.expect(72, &["up", "--yes", "--timeout", "80s", "FILE"]);
-    let told = "outstanding: web-1 and 1 more: outdated; the update is paused";
-    assert!(up.err.contains(told), "{up:?}");
+    let reported = "outstanding: web-1 and 1 more: outdated; the update is paused";
+    assert!(up.err.contains(reported), "{up:?}");
     let next = printed(&up);
     assert!(next[0].starts_with("levelhead update web --resume --file "), "{next:?}");
     let plan = world.expect(0, &["plan", "FILE"]);
@@ -55,9 +55,9 @@ fn a_verb_does_not_wait_for_a_paused_update() {
     assert!(node(&world.status(), "web-2")["attempt"] == 2);
 }
 
-/// R175: a node that is restarted in a pause keeps its attempt and its revision, and the plan says so before.
+/// The node keeps its attempt and revision, and the plan says so.
 #[test]
-fn a_restart_in_a_pause_keeps_the_revision() {
+fn restart_during_a_pause_keeps_the_revision() {
     let world = paused();
     let (view, pids) = (world.status(), world.pids());
     let rows = |view: &Value| node(view, "web-2")["attempt"].clone();
@@ -72,9 +72,9 @@ fn a_restart_in_a_pause_keeps_the_revision() {
     assert!(way_out.contains("--state-dir") && way_out.contains("--file"), "{explained}");
 }
 
-/// A pause fails no verb that did all that it was asked for, and is named all the same.
+/// The pause is mentioned, but does not fail a command that finished its own work.
 #[test]
-fn a_stop_and_a_start_in_a_pause_are_done() {
+fn stop_and_start_succeed_during_a_pause() {
     let world = paused();
     for verb in ["stop", "start"] {
         let done = world.expect(0, &[verb, "web", "--yes", "--file", "FILE"]);
@@ -82,10 +82,10 @@ fn a_stop_and_a_start_in_a_pause_are_done() {
     }
 }
 
-/// P6: a stalled update bars neither fewer nodes nor a stop, and the way out that is printed works as it stands.
+/// Scaling down and stopping still work, and so does the suggested command.
 #[test]
-fn a_stalled_update_bars_only_itself() {
-    // No other node gives way to one that counts as ready until its end is noticed.
+fn stalled_update_blocks_no_other_change() {
+    // A node counts as ready until its exit is noticed. Do not replace another node in that time.
     let update = "on_failure = \"hold\"\nobservation = \"4m\"\n";
     let mut world = World::new(&web(BEFORE, update));
     world.drive();
@@ -101,11 +101,11 @@ fn a_stalled_update_bars_only_itself() {
     until_true("it rests", || node(&world.status(), "web-1")["stage"] == "endpoint-known");
     world.expect(72, &["scale", "web=2", "--yes", "--file", "FILE"]);
     until_true("one node is gone", || node(&world.status(), "web-2").is_null());
-    let next = until("the way out is printed", || {
+    let next = until("the release command is printed", || {
         let up = world.run(&["start", "web-1", "--yes", "--file", "FILE"]);
         printed(&up).into_iter().find(|next| next.starts_with("levelhead release web --confirm"))
     });
-    // A hash that confirms something else is answered with the command that does it, whole.
+    // A wrong hash is answered with the complete correct command.
     let wrong = "0".repeat(64);
     let stale = world.expect(70, &["release", "web", "--confirm", &wrong, "--file", "FILE"]);
     assert!(stale.err.contains(&next), "{next}: {stale:?}");
@@ -114,9 +114,8 @@ fn a_stalled_update_bars_only_itself() {
     assert!(pasted.out.contains("released web"), "{pasted:?}");
 }
 
-/// After a rollback the file says something else than what runs, and `status` says so.
 #[test]
-fn after_a_rollback_the_file_differs() {
+fn status_shows_that_the_file_differs_after_a_rollback() {
     let world = World::new(&web(BEFORE, "max_surge = 1\n"));
     world.expect(0, &["up", "--yes", "FILE"]);
     assert_eq!(world.status()["file"]["revised"], Value::Array(Vec::new()));
@@ -131,9 +130,9 @@ fn after_a_rollback_the_file_differs() {
     assert!(explained.err.contains("no driver is running"), "{explained:?}");
 }
 
-/// A verb on a group that is not there lists those that are; a job that is switched off is not run silently.
+/// An unknown group lists the existing ones. Running a stopped job suggests `start`.
 #[test]
-fn what_cannot_be_done_says_what_can() {
+fn refusals_suggest_an_alternative() {
     let job = "[group.setup]\ncount = 1\nkind = \"job\"\npower = \"off\"\n\
                [group.setup.boot]\ncommand = [\"true\"]\n";
     let world = World::new(&format!("{}{job}", group("web", 1, BEFORE)));
@@ -145,9 +144,10 @@ fn what_cannot_be_done_says_what_can() {
     assert!(off.err.contains("`levelhead start setup --file "), "{off:?}");
 }
 
-/// R84, R175: `resume` and `rollback` are shown and confirmed as their flags of `update` are; a pause has no timer.
+/// `resume` and `rollback` are planned and confirmed like the flags of `update`. A pause never
+/// expires.
 #[test]
-fn resume_and_rollback_are_verbs() {
+fn resume_and_rollback_are_subcommands() {
     let world = paused();
     world.until_state("held");
     assert!(node(&world.status(), "web-2")["due"].is_null());
@@ -161,14 +161,13 @@ fn resume_and_rollback_are_verbs() {
     assert!(over.err.contains("restore the old config file"), "{over:?}");
 }
 
-/// C18, P7: who waited in vain for a node that backs off is told what it failed of.
 #[test]
-fn a_timeout_names_what_a_node_failed_of() {
+fn timeout_names_the_failure_of_a_node_in_backoff() {
     let world = World::new(
         "[group.web]\ncount = 1\nboot.command = [\"sh\", \"-c\", \"echo no-luck; exit 3\"]\n\
          policy.restart.initial = \"1m\"\n",
     );
-    let told = world.run(&["up", "FILE", "--yes", "--timeout", "4s"]).err;
-    let (_, cause) = told.rsplit_once("backing off after failure 1 of 5: ").expect(&told);
-    assert!(cause.contains("no-luck"), "{told}");
+    let reported = world.run(&["up", "FILE", "--yes", "--timeout", "4s"]).err;
+    let (_, cause) = reported.rsplit_once("backing off after failure 1 of 5: ").expect(&reported);
+    assert!(cause.contains("no-luck"), "{reported}");
 }

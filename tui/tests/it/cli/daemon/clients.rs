@@ -1,4 +1,4 @@
-//! What faces of a running driver promise from outside: waiting, watching, and calling one that is named.
+//! Clients of a running driver: waiting, watching, and attaching by socket or over the network.
 
 use std::{
     fs,
@@ -12,14 +12,14 @@ use serde_json::Value;
 
 use crate::support::world::{World, code, ended, group, node, send, servers, until, until_true};
 
-/// What a command that was started with `name` has printed so far.
+/// The output so far of the command spawned as `name`.
 fn printed(world: &World, name: &str) -> String {
     fs::read_to_string(world.dir().join(format!("{name}.out"))).unwrap_or_default()
 }
 
-/// `wait` returns when it is so, says what is held, and gives up in time, each with a code of its own.
+/// Success, a hold and a timeout each have their own exit code.
 #[test]
-fn waiting_ends_with_what_it_came_to() {
+fn wait_exit_code_reflects_the_outcome() {
     let mut world = World::new(&servers("web", 2));
     let none = world.expect(69, &["wait", "FILE", "--timeout", "30s"]);
     assert!(none.err.contains("levelhead driver"), "{}", none.err);
@@ -38,8 +38,8 @@ fn waiting_ends_with_what_it_came_to() {
     let mut waits = world.spawn("waits", &["wait", "FILE", "--for", &next, "--json"]);
     world.expect(0, &["scale", "web=3", "--yes", "--detach", "--file", "FILE"]);
     assert_eq!(code(ended(&mut waits)), 0);
-    let told: Value = serde_json::from_str(&printed(&world, "waits")).unwrap();
-    assert_eq!((&told["ready"], &told["state"]), (&3.into(), &"converged".into()));
+    let reported: Value = serde_json::from_str(&printed(&world, "waits")).unwrap();
+    assert_eq!((&reported["ready"], &reported["state"]), (&3.into(), &"converged".into()));
     let past = world.expect(73, &["wait", "FILE", "--for", &format!("generation={generation}")]);
     assert!(past.err.contains("was superseded by"), "{}", past.err);
 
@@ -49,13 +49,16 @@ fn waiting_ends_with_what_it_came_to() {
     ));
     world.drive();
     let held = world.expect(72, &["wait", "FILE", "--timeout", "60s"]);
-    assert_eq!(held.err.matches("--file").count(), 1, "what it says can be pasted: {held:?}");
+    assert_eq!(
+        held.err.matches("--file").count(),
+        1,
+        "the suggested command can be pasted: {held:?}"
+    );
     assert!(held.err.contains("levelhead release web-0"), "{}", held.err);
 }
 
-/// A driver that goes away while it is waited for may come back.
 #[test]
-fn waiting_outlives_the_driver() {
+fn wait_survives_a_driver_restart() {
     let mut world = World::new(&servers("web", 1));
     world.drive();
     world.until_state("converged");
@@ -67,7 +70,7 @@ fn waiting_outlives_the_driver() {
     assert_eq!(code(ended(&mut waits)), 0, "{}", printed(&world, "waits"));
 }
 
-/// How many watches the driver counts.
+/// The number of watch connections that the driver reports.
 fn watchers(world: &World) -> u64 {
     use std::io::{Read as _, Write as _};
     let socket = world.state().join("control.sock");
@@ -79,9 +82,8 @@ fn watchers(world: &World) -> u64 {
     line.unwrap().parse().unwrap()
 }
 
-/// What is followed is told as it comes, a line or a picture each, until who follows is interrupted.
 #[test]
-fn what_happens_is_told_to_all_who_follow() {
+fn followers_receive_changes_as_they_happen() {
     let mut world = World::new(&servers("web", 1));
     world.expect(69, &["status", "FILE", "--watch"]);
     world.drive();
@@ -99,7 +101,7 @@ fn what_happens_is_told_to_all_who_follow() {
     until_true("four watch", || watchers(&world) == 4);
     world.expect(0, &["scale", "web=2", "--yes", "--file", "FILE"]);
     for (name, mut child) in followers {
-        until_true(&format!("{name} tells of web-1"), || {
+        until_true(&format!("{name} reports web-1"), || {
             let text = printed(&world, name);
             let state = if name.ends_with("json") { "handed-off" } else { "Running" };
             text.contains("web-1") && (text.contains(state) || name == "events")
@@ -107,7 +109,10 @@ fn what_happens_is_told_to_all_who_follow() {
         send(&child, Signal::INT);
         assert_eq!(code(ended(&mut child)), 130, "{name}");
     }
-    assert!(!printed(&world, "status").contains('\x1b'), "no picture is painted over in a file");
+    assert!(
+        !printed(&world, "status").contains('\x1b'),
+        "output to a file has no escape sequences"
+    );
     for name in ["watch-json", "status-json"] {
         let text = printed(&world, name);
         let lines = text.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
@@ -116,29 +121,29 @@ fn what_happens_is_told_to_all_who_follow() {
     assert_eq!(world.end_driver(Signal::TERM), 143);
 }
 
-/// With `ACCESSIBLE` the console is lines: nothing is drawn over, and it drives as the screen does.
+/// With `ACCESSIBLE`, the console prints plain lines, never redraws, and still supervises the run.
 #[test]
-fn an_accessible_console_is_lines() {
+fn accessible_console_prints_plain_lines() {
     let world = World::new(&servers("web", 1));
     let out = fs::File::create(world.dir().join("lines.out")).unwrap();
     let mut console = world.command(&["console", "FILE"]);
     let mut console = console.env("ACCESSIBLE", "1").stdout(out).spawn().unwrap();
     until_true("it says that the node is ready", || {
-        let said = printed(&world, "lines");
-        said.contains("web-0 Running") && said.contains("run converged")
+        let printed_text = printed(&world, "lines");
+        printed_text.contains("web-0 Running") && printed_text.contains("run converged")
     });
     world.expect(0, &["scale", "web=2", "--yes", "--file", "FILE"]);
-    until_true("it says of the next", || printed(&world, "lines").contains("web-1 Running"));
+    until_true("it reports the next node", || printed(&world, "lines").contains("web-1 Running"));
     send(&console, Signal::INT);
     assert_eq!(code(ended(&mut console)), 130);
-    let said = printed(&world, "lines");
-    assert!(!said.contains('\x1b') && !said.contains('\r'), "{said}");
+    let printed_text = printed(&world, "lines");
+    assert!(!printed_text.contains('\x1b') && !printed_text.contains('\r'), "{printed_text}");
     assert_eq!(world.status()["state"], "unattended");
 }
 
-/// A driver is called by its socket from anywhere, also where there is no file.
+/// This works even in a directory without a config file.
 #[test]
-fn a_driver_that_is_named_by_its_socket_is_called_from_anywhere() {
+fn attach_by_socket_works_from_any_directory() {
     let mut world = World::new(&servers("web", 1));
     world.drive();
     world.until_state("converged");
@@ -155,14 +160,14 @@ fn a_driver_that_is_named_by_its_socket_is_called_from_anywhere() {
     assert!(!away.state().exists(), "nothing is written where the caller is");
     let logs = away.expect(64, &["logs", "web-0", "--attach", &socket]);
     assert!(logs.err.contains("without --attach"), "{}", logs.err);
-    // What is not here is not planned, and what a face prints is run from here.
+    // A missing local file cannot be planned, and suggested commands work from this directory.
     let unread = away.expect(65, &["plan", "FILE", "--attach", &socket]);
     assert!(unread.err.contains("to apply"), "{}", unread.err);
     let dry = away.expect(0, &["scale", "web=3", "--dry-run", "--attach", &socket]).out;
     assert!(dry.contains(&format!("--attach {socket}")), "{dry}");
     let gone = away.dir().join("gone.sock").display().to_string();
     away.expect(69, &["status", "--attach", &gone]);
-    // The file of another run is not applied here.
+    // A file that belongs to another run is refused.
     away.write(&servers("api", 1));
     let wrong = away.expect(65, &["up", "FILE", "--yes", "--attach", &socket]);
     assert!(wrong.err.contains("this driver supervises"), "{}", wrong.err);
@@ -176,32 +181,32 @@ fn write(dir: &Path, name: &str, text: &str) -> String {
     path.display().to_string()
 }
 
-/// The PEM files of a driver on this machine.
-struct Papers {
+/// The PEM files for a driver on localhost.
+struct Certificates {
     ca: String,
     cert: String,
     key: String,
 }
 
-fn papers(world: &World) -> Papers {
+fn certificates(world: &World) -> Certificates {
     let mut params = CertificateParams::new(Vec::new()).unwrap();
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     let authority = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
     let key = KeyPair::generate().unwrap();
     let params = CertificateParams::new(vec!["localhost".to_owned()]).unwrap();
     let cert = params.signed_by(&key, &authority).unwrap();
-    Papers {
+    Certificates {
         ca: write(world.dir(), "ca.pem", &authority.pem()),
         cert: write(world.dir(), "server.pem", &cert.pem()),
         key: write(world.dir(), "server.key", &key.serialize_pem()),
     }
 }
 
-/// Over the network a driver is called with a token, of which no byte is kept; without one it does not even start.
+/// The token is never stored, and the driver refuses to listen until one exists.
 #[test]
-fn a_driver_is_called_over_the_network_with_a_token() {
+fn remote_access_requires_a_token() {
     let world = World::new(&servers("web", 1));
-    let Papers { ca, cert, key } = papers(&world);
+    let Certificates { ca, cert, key } = certificates(&world);
     let drive =
         ["driver", "FILE", "--listen", "127.0.0.1:0", "--tls-cert", &cert, "--tls-key", &key];
     let nobody = world.expect(71, &drive);
@@ -214,9 +219,9 @@ fn a_driver_is_called_over_the_network_with_a_token() {
     let reader = write(world.dir(), "reader", &reader);
     let writer = write(world.dir(), "writer", &token);
     let mut driver = world.spawn("network", &drive);
-    let address = until("it says where it listens", || {
-        let said = fs::read_to_string(world.dir().join("network.err")).ok()?;
-        let at = said.split("address=127.0.0.1:").nth(1)?;
+    let address = until("it logs its address", || {
+        let printed_text = fs::read_to_string(world.dir().join("network.err")).ok()?;
+        let at = printed_text.split("address=127.0.0.1:").nth(1)?;
         at.split_whitespace().next().map(str::to_owned)
     });
     let port: String = address.chars().take_while(char::is_ascii_digit).collect();
@@ -257,7 +262,7 @@ fn a_driver_is_called_over_the_network_with_a_token() {
         let path = entry.unwrap().path();
         let text = fs::read(&path).unwrap_or_default();
         let there = text.windows(token.len()).any(|part| part == token.as_bytes());
-        assert!(!there, "the token stands in {}", path.display());
+        assert!(!there, "the token is in {}", path.display());
     }
     send(&driver, Signal::TERM);
     assert_eq!(code(ended(&mut driver)), 143);

@@ -1,4 +1,5 @@
-//! Several commands on one run: one driver at a time, everything else through it, and each hash good for once.
+//! Concurrent commands on one run. There is one driver at a time, other commands go through it, and
+//! each plan hash applies once.
 
 use std::{
     fs::File,
@@ -18,9 +19,8 @@ fn hash(plan: &Value) -> String {
     plan["hash"].as_str().unwrap().to_owned()
 }
 
-/// A second driver is refused and told who has the run (D15); nothing changes by that.
 #[test]
-fn a_second_driver_is_refused_and_told_who_drives() {
+fn second_driver_is_refused_and_the_owner_is_named() {
     let mut world = World::new(&servers("web", 1));
     let pid = world.drive();
     world.until_state("converged");
@@ -32,9 +32,8 @@ fn a_second_driver_is_refused_and_told_who_drives() {
     assert_eq!(world.status()["driver"]["pid"], pid);
 }
 
-/// Beside a driver, looks and changes go through it.
 #[test]
-fn commands_beside_a_driver_go_through_it() {
+fn commands_go_through_a_running_driver() {
     let mut world = World::new(&servers("web", 1));
     let pid = world.drive();
     let fence = world.until_state("converged")["driver"]["fence"].clone();
@@ -55,9 +54,8 @@ fn commands_beside_a_driver_go_through_it() {
     until_true("no lease is left", || world.leases().is_empty());
 }
 
-/// What is shown is what runs: a plan's hash confirms it once, also without a driver (P3, R84, R85).
 #[test]
-fn a_plan_is_confirmed_by_its_hash_and_only_once() {
+fn plan_hash_applies_only_once() {
     let world = World::new(&servers("web", 2));
     let plan = world.json(&["plan", "FILE"]);
     assert_eq!(plan["create"], 2);
@@ -69,13 +67,13 @@ fn a_plan_is_confirmed_by_its_hash_and_only_once() {
     let pids = world.pids();
     assert_eq!(pids.len(), 2);
     let written = counters(&world);
-    // R106: what is done is done, and doing it again changes nothing.
+    // Applying the same plan again is a no-op.
     let again = world.expect(0, &["apply", "FILE", "--confirm", &hash]);
     assert!(again.err.contains("already succeeded"), "{again:?}");
     assert!(again.err.contains("nothing was changed"), "{again:?}");
     assert_eq!(world.pids(), pids);
     assert_eq!(counters(&world), written);
-    // It is good for one use all the same: once something else was declared, it does not do it a second time.
+    // After another change, the used hash is refused.
     world.expect(0, &["scale", "web=1", "--yes", "--file", "FILE"]);
     let (pids, written) = (world.pids(), counters(&world));
     let up = ["scale", "web=2", "--confirm", &hash, "--file", "FILE"];
@@ -84,9 +82,8 @@ fn a_plan_is_confirmed_by_its_hash_and_only_once() {
     assert_eq!((world.pids(), counters(&world)), (pids, written));
 }
 
-/// A plan that was overtaken by another change is refused, with what moved (C14).
 #[test]
-fn a_plan_that_was_overtaken_is_refused_and_says_what_moved() {
+fn superseded_plan_is_refused() {
     let world = World::new(&servers("web", 1));
     world.expect(0, &["up", "--yes", "FILE"]);
     let stale = hash(&world.json(&["scale", "web=4", "--dry-run", "--file", "FILE"]));
@@ -99,9 +96,9 @@ fn a_plan_that_was_overtaken_is_refused_and_says_what_moved() {
     assert_eq!(counters(&world), written);
 }
 
-/// R85: a plan that is stale says what moved, from what to what: one that was kept, and one that the driver showed.
+/// Covers both a saved plan and one that the driver printed.
 #[test]
-fn a_stale_plan_names_what_moved() {
+fn stale_plan_lists_what_changed() {
     let mut world = World::new(&servers("web", 2));
     world.drive();
     world.until_state("converged");
@@ -119,14 +116,14 @@ fn a_stale_plan_names_what_moved() {
         for line in ["live generation: 1 -> 2", "web-1: round 0 -> 1"] {
             assert!(refused.err.contains(line), "{line}: {refused:?}");
         }
-        assert!(!refused.err.contains("web-0:"), "what stayed is not named: {refused:?}");
+        assert!(!refused.err.contains("web-0:"), "unchanged nodes are not listed: {refused:?}");
     }
     let done = world.expect(70, &["apply", "FILE", "--plan", file, "--json"]);
     let error: Value = serde_json::from_str(done.err.lines().last().unwrap()).unwrap();
     assert!(error["error"]["details"].to_string().contains("round 0 -> 1"), "{error}");
 }
 
-/// Answers calls as a driver would, in order, and breaks the connection where there is no answer.
+/// Acts as a driver that sends `answers` in order, and drops the connection for each `None`.
 fn answer_calls(listener: &UnixListener, answers: &[Option<String>]) {
     for answer in answers {
         let (mut stream, _) = listener.accept().unwrap();
@@ -138,10 +135,10 @@ fn answer_calls(listener: &UnixListener, answers: &[Option<String>]) {
     }
 }
 
-/// P2: whoever has the run when a driver ends that was asked is asked the same, and nothing is done twice.
+/// If the driver exits during a request, the command retries with the run's next owner.
 #[test]
-fn a_change_outlives_the_driver_that_it_was_asked_of() {
-    for broken_off in [1, 3] {
+fn change_is_applied_once_when_the_driver_exits() {
+    for dropped in [1, 3] {
         let world = World::new(&servers("web", 1));
         world.expect(0, &["up", "--yes", "FILE"]);
         let plan =
@@ -152,20 +149,20 @@ fn a_change_outlives_the_driver_that_it_was_asked_of() {
         let mut asking = world.spawn("asking", &["scale", "web=2", "--yes", "--file", "FILE"]);
         let health = || Some("{}".to_owned());
         let calls = [health(), Some(plan), health(), None];
-        let mut calls = calls[..=broken_off].to_vec();
-        calls[broken_off] = None;
+        let mut calls = calls[..=dropped].to_vec();
+        calls[dropped] = None;
         answer_calls(&listener, &calls);
         drop((lock, listener));
-        assert_eq!(code(ended(&mut asking)), 0, "broken off at call {broken_off}");
+        assert_eq!(code(ended(&mut asking)), 0, "disconnected at call {dropped}");
         assert_eq!(world.pids().len(), 2);
         assert_eq!(world.events_of("shape", "run").len(), 2, "the change was made once");
     }
 }
 
-/// P2: a driver that dies while it is asked leaves the run to whoever asks: a process that it was just starting holds
-/// its lock and its socket a moment longer, and what breaks off there was never taken up.
+/// A child that the driver was spawning holds its lock and socket a moment longer. A request that
+/// is cut off there was never accepted.
 #[test]
-fn who_asks_a_driver_that_dies_takes_the_run() {
+fn command_takes_over_from_a_dying_driver() {
     let world = World::new(&servers("web", 1));
     world.expect(0, &["up", "--yes", "FILE"]);
     let lock = File::open(world.state().join("lock")).unwrap();
@@ -179,9 +176,9 @@ fn who_asks_a_driver_that_dies_takes_the_run() {
     assert_eq!(world.pids().len(), 2);
 }
 
-/// P2: of two verbs without a driver the second goes on by itself when the first, whose driver it used, gives up.
+/// The second command uses the first one's embedded driver, and takes over when that one gives up.
 #[test]
-fn the_second_of_two_verbs_outlives_the_first() {
+fn second_command_continues_after_the_first_exits() {
     let world = World::new(&servers("web", 3));
     world.expect(0, &["up", "--yes", "FILE"]);
     let mut first = world.spawn("first", &["restart", "web", "--yes", "--file", "FILE"]);

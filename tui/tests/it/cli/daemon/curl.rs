@@ -1,5 +1,4 @@
-//! The control API with nothing but `curl`: looked at, planned, applied, watched and refused, as `docs/api.md` shows it.
-//! Where curl is not installed, the test says so and passes.
+//! Uses the control API with only `curl`, as `docs/api.md` describes. Skipped without `curl`.
 
 use std::process::Command;
 
@@ -7,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::support::world::{World, servers, until};
 
-/// A plain client.
+/// A `curl` client for the control socket.
 struct Curl {
     socket: String,
 }
@@ -26,7 +25,7 @@ impl Curl {
         serde_json::from_str(&self.text(&[], path)).unwrap()
     }
 
-    /// The status and the answer.
+    /// Returns the HTTP status and the response body.
     fn post(&self, path: &str, body: &Value) -> (u16, Value) {
         let (body, kind) = (body.to_string(), "content-type: application/json");
         let text = self.text(&["-w", "\n%{http_code}", "-H", kind, "-d", &body], path);
@@ -36,7 +35,7 @@ impl Curl {
 }
 
 #[test]
-fn curl_is_client_enough() {
+fn api_is_usable_with_curl() {
     if Command::new("curl").arg("--version").output().is_err() {
         crate::skip::missing("curl");
         return;
@@ -51,7 +50,7 @@ fn curl_is_client_enough() {
     assert_eq!((view["want"].as_u64(), view["ready"].as_u64()), (Some(2), Some(2)));
     assert!(curl.get("/v1/explain?subject=web-0")[0]["slot"] == "web-0");
     assert!(curl.text(&[], "/metrics").contains("levelhead_nodes"));
-    // What an edit would do, and then exactly that.
+    // Plan an edit, then apply it.
     let edit = json!({"edit": "counts", "counts": {"web": 3}});
     let (status, plan) = curl.post("/v1/plan", &json!({"edit": edit}));
     assert_eq!((status, plan["create"].as_u64()), (200, Some(1)), "{plan}");
@@ -63,14 +62,14 @@ fn curl_is_client_enough() {
         let view = curl.get("/v1/snapshot");
         (view["ready"] == 3).then_some(())
     });
-    // The same hash a second time changes nothing, and an edit that makes no sense says what does.
+    // Reusing the hash changes nothing, and an invalid edit comes with a hint.
     let (status, refusal) = curl.post("/v1/apply", &call);
     assert_eq!((status, refusal["kind"].as_str()), (409, Some("stale")), "{refusal}");
     let wrong = json!({"edit": {"edit": "counts", "counts": {"wub": 4}}});
     let (status, refusal) = curl.post("/v1/plan", &wrong);
     assert_eq!(status, 400, "{refusal}");
     assert_eq!(refusal["hint"], "the groups are: web");
-    // A watch begins with the whole, and ends with whoever asked for it.
+    // A watch starts with a full snapshot and ends when the client disconnects.
     let mut watch = Command::new("curl");
     watch.args(["-sN", "--max-time", "3", "--unix-socket", &curl.socket, "http://x/v1/watch"]);
     let lines = String::from_utf8(watch.output().unwrap().stdout).unwrap();

@@ -1,13 +1,12 @@
-//! The headless driver: told to stop, begun again, and what it makes of its file.
+//! The headless driver: shutdown, restart and config reloads.
 
 use rustix::process::Signal;
 use serde_json::Value;
 
 use crate::support::world::{World, kill, node, servers, until, until_true};
 
-/// A driver that is told to stop leaves the nodes running, and the next one goes on with them.
 #[test]
-fn a_driver_that_is_told_to_stop_leaves_the_nodes_to_the_next() {
+fn nodes_survive_driver_shutdown_and_are_adopted() {
     let mut world = World::new(&servers("web", 2));
     world.drive();
     world.until_state("converged");
@@ -20,7 +19,7 @@ fn a_driver_that_is_told_to_stop_leaves_the_nodes_to_the_next() {
     assert_eq!(world.pids(), pids);
     assert_eq!(world.status()["state"], "unattended");
 
-    // What died while nobody looked is made good by the next start.
+    // The next driver replaces a node that died while none was running.
     kill(pids["web-0"]);
     world.drive();
     let view = until("web-0 is there again", || {
@@ -31,9 +30,8 @@ fn a_driver_that_is_told_to_stop_leaves_the_nodes_to_the_next() {
     assert_eq!(world.pids()["web-1"], pids["web-1"]);
 }
 
-/// A changed file is applied while the driver runs.
 #[test]
-fn an_edit_of_the_file_is_applied_by_the_driver() {
+fn driver_applies_file_edits() {
     let mut world = World::new(&servers("web", 1));
     world.drive();
     let generation = world.until_state("converged")["generation"].clone();
@@ -51,9 +49,8 @@ fn an_edit_of_the_file_is_applied_by_the_driver() {
     assert_eq!(world.pids().into_keys().collect::<Vec<_>>(), ["api-0"]);
 }
 
-/// A count that was set live outlives the driver while the file stays as it was (D14).
 #[test]
-fn a_live_count_outlives_the_driver_if_the_file_did_not_change() {
+fn live_count_survives_a_restart_if_the_file_is_unchanged() {
     let mut world = World::new(&servers("web", 1));
     world.drive();
     world.until_state("converged");
@@ -67,28 +64,28 @@ fn a_live_count_outlives_the_driver_if_the_file_did_not_change() {
     assert_eq!(view["file"]["differs"], serde_json::json!([["web", 1, 3]]));
 }
 
-/// A content that is not valid changes nothing, is told once, and the next valid one counts (D14).
+/// The error is reported once, and the next valid content is applied.
 #[test]
-fn a_broken_file_keeps_the_last_good_shape() {
+fn invalid_file_keeps_the_last_valid_config() {
     let mut world = World::new(&servers("web", 2));
     world.drive();
     let generation = world.until_state("converged")["generation"].clone();
     let pids = world.pids();
     let events = world.events().len();
-    world.look_through_a_copy();
+    world.use_config_copy();
     world.write("[group.web]\ncount = \"many\"\n");
-    let view = until("the driver tells of its file", || {
+    let view = until("the driver reports the invalid file", || {
         let view = world.status();
         view["file"]["problem"].is_string().then_some(view)
     });
     assert_eq!((&view["generation"], &view["state"]), (&generation, &"converged".into()));
     assert_eq!(world.pids(), pids);
     until_true("it is written", || world.events().iter().any(|event| event["kind"] == "file"));
-    let told: Vec<Value> = world.events().split_off(events);
-    let about: Vec<&Value> = told.iter().filter(|e| e["kind"] == "file").collect();
-    assert_eq!(about.len(), 1, "{told:?}");
+    let reported: Vec<Value> = world.events().split_off(events);
+    let about: Vec<&Value> = reported.iter().filter(|e| e["kind"] == "file").collect();
+    assert_eq!(about.len(), 1, "{reported:?}");
 
     world.write(&servers("web", 3));
-    until_true("the next content counts", || world.status()["ready"] == 3);
+    until_true("the next content is applied", || world.status()["ready"] == 3);
     assert_eq!(world.status()["file"]["problem"], Value::Null);
 }

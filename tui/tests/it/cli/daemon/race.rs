@@ -1,4 +1,5 @@
-//! Two real drivers race for one run: one has it, the other is refused, and no effect of the two ever interleaves.
+//! Two drivers race for one run. One wins, the other is refused, and their effects never
+//! interleave.
 
 use std::collections::BTreeSet;
 
@@ -7,17 +8,16 @@ use rustix::process::Signal;
 
 use crate::support::world::{World, code, ended, send, servers, until, until_true};
 
-/// How many rounds; a few unless more are asked for.
+/// The number of rounds: `LEVELHEAD_RACE_ROUNDS`, or a small default.
 fn rounds() -> u32 {
     std::env::var("LEVELHEAD_RACE_ROUNDS").ok().and_then(|n| n.parse().ok()).unwrap_or(3)
 }
 
-/// R142, R144, R189: every round has one winner; each effect stands under the fence of one of them, in whole blocks.
 #[test]
 fn two_drivers_race_and_one_wins_every_round() {
     let world = World::new(&servers("web", 2));
     for round in 1..=rounds() {
-        // Another count each round, so that whoever wins has effects to send.
+        // Change the count each round, so that the winner has effects to send.
         world.write(&servers("web", 1 + round % 2));
         let mut rivals = [1, 2].map(|n| world.spawn(&format!("rival-{n}"), &["driver", "FILE"]));
         let loser = until("one of the two is refused", || {
@@ -25,13 +25,13 @@ fn two_drivers_race_and_one_wins_every_round() {
         });
         let refused = code(ended(&mut rivals[loser]));
         assert_eq!(refused, 71, "round {round}: the loser is refused by policy, not by accident");
-        let said = std::fs::read_to_string(world.dir().join(format!("rival-{}.err", loser + 1)));
-        let said = said.unwrap();
-        assert!(said.contains("in use by another driver"), "round {round}");
+        let logged = std::fs::read_to_string(world.dir().join(format!("rival-{}.err", loser + 1)));
+        let logged = logged.unwrap();
+        assert!(logged.contains("in use by another driver"), "round {round}");
         let winner = &mut rivals[1 - loser];
-        // Whoever is named has the run: the owner of the round before has ended.
-        let named = said.split("(pid ").nth(1).and_then(|rest| rest.split(' ').next());
-        assert!(named.is_none_or(|pid| pid == winner.id().to_string()), "round {round}: {said}");
+        // The error must name the winner, because the previous round's owner has exited.
+        let named = logged.split("(pid ").nth(1).and_then(|rest| rest.split(' ').next());
+        assert!(named.is_none_or(|pid| pid == winner.id().to_string()), "round {round}: {logged}");
         let wanted = u64::from(1 + round % 2);
         until_true("the winner brings the run to the file", || {
             let view = world.status();
@@ -39,13 +39,16 @@ fn two_drivers_race_and_one_wins_every_round() {
         });
         let view = world.status();
         assert_eq!(view["driver"]["pid"].as_u64(), Some(u64::from(winner.id())), "round {round}");
-        // Of two reigns one comes after the other: the fence never goes back from step to step.
+        // The fence never decreases from one step to the next.
         let mut steps = Reader::open(world.state()).unwrap().steps(10_000).unwrap();
         steps.reverse();
         let fences: Vec<u64> = steps.iter().map(|step| step.fence.get()).collect();
         assert!(fences.is_sorted(), "round {round}: {fences:?}");
-        let reigns: BTreeSet<u64> = fences.into_iter().collect();
-        assert!(reigns.len() <= usize::try_from(round).unwrap(), "round {round}: {reigns:?}");
+        let step_fences: BTreeSet<u64> = fences.into_iter().collect();
+        assert!(
+            step_fences.len() <= usize::try_from(round).unwrap(),
+            "round {round}: {step_fences:?}"
+        );
         send(winner, Signal::TERM);
         assert_eq!(code(ended(winner)), 143);
     }

@@ -1,4 +1,4 @@
-//! The driver under a service manager: what it tells, its socket, and the unit that runs it.
+//! The driver under a service manager: notifications, the control socket and the systemd unit.
 
 use std::{
     fs,
@@ -12,8 +12,8 @@ use serde_json::Value;
 
 use crate::support::world::{World, code, ended, group, send, servers, until, until_true};
 
-/// Everything that was told so far, one message after the other.
-fn told(socket: &UnixDatagram) -> Vec<String> {
+/// All notifications received so far, in order.
+fn notifications(socket: &UnixDatagram) -> Vec<String> {
     let mut all = Vec::new();
     let mut buffer = [0; 4_096];
     while let Ok(length) = socket.recv(&mut buffer) {
@@ -22,9 +22,10 @@ fn told(socket: &UnixDatagram) -> Vec<String> {
     all
 }
 
-/// R182, R186: ready once it has looked, alive while it turns, its status in words, and stopping before it stops.
+/// The driver sends readiness after its first inspection, then watchdog pings and status text, and
+/// announces its shutdown.
 #[test]
-fn a_service_manager_is_told_how_the_driver_stands() {
+fn service_manager_is_notified_of_the_driver_state() {
     let world = World::new(&servers("web", 1));
     let path = world.dir().join("notify");
     let socket = UnixDatagram::bind(&path).unwrap();
@@ -40,7 +41,7 @@ fn a_service_manager_is_told_how_the_driver_stands() {
         .unwrap();
     let mut all: Vec<String> = Vec::new();
     until_true("it is ready, alive and converged", || {
-        all.extend(told(&socket));
+        all.extend(notifications(&socket));
         let has = |text: &str| all.iter().any(|message| message.contains(text));
         has("READY=1") && has("WATCHDOG=1") && has("STATUS=converged: 1 of 1 ready")
     });
@@ -49,12 +50,12 @@ fn a_service_manager_is_told_how_the_driver_stands() {
     assert!(all[at("READY=1")].contains(&format!("MAINPID={}", driver.id())));
     send(&driver, Signal::TERM);
     assert_eq!(code(ended(&mut driver)), 143);
-    assert!(told(&socket).iter().any(|message| message.starts_with("STOPPING=1")));
+    assert!(notifications(&socket).iter().any(|message| message.starts_with("STOPPING=1")));
 }
 
-/// R190: a service manager whose socket is gone is said to be, once, and the run is driven all the same.
+/// The driver keeps supervising the run.
 #[test]
-fn a_service_manager_that_is_gone_is_logged_once() {
+fn missing_service_manager_is_logged_once() {
     let world = World::new(&servers("web", 1));
     let log = world.dir().join("service.log");
     let mut driver = world
@@ -66,17 +67,17 @@ fn a_service_manager_that_is_gone_is_logged_once() {
         .spawn()
         .unwrap();
     world.until_state("converged");
-    let said = || fs::read_to_string(&log).unwrap().matches("cannot notify").count();
-    until_true("it is said", || said() > 0);
+    let warnings = || fs::read_to_string(&log).unwrap().matches("cannot notify").count();
+    until_true("the warning is logged", || warnings() > 0);
     send(&driver, Signal::TERM);
     assert_eq!(code(ended(&mut driver)), 143);
-    // READY, every status, every sign of life and the stop were lost; one of them is told of.
-    assert_eq!(said(), 1);
+    // All notifications were lost, but only the first loss is logged.
+    assert_eq!(warnings(), 1);
 }
 
-/// R186: a node that keeps failing is never success, and the status says when the next try is.
+/// The status gives the time of the next retry instead.
 #[test]
-fn a_status_is_no_success_while_a_node_backs_off() {
+fn status_is_not_success_during_backoff() {
     let world = World::new(&group("web", 1, r#"["false"]"#));
     let path = world.dir().join("notify");
     let socket = UnixDatagram::bind(&path).unwrap();
@@ -88,21 +89,20 @@ fn a_status_is_no_success_while_a_node_backs_off() {
         .spawn()
         .unwrap();
     let mut all = Vec::new();
-    until_true("the next try is told, or the hold", || {
-        all.extend(told(&socket));
+    until_true("the next retry or the hold is reported", || {
+        all.extend(notifications(&socket));
         all.iter().any(|message| message.contains("next try in") || message.contains("1 held"))
     });
     assert!(all.iter().all(|message| !message.contains("converged: 1")), "{all:?}");
-    // Nothing has failed yet, and no deadline of a step under way is a try.
+    // Nothing has failed yet, and the deadline of a running step is not a retry.
     let first = all.iter().find(|message| message.contains("STATUS=")).unwrap();
     assert!(!first.contains("next try"), "{first}");
     send(&driver, Signal::TERM);
     assert_eq!(code(ended(&mut driver)), 143);
 }
 
-/// A socket whose file somebody removed is there again, and answers.
 #[test]
-fn a_control_socket_that_vanishes_is_made_anew() {
+fn deleted_control_socket_is_recreated() {
     let mut world = World::new(&servers("web", 1));
     world.drive();
     world.until_state("converged");
@@ -114,9 +114,9 @@ fn a_control_socket_that_vanishes_is_made_anew() {
     assert!(!socket.exists(), "a driver that ends takes its socket with it");
 }
 
-/// Several runs are listed, driven or not, and one that cannot be read hides none of them.
+/// Runs are listed with or without a driver, and an unreadable one does not hide the others.
 #[test]
-fn every_run_in_the_usual_place_is_listed() {
+fn all_runs_in_the_default_directory_are_listed() {
     let home = tempfile::tempdir().unwrap();
     let place = home.path().join("levelhead");
     let state = |name: &str| {
@@ -152,9 +152,9 @@ fn every_run_in_the_usual_place_is_listed() {
     assert_eq!(all(&["status", "--all"]).lines().count(), 4);
 }
 
-/// R197: a driver whose process is stopped answers nobody, and is said to be stopped without being asked.
+/// A driver stopped by SIGSTOP cannot respond, so its state is detected without a request.
 #[test]
-fn a_stopped_driver_is_listed_as_stopped() {
+fn stopped_driver_is_listed_as_stopped() {
     let home = tempfile::tempdir().unwrap();
     let state = home.path().join("levelhead/only");
     fs::create_dir_all(home.path().join("levelhead")).unwrap();
@@ -172,7 +172,7 @@ fn a_stopped_driver_is_listed_as_stopped() {
     rustix::process::kill_process(process, Signal::STOP).unwrap();
     let line = until("it is stopped", || Some(listed()).filter(|line| line["state"] == "stopped"));
     assert_eq!((line["driver"].as_u64(), line["ready"].as_u64()), (Some(pid.into()), Some(1)));
-    // Whoever asks it is told so, and how it goes on; a shell that completes a word has no time to wait.
+    // Commands report the stopped driver and how to continue it. Shell completion must not wait.
     for words in
         [&["status", "FILE"][..], &["explain", "web-0", "--file", "FILE"], &["down", "FILE"]]
     {
@@ -183,13 +183,15 @@ fn a_stopped_driver_is_listed_as_stopped() {
     let names = world.expect(0, &["names", "nodes", "--file", "FILE"]);
     assert_eq!(names.out, "web-0\n");
     rustix::process::kill_process(process, Signal::CONT).unwrap();
-    until("it is said to drive again", || Some(()).filter(|()| listed()["state"] == "converged"));
+    until("it is listed as converged again", || {
+        Some(()).filter(|()| listed()["state"] == "converged")
+    });
     assert_eq!(world.end_driver(Signal::TERM), 143);
 }
 
-/// The unit in the documents is one that systemd takes, where systemd can be asked.
+/// Checked with systemd where it is available.
 #[test]
-fn the_unit_in_the_documents_is_valid() {
+fn documented_unit_is_valid() {
     let unit = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/levelhead@.service");
     let text = fs::read_to_string(unit).unwrap();
     for line in [
@@ -204,7 +206,7 @@ fn the_unit_in_the_documents_is_valid() {
     for inherited in ["\nUMask=", "\nNoNewPrivileges="] {
         assert!(!text.contains(inherited), "nodes would inherit {inherited}");
     }
-    // It looks for the program that the unit names: here, for this one.
+    // systemd checks that the unit's program exists, so point it at the test binary.
     let dir = tempfile::tempdir().unwrap();
     let named = text.replace("/usr/local/bin/levelhead", env!("CARGO_BIN_EXE_levelhead"));
     let copy = dir.path().join("levelhead@it.service");
@@ -212,7 +214,7 @@ fn the_unit_in_the_documents_is_valid() {
     let Ok(output) = Command::new("systemd-analyze").arg("verify").arg(&copy).output() else {
         return crate::skip::missing("systemd-analyze");
     };
-    let said = String::from_utf8_lossy(&output.stderr);
-    let about_it: Vec<&str> = said.lines().filter(|line| line.contains("levelhead@")).collect();
-    assert!(output.status.success() && about_it.is_empty(), "{said}");
+    let warnings = String::from_utf8_lossy(&output.stderr);
+    let about_it: Vec<&str> = warnings.lines().filter(|line| line.contains("levelhead@")).collect();
+    assert!(output.status.success() && about_it.is_empty(), "{warnings}");
 }

@@ -1,4 +1,4 @@
-//! Programs are found, and placeholders filled, as the file says.
+//! Program lookup and placeholder expansion.
 
 use std::{fs, os::unix::fs::PermissionsExt as _};
 
@@ -15,7 +15,7 @@ fn program(world: &World, path: &str) {
 }
 
 #[test]
-fn a_relative_program_is_found_beside_the_file_and_then_in_the_workdir() {
+fn relative_program_is_found_beside_the_file_and_then_in_the_workdir() {
     for join in ["none", "agent"] {
         let world = World::new(&format!(
             "[group.app]\ncount = 1\njoin.mode = '{join}'\nboot.workdir = 'api'\n\
@@ -37,7 +37,7 @@ fn a_relative_program_is_found_beside_the_file_and_then_in_the_workdir() {
 }
 
 #[test]
-fn a_program_is_never_taken_from_the_data_directory() {
+fn program_is_never_taken_from_the_data_directory() {
     for workdir in ["", "boot.workdir = '{data}/.'"] {
         let world = World::new(&format!(
             "[group.app]\ncount = 1\nboot.command = ['./serve']\npolicy.restart.attempts = 1\n{workdir}\n"

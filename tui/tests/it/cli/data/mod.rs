@@ -1,4 +1,4 @@
-//! Slot data of process nodes, and how their commands are found and filled in.
+//! Data directories of process nodes, program lookup and placeholder expansion.
 
 mod commands;
 mod retention;

@@ -33,7 +33,7 @@ fn data_survives_a_crash_an_update_a_rollback_and_down() {
 }
 
 #[test]
-fn an_empty_data_directory_is_removed_with_its_node() {
+fn empty_data_directory_is_removed_with_its_node() {
     let world = World::new(&group("db", 1, r#"["sleep", "600"]"#));
     world.expect(0, &["up", "FILE", "--yes"]);
     assert!(dir(&world, "db-0").is_dir());
@@ -43,7 +43,7 @@ fn an_empty_data_directory_is_removed_with_its_node() {
 
 /// Release 0.1 recorded no data set in a lease, and its processes worked in the lease directory.
 #[test]
-fn the_files_in_a_lease_of_the_first_release_become_the_data_of_its_slot() {
+fn files_in_a_lease_of_the_first_release_become_the_data_of_its_slot() {
     let world = World::new(&writers(1, "v1", "", ""));
     world.expect(0, &["up", "FILE", "--yes"]);
     let lease = world.state().join("providers/process/db-0.1");

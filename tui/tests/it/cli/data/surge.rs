@@ -6,7 +6,7 @@ use crate::support::world::{World, until_true};
 const SURGE: &str = "policy.update = { max_surge = 1, observation = '0s' }";
 
 #[test]
-fn a_candidate_starts_empty_and_its_data_is_the_slots_once_it_serves() {
+fn candidate_starts_empty_and_its_data_is_promoted() {
     let world = World::new(&writers(1, "v1", "", SURGE));
     world.expect(0, &["up", "FILE", "--yes"]);
     world.write(&writers(1, "v2", "", SURGE));
@@ -17,9 +17,9 @@ fn a_candidate_starts_empty_and_its_data_is_the_slots_once_it_serves() {
     assert_eq!((rows(&world, "db-0"), rows(&world, "db-0.v2")), ("v1".into(), "v2 v2".into()));
 }
 
-/// `db-0` takes the new revision. The candidate of `db-1` fails, so both go back.
+/// `db-0` is updated. The candidate of `db-1` fails, so both are rolled back.
 #[test]
-fn a_failed_update_leaves_every_slot_with_its_old_data() {
+fn failed_update_leaves_every_slot_with_its_old_data() {
     let world = World::new(&writers(2, "v1", "", SURGE));
     world.expect(0, &["up", "FILE", "--yes"]);
     world.write(&writers(2, "v2", "test {index} = 0 || exit 1;", SURGE));
@@ -32,7 +32,7 @@ fn a_failed_update_leaves_every_slot_with_its_old_data() {
 }
 
 #[test]
-fn down_during_a_surge_leaves_the_old_data_as_the_slots() {
+fn down_during_a_surge_keeps_the_old_data() {
     let slow = "policy.update = { max_surge = 1, observation = '5m', progress_deadline = '30m' }";
     let mut world = World::new(&writers(1, "v1", "", slow));
     world.drive();

@@ -52,7 +52,7 @@ fn deletion_needs_a_confirmation_of_the_same_list() {
 }
 
 #[test]
-fn a_directory_that_the_user_linked_is_used_and_never_deleted() {
+fn directory_that_the_user_linked_is_used_and_never_deleted() {
     let world = World::new(&writers(1, "v1", "", ""));
     let disk = world.dir().join("disk");
     fs::create_dir(&disk).unwrap();
@@ -64,7 +64,7 @@ fn a_directory_that_the_user_linked_is_used_and_never_deleted() {
 }
 
 #[test]
-fn the_target_of_a_link_is_kept_and_the_command_says_so() {
+fn target_of_a_link_is_kept_and_the_command_says_so() {
     let world = crate::support::world::World::new(&crate::support::world::group(
         "db",
         1,
@@ -76,7 +76,10 @@ fn the_target_of_a_link_is_kept_and_the_command_says_so() {
     std::fs::create_dir(&disk).unwrap();
     std::fs::write(disk.join("rows"), "accounts").unwrap();
     std::os::unix::fs::symlink(&disk, data.join("db-0")).unwrap();
-    let told = world.expect(0, &["down", "FILE", "--yes", "--volumes"]).err;
-    assert!(told.contains("deleted the link") && told.contains("disk is kept"), "{told}");
+    let reported = world.expect(0, &["down", "FILE", "--yes", "--volumes"]).err;
+    assert!(
+        reported.contains("deleted the link") && reported.contains("disk is kept"),
+        "{reported}"
+    );
     assert!(disk.join("rows").exists() && !data.join("db-0").is_symlink());
 }

@@ -4,7 +4,7 @@ use std::{fs, path::PathBuf};
 
 use crate::support::world::{World, until_true};
 
-/// A group `db` whose nodes append `version` to `{data}/rows`, run `then` and stay.
+/// A group `db` whose nodes append `version` to `{data}/rows`, run `then` and keep running.
 pub(crate) fn writers(count: u32, version: &str, then: &str, more: &str) -> String {
     format!(
         "[group.db]\ncount = {count}\n\
@@ -25,7 +25,7 @@ pub(crate) fn rows(world: &World, name: &str) -> String {
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-/// Kills the node `db-0`, and has it replaced.
+/// Kills the node `db-0` and waits for its replacement.
 pub(crate) fn crash(world: &World) {
     crate::support::world::kill(world.pids()["db-0"]);
     until_true("the node has exited", || !world.alive().contains_key("db-0"));

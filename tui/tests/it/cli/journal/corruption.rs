@@ -1,12 +1,11 @@
-//! Rows of a journal that nobody can read, met on the command line: named, kept from harm, and mended by what is printed
-//! (R120, R196, P4, P6).
+//! Unreadable journal rows are reported, harm no node, and are repaired by the suggested command.
 
 use rustix::process::Signal;
 
 use crate::support::world::{World, group, node, until_true};
 
-/// Three nodes whose update was broken off by a killed driver, with one candidate under watch.
-fn broken_off() -> World {
+/// Three nodes whose driver was killed during an update, with one candidate under observation.
+fn interrupted_update() -> World {
     let web = |seconds: u32| {
         let update = "[group.web.policy.update]\nmax_surge = 1\nobservation = \"1m\"\n";
         format!("{}{update}", group("web", 3, &format!("[\"sleep\", \"{seconds}\"]")))
@@ -15,7 +14,7 @@ fn broken_off() -> World {
     world.drive();
     world.until_state("converged");
     world.write(&web(86_397));
-    until_true("a candidate is watched", || {
+    until_true("a candidate is observed", || {
         node(&world.status(), "web-0")["second"]["stage"] == "handed-off"
     });
     world.until_written();
@@ -23,23 +22,23 @@ fn broken_off() -> World {
     world
 }
 
-/// Changes rows of the journal behind the program's back.
-fn spoil(world: &World, sql: &str) {
+/// Modifies the journal directly with `sql`.
+fn corrupt(world: &World, sql: &str) {
     let db = rusqlite::Connection::open(world.state().join("journal.db")).unwrap();
     assert_eq!(db.execute(sql, []).unwrap(), 1, "{sql}");
 }
 
-/// R120, R196: an operation that nobody can read is listed, shown and refused with the way out; a dry run of that
-/// writes nothing, the printed command closes it without touching a node, and then the journal is whole.
+/// The operation is listed, and actions on it are refused with a suggested command. That command
+/// closes it without touching a node, which leaves the journal healthy.
 #[test]
-fn an_unreadable_operation_is_led_out_of_by_what_is_printed() {
+fn unreadable_operation_is_closed_by_the_suggested_command() {
     for (damage, why) in [
         ("direction = 'sideways'", "`sideways` is not a direction"),
         ("checkpoint = 'half-done'", "checkpoint `half-done` is not known"),
     ] {
-        let world = broken_off();
+        let world = interrupted_update();
         let alive = world.alive();
-        spoil(&world, &format!("UPDATE operation SET {damage} WHERE status = 'active'"));
+        corrupt(&world, &format!("UPDATE operation SET {damage} WHERE status = 'active'"));
         let bad = world.expect(73, &["journal", "verify"]).out;
         assert!(bad.contains("degraded       operation  2") && bad.contains(why), "{bad}");
         for words in [&["recovery"][..], &["recovery", "show", "2"]] {
@@ -75,13 +74,13 @@ fn an_unreadable_operation_is_led_out_of_by_what_is_printed() {
     }
 }
 
-/// P4, R96: one row of ownership that nobody can read is named and left out, stops no driver, and is made anew by it.
+/// The row is reported and skipped, and does not stop the driver.
 #[test]
-fn a_bad_ownership_row_is_named_and_made_anew_by_the_next_driver() {
+fn corrupt_ownership_row_is_rebuilt_by_the_next_driver() {
     let mut world = World::new(&group("web", 2, r#"["sleep", "86395"]"#));
     world.expect(0, &["up", "--yes", "FILE"]);
     let pids = world.pids();
-    spoil(&world, "UPDATE ownership SET sum = sum + 1 WHERE slot = 'web-1'");
+    corrupt(&world, "UPDATE ownership SET sum = sum + 1 WHERE slot = 'web-1'");
     let bad = world.expect(73, &["journal", "verify"]).out;
     assert!(bad.contains("degraded       ownership  web-1"), "{bad}");
     let status = ["ownership", "status", "--file", "FILE"];

@@ -1,5 +1,5 @@
-//! Looking after the journal with the real program: what is checked, copied, put back and set aside, and that no node
-//! is harmed by any of it.
+//! Verifying, backing up, restoring, quarantining and compacting the journal, without harming
+//! nodes.
 
 use std::{fs, path::Path};
 
@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::support::world::{World, servers, until, until_true};
 
-/// Every file that a journal consists of or leaves behind, with its bytes.
+/// The name and contents of every journal file, including auxiliary ones.
 fn journal_files(world: &World) -> Vec<(String, Vec<u8>)> {
     let mut files: Vec<_> = fs::read_dir(world.state())
         .unwrap()
@@ -21,8 +21,8 @@ fn journal_files(world: &World) -> Vec<(String, Vec<u8>)> {
     files
 }
 
-/// Turns every `from` of the journal's file into `to`, byte for byte.
-fn turn(path: &Path, from: &str, to: &str) {
+/// Replaces every `from` with `to` in the raw bytes of a file.
+fn replace_bytes(path: &Path, from: &str, to: &str) {
     let mut bytes = fs::read(path).unwrap();
     assert_eq!(from.len(), to.len());
     let places: Vec<usize> = bytes
@@ -37,9 +37,10 @@ fn turn(path: &Path, from: &str, to: &str) {
     fs::write(path, bytes).unwrap();
 }
 
-/// R196: healthy is 0, degraded 73, unrecoverable 66; a check works beside a driver.
+/// Healthy exits with 0, degraded with 73 and unrecoverable with 66. It also works while a driver
+/// runs.
 #[test]
-fn a_check_tells_three_classes_apart() {
+fn verify_distinguishes_three_integrity_levels() {
     let mut world = World::new(&servers("web", 2));
     world.expect(66, &["journal", "verify"]);
     world.drive();
@@ -52,20 +53,21 @@ fn a_check_tells_three_classes_apart() {
     world.end_driver(rustix::process::Signal::TERM);
     let journal = world.state().join("journal.db");
     let whole = fs::read(&journal).unwrap();
-    turn(&journal, "\"name\":\"handed-off\"", "\"name\":\"handed-oof\"");
+    replace_bytes(&journal, "\"name\":\"handed-off\"", "\"name\":\"handed-oof\"");
     let degraded = world.expect(73, &["journal", "verify"]);
     assert!(degraded.out.contains("record     web-0"), "{degraded:?}");
     let bytes = fs::read(&journal).unwrap();
     fs::write(&journal, &bytes[..bytes.len() / 2]).unwrap();
     let lost = world.expect(66, &["journal", "verify"]);
     assert!(lost.out.contains("unrecoverable") && lost.err.contains("journal restore"), "{lost:?}");
-    assert!(!lost.err.contains("journal verify"), "it does not lead to itself: {lost:?}");
+    assert!(!lost.err.contains("journal verify"), "verify does not suggest itself: {lost:?}");
     fs::write(&journal, whole).unwrap();
     world.expect(0, &["down", "--yes", "FILE"]);
 }
 
-/// Two nodes of the second generation: an empty journal begins with the first, so it derives the identity of neither.
-fn born_later() -> World {
+/// Two nodes from generation 2. An empty journal starts at generation 1, so it derives neither
+/// node's identity.
+fn second_generation_run() -> World {
     let world = World::new(&servers("web", 0));
     world.expect(0, &["up", "--yes", "FILE"]);
     world.write(&servers("web", 2));
@@ -73,17 +75,17 @@ fn born_later() -> World {
     world
 }
 
-/// C15: a journal that was taken away or emptied is no run that never was: every verb tells it as a driver does, changes
-/// no file, and names what leads on; that keeps the nodes (C4).
+/// A deleted or emptied journal is not mistaken for a new run. No command changes a file, and the
+/// suggested recovery keeps the nodes.
 #[test]
-fn a_lost_journal_is_told_alike_by_every_verb() {
+fn lost_journal_is_reported_by_every_command() {
     type Lose = fn(&Path);
     let lose: [(&str, Lose); 2] = [
         ("it is missing", |path| fs::remove_file(path).unwrap()),
         ("it is empty", |path| fs::write(path, b"").unwrap()),
     ];
     for (why, lose) in lose {
-        let mut world = born_later();
+        let mut world = second_generation_run();
         let pids = world.pids();
         lose(&world.state().join("journal.db"));
         let before = journal_files(&world);
@@ -108,32 +110,32 @@ fn a_lost_journal_is_told_alike_by_every_verb() {
             &["journal", "inspect", "events"],
             &["journal", "backup", "copy.db"],
         ] {
-            let told = world.expect(66, words);
-            let all = format!("{}{}", told.out, told.err);
+            let reported = world.expect(66, words);
+            let all = format!("{}{}", reported.out, reported.err);
             assert!(
                 all.contains(&format!("{why}, although this directory had a journal")),
-                "{told:?}"
+                "{reported:?}"
             );
-            let leads_on = told.err.contains("journal restore BACKUP");
-            let asks_first = words[0] == "journal" && told.err.contains("journal verify");
-            assert!(leads_on || asks_first, "{words:?}: {told:?}");
+            let suggests_restore = reported.err.contains("journal restore BACKUP");
+            let asks_first = words[0] == "journal" && reported.err.contains("journal verify");
+            assert!(suggests_restore || asks_first, "{words:?}: {reported:?}");
             assert!(journal_files(&world) == before, "{words:?} changed a file");
         }
         let shown = world.json(&["journal", "quarantine"]);
         world.expect(0, &["journal", "quarantine", "--confirm", shown["hash"].as_str().unwrap()]);
         world.drive();
-        until_true("the driver has looked", || !world.status()["orphans"][0].is_null());
+        until_true("the driver reports the orphan", || !world.status()["orphans"][0].is_null());
         assert_eq!(world.status()["orphans"].as_array().unwrap().len(), 2);
         assert_eq!(world.pids(), pids, "an orphan is left alone");
         world.end_driver(rustix::process::Signal::TERM);
     }
 }
 
-/// C15: every verb that meets a damaged journal refuses with 66 and the commands that go on, and changes no file; what
-/// `quarantine` begins anew keeps the fence, and no node is ended by it (C4).
+/// Every command exits with 66, suggests recovery commands and changes no file. The new journal
+/// after `quarantine` keeps the fence, and no node is stopped.
 #[test]
-fn a_damaged_journal_is_left_alone_until_it_is_set_aside() {
-    let mut world = born_later();
+fn damaged_journal_is_untouched_until_quarantined() {
+    let mut world = second_generation_run();
     let pids = world.pids();
     let journal = world.state().join("journal.db");
     let whole = fs::read(&journal).unwrap();
@@ -165,7 +167,7 @@ fn a_damaged_journal_is_left_alone_until_it_is_set_aside() {
     let aside = fs::read_dir(world.state().join("quarantine")).unwrap().next().unwrap().unwrap();
     assert!(fs::read(aside.path().join("journal.db")).unwrap() == bytes, "kept as it was");
     world.drive();
-    until_true("the driver has looked", || !world.status()["orphans"][0].is_null());
+    until_true("the driver reports the orphan", || !world.status()["orphans"][0].is_null());
     let view = world.status();
     assert!(view["driver"]["fence"].as_u64().unwrap() > 1, "{view}");
     assert_eq!(
@@ -174,14 +176,14 @@ fn a_damaged_journal_is_left_alone_until_it_is_set_aside() {
     );
     assert_eq!(world.pids(), pids, "an orphan is left alone");
     world.end_driver(rustix::process::Signal::TERM);
-    // The journal as it was before is put back by hand: its fence is old now, and the driver rises above it.
+    // Copy the old journal back by hand. Its fence is stale, and the driver must exceed it.
     fs::write(&journal, whole).unwrap();
     world.expect(0, &["down", "--yes", "FILE"]);
 }
 
-/// R196, C4, C16: what a backup does not know is reported and left alone, and its old fence does not come back.
+/// Such nodes are reported as orphans, and the backup's old fence is not reused.
 #[test]
-fn a_restored_run_harms_no_node_that_its_backup_does_not_know() {
+fn restore_keeps_nodes_missing_from_the_backup() {
     let mut world = World::new(&servers("web", 1));
     world.drive();
     world.expect(0, &["up", "--yes", "FILE"]);
@@ -200,13 +202,13 @@ fn a_restored_run_harms_no_node_that_its_backup_does_not_know() {
     let fence = done["preview"]["fence"].as_u64().unwrap();
     world.expect(70, &["journal", "restore", "one.db", "--confirm", &hash]);
     world.drive();
-    let view = until("the node without a record is told of", || {
+    let view = until("the orphan is reported", || {
         Some(world.status()).filter(|view| view["drift"].to_string().contains("web-1"))
     });
     assert!(view["driver"]["fence"].as_u64().unwrap() > fence, "{view}");
     assert_eq!(world.pids(), pids, "the node that the backup does not know runs on");
     world.end_driver(rustix::process::Signal::TERM);
-    // The later backup knows it: with it the run is whole again.
+    // The later backup includes the node, so restoring it repairs the run.
     let shown = world.json(&["journal", "restore", later.to_str().unwrap()]);
     world.expect(
         0,
@@ -227,9 +229,9 @@ fn a_restored_run_harms_no_node_that_its_backup_does_not_know() {
     world.expect(0, &["down", "--yes", "FILE"]);
 }
 
-/// R192: compaction is shown, confirmed, backed up, and refused beside a driver; the run goes on as before.
+/// Compaction is previewed, confirmed and backed up. It is refused while a driver runs.
 #[test]
-fn a_compacted_run_goes_on() {
+fn run_continues_after_compaction() {
     let mut world = World::new(&servers("web", 2));
     world.drive();
     world.expect(0, &["up", "--yes", "FILE"]);
@@ -250,9 +252,9 @@ fn a_compacted_run_goes_on() {
     world.expect(0, &["down", "--yes", "FILE"]);
 }
 
-/// Rows are shown as tables and as JSON, also where the desired-state file is lost; wrong words have their exit code.
+/// This works without the config file too. Invalid arguments have their exit code.
 #[test]
-fn rows_are_shown_to_people_and_to_programs() {
+fn rows_are_shown_as_tables_and_json() {
     let world = World::new(&servers("web", 1));
     world.expect(0, &["up", "--yes", "FILE"]);
     fs::rename(world.file(), world.dir().join("away.toml")).unwrap();

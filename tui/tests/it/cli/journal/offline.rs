@@ -1,4 +1,4 @@
-//! Looking after a run without a driver: what is refused leads on, and what is asked for as data is data (P7).
+//! Maintenance without a driver: refusals suggest a fix, and `--json` always prints JSON.
 
 use std::{fs, os::unix::fs::PermissionsExt as _};
 
@@ -11,7 +11,7 @@ fn up() -> World {
 }
 
 #[test]
-fn a_directory_that_bars_its_owner_is_refused_by_all_that_would_write() {
+fn unwritable_directory_is_refused_by_every_writer() {
     let world = up();
     let hash = world.json(&["journal", "compact"])["hash"].as_str().unwrap().to_owned();
     let chmod =
@@ -27,7 +27,7 @@ fn a_directory_that_bars_its_owner_is_refused_by_all_that_would_write() {
 }
 
 #[test]
-fn a_backup_that_is_named_is_checked_by_the_preview() {
+fn preview_checks_the_named_backup() {
     let world = up();
     let compact = ["journal", "compact", "--backup", "new.db"];
     let made = world.paste(world.expect(66, &compact).next());
@@ -39,16 +39,16 @@ fn a_backup_that_is_named_is_checked_by_the_preview() {
 }
 
 #[test]
-fn what_is_asked_for_as_json_is_json() {
+fn json_flag_prints_json() {
     let world = up();
     assert!(world.json(&["init", "--uuid"])["uuid"].is_string());
-    let told = world.json(&["journal", "export", "rows"]);
+    let reported = world.json(&["journal", "export", "rows"]);
     let rows = fs::read_to_string(world.dir().join("rows")).unwrap();
-    assert_eq!(told["rows"], rows.lines().count());
+    assert_eq!(reported["rows"], rows.lines().count());
 }
 
 #[test]
-fn a_verb_that_takes_the_run_brings_an_older_journal_up() {
+fn older_journal_is_migrated_when_the_run_is_locked() {
     let world = up();
     let (present, old) = (world.state().join("journal.db"), world.dir().join("old.db"));
     world.expect(0, &["down", "--yes"]);

@@ -1,7 +1,6 @@
-//! A journal that cannot be written: no effect goes out without its intent on disk (P2).
+//! When the journal cannot be written, no effect is sent, because its intent must be on disk first.
 //!
-//! The state directory is a small file system of its own. Where this user may not mount one, the cases are
-//! skipped, and say so.
+//! The state directory is a small tmpfs. The tests are skipped without permission to mount one.
 
 use std::{
     fs::{self, File},
@@ -15,13 +14,13 @@ use tempfile::TempDir;
 
 use crate::support::world::{Done, World, servers};
 
-/// A mounted file system in memory; unmounted at the end.
+/// A tmpfs mount that is unmounted on drop.
 struct Mount {
     at: PathBuf,
 }
 
 impl Mount {
-    /// Mounts `size` at `at`; nothing where that is not allowed.
+    /// Mounts a tmpfs of `size` at `at`. Returns `None` if that is not permitted.
     fn new(at: &Path, size: &str) -> Option<Self> {
         fs::create_dir(at).unwrap();
         let options = format!("size={size},mode=0700");
@@ -34,7 +33,7 @@ impl Mount {
         assert!(mount(&["-o", how], &self.at));
     }
 
-    /// Takes every byte that is left; gives the file that holds them.
+    /// Fills the remaining space with a file, and returns its path.
     fn fill(&self) -> PathBuf {
         let path = self.at.join("filler");
         let mut file = File::create(&path).unwrap();
@@ -59,7 +58,7 @@ fn mount(words: &[&str], at: &Path) -> bool {
     done.is_ok_and(|done| done.status.success())
 }
 
-/// A run whose state directory is a mount; the run ends before its mount does.
+/// A run whose state directory is a mount. The run is dropped before the mount.
 fn mounted() -> Option<(World, Mount)> {
     let dir: TempDir = tempfile::tempdir().unwrap();
     let at = dir.path().join("disk");
@@ -74,13 +73,13 @@ fn refused_clearly(done: &Done, word: &str) {
     assert!(done.err.contains("error: "), "{done:?}");
     assert!(done.err.to_lowercase().contains(word), "{done:?}");
     assert!(!done.err.contains("panicked"), "{done:?}");
-    let told = done.err.matches("database or disk is full").count();
-    assert!(told <= 1, "a cause is told once: {done:?}");
+    let reported = done.err.matches("database or disk is full").count();
+    assert!(reported <= 1, "the cause is reported once: {done:?}");
 }
 
-/// A full disk: nothing is begun, neither by a first start nor by a change, and it goes on once there is room.
+/// Covers a first start and a later change. Both succeed once space is freed.
 #[test]
-fn a_full_disk_lets_no_effect_out() {
+fn full_disk_prevents_all_effects() {
     let Some((world, mount)) = mounted() else { return };
     let filler = mount.fill();
     refused_clearly(&world.expect(66, &["up", "--yes", "FILE"]), "free space");
@@ -102,8 +101,8 @@ fn a_full_disk_lets_no_effect_out() {
     world.expect(0, &["down", "--yes", "FILE"]);
 }
 
-/// How a run is looked at without a driver.
-const LOOKS: [&[&str]; 5] = [
+/// The commands that read a run without a driver.
+const READ_COMMANDS: [&[&str]; 5] = [
     &["status", "FILE"],
     &["plan", "FILE"],
     &["events", "FILE"],
@@ -111,7 +110,7 @@ const LOOKS: [&[&str]; 5] = [
     &["journal", "inspect", "records"],
 ];
 
-/// The file that `SQLite` shares between who reads a log; what stands in it stands in the log as well.
+/// Deletes the shared-memory file of `SQLite`, which can be rebuilt from the write-ahead log.
 fn lose_shared_memory(world: &World) {
     match fs::remove_file(world.state().join("journal.db-shm")) {
         Err(error) if error.kind() != ErrorKind::NotFound => panic!("{error}"),
@@ -123,18 +122,22 @@ fn logged(world: &World) -> bool {
     fs::metadata(world.state().join("journal.db-wal")).is_ok_and(|log| log.len() > 0)
 }
 
-/// P7: what a driver left is read on a full disk, whether or not its log holds something.
+/// This works whether or not the write-ahead log is empty.
 #[test]
-fn a_run_is_shown_on_a_full_disk() {
+fn run_is_readable_on_a_full_disk() {
     for end in [Signal::TERM, Signal::KILL] {
         let Some((mut world, mount)) = mounted() else { return };
         world.drive();
         world.until_state("converged");
         world.end_driver(end);
         lose_shared_memory(&world);
-        assert_eq!(logged(&world), end == Signal::KILL, "a driver that ends moves its log");
+        assert_eq!(
+            logged(&world),
+            end == Signal::KILL,
+            "a clean exit checkpoints the write-ahead log"
+        );
         let filler = mount.fill();
-        for words in LOOKS {
+        for words in READ_COMMANDS {
             world.expect(0, words);
         }
         assert_eq!(world.status()["nodes"].as_array().unwrap().len(), 2);
@@ -143,14 +146,14 @@ fn a_run_is_shown_on_a_full_disk() {
     }
 }
 
-/// P7: what a driver left is read where nothing can be written; where its log cannot be read so, that is told.
+/// If the write-ahead log cannot be read there, the command says so.
 #[test]
-fn a_run_is_shown_in_a_directory_that_can_only_be_read() {
+fn run_is_readable_in_a_read_only_directory() {
     for (end, shared) in [(Signal::TERM, false), (Signal::KILL, true), (Signal::KILL, false)] {
         let Some((mut world, mount)) = mounted() else { return };
         world.drive();
         world.until_state("converged");
-        // Nodes write on the same disk.
+        // Nodes write to the same disk.
         world.expect(0, &["down", "--yes", "FILE"]);
         world.end_driver(end);
         if !shared {
@@ -158,7 +161,7 @@ fn a_run_is_shown_in_a_directory_that_can_only_be_read() {
         }
         let readable = shared || !logged(&world);
         mount.read_only(true);
-        for words in LOOKS {
+        for words in READ_COMMANDS {
             if readable {
                 world.expect(0, words);
             } else {
@@ -169,9 +172,9 @@ fn a_run_is_shown_in_a_directory_that_can_only_be_read() {
     }
 }
 
-/// A driver whose journal fails tells whoever asked why, and logs nothing that was not kept.
+/// The driver logs nothing that the journal did not store.
 #[test]
-fn a_change_that_the_journal_refused_is_told_with_its_reason() {
+fn journal_failure_is_reported_to_the_client() {
     let Some((mut world, mount)) = mounted() else { return };
     world.drive();
     world.until_state("converged");
@@ -189,16 +192,15 @@ fn a_change_that_the_journal_refused_is_told_with_its_reason() {
     world.expect(0, &["down", "--yes", "FILE"]);
 }
 
-/// A state directory that can only be read: nothing is begun; what can be read is still shown.
 #[test]
-fn a_read_only_state_directory_lets_no_effect_out() {
+fn read_only_state_directory_prevents_all_effects() {
     let Some((world, mount)) = mounted() else { return };
     mount.read_only(true);
     refused_clearly(&world.expect(66, &["up", "--yes", "FILE"]), "read-only");
     refused_clearly(&world.expect(66, &["driver", "FILE"]), "read-only");
     assert!(world.alive().is_empty() && world.leases().is_empty());
     mount.read_only(false);
-    // The same with a journal in it.
+    // Repeat with an existing journal.
     world.expect(0, &["up", "--yes", "FILE"]);
     world.expect(0, &["down", "--yes", "FILE"]);
     mount.read_only(true);
@@ -208,9 +210,8 @@ fn a_read_only_state_directory_lets_no_effect_out() {
     world.expect(0, &["up", "--yes", "FILE"]);
 }
 
-/// C15, C18: a backup that finds no room names where it was to go, and not the journal.
 #[test]
-fn a_backup_without_room_names_its_own_file() {
+fn failed_backup_names_its_target_file() {
     let Some((_other, mount)) = mounted() else { return };
     let world = World::new(&servers("web", 1));
     world.expect(0, &["up", "FILE", "--yes"]);
@@ -220,9 +221,8 @@ fn a_backup_without_room_names_its_own_file() {
     assert!(!done.err.contains("journal.db"), "{done:?}");
 }
 
-/// P7: whatever finds no room says so.
 #[test]
-fn a_full_disk_is_named_by_all_that_would_write() {
+fn every_writer_reports_a_full_disk() {
     let Some((world, mount)) = mounted() else {
         return;
     };

@@ -12,7 +12,7 @@ use crate::support::world::{World, group};
 const ERROR_MAX: usize = 1_500;
 
 #[test]
-fn the_command_line_quotes_an_excerpt() {
+fn command_line_quotes_an_excerpt() {
     let world = World::new(&group("web", 1, r#"["sleep", "600"]"#));
     for long in ["x".repeat(50_000), "ab ".repeat(20_000)] {
         let count = format!("web={long}");
@@ -32,7 +32,7 @@ fn the_command_line_quotes_an_excerpt() {
 }
 
 #[test]
-fn the_api_quotes_an_excerpt() {
+fn api_quotes_an_excerpt() {
     let mut world = World::new(&group("web", 0, r#"["sleep", "600"]"#));
     world.drive();
     let long = "x".repeat(20_000);
@@ -58,7 +58,7 @@ fn the_api_quotes_an_excerpt() {
 }
 
 #[test]
-fn a_terminal_gets_no_colour_when_it_is_dumb_or_colour_is_off() {
+fn terminal_gets_no_colour_when_it_is_dumb_or_colour_is_off() {
     let world = World::new("[group.web]\n");
     let has_colour = |term: &str, words: &str| {
         let line = format!("'{}' {words}", env!("CARGO_BIN_EXE_levelhead"));

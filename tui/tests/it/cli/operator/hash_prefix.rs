@@ -45,14 +45,14 @@ fn plans_are_confirmed(world: &World) {
 }
 
 #[test]
-fn a_prefix_confirms_a_plan_without_a_driver() {
+fn prefix_confirms_a_plan_without_a_driver() {
     let world = World::new(&servers("web", 1));
     confirm(&world, &["up", "FILE"], &prefix(&world, &["plan", "FILE"]));
     plans_are_confirmed(&world);
 }
 
 #[test]
-fn a_prefix_confirms_a_plan_through_a_driver() {
+fn prefix_confirms_a_plan_through_a_driver() {
     let mut world = World::new(&servers("web", 1));
     world.drive();
     world.until_state("converged");
@@ -60,7 +60,7 @@ fn a_prefix_confirms_a_plan_through_a_driver() {
 }
 
 #[test]
-fn a_prefix_releases_a_hold_with_and_without_a_driver() {
+fn prefix_releases_a_hold_with_and_without_a_driver() {
     for has_driver in [false, true] {
         let crashing = unsettled(&group("web", 1, r#"["false"]"#));
         let mut world = World::new(&format!("{crashing}restart.attempts = 1\n"));
@@ -74,7 +74,7 @@ fn a_prefix_releases_a_hold_with_and_without_a_driver() {
 }
 
 #[test]
-fn a_prefix_confirms_journal_maintenance() {
+fn prefix_confirms_journal_maintenance() {
     let world = World::new(&servers("web", 1));
     world.expect(0, &["up", "--yes", "FILE"]);
     world.expect(0, &["journal", "backup", "run.db"]);

@@ -13,7 +13,7 @@ fn lock(world: &World) -> Connection {
 }
 
 #[test]
-fn a_driver_waits_for_the_lock_and_then_goes_on() {
+fn driver_waits_for_the_lock_and_then_goes_on() {
     let mut world = World::new(&group("web", 1, r#"["sleep", "600"]"#));
     world.drive();
     world.until_state("converged");
@@ -30,7 +30,7 @@ fn a_driver_waits_for_the_lock_and_then_goes_on() {
 }
 
 #[test]
-fn a_command_names_the_lock_as_the_cause() {
+fn command_names_the_lock_as_the_cause() {
     let world = World::new(&group("web", 1, r#"["sleep", "600"]"#));
     world.expect(0, &["up", "FILE", "--yes"]);
     let _shell = lock(&world);

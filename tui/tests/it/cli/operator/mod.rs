@@ -1,4 +1,5 @@
-//! Things that operators do around a run: edit and link its file, look at it without a driver, lock its journal.
+//! Operator actions around a run: editing or linking its file, reading it without a driver, and
+//! locking its journal.
 
 mod errors;
 mod hash_prefix;

@@ -27,7 +27,7 @@ fn dead_processes_are_not_shown_as_ready() {
 fn nodes_that_cannot_be_inspected_are_marked_as_stale() {
     let world = World::new(&group("web", 1, r#"["sleep", "600"]"#));
     world.expect(0, &["up", "FILE", "--yes"]);
-    // An invalid file does not say how to reach any provider.
+    // Without a valid file, no provider can be reached.
     let valid = std::fs::read_to_string(world.file()).unwrap();
     world.write("[group.web]\n");
     assert_eq!(world.status()["stale"], json!(["web-0"]));
@@ -36,7 +36,7 @@ fn nodes_that_cannot_be_inspected_are_marked_as_stale() {
 }
 
 #[test]
-fn the_list_of_all_runs_marks_counts_without_a_driver_as_stale() {
+fn list_of_all_runs_marks_counts_without_a_driver_as_stale() {
     let dir = tempfile::tempdir().unwrap();
     let state = dir.path().join("levelhead/it");
     let world = World::at(dir, state, &group("web", 1, r#"["sleep", "600"]"#));

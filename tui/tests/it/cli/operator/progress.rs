@@ -3,7 +3,7 @@
 use crate::support::world::{World, group, kill, node, until_true};
 
 #[test]
-fn a_recovered_node_is_not_failing_while_it_is_deleted() {
+fn recovered_node_is_not_failing_while_it_is_deleted() {
     // It stops slowly, so that progress shows its deletion.
     let slow = r#"["sh", "-c", "trap 'sleep 1; exit' TERM; while :; do sleep 0.1; done"]"#;
     let mut world = World::new(&group("web", 1, slow));

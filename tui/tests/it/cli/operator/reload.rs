@@ -42,7 +42,7 @@ fn switch(link: &Path, target: &str) {
 }
 
 #[test]
-fn a_half_written_file_destroys_nothing() {
+fn half_written_file_destroys_nothing() {
     let whole = sleepers("web", 1) + &sleepers("db", 1);
     let mut world = World::new(&whole);
     world.drive();
@@ -54,7 +54,7 @@ fn a_half_written_file_destroys_nothing() {
     assert_eq!(until_ready(&world, 2)["generation"], generation);
     assert_eq!(world.pids(), pids);
 
-    // The same content, left alone, is meant.
+    // The same content is applied once it stops changing.
     world.write(&sleepers("web", 1));
     until_ready(&world, 1);
     assert_eq!(world.pids().into_keys().collect::<Vec<_>>(), ["web-0"]);
@@ -93,7 +93,7 @@ fn comments_and_formatting_reset_no_live_edit() {
 
 /// Kubernetes mounts a `ConfigMap` as `cluster.toml -> ..data/cluster.toml`, and switches `..data`.
 #[test]
-fn a_driver_follows_a_switched_link_in_the_middle_of_the_path() {
+fn driver_follows_a_switched_link_in_the_middle_of_the_path() {
     let mut world = World::new("");
     for count in 1..=3 {
         world.write(&sleepers("web", count));
@@ -123,13 +123,13 @@ fn a_driver_follows_a_switched_link_in_the_middle_of_the_path() {
 }
 
 #[test]
-fn a_plan_says_when_the_run_was_applied_from_another_path() {
+fn plan_says_when_the_run_was_applied_from_another_path() {
     let mut world = World::new(&sleepers("web", 1));
     world.expect(0, &["up", "FILE", "--yes"]);
     let original = world.file().display().to_string();
     assert!(!world.expect(0, &["plan", "./cluster.toml"]).out.contains("last applied"));
 
-    world.look_through_a_copy();
+    world.use_config_copy();
     let note = format!("last applied from {original}");
     assert!(world.expect(0, &["plan", "FILE"]).out.contains(&note));
     assert!(world.expect(0, &["down", "FILE", "--dry-run"]).out.contains(&note));

@@ -1,4 +1,4 @@
-//! Drift and reasons as a person meets them: on the command line, with real processes.
+//! Drift and explanations on the command line.
 
 use std::fs;
 
@@ -11,10 +11,10 @@ fn owner(world: &World, lease: &str) -> std::path::PathBuf {
     world.state().join("providers/process").join(lease).join("owner.json")
 }
 
-/// R164: a newer controller's mark refuses a plan for its group with 71 and the command that leads on; other groups
-/// can be planned, and nothing is touched.
+/// A lease marked by a newer controller makes plans for its group exit with 71 and suggest a
+/// command. Other groups can still be planned.
 #[test]
-fn a_newer_mark_refuses_plans_of_its_group() {
+fn newer_fence_on_a_lease_blocks_plans_for_its_group() {
     let world = World::new(&format!("{}{}", servers("db", 1), servers("web", 2)));
     world.expect(0, &["up", "--yes", "FILE"]);
     let pids = world.pids();
@@ -40,9 +40,9 @@ fn a_newer_mark_refuses_plans_of_its_group() {
     world.expect(0, &["scale", "web=3", "--dry-run", "--file", "FILE"]);
 }
 
-/// P7, R162: a slot is explained in one line and in full; without a driver it is said that nobody looked.
+/// Without a driver, the output says that none is running.
 #[test]
-fn a_slot_is_explained_in_one_line_and_in_full() {
+fn slot_is_explained_briefly_and_in_full() {
     let world = World::new(&servers("web", 2));
     world.expect(0, &["up", "--yes", "FILE"]);
     let short = world.expect(0, &["explain", "web", "--short", "--file", "FILE"]);
@@ -77,9 +77,9 @@ fn a_slot_is_explained_in_one_line_and_in_full() {
     assert_eq!(drift, serde_json::json!([]), "processes are inspected without a driver");
 }
 
-/// P6: a lease whose owner file is garbled holds its slot with the name of the file and the way out; the rest goes.
+/// The hold names the file and a command that clears it. The other slots are unaffected.
 #[test]
-fn a_garbled_owner_holds_its_slot_with_the_way_out() {
+fn corrupt_owner_file_holds_its_slot() {
     let world = World::new(&servers("web", 2));
     world.expect(0, &["up", "--yes", "FILE"]);
     let path = owner(&world, "web-0.1");
@@ -100,9 +100,9 @@ fn a_garbled_owner_holds_its_slot_with_the_way_out() {
     assert!(world.leases().is_empty());
 }
 
-/// P3, R84, C9: without a driver a plan looks by id where a listing proves nothing, and its hash does what it showed.
+/// Without a driver, planning inspects nodes by id when a listing is inconclusive.
 #[test]
-fn nodes_that_all_died_unseen_are_planned_as_repairs() {
+fn nodes_that_died_without_a_driver_are_planned_as_repairs() {
     let world = World::new(&servers("web", 3));
     world.expect(0, &["up", "--yes", "FILE"]);
     world.pids().into_values().for_each(kill);

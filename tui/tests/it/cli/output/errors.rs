@@ -1,4 +1,4 @@
-//! Every error is one clear line, and ends with what helps.
+//! Every error is one clear line, followed by a suggested next step.
 
 use std::{
     fs,
@@ -9,51 +9,50 @@ use rustix::fs::{FlockOperation, flock};
 
 use crate::support::world::{Done, World, code, ended, group, servers, until, until_true};
 
-/// What a person reads last.
+/// The last line of the error output.
 fn last(done: &Done) -> &str {
     done.err.lines().rev().find(|line| !line.trim().is_empty()).unwrap_or_default()
 }
 
 #[track_caller]
-fn helps(done: &Done, words: &[&str]) {
+fn assert_suggests_next(done: &Done, words: &[&str]) {
     assert!(done.code >= 64, "{words:?}: {done:?}");
-    let told = done.err.lines().filter(|line| line.starts_with("error: ")).count();
-    assert_eq!(told, 1, "{words:?}: {done:?}");
-    assert!(last(done).starts_with("next: "), "{words:?} ends without what helps: {done:?}");
+    let reported = done.err.lines().filter(|line| line.starts_with("error: ")).count();
+    assert_eq!(reported, 1, "{words:?}: {done:?}");
+    assert!(last(done).starts_with("next: "), "{words:?} suggests no next step: {done:?}");
 }
 
-/// What is not there is told as that, with the code of a journal and with no talk of room (66).
+/// The exit code is 66, and the message does not blame disk space.
 #[test]
-fn a_journal_that_does_not_exist_is_told_so() {
+fn missing_journal_is_reported_as_missing() {
     let world = World::new(&servers("web", 1));
     for words in [&["journal", "verify", "/no/such.db"][..], &["journal", "restore", "/no/such.db"]]
     {
         let done = world.expect(66, words);
         assert!(done.err.contains("/no/such.db does not exist"), "{done:?}");
         assert!(!done.err.contains("free space"), "{done:?}");
-        helps(&done, words);
+        assert_suggests_next(&done, words);
     }
     let none = world.expect(66, &["journal", "verify"]);
     assert!(none.err.contains("there is no journal in"), "{none:?}");
     assert!(!last(&none).contains("journal verify"), "{none:?}");
 }
 
-/// A file that went away while a driver follows it has no line that is wrong.
 #[test]
-fn a_file_that_is_gone_has_no_place() {
+fn deleted_config_file_error_has_no_line_number() {
     let mut world = World::new(&servers("web", 1));
     world.drive();
-    world.look_through_a_copy();
+    world.use_config_copy();
     fs::remove_file(world.file()).unwrap();
     let problem =
         until("it is noticed", || world.status()["file"]["problem"].as_str().map(str::to_owned));
     assert!(problem.contains("cannot read") && !problem.contains("line 0"), "{problem}");
 }
 
-/// R189: a driver that ends holds its lock longer than its socket; who looks meanwhile waits for that, and reads what
-/// it wrote.
+/// An exiting driver holds its lock longer than its socket. Readers wait for the lock, then read
+/// the journal.
 #[test]
-fn a_driver_that_ends_keeps_nobody_from_looking() {
+fn readers_wait_for_an_exiting_driver() {
     let mut world = World::new(&servers("web", 1));
     world.drive();
     world.until_state("converged");
@@ -67,23 +66,23 @@ fn a_driver_that_ends_keeps_nobody_from_looking() {
             .into_iter()
             .map(|words| world.spawn(words[0], words))
             .collect();
-    // Longer than a socket that is to be opened is waited for.
+    // Wait longer than a client waits for a socket to appear.
     let begun = Instant::now();
     until_true("all of them wait", || begun.elapsed() > Duration::from_secs(4));
-    for look in &mut looks {
-        assert!(look.try_wait().unwrap().is_none(), "it did not wait");
+    for reader in &mut looks {
+        assert!(reader.try_wait().unwrap().is_none(), "it did not wait");
     }
     drop(lock);
-    for mut look in looks {
-        assert_eq!(code(ended(&mut look)), 0);
+    for mut reader in looks {
+        assert_eq!(code(ended(&mut reader)), 0);
     }
-    let told = fs::read_to_string(world.dir().join("status.out")).unwrap();
-    assert!(told.contains("unattended"), "{told}");
+    let reported = fs::read_to_string(world.dir().join("status.out")).unwrap();
+    assert!(reported.contains("unattended"), "{reported}");
 }
 
-/// Without a driver, on a run that is not there, with wrong names, wrong hashes and wrong files.
+/// Covers a missing driver, a missing run, and wrong names, hashes and files.
 #[test]
-fn every_error_ends_with_what_helps() {
+fn every_error_suggests_a_next_step() {
     let world = World::new(&servers("web", 1));
     let wrong = "0".repeat(64);
     let wrong = wrong.as_str();
@@ -118,13 +117,13 @@ fn every_error_ends_with_what_helps() {
         &["driver", "--attach", "/nowhere/control.sock", "FILE"],
         &["export", "--write", "missing.toml"],
     ] {
-        helps(&world.run(words), words);
+        assert_suggests_next(&world.run(words), words);
     }
 }
 
-/// The same of a run that is there: a driver has it, something is held, and what is asked for makes no sense now.
+/// Covers a run that has a driver and a hold, with requests that do not apply to it.
 #[test]
-fn errors_beside_a_driver_end_with_what_helps() {
+fn errors_with_a_driver_suggest_a_next_step() {
     let mut world =
         World::new(&format!("{}{}", servers("web", 1), group("bad", 1, r#"["false"]"#)));
     world.drive();
@@ -147,13 +146,13 @@ fn errors_beside_a_driver_end_with_what_helps() {
         if words.contains(&"--after") && done.code == 0 {
             continue;
         }
-        helps(&done, words);
+        assert_suggests_next(&done, words);
     }
 }
 
-/// A file with errors names each place, and then what checks it again.
+/// The output gives each error's location, then the command that validates the file again.
 #[test]
-fn a_wrong_file_ends_with_what_helps() {
+fn invalid_file_error_suggests_a_next_step() {
     let world = World::new(&servers("web", 1));
     let text = fs::read_to_string(world.file()).unwrap();
     world.write_raw(&text.replace("count = 1", "cuont = 1"));

@@ -154,7 +154,7 @@ fn changed_keys_have_their_own_json_field_and_are_not_drift() {
 }
 
 #[test]
-fn a_saved_plan_may_have_the_wording_of_release_0_1_but_no_edited_key() {
+fn saved_plan_may_have_the_wording_of_release_0_1_but_no_edited_key() {
     let world = running();
     world.write(&new_version());
     let saved = world.json(&["plan", "FILE"]);

@@ -1,4 +1,4 @@
-//! Tests that the commands report rollbacks and missing events.
+//! Commands report rollbacks and missing events.
 
 use rustix::process::Signal;
 
@@ -17,8 +17,8 @@ fn wait_exits_72_after_a_rollback_until_the_file_is_fixed() {
     world.write(&unsettled(&web(r#"["false"]"#)));
     world.expect(72, &["up", "--yes", "FILE"]);
     let wait = ["wait", "--timeout", "60s", "FILE"];
-    let told = world.expect(72, &wait);
-    assert!(told.err.contains("exited with status 1"), "{told:?}");
+    let reported = world.expect(72, &wait);
+    assert!(reported.err.contains("exited with status 1"), "{reported:?}");
     assert!(world.expect(0, &["status", "FILE"]).out.contains("Fix or revert the file"));
 
     world.drive();

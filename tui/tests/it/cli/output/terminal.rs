@@ -1,4 +1,4 @@
-//! What reaches a terminal: nothing of it steers the terminal, all of it can be read, and what was lost is told.
+//! Output never contains raw control sequences, and failures to write it are reported.
 
 use std::{
     fs::{self, File},
@@ -7,7 +7,7 @@ use std::{
 
 use crate::support::world::{Done, World, code, servers};
 
-/// Clears a screen, turns the reading direction, and begins a line that looks like ours.
+/// Clears the screen, reverses the text direction, and starts a line that imitates an error.
 const ODD: &str = "a\u{1b}[2J\u{9b}31m\u{202e}\nerror: b";
 
 #[track_caller]
@@ -18,9 +18,8 @@ fn is_plain(done: &Done, words: &[&str]) {
     assert!(done.err.len() < 20_000, "{words:?}: {} bytes", done.err.len());
 }
 
-/// Whatever an argument holds and however long it is, an error tells it as text that can be read (R184).
 #[test]
-fn an_argument_is_told_as_text() {
+fn errors_escape_their_arguments() {
     let world = World::new(&servers("web", 1));
     let long = "9".repeat(100_000);
     for odd in [ODD, long.as_str()] {
@@ -52,9 +51,8 @@ fn an_argument_is_told_as_text() {
     }
 }
 
-/// A log tells where a run has its state, whatever that place is called.
 #[test]
-fn a_log_steers_nothing() {
+fn logs_escape_the_state_path() {
     let dir = tempfile::tempdir().unwrap();
     let state = dir.path().join("state\u{1b}[2J");
     let mut world = World::at(dir, state, &servers("web", 1));
@@ -63,9 +61,9 @@ fn a_log_steers_nothing() {
     assert!(log.contains("\\u001b[2J") && !log.contains('\u{1b}'), "{log}");
 }
 
-/// The command that leads on can be pasted also where a path holds what a terminal must not be given.
+/// The suggested command can be pasted even if a path contains control characters.
 #[test]
-fn a_printed_command_steers_nothing() {
+fn suggested_commands_escape_paths() {
     let world = World::new(&servers("web", 1));
     let odd = world.dir().join("a\u{1b}[2J.toml");
     fs::copy(world.file(), &odd).unwrap();
@@ -79,9 +77,9 @@ fn a_printed_command_steers_nothing() {
     assert!(!shown.stderr.contains(&0x1b), "{shown:?}");
 }
 
-/// What was asked for and cannot write to stdout is no success, whatever prints it; a reader that left had enough.
+/// A closed pipe is not an error, because the reader chose to stop.
 #[test]
-fn what_is_lost_on_its_way_out_is_told() {
+fn stdout_write_failure_is_an_error() {
     let world = World::new(&servers("web", 1));
     let asked: [&[&str]; 12] = [
         &["--help"],
@@ -101,8 +99,8 @@ fn what_is_lost_on_its_way_out_is_told() {
         let full = File::options().write(true).open("/dev/full").unwrap();
         let lost = world.command(words).stdout(full).output().unwrap();
         assert_eq!(code(lost.status), 1, "{words:?}: {lost:?}");
-        let told = String::from_utf8_lossy(&lost.stderr).into_owned();
-        assert!(told.contains("cannot write to stdout"), "{words:?}: {told}");
+        let reported = String::from_utf8_lossy(&lost.stderr).into_owned();
+        assert!(reported.contains("cannot write to stdout"), "{words:?}: {reported}");
     }
     for words in [&["--help"][..], &["completions", "bash"], &["man"]] {
         let mut child = world.command(words).stdout(Stdio::piped()).spawn().unwrap();

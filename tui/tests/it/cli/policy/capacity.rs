@@ -1,4 +1,5 @@
-//! Capacity that is declared: refused before the first effect, kept while nodes come and go, and seen in the journal.
+//! Declared provider capacity is checked before the first effect, enforced while nodes change, and
+//! recorded in the journal.
 
 use rustix::process::Signal;
 
@@ -8,9 +9,9 @@ fn with_capacity(nodes: u32, groups: &str) -> String {
     format!("[provider.process.capacity]\nnodes = {nodes}\n{groups}")
 }
 
-/// R88, R92: a plan that asks for more is refused with what is asked, what is free and who holds it; nothing is done.
+/// The error gives the requested and free amounts, and the groups that use the rest.
 #[test]
-fn a_plan_beyond_the_capacity_is_refused_before_its_first_effect() {
+fn plan_over_capacity_is_refused_before_any_effect() {
     let mut world = World::new(&with_capacity(3, &(servers("db", 1) + &servers("web", 1))));
     world.drive();
     world.until_state("converged");
@@ -24,14 +25,13 @@ fn a_plan_beyond_the_capacity_is_refused_before_its_first_effect() {
     let owned = world.json(&["ownership", "status", "--file", "FILE"]);
     let owned = owned["owned"].as_array().unwrap();
     assert_eq!(owned.len(), 3);
-    // Each of them went out on evidence that stands in the journal.
+    // The journal has an admission record for each lease.
     assert!(owned.iter().all(|row| row["admission"]["capacity"]["nodes"] == 3), "{owned:?}");
     assert_eq!(world.end_driver(Signal::TERM), 143);
 }
 
-/// R89: a file whose groups ask for more than its provider has is not valid, and says where.
 #[test]
-fn a_file_beyond_its_capacity_is_refused_with_its_place() {
+fn file_over_capacity_is_refused_with_its_location() {
     let world = World::new(&with_capacity(2, &(servers("db", 1) + &servers("web", 2))));
     let done = world.expect(65, &["validate", "FILE"]);
     assert!(done.err.contains("group `web`") && done.err.contains("1 of 2 free"), "{done:?}");
@@ -40,9 +40,9 @@ fn a_file_beyond_its_capacity_is_refused_with_its_place() {
     assert!(world.leases().is_empty());
 }
 
-/// D16: a lease waits until what holds its room is gone, says so, and never takes more than there is.
+/// The node reports why it waits, and capacity is never exceeded.
 #[test]
-fn a_lease_waits_until_there_is_room() {
+fn lease_waits_for_free_capacity() {
     let mut world = World::new("");
     let stubborn = format!(
         "[group.old]\ncount = 2\n[group.old.boot]\nstop_grace = \"50s\"\nsettle = \"50ms\"\n\
@@ -54,7 +54,7 @@ fn a_lease_waits_until_there_is_room() {
     world.drive();
     world.until_state("converged");
     for slot in ["old-0", "old-1"] {
-        until_true("it heeds no stop", || world.dir().join(slot).exists());
+        until_true("it ignores SIGTERM", || world.dir().join(slot).exists());
     }
     world.write(&with_capacity(2, &servers("new", 2)));
     let why = until("a new node waits for room", || {
@@ -65,7 +65,7 @@ fn a_lease_waits_until_there_is_room() {
     assert!(why.contains("1 nodes requested, 0 of 2 free; used by old (2)"), "{why}");
     std::fs::write(world.dir().join("go"), "").unwrap();
     until_true("the new nodes have taken the place of the old ones", || {
-        // What was given back may wait to be swept.
+        // Released leases may not have been cleaned up yet.
         let mut leases = world.leases();
         leases.retain(|name| !name.starts_with('.'));
         assert!(leases.len() <= 2, "{leases:?}");
@@ -75,9 +75,8 @@ fn a_lease_waits_until_there_is_room() {
     assert_eq!(world.end_driver(Signal::TERM), 143);
 }
 
-/// P7: where the count fits and the surge does not, the surge is named.
 #[test]
-fn a_surge_beyond_the_capacity_is_named() {
+fn surge_over_capacity_is_named_as_the_cause() {
     let file = with_capacity(2, &servers("web", 2)) + "update = { max_surge = 1 }\n";
     let world = World::new(&file);
     world.expect(0, &["up", "--yes"]);

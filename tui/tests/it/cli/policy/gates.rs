@@ -1,4 +1,4 @@
-//! Groups that wait for each other, on real processes: up in order, down in reverse, and said so meanwhile.
+//! Dependent groups start in order, stop in reverse order, and report what they wait for.
 
 use std::{collections::BTreeMap, fs, thread};
 
@@ -6,9 +6,9 @@ use serde_json::Value;
 
 use crate::support::world::{World, node, until};
 
-/// A group whose nodes note in one file of the run when they begin and when they are asked to end.
+/// A group whose nodes append to a shared file when they start and when they are signalled to stop.
 ///
-/// The note of the end comes late on purpose: who goes too early is seen.
+/// The stop entry is delayed on purpose, to expose a node that is stopped too early.
 fn noting(name: &str, count: u32, more: &str) -> String {
     let script = "echo \\\"$0 up\\\" >> \\\"$1\\\"; \
                   trap 'sleep 0.2; echo \\\"$0 down\\\" >> \\\"$1\\\"; exit 0' TERM; \
@@ -29,14 +29,14 @@ fn chain(world: &World, counts: [u32; 3]) -> String {
     groups.concat().replace("NOTES", &world.dir().join("notes").display().to_string())
 }
 
-/// The notes so far, in order: (slot, up or down).
+/// The entries so far, in order, as (slot, `up` or `down`).
 fn notes(world: &World) -> Vec<(String, String)> {
     let text = fs::read_to_string(world.dir().join("notes")).unwrap_or_default();
     let pair = |line: &str| line.split_once(' ').map(|(s, w)| (s.to_owned(), w.to_owned()));
     text.lines().map(|line| pair(line).unwrap()).collect()
 }
 
-/// The groups of the notes of one word, each named once, in the order of their first note.
+/// The groups that logged `word`, in order of first appearance.
 fn order(notes: &[(String, String)], word: &str) -> Vec<String> {
     let mut groups: Vec<String> = Vec::new();
     for (slot, _) in notes.iter().filter(|(_, w)| w == word) {
@@ -54,9 +54,9 @@ fn reasons(view: &Value) -> BTreeMap<String, String> {
     nodes.map(|node| (of(node, "slot"), of(node, "reason"))).collect()
 }
 
-/// R166 to R168: three groups come up one after another and go down in reverse, and the plan shows it before.
+/// The plan shows the same order beforehand.
 #[test]
-fn a_chain_comes_up_in_order_and_goes_in_reverse() {
+fn chain_starts_in_order_and_stops_in_reverse() {
     let world = World::new("");
     world.write(&chain(&world, [2, 2, 1]));
     let plan = world.json(&["plan", "FILE"]);
@@ -75,9 +75,9 @@ fn a_chain_comes_up_in_order_and_goes_in_reverse() {
     assert!(world.alive().is_empty());
 }
 
-/// R168: fewer nodes go from the dependents first, and dropped groups as well.
+/// The same order applies to removed groups.
 #[test]
-fn fewer_nodes_go_from_the_dependents_first() {
+fn scale_down_removes_dependents_first() {
     let world = World::new("");
     world.write(&chain(&world, [2, 2, 2]));
     world.expect(0, &["up", "--yes", "FILE"]);
@@ -91,9 +91,9 @@ fn fewer_nodes_go_from_the_dependents_first() {
     assert!(world.alive().is_empty());
 }
 
-/// R167, P7: who waits says for whom; what runs is not touched when what it depends on falters.
+/// Running nodes are left alone when their dependency becomes unavailable.
 #[test]
-fn who_waits_says_so_and_what_runs_stays() {
+fn waiting_node_names_its_dependency() {
     let mut world = World::new("");
     world.write(&chain(&world, [1, 1, 0]));
     world.expect(0, &["up", "--yes", "FILE"]);
@@ -117,9 +117,9 @@ fn who_waits_says_so_and_what_runs_stays() {
     assert_eq!(world.pids()["app-0"], before["app-0"]);
 }
 
-/// A gate is passed by the driver alone, however the groups come in: together in one file, or one by one.
+/// The groups may be added together or one at a time.
 #[test]
-fn a_gate_opens_under_a_driver() {
+fn driver_opens_gates_by_itself() {
     let mut world = World::new("");
     world.write(&chain(&world, [1, 1, 1]));
     world.drive();

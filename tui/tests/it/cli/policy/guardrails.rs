@@ -1,21 +1,21 @@
-//! Guardrails on real processes: the command line, a bare client of the socket and the file itself meet the same rail.
+//! Guardrails apply equally to the command line, to API clients and to file reloads.
 
 use rustix::process::Signal;
 
 use crate::support::world::{World, servers, until_true};
 
-const RAILS: &str = "[[guardrail]]\ngroup = \"db\"\nconfirm = \"name\"\nreason = \"it holds the accounts\"\n\
+const GUARDRAILS: &str = "[[guardrail]]\ngroup = \"db\"\nconfirm = \"name\"\nreason = \"it holds the accounts\"\n\
                      [[guardrail]]\nmax_destroy = 1\nreason = \"one at a time\"\n";
 
-fn body(db: u32, web: u32, rails: &str) -> String {
-    format!("{}{}{rails}", servers("db", db), servers("web", web))
+fn body(db: u32, web: u32, guardrails: &str) -> String {
+    format!("{}{}{guardrails}", servers("db", db), servers("web", web))
 }
 
-/// What is refused is refused with 71, its reason verbatim, and a way on; nothing is begun.
+/// A refusal exits with 71, quotes the reason verbatim, suggests a command and changes nothing.
 #[test]
-fn the_command_line_meets_the_guardrails_of_the_file() {
-    let world = World::new(&body(2, 3, RAILS));
-    // What only makes nodes asks for nothing.
+fn command_line_enforces_guardrails() {
+    let world = World::new(&body(2, 3, GUARDRAILS));
+    // A plan that only creates nodes needs no extra confirmation.
     world.expect(0, &["up", "--yes", "FILE"]);
     let pids = world.pids();
     let many = world.expect(71, &["scale", "web=1", "--yes", "--file", "FILE"]);
@@ -28,7 +28,7 @@ fn the_command_line_meets_the_guardrails_of_the_file() {
     assert_eq!(world.pids(), pids);
     let shown = world.expect(0, &["scale", "db=1", "--dry-run", "--file", "FILE"]);
     assert!(shown.out.contains("guardrail requires typing the name `db`: it holds the accounts"));
-    // The command that is told works as it is told, also after one that said too little.
+    // The suggested command works as printed, even after an attempt with too few confirmations.
     let next = shown.out.lines().find_map(|line| line.strip_prefix("next: ")).unwrap();
     let bare = next.replace(" --typed db", "");
     assert_ne!(bare, next);
@@ -37,7 +37,7 @@ fn the_command_line_meets_the_guardrails_of_the_file() {
     let done = world.paste(next);
     assert_eq!(done.code, 0, "{done:?}");
     assert_eq!(world.pids().len(), 4);
-    // No plan lowers the rail that it runs against; one that only lowers it does.
+    // A plan cannot remove a guardrail that it violates. A plan that only removes it is allowed.
     world.write(&body(0, 0, ""));
     world.expect(71, &["up", "--yes", "--typed", "db", "FILE"]);
     world.write(&body(1, 3, ""));
@@ -46,14 +46,13 @@ fn the_command_line_meets_the_guardrails_of_the_file() {
     assert!(world.alive().is_empty());
 }
 
-/// A driver that follows the file does not do by itself what a person is to confirm by name.
 #[test]
-fn a_followed_file_waits_for_the_name_that_a_guardrail_wants() {
-    let mut world = World::new(&body(2, 1, RAILS));
+fn reload_waits_for_confirmation_by_name() {
+    let mut world = World::new(&body(2, 1, GUARDRAILS));
     world.drive();
     world.until_state("converged");
-    world.write(&body(1, 1, RAILS));
-    until_true("the file waits, and says for what", || {
+    world.write(&body(1, 1, GUARDRAILS));
+    until_true("the reload waits for confirmation", || {
         let view = world.status();
         view["file"]["problem"].as_str().is_some_and(|it| it.contains("it holds the accounts"))
     });

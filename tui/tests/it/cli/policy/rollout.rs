@@ -1,4 +1,4 @@
-//! Updates on real processes: nothing that serves goes before what follows it can (R169, R174, D10, C10).
+//! Rolling updates: a serving node is removed only when its replacement is ready.
 
 use std::{collections::BTreeMap, fs};
 
@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::support::world::{World, group, node, unsettled, until, until_true};
 
-/// Three nodes that run `command`, with these settings of their update.
+/// Three nodes that run `command`, with the given `update` settings.
 fn web(command: &str, update: &str) -> String {
     let restart = "[group.web.policy.restart]\nattempts = 2\ninitial = \"10ms\"\ncap = \"20ms\"\n";
     format!("{}{restart}[group.web.policy.update]\n{update}", group("web", 3, command))
@@ -17,7 +17,7 @@ const BESIDE: &str = "max_surge = 1\n";
 const BEFORE: &str = r#"["sleep", "86398"]"#;
 const AFTER: &str = r#"["sleep", "86399"]"#;
 
-/// An update whose candidates take over only once there is a file with the name of their slot.
+/// An update whose candidates are promoted only once a file named after their slot exists.
 fn gated(world: &World) -> String {
     let update = format!(
         "{BESIDE}observation = \"1s\"\n[group.web.policy.probes]\n\
@@ -27,16 +27,16 @@ fn gated(world: &World) -> String {
     web(AFTER, &update)
 }
 
-/// With one to spare and none to miss, another command never leaves fewer than three ready, nor more than four.
+/// With a surge of one and none unavailable, at least three nodes are ready and at most four exist.
 #[test]
-fn an_update_with_surge_never_serves_with_less() {
+fn surge_update_keeps_full_availability() {
     let mut world = World::new(&web(BEFORE, BESIDE));
     world.drive();
     world.until_state("converged");
     let before = world.pids();
     world.write(&web(AFTER, BESIDE));
     let (mut ready, mut alive) = (Vec::new(), Vec::new());
-    until_true("every node is another one", || {
+    until_true("every node is replaced", || {
         let view = world.status();
         ready.push(view["ready"].as_u64().unwrap());
         alive.push(world.alive().values().map(Vec::len).sum::<usize>());
@@ -51,9 +51,9 @@ fn an_update_with_surge_never_serves_with_less() {
     until_true("the old leases are gone", || world.leases() == ["web-0.2", "web-1.2", "web-2.2"]);
 }
 
-/// A driver that is killed while a candidate is observed leaves an update that the next one finishes (R174).
+/// The driver is killed while it observes a candidate.
 #[test]
-fn an_update_outlives_its_driver() {
+fn update_survives_a_killed_driver() {
     let mut world = World::new(&web(BEFORE, BESIDE));
     world.drive();
     world.until_state("converged");
@@ -77,9 +77,8 @@ fn an_update_outlives_its_driver() {
     until_true("the old leases are gone", || world.leases().len() == 3);
 }
 
-/// What is taken down takes its candidate along.
 #[test]
-fn going_down_takes_both_attempts() {
+fn down_removes_the_candidate_too() {
     let mut world = World::new(&web(BEFORE, BESIDE));
     world.drive();
     world.until_state("converged");
@@ -90,9 +89,9 @@ fn going_down_takes_both_attempts() {
     until_true("no lease is left", || world.leases().is_empty());
 }
 
-/// A command that never runs is taken back: what served goes on serving, and the exit code says so (C10, D4).
+/// The old nodes keep serving, and the exit code reports the rollback.
 #[test]
-fn an_update_that_fails_is_taken_back() {
+fn failed_update_is_rolled_back() {
     let world = World::new(&web(BEFORE, BESIDE));
     world.expect(0, &["up", "--yes", "FILE"]);
     let before = world.pids();
@@ -101,28 +100,28 @@ fn an_update_that_fails_is_taken_back() {
     assert!(plan.out.contains("at least 3 of 3 available, at most 4 at a time"), "{plan:?}");
     let done = world.expect(72, &["up", "--yes", "--json", "FILE"]);
     let failed = "has failed: web-0: the workload exited with status 1";
-    let told: Value = serde_json::from_str(&done.out).unwrap();
-    assert_eq!((&told["state"], &told["changed_by"]), (&json!("held"), &json!("driver")));
-    let lacks = told["outstanding"][0]["why"].as_str().unwrap();
+    let reported: Value = serde_json::from_str(&done.out).unwrap();
+    assert_eq!((&reported["state"], &reported["changed_by"]), (&json!("held"), &json!("driver")));
+    let lacks = reported["outstanding"][0]["why"].as_str().unwrap();
     assert!(lacks.contains("and not") && lacks.contains(failed), "{lacks}");
     assert_eq!(world.pids(), before);
     let again = world.expect(72, &["up", "--yes", "FILE"]);
     let line = again.err.lines().find(|line| line.starts_with("outstanding: web: runs "));
     assert!(line.is_some_and(|line| line.contains(failed)), "{again:?}");
     assert!(again.err.contains("held: 3 of 3 nodes ready"), "{again:?}");
-    let told = until("the update is told of", || {
-        let told = world.events_of("update", "group/web");
-        (told.len() >= 3).then_some(told)
+    let reported = until("the failed update is reported", || {
+        let reported = world.events_of("update", "group/web");
+        (reported.len() >= 3).then_some(reported)
     });
-    let told: Vec<&str> = told.iter().filter_map(|event| event["text"].as_str()).collect();
+    let reported: Vec<&str> = reported.iter().filter_map(|event| event["text"].as_str()).collect();
     let why = "has failed: web-0: the workload exited with status 1";
-    assert!(told[1].contains(why), "{told:?}");
+    assert!(reported[1].contains(why), "{reported:?}");
     until_true("no other lease is left", || world.leases().len() == 3);
 }
 
-/// An operator pauses an update, lets it go on, and takes it back, each under a plan that was shown.
+/// Each action is previewed as a plan first.
 #[test]
-fn an_operator_has_the_last_word_on_an_update() {
+fn operator_can_pause_resume_and_roll_back() {
     let mut world = World::new(&web(BEFORE, BESIDE));
     world.drive();
     world.until_state("converged");
@@ -155,28 +154,27 @@ fn an_operator_has_the_last_word_on_an_update() {
     let resume = ["--confirm", hash.as_str().unwrap(), "--detach"];
     world.expect(0, &[&verb("--resume")[..], &resume].concat());
     until_true("the next candidate runs", || world.alive()["web-1"].len() == 2);
-    // The candidate is looked at all the time, so what was shown may be overtaken: then it is shown anew.
+    // The candidate is inspected continuously, so the plan may go stale. Plan again if it does.
     until_true("the rollback that was shown is done", || {
         let hash = shown("--rollback");
         let confirm = ["--confirm", hash.as_str().unwrap()];
         world.run(&[&verb("--rollback")[..], &confirm].concat()).code == 0
     });
     let after = world.pids();
-    assert_ne!(after["web-0"], before["web-0"], "what was replaced is replaced again");
+    assert_ne!(after["web-0"], before["web-0"], "the updated node is rolled back");
     assert_eq!((after["web-1"], after["web-2"]), (before["web-1"], before["web-2"]));
     assert_eq!(node(&world.status(), "web-0")["attempt"], 3);
 }
 
-/// A paused update that is taken back goes back at once: what goes back goes on (R175, C10).
 #[test]
-fn a_paused_update_is_taken_back() {
+fn paused_update_rolls_back_immediately() {
     let mut world = World::new(&web(BEFORE, BESIDE));
     world.drive();
     world.until_state("converged");
     let before = world.status()["groups"][0]["revision"].clone();
     fs::write(world.dir().join("web-0"), "").unwrap();
     world.write(&gated(&world));
-    until_true("one node is another", || world.status()["nodes"][0]["attempt"] == 2);
+    until_true("one node is replaced", || world.status()["nodes"][0]["attempt"] == 2);
     let paused = world.run(&["update", "web", "--pause", "--yes", "--detach", "--file", "FILE"]);
     assert_eq!(paused.code, 0, "{paused:?}");
     world
@@ -186,9 +184,9 @@ fn a_paused_update_is_taken_back() {
     assert_eq!(node(&view, "web-0")["attempt"], 3, "{view}");
 }
 
-/// P6: the way out that is printed for a group works also where slots of it are held.
+/// The group's suggested command works even when some of its slots are held too.
 #[test]
-fn the_way_out_of_a_stalled_update_works_as_printed() {
+fn suggested_command_clears_a_stalled_update() {
     let update = "max_surge = 1\non_failure = \"hold\"\n";
     let mut world = World::new(&web(BEFORE, update));
     world.drive();

@@ -1,4 +1,4 @@
-//! Probes on real processes: what waits for them, what they end, and updates that they stop (R169, R172, R174, R176).
+//! Startup, readiness and liveness probes, and their effect on nodes and updates.
 
 use std::{
     fs,
@@ -13,10 +13,10 @@ use serde_json::Value;
 
 use crate::support::world::{World, group, node, servers, until, until_true};
 
-const STAYS: &str = r#"["sleep", "86398"]"#;
+const LONG_RUNNING: &str = r#"["sleep", "86398"]"#;
 const QUICK: &str = "interval = \"100ms\", failures = 2";
 
-/// `count` nodes of `command` with these lines of a policy.
+/// A group of `count` nodes that run `command`, with extra `policy` lines.
 fn web(count: u32, command: &str, policy: &str) -> String {
     let restart = "[group.web.policy.restart]\nattempts = 9\ninitial = \"10ms\"\ncap = \"20ms\"\n";
     format!("{}{restart}{policy}", group("web", count, command))
@@ -40,14 +40,15 @@ fn reason(world: &World, slot: &str) -> String {
     node(&world.status(), slot)["reason"].as_str().unwrap_or_default().to_owned()
 }
 
-/// Startup comes first, then readiness; what waits for the group waits for both, and who stops serving stays.
+/// Startup is probed before readiness, and dependents wait for both. A node that becomes unready is
+/// not replaced.
 #[test]
-fn a_node_serves_once_its_probes_say_so() {
+fn node_is_ready_once_its_probes_pass() {
     let mut world = World::new("");
     let late = "[group.late]\ncount = 1\nafter = { web = \"ready\" }\n[group.late.boot]\ncommand = [\"sleep\", \"86397\"]\n";
     let probes = by_file(&world, "startup").replace("failures = 2", "failures = 100")
         + &by_file(&world, "readiness");
-    world.write(&(web(2, STAYS, &format!("[group.web.policy.probes]\n{probes}")) + late));
+    world.write(&(web(2, LONG_RUNNING, &format!("[group.web.policy.probes]\n{probes}")) + late));
     world.drive();
     until_true("the startup probe is waited for", || {
         reason(&world, "web-0").contains("startup probe")
@@ -70,14 +71,14 @@ fn a_node_serves_once_its_probes_say_so() {
     let before = world.pids();
     unmark(&world, "readiness", "web-0");
     until_true("it is seen not to serve", || world.status()["state"] != "converged");
-    let told = world.expect(0, &["explain", "web-0", "--file", "FILE"]).out;
-    let words = told.split_whitespace().collect::<Vec<_>>().join(" ");
+    let reported = world.expect(0, &["explain", "web-0", "--file", "FILE"]).out;
+    let words = reported.split_whitespace().collect::<Vec<_>>().join(" ");
     for part in ["readiness probe failing:", "startup probe passing"] {
-        assert!(words.contains(part), "{told}");
+        assert!(words.contains(part), "{reported}");
     }
     mark(&world, "readiness", "web-0");
     world.until_state("converged");
-    assert_eq!(world.pids(), before, "readiness ends nobody (R176)");
+    assert_eq!(world.pids(), before, "failed readiness replaces no node");
     let events = world.events_of("probe", "web-0");
     assert!(
         events.iter().any(|event| event["text"] == "the readiness probe is passing"),
@@ -85,13 +86,12 @@ fn a_node_serves_once_its_probes_say_so() {
     );
 }
 
-/// R176, R177: a failing liveness probe has its node replaced as often as its budget allows; then the slot is held,
-/// through a restart of the driver, until a person says otherwise.
+/// Once the budget is used up, the slot stays held across driver restarts until it is released.
 #[test]
 fn liveness_replaces_within_its_budget() {
     let mut world = World::new("");
     let probes = by_file(&world, "liveness") + "liveness_restarts = 1\nliveness_window = \"1h\"\n";
-    world.write(&web(3, STAYS, &format!("[group.web.policy.probes]\n{probes}")));
+    world.write(&web(3, LONG_RUNNING, &format!("[group.web.policy.probes]\n{probes}")));
     for slot in ["web-0", "web-1", "web-2"] {
         mark(&world, "liveness", slot);
     }
@@ -116,12 +116,12 @@ fn liveness_replaces_within_its_budget() {
     until_true("the hold is there again", || {
         node(&world.status(), "web-1")["hold"] == "restart.crash-loop"
     });
-    assert_eq!(node(&world.status(), "web-1")["attempt"], 2, "nobody touched it meanwhile");
-    assert_ne!(world.status()["state"], "converged", "what is held is not as it should be (R51)");
+    assert_eq!(node(&world.status(), "web-1")["attempt"], 2, "it was not replaced meanwhile");
+    assert_ne!(world.status()["state"], "converged", "a held run is not converged");
     let held = world.expect(72, &["wait", "FILE", "--timeout", "60s"]);
     let next = |text: &str| -> String {
         let line = text.lines().find_map(|line| line.strip_prefix("next: "));
-        line.unwrap_or_else(|| panic!("what leads on: {text}")).to_owned()
+        line.unwrap_or_else(|| panic!("no suggested command: {text}")).to_owned()
     };
     let shown = world.paste(&next(&held.err));
     mark(&world, "liveness", "web-1");
@@ -130,9 +130,9 @@ fn liveness_replaces_within_its_budget() {
     world.until_state("converged");
 }
 
-/// R169, D4: an update whose nodes never serve is taken back at its deadline, and what served goes on serving.
+/// The rollback starts at the deadline, and the old nodes keep serving.
 #[test]
-fn an_update_that_never_becomes_ready_is_taken_back() {
+fn update_that_never_becomes_ready_is_rolled_back() {
     let policy = "[group.web.policy.update]\nmax_surge = 1\nprogress_deadline = \"4s\"\n\
                   [group.web.policy.probes]\nreadiness = { http = \"/\", interval = \"100ms\", failures = 1 }\n";
     let serves = servers("web", 3) + policy;
@@ -140,25 +140,25 @@ fn an_update_that_never_becomes_ready_is_taken_back() {
     world.drive();
     world.until_state("converged");
     let before = world.pids();
-    // It runs, and listens nowhere.
-    world.write(&(group("web", 3, STAYS) + policy));
+    // The new command runs but does not listen.
+    world.write(&(group("web", 3, LONG_RUNNING) + policy));
     let mut least = 3;
-    until_true("the update is taken back", || {
+    until_true("the update is rolled back", || {
         least = least.min(world.status()["ready"].as_u64().unwrap());
-        let told = world.events_of("update", "group/web");
-        told.iter().any(|event| event["text"].as_str().unwrap().contains("back to"))
+        let reported = world.events_of("update", "group/web");
+        reported.iter().any(|event| event["text"].as_str().unwrap().contains("back to"))
     });
-    until_true("only what served is left", || world.leases().len() == 3);
-    assert_eq!((world.pids(), least), (before, 3), "what served was never missed");
+    until_true("only the old nodes are left", || world.leases().len() == 3);
+    assert_eq!((world.pids(), least), (before, 3), "availability never dropped");
     let failed = world.events_of("probe", "web-0");
-    let said = |event: &Value| {
+    let logged = |event: &Value| {
         event["text"].as_str().unwrap().contains("cannot connect")
             || event["text"].as_str().unwrap().contains("refused")
     };
-    assert!(failed.iter().any(said), "{failed:?}");
+    assert!(failed.iter().any(logged), "{failed:?}");
 }
 
-/// R170: all old nodes go before the first new one comes, and the new ones count once they are ready.
+/// All old nodes are removed before the first new one is created.
 #[test]
 fn recreate_waits_for_readiness() {
     let mut world = World::new("");
@@ -171,13 +171,13 @@ fn recreate_waits_for_readiness() {
     for slot in ["web-0", "web-1"] {
         mark(&world, "readiness", slot);
     }
-    world.write(&web(2, STAYS, &policy(&world)));
+    world.write(&web(2, LONG_RUNNING, &policy(&world)));
     world.drive();
     world.until_state("converged");
     unmark(&world, "readiness", "web-1");
     until_true("one does not serve", || world.status()["ready"] == 1);
     world.write(&web(2, r#"["sleep", "86396"]"#, &policy(&world)));
-    until_true("both are anew, and one does not serve", || {
+    until_true("both are replaced, and one is not ready", || {
         let view = world.status();
         let all = view["nodes"].as_array().unwrap();
         all.iter().all(|node| node["attempt"] == 2) && view["ready"] == 1
@@ -187,9 +187,9 @@ fn recreate_waits_for_readiness() {
     world.until_state("converged");
 }
 
-/// R174: the time for which a candidate has to serve goes on where a driver that was killed left it, with the same one.
+/// The next driver continues the observation period with the same candidate.
 #[test]
-fn the_observed_time_survives_a_driver() {
+fn observation_period_survives_a_killed_driver() {
     let policy = |observation: &str| {
         format!(
             "[group.web.policy.update]\nmax_surge = 1\nobservation = \"{observation}\"\n\
@@ -218,8 +218,7 @@ fn the_observed_time_survives_a_driver() {
     assert!(candidate.contains(&world.pids()["web-0"]), "the same one took over");
 }
 
-/// D10: three servers change one after another, behind a client that asks every one that is said to serve, and that
-/// takes who drains off its list before it lets it end: not one request is lost.
+/// The client calls every ready server, and stops calling a draining one before letting it exit.
 #[test]
 fn no_request_is_lost_during_a_rolling_update() {
     let mut world = World::new("");
@@ -242,11 +241,11 @@ fn no_request_is_lost_during_a_rolling_update() {
     world.until_state("converged");
     world.write(&serves("green"));
     let mut asked = 0;
-    until_true("every server is another one", || {
+    until_true("every server is replaced", || {
         let drained = let_drained_end(world.dir());
         let view = world.status();
         let serving: Vec<_> = endpoints(&view, &drained);
-        assert!(serving.len() >= 3, "with one beside and none missing, three serve: {view}");
+        assert!(serving.len() >= 3, "at least three nodes are ready: {view}");
         for (slot, host, port) in &serving {
             assert_eq!(page(host, *port).as_deref(), Ok(slot.as_str()), "request {asked}");
             asked += 1;
@@ -255,14 +254,14 @@ fn no_request_is_lost_during_a_rolling_update() {
         view["state"] == "converged" && all.iter().all(|node| node["attempt"] == 2)
     });
     assert!(asked > 9, "{asked} requests");
-    // Nobody asks any more: what drains from here on may end at once, and no hook outlives the test.
+    // The client has stopped. Let later drains finish at once, so that no hook outlives the test.
     for slot in ["web-0", "web-1", "web-2"] {
         fs::write(world.dir().join(format!("drained.{slot}.2")), "").unwrap();
     }
     world.expect(0, &["down", "--yes", "FILE"]);
 }
 
-/// Lets everything end that drains: from here on it is not asked any more.
+/// Lets every draining node exit, and returns them so that the client stops calling them.
 fn let_drained_end(dir: &Path) -> Vec<(String, u64)> {
     let mut drained = Vec::new();
     for entry in fs::read_dir(dir).unwrap() {
@@ -275,7 +274,7 @@ fn let_drained_end(dir: &Path) -> Vec<(String, u64)> {
     drained
 }
 
-/// Where the nodes are reached that serve and do not drain.
+/// The endpoints of the nodes that are ready and not draining.
 fn endpoints(view: &Value, drained: &[(String, u64)]) -> Vec<(String, String, u16)> {
     let ready = view["nodes"].as_array().unwrap().iter().filter(|node| node["ready"] == true);
     let endpoint = |node: &Value| {
@@ -288,7 +287,7 @@ fn endpoints(view: &Value, drained: &[(String, u64)]) -> Vec<(String, String, u1
     ready.filter_map(endpoint).collect()
 }
 
-/// The page of a server, which is its name.
+/// Fetches a server's page, which contains its name.
 fn page(host: &str, port: u16) -> Result<String, String> {
     let asked = || {
         let mut stream = TcpStream::connect((host, port))?;
@@ -299,6 +298,6 @@ fn page(host: &str, port: u16) -> Result<String, String> {
         Ok::<String, std::io::Error>(answer)
     };
     let answer = asked().map_err(|error| error.to_string())?;
-    let (head, body) = answer.split_once("\r\n\r\n").ok_or("the answer breaks off")?;
+    let (head, body) = answer.split_once("\r\n\r\n").ok_or("the response is truncated")?;
     if head.starts_with("HTTP/1.1 200") { Ok(body.trim().to_owned()) } else { Err(head.to_owned()) }
 }

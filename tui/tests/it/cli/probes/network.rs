@@ -74,12 +74,12 @@ fn options_work(more: &str) {
 }
 
 #[test]
-fn the_driver_uses_the_options() {
+fn driver_uses_the_options() {
     options_work("");
 }
 
 #[test]
-fn an_agent_uses_the_options() {
+fn agent_uses_the_options() {
     options_work("join.mode = \"agent\"\n");
 }
 
@@ -98,7 +98,7 @@ fn status_shows_the_latest_reason_and_new_options_replace_no_node() {
 }
 
 #[test]
-fn a_rollback_restores_the_options_of_its_revision() {
+fn rollback_restores_the_options_of_its_revision() {
     let world = world();
     world.write(&server("web", "127.0.0.1 {port}", PRIVATE));
     world.expect(0, &["up", "--yes", "FILE"]);
@@ -109,7 +109,7 @@ fn a_rollback_restores_the_options_of_its_revision() {
 }
 
 #[test]
-fn bad_options_are_refused_with_their_place() {
+fn bad_options_are_refused_with_their_location() {
     let world = world();
     for (probe, message) in [
         (r#"http = "/", statuses = ["399-200"]"#, "invalid status code or range"),

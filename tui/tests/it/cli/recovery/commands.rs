@@ -1,5 +1,5 @@
-//! `levelhead recovery` on real processes: listed, shown, gone on with, taken back and closed, with and without a
-//! driver, and killed in the middle (R107, R121, R123, R136).
+//! `levelhead recovery`: listing, showing, resuming, rolling back and releasing operations, with
+//! and without a driver.
 
 use rustix::process::Signal;
 use serde_json::Value;
@@ -9,20 +9,20 @@ use crate::support::world::{World, group, node, until_true};
 const BEFORE: &str = r#"["sleep", "86398"]"#;
 const AFTER: &str = r#"["sleep", "86399"]"#;
 
-/// Three nodes whose successors are watched for `observation` before the next may go.
+/// Three nodes whose replacements are each observed for `observation`.
 fn web(command: &str, observation: &str) -> String {
     let update =
         format!("[group.web.policy.update]\nmax_surge = 1\nobservation = \"{observation}\"\n");
     format!("{}{update}", group("web", 3, command))
 }
 
-/// A run whose update was broken off by a killed driver, with one candidate under watch.
-fn broken_off() -> World {
+/// A run whose driver was killed during an update, with one candidate under observation.
+fn interrupted_update() -> World {
     let mut world = World::new(&web(BEFORE, "1m"));
     world.drive();
     world.until_state("converged");
     world.write(&web(AFTER, "1m"));
-    until_true("a candidate is watched", || {
+    until_true("a candidate is observed", || {
         node(&world.status(), "web-0")["second"]["stage"] == "handed-off"
     });
     world.until_written();
@@ -46,10 +46,10 @@ fn shown(world: &World, id: &str) -> Value {
     world.json(&["recovery", "show", id, "--file", "FILE"])
 }
 
-/// R121, R122: what is open is listed with class, lane, owner, fence, goal, way back, and every step.
+/// The output has the class, lane, owner, fence, goal, rollback target and every step.
 #[test]
-fn what_is_open_is_listed_and_shown() {
-    let world = broken_off();
+fn open_operations_are_listed_and_shown() {
+    let world = interrupted_update();
     let id = only(&world);
     let view = listed(&world);
     assert_eq!(view["owner"]["drives"], false, "{view}");
@@ -74,11 +74,11 @@ fn what_is_open_is_listed_and_shown() {
     world.expect(64, &["recovery", "show", "web", "--file", "FILE"]);
 }
 
-/// R84, R136: a dry run writes nothing, its command works when it is pasted, a wrong hash is 70, and what served serves
-/// again without having been touched.
+/// The dry run writes nothing and prints a working command. A wrong hash exits with 70. The old
+/// nodes are not touched.
 #[test]
-fn what_is_shown_is_taken_back_without_a_driver() {
-    let world = broken_off();
+fn rollback_works_without_a_driver() {
+    let world = interrupted_update();
     let id = only(&world);
     let before = world.alive();
     let rollback = ["recovery", "rollback", &id, "--file", "FILE"];
@@ -99,15 +99,15 @@ fn what_is_shown_is_taken_back_without_a_driver() {
         (view["status"].as_str(), view["restored"].as_bool()),
         (Some("compensated"), Some(true))
     );
-    assert_eq!(world.paste(next).code, 65, "it is open no more");
+    assert_eq!(world.paste(next).code, 65, "it is no longer open");
     let command = &world.status()["groups"][0]["command"];
     assert_eq!(command, &serde_json::json!(["sleep", "86398"]));
 }
 
-/// R107: resumed beside a driver or without one, it goes on under the same operation.
+/// This holds with and without a driver.
 #[test]
-fn what_is_resumed_goes_on_under_the_same_operation() {
-    let world = broken_off();
+fn resume_continues_the_same_operation() {
+    let world = interrupted_update();
     let id = only(&world);
     world.write(&web(AFTER, "100ms"));
     let resume = ["recovery", "resume", &id, "--file", "FILE"];
@@ -119,10 +119,9 @@ fn what_is_resumed_goes_on_under_the_same_operation() {
     assert_eq!(only(&world), id, "it is the same operation");
 }
 
-/// Through the socket of a live driver: taken back while it drives, and closed where it stands.
 #[test]
-fn a_live_driver_takes_back_what_it_was_told() {
-    let mut world = broken_off();
+fn rollback_works_through_a_driver() {
+    let mut world = interrupted_update();
     let before = world.alive();
     world.drive();
     let id = only(&world);
@@ -135,13 +134,13 @@ fn a_live_driver_takes_back_what_it_was_told() {
     assert!(again.err.contains("is not open"), "{again:?}");
 }
 
-/// Beside a driver a confirmation that comes twice has the same answer, whatever it was for.
+/// The second confirmation gets the same error for every kind of action.
 #[test]
-fn what_was_confirmed_beside_a_driver_is_open_no_more() {
-    let mut world = broken_off();
+fn repeated_confirmation_reports_a_closed_operation() {
+    let mut world = interrupted_update();
     world.drive();
     assert_eq!(world.end_driver(Signal::TERM), 143);
-    // It ended in good order: its operation can be taken over, and both ways of that are ready.
+    // The driver exited cleanly, so its operation can be taken over and both commands are offered.
     let shown = world.expect(0, &["ownership", "status", "--file", "FILE"]);
     for target in ["--to resume", "--to rollback"] {
         assert!(shown.out.lines().any(|line| line.contains(target)), "{target}: {shown:?}");
@@ -157,16 +156,16 @@ fn what_was_confirmed_beside_a_driver_is_open_no_more() {
     assert!(again.err.contains("is not open"), "{again:?}");
 }
 
-/// A release closes the operation and touches nothing; the next driver plans what is missing anew.
+/// No node is touched. The next driver plans the remaining work again.
 #[test]
-fn what_is_released_is_closed_where_it_stands() {
-    let mut world = broken_off();
+fn release_closes_the_operation_as_it_is() {
+    let mut world = interrupted_update();
     let (id, before) = (only(&world), world.alive());
     world.expect(71, &["recovery", "release", &id, "--file", "FILE"]);
     let dry = world.expect(0, &["recovery", "release", &id, "--dry-run", "--file", "FILE"]);
     let next = dry.out.lines().find_map(|line| line.strip_prefix("next: ")).unwrap();
     assert_eq!(world.paste(next).code, 0);
-    // Confirmed twice, it is answered like any other that is open no more.
+    // A second confirmation gets the usual error for a closed operation.
     let again = world.paste(next);
     assert_eq!(again.code, 65, "{again:?}");
     assert!(again.err.contains("is not open"), "{again:?}");

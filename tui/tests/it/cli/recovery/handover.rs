@@ -1,15 +1,16 @@
-//! A handover for the way back with real drivers: killed between the handoff and the takeover, and at several moments of
-//! the way back, it ends as ADR 0016 says, and what served before serves untouched (R123, R129, R138, R145).
+//! An operation that was handed over for rollback completes although drivers are killed before and
+//! during the rollback. The old nodes are never touched.
 
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
 use crate::support::{
-    processes::Census,
+    processes::PidsBySlot,
     world::{World, group, kill, node, until_true},
 };
 
-/// Two nodes; what is new hears no polite end, so that the way back takes its time, and has a hook if one is asked for.
+/// Two nodes. The new revision ignores SIGTERM to slow down the rollback, and has a hook if
+/// `hooked`.
 fn web(is_new: bool, hooked: bool) -> String {
     let script = if is_new { "trap \"\" TERM; exec sleep 86393" } else { "exec sleep 86394" };
     let nodes = group("web", 2, &format!("[\"sh\", \"-c\", '{script}']"));
@@ -20,14 +21,15 @@ fn web(is_new: bool, hooked: bool) -> String {
     format!("{nodes}{update}{}", if hooked { hooks } else { "" })
 }
 
-/// What served before, after the only open operation was handed over to be taken back; its driver ended in good order.
-fn handed_over(hooked: bool) -> (World, Census, String) {
+/// Hands the only open operation over for rollback after its driver exited cleanly. Also returns
+/// the original processes.
+fn handed_over(hooked: bool) -> (World, PidsBySlot, String) {
     let mut world = World::new(&web(false, hooked));
     world.drive();
     world.until_state("converged");
     let before = world.alive();
     world.write(&web(true, hooked));
-    until_true("a candidate is watched", || {
+    until_true("a candidate is observed", || {
         node(&world.status(), "web-0")["second"]["stage"] == "handed-off"
     });
     assert_eq!(world.end_driver(Signal::TERM), 143);
@@ -44,12 +46,12 @@ fn shown(world: &World, id: &str) -> Value {
     world.json(&["recovery", "show", id, "--file", "FILE"])
 }
 
-fn goes_back(world: &World, id: &str) -> bool {
+fn is_rolling_back(world: &World, id: &str) -> bool {
     shown(world, id)["direction"] == "rollback"
 }
 
-/// The processes that served before, of those that live now.
-fn left_of(before: &Census, now: &Census) -> Census {
+/// The processes in `before` that are still alive in `now`.
+fn survivors(before: &PidsBySlot, now: &PidsBySlot) -> PidsBySlot {
     let still = |(slot, pids): (&String, &Vec<i32>)| {
         let pids =
             pids.iter().copied().filter(|pid| now.get(slot).is_some_and(|all| all.contains(pid)));
@@ -58,28 +60,33 @@ fn left_of(before: &Census, now: &Census) -> Census {
     before.iter().map(still).collect()
 }
 
-/// R123, R145: whichever drivers are killed, and when, the last one ends the way back, and nothing goes forward on it.
+/// The last driver finishes the rollback, and none resumes the update.
 #[test]
-fn a_handover_is_taken_back_whenever_its_drivers_are_killed() {
+fn handover_is_rolled_back_despite_killed_drivers() {
     let (mut world, before, id) = handed_over(false);
-    // Between the handoff and the takeover: a driver that has only just begun.
+    // Kill a driver that has just started, between the handoff and the takeover.
     let mut young = world.spawn("young", &["driver", "FILE"]);
     young.kill().unwrap();
     young.wait().unwrap();
-    assert_eq!(left_of(&before, &world.alive()), before);
-    // As soon as it answers, as soon as the operation is turned, and while the candidate is being ended.
-    for what in ["it answers", "it is turned", "a step back is under way"] {
+    assert_eq!(survivors(&before, &world.alive()), before);
+    // Kill one when it first responds, when the rollback begins, and while the candidate is
+    // stopping.
+    for what in ["it answers", "the rollback has begun", "a rollback step is running"] {
         world.drive();
         until_true(what, || match what {
             "it answers" => true,
-            "it is turned" => goes_back(&world, &id),
+            "the rollback has begun" => is_rolling_back(&world, &id),
             _under_way => {
                 let steps = shown(&world, &id)["steps"].as_array().unwrap().clone();
                 steps.iter().any(|step| step["direction"] == "rollback")
             }
         });
         world.end_driver(Signal::KILL);
-        assert_eq!(left_of(&before, &world.alive()), before, "{what}: what served is untouched");
+        assert_eq!(
+            survivors(&before, &world.alive()),
+            before,
+            "{what}: the old nodes are untouched"
+        );
     }
     world.drive();
     until_true("it is closed", || shown(&world, &id)["status"] == "compensated");
@@ -96,10 +103,9 @@ fn a_handover_is_taken_back_whenever_its_drivers_are_killed() {
     assert_eq!(world.end_driver(Signal::TERM), 143);
 }
 
-/// R138: past a completed hook only a person leads on: each driver that finds the handover holds the group, whatever
-/// became of the one before, and all that served still does.
+/// A completed hook cannot be undone, so each driver holds the group until an operator acts.
 #[test]
-fn a_handover_past_a_hook_is_held_by_every_driver_until_a_person_leads_on() {
+fn handover_after_a_completed_hook_is_held() {
     let (mut world, before, id) = handed_over(true);
     let all = world.alive();
     for _kill in 0..3 {
@@ -109,17 +115,17 @@ fn a_handover_past_a_hook_is_held_by_every_driver_until_a_person_leads_on() {
             holds.iter().any(|hold| hold["code"] == "rollback.irreversible-hook")
         });
         world.end_driver(Signal::KILL);
-        assert!(!goes_back(&world, &id));
+        assert!(!is_rolling_back(&world, &id));
         assert_eq!(world.alive(), all, "nothing was touched");
     }
     world.expect(0, &["recovery", "release", &id, "--yes", "--file", "FILE"]);
     assert_eq!(shown(&world, &id)["status"], "interrupted");
-    assert_eq!(left_of(&before, &world.alive()), before);
+    assert_eq!(survivors(&before, &world.alive()), before);
 }
 
-/// P7: the way out that is shown works without a driver, and only it takes the run.
+/// Only the suggested command takes the run's lock.
 #[test]
-fn a_handover_is_released_without_a_driver() {
+fn handover_is_released_without_a_driver() {
     let (world, _, id) = handed_over(false);
     let hold = world.status()["holds"][0].clone();
     assert!(hold["text"].as_str().unwrap().contains("resumes the operation"), "{hold}");
@@ -133,13 +139,13 @@ fn a_handover_is_released_without_a_driver() {
     let done = world.paste(way_out);
     assert_eq!(done.code, 0, "{done:?}");
     assert_eq!(world.status()["holds"], json!([]));
-    assert!(!goes_back(&world, &id));
+    assert!(!is_rolling_back(&world, &id));
 }
 
-/// P7: nobody is told to wait for a way back that nobody drives.
+/// The output must not suggest waiting for a rollback that no driver is running.
 #[test]
-fn a_way_back_without_a_driver_names_what_goes_on() {
-    // The candidate outlasts the test, so the way back is open whenever its driver is killed.
+fn rollback_without_a_driver_suggests_how_to_continue() {
+    // The candidate outlasts the test, so the rollback is still open whenever its driver is killed.
     let file = |is_new| web(is_new, false).replace("\"1s\"", "\"100s\"");
     let mut world = World::new(&file(false));
     world.drive();
@@ -148,7 +154,7 @@ fn a_way_back_without_a_driver_names_what_goes_on() {
     world.write(
         &file(true).replace("; exec", &format!("; : > {}/deaf; exec", world.dir().display())),
     );
-    until_true("a candidate is watched, and hears no polite end", || {
+    until_true("a candidate is observed and ignores SIGTERM", || {
         world.dir().join("deaf").exists()
             && node(&world.status(), "web-0")["second"]["stage"] == "handed-off"
     });

@@ -1,5 +1,5 @@
-//! The driver is killed at many points of an up, of a down, of an update and of its way back; the next start makes good
-//! (P2, R84, R123).
+//! Kills the driver at many points of `up`, `down`, an update and a rollback. The next start must
+//! recover.
 
 use std::{
     collections::BTreeMap,
@@ -9,9 +9,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use crate::support::world::{PATIENCE, World, group, servers, until_true};
+use crate::support::world::{TIMEOUT, World, group, servers, until_true};
 
-/// How many kill points are tried where nothing else is said.
+/// The default number of kill points.
 const POINTS_DEFAULT: u32 = 12;
 const NODES: u32 = 20;
 
@@ -20,8 +20,8 @@ fn points() -> u32 {
     given.map_or(POINTS_DEFAULT, |points| points.parse().unwrap())
 }
 
-/// Runs `words` and kills them once `after` is over, unless they end before; true if they were killed.
-fn broken_off(world: &World, words: &[&str], after: Duration) -> bool {
+/// Runs `words` and kills the command after `after`. Returns false if it exited first.
+fn kill_after(world: &World, words: &[&str], after: Duration) -> bool {
     let mut child = world.spawn("broken-off", words);
     let moment = Instant::now() + after;
     while Instant::now() < moment {
@@ -41,8 +41,8 @@ fn timed(world: &World, words: &[&str]) -> Duration {
     begun.elapsed()
 }
 
-/// What the journal says of `slot`, a line each.
-fn told(world: &World, slot: &str) -> String {
+/// The journal's events for `slot`, one per line.
+fn slot_events(world: &World, slot: &str) -> String {
     let mut lines = String::new();
     for event in world.events().iter().filter(|event| event["subject"] == slot) {
         writeln!(lines, "{} {} {}", event["at"], event["kind"], event["text"]).unwrap();
@@ -50,63 +50,70 @@ fn told(world: &World, slot: &str) -> String {
     lines
 }
 
-/// After an up that was broken off: what lived is adopted, nothing is made twice, nothing is missing.
-fn makes_good_up(world: &World, point: u32) {
+/// Checks recovery from an interrupted `up`: live nodes are adopted, and none is duplicated or
+/// missing.
+fn assert_up_recovers(world: &World, point: u32) {
     let lived: BTreeMap<String, Vec<i32>> = world.alive();
     world.expect(0, &["up", "--yes", "FILE"]);
     let pids = world.pids();
     assert_eq!(pids.len(), NODES as usize, "point {point}: {pids:?}");
     for (slot, before) in lived {
         let now = [pids[&slot]];
-        assert_eq!(before, now, "point {point}: {slot} was not adopted: {}", told(world, &slot));
+        assert_eq!(
+            before,
+            now,
+            "point {point}: {slot} was not adopted: {}",
+            slot_events(world, &slot)
+        );
     }
     until_true("each node has one lease", || leases(world) == NODES);
 }
 
-/// How many leases there are. The rest of a creation that was broken off stands under a hidden name, and is none.
+/// Counts the leases. An interrupted creation leaves a hidden directory, which does not count.
 fn leases(world: &World) -> u32 {
     let named = world.leases().into_iter().filter(|name| !name.starts_with('.'));
     u32::try_from(named.count()).unwrap()
 }
 
-fn makes_good_down(world: &World, point: u32) {
+fn assert_down_recovers(world: &World, point: u32) {
     world.expect(0, &["down", "--yes", "FILE"]);
     assert!(world.alive().is_empty(), "point {point}: {:?}", world.alive());
     until_true("no lease is left", || world.leases().is_empty());
 }
 
 #[test]
-fn a_sweep_of_kills_duplicates_and_loses_nothing() {
+fn killed_up_and_down_duplicate_and_lose_nothing() {
     let world = World::new(&servers("web", NODES));
     let (up, down) = (["up", "--yes", "FILE"], ["down", "--yes", "FILE"]);
     let (mut up_takes, mut down_takes) = (timed(&world, &up), timed(&world, &down));
-    assert!(up_takes < PATIENCE && down_takes < PATIENCE);
+    assert!(up_takes < TIMEOUT && down_takes < TIMEOUT);
     let points = points();
     let mut killed = 0;
     for point in 0..points {
         let kill = |words: &[&str], takes: &mut Duration| {
             let begun = Instant::now();
-            let in_time = broken_off(&world, words, *takes * (2 * point + 1) / (2 * points));
+            let in_time = kill_after(&world, words, *takes * (2 * point + 1) / (2 * points));
             if !in_time {
-                // The machine has become faster since it was measured.
+                // The machine is faster now than when it was measured.
                 *takes = begun.elapsed();
             }
             u32::from(in_time)
         };
         killed += kill(&up, &mut up_takes);
-        makes_good_up(&world, point);
+        assert_up_recovers(&world, point);
         killed += kill(&down, &mut down_takes);
-        makes_good_down(&world, point);
+        assert_down_recovers(&world, point);
     }
     assert!(killed >= points, "only {killed} of {} kills came in time", 2 * points);
 }
 
-/// Nodes of the sweep over updates: few, since each of its points is an update and its way back.
+/// The node count for the update sweep. It is small because each point runs an update and a
+/// rollback.
 const UPDATED: u32 = 4;
-/// How many kill points of each are tried where nothing else is said.
+/// The default number of kill points for updates and for rollbacks.
 const UPDATES_DEFAULT: u32 = 3;
 
-/// The nodes of the sweep over updates, of one of two revisions.
+/// The config for the update sweep, in one of two revisions.
 fn revision(nth: u32) -> String {
     let command = format!(r#"["sleep", "8639{nth}"]"#);
     let nodes = group("web", UPDATED, &command);
@@ -120,17 +127,17 @@ fn open(world: &World) -> Option<String> {
     open.iter().find(|one| one["group"] == "web").map(|one| one["id"].to_string())
 }
 
-/// What the live shape runs, once everything is as it says.
+/// The command of the live config, once the run has converged.
 fn runs(world: &World) -> String {
     assert_eq!(world.pids().len(), UPDATED as usize);
     until_true("each node has one lease", || leases(world) == UPDATED);
     world.status()["groups"][0]["command"][1].as_str().unwrap().to_owned()
 }
 
-/// An update that is killed is taken back by `recovery rollback`, which is killed as well: whoever comes next goes on
-/// back, and forward work is not taken up again.
+/// Both the update and its `recovery rollback` are killed. The next driver must continue the
+/// rollback and never resume the update.
 #[test]
-fn a_sweep_of_kills_over_updates_and_their_way_back_loses_nothing() {
+fn killed_updates_and_rollbacks_lose_nothing() {
     let given = env::var("LEVELHEAD_SWEEP_POINTS").ok();
     let points = given.map_or(UPDATES_DEFAULT, |points| points.parse::<u32>().unwrap() / 4 + 1);
     let world = World::new(&revision(0));
@@ -145,10 +152,10 @@ fn a_sweep_of_kills_over_updates_and_their_way_back_loses_nothing() {
         world.write(&revision(old));
         world.expect(0, &up);
         world.write(&revision(new));
-        killed += u32::from(broken_off(&world, &up, after));
+        killed += u32::from(kill_after(&world, &up, after));
         let Some(id) = open(&world) else { continue };
         let rollback = ["recovery", "rollback", &id, "--yes", "--file", "FILE"];
-        killed += u32::from(broken_off(&world, &rollback, after));
+        killed += u32::from(kill_after(&world, &rollback, after));
         let shown = || world.json(&["recovery", "show", &id, "--file", "FILE"]);
         if shown()["direction"] == "forward" {
             continue;

@@ -1,13 +1,13 @@
-//! A node that the journal does not know: told with what a person needs to end it, kept from harm, and in nobody's way
-//! (C4, R150, P7).
+//! Orphans, which are nodes that the journal does not know, are reported and left running, and do
+//! not block other nodes.
 
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
 use crate::support::world::{World, group, kill, node, until, until_true};
 
-/// Three nodes with a driver, and a fourth that runs without a record and is of a generation that nobody knows any more.
-fn strayed() -> (World, i32) {
+/// Three nodes with a driver, and a fourth that has no record and belongs to an unknown generation.
+fn run_with_orphan() -> (World, i32) {
     let mut world = World::new(&group("web", 3, r#"["sleep", "86391"]"#));
     world.expect(0, &["up", "--yes", "FILE"]);
     world.expect(0, &["journal", "backup", "three.db"]);
@@ -27,19 +27,19 @@ fn orphan(world: &World) -> Value {
     world.status()["orphans"][0].clone()
 }
 
-/// A driver that starts lists anew, whatever the period of its provider.
+/// Restarts the driver, which forces a new listing regardless of the provider's interval.
 fn drive_again(world: &mut World) {
     assert_eq!(world.end_driver(Signal::TERM), 143);
     world.drive();
 }
 
-/// P7: an orphan is told with its process and its directory, by `status` and `explain`, with a driver and without one.
+/// Covers `status` and `explain`, with and without a driver.
 #[test]
-fn an_orphan_is_told_with_its_process_and_its_place() {
-    let (mut world, stray) = strayed();
+fn orphan_is_reported_with_its_pid_and_directory() {
+    let (mut world, stray) = run_with_orphan();
     let dir = world.state().join("providers/process/web-3.1").canonicalize().unwrap();
     let place = format!("process {stray}, directory {}", dir.display());
-    let told = |world: &World| {
+    let reported = |world: &World| {
         assert_eq!(orphan(world)["place"], json!(place));
         for words in [&["status", "FILE"][..], &["explain", "web-3", "--file", "FILE"]] {
             let shown = world.expect(0, words).out;
@@ -48,11 +48,11 @@ fn an_orphan_is_told_with_its_process_and_its_place() {
             assert!(!shown.contains("next step: "), "{words:?}: {shown}");
         }
     };
-    told(&world);
+    reported(&world);
     assert_eq!(world.end_driver(Signal::TERM), 143);
-    told(&world);
-    assert_eq!(world.pids()["web-3"], stray, "it is left alone");
-    // What a driver told of no more is not told without one.
+    reported(&world);
+    assert_eq!(world.pids()["web-3"], stray, "it is left untouched");
+    // Once a driver has seen the orphan go, it is not reported without a driver either.
     kill(stray);
     std::fs::remove_dir_all(dir).unwrap();
     world.drive();
@@ -62,11 +62,11 @@ fn an_orphan_is_told_with_its_process_and_its_place() {
     world.expect(65, &["explain", "web-3", "--file", "FILE"]);
 }
 
-/// R150, C4: under the name of an orphan nothing is made and nothing fails; the rest of the group goes on, and a person
-/// is told what to end. Once it has ended it counts no more, and once it is removed its name is free.
+/// The slot waits without failing, and the rest of the group continues. An exited orphan no longer
+/// counts, and removing it frees the name.
 #[test]
-fn the_name_of_an_orphan_is_waited_for() {
-    let (mut world, stray) = strayed();
+fn slot_waits_while_an_orphan_has_its_name() {
+    let (mut world, stray) = run_with_orphan();
     let done = world.run(&["scale", "web=5", "--yes", "--file", "FILE"]);
     assert_eq!(done.code, 72, "{done:?}");
     assert!(done.err.contains("its name is taken by orphan web-3.1"), "{done:?}");
@@ -80,7 +80,7 @@ fn the_name_of_an_orphan_is_waited_for() {
         let view = world.status();
         (view["orphans"][0]["ended"] == true).then_some(view)
     });
-    assert_eq!(ended["groups"][0]["orphans"], 0, "it takes no place");
+    assert_eq!(ended["groups"][0]["orphans"], 0, "an exited orphan is not counted");
     let why = node(&ended, "web-3")["reason"].to_string();
     assert!(why.contains("exited process"), "{why}");
 
@@ -96,30 +96,28 @@ fn remove(world: &World, stray: i32) {
     std::fs::remove_dir_all(world.state().join("providers/process/web-3.1")).unwrap();
 }
 
-/// C4, R150: an orphan that was removed by hand is in the way of no verb that comes after.
 #[test]
-fn a_verb_beside_a_driver_sees_that_an_orphan_is_gone() {
-    let (world, stray) = strayed();
+fn command_notices_a_removed_orphan() {
+    let (world, stray) = run_with_orphan();
     let held = world.expect(72, &["up", "--yes", "FILE"]);
     assert!(held.err.contains("orphaned: web: process has orphaned resources"), "{held:?}");
     remove(&world, stray);
     world.expect(0, &["up", "--yes", "FILE"]);
 }
 
-/// C4: a driver that nobody asks sees it as well, long before the period of its provider is over.
+/// An idle driver notices the removal long before the provider's normal listing interval.
 #[test]
-fn a_provider_that_holds_an_orphan_is_listed_sooner() {
-    let (world, stray) = strayed();
+fn provider_with_an_orphan_is_listed_sooner() {
+    let (world, stray) = run_with_orphan();
     let listed = |view: Value| view["providers"][0]["listed_at"].as_u64().unwrap();
     let before = listed(world.status());
     remove(&world, stray);
     assert!(listed(world.until_state("converged")) - before < 60_000);
 }
 
-/// P7, C4, C18: without a driver every verb gives the same reason where an orphan keeps an update from moving.
 #[test]
-fn an_orphan_that_was_told_of_is_a_reason_without_a_driver() {
-    let (mut world, _) = strayed();
+fn orphan_blocking_an_update_is_reported_without_a_driver() {
+    let (mut world, _) = run_with_orphan();
     assert_eq!(world.end_driver(Signal::TERM), 143);
     world.write(&group("web", 3, r#"["sleep", "86392"]"#));
     world.expect(72, &["up", "--yes", "FILE"]);
@@ -132,9 +130,9 @@ fn an_orphan_that_was_told_of_is_a_reason_without_a_driver() {
     }
 }
 
-/// R196, P3: plan, exit code and deed agree on an orphan that is the very attempt which its slot gets.
+/// The plan, the exit code and the outcome must agree.
 #[test]
-fn an_orphan_that_is_the_attempt_of_a_new_slot_is_adopted_as_planned() {
+fn orphan_matching_a_new_slot_is_adopted() {
     for driven in [true, false] {
         let mut world = World::new(&group("web", 1, r#"["sleep", "86391"]"#));
         let scale = |how| ["scale", "web=2", how, "--file", "FILE"];
@@ -156,9 +154,9 @@ fn an_orphan_that_is_the_attempt_of_a_new_slot_is_adopted_as_planned() {
     }
 }
 
-/// R150, R163, P3: what was made of another revision runs on as an orphan, and its slot gets a node once it is gone.
+/// It keeps running as an orphan, and its slot gets a node once it is gone.
 #[test]
-fn an_orphan_of_another_revision_is_not_taken_for_the_wanted_one() {
+fn orphan_of_another_revision_is_not_adopted() {
     let world = World::new(&group("web", 1, r#"["sleep", "86391"]"#));
     world.expect(0, &["up", "--yes", "FILE"]);
     let pids = world.pids();
@@ -179,10 +177,10 @@ fn an_orphan_of_another_revision_is_not_taken_for_the_wanted_one() {
     assert!(command.unwrap().contains("86392"));
 }
 
-/// R196: what was started after a backup is ended by `stop`, and starts again on its lease, although the lost journal
-/// had used the number of that session.
+/// The workload started after the backup. It can be started again on its lease, although the lost
+/// journal had already used that session number.
 #[test]
-fn a_workload_that_a_restored_journal_does_not_know_is_stopped() {
+fn stop_covers_a_workload_unknown_to_the_restored_journal() {
     let world = World::new(&group("web", 1, r#"["sleep", "86391"]"#));
     let verb = |verb| world.expect(0, &[verb, "web", "--yes", "--file", "FILE"]);
     world.expect(0, &["up", "--yes", "FILE"]);

@@ -1,12 +1,12 @@
-//! Ownership on the command line: what is shown, what can be pasted, and what a stale handoff changes.
+//! `levelhead ownership`: status, suggested commands and stale handoffs.
 
 use rustix::process::Signal;
 
 use crate::support::world::{World, group, node, unsettled, until_true};
 
-/// R145: the printed command takes an abandoned operation over once, and names what moved the second time.
+/// Running the command a second time fails and says what changed.
 #[test]
-fn an_abandoned_operation_is_handed_over_by_the_printed_command() {
+fn abandoned_operation_is_handed_over_by_the_printed_command() {
     // A node that never comes up leaves its operation open.
     let mut world = World::new(&unsettled(&group("web", 1, r#"["false"]"#)));
     world.drive();
@@ -14,7 +14,7 @@ fn an_abandoned_operation_is_handed_over_by_the_printed_command() {
         let view = world.status();
         node(&view, "web-0")["last_error"].is_string()
     });
-    // Beside a driver nothing is handed over, whatever the lease says.
+    // A handoff is refused while a driver runs, regardless of the operation lease.
     let words = |file: &str| {
         let shown = world.json(&["ownership", "status", "--file", file]);
         let lease = shown["leases"][0].clone();
@@ -35,7 +35,7 @@ fn an_abandoned_operation_is_handed_over_by_the_printed_command() {
     let held = run(&world, &asked("resume"));
     assert_eq!(held.code, 71, "{held:?}");
     assert_eq!(world.end_driver(Signal::TERM), 143);
-    // It ended in good order: its lease is over, and the command stands ready.
+    // The driver exited cleanly, so its lease has ended and the command is offered.
     let shown = world.expect(0, &["ownership", "status", "--file", "FILE"]);
     let next = shown.out.lines().find_map(|line| line.strip_prefix("next: ")).unwrap();
     assert!(next.contains("ownership handoff"), "{shown:?}");
@@ -45,7 +45,7 @@ fn an_abandoned_operation_is_handed_over_by_the_printed_command() {
     let again = world.paste(next);
     assert_eq!(again.code, 70, "{again:?}");
     assert!(again.err.contains("nothing was changed"), "{again:?}");
-    // The next driver goes on with it, under a fence above the one of the handoff.
+    // The next driver continues the operation with a higher fence than the handoff's.
     world.drive();
     let after = world.json(&["ownership", "status", "--file", "FILE"]);
     assert!(after["leases"][0]["fence"].as_u64() > fence.parse::<u64>().ok().map(|n| n + 1));

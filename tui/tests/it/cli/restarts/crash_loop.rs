@@ -36,7 +36,7 @@ fn until_attempt(world: &World, slot: &str, least: u64) -> Value {
 }
 
 #[test]
-fn a_service_is_reported_as_held_and_recovers_by_itself() {
+fn service_is_reported_as_held_and_recovers_by_itself() {
     let mut world = World::new("");
     world.write(&script("web", &needs_file(&world), ""));
     let up = world.expect(72, &["up", "--yes", "FILE"]);
@@ -90,7 +90,7 @@ fn jobs_and_explicit_limits_stay_held() {
 }
 
 #[test]
-fn a_clean_exit_after_a_second_is_never_held() {
+fn clean_exit_after_a_second_is_never_held() {
     let limit = "policy.restart.attempts = 2";
     let joined = script("joined", "sleep 1", limit).replace("1500ms", "300ms");
     let mut world = World::new(&(script("settling", "sleep 1", limit) + &joined));
@@ -102,7 +102,7 @@ fn a_clean_exit_after_a_second_is_never_held() {
 }
 
 #[test]
-fn an_update_that_exits_cleanly_before_it_is_ready_is_rolled_back() {
+fn update_that_exits_cleanly_before_it_is_ready_is_rolled_back() {
     let body = |command| script("web", command, "").replace("1500ms", "2s");
     let world = World::new(&body("exec sleep 600"));
     world.expect(0, &["up", "--yes", "FILE"]);
@@ -133,7 +133,7 @@ fn release_yes_takes_several_subjects_and_checks_all_first() {
 }
 
 #[test]
-fn a_retry_survives_a_killed_driver() {
+fn retry_survives_a_killed_driver() {
     let mut world = World::new("");
     world.write(&script("web", &needs_file(&world), ""));
     world.drive();

@@ -57,7 +57,7 @@ fn outages_are_retried_past_the_limit_and_do_not_use_it_up() {
 }
 
 #[test]
-fn a_retry_that_rents_a_machine_needs_the_opt_in() {
+fn retry_that_rents_a_machine_needs_the_opt_in() {
     let limited = cloud("", "");
     fail(&limited, "start-bootstrap", "workload");
     limited.expect(72, &["up", "--yes", "FILE"]);

@@ -1,4 +1,4 @@
-//! Nodes that die and nodes that cannot live, under a driver that keeps the run.
+//! Crashed and crash-looping nodes under a running driver.
 
 use std::time::Duration;
 
@@ -6,13 +6,13 @@ use serde_json::Value;
 
 use crate::support::world::{World, group, kill, node, servers, until};
 
-/// A group whose command ends at once with a failure.
-fn hopeless(name: &str) -> String {
+/// A group whose command fails immediately.
+fn always_failing(name: &str) -> String {
     let group = group(name, 1, r#"["sh", "-c", "echo cannot live; exit 3"]"#);
     format!("{group}[group.{name}.policy.restart]\nattempts = 3\ninitial = \"200ms\"\njitter = 0\n")
 }
 
-/// The command that a line `next: …` names, without the program's name.
+/// The arguments of the suggested `next:` command, without the program name.
 fn next_command(text: &str, verb: &str) -> Vec<String> {
     let start = format!("next: levelhead {verb} ");
     let line = text.lines().find_map(|line| line.strip_prefix(&start));
@@ -32,9 +32,8 @@ fn times(events: &[Value]) -> Vec<u64> {
     events.iter().map(at).collect()
 }
 
-/// A killed node is noticed, told, and replaced; its siblings do not feel it (P4, D6).
 #[test]
-fn a_killed_node_is_replaced_and_its_siblings_stay() {
+fn killed_node_is_replaced_without_affecting_siblings() {
     let mut world = World::new(&servers("web", 3));
     world.expect(0, &["up", "--yes", "FILE"]);
     world.drive();
@@ -53,16 +52,16 @@ fn a_killed_node_is_replaced_and_its_siblings_stay() {
         assert_eq!(after[sibling], before[sibling]);
         assert_eq!(node(&view, sibling)["attempt"], 1);
     }
-    let told = world.events_of("failure", "web-1");
-    assert_eq!(told.len(), 1, "{told:?}");
+    let reported = world.events_of("failure", "web-1");
+    assert_eq!(reported.len(), 1, "{reported:?}");
     assert!(world.events_of("failure", "web-0").is_empty());
 }
 
-/// A node that fails at once is tried as often as its policy allows, after growing delays, and then held (D5);
-/// the others come up (P4); the printed command leaves the hold, and only with the right hash (P6).
+/// The node is retried with growing delays up to its limit, while other nodes come up. Only the
+/// right hash releases the hold.
 #[test]
-fn a_node_that_cannot_live_is_held_until_it_is_released() {
-    let world = World::new(&format!("{}{}", servers("web", 2), hopeless("bad")));
+fn crash_looping_node_is_held_until_released() {
+    let world = World::new(&format!("{}{}", servers("web", 2), always_failing("bad")));
     let up = world.expect(72, &["up", "--yes", "FILE"]);
     let view = world.status();
     assert_eq!(node(&view, "bad-0")["hold"], "restart.crash-loop", "{view}");
@@ -88,25 +87,25 @@ fn a_node_that_cannot_live_is_held_until_it_is_released() {
     assert_eq!(released.code, 0, "{released:?}");
     assert_eq!(node(&world.status(), "bad-0")["hold"], Value::Null);
     let used = run(&world, &words);
-    assert_ne!(used.code, 0, "a hold is left once: {used:?}");
+    assert_ne!(used.code, 0, "a release hash works once: {used:?}");
 
-    // The cause is mended, so the slot comes up; the others do not move.
+    // The cause is fixed, so the slot comes up. The other nodes are unchanged.
     let before = world.pids();
     world.write(&format!("{}{}", servers("web", 2), servers("bad", 1)));
     world.expect(0, &["up", "--yes", "FILE"]);
     let after = world.pids();
     assert!(before.iter().all(|(slot, pid)| after[slot] == *pid), "{before:?} {after:?}");
     assert_eq!(after.len(), 3);
-    world.write(&hopeless("bad"));
+    world.write(&always_failing("bad"));
     world.expect(72, &["up", "--yes", "FILE"]);
     world.expect(0, &["down", "--yes", "FILE"]);
     until("nothing is left, the kept output neither", || world.leases().is_empty().then_some(()));
 }
 
-/// A hold that stands beside a driver is left through that driver, which goes on at once.
+/// The driver retries immediately after the release.
 #[test]
-fn a_release_beside_a_driver_is_taken_up_by_it() {
-    let mut world = World::new(&hopeless("bad"));
+fn release_goes_through_a_running_driver() {
+    let mut world = World::new(&always_failing("bad"));
     world.drive();
     let view = world.until_state("held");
     let shown = world.expect(0, &["release", "bad-0", "--file", "FILE"]);

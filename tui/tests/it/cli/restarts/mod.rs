@@ -1,4 +1,4 @@
-//! Services that come back by themselves, and deadlines that survive a stopped driver.
+//! Automatic restarts, and deadlines that survive a stopped driver.
 
 mod crash_loop;
 mod exec_provider;

@@ -7,7 +7,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use crate::support::world::{World, node, until_true};
 
 #[test]
-fn a_stopped_driver_does_not_roll_back_a_healthy_update() {
+fn stopped_driver_does_not_roll_back_a_healthy_update() {
     let mut world = World::new("");
     let started = world.dir().join("started");
     let body = |version: u32| {

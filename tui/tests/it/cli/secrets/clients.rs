@@ -1,5 +1,5 @@
-//! Secrets on real processes, seen by whoever follows: streams, the API, the console, the journal's verbs, hooks, and
-//! a provider of the user's own (R91, P8).
+//! Secrets are redacted in streams, the API, the console, journal commands, hooks and exec
+//! providers.
 
 use std::{
     fs,
@@ -9,13 +9,13 @@ use std::{
 
 use rustix::process::Signal;
 
-use super::delivery::{Case, SAYS};
+use super::delivery::{Case, LEAK_SCRIPT};
 use crate::{
     console::terminal::tmux::Terminal,
     support::world::{code, ended, node, send, until_true},
 };
 
-/// What the driver answers on its socket.
+/// The driver's response to a request for `path`.
 fn answered(case: &Case, path: &str) -> String {
     let mut stream = UnixStream::connect(case.world.state().join("control.sock")).unwrap();
     let ask = format!("GET {path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n");
@@ -25,9 +25,10 @@ fn answered(case: &Case, path: &str) -> String {
     text
 }
 
-/// A workload that says its secret in every way and fails, while everything that can follow it does.
+/// The workload prints its secret in every encoding and fails, while every kind of client follows
+/// it.
 #[test]
-fn no_secret_is_shown_to_who_follows() {
+fn secret_is_hidden_from_followers() {
     let mut case = Case::new();
     case.declare(
         "while [ ! -e $WHERE/go ]; do sleep 0.05; done; python3 $WHERE/says.py; sleep 0.3; exit 3",
@@ -59,7 +60,7 @@ fn no_secret_is_shown_to_who_follows() {
         node(&case.world.status(), "web-0")["hold"] == "restart.crash-loop"
     });
     for (name, mut child) in followers {
-        until_true(&format!("{name} tells of it"), || {
+        until_true(&format!("{name} reports it"), || {
             let path = case.world.dir().join(format!("{name}.out"));
             let text = fs::read_to_string(path).unwrap_or_default();
             let word = if name == "f-logs" { "[redacted] indeed" } else { "restart.crash-loop" };
@@ -82,14 +83,14 @@ fn no_secret_is_shown_to_who_follows() {
     for n in 1..=3 {
         shown.push_str(&answered(&case, &format!("/v1/operations/{n}")));
     }
-    assert!(shown.contains("[redacted] indeed"), "the test does see what was said: {shown}");
+    assert!(shown.contains("[redacted] indeed"), "the redacted output is visible: {shown}");
     case.assert_nowhere(&shown);
     case.assert_nowhere(&case.everything_shown());
 }
 
-/// A hook that says the secret that it was given, and fails.
+/// The hook prints its secret and fails.
 #[test]
-fn no_secret_of_a_hook_stands_in_any_byte() {
+fn secret_printed_by_a_hook_is_never_stored() {
     let mut case = Case::new();
     let dir = case.world.dir().display().to_string();
     case.world.write(&format!(
@@ -106,12 +107,12 @@ fn no_secret_of_a_hook_stands_in_any_byte() {
     case.assert_nowhere(&shown);
 }
 
-/// A provider's program that gets a secret of a node, and says it wherever it can: in what it prints, in its answers,
-/// and in the reasons of its failures.
+/// The provider program leaks the secret in its output, its responses and its error messages.
 #[test]
-fn no_secret_that_a_program_was_given_stands_in_any_byte() {
+fn secret_printed_by_a_provider_is_never_stored() {
     let mut case = Case::new();
-    fs::write(case.world.dir().join("cloud.py"), format!("SAYS = '''{SAYS}'''\n{CLOUD}")).unwrap();
+    fs::write(case.world.dir().join("cloud.py"), format!("SAYS = '''{LEAK_SCRIPT}'''\n{CLOUD}"))
+        .unwrap();
     case.world.write(
         "[provider.cloud]\nkind = \"exec\"\nprogram = [\"python3\", \"cloud.py\"]\nsecrets = true\n\
          timeout_ms = 20000\nvisibility_ms = 100\nlisting_period_ms = 200\n\
@@ -127,7 +128,7 @@ fn no_secret_that_a_program_was_given_stands_in_any_byte() {
     case.assert_nowhere(&shown);
 }
 
-/// A program that makes leases of nothing, and fails each start with the secret in its words.
+/// A provider that creates dummy leases, and fails each start with the secret in its error.
 const CLOUD: &str = r#"
 import json, os, sys
 ask = json.load(sys.stdin)

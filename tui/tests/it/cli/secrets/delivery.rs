@@ -1,5 +1,5 @@
-//! Secrets on real processes: they reach the node, stand in no byte that Levelhead writes, and are there before
-//! anything begins.
+//! Secrets are checked before any effect, reach the node, and never appear in anything that
+//! Levelhead writes.
 
 use std::{
     fs,
@@ -11,17 +11,17 @@ use rustix::process::Signal;
 
 use crate::support::world::{World, node, until_true};
 
-/// Long enough to be no word, with signs that base64, JSON and URLs write in their own ways.
+/// A distinctive secret, with characters that base64, JSON and URLs each encode differently.
 pub(crate) const CANARY: &str = "cAnArY/7f\"3+91 ~ende";
 
-/// How the canary may be written. Each line was made by another tool than ours.
+/// The encodings of the canary, each produced by an independent tool.
 fn forms() -> Vec<String> {
     let texts = [
         CANARY,
         r#"cAnArY/7f\"3+91 ~ende"#,
         "cAnArY%2F7f%223%2B91%20~ende",
         "cAnArY%2f7f%223%2b91%20~ende",
-        // Behind no byte, one and two, without the signs that neighbours have a part in.
+        // Base64 at offsets 0, 1 and 2, without the characters that depend on neighbouring bytes.
         "Y0FuQXJZLzdmIjMrOTEgfmVuZG",
         "NBbkFyWS83ZiIzKzkxIH5lbmRl",
         "jQW5BclkvN2YiMys5MSB",
@@ -29,8 +29,8 @@ fn forms() -> Vec<String> {
     texts.map(ToOwned::to_owned).into()
 }
 
-/// Says the canary in many ways on both outputs, in pieces and over lines.
-pub(crate) const SAYS: &str = r#"
+/// Prints the canary in many encodings to stdout and stderr, in pieces and across lines.
+pub(crate) const LEAK_SCRIPT: &str = r#"
 import base64, json, os, sys, urllib.parse
 value = os.environ["API_TOKEN"]
 raw = value.encode()
@@ -64,11 +64,11 @@ impl Case {
         let world = World::new("");
         let key = world.dir().join("key");
         write_key(&key, &format!("{CANARY}\n"));
-        fs::write(world.dir().join("says.py"), SAYS).unwrap();
+        fs::write(world.dir().join("says.py"), LEAK_SCRIPT).unwrap();
         Self { world, key }
     }
 
-    /// Declares one group of two whose nodes do `command`, after `verify`.
+    /// Declares a group of two nodes that run `verify` and then `command`.
     pub(crate) fn declare(&self, command: &str, verify: &str) {
         let dir = self.world.dir().display();
         self.world.write(&format!(
@@ -80,7 +80,7 @@ impl Case {
         ));
     }
 
-    /// Every verb that shows something, in words and as data; gives all that they said.
+    /// Runs every read command as text and as JSON, and returns the combined output.
     pub(crate) fn everything_shown(&self) -> String {
         let verbs: [&[&str]; 14] = [
             &["status", "FILE"],
@@ -112,7 +112,7 @@ impl Case {
         all
     }
 
-    /// Every file that Levelhead wrote, without those that the nodes write themselves.
+    /// Every file that Levelhead wrote, excluding those that nodes write themselves.
     fn written(&self) -> Vec<(PathBuf, Vec<u8>)> {
         let (mut found, mut dirs) = (Vec::new(), vec![self.world.state().to_owned()]);
         while let Some(dir) = dirs.pop() {
@@ -130,7 +130,7 @@ impl Case {
                 }
             }
         }
-        // What drivers printed.
+        // Include the drivers' output.
         for entry in fs::read_dir(self.world.dir()).unwrap() {
             let path = entry.unwrap().path();
             if path.extension().is_some_and(|end| end == "out" || end == "err") {
@@ -147,28 +147,31 @@ impl Case {
             assert!(!shown.contains(&form), "{form} is shown: {shown}");
             for (path, bytes) in &written {
                 let there = bytes.windows(form.len()).any(|part| part == form.as_bytes());
-                assert!(!there, "{form} stands in {}", path.display());
+                assert!(!there, "{form} is in {}", path.display());
             }
         }
     }
 }
 
-/// R91, P8: a workload that says its secret in every way and fails, seen through every verb and on disk.
+/// The workload prints its secret in every encoding and fails.
 #[test]
-fn no_secret_of_a_workload_stands_in_any_byte() {
+fn secret_printed_by_a_workload_is_never_stored() {
     let mut case = Case::new();
     let same = r#"test \"$API_TOKEN\" = \"$(cat $WHERE/key)\" && touch $WHERE/same"#;
     let stays = "while [ ! -e $WHERE/end ]; do sleep 0.05; done";
     case.declare(&format!("{same}; python3 $WHERE/says.py; {stays}; exit 3"), "true");
     case.world.drive();
     let logs = |slot| case.world.run(&["logs", slot, "--file", "FILE"]).out;
-    until_true("both have said it", || {
+    until_true("both have printed the secret", || {
         ["web-0", "web-1"].into_iter().all(|slot| logs(slot).matches("Bearer").count() == 2)
     });
     assert!(case.world.dir().join("same").exists(), "the node has its secret");
     let leases = case.world.state().join("providers/process");
     let raw = leases.join(&case.world.leases()[0]).join("stdout.log");
-    assert!(fs::read_to_string(raw).unwrap().contains(CANARY), "the test does say it");
+    assert!(
+        fs::read_to_string(raw).unwrap().contains(CANARY),
+        "the raw output contains the secret"
+    );
     let shown = case.everything_shown();
     assert!(shown.contains("it is [redacted] indeed"), "{shown}");
     case.assert_nowhere(&shown);
@@ -183,9 +186,9 @@ fn no_secret_of_a_workload_stands_in_any_byte() {
     case.assert_nowhere(&case.everything_shown());
 }
 
-/// R91, P8: the same of a command that verifies, whose last words are the reason of a failure.
+/// The last output of a verify command becomes the failure reason.
 #[test]
-fn no_secret_of_a_verify_command_stands_in_any_byte() {
+fn secret_printed_by_a_verify_command_is_never_stored() {
     let mut case = Case::new();
     case.declare("sleep 60", "python3 $WHERE/says.py; exit 4");
     case.world.drive();
@@ -198,9 +201,9 @@ fn no_secret_of_a_verify_command_stands_in_any_byte() {
     case.assert_nowhere(&shown);
 }
 
-/// R88: what needs a secret that is not there is refused before anything is made, and each lack is named.
+/// The error lists every missing secret.
 #[test]
-fn a_secret_that_is_missing_refuses_the_plan_before_any_effect() {
+fn missing_secret_refuses_the_plan_before_any_effect() {
     let case = Case::new();
     case.declare("sleep 60", "true");
     fs::set_permissions(&case.key, fs::Permissions::from_mode(0o644)).unwrap();
@@ -220,14 +223,13 @@ fn a_secret_that_is_missing_refuses_the_plan_before_any_effect() {
     assert!(case.world.leases().is_empty() && case.world.alive().is_empty());
     fs::set_permissions(&case.key, fs::Permissions::from_mode(0o600)).unwrap();
     case.world.expect(0, &["up", "--yes", "FILE"]);
-    // What ends nodes needs no secret.
+    // Removing nodes needs no secret.
     fs::remove_file(&case.key).unwrap();
     case.world.expect(0, &["down", "--yes", "FILE"]);
 }
 
-/// R97: a secret that went meanwhile holds the node that is to be made anew, with no further effect.
 #[test]
-fn a_secret_that_went_holds_the_node_that_is_lost() {
+fn deleted_secret_holds_the_replacement_node() {
     let mut case = Case::new();
     case.declare("sleep 60", "true");
     case.world.expect(0, &["up", "--yes", "FILE"]);
@@ -243,9 +245,9 @@ fn a_secret_that_went_holds_the_node_that_is_lost() {
     case.world.expect(0, &["status", "FILE"]);
 }
 
-/// P8: a driver that cannot know what a node was given shows nothing of what it says, and says so.
+/// A driver that cannot know a node's secrets hides all of its output, and says so.
 #[test]
-fn what_cannot_be_cleaned_is_withheld() {
+fn output_that_cannot_be_redacted_is_withheld() {
     let mut case = Case::new();
     let gate = case.world.dir().join("gate");
     let says = "while [ ! -e $WHERE/gate ]; do sleep 0.05; done; python3 $WHERE/says.py; exit 3";

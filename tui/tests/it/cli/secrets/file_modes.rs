@@ -1,4 +1,4 @@
-//! Who may read what a run writes: its user, and nobody else.
+//! Only the run's user can read the files that it writes.
 
 use std::{fs, os::unix::fs::PermissionsExt as _, path::Path};
 
@@ -6,7 +6,7 @@ use rustix::process::Signal;
 
 use crate::support::world::{World, servers};
 
-/// Everything below `dir` that others may touch.
+/// The paths below `dir` that other users can access.
 fn open_to_others(dir: &Path) -> Vec<String> {
     let mut found = Vec::new();
     for entry in fs::read_dir(dir).unwrap() {
@@ -24,9 +24,9 @@ fn open_to_others(dir: &Path) -> Vec<String> {
     found
 }
 
-/// Directories are 0700 and files 0600, the socket and the logs included, whatever the umask says.
+/// Directories are 0700 and files 0600, including the socket and logs, regardless of the umask.
 #[test]
-fn what_a_run_writes_is_its_users_alone() {
+fn state_files_are_private() {
     let mut world = World::new(&servers("web", 1));
     world.drive();
     world.until_state("converged");

@@ -1,4 +1,4 @@
-//! Output and commands of nodes pass the gate by value and by key, wherever they are shown (R91, P8).
+//! Node output and commands are redacted by value and by key wherever they are shown.
 
 use std::fs;
 
@@ -6,7 +6,7 @@ use super::delivery::{CANARY, Case};
 use crate::support::world::{World, group};
 
 #[test]
-fn rotated_output_is_one_text_without_secrets() {
+fn rotated_output_is_joined_and_redacted() {
     let case = Case::new();
     case.declare("exec sleep 86391", "true");
     let world = &case.world;
@@ -24,9 +24,9 @@ fn rotated_output_is_one_text_without_secrets() {
     assert_eq!(logs("0"), "");
 }
 
-/// What may be harmless is taken, and hidden alike by every verb.
+/// Arguments that only might be secrets are accepted, but every command hides them.
 #[test]
-fn a_command_is_shown_through_one_gate() {
+fn command_arguments_are_redacted_everywhere() {
     let command = r#"["sh", "-c", "exec sleep 86390", "--auth", "hunter2", "--pass=hunter2"]"#;
     let world = World::new(&group("web", 1, command));
     world.expect(0, &["up", "--yes"]);

@@ -9,7 +9,7 @@ use crate::{
 };
 
 #[test]
-fn a_job_that_succeeds_without_a_driver_is_complete() {
+fn job_that_succeeds_without_a_driver_is_complete() {
     let mut host = Host::new(false);
     host.declare(
         r#"[group.job]
@@ -47,9 +47,9 @@ boot.command = ["sleep", "120"]
     assert_ne!(host.ready("own-0", 1).0, host.ready("agent-0", 1).0);
 }
 
-/// The second command finds the shim of the first one, which was started with another limit.
+/// The second command reuses the first one's shim, which was started with a different limit.
 #[test]
-fn a_node_starts_with_the_limits_of_its_driver() {
+fn node_starts_with_the_limits_of_its_driver() {
     let world = World::new(&group(
         "web",
         4,

@@ -5,7 +5,7 @@ use std::fs;
 use crate::support::world::{World, group, until_true};
 
 #[test]
-fn the_output_of_a_crash_is_kept_and_follow_continues_with_the_replacement() {
+fn output_of_a_crash_is_kept_and_follow_continues_with_the_replacement() {
     let mut world = World::new("");
     let go = world.dir().join("go");
     let script = format!(
@@ -30,7 +30,7 @@ fn the_output_of_a_crash_is_kept_and_follow_continues_with_the_replacement() {
 }
 
 #[test]
-fn the_size_limit_holds_without_a_driver() {
+fn size_limit_holds_without_a_driver() {
     let world = World::new("");
     let go = world.dir().join("go");
     let script =

@@ -46,7 +46,7 @@ policy.probes.readiness = { exec = ["./escape", "probe"] }
 }
 
 #[test]
-fn a_sigkill_after_the_grace_period_is_reported() {
+fn sigkill_after_the_grace_period_is_reported() {
     for join in ["", "[group.web.join]\nmode = \"agent\"\n"] {
         let command = r#"["sh", "-c", "trap '' TERM; echo up; exec sleep 120"]"#;
         let body = group("web", 1, command).replace("settle", "stop_grace = \"300ms\"\nsettle");
@@ -63,7 +63,7 @@ fn a_sigkill_after_the_grace_period_is_reported() {
 }
 
 #[test]
-fn an_agent_applies_the_stop_settings_and_leaves_no_process() {
+fn agent_applies_the_stop_settings_and_leaves_no_process() {
     let mut host = Host::new(false);
     host.install("escape", ESCAPE);
     host.install(

@@ -1,4 +1,4 @@
-//! A driver that is none, for consoles that are attached: it says what a test has it say, and falls silent.
+//! A fake driver for attached consoles. It sends one scripted line and then stays silent.
 
 use std::{
     io::{BufRead as _, BufReader, Write as _},
@@ -11,20 +11,20 @@ use driver::view::{RunView, WatchLine};
 
 use super::fixture::run_view;
 
-/// Where it is called.
-pub(crate) struct Far {
+/// A fake driver that listens on a Unix socket.
+pub(crate) struct FakeDriver {
     pub(crate) socket: PathBuf,
 }
 
-impl Far {
-    /// Says `line` to whoever watches, and nothing after that.
-    pub(crate) fn says(dir: &Path, line: String) -> Self {
+impl FakeDriver {
+    /// Sends `line` to each watcher, and nothing after that.
+    pub(crate) fn sending(dir: &Path, line: String) -> Self {
         let socket = dir.join("far.sock");
         let listener = UnixListener::bind(&socket).unwrap();
         thread::spawn(move || {
             for stream in listener.incoming().map_while(Result::ok) {
                 let line = line.clone();
-                // A console that went away ends its connection.
+                // The connection fails when the console exits.
                 thread::spawn(move || drop(answer(stream, &line)));
             }
         });
@@ -32,7 +32,7 @@ impl Far {
     }
 }
 
-/// The run of the screens, as the first line of a watch.
+/// The fixture run, encoded as the first line of a watch.
 pub(crate) fn snapshot(change: impl FnOnce(&mut RunView)) -> String {
     let mut view = run_view();
     change(&mut view);
@@ -53,6 +53,6 @@ fn answer(mut stream: UnixStream, line: &str) -> std::io::Result<()> {
     }
     stream.write_all(b"HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n")?;
     write!(stream, "{:x}\r\n{line}\n\r\n", line.len() + 1)?;
-    // Until the other side goes away.
+    // Block until the client disconnects.
     reader.read_line(&mut head).map(drop)
 }

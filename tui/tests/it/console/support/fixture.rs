@@ -1,4 +1,4 @@
-//! A run that shows every kind of row, plans for it, and a console that is fed with them.
+//! A sample run with every kind of row, plans for it, and a console harness.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -26,7 +26,7 @@ use tui::{
     },
 };
 
-/// The moment of the snapshot, by the wall clock: 12:04:31 UTC.
+/// The wall-clock time of the snapshot: 12:04:31 UTC.
 pub(crate) const AT: u64 = 1_795_953_871_000;
 
 pub(crate) const fn ago(secs: u64) -> Timestamp {
@@ -47,7 +47,6 @@ pub(crate) fn options() -> Options {
     }
 }
 
-/// A steady node.
 pub(crate) fn node(slot: &str) -> NodeView {
     NodeView {
         slot: slot.parse().unwrap(),
@@ -203,7 +202,7 @@ fn pass(number: u64, effects: u32, failures: u32, trigger: &str) -> PassView {
     }
 }
 
-/// The run of the screens.
+/// The sample run that the screens show.
 pub(crate) fn run_view() -> RunView {
     RunView {
         schema: VIEW_SCHEMA,
@@ -270,7 +269,7 @@ fn change(slot: &str, kind: ChangeKind, ready: bool) -> ChangeView {
     ChangeView { slot: slot.parse().unwrap(), kind, ready, why: why.to_owned() }
 }
 
-/// A plan over whole groups: (name, from, to, changes as (slot, kind, ready)).
+/// One group of a plan: (name, from, to, changes as (slot, kind, ready)).
 pub(crate) type Planned<'a> = (&'a str, u32, u32, &'a [(&'a str, ChangeKind, bool)]);
 
 /// A plan of the given groups, on generation 42.
@@ -336,7 +335,6 @@ pub(crate) struct Console {
 }
 
 impl Console {
-    /// A console that shows [`run_view`].
     pub(crate) fn new(width: u16, height: u16) -> Self {
         Self::with(options(), width, height, run_view())
     }
@@ -348,7 +346,7 @@ impl Console {
         console
     }
 
-    /// The wall clock stands still unless a test moves it.
+    /// The current time. The wall clock only moves when a test advances it.
     pub(crate) fn now(&self) -> Moment {
         Moment { wall: Timestamp::from_millis(AT), mono: Millis::new(self.ms) }
     }
@@ -362,15 +360,15 @@ impl Console {
         assert!(self.msg(Msg::Tick(now)).is_empty());
     }
 
-    /// A key, half a second after a frame: what an attentive operator does.
+    /// Presses a key half a second after a frame, as an attentive operator would.
     pub(crate) fn key(&mut self, key: Key) -> Vec<Cmd> {
         self.paint();
         self.ms += 500;
-        self.hasty_key(key)
+        self.key_without_frame(key)
     }
 
-    /// A key without a frame before it.
-    pub(crate) fn hasty_key(&mut self, key: Key) -> Vec<Cmd> {
+    /// Presses a key without painting a frame first.
+    pub(crate) fn key_without_frame(&mut self, key: Key) -> Vec<Cmd> {
         let now = self.now();
         self.msg(Msg::Key(key, now))
     }
@@ -380,12 +378,12 @@ impl Console {
         assert!(self.msg(Msg::Painted(now)).is_empty());
     }
 
-    /// Characters, one by one.
+    /// Types `text` one key at a time.
     pub(crate) fn type_in(&mut self, text: &str) -> Vec<Cmd> {
         text.chars().flat_map(|c| self.key(Key::Char(c))).collect()
     }
 
-    /// Drafts as typed, asks for its plan and returns the request.
+    /// Types `keys` to make a draft, requests its plan, and returns the request.
     pub(crate) fn ask(&mut self, keys: &str) -> (u64, Edit) {
         self.type_in(keys);
         match self.key(Key::Char('p')).as_slice() {
@@ -394,7 +392,6 @@ impl Console {
         }
     }
 
-    /// The screen as it is.
     pub(crate) fn screen(&self, width: u16, height: u16) -> Terminal<TestBackend> {
         let mut terminal = Terminal::new(TestBackend::new(width, height)).unwrap();
         terminal.draw(|frame| view::draw(&self.model, frame)).unwrap();

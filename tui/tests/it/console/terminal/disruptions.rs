@@ -1,6 +1,6 @@
-//! What befalls a terminal: a hang-up, a paste of kilobytes, a storm of sizes, a driver that dies.
+//! Disruptions in a real terminal: hang-ups, large pastes, rapid resizes and a driver crash.
 //!
-//! Under tmux, as in `console_tmux`; where that is missing, each test says so and passes.
+//! These tests are skipped without tmux.
 
 use rustix::process::{Pid, Signal, kill_process};
 
@@ -12,9 +12,9 @@ fn pid_of(world: &World) -> Pid {
     Pid::from_raw(pid.unwrap()).unwrap()
 }
 
-/// A terminal that hangs up ends the console, its driver at a safe point, and leaves the node running.
+/// The embedded driver stops at a safe point, and the node keeps running.
 #[test]
-fn a_hang_up_ends_the_console_and_no_node() {
+fn hang_up_exits_the_console_and_keeps_nodes() {
     let world = World::new(&servers("web", 1));
     let Some(terminal) = Terminal::open(&world, 100, 30) else { return };
     terminal.console(&world, "--ascii");
@@ -22,7 +22,7 @@ fn a_hang_up_ends_the_console_and_no_node() {
     let nodes = world.pids();
     let pid = pid_of(&world);
     drop(terminal);
-    // While it ends nobody may answer: how the run stands is asked afterwards.
+    // Nothing may respond during shutdown, so read the status afterwards.
     until_true("the process is gone", || rustix::process::test_kill_process(pid).is_err());
     assert!(world.status()["driver"].is_null());
     assert_eq!(world.pids(), nodes);
@@ -34,9 +34,9 @@ fn a_hang_up_ends_the_console_and_no_node() {
     again.is_clean();
 }
 
-/// Three kilobytes at once: every byte is taken, none of it becomes a verb, and the next key counts.
+/// Every byte of a 3 KB paste is consumed, none triggers an action, and the next key works.
 #[test]
-fn a_paste_of_kilobytes_stalls_nothing() {
+fn large_paste_does_not_stall_the_console() {
     let world = World::new(&servers("web", 1));
     let Some(terminal) = Terminal::open(&world, 100, 30) else { return };
     terminal.console(&world, "--ascii");
@@ -46,14 +46,14 @@ fn a_paste_of_kilobytes_stalls_nothing() {
     terminal.shows(&["/jkjk"]);
     terminal.press(&["Escape"]);
     terminal.shows(&["web-0", "CONVERGED"]);
-    // The same outside a field is a walk up and down; what ends it is heard.
+    // Outside a field, the same paste only moves the selection. The key after it still works.
     terminal.type_in(&paste[1..]);
     terminal.press(&["?"]);
     terminal.shows(&["Help: Fleet"]);
     terminal.press(&["Escape"]);
-    // A key right behind it would be read as one with Alt.
+    // A key sent right after it would be read as Alt plus that key.
     terminal.shows(&["web-0", "CONVERGED"]);
-    // Nor is a question answered by what is pasted over it.
+    // A paste cannot confirm a prompt either.
     terminal.press(&["+", "p"]);
     terminal.shows(&["Apply plan?", "create   web-1"]);
     until_true("the plan was seen and its keys count", || {
@@ -68,9 +68,8 @@ fn a_paste_of_kilobytes_stalls_nothing() {
     assert_eq!(world.status()["generation"], 1);
 }
 
-/// Sizes come faster than frames; the last one counts.
 #[test]
-fn a_storm_of_sizes_ends_in_the_last_one() {
+fn rapid_resizes_end_at_the_last_size() {
     let world = World::new(&servers("web", 1));
     let Some(terminal) = Terminal::open(&world, 120, 36) else { return };
     terminal.console(&world, "--ascii");
@@ -85,10 +84,10 @@ fn a_storm_of_sizes_ends_in_the_last_one() {
     terminal.leave();
 }
 
-/// A driver that dies under an attached console: the screen says so, keeps what it knew and the draft, and goes on with
-/// the next driver.
+/// The console reports the disconnect, keeps its last state and the draft, and reconnects to the
+/// next driver.
 #[test]
-fn a_driver_that_dies_leaves_the_screen_and_the_draft() {
+fn driver_crash_keeps_the_screen_and_the_draft() {
     let mut world = World::new(&servers("web", 1));
     world.drive();
     world.until_state("converged");
@@ -103,7 +102,7 @@ fn a_driver_that_dies_leaves_the_screen_and_the_draft() {
     terminal.shows(&["not connected to the driver"]);
     world.drive();
     terminal.shows(&["LIVE", "draft: web 1->2"]);
-    // Somebody else changes the same count meanwhile: the draft says what it was made of.
+    // Another client changes the same count, so the draft shows a conflict.
     world.expect(0, &["scale", "web=3", "--yes", "--detach", "--file", "FILE"]);
     terminal.shows(&["conflict 1->2 (now 3)"]);
     terminal.press(&["U", "q"]);
@@ -111,9 +110,9 @@ fn a_driver_that_dies_leaves_the_screen_and_the_draft() {
     terminal.is_clean();
 }
 
-/// What is recorded is shown again without a driver, and the record is nobody else's.
+/// Replay needs no driver, and the recording is private to its user.
 #[test]
-fn a_record_is_played_again() {
+fn recording_can_be_replayed() {
     use std::os::unix::fs::PermissionsExt as _;
     let world = World::new(&servers("web", 1));
     let Some(terminal) = Terminal::open(&world, 100, 30) else { return };
@@ -126,12 +125,12 @@ fn a_record_is_played_again() {
     let mode = std::fs::metadata(&record).unwrap().permissions().mode();
     assert_eq!(mode & 0o777, 0o600);
     terminal.enter("clear");
-    // What was recorded before is never written over.
+    // An existing recording is never overwritten.
     terminal.console(&world, &format!("--record {}", record.display()));
     terminal.shows(&["record already exists", "ended=65"]);
     terminal.enter("clear");
     terminal.console(&world, &format!("--ascii --replay {}", record.display()));
-    // Before the driver had looked at anything, nothing was as it should be.
+    // The run had not converged before the driver's first inspection.
     let first = terminal.shows(&["REPLAY"]);
     assert!(!first.contains("CONVERGED"), "{first}");
     terminal.press(&["G"]);

@@ -1,13 +1,13 @@
-//! What a console does with its terminal and its link: stopped and continued, copied from, clicked, silent and strange
-//! drivers, counts on their way into the file, and what it knows into files.
+//! Console features that need a terminal or a connection: suspending, the clipboard, the mouse,
+//! unresponsive drivers, and writing files.
 //!
-//! Under tmux, as in `console_tmux`; where that is missing, each test says so and passes.
+//! These tests are skipped without tmux.
 
 use std::fs;
 
 use super::tmux::Terminal;
 use crate::{
-    console::support::fake_driver::{Far, snapshot},
+    console::support::fake_driver::{FakeDriver, snapshot},
     support::world::{World, servers, until, until_true},
 };
 
@@ -22,16 +22,16 @@ fn driven_by(text: &str) -> World {
     world
 }
 
-/// A console that looks at the driver behind `far`.
-fn attach(terminal: &Terminal, far: &Far) {
+/// Starts a console attached to the fake driver.
+fn attach(terminal: &Terminal, fake: &FakeDriver) {
     let program = env!("CARGO_BIN_EXE_levelhead");
-    let socket = far.socket.display();
+    let socket = fake.socket.display();
     terminal.enter(&format!("{program} console --ascii --attach {socket}; echo ended=$?"));
 }
 
-/// Ctrl-Z gives the terminal back as it was, and `fg` goes on where the console stood.
+/// Ctrl-Z restores the terminal, and `fg` resumes the console.
 #[test]
-fn a_console_is_stopped_and_continued() {
+fn console_is_suspended_and_resumed() {
     let world = driven();
     let Some(terminal) = Terminal::open(&world, 100, 30) else { return };
     let (program, state) = (env!("CARGO_BIN_EXE_levelhead"), world.state().display());
@@ -48,9 +48,9 @@ fn a_console_is_stopped_and_continued() {
     terminal.is_clean();
 }
 
-/// What is copied reaches the clipboard through the terminal (OSC 52).
+/// Copying uses OSC 52.
 #[test]
-fn a_copy_reaches_the_clipboard_through_the_terminal() {
+fn copy_reaches_the_clipboard() {
     let world = driven();
     let Some(terminal) = Terminal::open(&world, 100, 30) else { return };
     terminal.tmux(&["set-option", "-s", "set-clipboard", "on"]);
@@ -65,48 +65,48 @@ fn a_copy_reaches_the_clipboard_through_the_terminal() {
     terminal.shows(&["ended=0"]);
 }
 
-/// A driver that is there and says nothing any more lags; what it said last stays.
+/// The last snapshot stays on screen.
 #[test]
-fn a_driver_that_falls_silent_is_said_to_lag() {
+fn silent_driver_is_shown_as_lagging() {
     let world = World::new(&servers("web", 1));
     let Some(terminal) = Terminal::open(&world, 120, 36) else { return };
-    let far = Far::says(world.dir(), snapshot(|_| {}));
-    attach(&terminal, &far);
+    let fake = FakeDriver::sending(world.dir(), snapshot(|_| {}));
+    attach(&terminal, &fake);
     terminal.shows(&["LIVE", "gpu-workers-9", "[RO]"]);
     terminal.shows(&["LAGGING", "gpu-workers-9"]);
     terminal.press(&["q"]);
     terminal.shows(&["ended=0"]);
 }
 
-/// A driver of another version is told apart from one that is not there.
+/// An incompatible driver is distinguished from a missing one.
 #[test]
-fn a_driver_that_cannot_be_understood_is_said_to_be_incompatible() {
+fn driver_with_another_schema_is_shown_as_incompatible() {
     let world = World::new(&servers("web", 1));
     let Some(terminal) = Terminal::open(&world, 120, 36) else { return };
-    let far = Far::says(world.dir(), snapshot(|view| view.schema += 1));
-    attach(&terminal, &far);
+    let fake = FakeDriver::sending(world.dir(), snapshot(|view| view.schema += 1));
+    attach(&terminal, &fake);
     terminal.shows(&["INCOMPATIBLE", "the driver sends schema", "(R now)"]);
     terminal.press(&["q"]);
     terminal.shows(&["ended=0"]);
 }
 
-/// A lost driver is tried again after a while that grows, and at once where `R` asks for it.
+/// Reconnection uses backoff, and `R` retries immediately.
 #[test]
-fn a_lost_driver_is_tried_again_and_at_once_when_asked() {
+fn lost_driver_is_retried_with_backoff_or_on_request() {
     let mut world = driven();
     let Some(terminal) = Terminal::open(&world, 120, 36) else { return };
     terminal.console(&world, "--ascii");
     terminal.shows(&["LIVE", "ready 2/2"]);
     world.end_driver(rustix::process::Signal::KILL);
     terminal.shows(&["STALE", "DISCONNECTED", "(R now)"]);
-    // By now the next try is seconds away.
+    // By now the next retry is seconds away.
     let tries = |screen: &str| {
         let nth = screen.split("retry ").nth(1)?.split(' ').next()?;
         nth.parse::<u32>().ok()
     };
     until("a few tries are over", || tries(&terminal.screen()).filter(|nth| *nth >= 4));
     terminal.press(&["R"]);
-    until("it begins to count anew", || tries(&terminal.screen()).filter(|nth| *nth < 4));
+    until("the retry count is reset", || tries(&terminal.screen()).filter(|nth| *nth < 4));
     world.drive();
     terminal.press(&["R"]);
     terminal.shows(&["LIVE", "ready 2/2"]);
@@ -114,9 +114,9 @@ fn a_lost_driver_is_tried_again_and_at_once_when_asked() {
     terminal.shows(&["ended=0"]);
 }
 
-/// Live counts go into the file from the console, and its comments stay (D14).
+/// The file's comments are preserved.
 #[test]
-fn counts_are_written_into_the_file_from_the_screen() {
+fn live_counts_are_saved_to_the_file() {
     let text = servers("web", 2).replace("count = 2", "count = 2 # as many as the load asks for");
     let world = driven_by(&text);
     let text = fs::read_to_string(world.file()).unwrap();
@@ -134,9 +134,9 @@ fn counts_are_written_into_the_file_from_the_screen() {
     terminal.shows(&["ended=0"]);
 }
 
-/// What is shown goes into new files that are nobody else's.
+/// Exports go to new files that only the user can read.
 #[test]
-fn what_is_shown_is_written_into_files() {
+fn screen_is_exported_to_files() {
     use std::os::unix::fs::PermissionsExt as _;
     let world = driven();
     let Some(terminal) = Terminal::open(&world, 120, 36) else { return };
@@ -162,9 +162,9 @@ fn what_is_shown_is_written_into_files() {
     terminal.shows(&["ended=0"]);
 }
 
-/// The mouse is the terminal's until it is asked for; then a click selects, and it is given back at the end.
+/// The mouse is captured only on request, and released on exit.
 #[test]
-fn a_click_selects_once_the_mouse_is_asked_for() {
+fn click_selects_when_the_mouse_is_enabled() {
     let world = driven();
     let Some(terminal) = Terminal::open(&world, 120, 36) else { return };
     let takes = || {
@@ -181,7 +181,7 @@ fn a_click_selects_once_the_mouse_is_asked_for() {
     terminal.press(&["2"]);
     until_true("the mouse is taken again", takes);
     let row = terminal.screen().lines().position(|line| line.contains("web-1")).unwrap();
-    // A press of the left button, as terminals code it.
+    // The escape sequence for a left-button press.
     terminal.type_in(&format!("\u{1b}[<0;60;{}M", row + 1));
     terminal.shows(&["> web-1"]);
     terminal.press(&["q"]);

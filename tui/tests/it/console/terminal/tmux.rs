@@ -1,6 +1,6 @@
-//! The console in a real terminal: started, used, resized, suspended and left, under tmux.
+//! Starts, uses, resizes and quits the console under tmux.
 //!
-//! Where tmux is not installed, each test says so by name and passes; a machine that has it must not skip.
+//! Each test is reported as skipped if tmux is not installed.
 
 use std::{
     cell::Cell,
@@ -11,19 +11,19 @@ use std::{
 
 use rustix::process::Signal;
 
-use crate::support::world::{LOOK, PATIENCE, World, node, servers, until, until_true};
+use crate::support::world::{POLL_INTERVAL, TIMEOUT, World, node, servers, until, until_true};
 
-/// A terminal of its own, on a tmux server of its own.
+/// A terminal on a private tmux server.
 pub(crate) struct Terminal {
     socket: String,
     typed: Cell<Instant>,
 }
 
-/// Keys of a person come further apart than those of a paste, which answer nothing.
-const APART: Duration = Duration::from_millis(150);
+/// The delay between keys. Faster keys count as a paste, which cannot confirm a prompt.
+const KEY_INTERVAL: Duration = Duration::from_millis(150);
 
 impl Terminal {
-    /// Opens a shell of `width` by `height` in the world's directory; nothing if there is no tmux.
+    /// Opens a shell of `width` by `height` in the world's directory. Returns `None` without tmux.
     pub(crate) fn open(world: &World, width: u16, height: u16) -> Option<Self> {
         let socket = format!("levelhead-{}", world.uuid());
         let terminal = Self { socket, typed: Cell::new(Instant::now()) };
@@ -49,21 +49,23 @@ impl Terminal {
         assert!(output.status.success(), "tmux {words:?}: {output:?}");
     }
 
-    /// What stands on the screen.
+    /// The text on the screen.
     pub(crate) fn screen(&self) -> String {
         String::from_utf8_lossy(&self.output(&["capture-pane", "-p"]).stdout).into_owned()
     }
 
-    /// Presses keys, one after the other, as a person does.
+    /// Presses keys one at a time, at human speed.
     pub(crate) fn press(&self, keys: &[&str]) {
         for key in keys {
-            until_true("the key before is over", || self.typed.get().elapsed() >= APART);
+            until_true("the key interval has passed", || {
+                self.typed.get().elapsed() >= KEY_INTERVAL
+            });
             self.tmux(&["send-keys", key]);
             self.typed.set(Instant::now());
         }
     }
 
-    /// Types a text as it is, all at once.
+    /// Sends `text` literally, all at once.
     pub(crate) fn type_in(&self, text: &str) {
         self.tmux(&["send-keys", "-l", text]);
         self.typed.set(Instant::now());
@@ -79,20 +81,20 @@ impl Terminal {
         self.tmux(&["resize-window", "-x", &width.to_string(), "-y", &height.to_string()]);
     }
 
-    /// Waits until every one of `texts` stands on the screen, and fails with the screen if they never do.
+    /// Waits until all `texts` are on the screen. Panics with the screen's content on timeout.
     pub(crate) fn shows(&self, texts: &[&str]) -> String {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         loop {
             let screen = self.screen();
             if texts.iter().all(|text| screen.contains(text)) {
                 return screen;
             }
-            assert!(Instant::now() < deadline, "in vain waited for {texts:?} on\n{screen}");
-            thread::sleep(LOOK);
+            assert!(Instant::now() < deadline, "timed out waiting for {texts:?} on\n{screen}");
+            thread::sleep(POLL_INTERVAL);
         }
     }
 
-    /// Starts the console of `world`, which says how it ended.
+    /// Starts the console for `world`. The shell prints its exit code afterwards.
     pub(crate) fn console(&self, world: &World, options: &str) {
         let (program, state) = (env!("CARGO_BIN_EXE_levelhead"), world.state().display());
         let file = world.file().display().to_string();
@@ -101,7 +103,7 @@ impl Terminal {
         ));
     }
 
-    /// Leaves the console, and checks that the terminal is as it was before.
+    /// Quits the console, and checks that the terminal was restored.
     pub(crate) fn leave(&self) {
         self.press(&["q"]);
         self.shows(&["y quit"]);
@@ -119,15 +121,15 @@ impl Terminal {
 
 impl Drop for Terminal {
     fn drop(&mut self) {
-        // A server that is gone is what is wanted.
+        // The server may already have exited.
         drop(self.output(&["kill-server"]));
     }
 }
 
-/// A count is raised, previewed, confirmed, and the tracks advance one step per pass; then the screen is resized
-/// and left, the terminal is clean, and the run goes on with the next driver.
+/// The change is previewed and confirmed, and the node advances one stage per pass. Quitting
+/// restores the terminal, and the next driver continues the run.
 #[test]
-fn a_count_is_raised_on_the_screen_and_stays() {
+fn count_raised_in_the_console_persists() {
     let mut world = World::new(&servers("web", 2));
     let Some(terminal) = Terminal::open(&world, 120, 36) else { return };
     terminal.console(&world, "--ascii --pace 50ms");
@@ -136,7 +138,7 @@ fn a_count_is_raised_on_the_screen_and_stays() {
     terminal.shows(&["2>3*"]);
     terminal.press(&["p"]);
     terminal.shows(&["Apply plan?", "create   web-2", "sha256:"]);
-    // A key pressed before the plan could be read does not count.
+    // A key pressed before the plan was visible is ignored.
     until_true("the plan is applied", || {
         terminal.press(&["a"]);
         !terminal.screen().contains("[ Apply a ]")
@@ -148,7 +150,7 @@ fn a_count_is_raised_on_the_screen_and_stays() {
         let line = screen.lines().find(|line| line.contains("web-2") && line.contains('H'));
         line.map(ToOwned::to_owned)
     });
-    // One column a pass: no stage is passed by in one step.
+    // Each column is one pass, and no stage is skipped.
     assert!(fresh.contains("NNL") || fresh.contains("NLB"), "{fresh}");
     terminal.resize(80, 24);
     terminal.shows(&["1 Groups", "[2 Fleet]", "web-2"]);
@@ -164,9 +166,8 @@ fn a_count_is_raised_on_the_screen_and_stays() {
     assert_eq!(world.end_driver(Signal::TERM), 143);
 }
 
-/// Sizes from the smallest to a large one, in quick succession, and the console is still there.
 #[test]
-fn no_size_ends_the_console() {
+fn console_survives_every_size() {
     let world = World::new(&servers("web", 1));
     let Some(terminal) = Terminal::open(&world, 100, 30) else { return };
     terminal.console(&world, "");
@@ -180,9 +181,9 @@ fn no_size_ends_the_console() {
     terminal.leave();
 }
 
-/// A termination request leaves a clean terminal and the documented exit code.
+/// The terminal is restored, and the exit code is the documented one.
 #[test]
-fn a_terminated_console_cleans_up() {
+fn terminated_console_cleans_up() {
     let world = World::new(&servers("web", 1));
     let Some(terminal) = Terminal::open(&world, 100, 30) else { return };
     terminal.console(&world, "");
@@ -195,9 +196,8 @@ fn a_terminated_console_cleans_up() {
     assert_eq!(world.status()["ready"], 1);
 }
 
-/// A console that may only look says so, and has no key that edits.
 #[test]
-fn a_read_only_console_edits_nothing() {
+fn read_only_console_edits_nothing() {
     let world = World::new(&servers("web", 1));
     let Some(terminal) = Terminal::open(&world, 100, 30) else { return };
     terminal.console(&world, "--read-only");

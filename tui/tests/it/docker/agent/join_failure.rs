@@ -1,4 +1,4 @@
-//! Containers that never join: what they wrote last stands in the reason, bounded, and without secrets.
+//! When a container never joins, the failure reason quotes its last output, truncated and redacted.
 
 use std::{fs, os::unix::fs::PermissionsExt as _, path::PathBuf};
 
@@ -6,25 +6,26 @@ use super::lifecycle::JOIN;
 use crate::{
     docker::support::{
         fleet::{Fleet, group, provider},
-        tls_proxy::TlsDoor,
+        tls_proxy::TlsProxy,
     },
     support::world::until,
 };
 
-/// What the program of a test needs of this machine.
+/// The host libraries that the test binary needs.
 const LIBRARIES: &str =
     "binds = [\"/lib64:/lib64:ro\", \"/lib/x86_64-linux-gnu:/lib/x86_64-linux-gnu:ro\"]";
-/// One attempt, and little time to join; the last lines are read when half of it is over.
+/// One attempt with a short join timeout. The last output is read halfway through it.
 const BRIEF: &str = "restart = { attempts = 1 }\ntimeouts = { bootstrap = \"10s\" }\n";
 
-/// A node of `command` that joins by its agent; `options` are its provider's, `address` is what the agent is told.
+/// A node that runs `command` under an agent which connects to `address`. `options` configure the
+/// provider.
 fn joining(options: &str, address: &str, command: &str) -> String {
     let provider = provider(options).replace("init = true\n", "");
     let agent = format!("[agent]\nlisten = \"127.0.0.1:0\"\n{address}\n");
     agent + &provider + &group("web", 1, command, JOIN) + BRIEF
 }
 
-/// The text of the hold in which the slot ends.
+/// Waits until the slot is held, and returns the hold's text.
 fn held(fleet: &mut Fleet) -> String {
     fleet.world.drive();
     until("the slot is held", || {
@@ -36,13 +37,11 @@ fn held(fleet: &mut Fleet) -> String {
 
 fn ends(fleet: &Fleet) {
     fleet.world.expect(0, &["down", "FILE", "--yes"]);
-    fleet.is_bare();
+    fleet.assert_cleaned_up();
 }
 
-/// P7: an agent that cannot reach its driver, as where it is told a wrong address, says so, and
-/// the failure of its node quotes it.
 #[test]
-fn an_agent_that_cannot_reach_its_driver_is_quoted() {
+fn unreachable_driver_error_is_quoted() {
     let options = format!("networks = [\"none\"]\n{LIBRARIES}");
     let file = joining(&options, "address = \"127.0.0.1:1\"", r#"["sleep", "3600"]"#);
     let Some(mut fleet) = Fleet::new(&file) else { return };
@@ -50,16 +49,16 @@ fn an_agent_that_cannot_reach_its_driver_is_quoted() {
     assert!(why.contains("it did not join in time; last output: "), "{why}");
     assert!(why.contains("cannot reach the driver: Connection refused"), "{why}");
     assert!(why.len() <= 1_100, "it is bounded: {why}");
-    let told = fleet.world.expect(0, &["explain", "web-0", "--file", "FILE"]).out;
-    assert!(told.contains("cannot reach the driver"), "{told}");
+    let reported = fleet.world.expect(0, &["explain", "web-0", "--file", "FILE"]).out;
+    assert!(reported.contains("cannot reach the driver"), "{reported}");
     ends(&fleet);
 }
 
-/// P7: so is one that meets somebody else in its driver's place, whose certificate it does not take.
+/// The agent rejects a server that presents a different certificate.
 #[test]
-fn an_agent_that_meets_another_certificate_is_quoted() {
-    let door = TlsDoor::open(PathBuf::from("/nowhere"));
-    let address = format!("address = \"127.0.0.1:{}\"", door.address.port());
+fn wrong_certificate_error_is_quoted() {
+    let proxy = TlsProxy::open(PathBuf::from("/nowhere"));
+    let address = format!("address = \"127.0.0.1:{}\"", proxy.address.port());
     let options = format!("networks = [\"host\"]\n{LIBRARIES}");
     let file = joining(&options, &address, r#"["sleep", "3600"]"#);
     let Some(mut fleet) = Fleet::new(&file) else { return };
@@ -69,10 +68,9 @@ fn an_agent_that_meets_another_certificate_is_quoted() {
     ends(&fleet);
 }
 
-/// P7: an agent that is no program, one that is not there, and a command that is not there are each told in the words of
-/// who tried to run them.
+/// Covers an agent that is not executable, a missing agent and a missing command.
 #[test]
-fn what_cannot_be_run_is_quoted() {
+fn exec_errors_are_quoted() {
     let dir = tempfile::tempdir().unwrap();
     let source = dir.path().join("agent");
     fs::write(&source, "this is no program").unwrap();
@@ -93,9 +91,9 @@ fn what_cannot_be_run_is_quoted() {
     }
 }
 
-/// P8: what a workload wrote that never passed its startup probe is quoted without the secrets that it had.
+/// The workload never passes its startup probe.
 #[test]
-fn who_never_starts_up_is_quoted_without_its_secrets() {
+fn startup_failure_is_quoted_without_secrets() {
     let canary = "canary-e07d42";
     let says = r#"["sh", "-c", "echo waits for the store with key $API_KEY; exec sleep 3600"]"#;
     let web = group("web", 1, says, "join = { mode = \"probe\" }")

@@ -1,4 +1,4 @@
-//! Agents as the first process of containers: what they tell, what they survive, and what they refuse.
+//! Agents as process 1 of a container.
 
 use bollard::{
     Docker,
@@ -18,7 +18,7 @@ use crate::{
 
 pub(crate) const JOIN: &str = "join = { mode = \"agent\" }";
 
-/// A network of the engine, removed in the end.
+/// A Docker network that is removed on drop.
 pub(crate) struct Network {
     docker: Docker,
     runtime: Runtime,
@@ -26,7 +26,7 @@ pub(crate) struct Network {
 }
 
 impl Network {
-    /// Makes one, for the law called `test`; gives the engine's machine's own address on it.
+    /// Creates a network, and returns it with the host's address on it.
     pub(crate) fn new() -> Option<(Self, String)> {
         let runtime = Runtime::new().unwrap();
         let docker = runtime.block_on(engine())?;
@@ -46,7 +46,7 @@ impl Network {
         self.runtime.block_on(self.docker.disconnect_network(&self.name, request)).unwrap();
     }
 
-    fn mend(&self, container: &str) {
+    fn reconnect(&self, container: &str) {
         let container = container.to_owned();
         let request = NetworkConnectRequest { container, ..Default::default() };
         self.runtime.block_on(self.docker.connect_network(&self.name, request)).unwrap();
@@ -61,7 +61,8 @@ impl Drop for Network {
     }
 }
 
-/// A fleet whose nodes reach this machine, and the network that they are on. The program of a test needs libraries.
+/// Writes a config whose nodes reach the host over `network`, with the libraries that the test
+/// binary needs.
 pub(crate) fn write(fleet: &Fleet, network: &Network, gateway: &str, groups: &str) {
     let libraries =
         "binds = [\"/lib64:/lib64:ro\", \"/lib/x86_64-linux-gnu:/lib/x86_64-linux-gnu:ro\"]";
@@ -72,13 +73,13 @@ pub(crate) fn write(fleet: &Fleet, network: &Network, gateway: &str, groups: &st
 }
 
 pub(crate) fn explained(fleet: &Fleet, slot: &str) -> String {
-    let told = fleet.world.expect(0, &["explain", slot, "--file", "FILE"]).out;
-    told.split_whitespace().collect::<Vec<_>>().join(" ")
+    let reported = fleet.world.expect(0, &["explain", slot, "--file", "FILE"]).out;
+    reported.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-/// C9: an agent behind a network that is cut is noted and comes back; its node is neither ended nor replaced meanwhile.
+/// The agent is reported as lost and later reconnects. Its node is neither stopped nor replaced.
 #[test]
-fn a_cut_network_ends_nobody() {
+fn network_partition_replaces_no_node() {
     let Some((network, gateway)) = Network::new() else { return };
     let Some(mut fleet) = Fleet::new("") else { return };
     let probe =
@@ -94,27 +95,26 @@ fn a_cut_network_ends_nobody() {
     let token = env.iter().find_map(|line| line.strip_prefix("LEVELHEAD_AGENT_TOKEN=")).unwrap();
     assert!(!serde_json::to_string(&seen).unwrap().contains(token), "it is elsewhere too");
     network.cut(&before.id);
-    until_true("its agent is missed", || explained(&fleet, "web-0").contains("agent lost since"));
+    until_true("its agent is lost", || explained(&fleet, "web-0").contains("agent lost since"));
     let view = fleet.world.status();
     assert_eq!(
         (&node(&view, "web-0")["ready"], &node(&view, "web-0")["attempt"]),
         (&true.into(), &1.into())
     );
-    network.mend(&before.id);
+    network.reconnect(&before.id);
     until_true("its agent is back", || !explained(&fleet, "web-0").contains("agent lost since"));
     let after = fleet.node("web-0");
     assert!(after.id == before.id && after.runs, "{after:?}");
     fleet.world.until_written();
-    let told = fleet.world.events_of("agent", "web-0");
-    let texts: Vec<_> = told.iter().map(|event| event["text"].as_str().unwrap()).collect();
+    let reported = fleet.world.events_of("agent", "web-0");
+    let texts: Vec<_> = reported.iter().map(|event| event["text"].as_str().unwrap()).collect();
     assert!(texts.contains(&"the agent reconnected"), "{texts:?}");
     fleet.world.expect(0, &["down", "FILE", "--yes"]);
 }
 
-/// P2: an agent in a container and its workload outlive a driver that is killed, and the next driver is told by the same
-/// agent how they fare.
+/// The same agent reports to the next driver.
 #[test]
-fn an_agent_in_a_container_outlives_its_driver() {
+fn agent_survives_a_killed_driver() {
     let Some((network, gateway)) = Network::new() else { return };
     let Some(mut fleet) = Fleet::new("") else { return };
     let probe = "[group.web.policy.probes]\n\
@@ -129,18 +129,18 @@ fn an_agent_in_a_container_outlives_its_driver() {
     fleet.world.drive();
     let is_ready = |fleet: &Fleet| node(&fleet.world.status(), "web-0")["ready"] == true;
     fleet.run_in(&before.id, &["touch", "/tmp/closed"]);
-    until_true("the next driver is told that it does not serve", || !is_ready(&fleet));
+    until_true("the next driver sees it as not ready", || !is_ready(&fleet));
     fleet.run_in(&before.id, &["rm", "/tmp/closed"]);
-    until_true("and that it serves again", || is_ready(&fleet));
+    until_true("it is ready again", || is_ready(&fleet));
     assert_eq!(fleet.node("web-0"), before);
     assert_eq!(node(&fleet.world.status(), "web-0")["attempt"], 1);
     fleet.world.expect(0, &["down", "FILE", "--yes"]);
-    fleet.is_bare();
+    fleet.assert_cleaned_up();
 }
 
-/// R172: an agent asks at the node's own ports, which nobody else reaches on its network.
+/// The node's ports are unreachable from outside its network.
 #[test]
-fn an_agent_asks_within_its_container() {
+fn agent_probes_inside_its_container() {
     let Some((network, gateway)) = Network::new() else { return };
     let Some(mut fleet) = Fleet::new("") else { return };
     let serve = r#"["sh", "-c", "until [ -e /tmp/begun ]; do sleep 0.1; done; exec httpd -f -p {port} -h /etc"]"#;
@@ -156,21 +156,21 @@ fn an_agent_asks_within_its_container() {
         let view = fleet.world.status();
         node(&view, "web-0")["reason"].as_str().is_some_and(|why| why.contains(what))
     };
-    until_true("its agent asks in vain", || waits(&fleet, "startup probe"));
+    until_true("its startup probe fails", || waits(&fleet, "startup probe"));
     let id = fleet.node("web-0").id;
     fleet.run_in(&id, &["touch", "/tmp/begun"]);
     fleet.world.until_state("converged");
     assert_eq!(fleet.node("web-0").id, id);
     fleet.world.expect(0, &["down", "FILE", "--yes"]);
-    fleet.is_bare();
+    fleet.assert_cleaned_up();
 }
 
-/// A container that somebody starts again shows a token that was used: its agent starts nothing, and ends with 71.
+/// The restarted agent presents a used token, starts nothing and exits with 71.
 #[test]
-fn an_agent_that_is_started_again_by_hand_is_turned_away() {
+fn manually_restarted_agent_is_rejected() {
     let Some((network, gateway)) = Network::new() else { return };
     let Some(mut fleet) = Fleet::new("") else { return };
-    // What ends unseen holds a job, so that its container stays to be looked at.
+    // A job with an unknown exit status is held, which keeps its container for inspection.
     let job = group("job", 1, r#"["sleep", "3600"]"#, &format!("kind = \"job\"\n{JOIN}"));
     write(&fleet, &network, &gateway, &job);
     fleet.world.drive();
@@ -195,12 +195,11 @@ fn an_agent_that_is_started_again_by_hand_is_turned_away() {
     let view = fleet.world.status();
     assert_eq!(node(&view, "job-0")["attempt"], 1, "{view}");
     fleet.world.expect(0, &["down", "FILE", "--yes"]);
-    fleet.is_bare();
+    fleet.assert_cleaned_up();
 }
 
-/// R180: as the first process an agent reaps what is left to it, and the end of its job is told as it was.
 #[test]
-fn the_first_process_reaps_and_tells_the_end() {
+fn agent_reaps_orphans_and_reports_the_exit() {
     let Some((network, gateway)) = Network::new() else { return };
     let Some(fleet) = Fleet::new("") else { return };
     let script = "(sh -c 'sleep 0.1 & sleep 0.1 & sleep 0.1 &'); sleep 1; \
@@ -220,12 +219,12 @@ fn the_first_process_reaps_and_tells_the_end() {
     });
     assert_eq!(node(&fleet.world.status(), "job-0")["attempt"], 1);
     fleet.world.expect(0, &["down", "FILE", "--yes"]);
-    fleet.is_bare();
+    fleet.assert_cleaned_up();
 }
 
-/// C9, R176: a container that is paused with its agent is caught by its liveness probe, which the driver asks then.
+/// With the agent paused too, the driver runs the liveness probe itself.
 #[test]
-fn a_container_that_hangs_with_its_agent_is_replaced() {
+fn paused_container_is_replaced() {
     let Some((network, gateway)) = Network::new() else { return };
     let Some(mut fleet) = Fleet::new("") else { return };
     let web = group("web", 1, r#"["sleep", "3600"]"#, JOIN)

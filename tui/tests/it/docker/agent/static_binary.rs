@@ -1,5 +1,5 @@
-//! The static program as agent, as `docs/agent.md` has it: mounted into an image without a library, and alone in an image
-//! of its own.
+//! The static binary as an agent, as `docs/agent.md` describes: mounted into an image without
+//! libraries, or alone in its own image.
 
 use std::{fs, os::unix::fs::PermissionsExt as _, path::Path, process::Command};
 
@@ -22,7 +22,8 @@ fn program() -> Option<&'static Path> {
     is_static.then_some(Path::new(env!("CARGO_BIN_EXE_levelhead")))
 }
 
-/// A fleet whose nodes join by agents over `network`; `options` are its provider's.
+/// Writes a config whose nodes join through agents over `network`. `options` configure the
+/// provider.
 fn write(fleet: &Fleet, (network, gateway): (&Network, &str), options: &str, groups: &str) {
     let options = format!("networks = [\"{}\"]\n{options}", network.name);
     let provider = provider(&options).replace("init = true\n", "");
@@ -33,14 +34,14 @@ fn reason(view: &Value, slot: &str) -> String {
     node(view, slot)["reason"].as_str().unwrap_or_default().to_owned()
 }
 
-/// Mounted read-only into an image that has no library, below a root that cannot be written and for a user of no rights,
-/// a static agent runs its workload, ends it within its grace, and tells how it ended.
+/// With a read-only root and an unprivileged user, the agent runs its workload, stops it within the
+/// grace period and reports its exit.
 #[test]
-fn a_static_agent_is_mounted_into_an_image_without_libraries() {
+fn static_agent_is_mounted_into_an_image_without_libraries() {
     let Some(program) = program() else { return };
     let Some((network, gateway)) = Network::new() else { return };
     let Some(mut fleet) = Fleet::new("") else { return };
-    // It is a file that anybody may run, wherever the project stands.
+    // Use a copy that any user can execute, wherever the project is checked out.
     let shared = fleet.world.dir().join("levelhead");
     fs::copy(program, &shared).unwrap();
     for path in [fleet.world.dir(), &shared] {
@@ -48,14 +49,14 @@ fn a_static_agent_is_mounted_into_an_image_without_libraries() {
     }
     let options =
         format!("agent_source = \"{}\"\nread_only = true\nuser = \"1000:1000\"", shared.display());
-    let polite = r#"["sh", "-c", "trap 'exit 0' TERM; while :; do sleep 0.05; done"]"#;
+    let graceful = r#"["sh", "-c", "trap 'exit 0' TERM; while :; do sleep 0.05; done"]"#;
     let fails = r#"["sh", "-c", "echo it is over; exit 7"]"#;
     let job = group("job", 1, fails, &format!("kind = \"job\"\n{JOIN}"));
-    let groups = group("web", 2, polite, JOIN) + &job + "restart = { attempts = 1 }\n";
+    let groups = group("web", 2, graceful, JOIN) + &job + "restart = { attempts = 1 }\n";
     write(&fleet, (&network, &gateway), &options, &groups);
     fleet.world.drive();
     until_true("both join", || fleet.world.status()["ready"] == 2);
-    until_true("how the job ended is told", || {
+    until_true("the exit status is reported", || {
         let view = fleet.world.status();
         reason(&view, "job-0").contains("exited with status 7")
             || view["holds"].to_string().contains("status 7")
@@ -63,7 +64,7 @@ fn a_static_agent_is_mounted_into_an_image_without_libraries() {
     fleet.world.until_written();
     let events = fleet.world.expect(0, &["events", "FILE"]).out;
     assert!(events.contains("it is over"), "{events}");
-    // The job is held, which every verb says at its end (72).
+    // The job is held, so every command exits with 72.
     fleet.world.expect(72, &["stop", "web-1", "--file", "FILE", "--yes"]);
     let stopped = fleet.node("web-1");
     let seen = fleet.ask(fleet.docker.inspect_container(&stopped.id, None)).unwrap();
@@ -71,12 +72,12 @@ fn a_static_agent_is_mounted_into_an_image_without_libraries() {
     fleet.world.expect(72, &["start", "web-1", "--file", "FILE", "--yes"]);
     assert!(fleet.node("web-1").runs);
     fleet.world.expect(0, &["down", "FILE", "--yes"]);
-    fleet.is_bare();
+    fleet.assert_cleaned_up();
 }
 
-/// An image of the static program and nothing else is agent and workload in one.
+/// The binary is both the agent and the workload.
 #[test]
-fn a_static_agent_is_all_that_an_image_needs() {
+fn static_agent_is_all_that_an_image_needs() {
     let Some(program) = program() else { return };
     let Some((network, gateway)) = Network::new() else { return };
     let Some(mut fleet) = Fleet::new("") else { return };
@@ -95,12 +96,12 @@ fn a_static_agent_is_all_that_an_image_needs() {
     fleet.until_replaced("web-0", &before["web-0"]);
     fleet.world.until_state("converged");
     fleet.world.expect(0, &["down", "FILE", "--yes"]);
-    fleet.is_bare();
+    fleet.assert_cleaned_up();
     let gone = fleet.docker.remove_image(&image, None::<RemoveImageOptions>, None);
     fleet.ask(gone).unwrap();
 }
 
-/// Makes an image of `program` alone.
+/// Builds an image that contains only `program`.
 fn import(fleet: &Fleet, program: &Path, image: &str) {
     let mut tar = Command::new("tar");
     let tar = tar.arg("-C").arg(program.parent().unwrap()).args(["-c", "levelhead"]).output();

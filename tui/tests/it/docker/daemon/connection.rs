@@ -7,7 +7,7 @@ use serde_json::json;
 use crate::{
     docker::support::{
         fleet::{Fleet, group, provider, sleepers},
-        tls_proxy::TlsDoor,
+        tls_proxy::TlsProxy,
     },
     support::world::World,
 };
@@ -24,31 +24,31 @@ fn run(world: &World, words: &[&str], env: &[(&str, &str)]) -> (i32, String) {
     (done.status.code().unwrap(), String::from_utf8([done.stdout, done.stderr].concat()).unwrap())
 }
 
-fn copy_certificates(door: &TlsDoor, to: &Path) {
+fn copy_certificates(proxy: &TlsProxy, to: &Path) {
     fs::create_dir_all(to).unwrap();
     for name in ["ca.pem", "cert.pem", "key.pem"] {
-        fs::copy(door.papers().join(name), to.join(name)).unwrap();
+        fs::copy(proxy.certificates().join(name), to.join(name)).unwrap();
     }
 }
 
 /// Does what `docker context create far` and `docker context use far` do.
-fn use_context(world: &World, door: &TlsDoor) {
+fn use_context(world: &World, proxy: &TlsProxy) {
     let config = world.dir().join("docker");
-    copy_certificates(door, &config.join("contexts/tls").join(FAR).join("docker"));
+    copy_certificates(proxy, &config.join("contexts/tls").join(FAR).join("docker"));
     let meta = config.join("contexts/meta").join(FAR);
     fs::create_dir_all(&meta).unwrap();
-    let endpoints = json!({"docker": {"Host": format!("tcp://{}", door.address)}});
+    let endpoints = json!({"docker": {"Host": format!("tcp://{}", proxy.address)}});
     fs::write(meta.join("meta.json"), json!({"Endpoints": endpoints}).to_string()).unwrap();
     fs::write(config.join("config.json"), r#"{"currentContext": "far"}"#).unwrap();
 }
 
 #[test]
-fn the_current_docker_context_names_the_engine() {
+fn current_docker_context_names_the_engine() {
     let Some(fleet) = Fleet::new(&sleepers(1)) else { return };
-    let (world, door) = (&fleet.world, TlsDoor::open(SOCKET.into()));
-    use_context(world, &door);
+    let (world, proxy) = (&fleet.world, TlsProxy::open(SOCKET.into()));
+    use_context(world, &proxy);
     let doctor = |env: &[(&str, &str)]| run(world, &["doctor"], env).1;
-    let far = format!("tcp://{} (docker context `far`)", door.address);
+    let far = format!("tcp://{} (docker context `far`)", proxy.address);
     assert!(doctor(&[]).contains(&far), "{}", doctor(&[]));
     assert!(doctor(&[("DOCKER_CONTEXT", "default")]).contains(SOCKET));
     assert!(doctor(&[("DOCKER_HOST", "unix:///a")]).contains("unix:///a (DOCKER_HOST)"));
@@ -56,7 +56,7 @@ fn the_current_docker_context_names_the_engine() {
     assert!(code != 0 && text.contains("docker context `typo` cannot be read"), "{text}");
     assert_eq!(run(world, &["up", "FILE", "--yes"], &[]).0, 0);
     assert!(doctor(&[]).contains(&far));
-    // A state directory of the first release has no marker, and its containers are on the local engine.
+    // A state directory from release 0.1 has no marker, and its containers are on the local engine.
     let state = world.json(&["doctor"])["state"].as_str().unwrap().to_owned();
     fs::remove_file(Path::new(&state).join("providers/box/follows-docker-context")).unwrap();
     assert!(doctor(&[]).contains(SOCKET) && doctor(&[]).contains("`far` is not used"));
@@ -65,10 +65,10 @@ fn the_current_docker_context_names_the_engine() {
 #[test]
 fn tls_follows_the_conventions_of_the_docker_command() {
     let Some(fleet) = Fleet::new(&sleepers(1)) else { return };
-    let [door, other] = [(); 2].map(|()| TlsDoor::open(SOCKET.into()));
+    let [proxy, other] = [(); 2].map(|()| TlsProxy::open(SOCKET.into()));
     let config = fleet.world.dir().join("docker");
-    copy_certificates(&door, &config);
-    let (host, signer) = (format!("tcp://{}", door.address), door.papers().join("ca.pem"));
+    copy_certificates(&proxy, &config);
+    let (host, signer) = (format!("tcp://{}", proxy.address), proxy.certificates().join("ca.pem"));
     let env = [
         ("DOCKER_HOST", host.as_str()),
         ("DOCKER_TLS_VERIFY", "1"),
@@ -76,8 +76,8 @@ fn tls_follows_the_conventions_of_the_docker_command() {
     ];
     let plan = || run(&fleet.world, &["plan", "FILE"], &env).1;
     assert!(plan().contains("image sha256:"), "{}", plan());
-    // The system's roots do not make up for the wrong authority.
-    fs::copy(other.papers().join("ca.pem"), config.join("ca.pem")).unwrap();
+    // The system's root certificates are no fallback for a wrong CA.
+    fs::copy(other.certificates().join("ca.pem"), config.join("ca.pem")).unwrap();
     assert!(plan().contains("invalid peer certificate"), "{}", plan());
     fs::remove_file(config.join("key.pem")).unwrap();
     assert!(plan().contains("key.pem cannot be read: No such file"), "{}", plan());

@@ -5,14 +5,14 @@ use std::{fs, os::unix::fs::symlink, path::Path};
 use crate::{
     docker::support::{
         fleet::{Fleet, sleepers},
-        private_engine::Own,
+        private_engine::PrivateEngine,
     },
     support::world::until_true,
 };
 
 #[test]
-fn another_engine_is_refused_and_not_believed() {
-    let Some(own) = Own::new() else { return };
+fn switched_engine_is_refused_and_proves_no_absence() {
+    let Some(own) = PrivateEngine::new() else { return };
     let Some(mut fleet) = Fleet::new("") else { return };
     let link = fleet.world.dir().join("engine.sock");
     let point_to = |socket: &Path| {
@@ -46,5 +46,5 @@ fn another_engine_is_refused_and_not_believed() {
     until_true("both are ready", || fleet.world.status()["ready"] == 2);
     assert_eq!(fleet.ids()["web-1"], before["web-1"]);
     fleet.world.expect(0, &["down", "FILE", "--yes"]);
-    fleet.is_bare();
+    fleet.assert_cleaned_up();
 }

@@ -1,12 +1,12 @@
-//! Several engines are several providers of one run, each with its own way in; one of them is reached by TLS.
+//! One run on several engines, each a provider with its own connection settings.
 
 use std::path::PathBuf;
 
 use crate::{
     docker::support::{
         fleet::{Fleet, group, provider, sleepers},
-        private_engine::Own,
-        tls_proxy::TlsDoor,
+        private_engine::PrivateEngine,
+        tls_proxy::TlsProxy,
     },
     support::world::until,
 };
@@ -19,13 +19,12 @@ fn two_engines(far: &str) -> String {
         + &api
 }
 
-/// One run keeps nodes on two engines, the second of which asks for TLS on both sides; each has its own, and `down`
-/// leaves nothing on either.
+/// The second engine requires mutual TLS. `down` leaves nothing on either.
 #[test]
-fn two_engines_are_two_providers_one_by_tls() {
-    let Some(own) = Own::new() else { return };
-    let door = TlsDoor::open(own.socket());
-    let Some(fleet) = Fleet::new(&two_engines(&door.options())) else { return };
+fn two_engines_work_as_two_providers() {
+    let Some(own) = PrivateEngine::new() else { return };
+    let proxy = TlsProxy::open(own.socket());
+    let Some(fleet) = Fleet::new(&two_engines(&proxy.options())) else { return };
     let world = &fleet.world;
     world.expect(0, &["up", "FILE", "--yes"]);
     assert_eq!(fleet.ids().into_keys().collect::<Vec<_>>(), ["web-0", "web-1"]);
@@ -34,21 +33,20 @@ fn two_engines_are_two_providers_one_by_tls() {
     assert_eq!((fleet.ids().len(), own.running()), (1, 3));
     world.expect(0, &["down", "FILE", "--yes"]);
     assert_eq!(own.running(), 0);
-    fleet.is_bare();
+    fleet.assert_cleaned_up();
 }
 
-/// C1: an engine whose certificate is not of the authority that is named is not spoken to, nothing is concluded of it, and
-/// the other one goes on (P4).
+/// Nothing is concluded about that engine's nodes, and the other engine keeps working.
 #[test]
-fn an_engine_with_another_certificate_is_not_spoken_to() {
+fn engine_with_an_untrusted_certificate_is_not_used() {
     let Some(mut fleet) = Fleet::new("") else { return };
-    let doors = [(); 2].map(|()| TlsDoor::open(PathBuf::from("/var/run/docker.sock")));
-    let port = |door: &TlsDoor| door.address.port().to_string();
-    // The way to the first with the papers of the second.
-    let wrong = doors[1].options().replacen(&port(&doors[1]), &port(&doors[0]), 1);
+    let proxies = [(); 2].map(|()| TlsProxy::open(PathBuf::from("/var/run/docker.sock")));
+    let port = |proxy: &TlsProxy| proxy.address.port().to_string();
+    // The first proxy's address with the second one's certificates.
+    let wrong = proxies[1].options().replacen(&port(&proxies[1]), &port(&proxies[0]), 1);
     fleet.world.write(&two_engines(&wrong));
     fleet.world.drive();
-    let trouble = until("the trouble is told", || {
+    let trouble = until("the provider error is reported", || {
         let view = fleet.world.status();
         let far = view["providers"].as_array()?.iter().find(|one| one["name"] == "far")?.clone();
         far["trouble"].as_str().map(str::to_owned)
@@ -58,23 +56,23 @@ fn an_engine_with_another_certificate_is_not_spoken_to() {
         (fleet.nodes().len() == 2 && fleet.world.status()["ready"] == 2).then_some(())
     });
     assert_eq!(fleet.ids().into_keys().collect::<Vec<_>>(), ["web-0", "web-1"]);
-    // What could not be made is nobody's to take away.
-    fleet.world.write(&two_engines(&doors[0].options()));
+    // Restore the connection, so that the run can be taken down.
+    fleet.world.write(&two_engines(&proxies[0].options()));
     fleet.world.end_driver(rustix::process::Signal::TERM);
     fleet.world.expect(0, &["down", "FILE", "--yes"]);
-    fleet.is_bare();
+    fleet.assert_cleaned_up();
 }
 
-/// R97: where no host is named, a provider goes where `DOCKER_HOST` says, with the papers of `DOCKER_CERT_PATH`.
+/// Without a configured host, the provider uses `DOCKER_HOST` and `DOCKER_CERT_PATH`.
 #[test]
-fn the_surroundings_name_the_engine_and_its_papers() {
-    let Some(own) = Own::new() else { return };
-    let door = TlsDoor::open(own.socket());
+fn environment_selects_the_engine_and_certificates() {
+    let Some(own) = PrivateEngine::new() else { return };
+    let proxy = TlsProxy::open(own.socket());
     let Some(fleet) = Fleet::new(&sleepers(2)) else { return };
     let run = |words: &[&str]| {
         let mut command = fleet.world.command(words);
-        command.env("DOCKER_HOST", format!("tcp://{}", door.address));
-        let done = command.env("DOCKER_CERT_PATH", door.papers()).output().unwrap();
+        command.env("DOCKER_HOST", format!("tcp://{}", proxy.address));
+        let done = command.env("DOCKER_CERT_PATH", proxy.certificates()).output().unwrap();
         assert!(done.status.success(), "{words:?}: {}", String::from_utf8_lossy(&done.stderr));
     };
     run(&["up", "FILE", "--yes"]);

@@ -1,4 +1,4 @@
-//! Several drivers on one engine: of runs of their own, and of one run from two places.
+//! Several drivers on one engine, for different runs or for the same run.
 
 use std::collections::BTreeMap;
 
@@ -7,10 +7,9 @@ use crate::{
     support::world::until_true,
 };
 
-/// P4, C12: two runs with the same groups on one engine keep to their own; what is lost to one is none of the other's, and
-/// the end of one leaves the other whole.
+/// The runs have the same group names. A loss or `down` in one does not affect the other.
 #[test]
-fn two_runs_on_one_engine_keep_to_their_own() {
+fn two_runs_on_one_engine_are_isolated() {
     let Some(mut one) = Fleet::new(&sleepers(3)) else { return };
     let Some(mut other) = Fleet::new(&sleepers(3)) else { return };
     one.world.drive();
@@ -26,19 +25,18 @@ fn two_runs_on_one_engine_keep_to_their_own() {
     one.world.expect(0, &["scale", "web=1", "--file", "FILE", "--yes"]);
     assert_eq!(other.ids(), theirs);
     one.world.expect(0, &["down", "FILE", "--yes"]);
-    one.is_bare();
+    one.assert_cleaned_up();
     let view = other.world.until_state("converged");
     assert_eq!((other.ids(), &view["orphans"]), (theirs, &serde_json::json!([])), "{view}");
     other.world.expect(0, &["down", "FILE", "--yes"]);
-    other.is_bare();
+    other.assert_cleaned_up();
 }
 
-/// P5, D11: a driver of the same run with another state directory, and so with a lower fence, changes nothing that the
-/// first one made.
+/// The second driver has another state directory, and therefore a lower fence.
 #[test]
-fn a_second_driver_of_one_run_from_elsewhere_changes_nothing() {
+fn second_driver_with_a_lower_fence_changes_nothing() {
     let Some(mut fleet) = Fleet::new(&sleepers(0)) else { return };
-    // Drivers came before the one that makes the nodes, so that its fence is higher than any of the second's.
+    // Raise the first state directory's fence above any that the second will reach.
     for _ in 0..4 {
         fleet.world.drive();
         fleet.world.end_driver(rustix::process::Signal::TERM);
@@ -56,12 +54,12 @@ fn a_second_driver_of_one_run_from_elsewhere_changes_nothing() {
         (output.status.code(), shown(&output.stdout) + &shown(&output.stderr))
     };
     for words in [["up", "--yes", "--timeout=20s"], ["down", "--yes", "--timeout=20s"]] {
-        let (code, said) = rival(&words);
-        assert!(code != Some(0), "{words:?}: {said}");
-        assert_eq!(fleet.ids(), before, "{words:?}: {said}");
+        let (code, printed_text) = rival(&words);
+        assert!(code != Some(0), "{words:?}: {printed_text}");
+        assert_eq!(fleet.ids(), before, "{words:?}: {printed_text}");
     }
     until_true("the first goes on", || fleet.world.status()["state"] == "converged");
     fleet.world.expect(0, &["down", "FILE", "--yes"]);
     assert_eq!(fleet.nodes(), BTreeMap::new());
-    fleet.is_bare();
+    fleet.assert_cleaned_up();
 }

@@ -10,7 +10,7 @@ use crate::docker::{
 };
 
 #[test]
-fn a_container_with_invalid_labels_does_not_hide_the_loss_of_a_node() {
+fn container_with_invalid_labels_does_not_hide_the_loss_of_a_node() {
     let Some(mut fleet) = Fleet::new(&sleepers(1)) else {
         return;
     };

@@ -1,4 +1,4 @@
-//! What is done to containers behind a live driver's back: lost ones come back, doubtful ones are left alone.
+//! Manual changes to containers: lost ones are replaced, and doubtful ones are left alone.
 
 use std::collections::HashMap;
 
@@ -16,9 +16,9 @@ use crate::{
     support::world::{node, until, until_true},
 };
 
-/// C1 to C5, C12: `docker kill` and `docker rm -f` cost a node its attempt; a new name and a pause cost nothing.
+/// `docker kill` and `docker rm -f` end a node's attempt. Renaming and pausing do not.
 #[test]
-fn what_is_lost_is_replaced_and_what_is_renamed_or_paused_is_not() {
+fn lost_containers_are_replaced_but_not_renamed_or_paused_ones() {
     let Some(mut fleet) = Fleet::new(&sleepers(5)) else { return };
     fleet.world.drive();
     fleet.world.until_state("converged");
@@ -42,12 +42,12 @@ fn what_is_lost_is_replaced_and_what_is_renamed_or_paused_is_not() {
     assert_eq!(view["holds"], Value::Array(Vec::new()));
     assert_eq!(node(&view, "web-0")["attempt"], 2, "{view}");
     fleet.world.expect(0, &["down", "FILE", "--yes"]);
-    fleet.is_bare();
+    fleet.assert_cleaned_up();
 }
 
-/// C12, R150: a container of somebody else in a node's place holds that slot alone, is told of, and is not touched.
+/// Only that slot is held. The container is reported and left untouched.
 #[test]
-fn a_foreign_container_in_a_node_s_place_holds_its_slot() {
+fn foreign_container_with_a_node_name_holds_the_slot() {
     let Some(mut fleet) = Fleet::new(&sleepers(2)) else { return };
     let body = ContainerCreateBody {
         image: Some(IMAGE.to_owned()),
@@ -70,17 +70,18 @@ fn a_foreign_container_in_a_node_s_place_holds_its_slot() {
     fleet.ask(remove(&fleet.docker, &foreign));
     let shown = fleet.world.expect(0, &["release", "web-0", "--file", "FILE"]);
     let all = format!("{}{}", shown.out, shown.err);
-    let next = all.lines().find_map(|line| line.strip_prefix("next: ")).expect("a way out");
+    let next =
+        all.lines().find_map(|line| line.strip_prefix("next: ")).expect("a suggested command");
     assert_eq!(fleet.world.paste(next).code, 0, "{next}");
     until_true("web-0 is there", || fleet.nodes().contains_key("web-0"));
     fleet.world.until_state("converged");
     fleet.world.expect(0, &["down", "FILE", "--yes"]);
-    fleet.is_bare();
+    fleet.assert_cleaned_up();
 }
 
-/// C1, D6, R84: what was removed or killed while nobody drove is in the next plan, also where that is every node.
+/// This holds even if every node was removed or killed.
 #[test]
-fn what_was_lost_without_a_driver_is_in_the_next_plan() {
+fn losses_without_a_driver_are_in_the_next_plan() {
     let Some(fleet) = Fleet::new(&sleepers(3)) else { return };
     fleet.world.expect(0, &["up", "FILE", "--yes"]);
     for (lost, is_removed) in [(3, true), (1, true), (1, false)] {

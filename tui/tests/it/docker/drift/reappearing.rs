@@ -1,5 +1,5 @@
-//! Containers that come back after another one serves in their place (C9): ended before that where the engine can end
-//! them, and otherwise as soon as they are seen; who serves goes on.
+//! Containers that could return after being replaced. They are removed before the replacement
+//! serves, or else as soon as they are seen.
 
 use bollard::{
     models::{ContainerCreateBody, ContainerInspectResponse, NetworkConnectRequest},
@@ -21,7 +21,7 @@ fn inspected(fleet: &Fleet, id: &str) -> ContainerInspectResponse {
     fleet.ask(fleet.docker.inspect_container(id, None)).unwrap()
 }
 
-/// Makes a container anew that was removed, and starts it, as who restores a machine does; gives its id.
+/// Recreates and starts a removed container, as restoring a machine would. Returns its id.
 fn restored(fleet: &Fleet, old: &ContainerInspectResponse) -> String {
     let mut body = serde_json::to_value(&old.config).unwrap();
     body["HostConfig"] = serde_json::to_value(&old.host_config).unwrap();
@@ -33,8 +33,8 @@ fn restored(fleet: &Fleet, old: &ContainerInspectResponse) -> String {
     id
 }
 
-/// Waits until the container `serves` is the only one of `web-0` again, as its second attempt, and sees that the one that
-/// came `back` was told of once.
+/// Waits until `serves` is again the only container of `web-0`, as attempt 2. Checks that the
+/// reappearance of `back` was reported once.
 fn until_ended(fleet: &Fleet, back: &str, serves: &str) {
     until_true("it is ended", || fleet.nodes()["web-0"].iter().map(|one| &one.id).eq([serves]));
     let view = fleet.world.until_state("converged");
@@ -42,24 +42,26 @@ fn until_ended(fleet: &Fleet, back: &str, serves: &str) {
     assert_eq!((&one["attempt"], &one["ready"]), (&2.into(), &true.into()), "{view}");
     assert_eq!((&one["lease"], &view["orphans"]), (&json!(serves), &json!([])));
     let events = view["events"].as_array().unwrap().iter();
-    let told: Vec<&Value> = events.filter(|event| event["kind"] == "came-back").collect();
-    let [told] = told[..] else { panic!("not told once: {view}") };
-    assert!(told["text"].as_str().unwrap().contains(back) && told["count"] == 1, "{told}");
+    let reported: Vec<&Value> = events.filter(|event| event["kind"] == "came-back").collect();
+    let [reported] = reported[..] else { panic!("not reported exactly once: {view}") };
+    assert!(
+        reported["text"].as_str().unwrap().contains(back) && reported["count"] == 1,
+        "{reported}"
+    );
 }
 
-/// Has another driver begin, which looks at all there is.
-fn drive_anew(fleet: &mut Fleet) {
+/// Restarts the driver, which forces a full listing.
+fn restart_driver(fleet: &mut Fleet) {
     fleet.world.end_driver(Signal::KILL);
     fleet.world.drive();
 }
 
-/// C9, R176: a container that is paused, and one whose network is cut, are ended before others serve in their places; who
-/// wants them back by hand finds nothing.
+/// The old containers cannot be revived by hand, because they no longer exist.
 #[test]
-fn who_is_paused_or_cut_off_is_gone_when_another_one_serves() {
+fn paused_or_partitioned_container_is_removed_before_replacement() {
     let Some((network, _gateway)) = Network::new() else { return };
     let serve = r#"["httpd", "-f", "-p", "{port}", "-h", "/etc"]"#;
-    // Two of five may be believed to be broken by signs that prove nothing.
+    // Two of five nodes may be replaced on inconclusive evidence.
     let file = provider(&format!("networks = [\"{}\"]", network.name))
         + &group("web", 5, serve, "").replace("settle", "ports = [\"http\"]\nsettle")
         + "[group.web.policy.probes]\n\
@@ -93,13 +95,12 @@ fn who_is_paused_or_cut_off_is_gone_when_another_one_serves() {
     }
     assert_eq!((&view["holds"], &view["orphans"]), (&json!([]), &json!([])));
     fleet.world.expect(0, &["down", "FILE", "--yes"]);
-    fleet.is_bare();
+    fleet.assert_cleaned_up();
 }
 
-/// C9: a container that was proven gone and runs again is not the node any more, also to another driver: who serves goes on
-/// serving, and the other is ended once.
+/// The replacement keeps serving, also under a new driver, and the old container is removed once.
 #[test]
-fn a_container_that_comes_back_is_ended_and_not_adopted() {
+fn reappearing_container_is_removed_and_not_adopted() {
     let Some(mut fleet) = Fleet::new(&sleepers(2)) else { return };
     fleet.world.drive();
     fleet.world.until_state("converged");
@@ -109,17 +110,17 @@ fn a_container_that_comes_back_is_ended_and_not_adopted() {
     let new = fleet.until_replaced("web-0", &before["web-0"]);
     fleet.world.until_state("converged");
     let back = restored(&fleet, &old);
-    drive_anew(&mut fleet);
+    restart_driver(&mut fleet);
     until_ended(&fleet, &back, &new.id);
     assert_eq!(fleet.node("web-1").id, before["web-1"]);
     fleet.world.expect(0, &["down", "FILE", "--yes"]);
-    fleet.is_bare();
+    fleet.assert_cleaned_up();
 }
 
-/// C9: an agent that was cut off, was lost with its container and comes back after that was replaced shows the token of an
-/// attempt that is over: it never joins, and its container is ended.
+/// The agent presents the token of a finished attempt, so it never joins and its container is
+/// removed.
 #[test]
-fn an_agent_that_comes_back_after_its_replacement_is_turned_away() {
+fn reappearing_agent_is_rejected() {
     let Some((network, gateway)) = Network::new() else { return };
     let Some(mut fleet) = Fleet::new("") else { return };
     let web = group("web", 1, r#"["sh", "-c", "echo begun; exec sleep 3600"]"#, JOIN);
@@ -129,20 +130,20 @@ fn an_agent_that_comes_back_after_its_replacement_is_turned_away() {
     let first = fleet.node("web-0").id;
     let old = inspected(&fleet, &first);
     network.cut(&first);
-    until_true("its agent is missed", || explained(&fleet, "web-0").contains("agent lost since"));
-    assert_eq!(fleet.node("web-0").id, first, "that alone ends nobody");
+    until_true("its agent is lost", || explained(&fleet, "web-0").contains("agent lost since"));
+    assert_eq!(fleet.node("web-0").id, first, "a lost agent alone replaces no node");
     fleet.ask(remove(&fleet.docker, &first));
     let new = fleet.until_replaced("web-0", &first);
     fleet.world.until_state("converged");
     let back = restored(&fleet, &old);
     until_ended(&fleet, &back, &new.id);
     fleet.world.expect(0, &["down", "FILE", "--yes"]);
-    fleet.is_bare();
+    fleet.assert_cleaned_up();
 }
 
-/// C4, C12: a container of the user's own that inherited the labels of a node is an orphan, and outlives the run.
+/// A user's container that inherited a node's labels is an orphan, and survives `down`.
 #[test]
-fn a_copy_under_another_name_is_an_orphan() {
+fn copy_under_another_name_is_an_orphan() {
     let Some(mut fleet) = Fleet::new(&sleepers(1)) else { return };
     fleet.world.drive();
     fleet.world.until_state("converged");
@@ -153,7 +154,7 @@ fn a_copy_under_another_name_is_an_orphan() {
     fleet.until_replaced("web-0", &first);
     fleet.world.until_state("converged");
     let mine = restored(&fleet, &copy);
-    drive_anew(&mut fleet);
+    restart_driver(&mut fleet);
     let view = fleet.world.until_state("held");
     assert!(view["orphans"].to_string().contains("container mine-"), "{view}");
     fleet.world.expect(72, &["down", "FILE", "--yes"]);

@@ -1,5 +1,4 @@
-//! Probes of containers that decide: an update that never serves is taken back, all give way at once where that is asked
-//! for, and many that fail at once are not believed.
+//! Container probes during updates, rollbacks and mass failures.
 
 use serde_json::Value;
 
@@ -8,7 +7,8 @@ use crate::{
     support::world::until_true,
 };
 
-/// `count` servers of `page`, which are ready while they have `/image`; `policy` goes before their probes.
+/// `count` servers of `page` that are ready while they serve `/image`. `policy` precedes their
+/// probes.
 fn servers(count: u32, page: &str, policy: &str) -> String {
     let serve = format!(r#"["httpd", "-f", "-p", "{{port}}", "-h", "{page}"]"#);
     provider("")
@@ -18,9 +18,9 @@ fn servers(count: u32, page: &str, policy: &str) -> String {
            readiness = { http = \"/image\", interval = \"100ms\", failures = 1 }\n"
 }
 
-/// R169, D4: a new version that runs and never serves is taken back at its deadline, and nothing that served is missed.
+/// The rollback starts at the deadline, with no loss of availability.
 #[test]
-fn an_update_whose_containers_never_serve_is_taken_back() {
+fn update_that_never_becomes_ready_is_rolled_back() {
     let policy = "[group.web.policy.update]\nmax_surge = 1\nprogress_deadline = \"4s\"\n";
     let Some(mut fleet) = Fleet::new(&servers(2, "/etc", policy)) else { return };
     fleet.world.drive();
@@ -28,31 +28,30 @@ fn an_update_whose_containers_never_serve_is_taken_back() {
     let before = fleet.ids();
     fleet.world.write(&servers(2, "/tmp", policy));
     let mut least = 2;
-    until_true("the update is taken back", || {
+    until_true("the update is rolled back", || {
         least = least.min(fleet.world.status()["ready"].as_u64().unwrap());
-        let told = fleet.world.events_of("update", "group/web");
-        told.iter().any(|event| event["text"].as_str().unwrap().contains("back to"))
+        let reported = fleet.world.events_of("update", "group/web");
+        reported.iter().any(|event| event["text"].as_str().unwrap().contains("back to"))
     });
-    until_true("only what served is left", || {
+    until_true("only the old nodes are left", || {
         fleet.nodes().values().map(Vec::len).sum::<usize>() == 2
     });
-    assert_eq!((fleet.ids(), least), (before, 2), "what served was never missed");
+    assert_eq!((fleet.ids(), least), (before, 2), "availability never dropped");
     fleet.world.expect(0, &["down", "FILE", "--yes"]);
-    fleet.is_bare();
+    fleet.assert_cleaned_up();
 }
 
-/// R170: with `recreate` all old containers are gone before the first new one is there.
 #[test]
-fn all_containers_go_before_the_first_new_one_comes() {
+fn recreate_removes_all_old_containers_first() {
     let policy = "[group.web.policy.update]\nmode = \"recreate\"\n";
     let Some(mut fleet) = Fleet::new(&servers(3, "/etc", policy)) else { return };
     fleet.world.drive();
     fleet.world.until_state("converged");
     let before = fleet.ids();
-    // The same page by another command.
+    // Serve the same page with a different command.
     fleet.world.write(&servers(3, "/etc/", policy));
     let is_old = |id: &String| before.values().any(|old| old == id);
-    until_true("all are anew", || {
+    until_true("all are replaced", || {
         let all: Vec<String> = fleet.nodes().into_values().flatten().map(|one| one.id).collect();
         let old = all.iter().filter(|id| is_old(id)).count();
         assert!(old == 0 || old == all.len(), "both at once: {all:?}");
@@ -60,11 +59,11 @@ fn all_containers_go_before_the_first_new_one_comes() {
     });
     fleet.world.until_state("converged");
     fleet.world.expect(0, &["down", "FILE", "--yes"]);
-    fleet.is_bare();
+    fleet.assert_cleaned_up();
 }
 
-/// C9: where the liveness of more containers fails than is believed, the group is held and those are not replaced; when they
-/// recover the hold ends by itself.
+/// When too many liveness probes fail at once, the group is held instead. The hold clears when they
+/// recover.
 #[test]
 fn containers_that_fail_together_are_held_and_not_replaced() {
     let live = "[group.web.policy.probes]\n\
@@ -84,29 +83,29 @@ fn containers_that_fail_together_are_held_and_not_replaced() {
     until_true("the hold is over", || fleet.world.status()["holds"] == Value::Array(Vec::new()));
     let view = fleet.world.until_state("converged");
     let kept = fleet.ids().into_iter().filter(|(slot, id)| before[slot] == *id).count();
-    assert!(kept >= 3, "two of five may be believed before the others fail: {view}");
+    assert!(kept >= 3, "at most two of five are replaced before the hold: {view}");
     fleet.world.expect(0, &["down", "FILE", "--yes"]);
-    fleet.is_bare();
+    fleet.assert_cleaned_up();
 }
 
-/// C10, R169: nodes that are to give way keep their probes, so that all of them serve until their turn.
+/// Old nodes keep their own probes, so they stay ready until they are replaced.
 #[test]
-fn old_nodes_are_not_asked_by_the_probes_of_the_new() {
+fn old_nodes_keep_their_probes() {
     let policy = "[group.web.policy.update]\nmax_surge = 1\n";
     let Some(mut fleet) = Fleet::new(&servers(3, "/etc", policy)) else { return };
     fleet.world.drive();
     fleet.world.until_state("converged");
     fleet.world.write(&servers(3, "/", policy).replace("\"/image", "\"/etc/image"));
-    until_true("all are anew", || {
+    until_true("all are replaced", || {
         let view = fleet.world.status();
         assert_eq!(view["ready"], 3, "{view}");
         view["generation"] == 2 && view["state"] == "converged"
     });
 }
 
-/// C19, R131: what served comes back with its probes; where an update is held instead, nobody waits for it (P6).
+/// If the update is held instead, commands do not wait for it.
 #[test]
-fn a_rollback_brings_the_probes_back() {
+fn rollback_restores_the_old_probes() {
     let policy = "[group.web.policy.update]\nprogress_deadline = \"6s\"\n";
     let good = servers(1, "/etc", policy);
     let Some(fleet) = Fleet::new(&good) else { return };
@@ -121,9 +120,9 @@ fn a_rollback_brings_the_probes_back() {
     }
 }
 
-/// R172: that the engine's proxy accepts a connection is not that the node listens.
+/// The engine's proxy accepting a connection does not mean that the node listens.
 #[test]
-fn a_connection_passes_only_where_the_node_listens() {
+fn tcp_probe_passes_only_if_the_node_listens() {
     let web = group("web", 1, r#"["sleep", "3600"]"#, "");
     let file = provider("ports.http = 80")
         + &web.replace("settle", "ports = [\"http\"]\nsettle")
@@ -137,7 +136,7 @@ fn a_connection_passes_only_where_the_node_listens() {
 
 /// A port number is the container's own port, whether it is published under another number or not at all.
 #[test]
-fn a_probe_names_a_container_port_by_number() {
+fn probe_names_a_container_port_by_number() {
     let server = |name: &str, ports: &str| {
         let serve = r#"["httpd", "-f", "-p", "8087", "-h", "/etc"]"#;
         group(name, 1, serve, "").replace("settle", &format!("ports = [{ports}]\nsettle"))
@@ -151,5 +150,5 @@ fn a_probe_names_a_container_port_by_number() {
     let Some(fleet) = Fleet::new(&file) else { return };
     fleet.world.expect(0, &["up", "FILE", "--yes", "--timeout", "60s"]);
     fleet.world.expect(0, &["down", "FILE", "--yes"]);
-    fleet.is_bare();
+    fleet.assert_cleaned_up();
 }

@@ -1,4 +1,4 @@
-//! Times of an update that outlive drivers: neither begun anew nor cut short, however often the driver is killed.
+//! Update timers are neither reset nor shortened when the driver is killed.
 
 use std::collections::BTreeMap;
 
@@ -10,17 +10,17 @@ use crate::{
     support::world::{node, until},
 };
 
-/// The times that `explain` names of a slot.
+/// The timestamps that `explain` shows for a slot.
 fn times(fleet: &Fleet, slot: &str) -> BTreeMap<String, u64> {
-    let told = fleet.world.json(&["explain", slot, "--file", "FILE"]);
-    let facts = told[0]["facts"].as_array().unwrap().clone();
+    let reported = fleet.world.json(&["explain", slot, "--file", "FILE"]);
+    let facts = reported[0]["facts"].as_array().unwrap().clone();
     let time = |fact: Value| Some((fact["name"].as_str()?.to_owned(), fact["at"].as_u64()?));
     facts.into_iter().filter_map(time).collect()
 }
 
-/// Waits until an attempt of `slot` from the second on proves itself; gives since when it is ready, and when it will be
-/// stable.
-fn proves_itself(fleet: &Fleet, slot: &str) -> (u64, u64) {
+/// Waits until a replacement attempt of `slot` is in its stable interval. Returns when it became
+/// ready and when it will be stable.
+fn until_stabilizing(fleet: &Fleet, slot: &str) -> (u64, u64) {
     until(&format!("{slot} proves itself"), || {
         let attempt = node(&fleet.world.status(), slot)["attempt"].as_u64()?;
         let times = times(fleet, slot);
@@ -29,10 +29,10 @@ fn proves_itself(fleet: &Fleet, slot: &str) -> (u64, u64) {
     })
 }
 
-/// R174, D5: the stable interval of a node that an update brought ends at the moment that was written down when it began,
-/// although three drivers are killed within it.
+/// The interval ends at the time recorded at its start, although three drivers are killed during
+/// it.
 #[test]
-fn the_stable_interval_outlives_drivers() {
+fn stable_interval_survives_killed_drivers() {
     const STABLE: u64 = 12_000;
     let file = sleepers(2).replace("\"30m\"", "\"12s\"") + "update = { max_surge = 1 }\n";
     let Some(mut fleet) = Fleet::new(&file) else { return };
@@ -40,31 +40,36 @@ fn the_stable_interval_outlives_drivers() {
     fleet.world.until_state("converged");
     let old = fleet.node("web-0").id;
     fleet.world.write(&file.replace("3600", "3601"));
-    let (since, at) = proves_itself(&fleet, "web-0");
+    let (since, at) = until_stabilizing(&fleet, "web-0");
     assert_eq!(at - since, STABLE);
     let id = fleet.until_replaced("web-0", &old).id;
     for _ in 0..3 {
         fleet.world.end_driver(Signal::KILL);
         fleet.world.drive();
-        assert_eq!(proves_itself(&fleet, "web-0"), (since, at), "it is what was written down");
+        assert_eq!(
+            until_stabilizing(&fleet, "web-0"),
+            (since, at),
+            "the recorded times are unchanged"
+        );
     }
-    // How long that takes after the moment is the machine's own affair; that it is the same moment says that it began once.
-    let rests = until("it is stable", || {
+    // Any delay past the deadline depends on load. The unchanged deadline shows that the interval
+    // started only once.
+    let stable_at = until("it is stable", || {
         let view = fleet.world.status();
         let one = node(&view, "web-0");
         (one["stage"] == "dormant").then(|| one["since"].as_u64().unwrap())
     });
-    assert!(rests >= at, "{} ms too early", at - rests);
+    assert!(stable_at >= at, "{} ms too early", at - stable_at);
     fleet.world.until_state("converged");
     assert_eq!(fleet.node("web-0").id, id, "the same one");
     fleet.world.expect(0, &["down", "FILE", "--yes"]);
-    fleet.is_bare();
+    fleet.assert_cleaned_up();
 }
 
-/// R174: a candidate takes over when it was ready for the observation time, also where the driver that saw it become
-/// ready was killed; another one is not made.
+/// The same candidate is promoted after the observation period, although the driver that saw it
+/// become ready was killed.
 #[test]
-fn the_observed_time_of_a_container_outlives_drivers() {
+fn observation_period_survives_killed_drivers() {
     const OBSERVED: u64 = 8_000;
     let file = sleepers(1) + "update = { max_surge = 1, observation = \"8s\" }\n";
     let Some(mut fleet) = Fleet::new(&file) else { return };
@@ -89,14 +94,14 @@ fn the_observed_time_of_a_container_outlives_drivers() {
     let one = node(&view, "web-0");
     let ready = one["since"].as_u64().unwrap();
     assert_eq!((&one["attempt"], &one["stage"]), (&2.into(), &"handed-off".into()), "{view}");
-    let told = fleet.world.events_of("stage", "web-0");
-    let over = told.iter().find_map(|event| {
+    let reported = fleet.world.events_of("stage", "web-0");
+    let over = reported.iter().find_map(|event| {
         let took = event["text"].as_str()?.contains("replaced attempt");
         event["at"].as_u64().filter(|_| took)
     });
-    let over = over.unwrap_or_else(|| panic!("{told:?}"));
+    let over = over.unwrap_or_else(|| panic!("{reported:?}"));
     assert!(over >= ready + OBSERVED, "it took over after {} ms", over - ready);
-    assert!(ready <= seen, "the time began anew with a later driver");
+    assert!(ready <= seen, "a later driver restarted the timer");
     fleet.world.expect(0, &["down", "FILE", "--yes"]);
-    fleet.is_bare();
+    fleet.assert_cleaned_up();
 }

@@ -1,4 +1,4 @@
-//! Updates on containers: within their budget, without a gap, taken back where they fail, and whole after a crash.
+//! Container updates stay within their budget, roll back on failure and survive driver crashes.
 
 use std::{
     io::{Read as _, Write as _},
@@ -21,7 +21,7 @@ use crate::{
 };
 
 const SERVE: &str = r#"["httpd", "-f", "-p", "{port}", "-h", "/etc"]"#;
-const SERVE_ANEW: &str = r#"["httpd", "-f", "-p", "{port}", "-h", "/etc", "-v"]"#;
+const SERVE_UPDATED: &str = r#"["httpd", "-f", "-p", "{port}", "-h", "/etc", "-v"]"#;
 
 fn servers(command: &str) -> String {
     provider("")
@@ -30,7 +30,7 @@ fn servers(command: &str) -> String {
         + "update = { max_surge = 1 }\n"
 }
 
-/// Asks one of the endpoints for the page; the next one where one does not answer, as any balancer does.
+/// Requests the page from each endpoint until one responds, as a load balancer would.
 fn served(endpoints: &[(String, u16)]) -> bool {
     let one = |(host, port): &(String, u16)| {
         let mut stream = TcpStream::connect((host.as_str(), *port))?;
@@ -52,9 +52,9 @@ fn endpoints(view: &Value) -> Vec<(String, u16)> {
     ready.filter_map(endpoint).collect()
 }
 
-/// D10: with one beside and none missing, three servers change while every request is answered.
+/// The update has a surge of one and none unavailable.
 #[test]
-fn no_request_is_lost_while_three_servers_change() {
+fn no_request_is_lost_during_an_update() {
     let Some(mut fleet) = Fleet::new(&servers(SERVE)) else { return };
     fleet.world.drive();
     fleet.world.until_state("converged");
@@ -62,7 +62,7 @@ fn no_request_is_lost_while_three_servers_change() {
     let (asked, lost) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(0)));
     thread::scope(|scope| {
         // A failed assertion drops the sender too: the scope waits for the client.
-        let (goes_on, over) = mpsc::channel::<()>();
+        let (keep_running, over) = mpsc::channel::<()>();
         let client = {
             let (asked, lost, world) = (&asked, &lost, &fleet.world);
             scope.spawn(move || {
@@ -76,7 +76,7 @@ fn no_request_is_lost_while_three_servers_change() {
             })
         };
         until_true("the client has begun", || asked.load(Ordering::SeqCst) > 3);
-        fleet.world.write(&servers(SERVE_ANEW));
+        fleet.world.write(&servers(SERVE_UPDATED));
         for (slot, old) in &before {
             until(&format!("{slot} is replaced"), || {
                 let nodes = fleet.nodes();
@@ -86,38 +86,38 @@ fn no_request_is_lost_while_three_servers_change() {
                 (found.len() == 1 && found[0].id != *old).then_some(())
             });
         }
-        drop(goes_on);
+        drop(keep_running);
         client.join().unwrap();
     });
     assert_eq!(lost.load(Ordering::SeqCst), 0, "of {} requests", asked.load(Ordering::SeqCst));
     fleet.world.until_state("converged");
     fleet.world.expect(0, &["down", "FILE", "--yes"]);
-    fleet.is_bare();
+    fleet.assert_cleaned_up();
 }
 
-/// R105, D4: an update to an image that lacks the program is taken back, and what served goes on serving.
+/// The new image lacks the program. The old nodes keep serving.
 #[test]
-fn an_update_that_cannot_start_is_taken_back() {
+fn update_that_cannot_start_is_rolled_back() {
     let file = sleepers(3) + "update = { max_surge = 1 }\n";
     let Some(mut fleet) = Fleet::new(&file) else { return };
     fleet.world.drive();
     fleet.world.until_state("converged");
     let before = fleet.ids();
     fleet.world.write(&unsettled(&file.replace("sleep", "never")));
-    until("the update is taken back", || {
-        let told = fleet.world.events_of("update", "group/web");
-        told.iter().any(|event| event["text"].as_str().unwrap().contains("back")).then_some(())
+    until("the update is rolled back", || {
+        let reported = fleet.world.events_of("update", "group/web");
+        reported.iter().any(|event| event["text"].as_str().unwrap().contains("back")).then_some(())
     });
-    until_true("only what served is there", || fleet.nodes().values().flatten().count() == 3);
+    until_true("only the old nodes are left", || fleet.nodes().values().flatten().count() == 3);
     assert_eq!(fleet.ids(), before);
     fleet.world.expect(0, &["down", "FILE", "--yes"]);
-    fleet.is_bare();
+    fleet.assert_cleaned_up();
 }
 
-/// Numbers that follow from one another, and look like chance.
-struct Dice(u64);
+/// A small deterministic pseudo-random generator.
+struct Rng(u64);
 
-impl Dice {
+impl Rng {
     fn below(&mut self, bound: u64) -> u64 {
         self.0 =
             self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
@@ -125,22 +125,22 @@ impl Dice {
     }
 }
 
-/// P2, D7, C2: a driver that is killed at thirty moments of updates makes nothing twice and forgets nothing.
+/// The driver is killed at thirty points, and must neither duplicate nor lose a container.
 #[test]
-fn a_driver_that_is_killed_amid_an_update_ends_it_whole() {
+fn update_completes_despite_killed_drivers() {
     const KILLS: usize = 30;
     let file = sleepers(3) + "update = { max_surge = 1 }\n";
     let Some(mut fleet) = Fleet::new(&file) else { return };
     fleet.world.expect(0, &["up", "FILE", "--yes"]);
-    let (mut dice, mut seconds, mut kills) = (Dice(20), 3_600, 0);
+    let (mut rng, mut seconds, mut kills) = (Rng(20), 3_600, 0);
     while kills < KILLS {
         let before = fleet.ids();
         seconds += 1;
         fleet.world.write(&file.replace("3600", &seconds.to_string()));
         loop {
             fleet.world.drive();
-            // Which step it is in after that time is as it comes.
-            thread::sleep(Duration::from_millis(dice.below(400)));
+            // The kill lands in whichever step is running by then.
+            thread::sleep(Duration::from_millis(rng.below(400)));
             let is_over = fleet.world.status()["state"] == "converged" && is_at(&fleet, seconds);
             fleet.world.end_driver(Signal::KILL);
             if is_over {
@@ -158,10 +158,10 @@ fn a_driver_that_is_killed_amid_an_update_ends_it_whole() {
     fleet.world.until_state("converged");
     assert_eq!(fleet.ids().len(), 3);
     fleet.world.expect(0, &["down", "FILE", "--yes"]);
-    fleet.is_bare();
+    fleet.assert_cleaned_up();
 }
 
-/// True if what runs sleeps so many seconds, in three containers that are all there is.
+/// Whether there are exactly three containers, each running `sleep` for `seconds`.
 fn is_at(fleet: &Fleet, seconds: u32) -> bool {
     let nodes = fleet.nodes();
     let command = |id: &str| {

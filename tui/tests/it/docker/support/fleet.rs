@@ -1,5 +1,4 @@
-//! A run whose nodes are containers, what a person sees of it with the engine's own means, and a guard that leaves
-//! nothing behind.
+//! A run of containers, with direct access to the engine and cleanup on drop.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -20,26 +19,26 @@ use crate::{
     support::world::{World, until},
 };
 
-/// A run on the engine of this machine.
+/// A run on the local engine.
 pub(crate) struct Fleet {
     pub(crate) world: World,
     pub(crate) docker: Docker,
     runtime: Runtime,
 }
 
-/// One container as a person would name it.
+/// A container as the engine lists it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Seen {
+pub(crate) struct ContainerInfo {
     pub(crate) id: String,
     pub(crate) name: String,
     pub(crate) runs: bool,
     pub(crate) image: String,
 }
 
-/// The image of most tests.
+/// The image that most tests use.
 pub(crate) use crate::docker::engine::IMAGE;
 
-/// A group of containers; `more` goes before its policy.
+/// A group of containers. `more` precedes its policy.
 pub(crate) fn group(name: &str, count: u32, command: &str, more: &str) -> String {
     format!(
         "[group.{name}]\ncount = {count}\nprovider = \"box\"\n{more}\n\
@@ -49,30 +48,31 @@ pub(crate) fn group(name: &str, count: u32, command: &str, more: &str) -> String
     )
 }
 
-/// The provider; most nodes need no network, which is what takes an engine longest.
+/// The provider table. Most nodes get no network, because setting one up is the engine's slowest
+/// step.
 pub(crate) fn provider(more: &str) -> String {
     format!("[provider.box]\nkind = \"docker\"\ninit = true\n{more}\n")
 }
 
-/// A provider without a network, and `count` nodes that stay.
+/// A provider without a network, and `count` long-running nodes.
 pub(crate) fn sleepers(count: u32) -> String {
     provider("networks = [\"none\"]") + &group("web", count, r#"["sleep", "3600"]"#, "")
 }
 
 impl Fleet {
-    /// A run with this file, for the law called `test`; `None` where there is no engine.
+    /// Creates a run with this config. Returns `None` if no engine is available.
     pub(crate) fn new(body: &str) -> Option<Self> {
         let runtime = Runtime::new().unwrap();
         let docker = runtime.block_on(engine())?;
         Some(Self { world: World::new(body), docker, runtime })
     }
 
-    /// Waits for what the engine is asked.
+    /// Blocks on a request to the engine.
     pub(crate) fn ask<T>(&self, work: impl Future<Output = T>) -> T {
         self.runtime.block_on(work)
     }
 
-    /// Runs a command in a container by the engine's own means.
+    /// Runs a command in a container, as `docker exec` does.
     pub(crate) fn run_in(&self, id: &str, argv: &[&str]) {
         let options = CreateExecOptions {
             cmd: Some(argv.iter().map(|&word| word.to_owned()).collect()),
@@ -87,26 +87,26 @@ impl Fleet {
     }
 
     /// The containers of the run by slot.
-    pub(crate) fn nodes(&self) -> BTreeMap<String, Vec<Seen>> {
-        let mut nodes: BTreeMap<String, Vec<Seen>> = BTreeMap::new();
+    pub(crate) fn nodes(&self) -> BTreeMap<String, Vec<ContainerInfo>> {
+        let mut nodes: BTreeMap<String, Vec<ContainerInfo>> = BTreeMap::new();
         for found in self.ask(containers(&self.docker, self.world.uuid())) {
             let slot = found.labels.clone().unwrap()["levelhead.slot"].clone();
-            nodes.entry(slot).or_default().push(seen(found));
+            nodes.entry(slot).or_default().push(container_info(found));
         }
         nodes
     }
 
     /// The only container of a slot.
-    pub(crate) fn node(&self, slot: &str) -> Seen {
+    pub(crate) fn node(&self, slot: &str) -> ContainerInfo {
         let mut nodes = self.nodes();
         let mut found = nodes.remove(slot).unwrap_or_default();
         assert_eq!(found.len(), 1, "{slot} has the containers {found:?}");
         found.remove(0)
     }
 
-    /// The ids of all containers by slot, each of which has exactly one that runs.
+    /// The container id of each slot. Asserts that each slot has exactly one running container.
     pub(crate) fn ids(&self) -> BTreeMap<String, String> {
-        let one = |(slot, mut found): (String, Vec<Seen>)| {
+        let one = |(slot, mut found): (String, Vec<ContainerInfo>)| {
             assert_eq!(found.len(), 1, "{slot} has the containers {found:?}");
             let found = found.remove(0);
             assert!(found.runs, "{slot}: {found:?}");
@@ -116,7 +116,7 @@ impl Fleet {
     }
 
     /// Waits until a slot has one running container that is not `old`.
-    pub(crate) fn until_replaced(&self, slot: &str, old: &str) -> Seen {
+    pub(crate) fn until_replaced(&self, slot: &str, old: &str) -> ContainerInfo {
         until(&format!("{slot} is replaced"), || {
             let mut nodes = self.nodes();
             let found = nodes.remove(slot).unwrap_or_default();
@@ -139,7 +139,7 @@ impl Fleet {
         format!("levelhead-{slot}-{}", attempt.uuid)
     }
 
-    /// The tags that keep the locked images of the run, each with its image id.
+    /// The tags that pin the run's locked images, with their image ids.
     pub(crate) fn pins(&self) -> BTreeMap<String, String> {
         let repo = format!("levelhead-locked/{}/", self.world.uuid());
         let filters = Some(HashMap::from([("reference".to_owned(), vec![format!("{repo}*")])]));
@@ -157,8 +157,8 @@ impl Fleet {
         self.ask(self.docker.remove_image(name, None::<RemoveImageOptions>, None)).unwrap();
     }
 
-    /// Nothing of the run is left at the engine: no container, however it ended, no volume and no network.
-    pub(crate) fn is_bare(&self) {
+    /// Asserts that the run left no container, volume or network on the engine.
+    pub(crate) fn assert_cleaned_up(&self) {
         assert_eq!(self.nodes(), BTreeMap::new());
         assert_eq!(self.ask(volumes(&self.docker, self.world.uuid())), [""; 0]);
         // A running driver removes them in the background.
@@ -170,8 +170,8 @@ impl Fleet {
     }
 }
 
-fn seen(found: ContainerSummary) -> Seen {
-    Seen {
+fn container_info(found: ContainerSummary) -> ContainerInfo {
+    ContainerInfo {
         id: found.id.unwrap(),
         name: found.names.unwrap()[0].trim_start_matches('/').to_owned(),
         runs: matches!(found.state, Some(State::RUNNING | State::PAUSED)),

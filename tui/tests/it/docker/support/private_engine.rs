@@ -1,4 +1,4 @@
-//! An engine of a test's own, with its own socket and data; it takes root and a `dockerd`.
+//! A private Docker Engine with its own socket and data. Requires root and `dockerd`.
 
 use std::{
     fs::{self, File},
@@ -21,15 +21,16 @@ use crate::{
 
 const DOCKERD: &str = "/usr/sbin/dockerd";
 
-/// An engine of the test's own.
-pub(crate) struct Own {
+/// An engine that belongs to one test.
+pub(crate) struct PrivateEngine {
     runtime: Runtime,
     daemon: Option<Child>,
     dir: TempDir,
 }
 
-impl Own {
-    /// One for the law called `test`, with the image of most tests; nothing, with its reason, where none can be.
+impl PrivateEngine {
+    /// Starts an engine with the test image. Returns `None` and records a skip if that is not
+    /// possible.
     pub(crate) fn new() -> Option<Self> {
         if !Path::new(DOCKERD).exists() || !rustix::process::geteuid().is_root() {
             crate::skip::because(&format!("needs root and {DOCKERD}"));
@@ -47,7 +48,6 @@ impl Own {
         Some(own)
     }
 
-    /// Where it is reached.
     pub(crate) fn socket(&self) -> PathBuf {
         self.dir.path().join("d.sock")
     }
@@ -57,13 +57,14 @@ impl Own {
         Docker::connect_with_unix(self.socket().to_str().unwrap(), 60, &version).unwrap()
     }
 
-    /// Starts the daemon; false if it ends instead of answering.
+    /// Starts the daemon. Returns false if it exits before responding.
     pub(crate) fn start(&mut self) -> bool {
         let at = |name: &str| self.dir.path().join(name).display().to_string();
         let log = File::options().create(true).append(true).open(at("log")).unwrap();
-        // Not the machine's own settings.
+        // Ignore the host's daemon settings.
         fs::write(at("daemon.json"), "{}").unwrap();
-        // In a network of its own: without a bridge, an engine takes away the one that the machine's engine uses.
+        // Use a separate network namespace, because an engine without a bridge deletes the host
+        // engine's bridge.
         let mut command = Command::new("unshare");
         command.args(["--net", DOCKERD]);
         command.args(["--config-file", &at("daemon.json")]);
@@ -85,7 +86,7 @@ impl Own {
         answers
     }
 
-    /// Stops the daemon; what it ran ends with it.
+    /// Stops the daemon and its containers.
     pub(crate) fn stop(&mut self) {
         if let Some(mut daemon) = self.daemon.take()
             && daemon.try_wait().unwrap().is_none()
@@ -95,14 +96,14 @@ impl Own {
         }
     }
 
-    /// How many containers run.
+    /// The number of running containers.
     pub(crate) fn running(&self) -> usize {
         let list = async { self.client().list_containers(None::<ListContainersOptions>).await };
         self.runtime.block_on(list).unwrap().len()
     }
 }
 
-impl Drop for Own {
+impl Drop for PrivateEngine {
     fn drop(&mut self) {
         if self.daemon.as_mut().is_some_and(|daemon| daemon.try_wait().unwrap().is_none()) {
             let client = self.client();
@@ -110,7 +111,7 @@ impl Drop for Own {
                 let all = ListContainersOptions { all: true, ..Default::default() };
                 for one in client.list_containers(Some(all)).await.unwrap_or_default() {
                     let options = RemoveContainerOptions { force: true, v: true, link: false };
-                    // What cannot be removed goes with the daemon.
+                    // Containers that cannot be removed stop with the daemon.
                     drop(client.remove_container(&one.id.unwrap(), Some(options)).await);
                 }
             });

@@ -1,4 +1,4 @@
-//! A door with TLS in front of an engine's socket, for who shows a certificate of its authority alone.
+//! A mutual-TLS proxy in front of an engine's socket.
 
 use std::{
     fs, io,
@@ -23,39 +23,39 @@ use tokio_rustls::{
     },
 };
 
-/// The door, which is open while this lives.
-pub(crate) struct TlsDoor {
+/// The proxy. It listens until it is dropped.
+pub(crate) struct TlsProxy {
     pub(crate) address: SocketAddr,
-    papers: TempDir,
+    certificates: TempDir,
     _runtime: Runtime,
 }
 
-impl TlsDoor {
-    /// Opens it in front of `socket`.
+impl TlsProxy {
+    /// Starts a proxy that forwards to `socket`.
     pub(crate) fn open(socket: PathBuf) -> Self {
-        let papers = tempfile::tempdir().unwrap();
-        let tls = TlsAcceptor::from(Arc::new(issue(&papers)));
+        let certificates = tempfile::tempdir().unwrap();
+        let tls = TlsAcceptor::from(Arc::new(issue(&certificates)));
         let runtime = Runtime::new().unwrap();
         let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0")).unwrap();
         let address = listener.local_addr().unwrap();
         runtime.spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
                 let (tls, socket) = (tls.clone(), socket.clone());
-                // Who shows nothing, or hangs up, is let go.
+                // Ignore clients that present no certificate or disconnect.
                 tokio::spawn(async move { drop(pass(stream, tls, socket).await) });
             }
         });
-        Self { address, papers, _runtime: runtime }
+        Self { address, certificates, _runtime: runtime }
     }
 
-    /// Where the papers are that a client needs.
-    pub(crate) fn papers(&self) -> &Path {
-        self.papers.path()
+    /// The directory with the client's certificates.
+    pub(crate) fn certificates(&self) -> &Path {
+        self.certificates.path()
     }
 
-    /// The options of a provider that comes through it.
+    /// The provider options for connecting through the proxy.
     pub(crate) fn options(&self) -> String {
-        let at = |name: &str| self.papers.path().join(name).display().to_string();
+        let at = |name: &str| self.certificates.path().join(name).display().to_string();
         format!(
             "host = \"tcp://127.0.0.1:{}\"\ntls = {{ ca = \"{}\", cert = \"{}\", key = \"{}\" }}",
             self.address.port(),
@@ -73,8 +73,8 @@ async fn pass(stream: TcpStream, tls: TlsAcceptor, socket: PathBuf) -> io::Resul
     Ok(())
 }
 
-/// Makes an authority, writes down what a client needs, and gives what the door shows.
-fn issue(papers: &TempDir) -> ServerConfig {
+/// Creates a CA, writes the client's certificates, and returns the server's TLS config.
+fn issue(certificates: &TempDir) -> ServerConfig {
     let mut params = CertificateParams::new(Vec::new()).unwrap();
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     let authority = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
@@ -90,7 +90,7 @@ fn issue(papers: &TempDir) -> ServerConfig {
         ("key.pem", client_key.serialize_pem()),
     ];
     for (name, text) in texts {
-        fs::write(papers.path().join(name), text).unwrap();
+        fs::write(certificates.path().join(name), text).unwrap();
     }
     let mut roots = RootCertStore::empty();
     roots.add(CertificateDer::from(authority.der().to_vec())).unwrap();
