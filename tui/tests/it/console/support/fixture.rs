@@ -262,7 +262,7 @@ fn change(slot: &str, kind: ChangeKind, ready: bool) -> ChangeView {
         ChangeKind::Destroy => "no longer wanted",
         ChangeKind::Stop => "switched off",
         ChangeKind::Start => "switched on",
-        ChangeKind::Restart => "begins anew",
+        ChangeKind::Restart => "restarting",
         ChangeKind::Waits => "waits for its turn",
         ChangeKind::Held => "held",
     };
