@@ -329,7 +329,7 @@ impl Agent {
             Event::Down => self.driver = None,
             // Only the provider stops a running workload. A rejected agent leaves it running.
             Event::Refused(why) => {
-                tracing::warn!(why, "the driver rejected the agent; the workload keeps running")
+                tracing::warn!(why, "the driver rejected the agent; the workload keeps running");
             }
             Event::Frame(
                 ToAgent::Welcome(_) | ToAgent::Refused { .. } | ToAgent::Beat | ToAgent::Taken,

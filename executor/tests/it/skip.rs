@@ -2,7 +2,12 @@
 //!
 //! The `tui` crate's tests include this file too.
 
-use std::{env, fs::OpenOptions, io::Write as _, thread};
+use std::{
+    env,
+    fs::OpenOptions,
+    io::{self, Write as _},
+    thread,
+};
 
 /// Skips the test because `tool` is not installed. In CI that is a failure.
 #[track_caller]
@@ -16,7 +21,7 @@ pub(crate) fn missing(tool: &str) {
 pub(crate) fn because(reason: &str) {
     let thread = thread::current();
     let test = thread.name().unwrap_or("unnamed test");
-    eprintln!("skipped {test}: {reason}");
+    writeln!(io::stderr(), "skipped {test}: {reason}").expect("stderr is writable");
     if let Some(path) = env::var_os("LEVELHEAD_SKIP_LOG") {
         let line = format!("{}\t{test}\n", reason.replace('\n', " "));
         let log = OpenOptions::new().append(true).open(path);

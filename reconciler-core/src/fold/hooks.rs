@@ -110,7 +110,7 @@ pub(super) fn resolve(
         HookSight::Begun { key, state } if key == own => ended(f, open, mark, state),
         HookSight::Begun { .. } | HookSight::Nothing => not_started(f, point),
         HookSight::Untold => {
-            outcome_unknown(f, mark, "may have run, but the provider cannot confirm it")
+            outcome_unknown(f, mark, "may have run, but the provider cannot confirm it");
         }
     }
     // The exit of a workload that is being stopped is not a failure.

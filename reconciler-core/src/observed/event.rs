@@ -322,9 +322,7 @@ impl fmt::Display for EventKind {
                 let lease = crate::redact::identifier(lease);
                 write!(f, "lease {lease} reappeared after it was replaced; destroying it")
             }
-            Self::Promoted { from, to } => {
-                write!(f, "attempt {to} replaced attempt {from}")
-            }
+            Self::Promoted { from, to } => write!(f, "attempt {to} replaced attempt {from}"),
         }
     }
 }

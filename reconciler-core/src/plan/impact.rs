@@ -57,7 +57,7 @@ impl Impact {
         let downtime = if self.downtime { " (causes downtime)" } else { "" };
         format!(
             "replaces {replaced} {how}: at least {minimum_available} of {desired} \
-             available{downtime}, at most {peak} at a time"
+             available{downtime}, at most {peak} in total"
         )
     }
 

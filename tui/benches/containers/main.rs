@@ -20,7 +20,6 @@ mod peers;
 mod report;
 mod rig;
 #[path = "../../../executor/tests/it/skip.rs"]
-#[expect(clippy::print_stderr, reason = "shared with the tests")]
 mod skip;
 
 use std::{io, path::Path, time::Instant};

@@ -42,7 +42,7 @@ impl Collector {
             }
             UseTree::Glob(glob) => self.add(format!("{prefix}*"), glob.star_token.span),
             UseTree::Group(group) => {
-                group.items.iter().for_each(|item| self.add_tree(prefix, item))
+                group.items.iter().for_each(|item| self.add_tree(prefix, item));
             }
         }
     }

@@ -77,13 +77,13 @@ fn driver(out: &mut Encoder<'_>, snapshot: &Snapshot) -> fmt::Result {
 
 fn run(out: &mut Encoder<'_>, snapshot: &Snapshot) -> fmt::Result {
     let (status, current) = (snapshot.standing(), snapshot.state());
-    let states = [
+    let known = [
         ("converged", RunState::Converged),
         ("converging", RunState::Converging),
         ("held", RunState::Held),
     ];
-    let states = states.map(|(name, state)| (name, u64::from(state == current)));
-    out.gauges("levelhead_run_state", "1 for the current state of the run.", "state", states)?;
+    let flags = known.map(|(name, state)| (name, u64::from(state == current)));
+    out.gauges("levelhead_run_state", "1 for the current state of the run.", "state", flags)?;
     let generation = snapshot.generation().get();
     out.gauge("levelhead_generation", "Generation of the desired state.", &generation)?;
     for (name, help, n) in [

@@ -92,7 +92,7 @@ pub(crate) fn check_prerequisite(cx: &Context, missing: MissingPrerequisite, the
         MissingPrerequisite::Images(mut images) => {
             cx.dispatcher.images(images.lookups(), move |found| {
                 send(images.found(found).map(|()| Checks { images, is_complete: false }));
-            })
+            });
         }
         MissingPrerequisite::LockAndSecrets(images, needs) => {
             cx.dispatcher.images(images.locks(), move |locked| {

@@ -11,7 +11,7 @@ use crate::sim::{
 pub(crate) fn inject(sim: &mut Simulation, input: &Input) {
     match input {
         Input::Fault(kind, effect_fault) => {
-            sim.resources.effect_faults.push((*kind, *effect_fault))
+            sim.resources.effect_faults.push((*kind, *effect_fault));
         }
         Input::Listing(provider, listing_fault) => {
             sim.resources.listing_faults.push_back((provider.clone(), *listing_fault));

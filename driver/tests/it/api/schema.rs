@@ -223,7 +223,6 @@ fn record_rare_fields(served: &mut Served, view: RunView) {
         reasons: vec!["it is asked for".to_owned()],
     };
     served.record("PlanView", &json!({ "demand": demand, "images": { "web": "sha256:ab" } }));
-    served.record("PlanView", &json!({ "config_changes": [] }));
     let impact = ImpactView {
         reason: "requested-rolling".to_owned(),
         replaced: 1,

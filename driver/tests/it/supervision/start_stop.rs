@@ -73,7 +73,7 @@ fn every_edit_works_over_the_socket() {
     env.world.with(|state| assert_eq!(state.calls_for(START, "api-0").len(), 2));
     over_the_socket(&run, &Edit::Stop { subjects: all });
     env.world.with(|state| {
-        assert_eq!((state.running(), state.leases.len()), (vec!["db-0".to_owned()], 3))
+        assert_eq!((state.running(), state.leases.len()), (vec!["db-0".to_owned()], 3));
     });
     let refused = run.plan(&Edit::Remove { groups: vec![group("db")] }).unwrap_err();
     assert_eq!(refused.kind, RefusalKind::Invalid, "{refused:?}");

@@ -14,7 +14,7 @@ async fn next_driver_uses_the_declared_stop_signal() {
     let mut sandbox = Sandbox::new();
     for (index, name, number) in [(0, "INT", 2), (1, "SIGRTMIN+3", 37)] {
         let node = configured(sandbox.node(index, sleeper()), |it| {
-            it.stop_signal = StopSignal::parse(name)
+            it.stop_signal = StopSignal::parse(name);
         });
         let up = sandbox.up(&node).await;
         sandbox.restart();

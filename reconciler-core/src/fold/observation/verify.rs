@@ -37,7 +37,7 @@ pub(crate) fn accepted(f: &mut NodeUpdate<'_>, outcome: EffectOutcome, inspectio
             await_inspection(f, &inspection);
         }
         (Closed, Inspection::Absent | Inspection::Unknown { .. }) => {
-            await_inspection(f, &inspection)
+            await_inspection(f, &inspection);
         }
         (Closed, Inspection::Present { workload: Absent | Exited { .. }, .. }) => {
             f.preempt("the workload exited before the step finished");

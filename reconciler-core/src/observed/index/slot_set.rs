@@ -121,7 +121,7 @@ impl Marks {
         match &mut self.last {
             Some((row, bits)) if row.index == first && row.group == *group => *bits |= bit,
             Some(_) | None => {
-                self.switch_row(Some((LogicalNodeId::new(group.clone(), first), bit)))
+                self.switch_row(Some((LogicalNodeId::new(group.clone(), first), bit)));
             }
         }
     }

@@ -153,9 +153,7 @@ impl ExplainInputs<'_> {
             Rule::Overshoot { .. } => self.capacity_users(),
             Rule::Occupied(provider, _) => self.name_conflicts(provider),
             Rule::ProviderPaused => self.rate_limit(),
-            Rule::Parallelism => {
-                single(String::from("other steps to finish (parallelism limit reached)"))
-            }
+            Rule::Parallelism => single("other steps to finish (parallelism limit reached)".into()),
             Rule::UpdatePaused => single(String::from("the update to be resumed")),
             Rule::EffectPending(command) | Rule::Ambiguous(command) => {
                 single(format!("the outcome of {}", command.as_str()))

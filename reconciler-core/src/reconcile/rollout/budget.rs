@@ -78,7 +78,7 @@ impl Budget {
         if freeze.is_none() && state.hold().is_none() {
             match update.mode {
                 UpdateMode::Rolling if !dependency_status.is_behind() => {
-                    budget.grant(state, wanted, now)
+                    budget.grant(state, wanted, now);
                 }
                 UpdateMode::Recreate if left == 0 => budget.recreate_all(state, wanted),
                 UpdateMode::Rolling | UpdateMode::Recreate => {}

@@ -56,7 +56,7 @@ pub(crate) struct ListenFlags {
     /// Server certificate chain (PEM).
     #[arg(long, value_name = "FILE", requires = "listen")]
     pub(crate) tls_cert: Option<PathBuf>,
-    /// Private key (PEM) for --tls-cert. It must be readable only by its owner.
+    /// Private key (PEM) for --tls-cert. Its mode must be 600 or 640.
     #[arg(long, value_name = "FILE", requires = "listen")]
     pub(crate) tls_key: Option<PathBuf>,
     /// Accept client certificates signed by these CAs (PEM).

@@ -54,12 +54,12 @@ fn group(plan: &PlanView, group: &PlanGroupView) -> Vec<Vec<String>> {
     if keys.is_empty() {
         head.append(&mut nodes);
     }
-    let notes = [
+    let remarks = [
         group.impact.as_ref().map(|impact| format!("This {}.", impact.summary)),
         plan.images.get(&group.group).map(|id| format!("New nodes run image {id}")),
         hooks(plan, group),
     ];
-    vec![head, nodes, notes.into_iter().flatten().map(|note| format!("    {note}")).collect()]
+    vec![head, nodes, remarks.into_iter().flatten().map(|note| format!("    {note}")).collect()]
 }
 
 fn node(change: &ChangeView) -> String {

@@ -138,7 +138,7 @@ impl Health {
                 ..
             } => return checks.remove(check).is_some(),
             Inspection::Present { .. } | Inspection::Absent => {
-                progress.fail("it is not running".to_owned(), 1)
+                progress.fail("it is not running".to_owned(), 1);
             }
             Inspection::Unknown { why } => {
                 progress.fail(format!("it cannot be inspected: {why}"), limits::EFFECT_TRIES_MAX);

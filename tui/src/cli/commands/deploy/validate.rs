@@ -28,7 +28,7 @@ pub(crate) fn run(file: &Path, global: &Global, catalogue: &ProviderRegistry) ->
             "hooks": hooks,
         }))?;
     } else {
-        print::line(format!("{} is valid: {groups} groups, {nodes} nodes", file.display()));
+        print::line(format!("{} is valid (groups: {groups}, nodes: {nodes})", file.display()));
         for (group, points) in hooks {
             print::line(format!("hooks of {group}: {}", points.join(", ")));
         }

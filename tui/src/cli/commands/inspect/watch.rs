@@ -87,8 +87,8 @@ fn describe(node: &NodeView, as_json: bool) -> String {
         return format!("{}{hold}", NodeStatus::of(node));
     }
     let deleting = if node.deleting { " deleting" } else { "" };
-    let held = if node.hold.is_some() { " held" } else { "" };
-    format!("{}{deleting}{held}{hold}", node.stage.as_str())
+    let marker = if node.hold.is_some() { " held" } else { "" };
+    format!("{}{deleting}{marker}{hold}", node.stage.as_str())
 }
 
 const fn word(state: RunState) -> &'static str {

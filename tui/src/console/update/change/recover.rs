@@ -48,7 +48,7 @@ pub(crate) fn act(model: &mut Model, intent: Intent) -> Vec<Cmd> {
     let actions = operations.actions();
     match (operations.as_mut(), intent) {
         (Operations::Choice { at, .. }, Intent::Move(by)) => {
-            *at = moved(by, *at, PAGE, actions.len())
+            *at = moved(by, *at, PAGE, actions.len());
         }
         (Operations::Choice { at, .. }, Intent::Response(Response::Accept)) => {
             let Some((operation, verb)) = actions.get(*at).copied() else {

@@ -97,7 +97,7 @@ fn failed_update_is_rolled_back() {
     let before = world.pids();
     world.write(&unsettled(&web(r#"["false"]"#, BESIDE)));
     let plan = world.expect(0, &["plan", "FILE"]);
-    assert!(plan.out.contains("at least 3 of 3 available, at most 4 at a time"), "{plan:?}");
+    assert!(plan.out.contains("at least 3 of 3 available, at most 4 in total"), "{plan:?}");
     let done = world.expect(72, &["up", "--yes", "--json", "FILE"]);
     let failed = "has failed: web-0: the workload exited with status 1";
     let reported: Value = serde_json::from_str(&done.out).unwrap();

@@ -82,7 +82,7 @@ fn static_agent_is_all_that_an_image_needs() {
     let Some((network, gateway)) = Network::new() else { return };
     let Some(mut fleet) = Fleet::new("") else { return };
     let image = format!("levelhead-test/static:{}", fleet.world.uuid());
-    import(&fleet, &program, &image);
+    import(&fleet, program, &image);
     let serve = r#"["/levelhead", "node", "--port", "{port}"]"#;
     let web = group("web", 2, serve, JOIN)
         .replace("levelhead-test/busybox:1", &image)

@@ -91,7 +91,7 @@ fn failure(error: CompactError, journal: &JournalLocation, again: &str) -> Failu
         }
         CompactError::Stale { .. } => {
             let message = format!("{}; nothing was changed", chain(&error));
-            Failure::new(Exit::Stale, message).hint(format!("{again}"))
+            Failure::new(Exit::Stale, message).hint(again.to_string())
         }
     }
 }

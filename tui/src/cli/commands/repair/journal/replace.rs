@@ -106,7 +106,7 @@ fn failure(error: ReplaceError, journal: &JournalLocation, again: &str) -> Failu
         ReplaceError::File(error) => error.into(),
         ReplaceError::Stale { .. } => {
             let message = format!("{}; nothing was changed", chain(&error));
-            Failure::new(Exit::Stale, message).hint(format!("{again}"))
+            Failure::new(Exit::Stale, message).hint(again.to_string())
         }
         ReplaceError::UnknownRun(_) => Failure::new(Exit::Journal, chain(&error))
             .hint("pass the cluster file with --file FILE"),
