@@ -5,6 +5,8 @@
 mod accounts;
 mod entry;
 mod fork;
+#[cfg(target_env = "gnu")]
+mod name_service;
 mod reactor;
 mod signals;
 
