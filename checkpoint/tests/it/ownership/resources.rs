@@ -149,7 +149,7 @@ fn intent_with_a_wrong_identity_or_older_fence_is_refused() {
     assert!(
         refused(&Intent { attempt: elsewhere.attempt, ..destroys(2, fence) }).contains("attempt")
     );
-    assert!(refused(&destroys(2, Fence::new(0))).contains("older"));
+    assert!(refused(&destroys(2, Fence::new(0))).contains("newer fence"));
     row.intended(&destroys(2, fence), &owner).unwrap();
 }
 
