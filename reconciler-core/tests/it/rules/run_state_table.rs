@@ -162,11 +162,11 @@ impl Row {
                 assert_eq!(commands, [CommandKind::CancelBootstrap]);
             }
             RunRequest::Off if self.completed => {
-                assert!(reason.is_none(), "a completed job is steady")
+                assert!(reason.is_none(), "a completed job is steady");
             }
             RunRequest::Off => assert_eq!(reason, Some(&Rule::Off)),
             RunRequest::Restart => {
-                assert!(retuned, "a node that is not running joins the current round at once")
+                assert!(retuned, "a node that is not running joins the current round at once");
             }
             RunRequest::On if self.stage == StageName::Dormant => assert!(reason.is_none()),
             RunRequest::On => {}

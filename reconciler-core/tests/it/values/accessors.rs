@@ -28,67 +28,53 @@ use crate::{
 
 #[test]
 fn every_event_has_a_message_and_only_failures_are_errors() {
+    use EventKind as Kind;
+
     let text = || Redacted::new("it broke");
     let (create, point) = (CommandKind::CreateLease.into(), HookPoint::PreStop);
-    let failure = EventKind::Failure { command: Some(create), message: text() };
-    let beside = |note| EventKind::Beside(AttemptOrdinal::new(2), Box::new(note));
+    let failure = Kind::Failure { command: Some(create), message: text() };
+    let beside = |note| Kind::Beside(AttemptOrdinal::new(2), Box::new(note));
     let lease = "l-9".to_owned();
     let (from, to) = (AttemptOrdinal::new(1), AttemptOrdinal::new(2));
     let rows: [(EventKind, &str, bool); 19] = [
-        (EventKind::Stage { from: None, to: StageName::New }, "created in stage new", false),
-        (
-            EventKind::Stage { from: Some(StageName::New), to: StageName::Failed },
-            "new -> failed",
-            false,
-        ),
+        (Kind::Stage { from: None, to: StageName::New }, "created in stage new", false),
+        (Kind::Stage { from: Some(StageName::New), to: StageName::Failed }, "new -> failed", false),
         (failure.clone(), "CreateLease failed: it broke", true),
-        (EventKind::Failure { command: None, message: text() }, "failed: it broke", true),
+        (Kind::Failure { command: None, message: text() }, "failed: it broke", true),
         (
-            EventKind::Ambiguous(create),
+            Kind::Ambiguous(create),
             "the outcome of CreateLease is unknown; inspecting the node",
             false,
         ),
-        (EventKind::Adopted(create), "an inspection confirmed that CreateLease succeeded", false),
-        (EventKind::Hook { point, completed: true }, "the pre-stop hook completed", false),
+        (Kind::Adopted(create), "an inspection confirmed that CreateLease succeeded", false),
+        (Kind::Hook { point, completed: true }, "the pre-stop hook completed", false),
+        (Kind::Hook { point, completed: false }, "continuing without the pre-stop hook", false),
         (
-            EventKind::Hook { point, completed: false },
-            "continuing without the pre-stop hook",
-            false,
-        ),
-        (
-            EventKind::Held(HoldCode::Refused, text()),
+            Kind::Held(HoldCode::Refused, text()),
             &format!("on hold ({}): it broke", HoldCode::Refused.as_str()),
             false,
         ),
         (
-            EventKind::Released(HoldCode::Refused),
+            Kind::Released(HoldCode::Refused),
             &format!("no longer on hold ({})", HoldCode::Refused.as_str()),
             false,
         ),
         (
-            EventKind::Orphan(provider(), lease),
+            Kind::Orphan(provider(), lease),
             "fake lease l-9 is an orphan that no node record tracks; leaving it alone",
             false,
         ),
         (
-            EventKind::OrphanGone(provider(), "l-9".to_owned()),
+            Kind::OrphanGone(provider(), "l-9".to_owned()),
             "fake lease l-9 is no longer an orphan",
             false,
         ),
-        (
-            EventKind::Blind(provider(), text()),
-            "provider fake could not be listed: it broke",
-            false,
-        ),
-        (
-            EventKind::Paused(provider()),
-            "provider fake is rate limiting; requests are paused",
-            false,
-        ),
-        (EventKind::Completed, "completed", false),
-        (EventKind::Reaped, "removed", false),
-        (EventKind::Promoted { from, to }, "attempt 2 replaced attempt 1", false),
-        (beside(EventKind::Reaped), "attempt 2: removed", false),
+        (Kind::Blind(provider(), text()), "provider fake could not be listed: it broke", false),
+        (Kind::Paused(provider()), "provider fake is rate limiting; requests are paused", false),
+        (Kind::Completed, "completed", false),
+        (Kind::Reaped, "removed", false),
+        (Kind::Promoted { from, to }, "attempt 2 replaced attempt 1", false),
+        (beside(Kind::Reaped), "attempt 2: removed", false),
         (beside(failure), "attempt 2: CreateLease failed: it broke", true),
     ];
     for (note, line, fails) in rows {
@@ -186,7 +172,7 @@ fn impact_summarizes_availability_and_mode() {
 
 fn recreate() -> reconciler_core::desired::Policy {
     crate::rollout::budget::with(|update| {
-        update.mode = reconciler_core::desired::UpdateMode::Recreate
+        update.mode = reconciler_core::desired::UpdateMode::Recreate;
     })
 }
 
