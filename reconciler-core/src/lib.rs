@@ -76,6 +76,7 @@ pub mod ownership;
 pub mod plan;
 pub mod reconcile;
 pub mod redact;
+pub mod resource;
 pub mod saga;
 pub mod time;
 mod util;

@@ -9,6 +9,7 @@ mod guardrail;
 mod hooks;
 mod policy;
 mod probe;
+mod resources;
 pub mod revision;
 mod run_state;
 mod secret;
@@ -27,9 +28,17 @@ pub use guardrail::{Demand, GuardedAction, Guardrail};
 pub use hooks::{Hook, HookPoint, Hooks};
 pub use policy::{GroupKind, Policy, RestartPolicy, Timeouts};
 pub use probe::{LivenessBudget, Probe, ProbeCheck, ProbeKind, Probes};
+pub use resources::{
+    network::NetworkSpec,
+    service::ServiceSpec,
+    shape::Resources,
+    spec::ResourceSpec,
+    volume::{Reclaim, VolumeAccess, VolumeSpec},
+};
 pub use run_state::DesiredRunState;
 pub use secret::{SecretRef, SecretRefError, is_variable_name};
 pub use settings::{
+    attachments::{NetworkAttachment, VolumeMount},
     group::{GroupSettings, ProbeOptions},
     node::{NodeSettings, StopTarget},
     origin::Origin,

@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     DesiredRunState, GateError, GroupSummary, Guardrail, Hooks, LogicalNodeSpec, NodeSpec, Origin,
-    Probes, RunNodeGroupSpec, compact_serde, dependency, expand_node_group, groups::Groups,
-    settings::group::SettingsTable,
+    Probes, Resources, RunNodeGroupSpec, compact_serde, dependency, expand_node_group,
+    groups::Groups, settings::group::SettingsTable,
 };
 use crate::{
     id::{AttemptOrdinal, Generation, GroupId, LogicalNodeId, RunName, Uuid},
@@ -82,6 +82,8 @@ pub struct ClusterShape {
     /// Why the driver rolled each of these groups back. Not part of the shape's content.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) failed_updates: BTreeMap<GroupId, Redacted>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) resources: Resources,
 }
 
 impl ClusterShape {
@@ -140,14 +142,15 @@ impl ClusterShape {
         Self { origin, ..self.clone() }
     }
 
-    /// The next generation with other groups. Guardrails and settings are kept.
+    /// The next generation with other groups. Guardrails, settings and resources are kept.
     fn regrouped(
         &self,
         groups: impl IntoIterator<Item = RunNodeGroupSpec>,
     ) -> Result<Self, ShapeError> {
         let next = Self::new(self.run.clone(), self.uuid, self.generation.next(), groups)?;
         let settings = self.settings.edited(&self.groups, &next.groups);
-        Ok(Self { settings, ..next.guarded(self.guardrails.clone()) })
+        let resources = self.resources.clone();
+        Ok(Self { settings, resources, ..next.guarded(self.guardrails.clone()) })
     }
 
     /// Validates a deserialised shape.
@@ -172,6 +175,7 @@ impl ClusterShape {
             origin: Origin::NONE,
             settings: SettingsTable::new(),
             failed_updates: BTreeMap::new(),
+            resources: Resources::new(),
         }
     }
 
@@ -327,14 +331,15 @@ impl ClusterShape {
         Self { groups: groups.into(), ..self.clone() }
     }
 
-    /// Whether both declare the same groups, guardrails and settings.
+    /// Whether both declare the same groups, guardrails, settings and resources.
     ///
     /// The generation and the digest version are ignored.
     pub fn same_content(&self, other: &Self) -> bool {
         let groups = self.groups.len() == other.groups.len()
             && self.groups.values().zip(other.groups.values()).all(|(a, b)| a.same_content(b));
         let settings = self.guardrails == other.guardrails
-            && self.settings.declared == other.settings.declared;
+            && self.settings.declared == other.settings.declared
+            && self.resources == other.resources;
         groups && settings && self.uuid == other.uuid && self.run == other.run
     }
 

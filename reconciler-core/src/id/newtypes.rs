@@ -137,6 +137,10 @@ name_type!(
     /// The name under which a provider is configured (`process`, or the name of an exec provider).
     ProviderName, "provider name"
 );
+name_type!(
+    /// The name of a volume, network or service.
+    ResourceName, "name"
+);
 
 impl RunName {
     /// A run named after a group. Both kinds of name follow the same rule.

@@ -1,8 +1,10 @@
 //! Settings of nodes, groups and the cluster that are stored outside the specification's types.
 
+pub(crate) mod attachments;
 pub(crate) mod failed_updates;
 pub(crate) mod group;
 pub(crate) mod node;
 pub(crate) mod origin;
 pub(crate) mod shape;
 pub(crate) mod signal;
+mod stored;

@@ -1,20 +1,11 @@
-//! Node settings that have no field of their own in [`NodeSpec`].
-//!
-//! Callers build `NodeSpec` with struct literals, so it cannot gain fields. These settings are
-//! stored in its labels, under a prefix that a config file cannot use. They therefore reach
-//! providers, the journal, the revision digest and rollback targets with the spec. A setting at its
-//! default is not stored, and so changes no digest.
+//! How a node's workload is started and stopped.
 
 use alloc::{
     borrow::ToOwned,
-    format,
     string::{String, ToString},
 };
 
 use crate::desired::{NodeSpec, StopSignal};
-
-/// Labels with this prefix hold settings.
-const PREFIX: &str = "levelhead.boot.";
 
 /// How a node's workload is started and stopped. Changing any of these replaces the node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -59,7 +50,7 @@ impl StopTarget {
 impl NodeSpec {
     /// The settings that are stored in this spec.
     pub fn settings(&self) -> NodeSettings {
-        let get = |key: &str| self.shape.labels.get(&format!("{PREFIX}{key}")).map(String::as_str);
+        let get = |key: &str| self.setting(key);
         NodeSettings {
             stop_signal: get("stop_signal").and_then(StopSignal::parse),
             stop_target: get("stop_target").and_then(StopTarget::parse),
@@ -78,22 +69,9 @@ impl NodeSpec {
             ("stdin", open_stdin.then(|| "open".to_owned())),
             ("user", user.clone()),
         ];
-        let labels = &mut self.shape.labels;
-        labels.retain(|name, _| !name.starts_with(PREFIX));
         for (key, value) in values {
-            labels.extend(value.map(|value| (format!("{PREFIX}{key}"), value)));
+            self.set_setting(key, value);
         }
         self
-    }
-
-    /// The labels that the user declared, without the stored settings.
-    pub fn declared_labels(&self) -> impl Iterator<Item = (&String, &String)> {
-        self.shape.labels.iter().filter(|(name, _)| !name.starts_with(PREFIX))
-    }
-
-    /// The stored settings by config key, with their values as text.
-    pub(crate) fn stored_settings(&self) -> impl Iterator<Item = (&str, &str)> {
-        let labels = self.shape.labels.iter();
-        labels.filter_map(|(name, value)| Some((name.strip_prefix(PREFIX)?, value.as_str())))
     }
 }

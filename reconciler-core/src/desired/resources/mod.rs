@@ -1,0 +1,7 @@
+//! Declared resources other than nodes: volumes, networks and services.
+
+pub(crate) mod network;
+pub(crate) mod service;
+pub(crate) mod shape;
+pub(crate) mod spec;
+pub(crate) mod volume;

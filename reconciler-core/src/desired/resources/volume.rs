@@ -1,0 +1,100 @@
+//! A declared volume.
+
+use alloc::string::String;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{desired::compact_serde::is_default, id::ProviderName};
+
+/// The desired state of a volume.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct VolumeSpec {
+    /// The provider that holds it.
+    pub provider: ProviderName,
+    /// How many nodes may write to it.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub access: VolumeAccess,
+    /// What happens to its data when it is undeclared or the run goes down.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub reclaim: Reclaim,
+    /// The free space that its file system must have before it is created or attached.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub min_free_mib: Option<u32>,
+    /// True if someone else creates and deletes it.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub external: bool,
+    /// Its name at the backend. By default that derives from the run and the resource's name.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub name: Option<String>,
+}
+
+impl VolumeSpec {
+    /// A single-writer volume that is kept.
+    pub const fn new(provider: ProviderName) -> Self {
+        Self {
+            provider,
+            access: VolumeAccess::Single,
+            reclaim: Reclaim::Keep,
+            min_free_mib: None,
+            external: false,
+            name: None,
+        }
+    }
+}
+
+/// How many nodes may write to a volume.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum VolumeAccess {
+    /// One node at a time. Any number may mount it read-only.
+    #[default]
+    Single,
+    /// Each slot has its own copy, with one writer at a time.
+    PerSlot,
+    /// Any number of nodes.
+    Shared,
+}
+
+impl VolumeAccess {
+    /// Every mode.
+    pub const ALL: &[Self] = &[Self::Single, Self::PerSlot, Self::Shared];
+
+    /// The word in the config file.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Single => "single",
+            Self::PerSlot => "per-slot",
+            Self::Shared => "shared",
+        }
+    }
+}
+
+/// What happens to a volume's data when the volume is undeclared or the run goes down.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Reclaim {
+    /// It stays.
+    #[default]
+    Keep,
+    /// It is deleted, once a person has confirmed a plan that lists it.
+    Delete,
+    /// The same, but only after a verified backup.
+    BackupThenDelete,
+}
+
+impl Reclaim {
+    /// Every setting.
+    pub const ALL: &[Self] = &[Self::Keep, Self::Delete, Self::BackupThenDelete];
+
+    /// The word in the config file.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Keep => "keep",
+            Self::Delete => "delete",
+            Self::BackupThenDelete => "backup-then-delete",
+        }
+    }
+}

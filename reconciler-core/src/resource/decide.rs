@@ -1,0 +1,87 @@
+//! Decides the next step of one resource.
+
+use alloc::sync::Arc;
+
+use super::{
+    kind,
+    record::{ResourceAction, ResourceRecord, ResourceState},
+};
+use crate::{desired::ResourceSpec, time::Timestamp};
+
+/// What the run needs of a resource.
+#[derive(Clone, Copy, Debug)]
+pub struct ResourceDemand<'a> {
+    /// The declared spec, or `None` if the resource is undeclared or the run is down.
+    pub wanted: Option<&'a Arc<ResourceSpec>>,
+    /// True while a node that uses it may exist.
+    pub in_use: bool,
+}
+
+/// The next step of a resource.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ResourceStep {
+    /// Nothing is left to do.
+    Steady,
+    /// An effect is in flight, or a retry is due at this time.
+    Wait(Option<Timestamp>),
+    /// It cannot be removed or replaced while nodes use it.
+    WaitForNodes,
+    /// Its data is lost, or its new spec needs another place for it. A person must decide.
+    NeedsOperator,
+    /// The outcome of an effect is unknown.
+    Inspect,
+    /// Journal this effect with this spec, then perform it.
+    Act(ResourceAction, Arc<ResourceSpec>),
+    /// It is confirmed gone and unwanted, so its record can be dropped.
+    Forget,
+}
+
+/// Returns the next step of a resource. Like the rules for nodes, it depends only on its arguments.
+pub fn decide(
+    record: Option<&ResourceRecord>,
+    demand: ResourceDemand<'_>,
+    now: Timestamp,
+) -> ResourceStep {
+    let ensure = |spec: &Arc<ResourceSpec>| ResourceStep::Act(ResourceAction::Ensure, spec.clone());
+    let Some(record) = record else {
+        return demand.wanted.map_or(ResourceStep::Steady, ensure);
+    };
+    let retry_at = record.failure.as_ref().map(|failure| failure.retry_at).filter(|at| *at > now);
+    if let Some(pending) = &record.pending {
+        let inspect = pending.unknown && retry_at.is_none();
+        return if inspect { ResourceStep::Inspect } else { ResourceStep::Wait(retry_at) };
+    }
+    let act = |action, spec: &Arc<ResourceSpec>| match retry_at {
+        // A changed spec may be the fix, so it does not wait for the retry.
+        Some(at) if *spec == record.spec => ResourceStep::Wait(Some(at)),
+        Some(_) | None => ResourceStep::Act(action, spec.clone()),
+    };
+    let remove =
+        |action| if demand.in_use { ResourceStep::WaitForNodes } else { act(action, &record.spec) };
+    let rules = kind::of(&record.spec);
+    let is_gone = matches!(record.state, ResourceState::Absent | ResourceState::Lost);
+    if let Some(action) = record.deletion {
+        return remove(action);
+    }
+    match demand.wanted {
+        None if is_gone && !demand.in_use && !record.is_lost_data() => ResourceStep::Forget,
+        None if rules.holds_data() => ResourceStep::Steady,
+        // Its remaining nodes still need it.
+        None if is_gone => act(ResourceAction::Ensure, &record.spec),
+        None => remove(ResourceAction::Remove),
+        Some(_) if record.is_lost_data() => ResourceStep::NeedsOperator,
+        Some(wanted) if record.is_ready(wanted) => ResourceStep::Steady,
+        Some(wanted) if is_gone || rules.can_update_to(wanted) => {
+            act(ResourceAction::Ensure, wanted)
+        }
+        Some(_) if rules.holds_data() => ResourceStep::NeedsOperator,
+        Some(_) => remove(ResourceAction::Remove),
+    }
+}
+
+impl ResourceRecord {
+    fn is_lost_data(&self) -> bool {
+        self.state == ResourceState::Lost && self.holds_data()
+    }
+}
