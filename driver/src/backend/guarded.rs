@@ -11,14 +11,15 @@ use std::{
 
 use executor::plugin::{
     Backend, BoxFuture, Capabilities, EffectContext, Exit, ImageRequest, ImageResponse, Leased,
-    ProbeCall, Provider, SessionSink, StartRequest, Stopped, Warning,
+    ProbeCall, Provider, ResourceDirectory, ResourceHandler, SessionSink, StartRequest, Stopped,
+    Warning,
 };
 use reconciler_core::{
     effect::{
         Certainty, EffectFailure, ExitStatus, FailureClass, HookRun, Inspection, Listing,
         NodeRequest,
     },
-    id::{AttemptId, Fence, LogicalNodeId, RevisionDigest, Uuid},
+    id::{AttemptId, Fence, LogicalNodeId, ResourceKind, RevisionDigest, Uuid},
     observed::{Endpoint, LeaseFacts, ProbeAnswer, ProviderMetadata},
     redact::Redacted,
     time::Millis,
@@ -329,6 +330,14 @@ impl Provider for Guarded {
                 end = again.unwrap_or_else(|| Box::pin(std::future::ready(exit)));
             }
         }))
+    }
+
+    fn resource_handler(&self, kind: ResourceKind) -> Option<&dyn ResourceHandler> {
+        self.0.provider.resource_handler(kind)
+    }
+
+    fn set_resources(&self, resources: ResourceDirectory) {
+        self.0.provider.set_resources(resources);
     }
 
     fn serves(&self, slot: &LogicalNodeId, attempt: AttemptId) {

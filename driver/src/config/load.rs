@@ -18,14 +18,18 @@ use super::{
         diagnostic::{Diagnostic, Report},
         render::{ConfigError, Problems},
     },
-    parse::{reader::Section, source, source::Source, syntax},
+    parse::{reader::Section, source, source::Source, syntax, version::FileVersion},
     registry::ProviderRegistry,
-    sections::{agent, capacity, group, guardrail, provider, provider::ProviderDecl},
+    sections::{
+        agent, capacity, group, guardrail, provider,
+        provider::ProviderDecl,
+        resources::{read as resources, read::Declarations},
+    },
     validate::provider_errors,
 };
 use crate::config::sections::agent::AgentListenConfig;
 
-/// The config file format version that this program reads.
+/// The oldest version of the config file format. This program also reads version 2.
 pub const FORMAT_VERSION: u32 = 1;
 
 /// Whether the driver applies changes to the config file without asking.
@@ -101,16 +105,18 @@ fn root_settings(
     registry: &ProviderRegistry,
     out: &mut Report,
 ) -> Option<Loaded> {
-    version(root, out);
+    let version = FileVersion::read(root, out);
     let run = run(root, out);
     let uuid = uuid(root, out);
     let confirm = confirm(root, out);
     let parallelism = root.whole("parallelism", 1..=limits::PARALLELISM_MAX, out);
     let agents = agent::read(root, out);
     let providers = provider::read(root, registry, out);
-    let read = group::read(root, &providers, out).into_iter();
+    let mut parsed = group::read(root, version, &providers, out);
+    let resources =
+        resources::read(&Declarations { root, version, providers: &providers }, &mut parsed, out);
     let (settings, groups): (Vec<_>, Vec<_>) =
-        read.map(|(group, settings)| ((group.group.clone(), settings), group)).unzip();
+        parsed.into_iter().map(|p| ((p.group.group.clone(), p.settings), p.group)).unzip();
     let declared = providers.valid.iter();
     let declared = declared.filter_map(|(name, decl)| Some((name.clone(), decl.capacity?)));
     capacity::check(root, declared, &groups, out);
@@ -118,6 +124,8 @@ fn root_settings(
     let guardrails = guardrail::read(root, &groups, out);
     let shape = ClusterShape::new(run?, uuid?, Generation::new(1), groups);
     let set = |shape: ClusterShape, (group, settings)| shape.with_settings(&group, settings);
+    let declare = |shape: ClusterShape, (name, spec)| shape.with_resource(name, spec);
+    let shape = shape.map(|shape| resources.into_iter().fold(shape, declare));
     match shape.map(|shape| settings.into_iter().fold(shape.guarded(guardrails), set)) {
         Ok(shape) => Some(Loaded {
             path: source.path.clone(),
@@ -137,16 +145,6 @@ fn root_settings(
             }
             None
         }
-    }
-}
-
-fn version(root: &Section<'_>, out: &mut Report) {
-    let hint = format!("write `version = {FORMAT_VERSION}`");
-    root.require("version", &format!("{hint} at the top of the file"), out);
-    let Some(found) = root.whole("version", 0..=u32::MAX, out) else { return };
-    if found.value != FORMAT_VERSION {
-        let message = format!("format version {} is not supported", found.value);
-        out.push(Diagnostic::new(found.span, message).hint(hint));
     }
 }
 

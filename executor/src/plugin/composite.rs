@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, future::ready, sync::Arc, time::Duration};
 
 use reconciler_core::{
     effect::{EffectFailure, HookRun, Inspection, Listing, NodeRequest},
-    id::{AttemptId, Fence, LogicalNodeId, RevisionDigest, Uuid},
+    id::{AttemptId, Fence, LogicalNodeId, ResourceKind, RevisionDigest, Uuid},
     observed::{Endpoint, LeaseFacts, ProbeAnswer, ProviderMetadata},
     redact::Redacted,
 };
@@ -12,8 +12,8 @@ use tokio::sync::Notify;
 
 use super::{
     Backend, BoxFuture, Capabilities, EffectContext, Exit, ImageRequest, ImageResponse, Leased,
-    ProbeCall, Provider, ProviderPlugin, ProvisionPlugin, SessionSink, StartRequest, Stopped,
-    Warning, WorkloadQuery,
+    ProbeCall, Provider, ProviderPlugin, ProvisionPlugin, ResourceDirectory, ResourceHandler,
+    SessionSink, StartRequest, Stopped, Warning, WorkloadQuery,
 };
 
 /// A [`Provider`] made of a [`ProviderPlugin`] and a [`ProvisionPlugin`].
@@ -230,6 +230,14 @@ impl<M: ProviderPlugin + ?Sized, W: ProvisionPlugin + ?Sized> Provider for Compo
         if self.machines.check_fence(fence).is_ok() {
             self.workloads.remove_logs(slot, fence);
         }
+    }
+
+    fn resource_handler(&self, kind: ResourceKind) -> Option<&dyn ResourceHandler> {
+        self.machines.resource_handler(kind)
+    }
+
+    fn set_resources(&self, resources: ResourceDirectory) {
+        self.machines.set_resources(resources);
     }
 
     fn serves(&self, slot: &LogicalNodeId, attempt: AttemptId) {

@@ -4,14 +4,15 @@ use std::{collections::BTreeSet, future::ready, sync::Arc, time::Duration};
 
 use reconciler_core::{
     effect::{EffectFailure, Inspection, Listing, NodeRequest},
-    id::{AttemptId, Fence, LogicalNodeId, RevisionDigest, Uuid},
+    id::{AttemptId, Fence, LogicalNodeId, ResourceKind, RevisionDigest, Uuid},
     observed::{Endpoint, LeaseFacts},
     redact::Redacted,
 };
 use tokio::sync::Notify;
 
 use super::{
-    Backend, BoxFuture, Capabilities, EffectContext, ImageRequest, ImageResponse, Leased, Warning,
+    Backend, BoxFuture, Capabilities, EffectContext, ImageRequest, ImageResponse, Leased,
+    ResourceDirectory, ResourceHandler, Warning,
 };
 
 /// Creates, finds and destroys the machines that nodes run on.
@@ -178,6 +179,15 @@ pub trait ProviderPlugin: Send + Sync {
     /// After a surge update this is called before the previous attempt is destroyed. It may be
     /// called repeatedly, and must return at once.
     fn promote_data(&self, _slot: &LogicalNodeId, _attempt: AttemptId) {}
+
+    /// The handler for resources of `kind`, or `None` if the provider has no such resources.
+    fn resource_handler(&self, _kind: ResourceKind) -> Option<&dyn ResourceHandler> {
+        None
+    }
+
+    /// Gives the provider the run's resource records, in which it finds the volumes and networks
+    /// of a node. Called once, before any effect.
+    fn set_resources(&self, _resources: ResourceDirectory) {}
 
     /// Finishes background work before the driver exits. No call follows, and machines stay up.
     fn close(&self) -> BoxFuture<'_, ()> {

@@ -20,6 +20,7 @@ mod lease;
 mod preflight;
 mod probe;
 mod provider;
+mod resource;
 mod session;
 mod warning;
 
@@ -39,6 +40,7 @@ pub use lease::ProviderPlugin;
 pub use preflight::Preflight;
 pub use probe::ProbeCall;
 pub use provider::{BoxFuture, Exit, Leased, Provider, Stopped};
+pub use resource::{ResourceCall, ResourceDirectory, ResourceHandler};
 pub use session::{SessionObservation, SessionSink, StartRequest};
 pub use warning::Warning;
 

@@ -7,7 +7,7 @@ use reconciler_core::{
         Certainty, EffectFailure, ExitStatus, FailureClass, HookRun, Inspection, Listing,
         NodeRequest,
     },
-    id::{AttemptId, Fence, LogicalNodeId, RevisionDigest, Uuid},
+    id::{AttemptId, Fence, LogicalNodeId, ResourceKind, RevisionDigest, Uuid},
     observed::{Endpoint, LeaseFacts, ProbeAnswer, ProviderMetadata},
     redact::Redacted,
 };
@@ -19,6 +19,7 @@ use super::{
     context::EffectContext,
     image::{ImageRequest, ImageResponse},
     probe::ProbeCall,
+    resource::{ResourceDirectory, ResourceHandler},
     session::{SessionSink, StartRequest},
     warning::Warning,
 };
@@ -251,6 +252,15 @@ pub trait Provider: Send + Sync {
     /// After a surge update this is called before the previous attempt is destroyed. It may be
     /// called repeatedly, and must return at once.
     fn serves(&self, _slot: &LogicalNodeId, _attempt: AttemptId) {}
+
+    /// The handler for resources of `kind`, or `None` if the provider has no such resources.
+    fn resource_handler(&self, _kind: ResourceKind) -> Option<&dyn ResourceHandler> {
+        None
+    }
+
+    /// Gives the provider the run's resource records, in which it finds the volumes and networks
+    /// of a node. Called once, before any effect.
+    fn set_resources(&self, _resources: ResourceDirectory) {}
 
     /// Finishes background work before the driver exits. No call follows.
     fn close(&self) -> BoxFuture<'_, ()> {

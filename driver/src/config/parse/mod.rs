@@ -7,3 +7,4 @@ pub(crate) mod reader;
 pub(crate) mod setting;
 pub(crate) mod source;
 pub(crate) mod syntax;
+pub(crate) mod version;

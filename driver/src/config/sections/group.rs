@@ -4,30 +4,34 @@ use std::{collections::BTreeMap, ops::Range};
 
 use executor::plugin::Capabilities;
 use reconciler_core::{
-    desired::{DesiredRunState, GroupSettings, JoinMode, NodeSpec, Policy, RunNodeGroupSpec},
+    desired::{DesiredRunState, JoinMode, NodeSpec, Policy, RunNodeGroupSpec},
     id::{GroupId, LogicalNodeId},
     limits,
 };
 use toml::{Spanned, de::DeValue};
 
 use super::{
-    boot, dependencies, dependencies::Declared, keys, policy, probes::table, provider,
-    provider::Providers, shape,
+    boot, dependencies, dependencies::Declared, keys, parsed_group::ParsedGroup, policy,
+    probes::table, provider, provider::Providers, shape,
 };
 use crate::config::{
     diagnostics::diagnostic::{Diagnostic, Report},
-    parse::reader::{At, Section, wrong_type},
+    parse::{
+        reader::{At, Section, wrong_type},
+        version::FileVersion,
+    },
 };
 
 /// The maximum length of a role. It is shown in a table column and passed to providers as a label.
 const ROLE_LEN_MAX: usize = 63;
 
 /// Reads all groups, and returns those with a valid name, count and provider.
-pub(crate) fn read(
-    root: &Section<'_>,
+pub(crate) fn read<'d>(
+    root: &Section<'d>,
+    version: FileVersion,
     providers: &Providers,
     out: &mut Report,
-) -> Vec<(RunNodeGroupSpec, GroupSettings)> {
+) -> Vec<ParsedGroup<'d>> {
     root.require("group", "declare at least one group as [group.NAME]", out);
     let declared = root.sub_free("group", "of groups", out);
     let names: Vec<_> = declared.entries().map(|(name, _)| name).collect();
@@ -40,7 +44,7 @@ pub(crate) fn read(
     let read = declared.entries().take(limits::GROUPS_MAX);
     let mut gates = Vec::new();
     let groups = read
-        .filter_map(|(name, value)| read_group(&name, value, providers, &mut gates, out))
+        .filter_map(|(name, value)| read_group(&name, value, version, providers, &mut gates, out))
         .collect();
     dependencies::check(&gates, out);
     groups
@@ -69,21 +73,21 @@ fn check_collisions(names: &[At<&str>], out: &mut Report) {
     }
 }
 
-fn read_group(
+fn read_group<'d>(
     name: &At<&str>,
-    value: &Spanned<DeValue<'_>>,
+    value: &'d Spanned<DeValue<'d>>,
+    version: FileVersion,
     providers: &Providers,
     gates: &mut Vec<Declared>,
     out: &mut Report,
-) -> Option<(RunNodeGroupSpec, GroupSettings)> {
+) -> Option<ParsedGroup<'d>> {
     let section = Section::open(value, &keys::GROUP, out);
     let parsed = name.value.parse::<GroupId>();
     if let Err(error) = &parsed {
         let hint = "use up to 63 lower-case letters, digits and hyphens, starting with a letter";
         out.push(Diagnostic::new(name.span.clone(), error.to_string()).hint(hint));
     }
-    section.require("count", "add the number of nodes, such as `count = 3`", out);
-    let count = section.whole("count", 0..=limits::GROUP_COUNT_MAX, out);
+    let count = count(&section, version, out);
     let role = role(&section, out).unwrap_or_else(|| name.value.to_owned());
     let provider = provider::chosen(&section, providers, out);
     let capabilities = provider.as_ref().and_then(|name| providers.capabilities(name));
@@ -106,8 +110,16 @@ fn read_group(
     let power = power(&section, out);
     let spec = NodeSpec { role, provider: provider?, shape, boot: boot.spec, join };
     let spec = spec.with_settings(&boot.settings);
-    let group = RunNodeGroupSpec::new(parsed.ok()?, count?.value, spec, policy);
-    Some((RunNodeGroupSpec { power, ..group }, settings))
+    let group = RunNodeGroupSpec::new(parsed.ok()?, count?, spec, policy);
+    Some(ParsedGroup { section, group: RunNodeGroupSpec { power, ..group }, settings })
+}
+
+fn count(section: &Section<'_>, version: FileVersion, out: &mut Report) -> Option<u32> {
+    if version == FileVersion::V2 && section.raw("count").is_none() {
+        return Some(1);
+    }
+    section.require("count", "add the number of nodes, such as `count = 3`", out);
+    section.whole("count", 0..=limits::GROUP_COUNT_MAX, out).map(|count| count.value)
 }
 
 fn power(section: &Section<'_>, out: &mut Report) -> DesiredRunState {

@@ -25,6 +25,10 @@ pub(crate) const ROOT: TableSchema = TableSchema {
         "provider",
         "group",
         "guardrail",
+        "volume",
+        "network",
+        "service",
+        "dns",
     ],
 };
 pub(crate) const AGENT: TableSchema =
@@ -62,6 +66,8 @@ pub(crate) const BOOT: TableSchema = TableSchema {
         "stop_target",
         "stdin",
         "user",
+        "volumes",
+        "networks",
     ],
 };
 pub(crate) const CAPACITY: TableSchema = TableSchema {

@@ -9,7 +9,7 @@ use std::{
 
 use reconciler_core::{
     effect::{EffectFailure, HookRun, Inspection, Listing, NodeRequest},
-    id::{AttemptId, Fence, LogicalNodeId, RevisionDigest, Uuid},
+    id::{AttemptId, Fence, LogicalNodeId, ResourceKind, RevisionDigest, Uuid},
     observed::{Endpoint, LeaseFacts, ProbeAnswer, ProviderMetadata},
     redact::Redacted,
 };
@@ -18,8 +18,8 @@ use tokio::sync::Notify;
 use super::{logs::files, plugin::ProcessPlugin};
 use crate::plugin::{
     Backend, BoxFuture, Capabilities, CompositeProvider, EffectContext, Exit, ImageRequest,
-    ImageResponse, Leased, ProbeCall, Provider, ProviderEnv, SessionSink, StartRequest, Stopped,
-    Warning,
+    ImageResponse, Leased, ProbeCall, Provider, ProviderEnv, ResourceDirectory, ResourceHandler,
+    SessionSink, StartRequest, Stopped, Warning,
 };
 
 /// Runs nodes as local processes, each in its own session so that it survives the driver.
@@ -113,6 +113,8 @@ impl Provider for ProcessProvider {
         ) -> Option<BoxFuture<'static, Exit>>;
         fn forget(&self, slot: &LogicalNodeId, fence: Fence);
         fn serves(&self, slot: &LogicalNodeId, attempt: AttemptId);
+        fn resource_handler(&self, kind: ResourceKind) -> Option<&dyn ResourceHandler>;
+        fn set_resources(&self, resources: ResourceDirectory);
         fn close(&self) -> BoxFuture<'_, ()>;
     }
 }

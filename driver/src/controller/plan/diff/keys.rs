@@ -45,6 +45,9 @@ impl Keys {
         keys.shape(shape);
         keys.table("shape.labels", spec.declared_labels());
         keys.boot(boot);
+        for (key, value) in spec.stored_settings() {
+            keys.set(&format!("boot.{key}"), text(value));
+        }
         let settings = spec.settings();
         keys.set("boot.stop_signal", settings.stop_signal.map(|signal| text(&signal.to_string())));
         keys.set("boot.stop_target", settings.stop_target.map(|target| text(target.as_str())));

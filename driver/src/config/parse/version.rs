@@ -1,0 +1,25 @@
+//! The version of the file format, which selects defaults.
+
+use super::reader::Section;
+use crate::config::diagnostics::diagnostic::{Diagnostic, Report};
+
+/// A version of the file format. Both accept the same keys.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum FileVersion {
+    /// The defaults of release 0.1.
+    V1,
+    /// The version of a file that names none.
+    V2,
+}
+
+impl FileVersion {
+    /// Reads the `version` key.
+    pub(crate) fn read(root: &Section<'_>, out: &mut Report) -> Self {
+        let Some(found) = root.whole("version", 0..=u32::MAX, out) else { return Self::V2 };
+        if !matches!(found.value, 1 | 2) {
+            let message = format!("format version {} is not supported", found.value);
+            out.push(Diagnostic::new(found.span, message).hint("write `version = 2`"));
+        }
+        if found.value == 1 { Self::V1 } else { Self::V2 }
+    }
+}

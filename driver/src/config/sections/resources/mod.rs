@@ -1,0 +1,3 @@
+//! The tables of volumes, networks and services, and the keys with which groups use them.
+
+pub(crate) mod read;

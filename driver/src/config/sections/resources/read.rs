@@ -1,0 +1,32 @@
+//! Runs the reader of each kind of resource.
+
+use reconciler_core::{desired::ResourceSpec, id::ResourceName};
+
+use crate::config::{
+    diagnostics::diagnostic::Report,
+    parse::{reader::Section, version::FileVersion},
+    sections::{parsed_group::ParsedGroup, provider::Providers},
+};
+
+/// The parts of the file that every reader needs.
+pub(crate) struct Declarations<'a, 'd> {
+    pub(crate) root: &'a Section<'d>,
+    pub(crate) version: FileVersion,
+    pub(crate) providers: &'a Providers,
+}
+
+/// Reads all resources, and adds to each group the ones that it uses.
+pub(crate) fn read<'d>(
+    file: &Declarations<'_, 'd>,
+    groups: &mut [ParsedGroup<'d>],
+    out: &mut Report,
+) -> Vec<(ResourceName, ResourceSpec)> {
+    let mut all = Vec::new();
+    // Volumes.
+
+    // Networks.
+
+    // Services.
+
+    all
+}
