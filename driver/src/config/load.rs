@@ -18,6 +18,7 @@ use super::{
         diagnostic::{Diagnostic, Report},
         render::{ConfigError, Problems},
     },
+    inputs::Inputs,
     parse::{reader::Section, source, source::Source, syntax, version::FileVersion},
     registry::ProviderRegistry,
     sections::{
@@ -62,7 +63,33 @@ pub struct Loaded {
     pub parallelism: u32,
 }
 
-/// Reads and validates a config file.
+/// What an edit of the config file does to live edits, such as `levelhead scale`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum OnEdit {
+    /// Only the values that the edit changes are reset.
+    Merge,
+    /// All live edits are reset.
+    Reset,
+}
+
+/// A valid config file, with the inputs that it turned out to need.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Resolved {
+    /// The content. Its digest also covers the overlays and the variables that were used.
+    pub loaded: Loaded,
+    /// The entries of [`Inputs::variables`] that were used. A credential's value is replaced by a
+    /// marker, so the map is safe to store, and loading with it gives the same result.
+    pub variables: BTreeMap<String, String>,
+    /// Every file that was read: the config file, its overlays and all env files.
+    pub files: Vec<PathBuf>,
+    /// The value of `on_edit`.
+    pub on_edit: OnEdit,
+}
+
+/// Reads and validates a config file, with the variables of this process.
 ///
 /// # Errors
 ///
@@ -77,12 +104,30 @@ pub fn load(path: &Path, registry: &ProviderRegistry) -> Result<Loaded, ConfigEr
 ///
 /// Fails if the content is invalid. The error lists every problem found.
 pub fn check(source: &Source, registry: &ProviderRegistry) -> Result<Loaded, ConfigError> {
+    resolve(source, &Inputs::from_environment(), registry).map(|resolved| resolved.loaded)
+}
+
+/// Validates a config file together with its overlays and variables.
+///
+/// # Errors
+///
+/// Fails if an input cannot be read or the result is invalid. The error lists every problem found.
+pub fn resolve(
+    source: &Source,
+    inputs: &Inputs,
+    registry: &ProviderRegistry,
+) -> Result<Resolved, ConfigError> {
     let (tree, syntax) = syntax::parse(&source.text);
     let mut out = Report::default();
     let root = Section::root(tree.get_ref(), &mut out);
-    let loaded = root_settings(&root, source, registry, &mut out);
+    let version = FileVersion::read(&root, &mut out);
+    let on_edit = on_edit(&root, version, &mut out);
+    let loaded = root_settings(&root, version, source, inputs, registry, &mut out);
     match loaded {
-        Some(loaded) if out.is_empty() && syntax.is_empty() => Ok(loaded),
+        Some(loaded) if out.is_empty() && syntax.is_empty() => {
+            let files = vec![source.path.clone()];
+            Ok(Resolved { loaded, variables: BTreeMap::new(), files, on_edit })
+        }
         Some(_) | None => {
             let problems = Problems::new(source, out, syntax);
             Err(ConfigError::Invalid(Box::new(problems)))
@@ -93,21 +138,35 @@ pub fn check(source: &Source, registry: &ProviderRegistry) -> Result<Loaded, Con
 /// Returns the run's name and UUID even if the rest of the file is invalid. They are enough to
 /// inspect the run.
 pub fn identify(source: &Source) -> Option<(RunName, Uuid)> {
+    let (run, uuid) = identify_with(source, &Inputs::from_environment())?;
+    Some((run, uuid?))
+}
+
+/// Like [`identify`], with overlays and variables. The UUID is `None` if the file leaves it to
+/// [`Inputs::uuid`].
+pub fn identify_with(source: &Source, _inputs: &Inputs) -> Option<(RunName, Option<Uuid>)> {
     let (tree, _syntax) = syntax::parse(&source.text);
     let mut ignored = Report::default();
     let root = Section::root(tree.get_ref(), &mut ignored);
-    Some((run(&root, &mut ignored)?, uuid(&root, &mut ignored)?))
+    let is_optional = FileVersion::read(&root, &mut ignored) == FileVersion::V2;
+    let uuid = match root.raw("uuid") {
+        None if is_optional => None,
+        Some(_) | None => Some(uuid(&root, &mut ignored)?),
+    };
+    Some((run(&root, &mut ignored)?, uuid))
 }
 
 fn root_settings(
     root: &Section<'_>,
+    version: FileVersion,
     source: &Source,
+    inputs: &Inputs,
     registry: &ProviderRegistry,
     out: &mut Report,
 ) -> Option<Loaded> {
-    let version = FileVersion::read(root, out);
     let run = run(root, out);
-    let uuid = uuid(root, out);
+    let supplied = inputs.uuid.filter(|_| version == FileVersion::V2 && root.raw("uuid").is_none());
+    let uuid = supplied.or_else(|| uuid(root, out));
     let confirm = confirm(root, out);
     let parallelism = root.whole("parallelism", 1..=limits::PARALLELISM_MAX, out);
     let agents = agent::read(root, out);
@@ -192,6 +251,22 @@ fn confirm(root: &Section<'_>, out: &mut Report) -> Confirm {
                 "use \"auto\" to apply file changes immediately, or \"manual\" to confirm each";
             out.push(Diagnostic::new(text.span, message).hint(hint));
             Confirm::default()
+        }
+    }
+}
+
+fn on_edit(root: &Section<'_>, version: FileVersion, out: &mut Report) -> OnEdit {
+    let default = if version == FileVersion::V1 { OnEdit::Reset } else { OnEdit::Merge };
+    let Some(text) = root.text("on_edit", out) else { return default };
+    match text.value {
+        "merge" => OnEdit::Merge,
+        "reset" => OnEdit::Reset,
+        other => {
+            let message = format!("unknown value `{other}` for `on_edit`");
+            let hint =
+                "use \"merge\" to keep live edits that the file does not change, or \"reset\"";
+            out.push(Diagnostic::new(text.span, message).hint(hint));
+            default
         }
     }
 }

@@ -6,6 +6,7 @@
 
 mod compare;
 pub(crate) mod diagnostics;
+mod inputs;
 mod load;
 pub(crate) mod parse;
 mod registry;
@@ -19,7 +20,11 @@ pub use diagnostics::{
     diagnostic::Diagnostic,
     render::{ConfigError, PlaceView, ProblemView, Problems, SHOWN_MAX},
 };
-pub use load::{Confirm, FORMAT_VERSION, Loaded, check, identify, load};
+pub use inputs::Inputs;
+pub use load::{
+    Confirm, FORMAT_VERSION, Loaded, OnEdit, Resolved, check, identify, identify_with, load,
+    resolve,
+};
 pub use parse::{
     duration::parse_duration,
     source::{FILE_BYTES_MAX, ReadError, Source, read},

@@ -19,6 +19,9 @@ pub(crate) const ROOT: TableSchema = TableSchema {
         "version",
         "run",
         "uuid",
+        "env_file",
+        "credentials",
+        "on_edit",
         "confirm",
         "parallelism",
         "agent",
@@ -56,6 +59,7 @@ pub(crate) const BOOT: TableSchema = TableSchema {
     keys: &[
         "command",
         "env",
+        "env_file",
         "secret_env",
         "workdir",
         "ports",
