@@ -21,6 +21,8 @@ mod compat;
 pub mod conformance;
 mod descendants;
 pub mod dispatch;
+#[doc(hidden)]
+pub mod host_port;
 pub mod output;
 mod pause;
 #[doc(hidden)]

@@ -19,7 +19,7 @@ use super::{
         render::{ConfigError, Problems},
     },
     inputs::Inputs,
-    parse::{reader::Section, source, source::Source, syntax, version::FileVersion},
+    parse::{reader::Section, source, source::Source, spelling, syntax, version::FileVersion},
     registry::ProviderRegistry,
     sections::{
         agent, capacity, group, guardrail, provider,
@@ -117,10 +117,12 @@ pub fn resolve(
     inputs: &Inputs,
     registry: &ProviderRegistry,
 ) -> Result<Resolved, ConfigError> {
-    let (tree, syntax) = syntax::parse(&source.text);
+    let (mut tree, syntax) = syntax::parse(&source.text);
     let mut out = Report::default();
+    let version =
+        FileVersion::read(&Section::root(tree.get_ref(), &mut Report::default()), &mut out);
+    spelling::normalize(tree.get_mut(), version, &mut out);
     let root = Section::root(tree.get_ref(), &mut out);
-    let version = FileVersion::read(&root, &mut out);
     let on_edit = on_edit(&root, version, &mut out);
     let loaded = root_settings(&root, version, source, inputs, registry, &mut out);
     match loaded {
@@ -215,7 +217,7 @@ fn run(root: &Section<'_>, out: &mut Report) -> Option<RunName> {
         Err(error) => {
             let error: reconciler_core::id::IdError = error;
             let hint =
-                "use up to 63 lower-case letters, digits and hyphens, starting with a letter";
+                "use up to 63 letters, digits, hyphens and underscores, starting with a letter";
             out.push(Diagnostic::new(text.span, error.to_string()).hint(hint));
             None
         }

@@ -29,6 +29,7 @@ pub use hooks::{Hook, HookPoint, Hooks};
 pub use policy::{GroupKind, Policy, RestartPolicy, Timeouts};
 pub use probe::{LivenessBudget, Probe, ProbeCheck, ProbeKind, Probes};
 pub use resources::{
+    claims::Claim,
     network::NetworkSpec,
     service::ServiceSpec,
     shape::Resources,
@@ -42,6 +43,7 @@ pub use settings::{
     group::{GroupSettings, ProbeOptions},
     node::{NodeSettings, StopTarget},
     origin::Origin,
+    ports::{PortSpec, PortSpecError},
     signal::StopSignal,
 };
 pub use shape::{ClusterShape, ShapeError};

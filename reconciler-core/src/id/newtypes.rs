@@ -30,21 +30,25 @@ pub(crate) fn fails(what: &'static str, text: &str, rule: &'static str) -> IdErr
     IdError { what, text: text.to_owned(), rule }
 }
 
-/// Checks that a name starts with a letter and has only lower-case letters, digits and single inner
-/// hyphens.
+/// Checks that a name starts with a letter and has only letters, digits, underscores and single
+/// inner hyphens.
 fn check_name(what: &'static str, text: &str) -> Result<(), IdError> {
-    let legal = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
+    let legal = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_');
     if text.is_empty() {
         return Err(fails(what, text, "it must not be empty"));
     }
     if text.len() > limits::NAME_LEN_MAX {
         return Err(fails(what, text, "it is longer than 63 characters"));
     }
-    if !text.starts_with(|c: char| c.is_ascii_lowercase()) {
-        return Err(fails(what, text, "it must start with a lower-case letter"));
+    if !text.starts_with(|c: char| c.is_ascii_alphabetic()) {
+        return Err(fails(what, text, "it must start with a letter"));
     }
     if text.ends_with('-') || text.contains("--") || !text.chars().all(legal) {
-        return Err(fails(what, text, "only a-z, 0-9 and single inner hyphens are allowed"));
+        return Err(fails(
+            what,
+            text,
+            "only letters, digits, `_` and single inner hyphens are allowed",
+        ));
     }
     Ok(())
 }

@@ -17,23 +17,50 @@ const DURATION_UNITS: [(&str, u64); 5] =
     [("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000), ("d", 86_400_000)];
 const DURATION_HINT: &str =
     "use a number and a unit, such as \"250ms\", \"10s\", \"1m 30s\", \"2h\"";
-const SIZE_UNITS: [(&str, u64); 3] = [("MiB", 1), ("GiB", 1_024), ("TiB", 1_048_576)];
-const SIZE_HINT: &str = "use an integer and a unit, such as \"512 MiB\", \"10 GiB\"";
-const CPUS_HINT: &str = "use an integer, or a string with up to three decimals such as \"0.5\"";
+const SIZE_HINT: &str = "use a number and a unit, such as \"512M\", \"1.5G\" or \"10 GiB\"";
+const CPUS_HINT: &str = "use a number with up to three decimals, such as 0.5, or \"500m\"";
+
+pub(crate) const MIB: u64 = 1 << 20;
 
 fn bad(message: impl Into<String>, hint: &str) -> BadQuantity {
     BadQuantity { message: message.into(), hint: hint.to_owned() }
 }
 
-/// Splits a leading integer off `text`.
-fn leading_number(text: &str) -> Option<(u64, &str)> {
-    let end = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
-    let (digits, rest) = text.split_at(end);
-    Some((digits.parse().ok()?, rest))
+/// A decimal number that is followed by a unit.
+struct Number<'a> {
+    /// The number without its decimal point.
+    digits: u128,
+    /// What `digits` must be divided by.
+    divisor: u128,
+    unit: &'a str,
+}
+
+impl<'a> Number<'a> {
+    fn parse(text: &'a str) -> Option<Self> {
+        let text = text.trim();
+        let end = text.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(text.len());
+        let (number, unit) = text.split_at(end);
+        let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
+        let digits = format!("{whole}{fraction}").parse::<u64>().ok()?.into();
+        let divisor = 10_u64.checked_pow(fraction.len().try_into().ok()?)?.into();
+        Some(Self { digits, divisor, unit: unit.trim_start() })
+    }
+}
+
+/// A comma is a decimal point in some countries and separates thousands in others.
+fn no_comma(text: &str, hint: &str) -> Result<(), BadQuantity> {
+    let is_between_digits =
+        |[a, b, c]: &[u8; 3]| a.is_ascii_digit() && *b == b',' && c.is_ascii_digit();
+    if text.as_bytes().array_windows().any(is_between_digits) {
+        let message = format!("`{text}` is ambiguous: a comma may mark decimals or thousands");
+        return Err(bad(message, hint));
+    }
+    Ok(())
 }
 
 /// Parses a duration, which must be a whole number of milliseconds.
 pub(crate) fn duration(text: &str) -> Result<Millis, BadQuantity> {
+    no_comma(text, DURATION_HINT)?;
     let malformed = || bad(format!("`{text}` is not a duration"), DURATION_HINT);
     let duration = parse_duration(text).ok_or_else(malformed)?;
     if duration.subsec_nanos() % 1_000_000 != 0 {
@@ -55,46 +82,56 @@ pub(crate) fn show(length: Millis) -> String {
     if parts.is_empty() { "0s".to_owned() } else { parts.join(" ") }
 }
 
-/// Parses a memory or disk size into MiB.
-pub(crate) fn mebibytes(text: &str) -> Result<u64, BadQuantity> {
+/// Parses a size into bytes, rounding up. As in Docker, every unit is binary: `1g`, `1GB`, `1Gi`
+/// and `1 GiB` are the same.
+pub(crate) fn bytes(text: &str) -> Result<u64, BadQuantity> {
+    no_comma(text, SIZE_HINT)?;
     let malformed = || bad(format!("`{text}` is not a size"), SIZE_HINT);
-    let (number, unit) = leading_number(text.trim()).ok_or_else(malformed)?;
-    let unit = unit.trim_start();
-    if let Some((_, scale)) = SIZE_UNITS.iter().find(|(name, _)| *name == unit) {
-        return number
-            .checked_mul(*scale)
-            .filter(|size| *size > 0)
-            .ok_or_else(|| bad(format!("`{text}` is out of range"), SIZE_HINT));
+    let number = Number::parse(text).ok_or_else(malformed)?;
+    let unit = number.unit.to_ascii_lowercase();
+    if unit.is_empty() {
+        let text = text.trim();
+        let is_large = number.digits / number.divisor >= MIB.into();
+        let hint =
+            if is_large { format!("\"{text}B\"") } else { format!("\"{text}M\" or \"{text}G\"") };
+        return Err(bad(
+            format!("`{text}` is ambiguous: it has no unit"),
+            &format!("write {hint}"),
+        ));
     }
-    let meant = SIZE_UNITS.iter().find(|(name, _)| {
-        let decimal = name.replace('i', "");
-        name.eq_ignore_ascii_case(unit)
-            || decimal.eq_ignore_ascii_case(unit)
-            || name.get(..1).is_some_and(|first| first.eq_ignore_ascii_case(unit))
-    });
-    Err(match meant {
-        Some((name, _)) => {
-            bad(format!("`{unit}` is not a known unit"), &format!("write \"{number} {name}\""))
-        }
-        None => malformed(),
-    })
+    let prefix = unit.strip_suffix('b').unwrap_or(&unit);
+    let prefix = prefix.strip_suffix('i').filter(|rest| !rest.is_empty()).unwrap_or(prefix);
+    let power = ["", "k", "m", "g", "t"].iter().position(|known| *known == prefix);
+    let power =
+        power.ok_or_else(|| bad(format!("`{}` is not a unit of size", number.unit), SIZE_HINT))?;
+    let size = (number.digits << (10 * power)).div_ceil(number.divisor).try_into().ok();
+    size.filter(|size| *size > 0).ok_or_else(|| bad(format!("`{text}` is out of range"), SIZE_HINT))
 }
 
-/// Parses a CPU count with up to three decimals into thousandths.
-pub(crate) fn millicpus(text: &str) -> Result<u32, BadQuantity> {
-    let malformed = || bad(format!("`{text}` is not a valid CPU count"), CPUS_HINT);
-    let (whole, fraction) = text.split_once('.').unwrap_or((text, "0"));
-    let plain = |part: &str| !part.is_empty() && part.bytes().all(|b| b.is_ascii_digit());
-    if !plain(whole) || !plain(fraction) || fraction.len() > 3 {
-        return Err(malformed());
+/// Parses a memory or disk size into MiB, rounding up.
+pub(crate) fn mebibytes(text: &str) -> Result<u64, BadQuantity> {
+    let size = bytes(text)?;
+    if size < MIB {
+        return Err(bad(format!("`{text}` is less than 1 MiB"), SIZE_HINT));
     }
-    let thousandths: u32 = format!("{fraction:0<3}").parse().map_err(|_bad| malformed())?;
-    let whole: u32 = whole.parse().map_err(|_bad| malformed())?;
-    whole
-        .checked_mul(1_000)
-        .and_then(|whole| whole.checked_add(thousandths))
-        .filter(|millis| *millis > 0)
-        .ok_or_else(|| bad(format!("CPU count `{text}` is out of range"), CPUS_HINT))
+    Ok(size.div_ceil(MIB))
+}
+
+/// Parses a CPU count into thousandths: `2`, `0.5` or `500m`.
+pub(crate) fn millicpus(text: &str) -> Result<u32, BadQuantity> {
+    no_comma(text, CPUS_HINT)?;
+    let malformed = || bad(format!("`{text}` is not a valid CPU count"), CPUS_HINT);
+    let number = Number::parse(text).ok_or_else(malformed)?;
+    let millis = match number.unit {
+        "" => number.digits * 1_000,
+        "m" => number.digits,
+        _ => return Err(malformed()),
+    };
+    if millis % number.divisor != 0 {
+        return Err(bad(format!("`{text}` is not a whole number of thousandths"), CPUS_HINT));
+    }
+    let millis = (millis / number.divisor).try_into().ok().filter(|millis| *millis > 0);
+    millis.ok_or_else(|| bad(format!("CPU count `{text}` is out of range"), CPUS_HINT))
 }
 
 #[cfg(test)]
@@ -103,7 +140,13 @@ mod tests {
 
     #[test]
     fn durations_are_read_unit_by_unit() {
-        let table = [("250ms", 250), ("10s", 10_000), ("1m 30s", 90_000), ("2h", 7_200_000)];
+        let table = [
+            ("250ms", 250),
+            ("30", 30_000),
+            ("10s", 10_000),
+            ("1m 30s", 90_000),
+            ("2h", 7_200_000),
+        ];
         for (text, ms) in table {
             assert_eq!(duration(text).map(Millis::get), Ok(ms), "{text}");
         }
@@ -111,7 +154,7 @@ mod tests {
             assert_eq!(duration(text).map(Millis::get), Ok(ms), "{text}");
         }
         assert_eq!(duration("1h2m3s4ms").map(Millis::get), Ok(3_723_004));
-        for text in ["", "10", "s", "10 parsecs", "1s 1s", "1s 1m", "-1s", "1us", "1mo", "9e9s"] {
+        for text in ["", ".", "s", "10 parsecs", "1s 1s", "1s 1m", "-1s", "1us", "1mo", "9e9s"] {
             assert!(duration(text).is_err(), "{text}");
         }
         assert!(duration("99999999999999999d").is_err());
@@ -125,22 +168,36 @@ mod tests {
     }
 
     #[test]
-    fn sizes_suggest_the_binary_unit() {
-        assert_eq!(mebibytes("512 MiB"), Ok(512));
-        assert_eq!(mebibytes("10GiB"), Ok(10_240));
-        assert_eq!(mebibytes("4 GB").unwrap_err().hint, "write \"4 GiB\"");
-        assert_eq!(mebibytes("4g").unwrap_err().hint, "write \"4 GiB\"");
-        for text in ["", "MiB", "0 MiB", "1.5 GiB", "18446744073709551615 TiB"] {
+    fn every_unit_of_size_is_binary() {
+        for text in ["512M", "512MB", "512m", "512mb", "512Mi", "512 MiB", "0.5g", "524288k"] {
+            assert_eq!(mebibytes(text), Ok(512), "{text}");
+        }
+        for (text, size) in [("1g", 1_024), ("1Gi", 1_024), ("1.5 GiB", 1_536), ("0.1G", 103)] {
+            assert_eq!(mebibytes(text), Ok(size), "{text}");
+        }
+        for text in ["", "MiB", "0 MiB", "5k", "1iB", "1.2.3G", "-1G", "18446744073709551615 TiB"] {
             assert!(mebibytes(text).is_err(), "{text}");
         }
     }
 
     #[test]
-    fn cpu_counts_have_at_most_three_decimals() {
-        assert_eq!(millicpus("0.5"), Ok(500));
-        assert_eq!(millicpus("2"), Ok(2_000));
-        assert_eq!(millicpus("1.125"), Ok(1_125));
-        for text in ["", ".5", "1.", "0", "0.0", "1.0001", "-1", "1e3", "5000000"] {
+    fn an_ambiguous_value_names_the_cause() {
+        assert_eq!(mebibytes("512").unwrap_err().hint, "write \"512M\" or \"512G\"");
+        assert_eq!(mebibytes("536870912").unwrap_err().hint, "write \"536870912B\"");
+        assert_eq!(mebibytes("536870912B"), Ok(512));
+        for error in [mebibytes("1,5G").err(), millicpus("0,5").err(), duration("1,500s").err()] {
+            assert!(error.unwrap().message.contains("a comma"));
+        }
+    }
+
+    #[test]
+    fn cpu_counts_are_whole_thousandths() {
+        for (text, millis) in
+            [("0.5", 500), (".5", 500), ("500m", 500), ("2", 2_000), ("1.1250", 1_125)]
+        {
+            assert_eq!(millicpus(text), Ok(millis), "{text}");
+        }
+        for text in ["", "0", "0.0", "1.0001", "0.5m", "500M", "-1", "1e3", "5000000"] {
             assert!(millicpus(text).is_err(), "{text}");
         }
     }

@@ -139,16 +139,35 @@ impl<'d> Section<'d> {
         found.map(|value_found| At { value: value_found, span: value.span() })
     }
 
-    /// Reads a duration.
+    /// Reads a duration. A number counts seconds.
     pub(crate) fn duration(&self, key: &str, out: &mut Report) -> Option<At<Millis>> {
+        self.quantity(key, "a duration such as \"10s\"", quantity::duration, out)
+    }
+
+    /// Reads a size in bytes.
+    pub(crate) fn size(&self, key: &str, out: &mut Report) -> Option<At<u64>> {
+        self.quantity(key, "a size such as \"512M\"", quantity::bytes, out)
+    }
+
+    /// Reads a number or a string with `read`.
+    pub(crate) fn quantity<T>(
+        &self,
+        key: &str,
+        wanted: &str,
+        read: impl FnOnce(&str) -> Result<T, BadQuantity>,
+        out: &mut Report,
+    ) -> Option<At<T>> {
         let value = self.raw(key)?;
-        if let DeValue::Integer(number) = value.get_ref() {
-            let hint = format!("add a unit: \"{number}s\" or \"{number}ms\"");
-            out.push(wrong_type(value, "a duration such as \"10s\"").hint(hint));
-            return None;
-        }
-        let text = text(value, "a duration such as \"10s\"", out)?;
-        quantity(text, quantity::duration, out)
+        let written = match value.get_ref() {
+            DeValue::Integer(number) => number.to_string(),
+            DeValue::Float(number) => number.to_string(),
+            DeValue::String(_)
+            | DeValue::Boolean(_)
+            | DeValue::Datetime(_)
+            | DeValue::Array(_)
+            | DeValue::Table(_) => text(value, wanted, out)?.value.to_owned(),
+        };
+        quantity(At { value: &written, span: value.span() }, read, out)
     }
 
     /// Reads an array of strings.

@@ -5,13 +5,12 @@ use executor::{
     plugin::Capabilities,
 };
 use reconciler_core::{
-    desired::{BootSpec, NodeSettings, VerifyCommand},
-    id::GroupId,
+    desired::{BootSpec, NodeSettings, PortSpec, VerifyCommand},
     time::Millis,
 };
 use toml::de::DeValue;
 
-use super::{env, keys, node_settings};
+use super::{env, keys, node_settings, ports};
 use crate::config::{
     diagnostics::diagnostic::{Diagnostic, Report},
     parse::{
@@ -29,13 +28,11 @@ const VERIFY_TIMEOUT_DEFAULT: Millis = Millis::from_secs(30);
 /// The name of the implicit port that `{port}` allocates when `ports` is empty.
 const MAIN_NAME: &str = "main";
 
-/// The maximum number of ports per node. Each is reserved for the node's lifetime.
-const PORTS_MAX: usize = 64;
-
 /// A parsed `boot` table, including the values that belong to the group's policy.
 pub(crate) struct Boot {
     pub(crate) spec: BootSpec,
     pub(crate) settings: NodeSettings,
+    pub(crate) port_specs: Vec<(String, PortSpec)>,
     /// How long the workload must run before it counts as joined.
     pub(crate) settle: Option<At<Millis>>,
     /// The time between the stop signal and SIGKILL.
@@ -96,8 +93,10 @@ pub(crate) fn read(
     } else if !has_image {
         group.require("boot", "add [group.NAME.boot] with a `command`", out);
     }
-    let (ports, ports_valid) = ports(&boot, out);
-    let host = Host::of(capabilities);
+    let (host, errors_before) = (Host::of(capabilities), out.len());
+    let port_specs = ports::read(&boot, host, out);
+    let ports_valid = out.len() == errors_before;
+    let ports = port_specs.iter().map(|(name, _)| name.clone()).collect();
     let scope =
         Scope { host, ports: ports_valid.then_some(&ports), has_port: true, has_data: true };
     let check = |texts: &[At<&str>], out: &mut Report| {
@@ -125,7 +124,7 @@ pub(crate) fn read(
     let settle = boot.duration("settle", out);
     let stop_grace = boot.duration("stop_grace", out);
     let settings = node_settings::read(&boot, has_image, out);
-    Boot { spec, settings, settle, stop_grace, verify_timeouts, ports_valid, host }
+    Boot { spec, settings, port_specs, settle, stop_grace, verify_timeouts, ports_valid, host }
 }
 
 pub(crate) fn owned(texts: &[At<&str>]) -> Vec<String> {
@@ -189,33 +188,4 @@ fn workdir(boot: &Section<'_>, scope: &Scope<'_>, out: &mut Report) -> Option<St
         return None;
     }
     scope.check_workdir(&workdir, out).then(|| workdir.value.to_owned())
-}
-
-/// Returns the port names, and whether they were read without errors.
-fn ports(boot: &Section<'_>, out: &mut Report) -> (Vec<String>, bool) {
-    let before = out.len();
-    let Some(ports) = boot.texts("ports", out) else {
-        return (Vec::new(), out.len() == before);
-    };
-    if ports.value.len() > PORTS_MAX {
-        let message = format!("too many ports: {}", ports.value.len());
-        let hint = format!("at most {PORTS_MAX} are allowed");
-        out.push(Diagnostic::new(ports.span, message).hint(hint));
-    }
-    let mut seen: Vec<At<&str>> = Vec::new();
-    for port in ports.value.into_iter().take(PORTS_MAX) {
-        if let Some(first) = seen.iter().find(|first| first.value == port.value) {
-            let message = format!("port `{}` is declared twice", port.value);
-            let twice = Diagnostic::new(port.span, message).label("again here");
-            out.push(twice.related(first.span.clone(), "first here").hint("remove one of them"));
-            continue;
-        }
-        // Port names follow the same rule as group names.
-        if let Err(error) = port.value.parse::<GroupId>() {
-            let message = format!("`{}` is not a valid port name", port.value);
-            out.push(Diagnostic::new(port.span.clone(), message).hint(error.rule));
-        }
-        seen.push(port);
-    }
-    (owned(&seen), out.len() == before)
 }

@@ -73,9 +73,11 @@ pub(crate) fn read_secrets(
 }
 
 fn check_name(name: &At<&str>, out: &mut Report) {
-    if !is_variable_name(name.value) {
+    // Programs such as Elasticsearch read names with dots and hyphens, although a shell cannot.
+    if name.value.starts_with(['.', '-']) || !is_variable_name(&name.value.replace(['.', '-'], "_"))
+    {
         let message = format!("`{}` is not a valid environment variable name", name.value);
-        let hint = "use letters, digits and underscores, and do not start with a digit";
+        let hint = "start with a letter or `_`, and use only letters, digits, `_`, `.` and `-`";
         out.push(Diagnostic::new(name.span.clone(), message).hint(hint));
     } else if name.value.starts_with(RESERVED) {
         let message = format!("`{}` is reserved", name.value);

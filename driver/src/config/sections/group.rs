@@ -84,7 +84,7 @@ fn read_group<'d>(
     let section = Section::open(value, &keys::GROUP, out);
     let parsed = name.value.parse::<GroupId>();
     if let Err(error) = &parsed {
-        let hint = "use up to 63 lower-case letters, digits and hyphens, starting with a letter";
+        let hint = "use up to 63 letters, digits, hyphens and underscores, starting with a letter";
         out.push(Diagnostic::new(name.span.clone(), error.to_string()).hint(hint));
     }
     let count = count(&section, version, out);
@@ -109,7 +109,7 @@ fn read_group<'d>(
     gates.push(declared);
     let power = power(&section, out);
     let spec = NodeSpec { role, provider: provider?, shape, boot: boot.spec, join };
-    let spec = spec.with_settings(&boot.settings);
+    let spec = spec.with_settings(&boot.settings).with_ports(&boot.port_specs);
     let group = RunNodeGroupSpec::new(parsed.ok()?, count?, spec, policy);
     Some(ParsedGroup { section, group: RunNodeGroupSpec { power, ..group }, settings })
 }

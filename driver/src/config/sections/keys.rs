@@ -1,6 +1,9 @@
 //! The keys that each table allows, and hints for unknown keys.
 
-use crate::config::diagnostics::suggest::{listed, nearest};
+use crate::config::diagnostics::{
+    foreign_keys,
+    suggest::{listed, nearest},
+};
 
 /// The schema of one table.
 #[derive(Debug)]
@@ -163,6 +166,9 @@ pub(crate) fn is_known(key: &str) -> bool {
 
 /// Returns a hint for `key`, which `schema` does not allow.
 pub(crate) fn advice(schema: &TableSchema, key: &str) -> String {
+    if let Some(ours) = foreign_keys::advice(schema.header, key) {
+        return ours.to_owned();
+    }
     if let Some(near) = nearest(key, schema.keys.iter().copied()) {
         return format!("did you mean `{near}`?");
     }

@@ -12,6 +12,7 @@ pub(crate) mod keys;
 pub(crate) mod node_settings;
 pub(crate) mod parsed_group;
 pub(crate) mod policy;
+mod ports;
 pub(crate) mod probes;
 pub(crate) mod provider;
 pub(crate) mod resources;

@@ -4,17 +4,11 @@ use std::collections::BTreeMap;
 
 use executor::plugin::Capabilities;
 use reconciler_core::desired::DesiredNodeShape;
-use toml::de::DeValue;
 
 use super::keys;
 use crate::config::{
     diagnostics::diagnostic::{Diagnostic, Report},
-    parse::{
-        quantity,
-        quantity::BadQuantity,
-        reader,
-        reader::{At, Section},
-    },
+    parse::{quantity, quantity::BadQuantity, reader::Section},
 };
 
 /// Labels with this prefix are reserved for the node's identity and fence.
@@ -72,42 +66,24 @@ fn image(shape: &Section<'_>, out: &mut Report) -> Option<String> {
 
 /// Reads `cpus`, in thousandths of a CPU.
 pub(crate) fn cpus(shape: &Section<'_>, out: &mut Report) -> Option<u32> {
-    let value = shape.raw("cpus")?;
-    let number = match value.get_ref() {
-        DeValue::Integer(number) => number.to_string(),
-        DeValue::String(_) => reader::text(value, "a string", out)?.value.to_owned(),
-        DeValue::Float(float) => {
-            let wrong = reader::wrong_type(value, "an integer or a string");
-            out.push(wrong.hint(format!("add quotes: \"{}\"", float.as_str())));
-            return None;
-        }
-        DeValue::Boolean(_) | DeValue::Datetime(_) | DeValue::Array(_) | DeValue::Table(_) => {
-            out.push(reader::wrong_type(value, "an integer or a string"));
-            return None;
-        }
-    };
-    let at = At { value: number.as_str(), span: value.span() };
-    reader::quantity(at, quantity::millicpus, out).map(|cpus| cpus.value)
+    shape.quantity("cpus", "a number such as 0.5", quantity::millicpus, out).map(|cpus| cpus.value)
 }
 
 /// Reads a size in units of `unit` mebibytes.
 pub(crate) fn size(shape: &Section<'_>, key: &str, unit: u64, out: &mut Report) -> Option<u32> {
-    let value = shape.raw(key)?;
-    if let DeValue::Integer(number) = value.get_ref() {
-        let wrong = reader::wrong_type(value, "a size such as \"512 MiB\"");
-        out.push(wrong.hint(format!("add a unit: \"{number} MiB\" or \"{number} GiB\"")));
-        return None;
-    }
-    let text = reader::text(value, "a size such as \"512 MiB\"", out)?;
     let read = |text: &str| {
         let size = quantity::mebibytes(text)?;
-        let whole = if size % unit == 0 { u32::try_from(size / unit).ok() } else { None };
-        whole.ok_or_else(|| BadQuantity {
-            message: format!("`{key}` cannot be {text}"),
-            hint: "the size is too large, or is a disk size that is not whole GiB".to_owned(),
-        })
+        let units = u32::try_from(size.div_ceil(unit)).map_err(|_overflow| BadQuantity {
+            message: format!("`{key}` is too large: {text}"),
+            hint: "use a smaller size".to_owned(),
+        })?;
+        if size % unit != 0 {
+            let message = format!("`{key}` must be a whole number of GiB, and {text} is not");
+            return Err(BadQuantity { message, hint: format!("write \"{units} GiB\"") });
+        }
+        Ok(units)
     };
-    reader::quantity(text, read, out).map(|size| size.value)
+    shape.quantity(key, "a size such as \"512M\"", read, out).map(|size| size.value)
 }
 
 fn labels(shape: &Section<'_>, out: &mut Report) -> BTreeMap<String, String> {

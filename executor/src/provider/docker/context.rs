@@ -2,12 +2,14 @@
 
 use std::{
     collections::BTreeMap,
+    net::{IpAddr, Ipv4Addr},
     sync::{Arc, Mutex, MutexGuard},
     time::{Duration, Instant},
 };
 
 use bollard::models::{ContainerInspectResponse, ContainerSummary};
 use reconciler_core::{
+    desired::PortSpec,
     desired::ProbeKind,
     id::{Fence, IdempotencyKey, LogicalNodeId, Uuid},
     observed::{Endpoint, LeaseFacts, LeaseId, ProviderMetadata},
@@ -163,8 +165,17 @@ impl DockerContext {
     /// The endpoint of a node with these ports.
     pub(super) fn endpoint(&self, ports: &BTreeMap<String, PortPair>) -> Endpoint {
         let outside = ports.iter().map(|(name, pair)| (name.clone(), pair.outside));
+        // An endpoint has one host, so a port on a single address decides it.
+        let addresses = ports.values().filter(|pair| !pair.udp);
+        let addresses = addresses.map(|pair| pair.address.unwrap_or(self.options.publish));
+        let address = addresses.min_by_key(IpAddr::is_unspecified).unwrap_or(self.options.publish);
+        let address = if address == PortSpec::EVERY_ADDRESS && address != self.options.publish {
+            Ipv4Addr::UNSPECIFIED.into()
+        } else {
+            address
+        };
         Endpoint {
-            host: self.engine.host.reached_at(self.options.publish).into(),
+            host: self.engine.host.reached_at(address).into(),
             ports: Arc::new(outside.collect()),
         }
     }

@@ -41,6 +41,8 @@ pub(crate) enum Problem {
     Workload(String),
     #[error("the driver is not listening for agents; see its log for the reason")]
     NoAgents,
+    #[error("{0} is in use by another program; stop it, or change `boot.ports`")]
+    PortInUse(String),
     #[error("there is no lease at {0}")]
     NoLease(PathBuf),
     #[error("process {pid} did not exit after SIGKILL")]
@@ -75,6 +77,7 @@ impl Problem {
             Self::Secrets(_) => FailureClass::Auth,
             Self::Workload(_) => FailureClass::Workload,
             Self::NoAgents | Self::ShimLost(_) => FailureClass::Unavailable,
+            Self::PortInUse(_) => FailureClass::Capacity,
             Self::NoLease(_) => FailureClass::NotFound,
             Self::Unkillable { .. } => FailureClass::TimedOut,
             Self::Crashed => FailureClass::Crashed,

@@ -1,5 +1,6 @@
 //! Declared resources other than nodes: volumes, networks and services.
 
+pub(crate) mod claims;
 pub(crate) mod network;
 pub(crate) mod service;
 pub(crate) mod shape;

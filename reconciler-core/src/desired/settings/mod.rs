@@ -5,6 +5,7 @@ pub(crate) mod failed_updates;
 pub(crate) mod group;
 pub(crate) mod node;
 pub(crate) mod origin;
+pub(crate) mod ports;
 pub(crate) mod shape;
 pub(crate) mod signal;
 mod stored;

@@ -32,7 +32,7 @@ pub(crate) async fn find(
     let own = networks.filter_map(|network| network.ip_address).filter(|ip| !ip.is_empty()).min();
     own.filter(|_| provider.engine.host.is_here()).map(|ip| (ip, port)).ok_or_else(|| {
         Redacted::new(&format!(
-            "container port {port} is not published; add a name to `boot.ports` and map it to {port} in the provider's `ports`"
+            "container port {port} is not published; add it to `boot.ports`, as in {{ probe = {port} }}"
         ))
     })
 }

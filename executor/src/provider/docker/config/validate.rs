@@ -60,7 +60,7 @@ fn may_have_own_binary(options: &Options) -> bool {
 
 /// A fixed host port can serve only one container at a time.
 pub(crate) fn fixed_port(options: &Options, group: &RunNodeGroupSpec) -> Option<OptionProblem> {
-    let port = group.spec.boot.ports.iter().find_map(|name| options.ports.get(name)?.outside)?;
+    let port = fixed_by_provider(options, group).next()?;
     let most = group.count.saturating_add(group.policy.update.surge(group.count));
     let hint = "use count = 1 without `max_surge`, or give only the container port in the provider's `ports`";
     (group.count > 0 && most > 1).then(|| OptionProblem {
@@ -109,6 +109,12 @@ pub(crate) fn stop_target(options: &Options, group: &RunNodeGroupSpec) -> Option
 /// Describes the fixed ports of a group, each with its address and engine.
 pub(crate) fn claims(options: &Options, group: &RunNodeGroupSpec) -> Vec<String> {
     let engine = options.host.as_ref().map(|host| format!(" at {host}")).unwrap_or_default();
-    let ports = group.spec.boot.ports.iter().filter_map(|name| options.ports.get(name)?.outside);
+    let ports = fixed_by_provider(options, group);
     ports.map(|port| format!("the fixed port {port} of {}{engine}", options.publish)).collect()
+}
+
+/// The host ports that the provider's `ports` fixes for `group`.
+fn fixed_by_provider(options: &Options, group: &RunNodeGroupSpec) -> impl Iterator<Item = u16> {
+    let unset = group.spec.boot.ports.iter().filter(|name| group.spec.port(name).port.is_none());
+    unset.filter_map(|name| options.ports.get(name)?.outside)
 }

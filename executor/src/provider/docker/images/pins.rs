@@ -57,7 +57,7 @@ impl Pins {
             return Ok(());
         }
         *applied = None;
-        let repo = format!("levelhead-locked/{run}/{}", provider.name);
+        let repo = format!("levelhead-locked/{run}/{}", repository_name(&provider.name));
         let (engine, limit) = (&provider.engine, DockerContext::inspect_deadline());
         for (tag, id) in &wanted {
             let options = TagImageOptions { repo: Some(repo.clone()), tag: Some(tag.clone()) };
@@ -117,4 +117,10 @@ async fn remove_others(
         }
     }
     result
+}
+
+/// A repository name has no capitals, and underscores only in some places.
+fn repository_name(provider: &str) -> String {
+    let is_plain = !provider.contains(|c: char| c == '_' || c.is_ascii_uppercase());
+    if is_plain { provider.to_owned() } else { format!("x.{}", hex::encode(provider)) }
 }

@@ -21,7 +21,6 @@ use super::{
     labels,
     labels::{Labels, Role},
     mounts,
-    ports::PortPair,
 };
 use crate::{
     provider::{
@@ -219,15 +218,14 @@ impl ContainerSpec<'_> {
     }
 
     fn publish(&self, body: &mut ContainerCreateBody) {
-        let inside = |pair: &PortPair| format!("{}/tcp", pair.inside);
-        body.exposed_ports = Some(self.ports.values().map(inside).collect());
-        let binding = |pair: &PortPair| PortBinding {
-            host_ip: Some(self.provider.options.publish.to_string()),
-            host_port: Some(pair.outside.to_string()),
-        };
-        let bindings = self.ports.values().map(|pair| (inside(pair), Some(vec![binding(pair)])));
+        let mut bindings: HashMap<String, Option<Vec<PortBinding>>> = HashMap::new();
+        for pair in self.ports.values() {
+            let of_port = bindings.entry(pair.key()).or_default().get_or_insert_default();
+            of_port.push(pair.binding(self.provider.options.publish));
+        }
+        body.exposed_ports = Some(bindings.keys().cloned().collect());
         if let Some(host) = &mut body.host_config {
-            host.port_bindings = Some(bindings.collect());
+            host.port_bindings = Some(bindings);
         }
     }
 

@@ -141,7 +141,9 @@ async fn prepare(
     provider.log_limit.detect_driver(&provider.engine, ctx.deadline).await;
     cleanup::create_volumes(provider, ctx, request).await?;
     let here = provider.engine.host.is_here();
-    let ports = provider.ports.reserve(&names, request.attempt.uuid, &provider.options, here)?;
+    let declared = |name: &str| super::ports::declared(&request.spec, name, &provider.options);
+    let ports =
+        provider.ports.reserve(&names, declared, request.attempt.uuid, &provider.options, here)?;
     let inside = ports.iter().map(|(name, pair)| (name.clone(), pair.inside)).collect();
     let values = Values::new(&request.slot, request.attempt.uuid, boot, &inside);
     check(boot, &values.with_data(claim.data.dir()))?;

@@ -6,14 +6,21 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    net::{IpAddr, TcpListener},
+    net::IpAddr,
     sync::{Mutex, MutexGuard, PoisonError},
 };
 
-use reconciler_core::id::Uuid;
+use bollard::models::PortBinding;
+use reconciler_core::{
+    desired::{NodeSpec, PortSpec},
+    id::Uuid,
+};
 use serde::{Deserialize, Serialize};
 
-use crate::provider::docker::{config::options::Options, error::Problem};
+use crate::{
+    host_port::is_in_use,
+    provider::docker::{config::options::Options, error::Problem},
+};
 
 /// The number of ports to try before giving up.
 const TRIES_MAX: u32 = 512;
@@ -25,6 +32,35 @@ pub(crate) struct PortPair {
     pub(crate) inside: u16,
     /// The host port.
     pub(crate) outside: u16,
+    /// The host address, if it is not the provider's `publish`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) address: Option<IpAddr>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) udp: bool,
+}
+
+impl PortPair {
+    /// The container port as the engine names it: `80/tcp`.
+    pub(crate) fn key(&self) -> String {
+        format!("{}/{}", self.inside, if self.udp { "udp" } else { "tcp" })
+    }
+
+    /// The engine's binding on the host. An empty address is every address.
+    pub(crate) fn binding(&self, publish: IpAddr) -> PortBinding {
+        let address = self.address.unwrap_or(publish);
+        let is_every = self.address == Some(PortSpec::EVERY_ADDRESS);
+        let host_ip = Some(if is_every { String::new() } else { address.to_string() });
+        PortBinding { host_ip, host_port: Some(self.outside.to_string()) }
+    }
+}
+
+/// The port `name` of a group, or else the provider's default for that name.
+pub(crate) fn declared(spec: &NodeSpec, name: &str, options: &Options) -> PortSpec {
+    let mut port = spec.port(name);
+    if let Some(rule) = options.ports.get(name).filter(|_| port.port.is_none()) {
+        (port.port, port.host_port) = (Some(rule.inside), rule.outside);
+    }
+    port
 }
 
 /// The host ports in use. `None` until they have been read from the engine.
@@ -47,6 +83,7 @@ impl Ports {
     pub(crate) fn reserve(
         &self,
         names: &[String],
+        declared: impl Fn(&str) -> PortSpec,
         attempt: Uuid,
         options: &Options,
         here: bool,
@@ -56,12 +93,13 @@ impl Ports {
         let mut given = BTreeMap::new();
         let mut candidates = Candidates::new(attempt, options.port_range);
         for name in names {
-            let rule = options.ports.get(name).copied();
-            let outside = if let Some(fixed) = rule.and_then(|rule| rule.outside) {
+            let PortSpec { port, host_port, address, udp, .. } = declared(name);
+            let outside = if let Some(fixed) = host_port {
                 fixed
             } else {
                 let free = |port: &u16| {
-                    !taken.contains(port) && (!here || is_free(options.publish, *port))
+                    !taken.contains(port)
+                        && (!here || !is_in_use(address.unwrap_or(options.publish), *port, udp))
                 };
                 candidates.by_ref().find(free).ok_or_else(|| {
                     let (first, last) = options.port_range;
@@ -69,8 +107,8 @@ impl Ports {
                 })?
             };
             taken.insert(outside);
-            let inside = rule.map_or(outside, |rule| rule.inside);
-            given.insert(name.clone(), PortPair { inside, outside });
+            let inside = port.unwrap_or(outside);
+            given.insert(name.clone(), PortPair { inside, outside, address, udp });
         }
         Ok(given)
     }
@@ -87,10 +125,6 @@ impl Ports {
     fn lock(&self) -> MutexGuard<'_, Option<BTreeSet<u16>>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
-}
-
-fn is_free(address: IpAddr, port: u16) -> bool {
-    TcpListener::bind((address, port)).is_ok()
 }
 
 /// Yields the ports of a range, starting at an offset derived from the attempt.
@@ -125,6 +159,7 @@ impl Iterator for Candidates {
 
 #[cfg(test)]
 mod tests {
+    use reconciler_core::desired::{BootSpec, DesiredNodeShape, JoinMode};
     use serde_json::Value;
 
     use super::*;
@@ -142,6 +177,18 @@ mod tests {
         options
     }
 
+    /// The ports of a group that sets none itself.
+    fn of_provider() -> impl Fn(&str) -> PortSpec {
+        let spec = NodeSpec {
+            role: String::new(),
+            provider: "box".parse().unwrap(),
+            shape: DesiredNodeShape::default(),
+            boot: BootSpec::default(),
+            join: JoinMode::None,
+        };
+        move |name| declared(&spec, name, &options("1-2"))
+    }
+
     /// The same attempt gets the same ports, so a repeated request creates the same container.
     #[test]
     fn ports_derive_from_the_attempt_and_are_given_once() {
@@ -149,15 +196,18 @@ mod tests {
         let names: Vec<String> = ["http", "raft"].map(String::from).to_vec();
         let attempt = |byte| Uuid::from_bytes([byte; 16]);
         let ports = Ports::default();
-        let first = ports.reserve(&names, attempt(1), &options, false).unwrap();
-        let second = ports.reserve(&names, attempt(2), &options, false).unwrap();
+        let first = ports.reserve(&names, of_provider(), attempt(1), &options, false).unwrap();
+        let second = ports.reserve(&names, of_provider(), attempt(2), &options, false).unwrap();
         let all: BTreeSet<u16> = first.values().chain(second.values()).map(|p| p.outside).collect();
         assert_eq!(all, BTreeSet::from([20_000, 20_001, 20_002, 20_003]));
         assert_eq!(first["http"].inside, 80);
         assert_eq!(first["raft"].inside, first["raft"].outside);
-        assert!(ports.reserve(&names, attempt(3), &options, false).is_err());
+        assert!(ports.reserve(&names, of_provider(), attempt(3), &options, false).is_err());
         ports.free(&first);
-        assert_eq!(ports.reserve(&names, attempt(1), &options, false).unwrap(), first);
+        assert_eq!(
+            ports.reserve(&names, of_provider(), attempt(1), &options, false).unwrap(),
+            first
+        );
     }
 
     #[test]
@@ -165,10 +215,14 @@ mod tests {
         let admin = ["admin".to_owned()];
         let given = Ports::default().reserve(
             &admin,
+            of_provider(),
             Uuid::from_bytes([1; 16]),
             &options("20000-20003"),
             false,
         );
-        assert_eq!(given.unwrap()["admin"], PortPair { inside: 90, outside: 9_000 });
+        assert_eq!(
+            given.unwrap()["admin"],
+            PortPair { inside: 90, outside: 9_000, address: None, udp: false }
+        );
     }
 }

@@ -90,7 +90,7 @@ fn make(
     let unset = names.iter().map(|name| (name.clone(), 0)).collect();
     let values = Values::new(&ctx.slot, ctx.attempt.uuid, boot, &unset);
     template::check(boot, &values.with_data(Some("")))?;
-    let ports = provider.ports.reserve(&names, &provider.env.state_dir)?;
+    let ports = provider.ports.reserve(&names, &request.spec, &provider.env.state_dir)?;
     let mut owner = Owner {
         form: Owner::FORM,
         run: ctx.run,

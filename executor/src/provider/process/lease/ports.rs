@@ -17,13 +17,17 @@ use std::{
     sync::Mutex,
 };
 
+use reconciler_core::desired::{NodeSpec, PortSpec};
 use rustix::{
     io::Errno,
     net::{self, AddressFamily, SocketAddrUnix, SocketFlags, SocketType},
 };
 
 use super::owners::owners;
-use crate::provider::{common::mutex::locked, process::error::Problem};
+use crate::{
+    host_port::is_in_use,
+    provider::{common::mutex::locked, process::error::Problem},
+};
 
 /// The ranges to pick from, in order: above and below the usual ephemeral range, and below
 /// Kubernetes' node ports.
@@ -37,10 +41,11 @@ const EPHEMERAL_DEFAULT: RangeInclusive<u16> = 32_768..=60_999;
 pub(crate) struct Ports(Mutex<Option<BTreeMap<u16, Option<OwnedFd>>>>);
 
 impl Ports {
-    /// Reserves one port for each name.
+    /// Reserves one port for each name: its fixed one in `spec`, or any free one.
     pub(crate) fn reserve(
         &self,
         names: &[String],
+        spec: &NodeSpec,
         state_dir: &Path,
     ) -> Result<BTreeMap<String, u16>, Problem> {
         if names.is_empty() {
@@ -53,17 +58,27 @@ impl Ports {
             *slot = Some(ports.map(|port| (*port, claim(*port, "driver").ok())).collect());
         }
         let taken = slot.get_or_insert_default();
-        let mut candidates = candidates().filter(|port| !taken.contains_key(port));
-        let mut next = || {
-            let found =
-                candidates.find_map(|port| Some(try_port(port).transpose()?.map(|fd| (port, fd))));
-            found.unwrap_or(Err(Errno::AGAIN))
+        let fixed: Vec<_> = spec.fixed_ports().iter().filter_map(|port| port.host_port).collect();
+        let mut candidates =
+            candidates().filter(|port| !taken.contains_key(port) && !fixed.contains(port));
+        let mut pick = |wanted: PortSpec| {
+            if let Some(port) = wanted.host_port {
+                // Otherwise a probe could pass because of the other program.
+                let is_free = !is_in_use(PortSpec::EVERY_ADDRESS, port, wanted.udp);
+                let in_use = || Problem::PortInUse(wanted.describe());
+                return is_free.then(|| (port, claim(port, "driver").ok())).ok_or_else(in_use);
+            }
+            let found = candidates
+                .by_ref()
+                .filter(|port| !wanted.udp || !is_in_use(PortSpec::EVERY_ADDRESS, *port, true))
+                .find_map(|port| Some(try_port(port).transpose()?.map(|fd| (port, Some(fd)))));
+            let found = found.unwrap_or(Err(Errno::AGAIN));
+            found.map_err(|errno| Problem::io("find a free port on", "127.0.0.1")(errno.into()))
         };
-        let picked: Result<Vec<_>, _> = names.iter().map(|_| next()).collect();
-        let picked = picked
-            .map_err(|errno| Problem::io("find a free port on", "127.0.0.1")(errno.into()))?;
+        let picked =
+            names.iter().map(|name| pick(spec.port(name))).collect::<Result<Vec<_>, _>>()?;
         let ports = names.iter().cloned().zip(picked.iter().map(|(port, _)| *port)).collect();
-        taken.extend(picked.into_iter().map(|(port, fd)| (port, Some(fd))));
+        taken.extend(picked);
         Ok(ports)
     }
 

@@ -1,0 +1,64 @@
+//! Things that only one node can have at a time: fixed ports, and volumes with a single writer.
+
+use alloc::{format, string::String, vec::Vec};
+
+use super::volume::VolumeAccess;
+use crate::{
+    desired::{ClusterShape, NodeSpec, PortSpec},
+    id::ResourceName,
+};
+
+/// Something that a node needs for itself.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Claim {
+    /// A fixed port of the node's host.
+    Port(PortSpec),
+    /// Writing to a volume that has one writer in the whole run.
+    Volume(ResourceName),
+    /// Writing to the slot's own copy of a volume.
+    SlotVolume(ResourceName),
+}
+
+impl Claim {
+    /// True if two nodes cannot have both. `same_slot` is true for two attempts of one slot.
+    pub fn clashes_with(&self, other: &Self, same_slot: bool) -> bool {
+        match self {
+            Self::Port(ours) => matches!(other, Self::Port(theirs) if ours.clashes_with(theirs)),
+            Self::Volume(_) => self == other,
+            Self::SlotVolume(_) => same_slot && self == other,
+        }
+    }
+
+    /// Names it in a message: `port 8080` or `volume data`.
+    pub fn describe(&self) -> String {
+        match self {
+            Self::Port(port) => port.describe(),
+            Self::Volume(name) | Self::SlotVolume(name) => format!("volume {name}"),
+        }
+    }
+}
+
+impl NodeSpec {
+    /// What a node needs for itself. A group with any claim cannot surge. `access` gives the mode
+    /// of a volume.
+    pub fn claims(&self, access: impl Fn(&ResourceName) -> VolumeAccess) -> Vec<Claim> {
+        if self.shape.labels.is_empty() {
+            return Vec::new();
+        }
+        let written = self.volume_mounts().into_iter().filter(|mount| !mount.read_only);
+        let volumes = written.filter_map(|mount| match access(&mount.name) {
+            VolumeAccess::Single => Some(Claim::Volume(mount.name)),
+            VolumeAccess::PerSlot => Some(Claim::SlotVolume(mount.name)),
+            VolumeAccess::Shared => None,
+        });
+        self.fixed_ports().into_iter().map(Claim::Port).chain(volumes).collect()
+    }
+}
+
+impl ClusterShape {
+    /// What a node with `spec` needs for itself. An undeclared volume counts as single-writer.
+    pub fn claims_of(&self, spec: &NodeSpec) -> Vec<Claim> {
+        spec.claims(|name| self.volume(name).map(|volume| volume.access).unwrap_or_default())
+    }
+}
