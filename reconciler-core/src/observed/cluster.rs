@@ -22,6 +22,7 @@ use super::{
         timer_queue::TimerQueue,
     },
     node::{due::next_due, record::NodeRecord, redigest::Redigest},
+    resources::ResourceTable,
     retries::RetryProviders,
     rollout::Rollout,
 };
@@ -66,6 +67,7 @@ pub struct ClusterState {
     /// When the driver took over the run.
     pub(crate) resumed_at: Timestamp,
     pub(crate) rollouts: BTreeMap<GroupId, Rollout>,
+    pub(super) resources: ResourceTable,
     pub(super) due: TimerQueue,
     /// The slots that changed.
     pub(super) dirty: Marks,
@@ -146,6 +148,7 @@ impl ClusterState {
             retry_providers: Arc::clone(&self.retry_providers),
             resumed_at: self.resumed_at,
             rollouts: self.rollouts.clone(),
+            resources: self.resources.snapshot(),
             due: TimerQueue::default(),
             dirty: Marks::default(),
             dirty_groups: BTreeSet::new(),

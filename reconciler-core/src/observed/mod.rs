@@ -7,6 +7,7 @@ mod event;
 mod group;
 pub(crate) mod index;
 pub(crate) mod node;
+mod resources;
 mod retries;
 mod rollout;
 mod rollouts;

@@ -9,6 +9,7 @@ mod dependencies;
 mod explain;
 pub(crate) mod node;
 mod pass;
+mod resources;
 mod rollout;
 
 pub use blocked::{Parked, Parking};
@@ -24,6 +25,10 @@ pub use explain::{
 };
 pub use node::{decision::Decision, rules::reconcile_node};
 pub use pass::{ReconcilePlan, Start, reconcile, reconcile_some};
+pub use resources::{
+    demand::{resource_demand, resource_steps},
+    outlook::{OutstandingResource, resource_outlook},
+};
 
 #[doc(hidden)]
 pub use crate::compat::reconcile::*;

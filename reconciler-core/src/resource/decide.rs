@@ -3,6 +3,7 @@
 use alloc::sync::Arc;
 
 use super::{
+    fold::RETRY_MAX,
     kind,
     record::{ResourceAction, ResourceRecord, ResourceState},
 };
@@ -10,11 +11,19 @@ use crate::{desired::ResourceSpec, time::Timestamp};
 
 /// What the run needs of a resource.
 #[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
 pub struct ResourceDemand<'a> {
     /// The declared spec, or `None` if the resource is undeclared or the run is down.
     pub wanted: Option<&'a Arc<ResourceSpec>>,
-    /// True while a node that uses it may exist.
+    /// True while a node that uses it may exist, or a rollback may need it.
     pub in_use: bool,
+}
+
+impl<'a> ResourceDemand<'a> {
+    /// Creates a demand.
+    pub const fn new(wanted: Option<&'a Arc<ResourceSpec>>, in_use: bool) -> Self {
+        Self { wanted, in_use }
+    }
 }
 
 /// The next step of a resource.
@@ -47,7 +56,9 @@ pub fn decide(
     let Some(record) = record else {
         return demand.wanted.map_or(ResourceStep::Steady, ensure);
     };
-    let retry_at = record.failure.as_ref().map(|failure| failure.retry_at).filter(|at| *at > now);
+    let retry_at = record.failure.as_ref().map(|failure| failure.retry_at);
+    // A retry that is further away than any delay was set before the clock went back.
+    let retry_at = retry_at.filter(|at| *at > now && at.since(now) <= RETRY_MAX);
     if let Some(pending) = &record.pending {
         let inspect = pending.unknown && retry_at.is_none();
         return if inspect { ResourceStep::Inspect } else { ResourceStep::Wait(retry_at) };
@@ -60,15 +71,18 @@ pub fn decide(
     let remove =
         |action| if demand.in_use { ResourceStep::WaitForNodes } else { act(action, &record.spec) };
     let rules = kind::of(&record.spec);
-    let is_gone = matches!(record.state, ResourceState::Absent | ResourceState::Lost);
+    let is_gone = record.is_gone();
     if let Some(action) = record.deletion {
-        return remove(action);
+        // Lost data cannot be backed up.
+        return remove(if is_gone { ResourceAction::Remove } else { action });
     }
     match demand.wanted {
-        None if is_gone && !demand.in_use && !record.is_lost_data() => ResourceStep::Forget,
-        None if rules.holds_data() => ResourceStep::Steady,
+        None if record.state == ResourceState::Absent => ResourceStep::Forget,
+        None if record.is_lost_data() => ResourceStep::Steady,
         // Its remaining nodes still need it.
-        None if is_gone => act(ResourceAction::Ensure, &record.spec),
+        None if demand.in_use && !record.is_usable() => act(ResourceAction::Ensure, &record.spec),
+        None if rules.holds_data() => ResourceStep::Steady,
+        None if is_gone => ResourceStep::Forget,
         None => remove(ResourceAction::Remove),
         Some(_) if record.is_lost_data() => ResourceStep::NeedsOperator,
         Some(wanted) if record.is_ready(wanted) => ResourceStep::Steady,

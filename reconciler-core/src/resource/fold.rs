@@ -7,9 +7,8 @@ use super::record::{
 };
 use crate::{
     desired::ResourceSpec,
-    effect::{Certainty, EffectFailure, FailureClass},
+    effect::{Certainty, EffectFailure, FailureClass, lease::ProviderMetadata},
     id::Fence,
-    observed::ProviderMetadata,
     redact::Redacted,
     time::{Millis, Timestamp},
 };
@@ -17,7 +16,7 @@ use crate::{
 /// The delay before the first retry. It doubles with each failure.
 const RETRY_FIRST: Millis = Millis::new(500);
 /// The longest delay between retries.
-const RETRY_MAX: Millis = Millis::from_secs(30);
+pub(super) const RETRY_MAX: Millis = Millis::from_secs(15);
 
 /// The result of inspecting a resource.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,9 +44,23 @@ pub enum ResourceFact {
     Inspected(ResourceInspection),
     /// A person confirmed a deletion, or with `None` a later change withdrew it.
     Deletion(Option<ResourceAction>),
+    /// The cause of the last failure may have been fixed, so the next try is due at once.
+    Retry,
+    /// The driver decided to drop the record; see [`ResourceStep::Forget`](super::ResourceStep).
+    Forgotten,
 }
 
 impl ResourceRecord {
+    /// The record after one fact, or `None` if it is dropped.
+    pub(crate) fn after(&self, fact: ResourceFact, now: Timestamp) -> Option<Self> {
+        if fact == ResourceFact::Forgotten && self.is_gone() && self.pending.is_none() {
+            return None;
+        }
+        let mut next = self.clone();
+        next.apply(fact, now);
+        Some(next)
+    }
+
     /// Applies one fact.
     pub fn apply(&mut self, fact: ResourceFact, now: Timestamp) {
         match fact {
@@ -55,7 +68,9 @@ impl ResourceRecord {
                 if self.state == ResourceState::Ready {
                     self.state = ResourceState::Outdated;
                 }
-                self.spec = spec;
+                if self.spec != spec {
+                    (self.spec, self.failure) = (spec, None);
+                }
                 self.pending = Some(ResourceIntent { action, fence, unknown: false });
             }
             ResourceFact::Finished(result) => self.finish(result, now),
@@ -65,7 +80,11 @@ impl ResourceRecord {
                 }
             }
             ResourceFact::Inspected(inspection) => self.inspected(inspection, now),
-            ResourceFact::Deletion(action) => (self.deletion, self.failure) = (action, None),
+            ResourceFact::Deletion(action) if action != self.deletion => {
+                (self.deletion, self.failure) = (action, None);
+            }
+            ResourceFact::Retry => self.failure = None,
+            ResourceFact::Deletion(_) | ResourceFact::Forgotten => {}
         }
     }
 
@@ -113,8 +132,8 @@ impl ResourceRecord {
         self.pending = None;
     }
 
-    /// Keeps the metadata, so that a service that is created again gets the same port.
     fn removed(&mut self) {
+        self.handle = ProviderMetadata::default();
         (self.state, self.failure, self.deletion) = (ResourceState::Absent, None, None);
     }
 

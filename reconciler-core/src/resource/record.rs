@@ -6,11 +6,14 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     desired::{ResourceSpec, compact_serde::is_default},
+    effect::lease::ProviderMetadata,
     id::{Fence, ResourceId},
-    observed::ProviderMetadata,
     redact::Redacted,
     time::Timestamp,
 };
+
+/// The number of consecutive failures after which a command stops waiting for a resource.
+const TRIES_AWAITED: u32 = 4;
 
 /// An effect on a resource. Each one is idempotent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -65,6 +68,13 @@ pub struct ResourceFailure {
     pub needs_operator: bool,
     /// The time of the next try.
     pub retry_at: Timestamp,
+}
+
+impl ResourceFailure {
+    /// True if waiting for the next retry is pointless.
+    pub(crate) const fn is_persistent(&self) -> bool {
+        self.needs_operator || self.tries >= TRIES_AWAITED
+    }
 }
 
 /// The record of one resource. It is the resource's finalizer: it is dropped only after the
@@ -136,8 +146,25 @@ impl ResourceRecord {
 
     /// True if new nodes may use the resource as `wanted` declares it.
     pub fn is_ready(&self, wanted: &ResourceSpec) -> bool {
-        let idle = self.pending.is_none() && self.deletion.is_none();
-        idle && self.state == ResourceState::Ready && *self.spec == *wanted
+        self.is_usable() && self.deletion.is_none() && *self.spec == *wanted
+    }
+
+    /// True if it exists as its recorded spec says, with no effect in flight.
+    pub(crate) fn is_usable(&self) -> bool {
+        self.state == ResourceState::Ready && self.pending.is_none()
+    }
+
+    /// True if `wanted` replaces it once it has no nodes. Nodes are still created with it until
+    /// then, or a changed setting would keep failed nodes from being repaired.
+    pub(crate) fn serves_until_replaced_by(&self, wanted: &ResourceSpec) -> bool {
+        let rules = super::kind::of(&self.spec);
+        let is_replaced = !rules.holds_data() && !rules.can_update_to(wanted);
+        is_replaced && self.is_usable() && self.spec.provider() == wanted.provider()
+    }
+
+    /// True if it was never created, was removed, or is lost.
+    pub const fn is_gone(&self) -> bool {
+        matches!(self.state, ResourceState::Absent | ResourceState::Lost)
     }
 
     /// True if it is removed only after a confirmed deletion.

@@ -51,6 +51,7 @@ impl Rule {
                 | Self::Working
                 | Self::GroupHeld(_)
                 | Self::Gate(_)
+                | Self::Retry { tries: 0, .. }
                 | Self::Overshoot { .. }
                 | Self::Occupied(..)
                 | Self::AwaitTurn { .. }
@@ -169,6 +170,7 @@ impl ExplainInputs<'_> {
                 let named = groups.iter().map(|group| format!("the nodes of {group} to stop"));
                 named.map(Blocker::only).collect()
             }
+            Rule::Retry { tries: 0, message } => single(message.to_string()),
             Rule::Off => single(String::from("a start request")),
             Rule::AwaitAgent => single(String::from("its agent")),
             Rule::AwaitProbe(kind, ..) => single(format!("its {} probe", kind.as_str())),

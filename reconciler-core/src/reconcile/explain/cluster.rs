@@ -284,6 +284,7 @@ impl Group<'_> {
                 Some(WaitsFor::Person)
             }
             Rule::Gate(_)
+            | Rule::Retry { tries: 0, .. }
             | Rule::Dependents(_)
             | Rule::Turn { .. }
             | Rule::Overshoot { .. }

@@ -3,7 +3,8 @@
 use crate::{
     desired::{ClusterShape, GroupKind, RunNodeGroupSpec},
     observed::{ClusterState, GroupState, NodeRecord, NodeStage, ProviderState, StageName},
-    reconcile::dependencies::held_back,
+    reconcile::{dependencies::held_back, resources::demand::resource_steps},
+    time::Timestamp,
 };
 
 /// A summary of how close a run is to its desired shape.
@@ -19,8 +20,8 @@ pub struct ConvergenceStatus {
     pub gated: u32,
     /// The number of slots that have failed since they were last stable.
     pub failing: u32,
-    /// True if every desired node is ready at the desired revision, no other node exists, and every
-    /// provider in use can be listed.
+    /// True if every desired node is ready at the desired revision, no other node exists, every
+    /// provider in use can be listed, and every volume, network and service is steady.
     pub converged: bool,
 }
 
@@ -108,5 +109,8 @@ pub fn standing(observed: &ClusterState, desired: &ClusterShape) -> ConvergenceS
         status.held = status.held.saturating_add(held);
         status.converged &= desired.group(name).is_some() || group_converged(Some(group), None);
     }
+    // A dry run takes no steps for resources. Whether one is steady does not depend on the time.
+    status.converged = status.converged
+        && (observed.quiet || resource_steps(observed, desired, Timestamp::ZERO).is_empty());
     status
 }

@@ -58,7 +58,8 @@ pub enum Rule {
         /// The number of failures that leads to a hold.
         attempts: u32,
     },
-    /// An effect failed and will be retried.
+    /// An effect failed and will be retried. With no failed try, the step has not been sent, and
+    /// waits for the resource that the message names.
     Retry {
         /// The number of failed tries.
         tries: u32,
@@ -161,6 +162,11 @@ impl Rule {
         }
     }
 
+    /// The rule for a step that waits for `what`, such as `volume.data`.
+    pub(crate) const fn awaiting(what: Redacted) -> Self {
+        Self::Retry { tries: 0, message: what }
+    }
+
     /// The rule for a record that needs no action.
     pub fn at_rest(record: &NodeRecord) -> Self {
         if record.is_completed() {
@@ -197,6 +203,7 @@ impl Rule {
             Self::GroupHeld(_) => "group-held",
             Self::Held(..) => "held",
             Self::Backoff { .. } => "backoff",
+            Self::Retry { tries: 0, .. } => "await-resource",
             Self::Retry { .. } => "retry",
             Self::ProviderPaused => "provider-paused",
             Self::Parallelism => "parallelism",

@@ -33,6 +33,7 @@ impl fmt::Display for Rule {
             Self::Backoff { failures, attempts } => {
                 write!(f, "backing off after failure {failures} of {attempts}")
             }
+            Self::Retry { tries: 0, message } => write!(f, "waiting for {message}"),
             Self::Retry { tries, message } => write!(f, "retrying after try {tries}: {message}"),
             Self::ProviderPaused => f.write_str("waiting: its provider is rate limited"),
             Self::Parallelism => f.write_str("queued: the parallelism limit is reached"),

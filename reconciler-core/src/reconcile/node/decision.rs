@@ -14,6 +14,7 @@ use crate::{
         dependencies,
         dependencies::{DependencyStatus, Lack},
         explain::reason::{Reason, Rule, rule_of},
+        resources::gate::ResourceGate,
         rollout::budget::Budget,
     },
     time::Timestamp,
@@ -63,6 +64,7 @@ pub(crate) struct GroupContext<'a> {
     lacks: Option<Arc<[Lack]>>,
     /// Cache of the unmet dependencies, counting any revision.
     lacks_of_any: Option<Arc<[Lack]>>,
+    resources: ResourceGate,
     /// Cache of the dependents that must stop first.
     pub(crate) dependents: Option<Arc<[GroupId]>>,
     /// The number of surge leases that may still be created.
@@ -116,6 +118,7 @@ impl<'a> GroupContext<'a> {
             }),
             lacks: None,
             lacks_of_any: None,
+            resources: ResourceGate::of(observed, desired),
             dependents: None,
             spare: surge
                 .saturating_sub(seconds)
@@ -149,8 +152,26 @@ impl<'a> GroupContext<'a> {
         self.desired.filter(|group| index < group.count)
     }
 
-    /// The unmet dependencies that keep an attempt from getting a lease or starting, if any.
+    /// The groups or resources that keep an attempt from getting a lease or starting, if any.
     pub(crate) fn unmet_dependencies(&mut self, record: &NodeRecord) -> Option<Rule> {
+        let (run, attempt) = ((self.observed, self.shape), (&record.revision, &*record.spec));
+        self.unmet_groups(record).or_else(|| self.resources.closed(run, attempt))
+    }
+
+    /// The rule for a resource that the desired revision lists and that is not ready, if any.
+    fn missing_resource(&mut self) -> Option<Rule> {
+        let wanted = self.desired?;
+        self.resources.closed((self.observed, self.shape), (&wanted.revision, &wanted.spec))
+    }
+
+    /// True if nodes of the desired revision wait for a resource.
+    pub(crate) fn lacks_resources(&self) -> bool {
+        let (run, mut gate) =
+            ((self.observed, self.shape), ResourceGate::of(self.observed, self.shape));
+        self.desired.is_some_and(|it| gate.closed(run, (&it.revision, &it.spec)).is_some())
+    }
+
+    fn unmet_groups(&mut self, record: &NodeRecord) -> Option<Rule> {
         let new = self.dependency_status.blocks_new_revision()
             && self.desired?.revision == record.revision;
         let closed = self.closed(new)?;
@@ -183,9 +204,12 @@ impl<'a> GroupContext<'a> {
         Rule::Overshoot { owning: self.owning, orphans: self.orphans, count }
     }
 
-    /// The reason that a node removed now would get no successor: an unmet dependency, or no room.
+    /// The reason that a node removed now would get no successor: an unmet dependency, a resource
+    /// that is not ready, or no room.
     pub(crate) fn successor_blocked(&mut self) -> Option<Rule> {
-        self.closed(true).or_else(|| self.crowded.then(|| self.no_room(0)))
+        self.closed(true)
+            .or_else(|| self.missing_resource())
+            .or_else(|| self.crowded.then(|| self.no_room(0)))
     }
 
     pub(crate) fn dependents(&mut self) -> &Arc<[GroupId]> {

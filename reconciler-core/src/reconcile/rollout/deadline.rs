@@ -36,6 +36,7 @@ pub(crate) fn decide(
     let waits = || {
         let hindered = wanted.count_on() == 0
             || group.dependency_status != DependencyStatus::Open
+            || group.lacks_resources()
             || is_blocked_by_orphan(group, state, wanted);
         // A job may take any amount of time.
         wanted.policy.kind == GroupKind::Job || (hindered && !is_tried(state, wanted, now))

@@ -1,0 +1,99 @@
+//! Finds what a run needs of each resource, and decides the next steps.
+
+use alloc::{collections::BTreeMap, sync::Arc, vec::Vec};
+
+use crate::{
+    desired::{ClusterShape, NodeSpec, ResourceSpec},
+    id::{GroupId, ResourceId},
+    observed::{ClusterState, GroupState, NodeRecord},
+    resource::{ResourceDemand, ResourceRecord, ResourceStep, decide},
+    time::Timestamp,
+};
+
+/// The next step of every resource that is not steady, in order of their ids.
+///
+/// A driver takes these steps before it decides the nodes of the same pass. Nodes are examined only
+/// for a resource that is to be changed or removed.
+pub fn resource_steps(
+    observed: &ClusterState,
+    desired: &ClusterShape,
+    now: Timestamp,
+) -> Vec<(ResourceId, ResourceStep)> {
+    let is_steady = |record: &ResourceRecord| match declared(desired, &record.id) {
+        Some(wanted) => record.is_ready(wanted),
+        None => record.holds_data() && record.is_ready(&record.spec),
+    };
+    let known = observed.resources().filter(|record| !is_steady(record)).map(|record| &record.id);
+    let new = desired.resources().keys().filter(|id| observed.resource(id).is_none());
+    let step = |id: &ResourceId| {
+        let record = observed.resource(id).map(AsRef::as_ref);
+        let step = decide(record, resource_demand(observed, desired, id), now);
+        (step != ResourceStep::Steady).then(|| (id.clone(), step))
+    };
+    let mut steps: Vec<_> = known.chain(new).filter_map(step).collect();
+    steps.sort_by(|(a, _), (b, _)| a.cmp(b));
+    steps
+}
+
+/// What the run needs of one resource.
+///
+/// A resource is wanted while it is declared and the run is not down. An undeclared one stays
+/// wanted while a group's spec lists it, which happens after a rollback.
+pub fn resource_demand<'a>(
+    observed: &'a ClusterState,
+    desired: &'a ClusterShape,
+    id: &ResourceId,
+) -> ResourceDemand<'a> {
+    let wanted = declared(desired, id);
+    let Some(record) = observed.resource(id) else { return ResourceDemand::new(wanted, false) };
+    let lists = |spec: &NodeSpec| spec.resources().contains(id);
+    if wanted.is_some() {
+        // Slots that wait for the resource do not count, or it could never be replaced.
+        let in_use = observed.groups().any(|(_, group)| has_user(group, 0, &lists));
+        return ResourceDemand::new(wanted, in_use);
+    }
+    let mut in_use = false;
+    for group in desired.groups().filter(|group| group.count > 0) {
+        let prior = observed.rollout(&group.group).and_then(|rollout| rollout.prior.as_ref());
+        let for_rollback = prior.is_some_and(|prior| lists(&prior.spec));
+        // The update of a stopped group lasts until the group is started.
+        if lists(&group.spec) || (for_rollback && group.count_on() == 0) {
+            return ResourceDemand::new(Some(&record.spec), true);
+        }
+        in_use |= for_rollback;
+    }
+    let served = record.spec.as_service().filter(|_| desired.origin().down);
+    let served = served.and_then(|service| observed.group(&service.group));
+    let count = |name: &GroupId| desired.group(name).map_or(0, |group| group.count);
+    let in_use = in_use
+        || served.is_some_and(|group| group.owning() > 0)
+        || observed.groups().any(|(name, group)| has_user(group, count(name), &lists));
+    ResourceDemand::new(None, in_use)
+}
+
+/// The declared spec of a resource, unless the run is down.
+pub(super) fn declared<'a>(
+    desired: &'a ClusterShape,
+    id: &ResourceId,
+) -> Option<&'a Arc<ResourceSpec>> {
+    desired.resources().get(id).filter(|_| !desired.origin().down)
+}
+
+/// True if `lists` accepts the spec of an attempt that may own a lease, or is in one of the first
+/// `count` slots and so may get one.
+fn has_user(group: &GroupState, count: u32, lists: &impl Fn(&NodeSpec) -> bool) -> bool {
+    let Some(first) = group.records().next().filter(|_| count > 0 || group.owning() > 0) else {
+        return false;
+    };
+    let mut revisions = BTreeMap::new();
+    let first_lists = *revisions.entry(first.revision).or_insert_with(|| lists(&first.spec));
+    let mut uses = |one: &NodeRecord| {
+        (one.may_own() || one.slot.index < count)
+            && *revisions.entry(one.revision).or_insert_with(|| lists(&one.spec))
+    };
+    if first_lists || group.seconds() > 0 {
+        return group.records().flat_map(|record| record.attempts()).any(uses);
+    }
+    // This skips whole blocks of the first revision, which is usually the only one.
+    group.others(first.revision).any(|record| uses(record))
+}
