@@ -9,7 +9,7 @@ use reconciler_core::{
     id::{LogicalNodeId, Uuid},
 };
 
-use super::{data::Store, plugin::capabilities, provider::ProcessProvider};
+use super::{data::Store, plugin::capabilities, provider::ProcessProvider, tree::Quota};
 use crate::{
     output::LOG_BYTES_DEFAULT,
     plugin::{
@@ -41,6 +41,38 @@ impl ProviderFactory for ProcessFactory {
 
     fn validate(&self, options: &ProviderOptions) -> Vec<OptionProblem> {
         read(options).1
+    }
+
+    fn validate_group(
+        &self,
+        _options: &ProviderOptions,
+        group: &RunNodeGroupSpec,
+        _loopback: bool,
+    ) -> Vec<OptionProblem> {
+        let shape = &group.spec.shape;
+        let problem = |key: &str, message, hint| OptionProblem {
+            key: format!("shape.{key}"),
+            message,
+            hint: Some(hint),
+        };
+        let unsupported = [("disk", shape.disk_gib), ("gpus", shape.gpus)]
+            .into_iter()
+            .filter(|(_, amount)| amount.is_some())
+            .map(|(key, _)| {
+                let message = format!("the `process` provider does not support `{key}`");
+                problem(
+                    key,
+                    message,
+                    format!("remove `{key}`, or choose a provider that supports it"),
+                )
+            });
+        let unenforced = Quota::find(shape).err().filter(|_| group.count > 0).map(|why| {
+            let key = if shape.memory_mib.is_some() { "memory" } else { "cpus" };
+            let hint =
+                "remove `memory` and `cpus`, or run as root or under `systemd-run --user --scope`";
+            problem(key, format!("its limits cannot be enforced: {why}"), hint.to_owned())
+        });
+        unsupported.chain(unenforced).collect()
     }
 
     fn log_paths(&self, env: &ProviderEnv, slot: &LogicalNodeId) -> Vec<PathBuf> {

@@ -43,7 +43,7 @@ pub(super) const fn capabilities() -> Capabilities {
         listing_period: LISTING_PERIOD,
         rate: None,
         images: false,
-        resources: false,
+        resources: true,
         hooks: true,
         probes: true,
         agents: true,

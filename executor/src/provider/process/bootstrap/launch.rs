@@ -8,7 +8,7 @@ use rustix::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::provider::process::os::user::Credentials;
+use crate::provider::process::{os::user::Credentials, tree::Quota};
 
 /// Everything needed to start a process. The environment may hold secrets, so this is never
 /// printed.
@@ -26,6 +26,8 @@ pub(crate) struct Launch {
     /// True if standard input blocks instead of being at end of file.
     pub(crate) open_stdin: bool,
     pub(crate) user: Option<Credentials>,
+    #[serde(default)]
+    pub(crate) quotas: Vec<Quota>,
 }
 
 /// The limits that a node inherits, in their order in the protocol. `Locks` holds the node's tag

@@ -40,6 +40,7 @@ use crate::{
                 user,
                 user::{Credentials, User},
             },
+            tree::Quota,
         },
     },
     secret::Missing,
@@ -139,10 +140,11 @@ impl<'a> Preparation<'a> {
     /// The launch of the workload, wrapped in the agent if the node joins through one.
     pub(crate) fn workload(&self, spec: &NodeSpec, fence: Fence) -> Result<Launch, Problem> {
         let logs = STREAMS.map(str::to_owned).to_vec();
+        let quotas = Quota::find(&spec.shape).map_err(Problem::Invalid)?;
         match spec.join {
             JoinMode::None | JoinMode::Probe => {
                 let launch = self.launch(&spec.boot.command, logs, &[])?;
-                Ok(Launch { open_stdin: spec.settings().open_stdin, ..launch })
+                Ok(Launch { open_stdin: spec.settings().open_stdin, quotas, ..launch })
             }
             JoinMode::Agent => {
                 let grants = self.provider_env.secrets.grants().ok_or(Problem::NoAgents)?;
@@ -161,7 +163,7 @@ impl<'a> Preparation<'a> {
                 let wrapped =
                     [agent.to_string_lossy().into_owned(), "agent".into(), "--".into(), program];
                 let wrapped: Vec<_> = wrapped.into_iter().chain(argv.into_iter().skip(1)).collect();
-                self.build(&agent, &wrapped, logs, &agent_env)
+                Ok(Launch { quotas, ..self.build(&agent, &wrapped, logs, &agent_env)? })
             }
         }
     }
@@ -226,6 +228,7 @@ impl<'a> Preparation<'a> {
             logs,
             open_stdin: false,
             user: self.user.clone(),
+            quotas: Vec::new(),
         })
     }
 

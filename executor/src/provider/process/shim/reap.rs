@@ -1,5 +1,7 @@
 //! Reaps the shim's children and records how they ended.
 
+use std::io::Write as _;
+
 use reconciler_core::effect::ExitStatus;
 use rustix::process::{self, Pid, Signal, WaitOptions, WaitStatus};
 
@@ -10,8 +12,9 @@ use super::{
 };
 use crate::{
     descendants::children,
+    output::open_log,
     provider::process::{
-        lease::files::Ended,
+        lease::files::{Ended, STREAMS},
         tree::{Cgroup, Role, Tag},
     },
 };
@@ -56,6 +59,9 @@ impl Server {
         for stream in child.streams.iter().filter_map(|id| self.streams.get(id)) {
             stream.drain(&mut self.buffer);
         }
+        if status == ExitStatus::Signal(libc::SIGKILL) {
+            note_out_of_memory(&child);
+        }
         let leftovers = match &child.cgroup {
             Some(cgroup) => Some(!cgroup.remove() && !cgroup.processes().is_empty()),
             None => orphans.and_then(|orphans| has_orphans(child.tag, orphans)),
@@ -75,7 +81,7 @@ impl Server {
         if matches!(child.kind, Kind::Hook | Kind::Command) {
             self.reply(child.client, &Reply::Ended(ended));
         }
-        self.stale_cgroups.extend(child.cgroup);
+        self.stale_cgroups.extend(child.cgroup.into_iter().chain(child.legacy_cgroups));
     }
 
     /// Kills what finished hooks, verify commands and probes left behind; returns true if there was
@@ -92,6 +98,21 @@ impl Server {
 
     pub(super) fn remove_stale_cgroups(&mut self) {
         self.stale_cgroups.retain(|cgroup| !cgroup.remove());
+    }
+}
+
+/// Ends the log of a workload that exceeded its memory limit with the cause, since it had no chance
+/// to report one.
+fn note_out_of_memory(child: &Child) {
+    let mut cgroups = child.cgroup.iter().chain(&child.legacy_cgroups);
+    if child.kind == Kind::Workload && cgroups.any(Cgroup::ran_out_of_memory) {
+        let [_, stderr] = STREAMS;
+        let log = open_log(&child.dir().path().join(stderr));
+        drop(
+            log.and_then(|mut log| {
+                writeln!(log, "levelhead: killed, because it ran out of memory")
+            }),
+        );
     }
 }
 

@@ -31,7 +31,7 @@ use crate::{
         },
         os::identity::identify,
         sys,
-        tree::{Cgroup, Tag},
+        tree::{Cgroup, Quota, Tag},
     },
 };
 
@@ -57,6 +57,8 @@ pub(crate) struct Child {
     pub(super) kind: Kind,
     pub(super) client: Id,
     pub(super) cgroup: Option<Cgroup>,
+    /// Its cgroups in cgroup v1 hierarchies, which only carry limits.
+    pub(super) legacy_cgroups: Vec<Cgroup>,
     pub(super) streams: Vec<Id>,
     /// The error pipe, until the program is executed.
     pub(super) errors: Option<(Id, PipeReader)>,
@@ -93,11 +95,19 @@ impl Server {
         let (errors, report) = io::pipe()?;
         let id = self.register(&errors)?;
         let shim = process::getpid();
-        let (forked, cgroup) = self.fork(start)?;
-        let Some(pid) = forked else { become_program(start, shim, &stdin, &outputs, report) };
+        let legacy_cgroups = self.create_legacy_cgroups(start)?;
+        let unified = start.launch.quotas.iter().find(|quota| quota.is_unified);
+        let (forked, cgroup) = match unified {
+            Some(quota) => self.fork_limited(start, quota)?,
+            None => self.fork(start)?,
+        };
+        let Some(pid) = forked else {
+            become_program(start, shim, &legacy_cgroups, (&stdin, &outputs), report)
+        };
         drop((stdin, outputs, report));
         let recorded = identify(pid).map_err(io::Error::from).and_then(|process| {
             let cgroups_in = cgroup.as_ref().and(self.cgroups_in.clone());
+            let cgroups_in = unified.map(|quota| quota.parent.clone()).or(cgroups_in);
             let facts = ShimFacts { pipes, log_max_bytes: start.log_max_bytes, cgroups_in };
             write_record(start, &process, &facts).map(|()| process)
         });
@@ -106,7 +116,7 @@ impl Server {
             Err(error) => {
                 // A workload that cannot be recorded could not be found again.
                 process::kill_process(pid, Signal::KILL).unwrap_or_default();
-                self.stale_cgroups.extend(cgroup);
+                self.stale_cgroups.extend(cgroup.into_iter().chain(legacy_cgroups));
                 self.close(errors);
                 return Err(error);
             }
@@ -121,9 +131,47 @@ impl Server {
         };
         let (lease, tag, errors) = (start.lease.clone(), start.tag, Some((id, errors)));
         self.starting.insert(id, process.pid);
-        let child = Child { pid, process, lease, tag, kind, client, cgroup, streams, errors };
+        let child = Child {
+            pid,
+            process,
+            lease,
+            tag,
+            kind,
+            client,
+            cgroup,
+            legacy_cgroups,
+            streams,
+            errors,
+        };
         self.children.insert(child.process.pid, child);
         Ok(())
+    }
+
+    fn create_legacy_cgroups(&mut self, start: &Start) -> io::Result<Vec<Cgroup>> {
+        let mut created: Vec<Cgroup> = Vec::new();
+        for quota in start.launch.quotas.iter().filter(|quota| !quota.is_unified) {
+            let cgroup = Cgroup::new(&quota.parent, &start.lease, start.tag);
+            let limited = cgroup.create().and_then(|_| quota.apply(&cgroup));
+            created.push(cgroup);
+            limited.inspect_err(|_| self.stale_cgroups.append(&mut created))?;
+        }
+        Ok(created)
+    }
+
+    /// Forks into a new cgroup with limits. A node never runs without its limits.
+    fn fork_limited(
+        &self,
+        start: &Start,
+        quota: &Quota,
+    ) -> io::Result<(Option<Pid>, Option<Cgroup>)> {
+        quota.prepare_parent()?;
+        let cgroup = Cgroup::new(&quota.parent, &start.lease, start.tag);
+        let dir = cgroup.create()?;
+        let forked = quota.apply(&cgroup).and_then(|()| self.thread.fork(Some(dir.as_fd())));
+        if forked.is_err() {
+            cgroup.remove();
+        }
+        Ok((forked?, Some(cgroup)))
     }
 
     /// Forks into a new cgroup if possible, and without one otherwise.
@@ -189,11 +237,13 @@ fn write_record(start: &Start, process: &Process, facts: &ShimFacts) -> io::Resu
 fn become_program(
     start: &Start,
     shim: Pid,
-    stdin: &File,
-    outputs: &[File],
+    cgroups: &[Cgroup],
+    (stdin, outputs): (&File, &[File]),
     mut report: PipeWriter,
 ) -> ! {
-    let Err(failure) = execute(start, shim, stdin, outputs);
+    let entered = cgroups.iter().try_for_each(Cgroup::enter);
+    let entered = entered.map_err(|error| Reply::failed(Step::Setup, &error));
+    let Err(failure) = entered.and_then(|()| execute(start, shim, stdin, outputs));
     drop(report.write_all(&serde_json::to_vec(&failure).unwrap_or_default()));
     sys::exit_now(127)
 }

@@ -1,4 +1,4 @@
-//! The cgroup v2 of one process tree. It enables no controller and only tracks membership.
+//! The cgroup of one process tree. It tracks membership, and may carry a `Quota`.
 
 use std::{
     fs::{self, File},
@@ -18,11 +18,22 @@ pub(crate) struct Cgroup(PathBuf);
 impl Cgroup {
     /// The directory of this process's own cgroup v2, if that hierarchy is mounted.
     pub(crate) fn own_dir() -> Option<PathBuf> {
+        Self::own_dir_in(None)
+    }
+
+    /// The same in the cgroup v1 hierarchy of a controller, or for `None` in cgroup v2.
+    pub(super) fn own_dir_in(controller: Option<&str>) -> Option<PathBuf> {
+        let has = |list: &str| list.split(',').any(|name| name == controller.unwrap_or_default());
         let own = fs::read_to_string("/proc/self/cgroup").ok()?;
-        let own = Path::new(own.lines().find_map(|line| line.strip_prefix("0::"))?);
+        let mut own = own.lines().filter_map(|line| line.split_once(':')?.1.split_once(':'));
+        let own = Path::new(own.find(|(controllers, _)| has(controllers))?.1);
         let mounts = fs::read("/proc/self/mountinfo").ok()?;
         let mounts = String::from_utf8_lossy(&mounts);
-        mounts.lines().filter(|line| line.contains(" - cgroup2 ")).find_map(|line| {
+        let is_hierarchy = |line: &&str| match controller {
+            None => line.contains(" - cgroup2 "),
+            Some(_) => line.contains(" - cgroup ") && line.rsplit(' ').next().is_some_and(has),
+        };
+        mounts.lines().filter(is_hierarchy).find_map(|line| {
             let mut fields = line.split(' ').skip(3);
             let (root, mount_point) = (fields.next()?, fields.next()?);
             let dir = Path::new(mount_point).join(own.strip_prefix(root).ok()?);
@@ -42,6 +53,28 @@ impl Cgroup {
         File::open(&self.0).map(OwnedFd::from)
     }
 
+    /// Writes one of its control files.
+    pub(super) fn write(&self, file: &str, text: &str) -> io::Result<()> {
+        io::Write::write_all(
+            &mut File::options().write(true).open(self.0.join(file))?,
+            text.as_bytes(),
+        )
+    }
+
+    /// Moves the calling process into it.
+    pub(crate) fn enter(&self) -> io::Result<()> {
+        self.write("cgroup.procs", "0")
+    }
+
+    /// True if the kernel killed one of its processes for lack of memory.
+    pub(crate) fn ran_out_of_memory(&self) -> bool {
+        let files = ["memory.events", "memory.oom_control"].into_iter();
+        let mut texts = files.filter_map(|file| fs::read_to_string(self.0.join(file)).ok());
+        texts.any(|text| {
+            text.lines().any(|line| line.strip_prefix("oom_kill ").is_some_and(|n| n != "0"))
+        })
+    }
+
     /// The live processes in it and in the cgroups below it.
     pub(crate) fn processes(&self) -> Vec<Pid> {
         let listed = fs::read_to_string(self.0.join("cgroup.procs")).unwrap_or_default();
@@ -52,8 +85,7 @@ impl Cgroup {
     /// Sends SIGKILL to all of them at once, so that none escapes by forking. Does nothing before
     /// Linux 5.14.
     pub(crate) fn kill(&self) {
-        let file = File::options().write(true).open(self.0.join("cgroup.kill"));
-        drop(file.and_then(|mut file| io::Write::write_all(&mut file, b"1")));
+        drop(self.write("cgroup.kill", "1"));
     }
 
     /// Removes it; returns false while a process is in it.

@@ -7,9 +7,11 @@
 mod cgroup;
 mod members;
 mod process_table;
+mod quota;
 mod tag;
 
 pub(super) use cgroup::Cgroup;
 pub(super) use members::{Tree, kill_probes_in};
 pub(super) use process_table::ProcessTable;
+pub(crate) use quota::Quota;
 pub(crate) use tag::{Role, Tag};
