@@ -28,7 +28,29 @@ pub struct Placeholder<'a> {
     pub doubled: bool,
 }
 
+/// A placeholder for the address of other nodes. It is filled before a provider sees it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Address<'a> {
+    /// `{service:NAME}`, with the part after a dot, such as `host`.
+    Service(&'a str, Option<&'a str>),
+    /// `{nodes:GROUP}`, with the port name after a dot.
+    Nodes(&'a str, Option<&'a str>),
+}
+
 impl<'a> Placeholder<'a> {
+    /// The address that it stands for, if any.
+    pub fn address(&self) -> Option<Address<'a>> {
+        let (kind, rest) = self.name.split_once(':')?;
+        let legal = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '-' | '.');
+        let (name, part) = rest.split_once('.').map_or((rest, None), |(a, b)| (a, Some(b)));
+        match kind {
+            _ if name.is_empty() || !rest.chars().all(legal) => None,
+            "service" => Some(Address::Service(name, part)),
+            "nodes" => Some(Address::Nodes(name, part)),
+            _ => None,
+        }
+    }
+
     /// True if every node can fill it.
     pub fn is_always_filled(&self) -> bool {
         ALWAYS.contains(&self.name)
@@ -54,7 +76,7 @@ pub fn find(text: &str) -> impl Iterator<Item = Placeholder<'_>> {
         let after = rest.strip_prefix('}')?;
         let doubled = before.ends_with('{') && after.starts_with('}');
         let found = Placeholder { span: open..open + name.len() + 2, name, doubled };
-        let is_named = found.is_word() || found.port_name().is_some();
+        let is_named = found.is_word() || found.port_name().is_some() || found.address().is_some();
         (is_named && !before.ends_with('$')).then_some(found)
     })
 }

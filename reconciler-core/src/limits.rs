@@ -131,3 +131,10 @@ pub const LIVENESS_WINDOW: Millis = Millis::from_secs(300);
 
 /// Most distinct reasons that are reported for the unconverged slots of one group.
 pub const OUTSTANDING_MAX: usize = 16;
+
+/// How long a connection to a service waits for a node that is starting. It covers a restart of
+/// the only node with the default drain and stop grace.
+pub const SERVICE_WAIT: Millis = Millis::from_secs(30);
+
+/// The same while every node is failing. It covers the first retries.
+pub const SERVICE_WAIT_FAILING: Millis = Millis::from_secs(5);

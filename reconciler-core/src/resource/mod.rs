@@ -10,6 +10,7 @@ mod event;
 mod fold;
 mod kind;
 mod record;
+mod routing;
 
 pub use decide::{ResourceDemand, ResourceStep, decide};
 pub use event::ResourceEvent;
@@ -17,3 +18,4 @@ pub use fold::{ResourceFact, ResourceInspection};
 pub use record::{
     ResourceAction, ResourceFailure, ResourceIntent, ResourceRecord, ResourceState, ResourceStatus,
 };
+pub use routing::{connection_wait, serving};

@@ -14,8 +14,7 @@ use crate::config::{
 };
 
 /// The known placeholders, for hints.
-const ALL: &str =
-    "`{port}`, `{port:NAME}`, `{slot}`, `{group}`, `{index}`, `{attempt}`, `{data}`, `{levelhead}`";
+const ALL: &str = "`{port}`, `{port:NAME}`, `{slot}`, `{group}`, `{index}`, `{attempt}`, `{data}`, `{levelhead}`, `{service:NAME}`, `{nodes:GROUP}`";
 
 /// The longest name that an error quotes, in characters.
 const QUOTED_MAX: usize = 40;
@@ -99,6 +98,8 @@ impl Scope<'_> {
                 Some((message, format!("declared ports: {declared}; {escape}")))
             }
             (_, None) if found.is_always_filled() => None,
+            // Addresses are checked once all groups and services are known.
+            (_, None) if found.address().is_some() => None,
             (_, None) => Some((
                 format!("`{{{name}}}` is not a placeholder"),
                 format!("expected one of {ALL}; {escape}"),

@@ -24,6 +24,11 @@ pub struct GroupSettings {
     /// Any other number of attempts is a limit without this flag.
     #[serde(skip_serializing_if = "is_default")]
     pub limit_attempts: bool,
+    /// Replaces nodes without surge if they turn out to have slot data, such as an image's volumes.
+    ///
+    /// Set if the surge is a default, because a candidate would start with empty data.
+    #[serde(skip_serializing_if = "is_default")]
+    pub surge_unless_data: bool,
     /// Options of the group's network probes. Like the probes, they stay with their revision on a rollback.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub probes: BTreeMap<ProbeKind, Arc<ProbeOptions>>,
@@ -78,7 +83,8 @@ impl GroupSettings {
     pub(crate) fn canon(&self) -> Canon {
         let limit = self.limit_attempts.then(|| ("limit-attempts", Canon::num(1)));
         let probes = self.probes.iter().map(|(kind, options)| (kind.as_str(), options.canon()));
-        Canon::object(probes.chain(limit))
+        let surge = self.surge_unless_data.then(|| ("surge-unless-data", Canon::num(1)));
+        Canon::object(probes.chain(limit).chain(surge))
     }
 }
 

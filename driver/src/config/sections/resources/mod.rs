@@ -1,3 +1,4 @@
 //! The tables of volumes, networks and services, and the keys with which groups use them.
 
 pub(crate) mod read;
+mod services;

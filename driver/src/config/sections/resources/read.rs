@@ -27,6 +27,8 @@ pub(crate) fn read<'d>(
     // Networks.
 
     // Services.
+    let services = super::services::read(file, groups, &all, out);
+    all.extend(services);
 
     all
 }

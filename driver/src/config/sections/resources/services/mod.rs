@@ -1,0 +1,7 @@
+//! The `[service.NAME]` tables, and what they mean for the groups.
+
+mod references;
+mod surge;
+mod table;
+
+pub(crate) use table::read;
