@@ -26,7 +26,7 @@ use super::{
         provider::ProviderDecl,
         resources::{read as resources, read::Declarations},
     },
-    validate::provider_errors,
+    validate::{claims, provider_errors, provider_support::ProviderSupport},
 };
 use crate::config::sections::agent::AgentListenConfig;
 
@@ -187,6 +187,10 @@ fn root_settings(
     let set = |shape: ClusterShape, (group, settings)| shape.with_settings(&group, settings);
     let declare = |shape: ClusterShape, (name, spec)| shape.with_resource(name, spec);
     let shape = shape.map(|shape| resources.into_iter().fold(shape, declare));
+    if let Ok(shape) = &shape {
+        let support = ProviderSupport::new(&providers.valid, registry);
+        provider_errors::report(root, claims::conflicts(shape, &support), out);
+    }
     match shape.map(|shape| settings.into_iter().fold(shape.guarded(guardrails), set)) {
         Ok(shape) => Some(Loaded {
             path: source.path.clone(),

@@ -199,7 +199,7 @@ impl ReconcilePlan {
                 if needs_inspection && until.is_none_or(|at| at <= now) {
                     self.second_looks.push(slot.clone());
                 }
-                if matches!(rule, Rule::Overshoot { .. } | Rule::ProviderPaused) {
+                if rule.is_rechecked() {
                     self.waiting.push(slot.clone());
                 }
                 if let Some(parking) = Parking::of(&rule) {
@@ -261,7 +261,7 @@ impl ReconcilePlan {
         if matches!(rule, Rule::Ambiguous(_)) && until.is_some_and(|at| at <= now) {
             self.looks.push(slot.clone());
         }
-        if matches!(rule, Rule::Overshoot { .. } | Rule::ProviderPaused) {
+        if rule.is_rechecked() {
             self.waiting.push(slot.clone());
         }
         if let Some(parking) = Parking::of(rule) {

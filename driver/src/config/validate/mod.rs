@@ -1,5 +1,6 @@
 //! Checks that span several tables.
 
+pub(crate) mod claims;
 pub(crate) mod credential;
 pub(crate) mod placeholder;
 pub(crate) mod probe_times;

@@ -1,5 +1,6 @@
 //! Turns the problems that providers find with their groups into diagnostics.
 
+use executor::plugin::OptionProblem;
 use reconciler_core::desired::RunNodeGroupSpec;
 
 use super::provider_support::ProviderSupport;
@@ -20,9 +21,16 @@ pub(crate) fn check(
     out: &mut Report,
 ) {
     let loopback = agents.address.is_none() && agents.listen.ip().is_loopback();
-    for (group, problem) in
-        ProviderSupport::new(&providers.valid, registry).problems(groups, loopback)
-    {
+    report(root, ProviderSupport::new(&providers.valid, registry).problems(groups, loopback), out);
+}
+
+/// Reports each problem at its key in its group.
+pub(crate) fn report(
+    root: &Section<'_>,
+    problems: Vec<(&RunNodeGroupSpec, OptionProblem)>,
+    out: &mut Report,
+) {
+    for (group, problem) in problems {
         // These tables were read before, so their errors are already reported.
         let mut ignored = Report::default();
         let all = root.sub_free("group", "of groups", &mut ignored);

@@ -42,6 +42,12 @@ impl ProviderSupport {
         self.providers.iter().map(|(name, decl)| (name.clone(), allows(decl))).collect()
     }
 
+    /// The address of a provider's backend if that is not on this machine.
+    pub(crate) fn remote_host(&self, name: &ProviderName) -> Option<&str> {
+        let host = self.providers.get(name)?.options.get("host")?.as_str()?;
+        (!host.starts_with("unix:")).then_some(host)
+    }
+
     /// Returns true if the nodes of `group` may have slot data.
     pub(crate) fn keeps_data(&self, group: &RunNodeGroupSpec) -> bool {
         let decl = self.providers.get(&group.spec.provider);

@@ -11,6 +11,7 @@ use reconciler_core::{
 };
 
 use crate::{
+    config::validate::claims,
     controller::state::StateRef,
     view::{Edit, Refusal, RefusalKind, refusal::refuse},
 };
@@ -106,8 +107,9 @@ impl StateRef<'_> {
             .providers
             .fit()
             .problems(others.into_iter().chain(growing).map(Arc::as_ref), false);
-        let Some((group, problem)) = found.into_iter().find(|(group, _)| grows_or_changes(group))
-        else {
+        let mut found = found.into_iter().filter(|(group, _)| grows_or_changes(group));
+        let conflict = || claims::conflicts(target, self.providers.fit()).into_iter().next();
+        let Some((group, problem)) = found.next().or_else(conflict) else {
             return Ok(());
         };
         let message = format!("group `{}`: {}", group.group, problem.message);

@@ -2,7 +2,8 @@
 
 pub(crate) mod diff;
 pub(crate) mod edit;
-pub(crate) mod guardrails;
+mod fixed_ports;
+mod guardrails;
 pub(crate) mod images;
 pub(crate) mod planner;
 pub(crate) mod prerequisites;

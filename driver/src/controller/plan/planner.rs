@@ -24,6 +24,7 @@ use reconciler_core::{
 
 use super::{
     diff::compare::config_changes,
+    fixed_ports::NewPorts,
     guardrails,
     images::Images,
     prerequisites::{Checks, MissingPrerequisite},
@@ -46,6 +47,7 @@ pub(crate) struct PlanJob {
     cluster: ClusterState,
     secrets: Secrets,
     declared: Declared,
+    new_ports: NewPorts,
     base: Arc<ClusterShape>,
     target: Arc<ClusterShape>,
     capabilities: BTreeMap<ProviderName, String>,
@@ -115,6 +117,7 @@ impl PlanJob {
             };
             Refusal { hint, ..refuse(RefusalKind::Forbidden, error.to_string()) }
         })?;
+        self.new_ports.check()?;
         capacity::check_capacity(&plan, &self.target, &self.declared)?;
         plan.hash = self.recovers.as_ref().map_or(plan.hash, |recovers| recovers.hash(plan.hash));
         Ok(plan)
@@ -233,7 +236,10 @@ impl Planner {
             need.is_in_use |= matches!(edit, Edit::Recover { .. });
         }
         let with_data = target.groups().filter(|group| state.providers.fit().keeps_data(group));
+        // Other edits, and rollbacks in particular, must not be blocked by a port.
+        let adds_ports = matches!(edit, Edit::Counts { .. } | Edit::File { .. });
         Ok(PlanJob {
+            new_ports: if adds_ports { NewPorts::of(state, &target) } else { NewPorts::default() },
             with_data: with_data.map(|group| group.group.clone()).collect(),
             goes_back: matches!(
                 edit,

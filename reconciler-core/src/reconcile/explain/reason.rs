@@ -162,6 +162,11 @@ impl Rule {
         }
     }
 
+    /// True if the wait can end without any change to the slot, so that every pass decides it again.
+    pub(crate) const fn is_rechecked(&self) -> bool {
+        matches!(self, Self::Overshoot { .. } | Self::ProviderPaused | Self::Retry { tries: 0, .. })
+    }
+
     /// The rule for a step that waits for `what`, such as `volume.data`.
     pub(crate) const fn awaiting(what: Redacted) -> Self {
         Self::Retry { tries: 0, message: what }

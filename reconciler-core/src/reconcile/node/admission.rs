@@ -3,7 +3,10 @@
 //!
 //! Live, terminating, unresolved and orphaned resources together never exceed the allowed number.
 
-use super::decision::{Decision, GroupContext};
+use super::{
+    decision::{Decision, GroupContext},
+    exclusive,
+};
 use crate::{
     desired::HookPoint,
     effect::CommandKind,
@@ -23,6 +26,7 @@ pub(crate) fn obstacle(
             CommandKind::CreateLease => stalled(record, group)
                 .or_else(|| group.unmet_dependencies(record))
                 .or_else(|| occupied(record, group))
+                .or_else(|| exclusive::taken(record, group))
                 .or_else(|| take_room(side, group)),
             CommandKind::StartBootstrap => group.unmet_dependencies(record),
             CommandKind::LookupEndpoint

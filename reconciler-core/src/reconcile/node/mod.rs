@@ -2,6 +2,7 @@
 
 pub(crate) mod admission;
 pub(crate) mod decision;
+mod exclusive;
 pub(crate) mod hooks;
 pub(crate) mod next_step;
 pub(crate) mod probes;

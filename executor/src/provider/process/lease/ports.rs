@@ -64,7 +64,7 @@ impl Ports {
         let mut pick = |wanted: PortSpec| {
             if let Some(port) = wanted.host_port {
                 // Otherwise a probe could pass because of the other program.
-                let is_free = !is_in_use(PortSpec::EVERY_ADDRESS, port, wanted.udp);
+                let is_free = !is_in_use(Ipv4Addr::LOCALHOST.into(), port, wanted.udp);
                 let in_use = || Problem::PortInUse(wanted.describe());
                 return is_free.then(|| (port, claim(port, "driver").ok())).ok_or_else(in_use);
             }

@@ -1,0 +1,61 @@
+//! Gives a fixed port or a single-writer volume to a new node only after the previous holder is
+//! confirmed gone.
+//!
+//! The reservation is the node's record: it names the claim, and is journaled with the request for
+//! the lease. It ends when the lease is proven absent.
+
+use alloc::{format, sync::Arc};
+
+use super::decision::GroupContext;
+use crate::{
+    desired::Claim,
+    observed::{NodeRecord, NodeStage},
+    ownership::holds,
+    reconcile::explain::reason::Rule,
+    redact::Redacted,
+};
+
+/// Blocks the lease of `record` while another attempt has one of its claims.
+#[inline]
+pub(super) fn taken(record: &NodeRecord, group: &GroupContext<'_>) -> Option<Rule> {
+    if record.spec.shape.labels.is_empty() { None } else { find_holder(record, group) }
+}
+
+#[cold]
+fn find_holder(record: &NodeRecord, group: &GroupContext<'_>) -> Option<Rule> {
+    let ours = group.shape.claims_of(&record.spec);
+    // A large group may have per-slot volumes, and only the slot's other attempt can hold those.
+    let is_run_wide = ours.iter().any(|claim| !matches!(claim, Claim::SlotVolume(_)));
+    let everyone = is_run_wide.then(|| group.observed.groups().flat_map(|(_, it)| it.records()));
+    let slots =
+        group.observed.record(&record.slot).into_iter().chain(everyone.into_iter().flatten());
+    let mut unrelated = None;
+    slots.flat_map(|slot| slot.attempts()).find_map(|other| {
+        let is_known = unrelated.is_some_and(|spec| Arc::ptr_eq(spec, &other.spec));
+        if is_known || other.attempt == record.attempt || !is_ahead(other, record) {
+            return None;
+        }
+        let theirs = group.shape.claims_of(&other.spec);
+        unrelated = theirs.is_empty().then_some(&other.spec);
+        let clashes = |claim: &&Claim| {
+            let is_port = matches!(claim, Claim::Port(_));
+            theirs.iter().any(|it| claim.clashes_with(it, other.slot == record.slot))
+                && (!is_port || may_share_host(other, record, group))
+        };
+        let claim = ours.iter().find(clashes)?.describe();
+        Some(Rule::awaiting(Redacted::new(&format!("{claim}, which {} has", other.slot))))
+    })
+}
+
+/// True if `other` may have a lease, or goes first when both ask for one in the same pass.
+fn is_ahead(other: &NodeRecord, record: &NodeRecord) -> bool {
+    let asks = matches!(other.stage, NodeStage::New) && other.deletion.is_none();
+    holds(other) || (asks && other.slot < record.slot)
+}
+
+/// Two providers may be one host. If both nodes are desired they are not, because the shape would
+/// have been refused.
+fn may_share_host(other: &NodeRecord, record: &NodeRecord, group: &GroupContext<'_>) -> bool {
+    let stays = group.shape.wanted(&other.slot).is_some_and(|it| it.revision == other.revision);
+    other.spec.provider == record.spec.provider || !stays
+}
