@@ -41,14 +41,8 @@ const UUID: &str = "0b6f4e1c-0f0e-4a51-9d58-6f1c2f3a4b5c";
 fn version_run_and_uuid_are_validated() {
     each_head(&[
         (
-            "run = \"a\"\nuuid = \"0b6f4e1c-0f0e-4a51-9d58-6f1c2f3a4b5c\"\n",
-            "`version` is missing",
-            1,
-            1,
-        ),
-        (
-            "version = 2\nrun = \"a\"\nuuid = \"0b6f4e1c-0f0e-4a51-9d58-6f1c2f3a4b5c\"\n",
-            "version 2 is not supported",
+            "version = 3\nrun = \"a\"\nuuid = \"0b6f4e1c-0f0e-4a51-9d58-6f1c2f3a4b5c\"\n",
+            "version 3 is not supported",
             1,
             11,
         ),
@@ -116,7 +110,7 @@ fn names_must_be_valid_and_unique() {
     let body = "count = 1\nboot = { command = [\"true\"] }\n";
     let group = |name: &str| format!("[group.{name}]\n{body}");
     each_after_web(&[
-        (group("Web"), "`Web` is not a valid group name", 9, 8),
+        (group("2web"), "`2web` is not a valid group name", 9, 8),
         (group("\"a b\""), "`a b` is not a valid group name", 9, 8),
         (group("\"\""), "is not a valid group name: it must not be empty", 9, 8),
         (group("web"), "group `web` is declared twice", 9, 8),
@@ -142,24 +136,22 @@ fn keys_and_types_are_strict_everywhere() {
         ("workdir = \"\"\n", "`workdir` is empty", 9, 11),
         ("workdir = \"/srv/{port}\"\n", "does not support this placeholder", 9, 11),
         ("workdir = \"a\\u0000b\"\n", "NUL", 9, 11),
-        ("settle = 10\n", "expected a duration such as \"10s\", found an integer", 9, 10),
+        ("settle = true\n", "expected a duration such as \"10s\", found a boolean", 9, 10),
         ("settle = \"10 parsecs\"\n", "`10 parsecs` is not a duration", 9, 10),
     ]);
     let misplaced = problems(&format!("{HEAD}{WEB}[group.web.policy]\nattempts = 1\n"));
     let hint = misplaced[0].hint.as_deref();
     assert_eq!(hint, Some("`attempts` belongs in [group.NAME.policy.restart]"));
-    let integer = problems(&format!("{HEAD}{WEB}settle = 10\n"));
-    assert_eq!(integer[0].hint.as_deref(), Some("add a unit: \"10s\" or \"10ms\""));
 }
 
 #[test]
-fn commands_are_lists_and_their_placeholders_are_known() {
+fn commands_are_valid_and_their_placeholders_are_known() {
     let boot = |boot: &str| format!("[group.a]\ncount = 1\n[group.a.boot]\n{boot}\n");
     each_alone(&[
         (boot("command = []"), "the command is empty", 7, 11),
         (boot("command = [\"\"]"), "the program name is empty", 7, 12),
-        (boot("command = \"sleep 1\""), "expected an array of strings, found a string", 7, 11),
-        (boot("command = [\"a\", 1]"), "expected a string, found an integer", 7, 17),
+        (boot("command = \"a | b\""), "uses `|`, which needs a shell", 7, 11),
+        (boot("command = [\"a\", []]"), "expected a string, found an array", 7, 17),
         (boot("command = [\"a\\u0000\"]"), "NUL", 7, 12),
         (boot("ports = [\"http\"]"), "`command` is missing", 6, 1),
         (boot("command = [\"a\", \"{solt}\"]"), "`{solt}` is not a placeholder", 7, 17),
@@ -170,7 +162,7 @@ fn commands_are_lists_and_their_placeholders_are_known() {
             17,
         ),
         (boot("command = [\"a\"]\nports = [\"x\", \"x\"]"), "port `x` is declared twice", 8, 15),
-        (boot("command = [\"a\"]\nports = [\"X\"]"), "`X` is not a valid port name", 8, 10),
+        (boot("command = [\"a\"]\nports = [\"x.y\"]"), "`x.y` is not a valid port name", 8, 10),
         (boot("command = [\"a\"]\nverify = [{ timeout = \"1s\" }]"), "`command` is missing", 8, 11),
         (boot("command = [\"a\"]\nverify = [[\"true\"]]"), "expected a table", 8, 11),
         (
@@ -191,14 +183,14 @@ fn commands_are_lists_and_their_placeholders_are_known() {
             8,
             9,
         ),
-        (boot("command = [\"a\"]\nenv = { A = 1 }"), "expected a string, found an integer", 8, 13),
+        (boot("command = [\"a\"]\nenv = { A = [] }"), "expected a string, found an array", 8, 13),
         ("[group.a]\ncount = 1\n".to_owned(), "`boot` is missing", 4, 1),
     ]);
 }
 
 #[test]
 fn credential_in_env_is_refused_and_never_shown() {
-    let text = format!("{HEAD}{WEB}env = {{ API_TOKEN = \"hunter2\", N = 1 }}\n");
+    let text = format!("{HEAD}{WEB}env = {{ API_TOKEN = \"hunter2\", N = [] }}\n");
     let error = super::support::checked(&text).expect_err("a credential is refused");
     assert_eq!(error.diagnostics().len(), 2);
     for shown in
@@ -269,7 +261,7 @@ fn providers_must_be_known_valid_and_capable() {
             1,
         ),
         (
-            with("[provider.Cloud]\nkind = \"exec\"\nprogram = [\"./p\"]"),
+            with("[provider.9cloud]\nkind = \"exec\"\nprogram = [\"./p\"]"),
             "not a valid provider name",
             7,
             11,
@@ -310,12 +302,12 @@ fn resources_need_valid_units() {
         text
     };
     each_alone(&[
-        (shape("cpus = 0.5"), "found a float", 12, 8),
+        (shape("cpus = \"0,5\""), "a comma may mark", 12, 8),
         (shape("cpus = 0"), "out of range", 12, 8),
         (shape("cpus = \"a\""), "not a valid CPU count", 12, 8),
-        (shape("memory = 512"), "found an integer", 12, 10),
-        (shape("memory = \"4 GB\""), "`GB` is not a known unit", 12, 10),
-        (shape("disk = \"512 MiB\""), "`disk` cannot be 512 MiB", 12, 8),
+        (shape("memory = 512"), "it has no unit", 12, 10),
+        (shape("memory = \"4 gigs\""), "`gigs` is not a unit", 12, 10),
+        (shape("disk = \"512 MiB\""), "`disk` must be a whole number of GiB", 12, 8),
         (shape("gpus = 0"), "`gpus` is too small", 12, 8),
         (shape("image = \"a b\""), "an image name", 12, 9),
     ]);
@@ -324,9 +316,9 @@ fn resources_need_valid_units() {
 /// Syntax and validation errors are reported in one run, ordered by position.
 #[test]
 fn all_errors_of_a_file_are_reported_together() {
-    let text = "version = 1\nrun = \"Local\"\nuuid = \"x\"\nparallelism = 99\n\
+    let text = "version = 1\nrun = \"a b\"\nuuid = \"x\"\nparallelism = 99\n\
                 [group.web]\ncount = -1\nprovider = \"nowhere\"\n\
-                [group.web.boot]\ncommand = []\nsettle = 5\n\
+                [group.web.boot]\ncommand = []\nsettle = []\n\
                 [group.db]\ncuont = 2\nboot = { command = [\"{who}\"] }\n";
     let positions: Vec<_> = problems(text).iter().map(|p| (p.line, p.column)).collect();
     let expected =

@@ -11,6 +11,7 @@ mod node_settings;
 mod probes;
 mod render;
 mod secrets;
-mod support;
+mod spellings;
+pub(crate) mod support;
 mod update;
 mod valid;

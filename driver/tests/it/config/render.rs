@@ -11,7 +11,7 @@ fn rendered(text: &str) -> String {
 #[test]
 fn validation_errors_have_excerpt_label_and_help() {
     let text = format!(
-        "{HEAD}[group.web]\ncuont = 3\n[group.web.boot]\ncommand = \"serve now\"\n\
+        "{HEAD}[group.web]\ncuont = 3\n[group.web.boot]\ncommand = \"serve|now\"\n\
          env = {{ API_TOKEN = \"hunter2\" }}\n[group.web.policy.restart]\ncap = \"1s\"\ninitial = \"5s\"\n"
     );
     let expected = r#"error: `count` is missing
@@ -30,13 +30,13 @@ error: unknown key `cuont`
   |
   = help: did you mean `count`?
 
-error: expected an array of strings, found a string
+error: the command uses `|`, which needs a shell
  --> cluster.toml:7:11
   |
-7 | command = "serve now"
+7 | command = "serve|now"
   |           ^^^^^^^^^^^
   |
-  = help: use an array with one string per item: ["serve", "now"]
+  = help: run it in one: ["sh", "-c", "serve|now"]
 
 error: `API_TOKEN` looks like a plaintext credential
  --> cluster.toml:8:21
@@ -107,8 +107,7 @@ error: invalid TOML: unexpected key or value, expected newline, `#`
 fn empty_file_lists_missing_keys_in_order() {
     let shown = rendered("");
     let titles: Vec<_> = shown.lines().filter(|line| line.starts_with("error: ")).collect();
-    let expected =
-        ["version", "run", "uuid", "group"].map(|key| format!("error: `{key}` is missing"));
+    let expected = ["run", "group"].map(|key| format!("error: `{key}` is missing"));
     assert_eq!(titles, expected);
 }
 
@@ -145,7 +144,7 @@ fn control_and_bidi_characters_are_not_printed() {
 fn styles_are_added_only_on_request() {
     let error = checked("").expect_err("an empty file is refused");
     assert!(error.render(true).contains('\u{1b}') && !error.render(false).contains('\u{1b}'));
-    assert_eq!(error.to_string(), "cluster.toml has 4 problems");
+    assert_eq!(error.to_string(), "cluster.toml has 2 problems");
 }
 
 #[test]

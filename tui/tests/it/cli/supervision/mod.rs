@@ -2,7 +2,9 @@
 
 mod host;
 mod lifetime;
+mod limits;
 mod logs;
+mod ports;
 mod servers;
 mod trees;
 
