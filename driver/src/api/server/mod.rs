@@ -3,6 +3,7 @@
 pub(crate) mod accept;
 pub(crate) mod connection_limit;
 pub(crate) mod counters;
+mod endpoints;
 pub(crate) mod history;
 pub(crate) mod limits;
 pub(crate) mod metrics;

@@ -14,6 +14,7 @@ use tokio::time::timeout;
 
 use super::{
     counters::ApiCounters,
+    endpoints::endpoints,
     history,
     limits::{BODY_BYTES, HEAD_BYTES, LONG_POLL_WAIT, REQUEST_TIME, Rate, WORK_COST},
     metrics,
@@ -44,6 +45,7 @@ pub(crate) fn router(api: Api, guard: Guard) -> Router {
     Router::new()
         .route("/metrics", get(metrics))
         .route("/v1/apply", post(apply))
+        .route("/v1/endpoints", get(endpoints))
         .route("/v1/events", get(history::events))
         .route("/v1/explain", get(explain))
         .route("/v1/health", get(health))
@@ -156,7 +158,9 @@ async fn snapshot(
 }
 
 /// Builds a response on a blocking thread, because that is slow for a large fleet.
-async fn blocking(make: impl FnOnce() -> Response + Send + 'static) -> Result<Response, Refused> {
+pub(super) async fn blocking(
+    make: impl FnOnce() -> Response + Send + 'static,
+) -> Result<Response, Refused> {
     let response = tokio::task::spawn_blocking(make).await;
     response.map_err(|_panic| refuse(RefusalKind::Unavailable, "cannot build the response").into())
 }
