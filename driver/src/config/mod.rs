@@ -6,6 +6,7 @@
 
 mod compare;
 pub(crate) mod diagnostics;
+pub mod import;
 mod inputs;
 mod load;
 pub(crate) mod parse;

@@ -30,7 +30,7 @@ use super::{
         inspect::{console, doctor, events, explain, export, status, status_all, watch},
         logs::command,
         repair::{journal, ownership, provider, recovery, release},
-        setup::{completions, config, man, names, token, version},
+        setup::{completions, config, import, man, names, token, version},
     },
     output::{
         escape,
@@ -127,6 +127,7 @@ fn run(verb: Verb, global: &Global, catalogue: &ProviderRegistry) -> Result<Exit
 fn standalone(verb: StandaloneVerb, global: &Global, catalogue: &ProviderRegistry) -> Outcome {
     match verb {
         StandaloneVerb::Init { file, run, uuid } => init::run(&file.file, &run, uuid, global),
+        StandaloneVerb::Import(args) => import::run(&args, global.json, catalogue),
         StandaloneVerb::Validate { file } => {
             let hints = CommandHints::new(&file.file, None);
             validate::run(&file.file, global, catalogue)

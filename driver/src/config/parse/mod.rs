@@ -1,6 +1,6 @@
 //! Reads TOML values with their spans. It knows nothing about specific keys.
 
-mod command_line;
+pub(crate) mod command_line;
 pub(crate) mod duration;
 pub(crate) mod lines;
 pub(crate) mod quantity;

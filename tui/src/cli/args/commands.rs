@@ -18,7 +18,7 @@ use super::{
 };
 use crate::cli::commands::{
     repair::{journal::JournalVerb, ownership::OwnershipVerb},
-    setup::{config::ConfigVerb, token::TokenVerb},
+    setup::{config::ConfigVerb, import::Import, token::TokenVerb},
 };
 
 /// Run processes and containers declared in one TOML file, and keep them running.
@@ -62,6 +62,8 @@ pub(crate) enum StandaloneVerb {
         #[arg(long)]
         uuid: bool,
     },
+    /// Convert a Compose file or a Procfile.
+    Import(Import),
     /// Check the file for errors.
     Validate {
         #[command(flatten)]

@@ -1,0 +1,20 @@
+//! Converts Compose files.
+//!
+//! `load` merges the files into one tree, and `project` finds what services need to know about each
+//! other. `convert` then calls one module per topic for each service, and `report` lists the rest.
+
+mod build;
+mod command;
+mod container;
+mod convert;
+mod environment;
+mod lifecycle;
+mod load;
+mod merge;
+mod mounts;
+mod networks;
+mod ports;
+mod project;
+mod report;
+
+pub(super) use convert::convert;

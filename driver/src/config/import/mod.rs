@@ -1,0 +1,17 @@
+//! Converts a Compose file or a Procfile to a version 2 config file.
+//!
+//! A Compose file is read into a tree whose nodes record that they were used. Whatever the
+//! conversion did not use becomes a [`Note`], so an unknown key cannot be dropped silently.
+
+mod compose;
+mod document;
+mod files;
+mod names;
+mod outcome;
+mod procfile;
+mod template;
+mod variables;
+mod yaml;
+
+pub use files::{find_files, import};
+pub use outcome::{ImportError, Imported, Note};

@@ -1,0 +1,86 @@
+//! `levelhead import`: prints a cluster file for a Compose file or a Procfile.
+
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use driver::config::{
+    self, ConfigError, Inputs, ProviderRegistry, Source,
+    import::{self, ImportError, Imported},
+};
+
+use crate::{
+    cli::output::{
+        exit::{Exit, Failure, Outcome},
+        print,
+    },
+    command_hint::quoted,
+};
+
+const TARGET: &str = "cluster.toml";
+
+#[derive(Debug, Args)]
+pub(crate) struct Import {
+    /// A Compose file or a Procfile, by default the one in this directory. Further Compose files are
+    /// merged over the first.
+    #[arg(value_name = "FILE")]
+    files: Vec<PathBuf>,
+    /// Enable a Compose profile. Services of other profiles get `count = 0`.
+    #[arg(long = "profile", value_name = "NAME")]
+    profiles: Vec<String>,
+}
+
+pub(crate) fn run(args: &Import, as_json: bool, catalogue: &ProviderRegistry) -> Outcome {
+    let files = match args.files.as_slice() {
+        [] => import::find_files(Path::new(""))?,
+        [directory] if directory.is_dir() => import::find_files(directory)?,
+        files => files.to_vec(),
+    };
+    let inputs = Inputs::from_environment();
+    let imported = import::import(&files, &args.profiles, &inputs)?;
+    let target = imported.directory.join(TARGET);
+    let problems = config::resolve(&Source::new(&target, &imported.text), &inputs, catalogue).err();
+    if as_json {
+        print::json(&serde_json::json!({
+            "text": imported.text,
+            "directory": imported.directory.to_string_lossy(),
+            "notes": imported.notes,
+            "builds": imported.builds,
+            "problems": problems.as_ref().map(ConfigError::to_json),
+        }))?;
+    } else {
+        print::line(imported.text.trim_end());
+        explain(&imported, &target, problems.as_ref());
+    }
+    Ok(Exit::Done)
+}
+
+/// Prints the notes, and the steps that remain.
+fn explain(imported: &Imported, target: &Path, problems: Option<&ConfigError>) {
+    for note in &imported.notes {
+        print::note(note.to_string());
+    }
+    if let Some(problems) = problems {
+        print::note("warning: the imported file is not valid yet:");
+        print::notes(problems.render(false).trim_end());
+    }
+    if !imported.builds.is_empty() {
+        print::note("Levelhead does not build images. Build them with:");
+    }
+    for build in &imported.builds {
+        print::note(format!("  {build}"));
+    }
+    if imported.directory.as_os_str().is_empty() {
+        print::note(format!("next: save the output as {TARGET}, then run `levelhead up`"));
+    } else {
+        let target = quoted(target);
+        print::note(format!(
+            "next: save the output as {target}, because its relative paths start there, then run `levelhead up {target}`"
+        ));
+    }
+}
+
+impl From<ImportError> for Failure {
+    fn from(error: ImportError) -> Self {
+        Self::new(Exit::Invalid, error.to_string()).hint(error.hint())
+    }
+}
