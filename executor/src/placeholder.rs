@@ -61,6 +61,11 @@ impl<'a> Placeholder<'a> {
         self.name.strip_prefix("port:")
     }
 
+    /// The `NAME` of `{volume:NAME}`.
+    pub fn volume_name(&self) -> Option<&'a str> {
+        self.name.strip_prefix("volume:")
+    }
+
     /// True if the name is one word. A port name such as `22/tcp` is not.
     pub fn is_word(&self) -> bool {
         let legal = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '-' | ':');
@@ -95,6 +100,13 @@ pub fn uses_data(text: &str) -> bool {
 /// `{data}/www`.
 pub fn below_data(workdir: &str) -> Option<&str> {
     workdir.strip_prefix("{data}").filter(|rest| rest.is_empty() || rest.starts_with('/'))
+}
+
+/// The volume in which a `workdir` is, and the rest of the path: `("db", "/www")` for
+/// `{volume:db}/www`.
+pub fn below_volume(workdir: &str) -> Option<(&str, &str)> {
+    let found = workdir.strip_prefix("{volume:")?.split_once('}');
+    found.filter(|(_, rest)| rest.is_empty() || rest.starts_with('/'))
 }
 
 #[cfg(test)]

@@ -28,7 +28,7 @@ use super::{
 use crate::provider::common::{
     program,
     program::DIRS_VAR,
-    template::{DATA_VAR, Values},
+    template::{DATA_VAR, Values, VolumePaths},
 };
 
 /// Why the agent's settings could not be read.
@@ -68,6 +68,7 @@ pub(super) struct LocalNode {
     /// The port that `{port}` expands to.
     pub(super) first_port: Option<u16>,
     data: Option<String>,
+    volumes: VolumePaths,
     /// The directories searched for `./program`. Empty means the working directory.
     program_dirs: Vec<PathBuf>,
 }
@@ -75,9 +76,16 @@ pub(super) struct LocalNode {
 impl LocalNode {
     /// Fills the placeholders in `argv` and resolves a relative program path.
     pub(super) fn filled(&self, argv: &[String]) -> io::Result<Vec<OsString>> {
-        let Self { slot, attempt, endpoint, first_port, data, program_dirs } = self;
+        let Self { slot, attempt, endpoint, first_port, data, volumes, program_dirs } = self;
         let (attempt, first_port, data) = (*attempt, *first_port, data.clone());
-        let values = Values { slot, attempt, ports: &endpoint.ports, first_port, data };
+        let values = Values {
+            slot,
+            attempt,
+            ports: &endpoint.ports,
+            first_port,
+            data,
+            volumes: volumes.clone(),
+        };
         let word = |(index, text): (usize, &String)| {
             let text = values.fill(text).map_err(io::Error::other)?;
             if index > 0 || !text.contains('/') || program_dirs.is_empty() {
@@ -132,6 +140,9 @@ impl Settings {
                 endpoint,
                 first_port,
                 data: variable(DATA_VAR),
+                volumes: variable(crate::agent_api::workload_env::VOLUMES_VAR)
+                    .and_then(|paths| serde_json::from_str(&paths).ok())
+                    .unwrap_or_default(),
                 program_dirs,
             },
         })

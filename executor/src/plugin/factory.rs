@@ -182,6 +182,11 @@ pub trait ProviderFactory: Send + Sync {
         Ok(None)
     }
 
+    /// True if providers of this kind hold declared volumes.
+    fn has_volumes(&self) -> bool {
+        false
+    }
+
     /// Builds a provider.
     ///
     /// # Errors

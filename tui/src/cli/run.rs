@@ -31,6 +31,7 @@ use super::{
         logs::command,
         repair::{journal, ownership, provider, recovery, release},
         setup::{completions, config, import, man, names, token, version},
+        volume,
     },
     output::{
         escape,
@@ -188,6 +189,7 @@ fn file_of(verb: &RunVerb) -> &Path {
         | RunVerb::Console { file, .. } => &file.file,
         RunVerb::Token(verb) => verb.file(),
         RunVerb::Provider(verb) => verb.file(),
+        RunVerb::Volume(verb) => verb.file(),
         RunVerb::Ownership(verb) => verb.file(),
         RunVerb::Explain { file, .. }
         | RunVerb::Logs { file, .. }
@@ -227,6 +229,7 @@ const fn local_only_name(verb: &RunVerb) -> Option<&'static str> {
         RunVerb::Logs { .. } => Some("logs"),
         RunVerb::Token(_) => Some("token"),
         RunVerb::Provider(_) => Some("provider"),
+        RunVerb::Volume(_) => Some("volume"),
         RunVerb::Ownership(_) => Some("ownership"),
         RunVerb::Recovery { verb: None | Some(RecoveryCommand::Show { .. }), .. } => {
             Some("recovery")
@@ -321,6 +324,7 @@ async fn run_async(verb: RunVerb, global: &Global, catalogue: &ProviderRegistry)
         RunVerb::Watch { .. } => watch::run(&lenient()?).await,
         RunVerb::Wait { what, timeout, .. } => wait::run(&lenient()?, &what, timeout).await,
         RunVerb::Provider(verb) => provider::run(&context()?, &verb).await,
+        RunVerb::Volume(verb) => volume::run(&context()?, verb).await,
         RunVerb::Token(verb) => token::run(&lenient()?, &verb),
         RunVerb::Events { after, limit, follow, .. } => {
             events::run(&lenient()?, after, limit, follow).await

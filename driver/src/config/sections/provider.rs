@@ -51,6 +51,8 @@ pub(crate) struct Providers {
     capabilities: BTreeMap<ProviderName, Capabilities>,
     /// All provider names, including those whose declaration has errors.
     pub(crate) names: Vec<String>,
+    /// The valid providers that can hold volumes.
+    pub(crate) with_volumes: Vec<ProviderName>,
 }
 
 impl Providers {
@@ -62,6 +64,7 @@ impl Providers {
     fn add(&mut self, name: ProviderName, decl: ProviderDecl, registry: &ProviderRegistry) {
         if let Some(factory) = registry.get(&decl.kind) {
             self.capabilities.insert(name.clone(), factory.capabilities(&decl.options));
+            self.with_volumes.extend(factory.has_volumes().then(|| name.clone()));
             self.valid.insert(name, decl);
         }
     }

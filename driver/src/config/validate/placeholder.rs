@@ -1,7 +1,7 @@
 //! Rejects placeholders that cannot be filled when a node starts.
 
 use executor::{
-    placeholder::{DATA, PORT, Placeholder, below_data, find},
+    placeholder::{DATA, PORT, Placeholder, below_data, below_volume, find},
     plugin::Capabilities,
 };
 
@@ -14,7 +14,7 @@ use crate::config::{
 };
 
 /// The known placeholders, for hints.
-const ALL: &str = "`{port}`, `{port:NAME}`, `{slot}`, `{group}`, `{index}`, `{attempt}`, `{data}`, `{levelhead}`, `{service:NAME}`, `{nodes:GROUP}`";
+const ALL: &str = "`{port}`, `{port:NAME}`, `{slot}`, `{group}`, `{index}`, `{attempt}`, `{data}`, `{levelhead}`, `{volume:NAME}`, `{service:NAME}`, `{nodes:GROUP}`";
 
 /// The longest name that an error quotes, in characters.
 const QUOTED_MAX: usize = 40;
@@ -64,8 +64,9 @@ impl Scope<'_> {
     /// Checks a `workdir`, in which only a leading `{data}` is filled. Returns true if it is valid.
     pub(crate) fn check_workdir(&self, workdir: &At<&str>, out: &mut Report) -> bool {
         let below = below_data(workdir.value);
-        let problem = if find(below.unwrap_or(workdir.value)).any(|found| !found.doubled) {
-            let hint = "use a literal path, optionally starting with `{data}/`";
+        let rest = below.or_else(|| Some(below_volume(workdir.value)?.1));
+        let problem = if find(rest.unwrap_or(workdir.value)).any(|found| !found.doubled) {
+            let hint = "use a literal path, optionally starting with `{data}/` or `{volume:NAME}/`";
             Some(("`workdir` does not support this placeholder".to_owned(), hint.to_owned()))
         } else {
             below.and_then(|_| self.data_problem())
@@ -100,6 +101,8 @@ impl Scope<'_> {
             (_, None) if found.is_always_filled() => None,
             // Addresses are checked once all groups and services are known.
             (_, None) if found.address().is_some() => None,
+            // The reader of `boot.volumes` checks these.
+            (_, None) if found.volume_name().is_some() => None,
             (_, None) => Some((
                 format!("`{{{name}}}` is not a placeholder"),
                 format!("expected one of {ALL}; {escape}"),

@@ -28,6 +28,9 @@ pub(crate) enum TemplateError {
     /// The node has no data directory.
     #[error("`{{data}}` is used, but the node has no data directory")]
     NoData,
+    /// It names a volume that the node does not mount.
+    #[error("a placeholder refers to volume `{0}`, which is not in `boot.volumes`")]
+    NoVolume(String),
     /// A port is listed twice.
     #[error("port `{0}` is listed twice")]
     PortTwice(String),
@@ -35,6 +38,9 @@ pub(crate) enum TemplateError {
 
 /// The port of a spec that uses `{port}` and lists none.
 const MAIN_PORT: &str = "main";
+
+/// The path of each of a node's volumes, as the node sees it, by name.
+pub(crate) type VolumePaths = BTreeMap<String, String>;
 
 /// The values of the placeholders.
 #[derive(Debug)]
@@ -44,6 +50,7 @@ pub(crate) struct Values<'a> {
     pub(crate) ports: &'a BTreeMap<String, u16>,
     pub(crate) first_port: Option<u16>,
     pub(crate) data: Option<String>,
+    pub(crate) volumes: VolumePaths,
 }
 
 impl<'a> Values<'a> {
@@ -59,7 +66,7 @@ impl<'a> Values<'a> {
             // program gave it.
             None => ports.values().next().copied().filter(|_| ports.len() == 1),
         };
-        Self { slot, attempt, ports, first_port, data: None }
+        Self { slot, attempt, ports, first_port, data: None, volumes: VolumePaths::new() }
     }
 
     /// Sets the value of `{data}`.
@@ -67,26 +74,43 @@ impl<'a> Values<'a> {
         Self { data: data.map(str::to_owned), ..self }
     }
 
+    /// Sets the values of `{volume:NAME}`.
+    pub(crate) fn with_volumes(self, volumes: VolumePaths) -> Self {
+        Self { volumes, ..self }
+    }
+
+    fn volume(&self, name: &str) -> Result<&str, TemplateError> {
+        let path = self.volumes.get(name).map(String::as_str);
+        path.ok_or_else(|| TemplateError::NoVolume(name.to_owned()))
+    }
+
     /// `text` with its placeholders filled.
     pub(crate) fn fill(&self, text: &str) -> Result<String, TemplateError> {
         replace(text, |found| match self.value(found.name) {
+            _ if found.doubled && found.volume_name().is_some() => Ok(Some(found.name.to_owned())),
             Ok(Some(value)) if !(found.doubled && found.name == DATA) => Ok(Some(value)),
             Ok(_) | Err(_) if found.doubled => Ok(Some(found.name.to_owned())),
             unfilled => unfilled,
         })
     }
 
-    /// A `workdir`, in which only a leading `{data}` is filled.
+    /// A `workdir`, in which only a leading `{data}` or `{volume:NAME}` is filled.
     pub(crate) fn workdir(&self, workdir: &str) -> Result<String, TemplateError> {
         let (data, rest) = match placeholder::below_data(workdir) {
             Some(rest) => (self.data.as_deref().ok_or(TemplateError::NoData)?, rest),
-            None => ("", workdir),
+            None => match placeholder::below_volume(workdir) {
+                Some((name, rest)) => (self.volume(name)?, rest),
+                None => ("", workdir),
+            },
         };
         let rest = replace(rest, |found| Ok(found.doubled.then(|| found.name.to_owned())))?;
         Ok(format!("{data}{rest}"))
     }
 
     fn value(&self, name: &str) -> Result<Option<String>, TemplateError> {
+        if let Some(volume) = name.strip_prefix("volume:") {
+            return self.volume(volume).map(|path| Some(path.to_owned()));
+        }
         Ok(Some(match name {
             DATA => self.data.clone().ok_or(TemplateError::NoData)?,
             "slot" => self.slot.to_string(),
@@ -123,6 +147,14 @@ fn replace(
     }
     out.push_str(&text[done..]);
     Ok(out)
+}
+
+/// The mount points of a container's volumes. For a process, each path is empty.
+pub(crate) fn mount_paths(spec: &NodeSpec) -> VolumePaths {
+    let mut mounts = spec.volume_mounts();
+    // If a volume is mounted twice, the writable mount comes last and wins.
+    mounts.sort_by_key(|mount| !mount.read_only);
+    mounts.into_iter().map(|it| (it.name.to_string(), it.path.unwrap_or_default())).collect()
 }
 
 fn no_port(name: &str) -> TemplateError {

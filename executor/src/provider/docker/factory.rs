@@ -106,6 +106,10 @@ impl ProviderFactory for DockerFactory {
         true
     }
 
+    fn has_volumes(&self) -> bool {
+        true
+    }
+
     fn data_store(
         &self,
         options: &ProviderOptions,

@@ -16,7 +16,7 @@ pub(super) fn wrap_in_agent(
     secrets: &mut SecretVars,
 ) -> NodeSpec {
     for (name, value) in
-        agent_env.into_iter().chain(crate::agent_api::workload_env::settings_env(&spec))
+        agent_env.into_iter().chain(crate::agent_api::workload_env::settings_env(&spec, &[].into()))
     {
         if name == TOKEN_VAR {
             secrets.0.insert(name.to_owned(), Secret::new(value));

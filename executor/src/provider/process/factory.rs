@@ -83,6 +83,10 @@ impl ProviderFactory for ProcessFactory {
         group.spec.boot.workdir.is_none() || uses_data(&group.spec.boot)
     }
 
+    fn has_volumes(&self) -> bool {
+        true
+    }
+
     fn data_store(
         &self,
         _options: &ProviderOptions,

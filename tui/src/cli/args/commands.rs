@@ -245,6 +245,9 @@ pub(crate) enum RunVerb {
     /// Confirm a provider's backend after its settings changed.
     #[command(subcommand)]
     Provider(crate::cli::commands::repair::provider::ProviderVerb),
+    /// List, back up, restore or delete volumes.
+    #[command(subcommand)]
+    Volume(crate::cli::commands::volume::VolumeVerb),
     /// Show the run's event history.
     Events {
         #[command(flatten)]

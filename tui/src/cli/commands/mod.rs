@@ -7,3 +7,4 @@ pub(crate) mod inspect;
 pub(crate) mod logs;
 pub(crate) mod repair;
 pub(crate) mod setup;
+pub(crate) mod volume;

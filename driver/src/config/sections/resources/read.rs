@@ -23,6 +23,7 @@ pub(crate) fn read<'d>(
 ) -> Vec<(ResourceName, ResourceSpec)> {
     let mut all = Vec::new();
     // Volumes.
+    all.extend(super::volumes::read(file, groups, out));
 
     // Networks.
 

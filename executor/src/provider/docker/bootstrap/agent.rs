@@ -22,7 +22,8 @@ pub(crate) fn wrap_in_agent(
         container_spec.ports.iter().map(|(name, pair)| (name.clone(), pair.inside)).collect();
     let boot = (&request.spec.boot, &inside);
     let mut agent_env = grants.env(&request.slot, request.attempt.uuid, container_spec.fence, boot);
-    agent_env.extend(crate::agent_api::workload_env::settings_env(&request.spec));
+    let volumes = crate::provider::common::template::mount_paths(&request.spec);
+    agent_env.extend(crate::agent_api::workload_env::settings_env(&request.spec, &volumes));
     let env = body.env.get_or_insert_default();
     env.retain(|line| line.split('=').next().is_none_or(|name| !agent_env.contains_key(name)));
     env.extend(agent_env.iter().map(|(name, value)| format!("{name}={value}")));

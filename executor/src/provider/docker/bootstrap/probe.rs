@@ -13,7 +13,10 @@ use reconciler_core::{observed::ProbeAnswer, redact::Redacted};
 use crate::{
     plugin::ProbeCall,
     provider::{
-        common::{mutex::locked, template::Values},
+        common::{
+            mutex::locked,
+            template::{Values, mount_paths},
+        },
         docker::{
             context::DockerContext,
             error::{EngineError, Problem},
@@ -103,7 +106,7 @@ async fn filled(
     let data = identity.data.and_then(|data| data.dir());
     let ports = identity.ports.into_iter().map(|(name, pair)| (name, pair.inside)).collect();
     let values = Values::new(&request.slot, request.attempt.uuid, &request.spec.boot, &ports);
-    let values = values.with_data(data);
+    let values = values.with_data(data).with_volumes(mount_paths(&request.spec));
     Ok(call.argv.iter().map(|text| values.fill(text)).collect::<Result<_, _>>()?)
 }
 

@@ -24,7 +24,7 @@ use super::{
 };
 use crate::{
     provider::{
-        common::template::{DATA_VAR, Values},
+        common::template::{DATA_VAR, Values, mount_paths},
         docker::{bootstrap::agent, data::NodeData, error::Problem},
     },
     secret::Missing,
@@ -143,6 +143,7 @@ impl ContainerSpec<'_> {
         let boot = &request.spec.boot;
         let values = Values::new(&request.slot, request.attempt.uuid, boot, &inside);
         let values = values.with_data(self.data.and_then(NodeData::dir));
+        let values = values.with_volumes(mount_paths(&request.spec));
         let argv = argv.iter().map(|text| values.fill(text)).collect::<Result<Vec<_>, _>>()?;
         let is_node = labels.get(labels::ROLE).is_some_and(|role| role == Role::Node.as_str());
         if argv.first().map_or(!is_node, String::is_empty) {

@@ -23,7 +23,7 @@ use super::{
 use crate::{
     plugin::{EffectContext, Leased},
     provider::{
-        common::template::{Values, check, port_names},
+        common::template::{Values, check, mount_paths, port_names},
         docker::{
             context::{Container, DockerContext, lease},
             data,
@@ -146,7 +146,7 @@ async fn prepare(
         provider.ports.reserve(&names, declared, request.attempt.uuid, &provider.options, here)?;
     let inside = ports.iter().map(|(name, pair)| (name.clone(), pair.inside)).collect();
     let values = Values::new(&request.slot, request.attempt.uuid, boot, &inside);
-    check(boot, &values.with_data(claim.data.dir()))?;
+    check(boot, &values.with_data(claim.data.dir()).with_volumes(mount_paths(&request.spec)))?;
     Ok((id, ports, claim))
 }
 

@@ -153,7 +153,10 @@ impl<'a> Preparation<'a> {
                     grants.env(&owner.slot, owner.attempt, fence, (&spec.boot, &owner.ports));
                 let dirs = serde_json::to_string(&self.program_dirs).ok();
                 agent_env.extend(dirs.map(|dirs| (program::DIRS_VAR, dirs)));
-                agent_env.extend(crate::agent_api::workload_env::settings_env(spec));
+                agent_env.extend(crate::agent_api::workload_env::settings_env(
+                    spec,
+                    &self.values.volumes,
+                ));
                 let agent_env: Vec<_> =
                     agent_env.iter().map(|(name, value)| (*name, value.as_str())).collect();
                 let (program, argv) = self.resolve(&spec.boot.command)?;

@@ -89,7 +89,10 @@ fn make(
     let names = template::port_names(boot)?;
     let unset = names.iter().map(|name| (name.clone(), 0)).collect();
     let values = Values::new(&ctx.slot, ctx.attempt.uuid, boot, &unset);
-    template::check(boot, &values.with_data(Some("")))?;
+    template::check(
+        boot,
+        &values.with_data(Some("")).with_volumes(template::mount_paths(&request.spec)),
+    )?;
     let ports = provider.ports.reserve(&names, &request.spec, &provider.env.state_dir)?;
     let mut owner = Owner {
         form: Owner::FORM,

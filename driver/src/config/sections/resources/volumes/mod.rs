@@ -1,0 +1,10 @@
+//! The `[volume.NAME]` tables and `boot.volumes`.
+//!
+//! `mounts` reads how each group uses volumes, `table` reads the volumes, and `users` checks that
+//! the two fit together.
+
+mod mounts;
+mod table;
+mod users;
+
+pub(super) use table::read;
