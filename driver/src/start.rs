@@ -7,21 +7,21 @@ use checkpoint::{
     local::{paths::StatePaths, this_machine},
     model::{owner::OwnerClaim, recovered::Recovered},
     sqlite::Journal,
-    store::{OpenError, Store},
+    store::{OpenError, ResourceStore, Store},
 };
 use executor::{
     dispatch::{Dispatcher, FenceReader, Settings},
-    plugin::{BuildError, Provider, ProviderEnv},
+    plugin::{BuildError, Provider, ProviderEnv, ResourceDirectory},
 };
 use reconciler_core::{
     id::{Fence, ProviderName},
-    observed::NodeRecord,
+    resource::ResourceRecord,
 };
 use tokio::sync::mpsc;
 
 use crate::{
     api::Listen,
-    backend::{ProviderGuards, Providers},
+    backend::{Holdings, ProviderGuards, Providers},
     config::ProviderDecl,
     controller::{
         Controller, Setup, capacity, plan::secrets, providers::ProviderInfo, state::Mode,
@@ -33,6 +33,7 @@ use crate::{
         event_loop::{DriveError, Ended, EventLoop},
         fact_queue::FactQueue,
         journal_writer::JournalWriter,
+        resources::{handlers::Handlers, runner::ResourceRunner},
     },
 };
 
@@ -106,14 +107,14 @@ impl Driver {
     }
 }
 
-/// Builds the providers of a run, each tied to the backend of its leases in `records`.
+/// Builds the providers of a run, each tied to the backend of its leases and resources.
 pub(crate) fn build_providers(
     options: &Options,
-    records: &[NodeRecord],
+    holdings: Holdings<'_>,
     may_write: bool,
 ) -> Result<(Providers, ProviderGuards), StartError> {
     let mut providers = build_unguarded(options)?;
-    let backends = ProviderGuards::guard(options, &mut providers, records, may_write);
+    let backends = ProviderGuards::guard(options, &mut providers, holdings, may_write);
     Ok((providers, backends))
 }
 
@@ -174,7 +175,9 @@ pub fn start(options: Options) -> Result<Driver, StartError> {
         machine: this_machine(),
     };
     let (journal, recovered) = Journal::open(options.paths.dir(), &claim, store_wake(&mailbox))?;
-    let (providers, guards) = build_providers(&options, &recovered.records, true)?;
+    let holdings =
+        Holdings { nodes: &recovered.records, resources: &journal.recovered_resources() };
+    let (providers, guards) = build_providers(&options, holdings, true)?;
     let fence = journal.fence_reader();
     let backends = Backends { store: Box::new(journal), recovered, fence, providers };
     Ok(assemble(options, backends, guards, (mailbox, inbox)))
@@ -205,21 +208,29 @@ fn assemble(
     guards: ProviderGuards,
     (mailbox, inbox): (mpsc::UnboundedSender<Message>, mpsc::UnboundedReceiver<Message>),
 ) -> Driver {
-    let Backends { store, recovered, fence, providers } = backends;
+    let Backends { mut store, recovered, fence, providers } = backends;
     secrets::expect(&recovered, &options.secrets);
+    let resources = store.resources().map(|store| store.recovered_resources()).unwrap_or_default();
+    let info = ProviderInfo::new(&options, &providers, guards);
+    let controller = controller(&options, (recovered, resources), info);
+    let directory = ResourceDirectory::default();
+    directory.replace(controller.cluster().resources().cloned());
+    let handlers = Handlers::new(&options, &providers, &directory);
+    let runner = ResourceRunner::new(handlers, Arc::clone(&fence));
     let cx = Context {
-        controller: controller(
-            &options,
-            recovered,
-            ProviderInfo::new(&options, &providers, guards),
-        ),
+        controller,
+        directory,
         dispatcher: dispatcher(&options, providers, fence, mailbox.clone()),
         journal: JournalWriter::new(store),
         facts: FactQueue::default(),
         mailbox,
         clock: Arc::clone(&options.clock),
     };
-    Driver { event_loop: EventLoop::new(&options, cx, inbox), paths: options.paths, listen: None }
+    Driver {
+        event_loop: EventLoop::new(&options, cx, runner, inbox),
+        paths: options.paths,
+        listen: None,
+    }
 }
 
 /// Builds a dispatcher that checks `fence` before each effect, and reports to `inbox`.
@@ -244,7 +255,11 @@ fn dispatcher(
     )
 }
 
-fn controller(options: &Options, recovered: Recovered, providers: ProviderInfo) -> Controller {
+fn controller(
+    options: &Options,
+    (recovered, resources): (Recovered, Vec<ResourceRecord>),
+    providers: ProviderInfo,
+) -> Controller {
     // A driver that waits for a confirmation gets a plan that was made before it started, under the
     // previous fence. A driver that reconciles at once makes plans under its own.
     let before = recovered.previous_owner.as_ref().map_or(Fence::default(), |owner| owner.fence);
@@ -253,7 +268,7 @@ fn controller(options: &Options, recovered: Recovered, providers: ProviderInfo) 
         StartMode::Waiting => (Mode::ObserveOnly, before),
     };
     let setup = Setup { run: options.run.clone(), uuid: options.uuid, providers, plan_fence, mode };
-    Controller::restore(setup, recovered, true, (options.clock)())
+    Controller::restore(setup, (recovered, resources), true, (options.clock)())
 }
 
 fn host() -> String {

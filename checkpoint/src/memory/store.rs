@@ -11,11 +11,16 @@ use std::{
 
 use reconciler_core::{
     checkpoint::Direction,
+    durable::Durable,
     effect::Intent,
     hold::Hold,
-    id::{Fence, GroupId, LogicalNodeId, OperationId, PassNumber, PlanHash, PlanSerial, StepId},
+    id::{
+        Fence, GroupId, LogicalNodeId, OperationId, PassNumber, PlanHash, PlanSerial, ResourceId,
+        StepId,
+    },
     observed::{NodeRecord, Rollout, Shared},
     ownership::{OperationLease, Ownership},
+    resource::ResourceRecord,
 };
 
 use super::ownership::{OwnershipTable, controller};
@@ -28,13 +33,18 @@ use crate::{
         recovered::{EVENTS_TAIL, Recovered},
         step::StepRow,
     },
-    store::{Commit, Committed, Store, StoreError, Ticket, rules::ownership, seal::seal},
+    store::{
+        Commit, Committed, ResourceStore, ResourceWrite, Store, StoreError, Ticket,
+        rules::ownership,
+        seal::{ResourceIntents, seal},
+    },
 };
 
 /// A [`Store`] that keeps everything in memory, for tests and the simulator.
 #[derive(Debug)]
 pub struct MemoryStore {
-    queue: VecDeque<(Ticket, Commit)>,
+    queue: VecDeque<(Ticket, Commit, Vec<ResourceWrite>)>,
+    intents: ResourceIntents,
     last: Ticket,
     fence: Fence,
     present: Fence,
@@ -51,6 +61,7 @@ pub(crate) struct State {
     pub(crate) records: BTreeMap<LogicalNodeId, Shared<NodeRecord>>,
     pub(crate) holds: BTreeMap<GroupId, Hold>,
     pub(crate) rollouts: BTreeMap<GroupId, Rollout>,
+    pub(crate) resources: BTreeMap<ResourceId, Arc<ResourceRecord>>,
     pub(crate) leases: BTreeMap<OperationId, OperationLease>,
     pub(crate) ownership: OwnershipTable,
     pub(crate) events: Vec<Arc<EventRow>>,
@@ -70,8 +81,8 @@ impl MemoryStore {
     }
 
     fn with(fence: Fence, state: State) -> Self {
-        let (queue, last) = (VecDeque::new(), Ticket(0));
-        Self { queue, last, fence, present: fence, failed: None, state }
+        let (queue, intents, last) = (VecDeque::new(), ResourceIntents::default(), Ticket(0));
+        Self { queue, intents, last, fence, present: fence, failed: None, state }
     }
 
     /// The fence under which this store writes.
@@ -152,7 +163,11 @@ impl MemoryStore {
         self.state.recovered(self.fence)
     }
 
-    fn complete(&mut self, commit: Commit) -> Result<Vec<Intent>, StoreError> {
+    fn complete(
+        &mut self,
+        commit: Commit,
+        writes: &[ResourceWrite],
+    ) -> Result<Vec<Intent>, StoreError> {
         if let Some(error) = &self.failed {
             return Err(error.clone());
         }
@@ -164,6 +179,12 @@ impl MemoryStore {
         }
         let mut next = self.state.clone();
         next.apply(&commit, mine)?;
+        for write in writes {
+            match write.record() {
+                Some(record) => next.resources.insert(record.id.clone(), Arc::clone(record)),
+                None => next.resources.remove(write.id()),
+            };
+        }
         self.state = next;
         Ok(commit.intents)
     }
@@ -171,9 +192,7 @@ impl MemoryStore {
 
 impl Store for MemoryStore {
     fn submit(&mut self, commit: Commit) -> Ticket {
-        self.last = Ticket(self.last.0.saturating_add(1));
-        self.queue.push_back((self.last, commit));
-        self.last
+        self.submit_with(commit, Vec::new())
     }
 
     fn is_used(&self, hash: &PlanHash) -> bool {
@@ -181,8 +200,31 @@ impl Store for MemoryStore {
     }
 
     fn poll(&mut self) -> Option<Committed> {
-        let (ticket, commit) = self.queue.pop_front()?;
-        Some(Committed { ticket, result: self.complete(commit).map(seal) })
+        let (ticket, commit, writes) = self.queue.pop_front()?;
+        let committed = Committed { ticket, result: self.complete(commit, &writes).map(seal) };
+        self.intents.settle(&committed);
+        Some(committed)
+    }
+
+    fn resources(&mut self) -> Option<&mut dyn ResourceStore> {
+        Some(self)
+    }
+}
+
+impl ResourceStore for MemoryStore {
+    fn recovered_resources(&self) -> Vec<ResourceRecord> {
+        self.state.resources.values().map(|record| ResourceRecord::clone(record)).collect()
+    }
+
+    fn submit_with(&mut self, commit: Commit, writes: Vec<ResourceWrite>) -> Ticket {
+        self.last = Ticket(self.last.0.saturating_add(1));
+        self.intents.submit(self.last, &writes);
+        self.queue.push_back((self.last, commit, writes));
+        self.last
+    }
+
+    fn take_durable(&mut self) -> Vec<Durable<Arc<ResourceRecord>>> {
+        self.intents.take()
     }
 }
 

@@ -13,7 +13,11 @@ use std::{
     thread::JoinHandle,
 };
 
-use reconciler_core::id::{Fence, PlanHash};
+use reconciler_core::{
+    durable::Durable,
+    id::{Fence, PlanHash},
+    resource::ResourceRecord,
+};
 use rusqlite::{Connection, TransactionBehavior, config::DbConfig};
 
 use super::{
@@ -22,7 +26,7 @@ use super::{
     open,
     open::Sidecars,
     open_read_only,
-    rows::{operation_lease, operation_lease::Holder, owner, ownership, recovered},
+    rows::{operation_lease, operation_lease::Holder, owner, ownership, recovered, resource},
     schema,
     schema::SchemaError,
     write::{
@@ -37,7 +41,10 @@ use crate::{
         owner::{OwnerClaim, OwnerRecord},
         recovered::Recovered,
     },
-    store::{Commit, Committed, OpenError, Store, StoreError, StoreStats, Ticket},
+    store::{
+        Commit, Committed, OpenError, ResourceStore, ResourceWrite, Store, StoreError, StoreStats,
+        Ticket, seal::ResourceIntents,
+    },
 };
 
 /// The capacity of the writer's queue, beyond which `submit` blocks. A driver never has this many
@@ -63,6 +70,9 @@ pub struct Journal {
     unflushed: bool,
     answers: Receiver<Committed>,
     outstanding: VecDeque<Ticket>,
+    /// The resource records at the time of opening.
+    resources: Vec<ResourceRecord>,
+    intents: ResourceIntents,
     last: Ticket,
     fence: Fence,
     shared: Arc<Shared>,
@@ -143,6 +153,8 @@ impl Journal {
             unflushed: false,
             answers,
             outstanding: VecDeque::new(),
+            resources: taken.resources,
+            intents: ResourceIntents::default(),
             last: Ticket(0),
             fence: recovered.fence,
             shared,
@@ -175,20 +187,39 @@ impl Journal {
     pub fn wait(&mut self) -> Option<Committed> {
         self.flush();
         let ticket = self.outstanding.pop_front()?;
-        match self.answers.recv() {
-            Ok(answer) => Some(answer),
-            Err(RecvError) => Some(Committed { ticket, result: Err(StoreError::WriterGone) }),
-        }
+        let gone = |RecvError| Committed { ticket, result: Err(StoreError::WriterGone) };
+        let answer = self.answers.recv().unwrap_or_else(gone);
+        self.intents.settle(&answer);
+        Some(answer)
+    }
+}
+
+impl ResourceStore for Journal {
+    fn recovered_resources(&self) -> Vec<ResourceRecord> {
+        self.resources.clone()
+    }
+
+    fn submit_with(&mut self, commit: Commit, writes: Vec<ResourceWrite>) -> Ticket {
+        self.last = Ticket(self.last.0.saturating_add(1));
+        self.outstanding.push_back(self.last);
+        self.intents.submit(self.last, &writes);
+        self.send(Request::Apply(Box::new((self.last, commit, writes))));
+        self.unflushed = true;
+        self.last
+    }
+
+    fn take_durable(&mut self) -> Vec<Durable<Arc<ResourceRecord>>> {
+        self.intents.take()
     }
 }
 
 impl Store for Journal {
     fn submit(&mut self, commit: Commit) -> Ticket {
-        self.last = Ticket(self.last.0.saturating_add(1));
-        self.outstanding.push_back(self.last);
-        self.send(Request::Apply(Box::new((self.last, commit))));
-        self.unflushed = true;
-        self.last
+        self.submit_with(commit, Vec::new())
+    }
+
+    fn resources(&mut self) -> Option<&mut dyn ResourceStore> {
+        Some(self)
     }
 
     fn flush(&mut self) {
@@ -220,6 +251,7 @@ impl Store for Journal {
             }
         };
         self.outstanding.pop_front();
+        self.intents.settle(&answer);
         Some(answer)
     }
 }
@@ -255,6 +287,7 @@ pub(crate) fn lock(paths: &StatePaths) -> Result<RunLock, OpenError> {
 struct Taken {
     /// The journal's state, with the new owner's fence.
     recovered: Recovered,
+    resources: Vec<ResourceRecord>,
     /// The confirmed plans.
     used: Vec<PlanHash>,
     event_dedup: EventDedup,
@@ -291,8 +324,9 @@ fn take(conn: &mut Connection, paths: &StatePaths, claim: &OwnerClaim) -> Result
         }
         recovered.unreadable.extend(ownership::clear(&tx, &recovered.records)?);
         ownership::fill(&tx, &recovered.records, &holder.controller, fence)?;
+        let resources = resource::all(&tx)?;
         tx.commit()?;
-        Ok(Ok(Taken { recovered, used, event_dedup, holder }))
+        Ok(Ok(Taken { recovered, resources, used, event_dedup, holder }))
     };
     claim_it().map_err(sql)?.map_err(|held| {
         let dir = paths.dir().to_owned();

@@ -5,13 +5,14 @@ use std::path::Path;
 use reconciler_core::{
     id::{OperationId, PlanHash},
     redact::Redacted,
+    resource::ResourceRecord,
 };
 use rusqlite::{Connection, Params, Row};
 
 use super::{
     open::Sidecars,
     open_read_only::open_reading,
-    rows::{operation_lease, ownership, recovered},
+    rows::{operation_lease, ownership, recovered, resource},
     scan_operations, schema,
 };
 use crate::{
@@ -67,6 +68,22 @@ impl Reader {
     /// result.
     pub fn recovered(&mut self) -> Result<Recovered, OpenError> {
         let mut read = || recovered::scan(&*self.conn.transaction()?);
+        read().map_err(|error| self.to_error(error))
+    }
+
+    /// Like [`recovered`](Self::recovered), with the records of volumes, networks and services from
+    /// the same snapshot.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the file is damaged or cannot be read.
+    pub fn recovered_with_resources(
+        &mut self,
+    ) -> Result<(Recovered, Vec<ResourceRecord>), OpenError> {
+        let mut read = || {
+            let tx = self.conn.transaction()?;
+            Ok((recovered::scan(&tx)?, resource::all(&tx)?))
+        };
         read().map_err(|error| self.to_error(error))
     }
 

@@ -2,7 +2,7 @@
 
 use reconciler_core::{durable::Durable, effect::Intent, id::PlanHash};
 
-use super::{commit::Commit, error::StoreError};
+use super::{commit::Commit, error::StoreError, resources::ResourceStore};
 
 /// Durable storage for commits.
 ///
@@ -29,6 +29,12 @@ pub trait Store: Send {
     /// Counters since the store was opened. The default is all zeros.
     fn stats(&self) -> StoreStats {
         StoreStats::default()
+    }
+
+    /// The store's support for volumes, networks and services. With the default, `None`, a driver
+    /// reports each of them as failed.
+    fn resources(&mut self) -> Option<&mut dyn ResourceStore> {
+        None
     }
 }
 

@@ -4,6 +4,7 @@ mod backend;
 mod commit;
 mod error;
 mod open_error;
+mod resources;
 pub(crate) mod rules;
 pub(crate) mod seal;
 
@@ -11,6 +12,7 @@ pub use backend::{Committed, Store, StoreStats, Ticket};
 pub use commit::Commit;
 pub use error::{Shortfall, StoreError};
 pub use open_error::OpenError;
+pub use resources::{ResourceStore, ResourceWrite};
 
 #[doc(hidden)]
 pub use crate::compat::store::*;

@@ -3,6 +3,7 @@
 use reconciler_core::{
     id::{AttemptId, LogicalNodeId},
     observed::LeaseFacts,
+    resource::ResourceRecord,
 };
 
 use super::record::{Identity, Record};
@@ -36,6 +37,8 @@ pub(super) struct Binding {
     /// True if a lease may have been made or adopted since `held` was set.
     pub(super) gained: bool,
     held: Vec<Held>,
+    /// The ids of the volumes and networks that the backend may have.
+    resources: Vec<String>,
     /// The distinct backends that are stored with the leases.
     stamps: Vec<Identity>,
     /// True if an attempt has no backend stored with it. The record then applies to it.
@@ -53,6 +56,7 @@ impl Binding {
             has_leases: None,
             gained: false,
             held: Vec::new(),
+            resources: Vec::new(),
             stamps: Vec::new(),
             unstamped: false,
             generation: 0,
@@ -63,11 +67,23 @@ impl Binding {
         &self.held
     }
 
-    pub(super) fn set_held(&mut self, held: Vec<Held>) {
+    /// True if the backend may have a lease, a volume or a network.
+    pub(super) const fn is_in_use(&self) -> bool {
+        !self.held.is_empty() || !self.resources.is_empty()
+    }
+
+    /// The leases and resources, for a message.
+    pub(super) fn holdings(&self) -> String {
+        holdings(self.held.len(), self.resources.iter().cloned())
+    }
+
+    pub(super) fn set_held(&mut self, held: Vec<Held>, resources: &[&ResourceRecord]) {
         (self.gained, self.unstamped) = (false, false);
         self.stamps.clear();
-        for one in &held {
-            match one.lease.as_ref().and_then(Identity::of_lease) {
+        self.resources = resources.iter().map(|record| record.id.to_string()).collect();
+        let leases = held.iter().map(|one| one.lease.as_ref().map(|lease| &lease.handle));
+        for handle in leases.chain(resources.iter().map(|record| Some(&record.handle))) {
+            match handle.and_then(Identity::of_handle) {
                 Some((backend, generation)) => {
                     self.generation = self.generation.max(generation);
                     if !self.stamps.contains(&backend) {
@@ -157,5 +173,21 @@ impl Binding {
         }
         let last = self.record.as_ref().map_or(0, |record| record.generation).max(self.generation);
         Record { generation: last + 1, backend: self.current.clone(), confirmed }
+    }
+}
+
+/// Lists a number of leases and some resources, as in "2 leases and volume.data".
+pub(super) fn holdings(leases: usize, resources: impl Iterator<Item = String>) -> String {
+    let leases = match leases {
+        0 => None,
+        1 => Some("1 lease".to_owned()),
+        count => Some(format!("{count} leases")),
+    };
+    let all: Vec<String> = leases.into_iter().chain(resources).collect();
+    match all.as_slice() {
+        // The first lease is being created.
+        [] => "1 lease".to_owned(),
+        [one] => one.clone(),
+        [others @ .., last] => format!("{} and {last}", others.join(", ")),
     }
 }

@@ -2,12 +2,12 @@
 
 use std::time::Instant;
 
-use reconciler_core::{id::ProviderName, observed::NodeRecord, redact::Redacted};
+use reconciler_core::{id::ProviderName, redact::Redacted};
 use serde::Serialize;
 
 use super::{
-    guard::{Guard, force_hint, leases},
-    set::{Providers, guard_of},
+    guard::{Guard, force_hint},
+    set::{Holdings, Providers, guard_of},
 };
 use crate::{
     options::Options,
@@ -40,11 +40,11 @@ async fn count_leases(guard: &Guard, options: &Options) -> Result<usize, Redacte
     Ok(count)
 }
 
-/// Records that `provider` now points to the backend of its leases in `records`.
+/// Records that `provider` now points to the backend of its leases and resources.
 pub(crate) async fn confirm_provider(
     options: &Options,
     mut providers: Providers,
-    records: &[NodeRecord],
+    holdings: Holdings<'_>,
     provider: &ProviderName,
     force: bool,
 ) -> Result<ConfirmedBackend, Refusal> {
@@ -54,14 +54,14 @@ pub(crate) async fn confirm_provider(
         let message = format!("there is no provider `{provider}`");
         return Err(Refusal { hint, ..refuse(RefusalKind::Invalid, message) });
     };
-    let guard = guard_of(options, found, records, true);
+    let guard = guard_of(options, found, holdings, true);
     let count = count_leases(&guard, options).await.map_err(|why| {
         let why = options.secrets.cleaned(why.as_str());
         refuse(RefusalKind::Unavailable, format!("cannot reach provider `{provider}`: {why}"))
     })?;
     let (changed, backend) = (guard.check().is_err(), guard.binding().current.to_string());
     if changed && count == 0 && !force {
-        let leases = leases(guard.binding().held().len());
+        let leases = guard.binding().holdings();
         let message = format!(
             "provider `{provider}` has {leases}, and {backend} has none of them, so it looks like \
              another backend"

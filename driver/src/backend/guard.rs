@@ -13,8 +13,9 @@ use executor::plugin::Provider;
 use reconciler_core::{
     effect::{Inspection, Listing},
     id::{ProviderName, Uuid},
-    observed::LeaseFacts,
+    observed::{LeaseFacts, ProviderMetadata},
     redact::Redacted,
+    resource::ResourceRecord,
 };
 
 use super::{
@@ -45,7 +46,7 @@ impl Guard {
         (name, provider): (ProviderName, Arc<dyn Provider>),
         run: Uuid,
         file: PathBuf,
-        held: Vec<Held>,
+        (held, resources): (Vec<Held>, &[&ResourceRecord]),
         may_write: bool,
     ) -> Self {
         let mut binding = Binding::new(Identity::declared(provider.as_ref()), Record::read(&file));
@@ -53,7 +54,7 @@ impl Guard {
             let mut leases = held.iter().filter_map(|one| one.lease.as_ref());
             binding.has_leases = Some(leases.all(|lease| provider.recognizes(lease)));
         }
-        binding.set_held(held);
+        binding.set_held(held, resources);
         let (binding, last_query) = (Mutex::new(binding), tokio::sync::Mutex::default());
         Self { name, provider, run, file, may_write, binding, last_query }
     }
@@ -194,8 +195,13 @@ impl Guard {
 
     /// Checks that `lease` was made on the present backend, if it says where.
     pub(super) fn check_lease(&self, lease: Option<&LeaseFacts>) -> Result<(), Redacted> {
+        self.check_handle(lease.map(|lease| &lease.handle))
+    }
+
+    /// Checks that the lease or resource with `handle` was made on the present backend.
+    pub(super) fn check_handle(&self, handle: Option<&ProviderMetadata>) -> Result<(), Redacted> {
         self.check().map_err(|mismatch| self.reason(&mismatch))?;
-        let home = lease.and_then(Identity::of_lease).map(|(home, _)| home);
+        let home = handle.and_then(Identity::of_handle).map(|(home, _)| home);
         let foreign = home.filter(|home| !self.binding().accepts(home));
         foreign.map_or(Ok(()), |home| Err(self.reason(&Mismatch::Moved(home))))
     }
@@ -203,7 +209,7 @@ impl Guard {
     /// The refusal for `mismatch`. There is none while the backend is only unverified.
     pub(super) fn refusal(&self, mismatch: &Mismatch) -> Option<Refusal> {
         let (name, binding) = (&self.name, self.binding());
-        let (current, leases) = (&binding.current, leases(binding.held().len()));
+        let (current, leases) = (&binding.current, binding.holdings());
         let (message, hint) = match mismatch {
             Mismatch::Unverified => return None,
             Mismatch::Moved(home) => (
@@ -252,9 +258,4 @@ pub(super) fn one_line(refusal: &Refusal) -> String {
     } else {
         format!("{message}; {hint}")
     }
-}
-
-/// "1 lease" or "N leases".
-pub(super) fn leases(count: usize) -> String {
-    if count > 1 { format!("{count} leases") } else { "1 lease".to_owned() }
 }

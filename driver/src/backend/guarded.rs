@@ -128,7 +128,7 @@ const fn paused(message: Redacted) -> EffectFailure {
     EffectFailure { certainty: Certainty::Definite, class, message }
 }
 
-const fn unknown_outcome(message: Redacted) -> EffectFailure {
+pub(super) const fn unknown_outcome(message: Redacted) -> EffectFailure {
     EffectFailure { certainty: Certainty::Ambiguous, class: FailureClass::Unavailable, message }
 }
 
@@ -333,7 +333,7 @@ impl Provider for Guarded {
     }
 
     fn resource_handler(&self, kind: ResourceKind) -> Option<&dyn ResourceHandler> {
-        self.0.provider.resource_handler(kind)
+        self.0.provider.resource_handler(kind).and(Some(self))
     }
 
     fn set_resources(&self, resources: ResourceDirectory) {

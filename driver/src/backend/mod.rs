@@ -1,4 +1,4 @@
-//! Ties each provider to the backend on which its leases were made.
+//! Ties each provider to the backend on which its leases, volumes and networks were made.
 //!
 //! A provider can be pointed elsewhere by its options, by `DOCKER_HOST` or by its credentials. The
 //! other backend then responds "not found" for nodes that still run. Trusting that would leak those
@@ -9,8 +9,9 @@ mod confirm;
 mod guard;
 mod guarded;
 mod record;
+mod resources;
 mod set;
 
 pub use confirm::ConfirmedBackend;
 pub(crate) use confirm::confirm_provider;
-pub(crate) use set::{ProviderGuards, Providers, check_declared};
+pub(crate) use set::{Holdings, ProviderGuards, Providers, check_declared};

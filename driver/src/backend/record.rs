@@ -54,12 +54,12 @@ impl Identity {
             }
     }
 
-    /// The backend and provider generation that are stored with `lease`. Release 0.1 stored none.
-    pub(super) fn of_lease(lease: &LeaseFacts) -> Option<(Self, u64)> {
-        let mut parts = lease.handle.get(BACKEND_FACT)?.splitn(3, ' ');
+    /// The backend and provider generation that are stored in `handle`. Release 0.1 stored none.
+    pub(super) fn of_handle(handle: &ProviderMetadata) -> Option<(Self, u64)> {
+        let mut parts = handle.get(BACKEND_FACT)?.splitn(3, ' ');
         let (kind, address) = (parts.next()?.to_owned(), parts.next()?.to_owned());
         let (id, description) = (parts.next().map(str::to_owned), of_kind(&kind));
-        let generation = lease.handle.get(GENERATION_FACT)?.parse().ok()?;
+        let generation = handle.get(GENERATION_FACT)?.parse().ok()?;
         Some((Self { kind, address, id, description }, generation))
     }
 }
@@ -99,24 +99,33 @@ impl Record {
 
     /// Stores this backend and generation in `lease`.
     pub(super) fn stamp(&self, lease: &mut LeaseFacts) {
+        lease.handle = self.stamped(&lease.handle);
+    }
+
+    /// `handle` with this backend and generation.
+    pub(super) fn stamped(&self, handle: &ProviderMetadata) -> ProviderMetadata {
         let Identity { kind, address, id, .. } = &self.backend;
         let id = id.as_ref().map(|id| format!(" {id}")).unwrap_or_default();
         let ours = [
             (BACKEND_FACT.to_owned(), format!("{kind} {address}{id}")),
             (GENERATION_FACT.to_owned(), self.generation.to_string()),
         ];
-        lease.handle = ProviderMetadata::new(provider_facts(lease).chain(ours).collect());
+        ProviderMetadata::new(provider_facts(handle).chain(ours).collect())
     }
 }
 
 /// `lease` exactly as its provider gave it.
 pub(super) fn unstamped(lease: &LeaseFacts) -> LeaseFacts {
-    let handle = ProviderMetadata::new(provider_facts(lease).collect());
-    LeaseFacts { id: lease.id.clone(), fence: lease.fence, handle }
+    LeaseFacts { id: lease.id.clone(), fence: lease.fence, handle: without_stamp(&lease.handle) }
 }
 
-fn provider_facts(lease: &LeaseFacts) -> impl Iterator<Item = (String, String)> {
-    let facts = lease.handle.iter();
+/// `handle` exactly as its provider gave it.
+pub(super) fn without_stamp(handle: &ProviderMetadata) -> ProviderMetadata {
+    ProviderMetadata::new(provider_facts(handle).collect())
+}
+
+fn provider_facts(handle: &ProviderMetadata) -> impl Iterator<Item = (String, String)> {
+    let facts = handle.iter();
     let facts = facts.filter(|(name, _)| ![BACKEND_FACT, GENERATION_FACT].contains(name));
     facts.map(|(name, fact)| (name.to_owned(), fact.to_owned()))
 }

@@ -14,11 +14,12 @@ use futures_util::future::join_all;
 use reconciler_core::{
     id::ProviderName,
     observed::{ClusterState, NodeRecord},
+    resource::{ResourceRecord, ResourceState},
 };
 
 use super::{
-    binding::Held,
-    guard::{Guard, leases, one_line},
+    binding::{Held, holdings},
+    guard::{Guard, one_line},
     guarded::Guarded,
 };
 use crate::{
@@ -28,6 +29,13 @@ use crate::{
 
 /// A request waits this long at most for the backends to identify themselves.
 const REFRESH_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The journaled records of everything that a run's providers may hold.
+#[derive(Clone, Copy)]
+pub(crate) struct Holdings<'a> {
+    pub(crate) nodes: &'a [NodeRecord],
+    pub(crate) resources: &'a [ResourceRecord],
+}
 
 /// The backends of a run's providers.
 #[derive(Clone, Default)]
@@ -45,7 +53,7 @@ impl ProviderGuards {
     pub(crate) fn guard(
         options: &Options,
         providers: &mut BTreeMap<ProviderName, Arc<dyn Provider>>,
-        records: &[NodeRecord],
+        records: Holdings<'_>,
         may_write: bool,
     ) -> Self {
         let mut backends = Self::default();
@@ -69,7 +77,8 @@ impl ProviderGuards {
     pub(crate) fn sync(&self, provider: &ProviderName, cluster: &ClusterState) {
         if let Some(guard) = self.guards.get(provider) {
             let records = cluster.groups().flat_map(|(_, group)| group.records());
-            guard.binding().set_held(held(provider, records.map(AsRef::as_ref)));
+            let resources = resources_at(provider, cluster.resources().map(AsRef::as_ref));
+            guard.binding().set_held(held(provider, records.map(AsRef::as_ref)), &resources);
         }
     }
 
@@ -141,7 +150,7 @@ impl ProviderGuards {
     }
 
     fn in_use(&self) -> impl Iterator<Item = &Arc<Guard>> {
-        self.guards.values().filter(|guard| !guard.binding().held().is_empty())
+        self.guards.values().filter(|guard| guard.binding().is_in_use())
     }
 
     /// The provider generation and backend id, for the plan hash. Empty for a first generation
@@ -160,12 +169,26 @@ impl ProviderGuards {
 pub(super) fn guard_of(
     options: &Options,
     provider: (ProviderName, Arc<dyn Provider>),
-    records: &[NodeRecord],
+    records: Holdings<'_>,
     may_write: bool,
 ) -> Guard {
     let file = options.paths.dir().join("backends").join(format!("{}.json", provider.0));
-    let held = held(&provider.0, records.iter());
-    Guard::new(provider, options.uuid, file, held, may_write)
+    let held = held(&provider.0, records.nodes.iter());
+    let resources = resources_at(&provider.0, records.resources.iter());
+    Guard::new(provider, options.uuid, file, (held, &resources), may_write)
+}
+
+/// The provider of a resource that was created, or may have been.
+fn holder(record: &ResourceRecord) -> Option<&ProviderName> {
+    let may_exist = record.state != ResourceState::Absent || record.pending.is_some();
+    record.spec.provider().filter(|_| may_exist)
+}
+
+fn resources_at<'a>(
+    provider: &ProviderName,
+    records: impl Iterator<Item = &'a ResourceRecord>,
+) -> Vec<&'a ResourceRecord> {
+    records.filter(|record| holder(record) == Some(provider)).collect()
 }
 
 fn held<'a>(provider: &ProviderName, records: impl Iterator<Item = &'a NodeRecord>) -> Vec<Held> {
@@ -179,16 +202,24 @@ fn held<'a>(provider: &ProviderName, records: impl Iterator<Item = &'a NodeRecor
     owning.map(held).collect()
 }
 
-/// Refuses a file in which a provider with leases was removed or renamed.
-pub(crate) fn check_declared(options: &Options, records: &[NodeRecord]) -> Result<(), Refusal> {
-    let owning = records.iter().flat_map(NodeRecord::attempts).filter(|one| one.may_own());
-    let mut providers = owning.map(|one| &one.spec.provider);
+/// Refuses a file in which a provider with leases or resources was removed or renamed.
+pub(crate) fn check_declared(options: &Options, records: Holdings<'_>) -> Result<(), Refusal> {
+    let owning = records.nodes.iter().flat_map(NodeRecord::attempts).filter(|one| one.may_own());
+    let mut providers =
+        owning.map(|one| &one.spec.provider).chain(records.resources.iter().filter_map(holder));
     let Some(name) = providers.find(|name| !options.providers.contains_key(*name)) else {
         return Ok(());
     };
-    let leases = leases(held(name, records.iter()).len());
-    let message = format!("provider `{name}` is not declared, but it still has {leases}");
-    let hint = Some(format!("keep [provider.{name}] in the file until its nodes are gone"));
+    let resources = resources_at(name, records.resources.iter());
+    let until = match resources.iter().find(|record| record.holds_data()) {
+        Some(volume) => format!("you have run `levelhead volume delete {}`", volume.id.name),
+        None if resources.is_empty() => "its nodes are gone".to_owned(),
+        None => "they are removed".to_owned(),
+    };
+    let ids = resources.iter().map(|record| record.id.to_string());
+    let holdings = holdings(held(name, records.nodes.iter()).len(), ids);
+    let message = format!("provider `{name}` is not declared, but it still has {holdings}");
+    let hint = Some(format!("keep [provider.{name}] in the file until {until}"));
     Err(Refusal { hint, ..refuse(RefusalKind::Forbidden, message) })
 }
 

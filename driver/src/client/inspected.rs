@@ -38,7 +38,7 @@ impl Offline {
             provider.is_cheap_to_inspect().then(|| (name.clone(), provider))
         });
         let mut providers = providers.collect();
-        ProviderGuards::guard(options, &mut providers, self.records(), false);
+        ProviderGuards::guard(options, &mut providers, self.holdings(), false);
         let mut state = self.controller(options, &providers, ProviderGuards::default(), false);
         let mut warnings = BTreeMap::new();
         for (name, provider) in &providers {

@@ -12,6 +12,7 @@ use reconciler_core::{
     fixture::Catalogue,
     id::{OperationId, PlanHash, RunName, Uuid},
     observed::NodeRecord,
+    resource::ResourceRecord,
     time::Timestamp,
 };
 
@@ -20,7 +21,7 @@ use super::{
     offline_operations::{listed, operation_view, unread_view},
 };
 use crate::{
-    backend::{ProviderGuards, Providers, check_declared},
+    backend::{Holdings, ProviderGuards, Providers, check_declared},
     controller::{
         Controller, Setup,
         plan::{recent_plans, secrets},
@@ -54,6 +55,7 @@ pub enum OfflineError {
 /// A run as recorded in its journal.
 pub struct Offline {
     recovered: Recovered,
+    resources: Vec<ResourceRecord>,
 }
 
 impl Offline {
@@ -62,11 +64,12 @@ impl Offline {
     /// # Errors
     /// Fails if the journal exists and cannot be read.
     pub fn open(paths: &StatePaths) -> Result<Self, OfflineError> {
-        match Reader::open(paths.dir()) {
-            Ok(mut reader) => Ok(Self { recovered: reader.recovered()? }),
-            Err(OpenError::Missing { .. }) => Ok(Self { recovered: Recovered::default() }),
-            Err(error) => Err(error.into()),
-        }
+        let (recovered, resources) = match Reader::open(paths.dir()) {
+            Ok(mut reader) => reader.recovered_with_resources()?,
+            Err(OpenError::Missing { .. }) => (Recovered::default(), Vec::new()),
+            Err(error) => return Err(error.into()),
+        };
+        Ok(Self { recovered, resources })
     }
 
     /// True if a driver holds the run lock.
@@ -183,6 +186,10 @@ impl Offline {
         &self.recovered.records
     }
 
+    pub(crate) fn holdings(&self) -> Holdings<'_> {
+        Holdings { nodes: &self.recovered.records, resources: &self.resources }
+    }
+
     /// Registers the secrets that this run's nodes may have received, so that `secrets` can redact
     /// their output, or withhold it if a secret cannot be read.
     pub fn expect_secrets(&self, secrets: &Secrets) {
@@ -269,8 +276,8 @@ impl Offline {
         options: &Options,
         take_over: bool,
     ) -> Result<(Providers, Controller), OfflineError> {
-        check_declared(options, self.records())?;
-        let (providers, backends) = build_providers(options, self.records(), false)?;
+        check_declared(options, self.holdings())?;
+        let (providers, backends) = build_providers(options, self.holdings(), false)?;
         let state = self.controller(options, &providers, backends, take_over);
         state.providers().backends().check(state.cluster())?;
         Ok((providers, state))
@@ -303,7 +310,7 @@ impl Offline {
     }
 
     fn state(&self, setup: Setup, take_over: bool, now: Timestamp) -> Controller {
-        Controller::restore(setup, self.recovered.clone(), take_over, now)
+        Controller::restore(setup, (self.recovered.clone(), self.resources.clone()), take_over, now)
     }
 }
 

@@ -20,9 +20,9 @@ impl Offline {
     /// # Errors
     /// Refuses with [`RefusalKind::Forbidden`](crate::view::RefusalKind::Forbidden) and a hint.
     pub async fn check_backends(&self, options: &Options) -> Result<(), Refusal> {
-        check_declared(options, self.records())?;
+        check_declared(options, self.holdings())?;
         // A provider that cannot be built is reported when it is used.
-        let Ok((_, mut backends)) = build_providers(options, self.records(), false) else {
+        let Ok((_, mut backends)) = build_providers(options, self.holdings(), false) else {
             return Ok(());
         };
         if Self::is_driven(&options.paths).unwrap_or(false) {
@@ -48,6 +48,6 @@ impl Offline {
     ) -> Result<ConfirmedBackend, OfflineError> {
         self.expect_secrets(&options.secrets);
         let providers = build_unguarded(options)?;
-        Ok(confirm_provider(options, providers, self.records(), provider, force).await?)
+        Ok(confirm_provider(options, providers, self.holdings(), provider, force).await?)
     }
 }

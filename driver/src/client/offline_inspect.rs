@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use executor::plugin::Provider;
+use executor::plugin::{Provider, ResourceDirectory};
 use futures_util::{StreamExt as _, future::join_all, stream, stream::select_all};
 use reconciler_core::{
     effect::Listing,
@@ -13,6 +13,7 @@ use reconciler_core::{
     id::{AttemptId, LogicalNodeId, ProviderName},
     limits,
     observed::NodeRecord,
+    resource::ResourceFact,
     time::Millis,
 };
 
@@ -20,15 +21,18 @@ use crate::{
     backend::Providers,
     controller::Controller,
     options::Options,
-    runtime::inventory::{FIRST_ROUND_TIMEOUT, collect::unconfirmed_workloads},
+    runtime::{
+        inventory::{FIRST_ROUND_TIMEOUT, collect::unconfirmed_workloads},
+        resources::{handlers::Handlers, runner::needs_inspections},
+    },
     util::clock::millis,
 };
 
 /// The maximum number of concurrent inspections per provider. Each may start a process.
 const INSPECTIONS_MAX: usize = 8;
 
-/// Lists every provider, then inspects the attempts that the listings leave open and those that
-/// `more` names.
+/// Lists every provider, then inspects the resources, the attempts that the listings leave open,
+/// and those that `more` names.
 pub(crate) async fn observe(
     state: &mut Controller,
     options: &Options,
@@ -36,6 +40,7 @@ pub(crate) async fn observe(
     more: impl FnOnce(&Controller) -> Vec<(LogicalNodeId, AttemptId)>,
 ) {
     let (mut open, _) = list(state, options, providers).await;
+    inspect_resources(state, options, providers).await;
     // A driver inspects these before it acts. Otherwise the plan could differ from its steps.
     open.extend(state.cluster().missing());
     open.extend(more(state));
@@ -56,6 +61,18 @@ pub(crate) async fn observe(
         }
     };
     let _the_rest_stays_unknown = tokio::time::timeout(FIRST_ROUND_TIMEOUT, folding).await;
+}
+
+async fn inspect_resources(state: &mut Controller, options: &Options, providers: &Providers) {
+    let directory = ResourceDirectory::default();
+    directory.replace(state.cluster().resources().cloned());
+    let (handlers, fence) = (Handlers::new(options, providers, &directory), state.fence());
+    let records: Vec<_> =
+        state.cluster().resources().filter(|it| needs_inspections(it)).cloned().collect();
+    let inspections = join_all(records.iter().map(|record| handlers.inspect(record, fence))).await;
+    for (record, inspection) in records.iter().zip(inspections) {
+        state.fold_resource(&record.id, ResourceFact::Inspected(inspection), (options.clock)());
+    }
 }
 
 /// Folds a listing of each provider. Returns the attempts that they leave open, and the slots that

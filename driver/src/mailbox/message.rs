@@ -1,7 +1,10 @@
 //! The messages that the event loop receives.
 
 use executor::{dispatch::Report, plugin::Warning};
-use reconciler_core::id::{LogicalNodeId, PlanHash, ProviderName};
+use reconciler_core::{
+    id::{LogicalNodeId, PlanHash, ProviderName, ResourceId},
+    resource::ResourceFact,
+};
 use tokio::sync::oneshot;
 
 use super::agent::AgentEvent;
@@ -30,6 +33,10 @@ pub(crate) enum Message {
     /// The dispatcher has a result or an observation.
     Report(Report),
     Agent(AgentEvent),
+    /// A call for a volume, network or service has a result.
+    Resource(ResourceId, ResourceFact),
+    /// A resource may be gone.
+    ResourceSuspect(ResourceId),
     /// The journal has the result of a commit.
     Committed,
     /// The config file may have changed.

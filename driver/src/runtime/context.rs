@@ -1,8 +1,13 @@
 //! The services that the components of the event loop share.
 
-use checkpoint::store::{Commit, Ticket};
-use executor::dispatch::Dispatcher;
-use reconciler_core::time::Timestamp;
+use checkpoint::store::{Commit, ResourceWrite, Ticket};
+use executor::{dispatch::Dispatcher, plugin::ResourceDirectory};
+use reconciler_core::{
+    effect::{Certainty, EffectFailure, FailureClass},
+    redact::Redacted,
+    resource::ResourceFact,
+    time::Timestamp,
+};
 use tokio::sync::mpsc;
 
 use super::{fact_queue::FactQueue, journal_writer::JournalWriter};
@@ -14,6 +19,8 @@ pub(crate) struct Context {
     pub(crate) dispatcher: Dispatcher,
     pub(crate) journal: JournalWriter,
     pub(crate) facts: FactQueue,
+    /// The resource records as of the last commit, shared with the providers.
+    pub(crate) directory: ResourceDirectory,
     /// Lets background work send its result to the event loop.
     pub(crate) mailbox: mpsc::UnboundedSender<Message>,
     pub(crate) clock: Clock,
@@ -24,8 +31,25 @@ impl Context {
         (self.clock)()
     }
 
-    /// Submits a commit that the controller has just built.
-    pub(crate) fn submit(&mut self, commit: Commit) -> Ticket {
-        self.journal.submit(commit, self.controller.take_log_events())
+    /// Submits a commit that the controller has just built, with the resources that have changed.
+    pub(crate) fn submit(&mut self, mut commit: Commit) -> Ticket {
+        let resources = self.controller.take_resource_writes(&mut commit);
+        if !resources.is_empty() {
+            self.directory.replace(self.controller.cluster().resources().cloned());
+        }
+        if !self.journal.keeps_resources() {
+            self.refuse_intents(&resources);
+        }
+        self.journal.submit(commit, resources, self.controller.take_log_events())
+    }
+
+    /// Fails the effects among `writes`, which can never become durable.
+    fn refuse_intents(&mut self, writes: &[ResourceWrite]) {
+        for write in writes.iter().filter(|write| matches!(write, ResourceWrite::Begin(_))) {
+            let message = Redacted::new("this driver's store cannot record resources");
+            let (certainty, class) = (Certainty::Definite, FailureClass::Invalid);
+            let fact = ResourceFact::Finished(Err(EffectFailure { certainty, class, message }));
+            self.facts.push_resource(write.id().clone(), fact);
+        }
     }
 }

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use reconciler_core::fold::Fact;
+use reconciler_core::{fold::Fact, id::ResourceId, resource::ResourceFact};
 use tokio::time::Instant;
 
 /// How long progress may wait. It is too short for a person to notice.
@@ -19,6 +19,7 @@ const FACTS_MAX: usize = 1_000;
 #[derive(Debug)]
 pub(crate) struct FactQueue {
     facts: Vec<Fact>,
+    resource_facts: Vec<(ResourceId, ResourceFact)>,
     due: Option<Instant>,
     /// The cause of the next pass, for the history.
     trigger: &'static str,
@@ -28,7 +29,13 @@ pub(crate) struct FactQueue {
 
 impl Default for FactQueue {
     fn default() -> Self {
-        Self { facts: Vec::new(), due: None, trigger: "start", pass_requested: false }
+        Self {
+            facts: Vec::new(),
+            resource_facts: Vec::new(),
+            due: None,
+            trigger: "start",
+            pass_requested: false,
+        }
     }
 }
 
@@ -71,13 +78,24 @@ impl FactQueue {
         self.add(fact, Instant::now() + BATCH_DELAY);
     }
 
+    /// Adds a fact about a volume, network or service. It needs a pass now.
+    pub(crate) fn push_resource(&mut self, id: ResourceId, fact: ResourceFact) {
+        self.resource_facts.push((id, fact));
+        self.due = Some(Instant::now());
+    }
+
+    /// Takes all facts about resources. A pass calls this together with [`Self::take`].
+    pub(crate) fn take_resource_facts(&mut self) -> Vec<(ResourceId, ResourceFact)> {
+        std::mem::take(&mut self.resource_facts)
+    }
+
     fn add(&mut self, fact: Fact, due: Instant) {
         self.facts.push(fact);
         self.due = Some(self.due.map_or(due, |known| known.min(due)));
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.facts.is_empty()
+        self.facts.is_empty() && self.resource_facts.is_empty()
     }
 
     /// When the queued facts need a pass.

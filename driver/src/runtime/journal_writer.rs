@@ -1,10 +1,12 @@
 //! Submits commits to the journal, and holds back the replies and log lines that depend on them.
 
-use std::collections::VecDeque;
+use std::{collections::VecDeque, sync::Arc};
 
-use checkpoint::store::{Commit, Committed, Store, StoreError, StoreStats, Ticket};
+use checkpoint::store::{
+    Commit, Committed, ResourceStore, ResourceWrite, Store, StoreError, StoreStats, Ticket,
+};
 use executor::dispatch::Dispatcher;
-use reconciler_core::id::PlanHash;
+use reconciler_core::{durable::Durable, id::PlanHash, resource::ResourceRecord};
 
 use crate::{
     controller::log_event::{LogEvent, PendingLogEvents},
@@ -37,10 +39,28 @@ impl JournalWriter {
         }
     }
 
-    /// Submits `commit`. Its `events` are logged once it is durable.
-    pub(crate) fn submit(&mut self, commit: Commit, events: Vec<LogEvent>) -> Ticket {
+    /// False if the store has no place for volumes, networks and services.
+    pub(crate) fn keeps_resources(&mut self) -> bool {
+        self.store.resources().is_some()
+    }
+
+    /// Takes the intents for resources that have become durable.
+    pub(crate) fn take_resource_intents(&mut self) -> Vec<Durable<Arc<ResourceRecord>>> {
+        self.store.resources().map(ResourceStore::take_durable).unwrap_or_default()
+    }
+
+    /// Submits `commit` together with `resources`. Its `events` are logged once it is durable.
+    pub(crate) fn submit(
+        &mut self,
+        commit: Commit,
+        resources: Vec<ResourceWrite>,
+        events: Vec<LogEvent>,
+    ) -> Ticket {
         self.open_commits += 1;
-        let ticket = self.store.submit(commit);
+        let ticket = match self.store.resources().filter(|_| !resources.is_empty()) {
+            Some(store) => store.submit_with(commit, resources),
+            None => self.store.submit(commit),
+        };
         self.log.wait(ticket, events);
         ticket
     }

@@ -15,4 +15,5 @@ pub(crate) mod probes;
 pub(crate) mod publisher;
 pub(crate) mod reload;
 pub(crate) mod requests;
+pub(crate) mod resources;
 pub(crate) mod time_gap;

@@ -8,7 +8,10 @@ use reconciler_core::{
     desired::ClusterShape,
     id::{Fence, LogicalNodeId, PassNumber},
     observed::{ClusterState, NodeRecord, Shared},
-    reconcile::{ConvergenceStatus, Outlook, ReconcilePlan, outlook, standing},
+    reconcile::{
+        ConvergenceStatus, Outlook, OutstandingResource, ReconcilePlan, WaitsFor, Why, outlook,
+        resource_outlook, standing,
+    },
     time::Timestamp,
 };
 
@@ -139,12 +142,27 @@ impl Snapshot {
         outlook(&self.cluster, &self.shape, plan, self.at)
     }
 
+    /// The volumes, networks and services that are not steady.
+    pub(crate) fn outstanding_resources(&self) -> Vec<OutstandingResource> {
+        resource_outlook(&self.cluster, &self.shape, self.at)
+    }
+
     pub(crate) fn state_by(&self, outlook: &Outlook) -> RunState {
+        let resources = self.outstanding_resources();
+        let is_stuck = if resources.is_empty() {
+            outlook.is_stuck()
+        } else {
+            let nodes =
+                outlook.outstanding.iter().filter(|it| !matches!(it.why, Why::Unobserved(_)));
+            let mut parties =
+                nodes.map(|it| it.waits_for).chain(resources.iter().map(|it| it.waits_for));
+            parties.all(|party| party != WaitsFor::Itself)
+        };
         if self.driver.is_none() {
             RunState::Unattended
-        } else if outlook.outstanding.is_empty() && self.is_settled() {
+        } else if outlook.outstanding.is_empty() && resources.is_empty() && self.is_settled() {
             if self.is_rolled_back() { RunState::Held } else { RunState::Converged }
-        } else if outlook.is_stuck() && !self.in_progress && !self.verifying {
+        } else if is_stuck && !self.in_progress && !self.verifying {
             RunState::Held
         } else {
             RunState::Converging

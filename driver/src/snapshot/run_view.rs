@@ -7,7 +7,10 @@ use reconciler_core::{
     drift::classify,
     id::{GroupId, RevisionDigest},
     observed::{GroupState, Rollout, StageName},
-    reconcile::{Outstanding, ReconcilePlan, Rule, WaitsFor, Why, held_back, ready_on, reconcile},
+    reconcile::{
+        Outstanding, OutstandingResource, ReconcilePlan, Rule, WaitsFor, Why, held_back, ready_on,
+        reconcile,
+    },
     redact::arguments,
 };
 
@@ -52,6 +55,7 @@ fn run_view(snapshot: &Snapshot) -> RunView {
     let plan = snapshot.decided();
     let outlook = snapshot.outlook(&plan);
     let items = outlook.outstanding.iter().map(|one| outstanding(snapshot, one));
+    let items = snapshot.outstanding_resources().into_iter().map(outstanding_resource).chain(items);
     RunView {
         schema: VIEW_SCHEMA,
         run: shape.run.clone(),
@@ -202,12 +206,21 @@ fn outstanding(snapshot: &Snapshot, one: &Outstanding) -> OutstandingView {
         subject: one.slot.as_ref().map_or_else(|| one.group.to_string(), ToString::to_string),
         count: one.count,
         why: format!("{}{cause}", one.why),
-        waits_for: match one.waits_for {
-            WaitsFor::Itself => WaitsForView::Itself,
-            WaitsFor::Others => WaitsForView::Others,
-            WaitsFor::Person => WaitsForView::Person,
-        },
+        waits_for: party(one.waits_for),
         way_out: one.way_out.clone(),
+    }
+}
+
+fn outstanding_resource(one: OutstandingResource) -> OutstandingView {
+    let (subject, waits_for) = (one.id.to_string(), party(one.waits_for));
+    OutstandingView { subject, count: 1, why: one.why, waits_for, way_out: one.way_out }
+}
+
+const fn party(waits_for: WaitsFor) -> WaitsForView {
+    match waits_for {
+        WaitsFor::Itself => WaitsForView::Itself,
+        WaitsFor::Others => WaitsForView::Others,
+        WaitsFor::Person => WaitsForView::Person,
     }
 }
 

@@ -4,7 +4,7 @@ use rusqlite::{Connection, types::ValueRef};
 use sha2::{Digest as _, Sha256};
 
 /// The tables of a journal and the order of their rows.
-pub(crate) const TABLES: [(&str, &str); 13] = [
+pub(crate) const TABLES: [(&str, &str); 14] = [
     ("migration", "version"),
     ("owner", "only_row"),
     ("shape", "generation"),
@@ -16,6 +16,7 @@ pub(crate) const TABLES: [(&str, &str); 13] = [
     ("ownership", "slot, ordinal"),
     ("group_hold", "node_group"),
     ("rollout", "node_group"),
+    ("resource", "id"),
     ("event", "seq"),
     ("pass", "number"),
 ];

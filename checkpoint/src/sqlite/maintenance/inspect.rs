@@ -34,7 +34,7 @@ pub enum Kind {
     Events,
     /// Passes.
     Passes,
-    /// Records.
+    /// The records of slots, then those of volumes, networks and services.
     Records,
 }
 
@@ -73,7 +73,11 @@ pub fn rows(dir: &Path, which: &Which) -> Result<Vec<Value>, OpenError> {
     with_snapshot(dir, |conn| match which {
         Which::Newest(kind, limit) => {
             let (table, order) = kind.table();
-            each(conn, table, &format!("ORDER BY {order} LIMIT {limit}"), &[], &mut keep).map(drop)
+            each(conn, table, &format!("ORDER BY {order} LIMIT {limit}"), &[], &mut keep)?;
+            if *kind == Kind::Records {
+                each(conn, "resource", &format!("ORDER BY id LIMIT {limit}"), &[], &mut keep)?;
+            }
+            Ok(())
         }
         Which::Slot(slot, limit) => {
             let of_slot = format!("WHERE slot = ?1 ORDER BY rowid DESC LIMIT {limit}");
@@ -144,6 +148,10 @@ fn each(
     values: &[&String],
     take: &mut impl FnMut(Value) -> bool,
 ) -> rusqlite::Result<bool> {
+    // Release 0.1 has no such table.
+    if table == "resource" && !conn.table_exists(None, table)? {
+        return Ok(true);
+    }
     let mut statement = conn.prepare(&format!("SELECT * FROM {table} {rest}"))?;
     let names: Vec<String> = statement.column_names().map(str::to_owned).collect();
     let mut rows = statement.query(rusqlite::params_from_iter(values))?;

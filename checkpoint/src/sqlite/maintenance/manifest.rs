@@ -50,7 +50,7 @@ impl Manifest {
         Ok(Some(Self {
             run: owner.run,
             name: owner.name,
-            schema: schema::known(),
+            schema: schema::stored_version(conn)?,
             fence: owner.fence,
             generation: Generation::new(generation.cast_unsigned()),
             made_at,

@@ -147,7 +147,7 @@ fn pages(conn: &Connection, findings: &mut Vec<Finding>) -> rusqlite::Result<()>
 
 /// Compares every table and index with the expected schema. A backup also has the `manifest` table.
 fn objects(conn: &Connection, findings: &mut Vec<Finding>) -> Result<(), schema::SchemaError> {
-    let expected = schema::objects_expected()?;
+    let expected = schema::objects_expected(conn)?;
     let found = schema::objects(conn)?;
     let is_known =
         |name: &str| name == "manifest" || expected.iter().any(|(known, _)| known == name);

@@ -14,7 +14,7 @@ use crate::{
     },
     sqlite::{
         codec::{decode_error, is_row_error, why},
-        rows::{operation_lease, ownership, recovered, unreadable},
+        rows::{operation_lease, ownership, recovered, resource, unreadable},
     },
 };
 
@@ -29,7 +29,7 @@ struct Table {
 
 const HISTORY: (Integrity, &str) = (Integrity::Degraded, "only history is affected");
 
-const TABLES: [Table; 11] = [
+const TABLES: [Table; 12] = [
     Table {
         name: "used_plan",
         key: "hash",
@@ -81,6 +81,12 @@ const TABLES: [Table; 11] = [
         read: |row| recovered::rollout(row).map(drop),
         bad: (Integrity::Degraded, "the update restarts"),
     },
+    Table {
+        name: "resource",
+        key: "id",
+        read: |row| resource::read(row).map(drop),
+        bad: (Integrity::Degraded, "the next driver adopts the resource if it is declared"),
+    },
     Table { name: "event", key: "seq", read: |row| EventRow::read(row).map(drop), bad: HISTORY },
     Table { name: "pass", key: "number", read: |row| PassRow::read(row).map(drop), bad: HISTORY },
     Table {
@@ -108,6 +114,10 @@ pub(crate) fn check(conn: &Connection, findings: &mut Vec<Finding>) -> rusqlite:
     let newest: Option<i64> =
         conn.query_row("SELECT max(generation) FROM shape", [], |row| row.get(0))?;
     for table in &TABLES {
+        // Release 0.1 has no such table. The check of the schema reports any other missing one.
+        if table.name == "resource" && !conn.table_exists(None, table.name)? {
+            continue;
+        }
         let mut statement = conn.prepare(&format!("SELECT * FROM {}", table.name))?;
         let mut rows = statement.query([])?;
         while let Some(row) = rows.next()? {

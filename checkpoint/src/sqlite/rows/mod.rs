@@ -6,6 +6,7 @@ pub(crate) mod operation_lease;
 pub(crate) mod owner;
 pub(crate) mod ownership;
 pub(crate) mod recovered;
+pub(crate) mod resource;
 mod shape;
 mod step;
 pub(crate) mod unreadable;

@@ -74,7 +74,7 @@ pub(crate) fn scan(conn: &Connection) -> rusqlite::Result<Recovered> {
 }
 
 /// Fails if the pages of `table` or its indexes are corrupt.
-fn check_structure(conn: &Connection, table: &str) -> rusqlite::Result<()> {
+pub(super) fn check_structure(conn: &Connection, table: &str) -> rusqlite::Result<()> {
     let sql = format!("PRAGMA integrity_check('{table}')");
     let result: String = conn.query_row(&sql, [], |row| row.get(0))?;
     if result == "ok" {
@@ -92,7 +92,7 @@ pub(crate) fn current_shape(conn: &Connection) -> rusqlite::Result<Option<ShapeR
 }
 
 /// Reads a JSON column, and verifies the checksum over the key and the value.
-fn checked_json<T: DeserializeOwned>(
+pub(super) fn checked_json<T: DeserializeOwned>(
     row: &Row<'_>,
     (key, value): (&str, &str),
 ) -> rusqlite::Result<T> {

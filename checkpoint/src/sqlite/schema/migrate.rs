@@ -13,7 +13,7 @@ pub(crate) const BACKUP_ID: i32 = 0x4c76_426b;
 
 /// Every migration, in order. Never edit a released one, not even its comments: journals store its
 /// digest.
-const MIGRATIONS: [&str; 8] = [
+const MIGRATIONS: [&str; 9] = [
     include_str!("0001_journal.sql"),
     include_str!("0002_rollout.sql"),
     include_str!("0003_sums.sql"),
@@ -22,7 +22,12 @@ const MIGRATIONS: [&str; 8] = [
     include_str!("0006_failure.sql"),
     include_str!("0007_plain_history.sql"),
     include_str!("0008_terse_records.sql"),
+    include_str!("0009_resources.sql"),
 ];
+
+/// The oldest schema that is usable without migrating: that of release 0.1. It lacks only the
+/// `resource` table.
+const OLDEST_READABLE: u32 = 8;
 
 const MIGRATION_TABLE: &str = "CREATE TABLE migration (
     version INTEGER PRIMARY KEY,
@@ -45,11 +50,11 @@ pub(crate) enum SchemaError {
 }
 
 /// The newest schema version.
-pub(crate) fn known() -> u32 {
+fn known() -> u32 {
     u32::try_from(MIGRATIONS.len()).unwrap_or(u32::MAX)
 }
 
-/// Checks that the file is a journal with the current schema. Writes nothing.
+/// Checks that the file is a journal with a readable schema. Writes nothing.
 pub(crate) fn check(conn: &Connection) -> Result<(), SchemaError> {
     match application(conn)? {
         BACKUP_ID => Err(SchemaError::Foreign(
@@ -68,12 +73,21 @@ pub(crate) fn check_backup(conn: &Connection) -> Result<(), SchemaError> {
     }
 }
 
-/// The name and SQL of every table and index in the current schema.
-pub(crate) fn objects_expected() -> Result<Vec<(String, Option<String>)>, SchemaError> {
-    let mut conn = Connection::open_in_memory()?;
-    let tx = conn.transaction()?;
-    migrate(&tx)?;
-    Ok(objects(&tx)?)
+/// The name and SQL of every table and index that `file` should have, given its schema version.
+pub(crate) fn objects_expected(
+    file: &Connection,
+) -> Result<Vec<(String, Option<String>)>, SchemaError> {
+    let conn = Connection::open_in_memory()?;
+    conn.execute_batch(MIGRATION_TABLE)?;
+    for (_, sql) in (1..=stored_version(file)?.max(OLDEST_READABLE)).zip(MIGRATIONS) {
+        conn.execute_batch(sql)?;
+    }
+    Ok(objects(&conn)?)
+}
+
+/// The schema version that a file claims to have.
+pub(crate) fn stored_version(conn: &Connection) -> rusqlite::Result<u32> {
+    conn.pragma_query_value(None, "user_version", |row| row.get(0))
 }
 
 /// The name and SQL of every table and index in a file.
@@ -84,11 +98,10 @@ pub(crate) fn objects(conn: &Connection) -> rusqlite::Result<Vec<(String, Option
 
 fn check_as(conn: &Connection, application: i32) -> Result<(), SchemaError> {
     let found = version(conn, application)?;
-    match found.cmp(&known()) {
-        std::cmp::Ordering::Less => Err(SchemaError::Older { found, known: known() }),
-        std::cmp::Ordering::Equal => Ok(()),
-        std::cmp::Ordering::Greater => Err(SchemaError::Newer { found, known: known() }),
+    if found < OLDEST_READABLE {
+        return Err(SchemaError::Older { found, known: known() });
     }
+    if found > known() { Err(SchemaError::Newer { found, known: known() }) } else { Ok(()) }
 }
 
 /// Migrates the file to the current schema, or creates the schema in an empty file.
@@ -136,7 +149,7 @@ fn version(conn: &Connection, expected: i32) -> Result<u32, SchemaError> {
         };
         return Err(SchemaError::Foreign(what));
     }
-    let version: u32 = conn.pragma_query_value(None, "user_version", |row| row.get(0))?;
+    let version = stored_version(conn)?;
     if version > known() {
         return Ok(version);
     }

@@ -26,7 +26,7 @@ use crate::{
         codec::{num, time},
         rows::{operation_lease::Holder, ownership, recovered},
     },
-    store::{Commit, StoreError, rules, rules::ownership::OwnershipRows},
+    store::{Commit, ResourceWrite, StoreError, rules, rules::ownership::OwnershipRows},
 };
 
 /// The initial buffer size, enough to serialise most records without reallocating.
@@ -131,6 +131,17 @@ impl<'a> Apply<'a> {
             self.run("INSERT INTO record VALUES (?1, ?2, ?3)", values)?;
         }
         Ok(())
+    }
+
+    /// Writes the row of a volume, network or service.
+    pub(crate) fn resource(&mut self, write: &ResourceWrite) -> Applied {
+        let id = write.id().to_string();
+        let Some(record) = write.record() else {
+            return self.run("DELETE FROM resource WHERE id = ?1", [id]).map(drop);
+        };
+        let json = encode("a resource", record)?;
+        let values = params![id, json, sum(&[id.as_bytes(), &json])];
+        self.run("INSERT OR REPLACE INTO resource VALUES (?1, ?2, ?3)", values).map(drop)
     }
 
     pub(crate) fn prepare(&self, sql: &str) -> Result<CachedStatement<'_>, Fault> {

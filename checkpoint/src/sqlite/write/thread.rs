@@ -20,7 +20,7 @@ use rusqlite::ErrorCode;
 use super::transaction::{Database, Written};
 use crate::{
     local::operation_lock::OperationLocks,
-    store::{Commit, Committed, StoreError, Ticket, seal::seal},
+    store::{Commit, Committed, ResourceWrite, StoreError, Ticket, seal::seal},
 };
 
 /// Maximum commits per transaction, so that the first one does not wait indefinitely.
@@ -38,7 +38,7 @@ const IDLE_AFTER: Duration = Duration::from_millis(250);
 const LOCK_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A submitted commit.
-pub(crate) type Job = (Ticket, Commit);
+pub(crate) type Job = (Ticket, Commit, Vec<ResourceWrite>);
 
 /// A message to the writer.
 pub(crate) enum Request {
@@ -63,7 +63,11 @@ impl Batch {
 
     /// The commits that were not rejected.
     fn applied(&self) -> impl Iterator<Item = &Commit> {
-        self.done.iter().filter(|(_, result)| result.is_ok()).map(|((_, commit), _)| commit)
+        self.accepted().map(|(_, commit, _)| commit)
+    }
+
+    fn accepted(&self) -> impl Iterator<Item = &Job> {
+        self.done.iter().filter(|(_, result)| result.is_ok()).map(|(job, _)| job)
     }
 
     /// Records the current commit's result and fetches the next commit. Blocks until a sync is
@@ -139,7 +143,7 @@ impl Writer {
     pub(crate) fn run(mut self) {
         while let Some(first) = self.next_job() {
             let mut batch = self.write_batch(first);
-            for ((ticket, commit), result) in &mut batch {
+            for ((ticket, commit, _), result) in &mut batch {
                 let result = result.clone().map(|()| seal(std::mem::take(&mut commit.intents)));
                 if self.answers.send(Committed { ticket: *ticket, result }).is_err() {
                     return;
@@ -226,7 +230,7 @@ impl Writer {
         done: &[(Job, Result<(), StoreError>)],
         ended: &[OperationId],
     ) -> Result<(), StoreError> {
-        for ((_, commit), result) in done {
+        for ((_, commit, _), result) in done {
             if result.is_err() {
                 for intent in &commit.intents {
                     self.locks.release(intent.step).map_err(lock_failure)?;
@@ -242,7 +246,7 @@ impl Writer {
     /// and synced once.
     fn transact(&mut self, batch: &mut Batch) -> Result<Written, StoreError> {
         self.begin()?;
-        while let Some((_, commit)) = &batch.next {
+        while let Some((_, commit, _)) = &batch.next {
             lock(&mut self.locks, commit)?;
             let result = self.database.apply(commit);
             match &result {
@@ -256,6 +260,7 @@ impl Writer {
             }
             batch.step(result, &self.jobs);
         }
+        self.database.write_resources(batch.accepted().flat_map(|(_, _, writes)| writes))?;
         self.database.commit(batch.applied())
     }
 

@@ -22,7 +22,7 @@ use crate::{
         rows::{operation_lease, operation_lease::Holder, owner},
         scan_operations::open_operations,
     },
-    store::{Commit, StoreError},
+    store::{Commit, ResourceWrite, StoreError},
 };
 
 /// A summary of one transaction.
@@ -97,6 +97,14 @@ impl Database {
             LatestSteps::of(&open_operations(&self.conn, &mut Vec::new()).map_err(failure)?);
         self.event_dedup = EventDedup::read(&self.conn).map_err(failure)?;
         commits.try_for_each(|commit| self.apply(commit))
+    }
+
+    /// Writes the rows of resources, in order.
+    pub(crate) fn write_resources<'a>(
+        &mut self,
+        mut writes: impl Iterator<Item = &'a ResourceWrite>,
+    ) -> Result<(), StoreError> {
+        self.write(|apply| writes.try_for_each(|write| apply.resource(write)))
     }
 
     /// Commits and syncs the transaction of `commits`.

@@ -1,7 +1,9 @@
 //! Confirms plans. This is the only way in which the desired state changes.
 
 use checkpoint::{model::event::Subject, store::Commit};
-use reconciler_core::{id::Generation, plan::LifecyclePlan, time::Timestamp};
+use reconciler_core::{
+    id::Generation, plan::LifecyclePlan, resource::ResourceFact, time::Timestamp,
+};
 
 use super::state::Controller;
 use crate::{
@@ -141,7 +143,11 @@ impl Controller {
             // A pause must be durable before the reply. The next pass decides the slots it marked.
             self.write_changes(&[], self.is_driving(), &mut commit);
         }
-        if was_driving {
+        // The operator may have fixed the cause of a failure, and waits for the result.
+        self.fold_all_resources(&ResourceFact::Retry, now);
+        self.schedule_resources(false, now);
+        // Slots that wait for a resource are woken only by changes of its record.
+        if was_driving && old.resources() == self.shape().resources() {
             mark_changed(&mut self.cluster, self.desired.shape(), &old);
         } else {
             self.mark_all();

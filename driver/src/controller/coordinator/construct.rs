@@ -5,10 +5,11 @@ use reconciler_core::{
     fold::Fact,
     id::{Fence, RunName, Uuid},
     observed::ClusterState,
+    resource::{ResourceFact, ResourceRecord},
     time::Timestamp,
 };
 
-use super::state::Controller;
+use super::{resources::ResourceWork, state::Controller};
 use crate::controller::{
     desired::Desired,
     operation::table::Operations,
@@ -35,7 +36,7 @@ impl Controller {
     /// because the previous driver may or may not have carried it out.
     pub(crate) fn restore(
         setup: Setup,
-        recovered: Recovered,
+        (recovered, resources): (Recovered, Vec<ResourceRecord>),
         take_over: bool,
         now: Timestamp,
     ) -> Self {
@@ -47,6 +48,7 @@ impl Controller {
         let mut cluster = ClusterState::restore(recovered.records, holds, now)
             .with_mounts(mounts(providers.capabilities()))
             .with_retries(providers.fit().unlimited_retries(), now)
+            .with_resources(resources)
             .with_rollouts(recovered.rollouts, now)
             .with_targets_of(recovered.shape.as_ref().map(|row| row.shape.as_ref()));
         note_unreadable(&mut cluster, desired.shape(), &recovered.unreadable, now);
@@ -56,8 +58,23 @@ impl Controller {
             recorder.mark_unwritten(cluster.take_dirty().iter());
         }
         let (worklist, planner) = (Worklist::default(), Planner::new(plan_fence, recovered.serial));
-        let mut controller =
-            Self { cluster, desired, providers, worklist, planner, operations, recorder, mode };
+        let resources = ResourceWork::default();
+        let mut controller = Self {
+            cluster,
+            desired,
+            providers,
+            worklist,
+            resources,
+            planner,
+            operations,
+            recorder,
+            mode,
+        };
+        if take_over {
+            controller.fold_all_resources(&ResourceFact::Interrupted, now);
+            controller.fold_all_resources(&ResourceFact::Retry, now);
+        }
+        controller.schedule_resources(false, now);
         if controller.state().converged().is_some() {
             controller.recorder.assume_converged(controller.desired.shape().generation);
         }

@@ -4,6 +4,7 @@ mod confirm;
 mod construct;
 mod pass;
 mod recover;
+mod resources;
 mod state;
 
 pub(crate) use confirm::Confirming;

@@ -12,7 +12,7 @@ use checkpoint::{
 use executor::dispatch::AvailablePermits;
 use reconciler_core::{
     fold::Fact,
-    id::{AttemptId, GroupId, LogicalNodeId},
+    id::{AttemptId, GroupId, LogicalNodeId, ResourceId},
     observed::{AttemptSide, ClusterState, Shared},
     reconcile::{ReconcilePlan, RolloutChange},
     redact::Redacted,
@@ -45,6 +45,8 @@ pub(crate) struct PassOutput {
     pub(crate) commit: Option<Commit>,
     /// Attempts to inspect.
     pub(crate) inspections: Vec<(LogicalNodeId, AttemptId)>,
+    /// Resources to inspect.
+    pub(crate) resource_inspections: Vec<ResourceId>,
     /// Slots whose record changed or was removed, sorted.
     pub(crate) changed: Vec<LogicalNodeId>,
     /// Groups whose update must be rolled back, with the reason.
@@ -92,6 +94,8 @@ impl Controller {
         if !self.is_driving() {
             return;
         }
+        // Resources come first, so that no node is created with one that this pass removes.
+        pass.output.resource_inspections = self.decide_resources(pass.commit.at);
         let state = StateRef {
             cluster: &self.cluster,
             shape: self.desired.shape(),
@@ -121,9 +125,11 @@ impl Controller {
         changed.sort();
         changed.dedup();
         stats.failures = self.write_changes(changed, decided, &mut commit);
+        stats.failures += self.record_resource_events(&mut commit);
+        self.schedule_resources(decided, commit.at);
         let (status, generation) = (self.state().converged(), self.shape().generation);
         self.recorder.record_convergence(status, generation, &mut commit);
-        if !changed.is_empty() || !commit.intents.is_empty() {
+        if !changed.is_empty() || !commit.intents.is_empty() || self.cluster.has_dirty_resources() {
             let previous = |slot: &LogicalNodeId| {
                 (slot.clone(), letter(before.record(slot).map(AsRef::as_ref)))
             };

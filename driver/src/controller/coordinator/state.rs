@@ -13,6 +13,7 @@ use reconciler_core::{
     time::{Millis, Timestamp},
 };
 
+use super::resources::ResourceWork;
 use crate::controller::{
     desired::{Desired, FileChange},
     log_event::LogEvent,
@@ -31,6 +32,7 @@ pub(crate) struct Controller {
     pub(super) desired: Desired,
     pub(super) providers: ProviderInfo,
     pub(super) worklist: Worklist,
+    pub(super) resources: ResourceWork,
     pub(super) planner: Planner,
     pub(super) operations: Operations,
     pub(super) recorder: Recorder,
@@ -97,7 +99,7 @@ impl Controller {
     pub(crate) fn next_due(&self) -> Option<Timestamp> {
         let times =
             [self.cluster.next_due(), self.worklist.requeue_at(), self.operations.next_check()];
-        times.into_iter().flatten().min()
+        times.into_iter().flatten().chain(self.resources.due()).min()
     }
 
     /// Applies `fact` outside a pass. Returns true if it changed anything.

@@ -99,6 +99,9 @@ impl EventLoop {
 
     fn begin_pass(&mut self) -> Pass {
         let now = self.last_run.check(&mut self.cx, &mut self.agents, &mut self.probes);
+        for (id, fact) in self.cx.facts.take_resource_facts() {
+            self.cx.controller.fold_resource(&id, fact, now);
+        }
         let (facts, trigger) = (self.cx.facts.take(), self.cx.facts.take_trigger());
         self.cx.controller.apply_facts(facts, trigger, now)
     }
@@ -115,6 +118,9 @@ impl EventLoop {
         }
         for (slot, attempt) in &output.inspections {
             self.inventory.inspect(&self.cx, slot, *attempt);
+        }
+        for id in &output.resource_inspections {
+            self.resources.inspect(&self.cx, id);
         }
         for Check { slot, attempt, probe } in self.cx.controller.take_checks() {
             match probe {
@@ -144,7 +150,9 @@ impl EventLoop {
 
     fn submit_pass(&mut self, commit: Commit) -> Ticket {
         // A verified rollback is closed only once that checkpoint is durable.
-        let blocks = !commit.intents.is_empty() || self.cx.controller.operations().any_verified();
+        let blocks = !commit.intents.is_empty()
+            || self.cx.controller.has_resource_intents()
+            || self.cx.controller.operations().any_verified();
         let ticket = self.cx.submit(commit);
         self.cx.journal.set_barrier(blocks.then_some(ticket));
         self.agents.acknowledge_exits(&mut self.cx, ticket);

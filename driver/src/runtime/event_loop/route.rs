@@ -23,9 +23,11 @@ impl EventLoop {
                     self.probes.handle_agent_event(&mut self.cx, event);
                 }
             }
+            Message::Resource(id, fact) => self.resources.handle_result(&mut self.cx, id, fact),
+            Message::ResourceSuspect(id) => self.resources.handle_watch(&id),
             Message::Committed => {}
             Message::FileChanged => self.reload.request(),
-            Message::Request(request) if self.inventory.first_round_over() => {
+            Message::Request(request) if self.first_round_over() => {
                 self.handle_request(request);
             }
             Message::Request(request) => self.requests.postpone(request),
@@ -44,6 +46,7 @@ impl EventLoop {
     pub(super) fn handle_while_stopping(&mut self, message: Message) {
         match message {
             Message::Report(report) => self.handle_report(report),
+            Message::Resource(id, fact) => self.resources.handle_result(&mut self.cx, id, fact),
             Message::Request(request) | Message::Refreshed(request) => {
                 self.requests.postpone(request);
             }
@@ -54,6 +57,7 @@ impl EventLoop {
             }
             // An agent repeats to the next driver whatever this one did not journal.
             Message::Agent(_)
+            | Message::ResourceSuspect(_)
             | Message::Committed
             | Message::FileChanged
             | Message::Warnings(..)

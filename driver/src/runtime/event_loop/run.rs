@@ -127,6 +127,8 @@ impl EventLoop {
 
     /// Shuts down gracefully: waits briefly for effects in flight, and journals all that is known.
     pub(crate) async fn finish(&mut self, reason: StopReason) -> Result<Ended, DriveError> {
+        // The dispatcher closes the providers, so the calls for resources end first.
+        let unfinished_resources = self.resources.shutdown(STOP_TIMEOUT).await;
         let unfinished = self.cx.dispatcher.shutdown(STOP_TIMEOUT).await;
         self.cx.controller.stop_driving();
         let deadline = Instant::now() + STOP_TIMEOUT;
@@ -145,7 +147,7 @@ impl EventLoop {
             let written = self.cx.journal.is_idle() && self.cx.facts.is_empty();
             if (reported && written) || Instant::now() >= deadline {
                 self.cx.journal.log_events();
-                return Ok(Ended { reason, unfinished });
+                return Ok(Ended { reason, unfinished: unfinished + unfinished_resources });
             }
             self.cx.journal.flush();
             self.cx.journal.log_events();

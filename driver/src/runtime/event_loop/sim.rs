@@ -28,10 +28,6 @@ impl EventLoop {
         self.stop
     }
 
-    pub(crate) fn first_round_over(&self) -> bool {
-        self.inventory.first_round_over()
-    }
-
     /// The cause of the next pass.
     pub(crate) const fn trigger(&self) -> &'static str {
         self.cx.facts.trigger()
@@ -46,6 +42,7 @@ impl EventLoop {
         let Context { controller, dispatcher, journal, facts, .. } = &self.cx;
         controller.worklist().is_empty()
             && dispatcher.in_flight() == 0
+            && !self.resources.is_busy()
             && journal.is_idle()
             && facts.is_empty()
     }
@@ -57,7 +54,7 @@ impl EventLoop {
     /// A snapshot at `now` that counts as having work in progress.
     pub(crate) fn snapshot(&self, now: Timestamp) -> Snapshot {
         let mut snapshot = Snapshot::live(&self.cx.controller, self.publisher.driver(), now);
-        snapshot.observed = self.inventory.first_round_over();
+        snapshot.observed = self.first_round_over();
         snapshot.verifying |= self.reload.is_checking();
         snapshot
     }

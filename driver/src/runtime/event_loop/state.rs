@@ -13,7 +13,7 @@ use crate::{
     runtime::{
         agents::registry::Agents, context::Context, inventory::collect::Inventory, pacer::Pacer,
         probes::run::Probes, publisher::Publisher, reload::apply::Reload,
-        requests::queue::RequestQueue, time_gap::LastRun,
+        requests::queue::RequestQueue, resources::runner::ResourceRunner, time_gap::LastRun,
     },
     snapshot::published::Snapshot,
 };
@@ -23,6 +23,7 @@ pub(crate) struct EventLoop {
     pub(super) cx: Context,
     pub(super) inbox: mpsc::UnboundedReceiver<Message>,
     pub(super) inventory: Inventory,
+    pub(super) resources: ResourceRunner,
     pub(super) probes: Probes,
     pub(super) agents: Agents,
     pub(super) reload: Reload,
@@ -39,11 +40,13 @@ impl EventLoop {
     pub(crate) fn new(
         options: &Options,
         cx: Context,
+        resources: ResourceRunner,
         inbox: mpsc::UnboundedReceiver<Message>,
     ) -> Self {
         let now = cx.now();
         Self {
             inventory: Inventory::new(cx.controller.providers()),
+            resources,
             probes: Probes::new(),
             agents: Agents::new(options.agents.clone(), options.paths.agents()),
             reload: Reload::new(options),
@@ -67,9 +70,14 @@ impl EventLoop {
         self.cx.controller.forget_file_if_down();
     }
 
+    /// True once the providers and resources have been observed. Nothing is decided before that.
+    pub(crate) fn first_round_over(&self) -> bool {
+        self.inventory.first_round_over() && self.resources.has_observed()
+    }
+
     /// True while work in progress may still change the state without anyone acting.
     pub(super) fn is_in_progress(&self) -> bool {
-        !self.inventory.first_round_over()
+        !self.first_round_over()
             || !self.cx.facts.is_empty()
             || self.inventory.inspecting().next().is_some()
             || self.reload.is_pending()
@@ -87,7 +95,7 @@ impl EventLoop {
         snapshot.totals.store = self.cx.journal.stats();
         snapshot.in_progress = self.is_in_progress();
         snapshot.verifying |= self.reload.is_pending();
-        snapshot.observed = self.inventory.first_round_over();
+        snapshot.observed = self.first_round_over();
         self.publisher.publish(snapshot);
     }
 }

@@ -18,6 +18,7 @@ impl EventLoop {
     /// Lists every provider and publishes the journaled state.
     pub(crate) fn begin(&mut self) {
         self.inventory.list_all(&self.cx);
+        self.resources.poll(&self.cx);
         self.publish();
     }
 
@@ -49,12 +50,13 @@ impl EventLoop {
         }
         self.poll_journal()?;
         self.inventory.list_due(&self.cx);
-        if self.inventory.first_round_over() {
+        if self.first_round_over() {
             self.run_due_work();
         }
+        self.resources.poll(&self.cx);
         // One sync covers all commits of this step. Start it before the snapshot is built.
         self.cx.journal.flush();
-        if self.publisher.take_due(self.is_in_progress(), self.inventory.first_round_over()) {
+        if self.publisher.take_due(self.is_in_progress(), self.first_round_over()) {
             self.publish();
         }
         Ok(())
@@ -71,6 +73,9 @@ impl EventLoop {
                 .journal
                 .complete(committed, &self.cx.dispatcher)
                 .map_err(DriveError::Journal)?;
+            for intent in self.cx.journal.take_resource_intents() {
+                self.resources.dispatch(&self.cx, intent);
+            }
         }
         Ok(())
     }
@@ -161,8 +166,11 @@ impl EventLoop {
         };
         let is_driving = self.cx.controller.is_driving();
         let audit = is_driving.then(|| self.pacer.audit_at());
-        let at = first(Instant::now() + MAX_SLEEP, &[self.inventory.next_at(), audit]);
-        if self.cx.journal.has_barrier() || !self.inventory.first_round_over() {
+        let at = first(
+            Instant::now() + MAX_SLEEP,
+            &[self.inventory.next_at(), self.resources.next_at(), audit],
+        );
+        if self.cx.journal.has_barrier() || !self.first_round_over() {
             return at;
         }
         let at = first(
