@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-use driver::view::{DriftView, ExplainView, FactValue, PlanView, RunView};
+use driver::view::{DriftView, ExplainView, FactValue, PlanView, ResourceView, RunView};
 use reconciler_core::redact::shows;
 
 /// The prefix of every suggested command.
@@ -89,6 +89,15 @@ impl CommandHints {
         }
         self.drifts(&mut view.drift);
         view
+    }
+
+    /// Completes every command in the views of resources.
+    pub(crate) fn resources(&self, mut views: Vec<ResourceView>) -> Vec<ResourceView> {
+        for view in &mut views {
+            view.next = view.next.as_deref().map(|command| self.command(command));
+            self.rewrite(&mut view.reason);
+        }
+        views
     }
 
     /// Completes every command in a plan.

@@ -1,6 +1,9 @@
 //! Request bodies and query strings of the API. The path carries their version.
 
-use reconciler_core::id::{Generation, LogicalNodeId, PassNumber, PlanHash};
+use reconciler_core::{
+    id::{Generation, LogicalNodeId, PassNumber, PlanHash},
+    plan::DeleteVolumes,
+};
 use serde::{Deserialize, Serialize};
 
 use crate::view::{Edit, requester::Requester};
@@ -10,6 +13,8 @@ use crate::view::{Edit, requester::Requester};
 #[serde(deny_unknown_fields)]
 pub(crate) struct PlanCall {
     pub(super) edit: Edit,
+    #[serde(default, skip_serializing_if = "deletes_nothing")]
+    pub(super) delete_volumes: DeleteVolumes,
 }
 
 /// `POST /v1/apply`.
@@ -17,10 +22,17 @@ pub(crate) struct PlanCall {
 #[serde(deny_unknown_fields)]
 pub(crate) struct ApplyCall {
     pub(super) edit: Edit,
+    #[serde(default, skip_serializing_if = "deletes_nothing")]
+    pub(super) delete_volumes: DeleteVolumes,
     pub(super) hash: PlanHash,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) since: Option<Generation>,
     pub(super) source: Requester,
+}
+
+/// Drivers of release 0.1 refuse the field, so it is sent only if it is used.
+fn deletes_nothing(volumes: &DeleteVolumes) -> bool {
+    *volumes == DeleteVolumes::None
 }
 
 /// `POST /v1/release`.

@@ -9,8 +9,8 @@ use crate::{
     api::{CallError, Client, Watch},
     mailbox::handle::Handle,
     view::{
-        AcceptedView, Edit, ExplainView, OutputView, PlanView, ReleaseView, RunView,
-        consent::Consent, requester::Requester,
+        AcceptedView, Change, Edit, ExplainView, OutputView, PlanView, ReleaseView, ResourceView,
+        RunView, consent::Consent, requester::Requester,
     },
 };
 
@@ -41,6 +41,17 @@ impl DriverClient {
                 Ok(Arc::new(latest.view()))
             }
             Self::Attached(client) => client.snapshot(after).await.map(Arc::new),
+        }
+    }
+
+    /// Returns the run's volumes, networks and services.
+    ///
+    /// # Errors
+    /// Fails if the driver does not respond.
+    pub async fn resources(&self) -> Result<Vec<ResourceView>, CallError> {
+        match self {
+            Self::Embedded(handle) => Ok(Arc::clone(&handle.published().borrow()).resources()),
+            Self::Attached(client) => client.resources().await,
         }
     }
 
@@ -79,9 +90,17 @@ impl DriverClient {
     /// # Errors
     /// Fails if the driver refuses or does not respond.
     pub async fn plan(&self, edit: Edit) -> Result<PlanView, CallError> {
+        self.plan_change(edit.into()).await
+    }
+
+    /// Like [`plan`](Self::plan), for an edit with options.
+    ///
+    /// # Errors
+    /// Fails if the driver refuses or does not respond.
+    pub async fn plan_change(&self, change: Change) -> Result<PlanView, CallError> {
         match self {
-            Self::Embedded(handle) => Ok(handle.plan(edit).await?),
-            Self::Attached(client) => client.plan(edit).await,
+            Self::Embedded(handle) => Ok(handle.plan_change(change).await?),
+            Self::Attached(client) => client.plan_change(change).await,
         }
     }
 
@@ -112,9 +131,22 @@ impl DriverClient {
         consent: Consent,
         source: Requester,
     ) -> Result<AcceptedView, CallError> {
+        self.accept_change(edit.into(), consent, source).await
+    }
+
+    /// Like [`accept`](Self::accept), for an edit with options.
+    ///
+    /// # Errors
+    /// Fails if the driver refuses or does not respond.
+    pub async fn accept_change(
+        &self,
+        change: Change,
+        consent: Consent,
+        source: Requester,
+    ) -> Result<AcceptedView, CallError> {
         match self {
-            Self::Embedded(handle) => Ok(handle.accept(edit, consent, source).await?),
-            Self::Attached(client) => client.accept(edit, consent, source).await,
+            Self::Embedded(handle) => Ok(handle.accept_change(change, consent, source).await?),
+            Self::Attached(client) => client.accept_change(change, consent, source).await,
         }
     }
 

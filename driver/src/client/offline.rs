@@ -33,7 +33,7 @@ use crate::{
     snapshot::{orphans, published::Snapshot},
     start::{StartError, build_providers},
     view::{
-        Edit, EventView, PlanView, RecoveryView, Refusal, RefusalKind, ReleaseView,
+        Change, Edit, EventView, PlanView, RecoveryView, Refusal, RefusalKind, ReleaseView,
         ShownOperationView, refusal::refuse,
     },
 };
@@ -202,11 +202,24 @@ impl Offline {
     /// # Errors
     /// Fails if a provider cannot be built, or if the edit is invalid or forbidden.
     pub async fn plan(&self, options: &Options, edit: &Edit) -> Result<PlanView, OfflineError> {
+        self.plan_change(options, &edit.clone().into()).await
+    }
+
+    /// Like [`plan`](Self::plan), for an edit with options.
+    ///
+    /// # Errors
+    /// Fails if a provider cannot be built, or if the change is invalid or forbidden.
+    pub async fn plan_change(
+        &self,
+        options: &Options,
+        change: &Change,
+    ) -> Result<PlanView, OfflineError> {
+        let edit = &change.edit;
         let (providers, mut state) = self.checked_controller(options, true)?;
         observe(&mut state, options, &providers, |state| state.state().recovery_inspections(edit))
             .await;
         state.providers().backends().check(state.cluster())?;
-        let mut job = state.prepare_plan(edit, (options.clock)())?;
+        let mut job = state.prepare_plan(change, (options.clock)())?;
         let mut found = Vec::new();
         for request in job.image_requests() {
             found.push(match providers.get(&request.provider) {
@@ -237,7 +250,7 @@ impl Offline {
     ) -> Result<PlanView, OfflineError> {
         let (_, mut state) = self.checked_controller(options, false)?;
         state.recall_orphans(orphans::remembered(&self.recovered).iter().map(orphans::as_listed));
-        let view = state.prepare_plan(edit, (options.clock)())?.view()?;
+        let view = state.prepare_plan(&edit.clone().into(), (options.clock)())?.view()?;
         Ok(PlanView { offline: true, ..view })
     }
 

@@ -7,7 +7,7 @@ use tokio::sync::watch;
 use crate::{
     api::{CallError, Seen, Watch},
     snapshot::published::Snapshot,
-    view::{RefusalKind, refusal::refuse},
+    view::{RefusalKind, ResourceView, refusal::refuse},
 };
 
 /// A stream of the states of a run.
@@ -16,17 +16,29 @@ pub struct Watcher(Source);
 
 #[derive(Debug)]
 enum Source {
-    Embedded { published: watch::Receiver<Arc<Snapshot>>, started: bool },
+    Embedded {
+        published: watch::Receiver<Arc<Snapshot>>,
+        started: bool,
+        resources: Vec<ResourceView>,
+    },
     Attached(Box<Watch>),
 }
 
 impl Watcher {
     pub(crate) const fn embedded(published: watch::Receiver<Arc<Snapshot>>) -> Self {
-        Self(Source::Embedded { published, started: false })
+        Self(Source::Embedded { published, started: false, resources: Vec::new() })
     }
 
     pub(crate) fn attached(watch: Watch) -> Self {
         Self(Source::Attached(Box::new(watch)))
+    }
+
+    /// The volumes, networks and services as of the last view that [`next`](Self::next) returned.
+    pub fn resources(&self) -> &[ResourceView] {
+        match &self.0 {
+            Source::Embedded { resources, .. } => resources,
+            Source::Attached(watch) => watch.resources(),
+        }
     }
 
     /// Returns the current state on the first call, and then waits for each change. Changes in
@@ -40,12 +52,13 @@ impl Watcher {
     pub async fn next(&mut self) -> Result<Seen, CallError> {
         match &mut self.0 {
             Source::Attached(watch) => watch.next().await,
-            Source::Embedded { published, started } => {
+            Source::Embedded { published, started, resources } => {
                 if *started && published.changed().await.is_err() {
                     return Err(refuse(RefusalKind::Unavailable, "the driver has stopped").into());
                 }
                 *started = true;
                 let latest = published.borrow_and_update().clone();
+                *resources = latest.resources();
                 Ok(Seen::View(Arc::new(latest.view())))
             }
         }

@@ -35,6 +35,12 @@ fn declared(shape: &ClusterShape) -> Option<String> {
     Some(RevisionDigest::of(&serde_json::to_vec(&plain).ok()?).to_string())
 }
 
+/// True if the run is down once `edit` is applied to `live`.
+pub(crate) fn is_down_after(edit: &Edit, live: &ClusterShape) -> bool {
+    let raises = matches!(edit, Edit::File { .. } | Edit::Counts { .. });
+    matches!(edit, Edit::Down) || (live.origin().down && !raises)
+}
+
 /// The live shape, with who set it and the config file that it came from.
 pub(crate) struct Desired {
     shape: Arc<ClusterShape>,
@@ -171,8 +177,7 @@ impl Desired {
             origin.path = shape.origin().path.clone().or(origin.path);
             origin.declared = declared(shape);
         }
-        let raises = matches!(edit, Edit::File { .. } | Edit::Counts { .. });
-        origin.down = matches!(edit, Edit::Down) || (origin.down && !raises);
+        origin.down = is_down_after(edit, &self.shape);
         origin
     }
 

@@ -9,8 +9,8 @@ use super::message::{Message, Request, Responder, StopReason};
 use crate::{
     snapshot::published::Snapshot,
     view::{
-        AcceptedView, Edit, ExplainView, OutputView, PlanView, Refusal, RefusalKind, ReleaseView,
-        consent::Consent, requester::Requester,
+        AcceptedView, Change, Edit, ExplainView, OutputView, PlanView, Refusal, RefusalKind,
+        ReleaseView, consent::Consent, requester::Requester,
     },
 };
 
@@ -43,7 +43,15 @@ impl Handle {
     /// # Errors
     /// Fails if the edit is invalid or forbidden, or if the driver is stopping.
     pub async fn plan(&self, edit: Edit) -> Result<PlanView, Refusal> {
-        self.request(|answer| Request::Plan(edit, answer)).await
+        self.plan_change(edit.into()).await
+    }
+
+    /// Like [`plan`](Self::plan), for an edit with options.
+    ///
+    /// # Errors
+    /// Fails if the change is invalid or forbidden, or if the driver is stopping.
+    pub async fn plan_change(&self, change: Change) -> Result<PlanView, Refusal> {
+        self.request(|answer| Request::Plan(change, answer)).await
     }
 
     /// Explains a slot, or every slot of a group, from the latest snapshot.
@@ -81,7 +89,20 @@ impl Handle {
         consent: Consent,
         source: Requester,
     ) -> Result<AcceptedView, Refusal> {
-        self.request(|answer| Request::Apply { edit, consent, source, answer }).await
+        self.accept_change(edit.into(), consent, source).await
+    }
+
+    /// Like [`accept`](Self::accept), for an edit with options.
+    ///
+    /// # Errors
+    /// Fails if `consent` does not cover the current plan. Nothing is changed then.
+    pub async fn accept_change(
+        &self,
+        change: Change,
+        consent: Consent,
+        source: Requester,
+    ) -> Result<AcceptedView, Refusal> {
+        self.request(|answer| Request::Apply { change, consent, source, answer }).await
     }
 
     /// Inspects a held slot or group and describes its holds. Ends them if `confirm` is their hash.

@@ -11,7 +11,7 @@ use super::agent::AgentEvent;
 use crate::{
     controller::plan::prerequisites::Checks,
     view::{
-        AcceptedView, Edit, OutputView, PlanView, Refusal, ReleaseView, consent::Consent,
+        AcceptedView, Change, Edit, OutputView, PlanView, Refusal, ReleaseView, consent::Consent,
         requester::Requester,
     },
 };
@@ -61,7 +61,7 @@ pub(crate) struct Checked {
 #[derive(Debug)]
 pub(crate) enum DeferredApply {
     /// A client's request.
-    Apply { edit: Edit, consent: Consent, source: Requester, answer: Responder<AcceptedView> },
+    Apply { change: Change, consent: Consent, source: Requester, answer: Responder<AcceptedView> },
     /// The content of the watched config file.
     File(Edit),
 }
@@ -73,9 +73,9 @@ pub(crate) type Responder<T> = oneshot::Sender<Result<T, Refusal>>;
 #[derive(Debug)]
 pub(crate) enum Request {
     /// Plans an edit.
-    Plan(Edit, Responder<PlanView>),
+    Plan(Change, Responder<PlanView>),
     /// Confirms a plan.
-    Apply { edit: Edit, consent: Consent, source: Requester, answer: Responder<AcceptedView> },
+    Apply { change: Change, consent: Consent, source: Requester, answer: Responder<AcceptedView> },
     /// Gets the last output that a slot's agent reported.
     Output(LogicalNodeId, Responder<OutputView>),
     /// Checks that the event loop is responsive and not blocked on the journal.
@@ -88,7 +88,7 @@ impl Request {
     /// The edit, if this is a request to plan or apply.
     pub(crate) const fn edit(&self) -> Option<&Edit> {
         match self {
-            Self::Plan(edit, _) | Self::Apply { edit, .. } => Some(edit),
+            Self::Plan(change, _) | Self::Apply { change, .. } => Some(&change.edit),
             Self::Output(..) | Self::Ping(_) | Self::Release { .. } => None,
         }
     }

@@ -5,4 +5,5 @@ pub(crate) mod explain;
 pub(crate) mod node_view;
 pub(crate) mod orphans;
 pub(crate) mod published;
+pub(crate) mod resources;
 pub(crate) mod run_view;

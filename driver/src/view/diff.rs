@@ -39,7 +39,8 @@ pub fn diff(old: RunView, new: &RunView) -> Difference {
     Difference::Changed(Box::new(delta))
 }
 
-fn delta(old: RunView, new: &RunView) -> RunDelta {
+/// The delta between two snapshots of one driver, even if it is empty.
+pub(crate) fn delta(old: RunView, new: &RunView) -> RunDelta {
     let passes: Vec<PassView> =
         new.passes.iter().take_while(|pass| pass.pass > old.pass).cloned().collect();
     let ribbon_shift = count(passes.len());

@@ -2,9 +2,10 @@
 //!
 //! They are plain data with stable JSON names. Free text in them is already redacted.
 
+mod change;
 pub(crate) mod consent;
 mod delta;
-mod diff;
+pub(crate) mod diff;
 mod drift;
 mod explain;
 mod health;
@@ -14,9 +15,11 @@ mod recovery;
 pub(crate) mod refusal;
 mod request;
 pub(crate) mod requester;
+pub(crate) mod resource;
 mod run;
 mod watch;
 
+pub use change::Change;
 pub use delta::RunDelta;
 pub use diff::{Difference, diff};
 pub use drift::DriftView;
@@ -27,6 +30,7 @@ pub use plan::inputs::Basis;
 pub use plan::model::{
     BoundView, ChangeKind, ChangeView, DemandView, ImpactView, PlanGroupView, PlanView, StepView,
 };
+pub use plan::resource_change::ResourceChangeView;
 pub use recovery::{
     CheckpointView, OwnerView, RecoveryOperationView, RecoveryStepView, RecoveryView,
     ShownOperationView, UnreadOperationView,
@@ -34,6 +38,7 @@ pub use recovery::{
 pub use request::{
     AcceptedView, Edit, OutputView, RecoveryVerb, Refusal, RefusalKind, ReleaseView,
 };
+pub use resource::{ResourceView, ServiceNodesView};
 pub use run::{
     DriverView, EventView, FileView, GroupView, HoldView, NodeView, OrphanView, OutstandingView,
     PassView, ProviderView, RunState, RunView, SurgeView, UpdateView, VIEW_SCHEMA, WaitsForView,

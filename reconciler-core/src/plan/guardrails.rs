@@ -19,7 +19,7 @@ use super::{
 };
 use crate::{
     desired::{ClusterShape, Demand, GuardedAction, Guardrail},
-    id::GroupId,
+    id::{GroupId, ResourceId},
 };
 
 impl ChangeKind {
@@ -89,11 +89,34 @@ pub fn judge(
     base: &ClusterShape,
     target: &ClusterShape,
 ) -> Result<Option<Demanded>, Breach> {
+    judge_with_deletions(plan, &[], base, target)
+}
+
+/// Like [`judge`], for a plan that also deletes the volumes `deleted`. A deletion counts as
+/// `destroy` for the guardrails of the run, and of each group that mounts the volume.
+///
+/// # Errors
+///
+/// Returns the first guardrail that forbids the plan.
+pub fn judge_with_deletions(
+    plan: &LifecyclePlan,
+    deleted: &[ResourceId],
+    base: &ClusterShape,
+    target: &ClusterShape,
+) -> Result<Option<Demanded>, Breach> {
     let rails = || base.guardrails().iter().chain(target.guardrails());
-    if let Some(breach) = rails().find_map(|rail| breach(rail, plan)) {
+    let mounts = |group: &GroupId, id: &ResourceId| {
+        let mut specs = [base, target].into_iter().filter_map(|shape| shape.group(group));
+        specs.any(|group| group.spec.resources().contains(id))
+    };
+    let deletion = |rail: &Guardrail| {
+        deleted.iter().find(|id| rail.group.as_ref().is_none_or(|group| mounts(group, id)))
+    };
+    if let Some(breach) = rails().find_map(|rail| breach(rail, plan, deletion(rail))) {
         return Err(breach);
     }
-    let touched = || rails().filter(|rail| rail.confirm.is_some() && is_touched(rail, plan));
+    let is_touched = |rail: &Guardrail| is_touched(rail, plan) || deletion(rail).is_some();
+    let touched = || rails().filter(|rail| rail.confirm.is_some() && is_touched(rail));
     let Some(demand) = touched().filter_map(|rail| rail.confirm).max() else { return Ok(None) };
     let strictest = touched().filter(|rail| rail.confirm == Some(demand));
     let scope: BTreeSet<Option<&GroupId>> = strictest.map(|rail| rail.group.as_ref()).collect();
@@ -111,12 +134,14 @@ fn is_touched(rail: &Guardrail, plan: &LifecyclePlan) -> bool {
     own.filter_map(|change| change.kind.action()).any(GuardedAction::takes)
 }
 
-fn breach(rail: &Guardrail, plan: &LifecyclePlan) -> Option<Breach> {
+fn breach(rail: &Guardrail, plan: &LifecyclePlan, deleted: Option<&ResourceId>) -> Option<Breach> {
     let own = || plan.changes.iter().filter(|change| rail.is_about(&change.slot.group));
     let denied = |change: &Change| change.kind.action().filter(|action| rail.deny.contains(action));
     let denied = own().find_map(|change| Some((denied(change)?, &change.slot)));
     let violation = if let Some((action, slot)) = denied {
         Forbidden::Action { action, slot: slot.to_string() }
+    } else if let Some(id) = deleted.filter(|_| rail.deny.contains(&GuardedAction::Destroy)) {
+        Forbidden::Action { action: GuardedAction::Destroy, slot: id.to_string() }
     } else {
         let max = rail.max_destroy?;
         let destroyed = own().filter(|change| change.kind == ChangeKind::Destroy).count();

@@ -142,6 +142,11 @@ fn spec_digest(shape: &ClusterShape) -> PlanHash {
             text.push_str(&Canon::object([(group.group.as_str(), settings.canon())]).write());
         }
     }
+    for (id, spec) in shape.resources() {
+        let keys = spec.keys().into_iter().map(|(key, value)| (key, Canon::text(&value)));
+        let down = Canon::Bool(shape.origin().down);
+        text.push_str(&Canon::list([Canon::show(id), Canon::object(keys), down]).write());
+    }
     PlanHash::of(text.as_bytes())
 }
 

@@ -13,18 +13,23 @@ mod impact;
 mod key;
 mod lifecycle;
 pub(crate) mod predict;
+mod resources;
 mod step;
 mod stored;
 mod text;
 
 pub use change::{Change, ChangeKind};
 pub use graph::{predecessors::After, steps::GraphError};
-pub use guardrails::{Breach, Demanded, judge};
+pub use guardrails::{Breach, Demanded, judge, judge_with_deletions};
 pub use header::{PlanHeader, PlanInput, Scope, capability_digest, observation_text};
 pub use images::{ImageNeed, image_needs, revisions_in_use};
 pub use impact::Impact;
 pub use key::StepKey;
 pub use lifecycle::LifecyclePlan;
 pub use predict::dry_run::{ProjectError, project};
+pub use resources::{
+    change::{ResourceChange, ResourceChangeKind, ResourceRefusal, project_resources},
+    deletion::{DeleteVolumes, Deletions},
+};
 pub use step::{Condition, PlanStep, inverse};
 pub use stored::{Specs, StoredPlan, StoredPlanError};

@@ -28,8 +28,9 @@ impl Kind for crate::desired::ServiceSpec {
 }
 
 impl Kind for crate::desired::VolumeSpec {
+    /// The data of an external volume is not Levelhead's, and removing it only drops its record.
     fn holds_data(&self) -> bool {
-        true
+        !self.external
     }
 
     fn can_update_to(&self, next: &ResourceSpec) -> bool {

@@ -121,6 +121,24 @@ pub enum ResourceStatus {
     Lost,
 }
 
+impl ResourceStatus {
+    /// Every status.
+    pub const ALL: &[Self] =
+        &[Self::Pending, Self::Ready, Self::Failing, Self::Terminating, Self::Kept, Self::Lost];
+
+    /// The name in JSON and in output.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Pending => "pending",
+            Self::Ready => "ready",
+            Self::Failing => "failing",
+            Self::Terminating => "terminating",
+            Self::Kept => "kept",
+            Self::Lost => "lost",
+        }
+    }
+}
+
 impl ResourceRecord {
     /// The entry of [`Self::handle`] that says where the resource is: the `HOST:PORT` of a service,
     /// the name of a network at its backend, or the directory or backend name of a volume.

@@ -17,8 +17,9 @@ use super::{
 use crate::{
     api::wire::{ApplyCall, PlanCall, ReleaseCall},
     view::{
-        AcceptedView, Edit, EventsView, ExplainView, OutputView, PlanView, Refusal, RefusalKind,
-        ReleaseView, RunView, consent::Consent, refusal::refuse, requester::Requester,
+        AcceptedView, Change, Edit, EventsView, ExplainView, OutputView, PlanView, Refusal,
+        RefusalKind, ReleaseView, ResourceView, RunView, consent::Consent, refusal::refuse,
+        requester::Requester, resource::ResourcesField,
     },
 };
 
@@ -85,6 +86,22 @@ impl Client {
         self.call(Method::GET, &path, Body::empty()).await
     }
 
+    /// Returns the run's volumes, networks and services.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the driver does not respond.
+    pub async fn resources(&self) -> Result<Vec<ResourceView>, CallError> {
+        match self.call::<ResourcesField>(Method::GET, "/v1/resources", Body::empty()).await {
+            Ok(body) => Ok(body.resources.unwrap_or_default()),
+            // A driver of release 0.1 has neither the route nor resources.
+            Err(CallError::Refused(refusal)) if refusal.kind == RefusalKind::Invalid => {
+                Ok(Vec::new())
+            }
+            Err(error) => Err(error),
+        }
+    }
+
     /// Explains the state of a slot, or of every slot in a group.
     ///
     /// # Errors
@@ -133,7 +150,12 @@ impl Client {
     ///
     /// Fails if the driver refuses the request or does not respond.
     pub async fn plan(&self, edit: Edit) -> Result<PlanView, CallError> {
-        self.post("/v1/plan", &PlanCall { edit }).await
+        self.plan_change(edit.into()).await
+    }
+
+    pub(crate) async fn plan_change(&self, change: Change) -> Result<PlanView, CallError> {
+        let Change { edit, delete_volumes } = change;
+        self.post("/v1/plan", &PlanCall { edit, delete_volumes }).await
     }
 
     /// Applies `edit` if its plan still has the given `hash`.
@@ -161,8 +183,16 @@ impl Client {
         consent: Consent,
         source: Requester,
     ) -> Result<AcceptedView, CallError> {
-        let Consent { hash, since } = consent;
-        self.post("/v1/apply", &ApplyCall { edit, hash, since, source }).await
+        self.accept_change(edit.into(), consent, source).await
+    }
+
+    pub(crate) async fn accept_change(
+        &self,
+        Change { edit, delete_volumes }: Change,
+        Consent { hash, since }: Consent,
+        source: Requester,
+    ) -> Result<AcceptedView, CallError> {
+        self.post("/v1/apply", &ApplyCall { edit, delete_volumes, hash, since, source }).await
     }
 
     /// Previews the release of a hold, or performs it if `confirm` is the preview's hash.

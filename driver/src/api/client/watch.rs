@@ -11,7 +11,7 @@ use tokio::time::timeout;
 use super::{error::CallError, http::Client, transport::timed_out};
 use crate::{
     api::server::watch::view_cache::ViewCache,
-    view::{RunView, WatchLine},
+    view::{ResourceView, RunView, WatchLine, resource::ResourcesField},
 };
 
 /// The driver sends a line at least every five seconds, so this much silence means that it is gone
@@ -38,12 +38,24 @@ pub(crate) struct Watch {
     buffer: Vec<u8>,
     cursor: Option<String>,
     views: ViewCache,
+    resources: Vec<ResourceView>,
 }
 
 impl Watch {
     /// Creates a watch. It connects on the first call to `next`.
     pub(crate) fn new(client: Client) -> Self {
-        Self { client, body: None, buffer: Vec::new(), cursor: None, views: ViewCache::default() }
+        Self {
+            client,
+            body: None,
+            buffer: Vec::new(),
+            cursor: None,
+            views: ViewCache::default(),
+            resources: Vec::new(),
+        }
+    }
+
+    pub(crate) fn resources(&self) -> &[ResourceView] {
+        &self.resources
     }
 
     /// Returns the next item. After an error, the next call reconnects and resumes from the last
@@ -92,14 +104,20 @@ impl Watch {
         let mut taken = 0;
         let buffer = std::mem::take(&mut self.buffer);
         while let Some(len) = buffer[taken..].iter().position(|byte| *byte == b'\n') {
-            let line = serde_json::from_slice(&buffer[taken..taken + len]);
-            match line.map_err(CallError::Answer)? {
+            let line = &buffer[taken..taken + len];
+            let added = serde_json::from_slice::<ResourcesField>(line);
+            let resources = added.map_err(CallError::Answer)?.resources;
+            match serde_json::from_slice(line).map_err(CallError::Answer)? {
                 WatchLine::Snapshot { cursor, view } => {
+                    self.resources = resources.unwrap_or_default();
                     self.cursor = Some(cursor);
                     self.views.reset(*view);
                     is_new = true;
                 }
                 WatchLine::Delta { cursor, delta } => {
+                    if let Some(resources) = resources {
+                        self.resources = resources;
+                    }
                     self.cursor = Some(cursor);
                     is_new |= self.views.apply(*delta);
                 }

@@ -11,7 +11,9 @@ use prometheus_client::{
     metrics::MetricType,
     registry::Registry,
 };
-use reconciler_core::{observed::StageName, time::Timestamp};
+use reconciler_core::{
+    id::ResourceKind, observed::StageName, resource::ResourceStatus, time::Timestamp,
+};
 
 use super::counters::ApiCounters;
 use crate::{
@@ -58,6 +60,7 @@ impl Collector for Scrape {
         driver(out, &self.snapshot)?;
         run(out, &self.snapshot)?;
         groups(out, &self.snapshot)?;
+        resources(out, &self.snapshot)?;
         providers(out, &self.snapshot, self.now)?;
         passes(out, &self.snapshot.totals)?;
         api(out, &self.api)
@@ -137,6 +140,21 @@ fn groups(out: &mut Encoder<'_>, snapshot: &Snapshot) -> fmt::Result {
         let others = samples.clone().skip(GROUPS_MAX).map(|(_, n)| n).reduce(u64::saturating_add);
         let samples = samples.take(GROUPS_MAX).chain(others.map(|sum| (OTHERS, sum)));
         out.gauges(name, help, "group", samples)?;
+    }
+    Ok(())
+}
+
+fn resources(out: &mut Encoder<'_>, snapshot: &Snapshot) -> fmt::Result {
+    let all = snapshot.resources();
+    let help = "Volumes, networks and services by status.";
+    let mut family =
+        out.0.encode_descriptor("levelhead_resources", help, None, MetricType::Gauge)?;
+    for kind in ResourceKind::ALL {
+        for status in ResourceStatus::ALL {
+            let count = all.iter().filter(|it| it.id.kind == *kind && it.status == *status).count();
+            let labels = [("kind", kind.as_str()), ("status", status.as_str())];
+            family.encode_family(&labels)?.encode_gauge(&u64::try_from(count).unwrap_or(0))?;
+        }
     }
     Ok(())
 }

@@ -27,7 +27,10 @@ use crate::{
         security::auth::{Caller, Guard},
         wire::{ApplyCall, ExplainQuery, OutputQuery, PlanCall, ReleaseCall, SnapshotQuery},
     },
-    view::{HealthView, ReadyView, RefusalKind, consent::Consent, refusal::refuse},
+    view::{
+        Change, HealthView, ReadyView, RefusalKind, consent::Consent, refusal::refuse,
+        resource::WithResources,
+    },
 };
 
 /// The per-listener state of the request middleware.
@@ -55,6 +58,7 @@ pub(crate) fn router(api: Api, guard: Guard) -> Router {
         .route("/v1/plan", post(plan))
         .route("/v1/ready", get(ready))
         .route("/v1/release", post(release))
+        .route("/v1/resources", get(resources))
         .route("/v1/snapshot", get(snapshot))
         .route("/v1/watch", get(handler::watch))
         .fallback(not_found)
@@ -154,7 +158,17 @@ async fn snapshot(
         }
     }
     let latest = published.borrow().clone();
-    blocking(move || Json(latest.view()).into_response()).await
+    blocking(move || {
+        let resources = latest.resources();
+        let resources = (!resources.is_empty()).then_some(resources.as_slice());
+        Json(WithResources { released: latest.view(), resources }).into_response()
+    })
+    .await
+}
+
+async fn resources(State(api): State<Api>) -> Response {
+    let latest = api.handle.published().borrow().clone();
+    Json(serde_json::json!({ "resources": latest.resources() })).into_response()
 }
 
 /// Builds a response on a blocking thread, because that is slow for a large fleet.
@@ -182,7 +196,8 @@ async fn output(
 }
 
 async fn plan(State(api): State<Api>, call: Body<PlanCall>) -> Result<Response, Refused> {
-    Ok(Json(api.handle.plan(body(call)?.edit).await?).into_response())
+    let PlanCall { edit, delete_volumes } = body(call)?;
+    Ok(Json(api.handle.plan_change(Change { edit, delete_volumes }).await?).into_response())
 }
 
 async fn apply(
@@ -190,12 +205,13 @@ async fn apply(
     caller: Option<Extension<Caller>>,
     call: Body<ApplyCall>,
 ) -> Result<Response, Refused> {
-    let ApplyCall { edit, hash, since, mut source } = body(call)?;
+    let ApplyCall { edit, delete_volumes, hash, since, mut source } = body(call)?;
     if let Some(Extension(Caller(caller))) = caller {
         // The client chooses `who` freely, so prefix it with the authenticated identity.
         source.who = format!("{caller}: {}", source.who);
     }
-    Ok(Json(api.handle.accept(edit, Consent { hash, since }, source).await?).into_response())
+    let (change, consent) = (Change { edit, delete_volumes }, Consent { hash, since });
+    Ok(Json(api.handle.accept_change(change, consent, source).await?).into_response())
 }
 
 async fn release(State(api): State<Api>, call: Body<ReleaseCall>) -> Result<Response, Refused> {

@@ -12,13 +12,14 @@ use crate::{
             planner::{Approval, PlanJob},
             prerequisites::{Checks, MissingPrerequisite},
             recovery::closes_only,
+            resources::ResourcePlan,
             update_control::pauses,
         },
         state::Mode,
         worklist::mark_changed,
     },
     view::{
-        Edit, PlanView, Refusal,
+        Change, Edit, PlanView, Refusal,
         consent::Consent,
         requester::{Frontend, Requester},
     },
@@ -42,24 +43,25 @@ pub(crate) enum Confirming {
 }
 
 impl Controller {
-    /// Captures the inputs for a plan of `edit`. The job can then run on any thread.
-    pub(crate) fn prepare_plan(&self, edit: &Edit, now: Timestamp) -> Result<PlanJob, Refusal> {
-        self.planner.prepare(self.state(), edit, now)
+    /// Captures the inputs for a plan that a person reviews. The job can then run on any thread.
+    pub(crate) fn prepare_plan(&self, change: &Change, now: Timestamp) -> Result<PlanJob, Refusal> {
+        self.planner.prepare(self.state(), (change, Frontend::Cli), now)
     }
 
-    /// Confirms the plan of `edit` if `consent` covers it. `used` is true if the journal already
+    /// Confirms the plan of `change` if `consent` covers it. `used` is true if the journal already
     /// has the hash.
     pub(crate) fn confirm(
         &mut self,
-        edit: &Edit,
+        change: &Change,
         consent: Consent,
         source: &Requester,
         (used, checks): (bool, Checks),
         now: Timestamp,
     ) -> Result<Confirming, Refusal> {
         let inputs = (self.state(), self.recorder.history());
-        let approval = self.planner.review(inputs, edit, (consent, source), (used, checks), now)?;
-        self.accept(approval, edit, source, now)
+        let approval =
+            self.planner.review(inputs, change, (consent, source), (used, checks), now)?;
+        self.accept(approval, &change.edit, source, now)
     }
 
     /// Plans and confirms `edit` in one step, for a config file that is applied automatically.
@@ -83,8 +85,8 @@ impl Controller {
         now: Timestamp,
     ) -> Result<Commit, Refusal> {
         let source = Requester { face: Frontend::Driver, who, typed: None };
-        let plan = self.prepare_plan(edit, now)?.plan()?;
-        self.commit_plan(edit, &plan, &source, now)
+        let job = self.planner.prepare(self.state(), (&edit.clone().into(), source.face), now)?;
+        self.commit_plan(edit, (&job.plan()?, job.resources()), &source, now)
     }
 
     fn accept(
@@ -96,8 +98,8 @@ impl Controller {
     ) -> Result<Confirming, Refusal> {
         match approval {
             Approval::Needs(missing) => Ok(Confirming::Needs(missing)),
-            Approval::Approved { plan, instead } => {
-                let commit = self.commit_plan(edit, &plan, source, now)?;
+            Approval::Approved { plan, resources, instead } => {
+                let commit = self.commit_plan(edit, (&plan, &resources), source, now)?;
                 let generation = self.shape().generation;
                 Ok(Confirming::Done(Box::new(Confirmed { generation, commit, instead })))
             }
@@ -108,7 +110,7 @@ impl Controller {
     fn commit_plan(
         &mut self,
         edit: &Edit,
-        plan: &LifecyclePlan,
+        (plan, resources): (&LifecyclePlan, &ResourcePlan),
         source: &Requester,
         now: Timestamp,
     ) -> Result<Commit, Refusal> {
@@ -120,7 +122,8 @@ impl Controller {
         }
         let old = self.desired.replace(edit, &target, plan.hash, source, &mut commit);
         let (from, to) = (old.generation, target.generation);
-        if from != to || !plan.is_empty() || matches!(edit, Edit::Recover { .. }) {
+        let changes = !plan.is_empty() || resources.facts().next().is_some();
+        if from != to || changes || matches!(edit, Edit::Recover { .. }) {
             commit.used_plan = Some(self.planner.consume(plan.hash));
         }
         if from != to {
@@ -130,6 +133,9 @@ impl Controller {
         }
         for fact in self.state().recovery_facts(edit) {
             self.fold(fact, now);
+        }
+        for (id, fact) in resources.facts() {
+            self.cluster.fold_resource(id, fact.clone(), now);
         }
         let (operations, mut cx) = self.operations_mut();
         if !operations.apply_recovery(&mut cx, edit, plan.hash, source, &mut commit) {

@@ -12,7 +12,7 @@ use reconciler_core::{
 
 use crate::{
     config::validate::claims,
-    controller::state::StateRef,
+    controller::{desired::is_down_after, state::StateRef},
     view::{Edit, Refusal, RefusalKind, refusal::refuse},
 };
 
@@ -78,7 +78,12 @@ impl StateRef<'_> {
             self.refuse_unsupported(&target)?;
         }
         live.may_become(&target).map_err(|error| invalid(&error))?;
-        Ok(if live.same_content(&target) { Arc::clone(live) } else { Arc::new(target) })
+        // Resources exist unless the run is down, so for them that is a change of its own.
+        let mut origin = target.origin().clone();
+        origin.down = is_down_after(edit, live);
+        let is_same = live.same_content(&target)
+            && (origin.down == live.origin().down || target.resources().is_empty());
+        Ok(if is_same { Arc::clone(live) } else { Arc::new(target.with_origin(origin)) })
     }
 
     /// True if nodes of `group` run `revision`, or a rollback may restore it.

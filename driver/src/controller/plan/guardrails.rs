@@ -2,7 +2,8 @@
 
 use reconciler_core::{
     desired::{ClusterShape, Demand},
-    plan::{Demanded, LifecyclePlan, judge},
+    id::ResourceId,
+    plan::{Demanded, LifecyclePlan, judge_with_deletions},
     redact::Redacted,
 };
 
@@ -32,13 +33,14 @@ pub(crate) const fn is_judged(edit: &Edit) -> bool {
 pub(crate) fn demanded(
     edit_is_judged: bool,
     plan: &LifecyclePlan,
+    deleted: &[ResourceId],
     base: &ClusterShape,
     target: &ClusterShape,
 ) -> Result<Option<Demanded>, Refusal> {
-    if !edit_is_judged {
+    if !edit_is_judged && deleted.is_empty() {
         return Ok(None);
     }
-    judge(plan, base, target).map_err(|breach| {
+    judge_with_deletions(plan, deleted, base, target).map_err(|breach| {
         let text = Redacted::new(&breach.to_string());
         let hint =
             "make a smaller change, or first apply a config file that only relaxes the guardrail";

@@ -9,6 +9,7 @@ pub(crate) mod planner;
 pub(crate) mod prerequisites;
 pub(crate) mod recent_plans;
 pub(crate) mod recovery;
+pub(crate) mod resources;
 pub(crate) mod secrets;
 pub(crate) mod to_view;
 pub(crate) mod update_control;

@@ -30,6 +30,7 @@ use super::{
     prerequisites::{Checks, MissingPrerequisite},
     recent_plans::RecentPlans,
     recovery::RecoveryBinding,
+    resources::ResourcePlan,
     secrets::SecretNeeds,
     to_view::{note_surge_data, plan_view},
     update_control::pauses,
@@ -37,8 +38,11 @@ use super::{
 use crate::{
     controller::{capacity, capacity::Declared, history::History, state::StateRef, warnings},
     view::{
-        DriftView, Edit, PlanView, RecoveryVerb, Refusal, RefusalKind, consent::Consent,
-        refusal::refuse, requester::Requester,
+        Change, DriftView, Edit, PlanView, RecoveryVerb, Refusal, RefusalKind,
+        consent::Consent,
+        plan::extras::PlanExtras,
+        refusal::refuse,
+        requester::{Frontend, Requester},
     },
 };
 
@@ -67,6 +71,8 @@ pub(crate) struct PlanJob {
     images: Images,
     /// The warnings of the providers. They are shown as drift, and are not part of the hash.
     warnings: Vec<Warning>,
+    /// The changes to resources. The deletions among them are part of the hash.
+    resources: ResourcePlan,
 }
 
 impl PlanJob {
@@ -84,6 +90,10 @@ impl PlanJob {
         self.warnings.extend(warnings);
     }
 
+    pub(crate) const fn resources(&self) -> &ResourcePlan {
+        &self.resources
+    }
+
     /// Approves `plan`, unless images must be locked or secrets checked first.
     fn approve(
         &self,
@@ -93,7 +103,8 @@ impl PlanJob {
     ) -> Approval {
         let needs = self.needs(&plan);
         if checked.is_complete || (needs.is_empty() && checked.images.locks().is_empty()) {
-            return Approval::Approved { plan: Box::new(plan), instead };
+            let resources = self.resources.clone();
+            return Approval::Approved { plan: Box::new(plan), resources, instead };
         }
         Approval::Needs(MissingPrerequisite::LockAndSecrets(checked.images, needs))
     }
@@ -102,6 +113,7 @@ impl PlanJob {
     pub(crate) fn plan(&self) -> Result<LifecyclePlan, Refusal> {
         let mut capabilities = self.capabilities.clone();
         self.images.bind(&mut capabilities);
+        self.resources.bind(&self.cluster, &mut capabilities);
         let input = PlanInput {
             base: &self.base,
             target: &self.target,
@@ -139,7 +151,8 @@ impl PlanJob {
 
     /// The extra confirmation that guardrails require for `plan`.
     fn demanded(&self, plan: &LifecyclePlan) -> Result<Option<Demanded>, Refusal> {
-        guardrails::demanded(self.is_judged, plan, &self.base, &self.target)
+        let deleted = self.resources.deleted();
+        guardrails::demanded(self.is_judged, plan, &deleted, &self.base, &self.target)
     }
 
     /// Makes the plan, checks its guardrails and secrets, and returns its view. Reads files.
@@ -158,10 +171,14 @@ impl PlanJob {
         let mut view = PlanView { drift, images: self.images.view(), ..plan_view(plan) };
         note_surge_data(&mut view, plan, &self.with_data, self.goes_back);
         view.bound.observed = observation_text(&self.cluster);
-        let keys = config_changes(plan, &self.cluster, &self.base, &self.target);
-        view.bound.set_config_changes(&keys);
+        let extras = PlanExtras {
+            config_changes: config_changes(plan, &self.cluster, &self.base, &self.target),
+            resources: self.resources.views().to_vec(),
+            notes: BTreeMap::new(),
+        };
+        view.bound.set_extras(&extras);
         // A recovery changes its operation even if no step follows.
-        view.empty &= self.recovers.is_none();
+        view.empty &= self.recovers.is_none() && self.resources.is_empty();
         view
     }
 }
@@ -169,7 +186,7 @@ impl PlanJob {
 /// The result of reviewing a request to confirm a plan.
 pub(crate) enum Approval {
     /// `plan` may be carried out. `instead` is its view, if the client was shown a different plan.
-    Approved { plan: Box<LifecyclePlan>, instead: Option<Box<PlanView>> },
+    Approved { plan: Box<LifecyclePlan>, resources: ResourcePlan, instead: Option<Box<PlanView>> },
     /// A prerequisite must be checked outside the event loop first.
     Needs(MissingPrerequisite),
 }
@@ -217,13 +234,14 @@ impl Planner {
         project(state.cluster, &input, Scope::Slots(slots), now).map(|plan| plan.hash)
     }
 
-    /// Captures the inputs for a plan of `edit`.
+    /// Captures the inputs for a plan of `change`, which comes from `face`.
     pub(crate) fn prepare(
         &self,
         state: StateRef<'_>,
-        edit: &Edit,
+        (change, face): (&Change, Frontend),
         now: Timestamp,
     ) -> Result<PlanJob, Refusal> {
+        let edit = &change.edit;
         let target = state.target(edit)?;
         state.refuse_during_rollback(edit, &target)?;
         let mut cluster = state.cluster.clone();
@@ -240,6 +258,7 @@ impl Planner {
         let adds_ports = matches!(edit, Edit::Counts { .. } | Edit::File { .. });
         Ok(PlanJob {
             new_ports: if adds_ports { NewPorts::of(state, &target) } else { NewPorts::default() },
+            resources: ResourcePlan::new(&cluster, (state.shape, &target), (change, face), now)?,
             with_data: with_data.map(|group| group.group.clone()).collect(),
             goes_back: matches!(
                 edit,
@@ -262,24 +281,25 @@ impl Planner {
         })
     }
 
-    /// Approves the current plan of `edit` if `consent` covers it and the guardrails are met.
+    /// Approves the current plan of `change` if `consent` covers it and the guardrails are met.
     pub(crate) fn review(
         &self,
         (state, history): (StateRef<'_>, &History),
-        edit: &Edit,
+        change: &Change,
         (consent, source): (Consent, &Requester),
         (used, checked): (bool, Checks),
         now: Timestamp,
     ) -> Result<Approval, Refusal> {
         if used {
             // That the operation is closed is a more useful error than that the hash was used.
-            if let Edit::Recover { operation, .. } = edit {
+            if let Edit::Recover { operation, .. } = &change.edit {
                 state.still_open(*operation)?;
             }
             return Err(stale("this plan was confirmed before; a plan can be applied only once"));
         }
         state.providers.backends().check(state.cluster)?;
-        let mut job = self.prepare(state, edit, now)?;
+        // The plan was shown to a person, whichever front end the client claims to be.
+        let mut job = self.prepare(state, (change, Frontend::Cli), now)?;
         if !job.adopt_images(&checked) {
             return Ok(Approval::Needs(MissingPrerequisite::Images(job.images)));
         }
@@ -305,7 +325,7 @@ impl Planner {
         now: Timestamp,
     ) -> Result<Approval, Refusal> {
         state.providers.backends().check_reload(state.cluster)?;
-        let mut job = self.prepare(state, edit, now)?;
+        let mut job = self.prepare(state, (&edit.clone().into(), Frontend::File), now)?;
         if !job.adopt_images(&checked) {
             return Ok(Approval::Needs(MissingPrerequisite::Images(job.images)));
         }

@@ -41,7 +41,7 @@ impl RecentPlans {
     ) -> Vec<String> {
         let mut lines = vec![
             format!("the live generation is {}", present.base),
-            format!("{} plans were confirmed so far", present.serial),
+            format!("plans confirmed so far: {}", present.serial),
             format!("the fence is {}", present.bound.fence),
             format!("the plan would now be {}", present.hash),
         ];

@@ -11,7 +11,7 @@ use crate::{
     mailbox::message::{Checked, DeferredApply, Message, Request, Responder},
     runtime::requests::handlers,
     util::clock::millis,
-    view::{AcceptedView, Edit, consent::Consent, requester::Requester},
+    view::{AcceptedView, Change, consent::Consent, requester::Requester},
 };
 
 impl EventLoop {
@@ -51,8 +51,8 @@ impl EventLoop {
                 self.requests.postpone(request);
             }
             Message::Checked(checked) => {
-                if let DeferredApply::Apply { edit, consent, source, answer } = checked.then {
-                    self.requests.postpone(Request::Apply { edit, consent, source, answer });
+                if let DeferredApply::Apply { change, consent, source, answer } = checked.then {
+                    self.requests.postpone(Request::Apply { change, consent, source, answer });
                 }
             }
             // An agent repeats to the next driver whatever this one did not journal.
@@ -142,12 +142,12 @@ impl EventLoop {
 
     pub(super) fn answer(&mut self, request: Request) {
         match request {
-            Request::Plan(edit, responder) => {
+            Request::Plan(change, responder) => {
                 self.catch_up();
-                handlers::plan(&self.cx, &edit, responder);
+                handlers::plan(&self.cx, &change, responder);
             }
-            Request::Apply { edit, consent, source, answer } => {
-                self.apply((edit, consent, source), Checks::default(), answer);
+            Request::Apply { change, consent, source, answer } => {
+                self.apply((change, consent, source), Checks::default(), answer);
             }
             Request::Release { subject, confirm, answer } => {
                 self.requests.push_release(
@@ -173,8 +173,8 @@ impl EventLoop {
             (DeferredApply::Apply { answer, .. }, Err(refusal)) => drop(answer.send(Err(refusal))),
             // The client disconnected during the image pull, so do not apply its change.
             (DeferredApply::Apply { answer, .. }, Ok(_)) if answer.is_closed() => {}
-            (DeferredApply::Apply { edit, consent, source, answer }, Ok(checks)) => {
-                self.apply((edit, consent, source), checks, answer);
+            (DeferredApply::Apply { change, consent, source, answer }, Ok(checks)) => {
+                self.apply((change, consent, source), checks, answer);
             }
             (DeferredApply::File(edit), result) => {
                 self.reload.handle_checked(&mut self.cx, &edit, result);
@@ -185,7 +185,7 @@ impl EventLoop {
 
     fn apply(
         &mut self,
-        change: (Edit, Consent, Requester),
+        change: (Change, Consent, Requester),
         checks: Checks,
         responder: Responder<AcceptedView>,
     ) {

@@ -7,7 +7,7 @@ use crate::{
     },
     mailbox::message::{Checked, DeferredApply, Message, Request, Responder},
     runtime::context::Context,
-    view::{AcceptedView, Edit, PlanView, consent::Consent, requester::Requester},
+    view::{AcceptedView, Change, Edit, PlanView, consent::Consent, requester::Requester},
 };
 
 /// Before a plan is made, asks the backends in the background to identify themselves. The request
@@ -30,11 +30,11 @@ pub(crate) fn refresh_backends(cx: &Context, request: Request) -> Option<Request
     None
 }
 
-/// Plans `edit` on a blocking thread, because a large plan must not delay passes.
-pub(crate) fn plan(cx: &Context, edit: &Edit, responder: Responder<PlanView>) {
+/// Plans `change` on a blocking thread, because a large plan must not delay passes.
+pub(crate) fn plan(cx: &Context, change: &Change, responder: Responder<PlanView>) {
     let (controller, providers) = (&cx.controller, cx.controller.providers());
     let checked = providers.backends().check(controller.cluster());
-    let mut job = match checked.and_then(|()| controller.prepare_plan(edit, cx.now())) {
+    let mut job = match checked.and_then(|()| controller.prepare_plan(change, cx.now())) {
         Ok(job) => job,
         Err(refusal) => return drop(responder.send(Err(refusal))),
     };
@@ -59,23 +59,27 @@ pub(crate) fn plan(cx: &Context, edit: &Edit, responder: Responder<PlanView>) {
 /// Confirms a plan, and replies once that is durable. Returns the edit if it was confirmed.
 pub(crate) fn apply(
     cx: &mut Context,
-    (edit, consent, source): (Edit, Consent, Requester),
+    (change, consent, source): (Change, Consent, Requester),
     checks: Checks,
     answer: Responder<AcceptedView>,
 ) -> Option<Edit> {
     let now = cx.now();
     let used = cx.journal.is_used(&consent.hash);
-    match cx.controller.confirm(&edit, consent, &source, (used, checks), now) {
+    match cx.controller.confirm(&change, consent, &source, (used, checks), now) {
         Err(refusal) => drop(answer.send(Err(refusal))),
         Ok(Confirming::Needs(missing)) => {
-            check_prerequisite(cx, missing, DeferredApply::Apply { edit, consent, source, answer });
+            check_prerequisite(
+                cx,
+                missing,
+                DeferredApply::Apply { change, consent, source, answer },
+            );
         }
         Ok(Confirming::Done(confirmed)) => {
             let ticket = cx.submit(confirmed.commit);
             let view = AcceptedView { generation: confirmed.generation, plan: confirmed.instead };
             cx.journal.defer(ticket, view, answer);
             cx.facts.set_trigger("shape");
-            return Some(edit);
+            return Some(change.edit);
         }
     }
     None

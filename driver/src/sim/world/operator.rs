@@ -125,7 +125,8 @@ impl Operator {
             self.done("not applicable");
             return None;
         };
-        let planner = driver.controller().prepare_plan(&edit, driver.now());
+        let change = edit.into();
+        let planner = driver.controller().prepare_plan(&change, driver.now());
         match planner.and_then(|planner| planner.plan()) {
             Err(refusal) => {
                 self.refused(&refusal);
@@ -135,7 +136,8 @@ impl Operator {
                 let (answer, reply) = oneshot::channel();
                 let source =
                     Requester { face: Frontend::Cli, who: "somebody".to_owned(), typed: None };
-                let ask = Request::Apply { edit, consent: Consent::to(plan.hash), source, answer };
+                let ask =
+                    Request::Apply { change, consent: Consent::to(plan.hash), source, answer };
                 drop(self.inbox.send(Message::Request(ask)));
                 Some(Pending::Change(reply))
             }

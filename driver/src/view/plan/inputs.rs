@@ -8,7 +8,7 @@ use std::{
 use reconciler_core::id::{Fence, Generation, GroupId, PlanHash, PlanSerial};
 use serde_json::{Map, Value};
 
-use super::model::PlanView;
+use super::{model::PlanView, resource_change::ResourceChangeView};
 
 /// The maximum number of lines about individual slots and groups.
 const MOVED_MAX: usize = 8;
@@ -24,12 +24,16 @@ pub struct Basis {
     capability: PlanHash,
     wanted: BTreeMap<GroupId, u32>,
     observed: String,
+    /// The volumes that are deleted.
+    deleted: Vec<String>,
 }
 
 impl PlanView {
     /// Returns the inputs that the plan's hash depends on.
     pub fn basis(&self) -> Basis {
+        let deleted = self.resources().into_iter().filter(ResourceChangeView::is_deletion);
         Basis {
+            deleted: deleted.map(|change| change.id.to_string()).collect(),
             base: self.base,
             serial: self.serial,
             fence: self.bound.fence,
@@ -57,7 +61,10 @@ impl Basis {
         number("plans confirmed", &self.serial, &now.serial);
         number("fence", &self.fence, &now.fence);
         number("parallelism", &self.parallelism, &now.parallelism);
-        if self.capability != now.capability {
+        if self.deleted != now.deleted {
+            let (was, is) = (self.deleted.join(", "), now.deleted.join(", "));
+            lines.push(format!("volumes to delete: [{was}] -> [{is}]"));
+        } else if self.capability != now.capability {
             lines.push("provider capabilities, options or images have changed".to_owned());
         }
         let mut single = self.desired_changes(now);

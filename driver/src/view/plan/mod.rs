@@ -1,6 +1,8 @@
 //! A plan as it is displayed, saved and confirmed.
 
 pub(crate) mod config_change;
+pub(crate) mod extras;
 pub(super) mod inputs;
 mod legacy;
 pub(super) mod model;
+pub(super) mod resource_change;

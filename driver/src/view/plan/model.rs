@@ -15,7 +15,7 @@ use reconciler_core::{
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{config_change, legacy};
+use super::{extras, legacy};
 use crate::view::drift::DriftView;
 
 /// The kind of change that a plan makes to a slot.
@@ -137,7 +137,7 @@ pub struct BoundView {
     pub observation: PlanHash,
     /// The text behind that digest: one JSON line per attempt, per group with a hold or orphans,
     /// and per paused update. In memory, but not in JSON, a first line that starts with `#` holds
-    /// the [changed config keys](PlanView::config_changes). The digest does not cover that line.
+    /// newer fields, such as [`PlanView::resources`]. The digest does not cover that line.
     #[serde(default)]
     pub observed: String,
     /// The digest of the providers' capabilities and options.
@@ -174,7 +174,7 @@ pub struct PlanView {
     /// Every group that exists before or after the plan.
     pub groups: Vec<PlanGroupView>,
     /// The inputs that the plan is bound to.
-    #[serde(flatten, with = "config_change")]
+    #[serde(flatten, with = "extras")]
     pub bound: Box<BoundView>,
     /// The steps in a stable topological order.
     pub steps: Vec<StepView>,
@@ -293,9 +293,9 @@ impl PlanView {
         for (saved, made) in saved.groups.iter_mut().zip(&made.groups) {
             saved.update_wording(made);
         }
-        // Plans that release 0.1 saved list no keys.
-        if saved.bound.config_changes().is_empty() {
-            saved.bound.set_config_changes(&made.bound.config_changes());
+        // Plans that release 0.1 saved have none of the newer fields, and no resources.
+        if saved.bound.extras() == extras::PlanExtras::default() && made.resources().is_empty() {
+            saved.bound.set_extras(&made.bound.extras());
         }
         saved == *made
     }

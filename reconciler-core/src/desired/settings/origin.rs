@@ -29,8 +29,8 @@ impl Origin {
 }
 
 impl ClusterShape {
-    /// True if going from this shape to `next` would remove, replace or stop a node, or change what
-    /// its exit means.
+    /// True if going from this shape to `next` would remove, replace or stop a node, change what its
+    /// exit means, or remove or change a resource.
     pub fn is_disrupted_by(&self, next: &Self) -> bool {
         let keeps = |old: &RunNodeGroupSpec, new: &RunNodeGroupSpec| {
             new.count >= old.count
@@ -39,6 +39,8 @@ impl ClusterShape {
                 && new.power.off_count(old.count) <= old.power.off_count(old.count)
         };
         let mut with_nodes = self.groups().filter(|old| old.count > 0);
+        let mut resources = self.resources().iter().filter(|_| !self.origin().down);
         with_nodes.any(|old| next.group(&old.group).is_none_or(|new| !keeps(old, new)))
+            || resources.any(|(id, old)| next.resources().get(id) != Some(old))
     }
 }

@@ -62,7 +62,7 @@ pub(crate) async fn change(
         let mut confirmation = request.flags.confirmation();
         if !request.flags.yes && !plan.empty {
             let started = Instant::now();
-            confirmation = ask(&plan, !deletion.is_empty()).await?;
+            confirmation = ask(&plan, !deletion.is_empty() || plan.deletes_volumes()).await?;
             request.deadline = request.deadline.extended_by_time_since(started);
             if confirmation.is_none() {
                 let failure = Failure::new(Exit::Refused, "not confirmed; nothing was changed");
@@ -117,7 +117,8 @@ pub(crate) async fn confirmed_by_prefix(
 pub(crate) async fn confirmed(request: &ChangeRequest<'_>, edit: Edit, hash: PlanHash) -> Outcome {
     request.context.migrate_journal()?;
     crate::cli::commands::repair::provider::check(request.context).await?;
-    let done = plan::is_done(request.context, &edit, hash);
+    let change = request.change(&edit);
+    let done = plan::is_done(request.context, &change, hash);
     if request.deadline.wait(&request.context.waiting_for("a plan"), done).await?? {
         print::note("already succeeded: this plan was applied before; nothing was changed");
         return Ok(Exit::Done);
@@ -145,11 +146,12 @@ async fn execute(
     shown: ConfirmedPlan,
     log: &mut Option<logging::Guard>,
 ) -> Outcome {
-    let ChangeRequest { context, flags, deadline } = request;
+    let ChangeRequest { context, flags, deadline, .. } = request;
     if shown.since.is_none() && !context.is_driven()? {
         // Check the hash and the guardrails before taking the lock. Taking it raises the fence,
         // which would make the right hash stale after a typing error.
-        let holds = plan::check_current(context, &edit, shown.hash);
+        let change = request.change(&edit);
+        let holds = plan::check_current(context, &change, shown.hash);
         let present = deadline.wait(&context.waiting_for("a plan"), holds).await??;
         if let Some(demand) = &present.demand {
             demand.check(flags.confirmation().as_deref())?;
@@ -172,7 +174,7 @@ async fn apply_and_wait(
     shown: ConfirmedPlan,
     stops: &mut StopSignals,
 ) -> Outcome {
-    let ChangeRequest { context, flags, deadline } = request;
+    let ChangeRequest { context, flags, deadline, .. } = request;
     if flags.detach && session.is_own() {
         let failure = Failure::new(Exit::Usage, "--detach needs a running driver");
         return Err(failure.hint("levelhead driver"));
@@ -275,7 +277,7 @@ async fn accept(
 ) -> Result<Result<AcceptedView, CallError>, Failure> {
     let source = Requester { face: Frontend::Cli, who: who(), typed: request.flags.confirmation() };
     tokio::select! {
-        answer = session.link.accept(edit.clone(), consent, source) => Ok(answer),
+        answer = session.link.accept_change(request.change(edit), consent, source) => Ok(answer),
         failure = session.own.failed() => Err(failure),
     }
 }

@@ -2,6 +2,7 @@
 //! prompt.
 
 use driver::view::Edit;
+use reconciler_core::plan::DeleteVolumes;
 
 use super::{apply, request::ChangeRequest};
 use crate::cli::{
@@ -22,7 +23,17 @@ pub(crate) async fn run(
     how: &ConfirmFlags,
     flags: &ApplyFlags,
 ) -> Outcome {
-    let request = ChangeRequest::new(context, flags);
+    run_request(ChangeRequest::new(context, flags), edit, words, how).await
+}
+
+/// Like [`run`], for a request with options.
+pub(crate) async fn run_request(
+    request: ChangeRequest<'_>,
+    edit: Edit,
+    words: &str,
+    how: &ConfirmFlags,
+) -> Outcome {
+    let context = request.context;
     if how.dry_run {
         let found = request.planned(&edit).await?;
         let next = context.command(&format!("{words} {}", plan_text::confirmation(&found)));
@@ -47,7 +58,10 @@ pub(crate) async fn removing(
     if !data.volumes {
         return run(context, edit, words, how, flags).await;
     }
-    let (request, words) = (ChangeRequest::new(context, flags), format!("{words} --volumes"));
+    let (mut request, words) = (ChangeRequest::new(context, flags), format!("{words} --volumes"));
+    if edit == Edit::Down {
+        request.delete_volumes = &DeleteVolumes::All;
+    }
     let (removal, edit) = (edit.clone(), without_former_groups(&request, edit).await?);
     if !how.dry_run && how.confirm.is_none() {
         return apply::change(request, edit, &words, Some(&removal)).await;

@@ -1,6 +1,7 @@
 //! The state that planning, applying and waiting share.
 
-use driver::view::{Edit, PlanView};
+use driver::view::{Change, Edit, PlanView};
+use reconciler_core::plan::DeleteVolumes;
 
 use super::deadline::Deadline;
 use crate::cli::{
@@ -13,17 +14,30 @@ pub(crate) struct ChangeRequest<'c> {
     pub(crate) context: &'c Context,
     pub(crate) flags: &'c ApplyFlags,
     pub(crate) deadline: Deadline,
+    /// The declared volumes that the change deletes.
+    pub(crate) delete_volumes: &'c DeleteVolumes,
 }
 
 impl<'c> ChangeRequest<'c> {
     /// Starts the `--timeout` clock.
     pub(crate) fn new(context: &'c Context, flags: &'c ApplyFlags) -> Self {
-        Self { context, flags, deadline: Deadline::of(flags.timeout) }
+        Self {
+            context,
+            flags,
+            deadline: Deadline::of(flags.timeout),
+            delete_volumes: &DeleteVolumes::None,
+        }
+    }
+
+    /// `edit` with the options of this request.
+    pub(crate) fn change(&self, edit: &Edit) -> Change {
+        Change::from(edit.clone()).deleting(self.delete_volumes.clone())
     }
 
     /// Plans `edit` within the deadline.
     pub(crate) async fn planned(&self, edit: &Edit) -> Result<PlanView, Failure> {
-        let planned = plan::dry_run(self.context, edit);
+        let change = self.change(edit);
+        let planned = plan::dry_run(self.context, &change);
         self.deadline.wait(&self.context.waiting_for("a plan"), planned).await?
     }
 }

@@ -5,9 +5,9 @@ use std::{sync::Arc, time::Duration};
 use driver::{
     StartMode,
     api::CallError,
-    view::{Edit, OutstandingView, RunState, RunView, WaitsForView},
+    view::{Edit, OutstandingView, ResourceView, RunState, RunView, WaitsForView},
 };
-use reconciler_core::id::Generation;
+use reconciler_core::{id::Generation, resource::ResourceStatus};
 
 use super::{kills::Kills, request::ChangeRequest};
 use crate::cli::{
@@ -16,6 +16,8 @@ use crate::cli::{
         exit::{Exit, Failure, Outcome},
         print,
         progress::Progress,
+        resource_text,
+        status_json::StatusJson,
     },
     session::{
         attach::Session,
@@ -40,7 +42,7 @@ pub(crate) async fn run(
     stops: &mut StopSignals,
     mut kills: Kills,
 ) -> Outcome {
-    let ChangeRequest { context, flags, deadline } = request;
+    let ChangeRequest { context, flags, deadline, .. } = request;
     let mut rolled_back = false;
     let mut progress = Progress::new();
     let mut seen = None;
@@ -83,7 +85,9 @@ pub(crate) async fn run(
         match view.state {
             RunState::Converged | RunState::Held => {
                 let view = if rolled_back { as_held(view) } else { view };
-                return summary(context, session, edit, &view);
+                // The change has finished even if the driver exits before it answers.
+                let resources = session.link.resources().await.unwrap_or_default();
+                return summary(context, session, edit, &view, &context.hints.resources(resources));
             }
             // A pending inspection can leave the run held without another pass, so do not wait for
             // one.
@@ -155,9 +159,15 @@ fn is_done_in_pause(edit: &Edit, view: &RunView) -> bool {
         && view.outstanding.iter().all(|one| one.why.ends_with(paused))
 }
 
-fn summary(context: &Context, session: &Session, edit: &Edit, view: &RunView) -> Outcome {
+fn summary(
+    context: &Context,
+    session: &Session,
+    edit: &Edit,
+    view: &RunView,
+    resources: &[ResourceView],
+) -> Outcome {
     if context.global.json {
-        print::json(&context.hints.run(view.clone()))?;
+        print::json(&StatusJson::new(&context.hints.run(view.clone()), resources))?;
     }
     let done = is_done_in_pause(edit, view);
     let held = view.state == RunState::Held && !done;
@@ -172,6 +182,12 @@ fn summary(context: &Context, session: &Session, edit: &Edit, view: &RunView) ->
         "{word}: {} of {} nodes ready, generation {}, pass {}",
         view.ready, view.want, view.generation, view.pass
     ));
+    resource_text::outcome(edit, resources).iter().for_each(print::note);
+    let has_kept = resources.iter().any(|it| it.status == ResourceStatus::Kept);
+    if has_kept && matches!(edit, Edit::Down | Edit::File { .. }) {
+        let words = if *edit == Edit::Down { "down --volumes" } else { "volume prune" };
+        print::note(format!("to delete the kept volumes: {}", context.command(words)));
+    }
     problem_lines(context, view).iter().for_each(print::note);
     if held {
         return Ok(Exit::Partial);

@@ -6,7 +6,7 @@ use driver::{
     Clock, DriverClient, Watcher,
     api::{CallError, Seen},
     system_clock,
-    view::{RefusalKind, RunView, VIEW_SCHEMA},
+    view::{RefusalKind, ResourceView, RunView, VIEW_SCHEMA},
 };
 use reconciler_core::time::Timestamp;
 use tokio::{
@@ -31,6 +31,7 @@ const LAG: Duration = Duration::from_secs(12);
 pub(crate) async fn feed(
     link: DriverClient,
     shown: watch::Sender<LinkState>,
+    resources: watch::Sender<Vec<ResourceView>>,
     reconnect_now: Arc<Notify>,
 ) {
     let watcher = link.watch();
@@ -40,6 +41,7 @@ pub(crate) async fn feed(
     let mut feed = Feed {
         link,
         shown,
+        resources,
         reconnect_now,
         watcher,
         backoff,
@@ -54,6 +56,7 @@ pub(crate) async fn feed(
 struct Feed {
     link: DriverClient,
     shown: watch::Sender<LinkState>,
+    resources: watch::Sender<Vec<ResourceView>>,
     reconnect_now: Arc<Notify>,
     watcher: Watcher,
     backoff: Backoff,
@@ -121,6 +124,7 @@ impl Feed {
         self.backoff.reset();
         (self.lost, self.last_contact) = (None, (self.clock)());
         self.newest = Some(Arc::clone(&view));
+        self.resources.send_replace(self.watcher.resources().to_vec());
         if self.shown.send(LinkState::Live(view)).is_err() {
             return false;
         }

@@ -13,18 +13,21 @@
 
 use std::collections::BTreeMap;
 
-use driver::view::{ChangeKind, ChangeView, PlanGroupView, PlanView};
-use reconciler_core::effect::ActionKind;
+use driver::view::{ChangeKind, ChangeView, PlanGroupView, PlanView, ResourceChangeView};
+use reconciler_core::{effect::ActionKind, plan::ResourceChangeKind};
 
 /// The lines of a plan, without the final `next:` line.
 pub(crate) fn lines(plan: &PlanView) -> Vec<String> {
     let mut paragraphs: Vec<_> = plan.groups.iter().flat_map(|it| group(plan, it)).collect();
+    let resources = plan.resources();
+    paragraphs.push(resources.iter().flat_map(resource).collect());
     paragraphs.push(plan.config_changes(None));
     // Drift that the driver repairs by itself is already listed as changes.
     let drift = plan.drift.iter().filter(|drift| drift.needs_a_person());
     let drift = drift.map(|drift| format!("drift: {}", drift.line()));
     paragraphs.push(drift.chain(guardrails(plan)).collect());
-    paragraphs.push(vec![summary(plan), footer(plan)]);
+    let totals = [Some(summary(plan)), resource_totals(&resources), Some(footer(plan))];
+    paragraphs.push(totals.into_iter().flatten().collect());
     paragraphs.retain(|paragraph| !paragraph.is_empty());
     paragraphs.join(&String::new())
 }
@@ -59,7 +62,36 @@ fn group(plan: &PlanView, group: &PlanGroupView) -> Vec<Vec<String>> {
         plan.images.get(&group.group).map(|id| format!("New nodes run image {id}")),
         hooks(plan, group),
     ];
-    vec![head, nodes, remarks.into_iter().flatten().map(|note| format!("    {note}")).collect()]
+    let remarks = remarks.into_iter().flatten().chain(plan.notes(&group.group));
+    vec![head, nodes, remarks.map(|note| format!("    {note}")).collect()]
+}
+
+/// The line of one resource, and its changed keys.
+fn resource(change: &ResourceChangeView) -> Vec<String> {
+    let mark = match change.action {
+        ResourceChangeKind::Create => "+",
+        ResourceChangeKind::Replace => "-/+",
+        ResourceChangeKind::Remove | ResourceChangeKind::Delete => "-",
+        ResourceChangeKind::Keep => "=",
+        ResourceChangeKind::Held => "!",
+        _ => "~",
+    };
+    let head = format!("{mark} {} {}  ({})", change.action.as_str(), change.id, change.why);
+    let keys = change.config_changes().into_iter().map(|key| format!("    {key}"));
+    [head].into_iter().chain(keys).collect()
+}
+
+fn resource_totals(changes: &[ResourceChangeView]) -> Option<String> {
+    let mut counts: BTreeMap<ResourceChangeKind, u32> = BTreeMap::new();
+    for change in changes {
+        *counts.entry(change.action).or_default() += 1;
+    }
+    let total = |(action, count): (ResourceChangeKind, u32)| {
+        let to = if action == ResourceChangeKind::Held { "" } else { "to " };
+        format!("{count} {to}{}", action.as_str())
+    };
+    let totals: Vec<_> = counts.into_iter().map(total).collect();
+    (!totals.is_empty()).then(|| format!("Resources: {}.", totals.join(", ")))
 }
 
 fn node(change: &ChangeView) -> String {

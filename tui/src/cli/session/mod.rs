@@ -7,6 +7,7 @@ pub(crate) mod driver_gone;
 pub(crate) mod logging;
 pub(crate) mod ping;
 pub(crate) mod remote;
+pub(crate) mod resources;
 pub(crate) mod settings;
 pub(crate) mod signals;
 pub(crate) mod systemd;

@@ -1,8 +1,9 @@
 //! Plan confirmation. The more destructive a plan is, the more the user must type to apply it.
 
-use driver::view::{ChangeKind, Edit, PlanGroupView, PlanView};
+use driver::view::{ChangeKind, Edit, PlanGroupView, PlanView, ResourceChangeView};
 use reconciler_core::{
     id::{Generation, PlanHash, RunName},
+    plan::ResourceChangeKind,
     time::Millis,
 };
 
@@ -38,15 +39,25 @@ impl Confirmation {
         if let Some(demand) = plan.demand.as_ref().filter(|demand| demand.confirm == "name") {
             return Self::Name(demand.name.clone());
         }
+        if plan.deletes_volumes() {
+            return Self::Name(run.as_str().to_owned());
+        }
         let mut disruptive = plan.groups.iter().filter(|group| is_disruptive(group));
         match (disruptive.next(), disruptive.next()) {
             (Some(only), None) => Self::Name(only.group.as_str().to_owned()),
             (Some(_), Some(_)) => Self::Name(run.as_str().to_owned()),
             (None, _) if plan.replace > 0 => Self::Name(run.as_str().to_owned()),
+            (None, _) if plan.resources().iter().any(is_removal) => {
+                Self::Name(run.as_str().to_owned())
+            }
             (None, _) if plan.destroy > 0 || plan.demand.is_some() => Self::Yes,
             (None, _) => Self::Press,
         }
     }
+}
+
+const fn is_removal(change: &ResourceChangeView) -> bool {
+    matches!(change.action, ResourceChangeKind::Remove | ResourceChangeKind::Replace)
 }
 
 fn is_disruptive(group: &PlanGroupView) -> bool {

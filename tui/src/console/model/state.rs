@@ -2,11 +2,11 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use driver::view::{Edit, GroupView, NodeView, RunView};
+use driver::view::{Edit, GroupView, NodeView, ResourceView, RunView};
 use ratatui::layout::Rect;
 use reconciler_core::{
     hold::HoldCode,
-    id::{GroupId, LogicalNodeId, PassNumber},
+    id::{GroupId, LogicalNodeId, PassNumber, ResourceKind},
     time::{Millis, Timestamp},
 };
 
@@ -60,6 +60,8 @@ pub struct Model {
     pub(crate) link: Link,
     pub(crate) live: Option<Arc<RunView>>,
     pub(crate) shown: Option<Arc<RunView>>,
+    /// The displayed volumes, networks and services.
+    pub(crate) resources: Vec<ResourceView>,
     pub(crate) paused: bool,
     /// The pass being shown in history mode.
     pub(crate) past: Option<PassNumber>,
@@ -112,6 +114,7 @@ impl Model {
             link: Link::Connecting,
             live: None,
             shown: None,
+            resources: Vec::new(),
             paused: false,
             past: None,
             order: Order::default(),
@@ -210,7 +213,29 @@ impl Model {
     }
 
     pub(crate) fn layout(&self) -> Layout {
-        Layout::of(self.screen)
+        Layout::of(self.screen).with_resources(self.resource_rows())
+    }
+
+    /// Displays the run's resources, unless the view is paused or in history mode. Returns true if
+    /// the screen changes.
+    pub fn show_resources(&mut self, resources: &[ResourceView]) -> bool {
+        let changes = !self.paused && self.past.is_none() && self.resources != resources;
+        if changes {
+            self.resources = resources.to_vec();
+            self.dirty = true;
+            self.sync_cursors();
+        }
+        changes
+    }
+
+    /// The kinds of resource that the run has, services first.
+    pub(crate) fn resource_kinds(&self) -> impl Iterator<Item = ResourceKind> {
+        let kinds = ResourceKind::ALL.iter().rev().copied();
+        kinds.filter(|kind| self.resources.iter().any(|it| it.id.kind == *kind))
+    }
+
+    pub(crate) fn resource_rows(&self) -> u16 {
+        u16::try_from(self.resource_kinds().count()).unwrap_or_default()
     }
 
     pub(crate) fn flash(&mut self, text: impl Into<String>) {

@@ -9,7 +9,7 @@ use std::{
     sync::Arc,
 };
 
-use driver::view::{Difference, RunDelta, RunView, diff};
+use driver::view::{Difference, ResourceView, RunDelta, RunView, diff};
 use serde::{Deserialize, Serialize};
 
 use crate::console::{
@@ -46,6 +46,9 @@ enum Line {
     /// A snapshot, stored as the difference from the previous one.
     Delta {
         delta: Box<RunDelta>,
+    },
+    Resources {
+        resources: Vec<ResourceView>,
     },
 }
 
@@ -103,6 +106,10 @@ impl Recorder {
             Line::Msg { msg: msg.clone() }
         };
         self.write(&line)
+    }
+
+    pub(super) fn note_resources(&mut self, resources: Vec<ResourceView>) -> io::Result<()> {
+        self.write(&Line::Resources { resources })
     }
 
     fn difference(&mut self, view: &Arc<RunView>) -> Option<Line> {
@@ -211,6 +218,9 @@ impl Player {
                 self.fold(Msg::Snapshot(view));
             }
             Line::Msg { msg } => self.fold(msg),
+            Line::Resources { resources } => {
+                self.model.show_resources(&resources);
+            }
             Line::Delta { delta } => {
                 if let Some(mut view) = self.last.take() {
                     delta.apply(&mut view);
@@ -259,7 +269,9 @@ impl Player {
     pub fn last_event(&self) -> String {
         match self.at.checked_sub(1).and_then(|at| self.lines.get(at)) {
             Some(Line::Msg { msg: Msg::Key(key, _) }) => format!("key {key}"),
-            Some(Line::Msg { msg: Msg::Snapshot(_) } | Line::Delta { .. }) => "snapshot".to_owned(),
+            Some(
+                Line::Msg { msg: Msg::Snapshot(_) } | Line::Delta { .. } | Line::Resources { .. },
+            ) => "snapshot".to_owned(),
             Some(Line::Msg { msg: Msg::Reply(_) }) => "reply".to_owned(),
             Some(Line::Msg { msg: Msg::LinkLost(_) }) => "disconnected".to_owned(),
             Some(Line::Msg { msg: Msg::Lagging(_) }) => "lagging".to_owned(),
@@ -271,7 +283,7 @@ impl Player {
 const fn is_event(line: &Line) -> bool {
     match line {
         Line::Begin { .. } => false,
-        Line::Delta { .. } => true,
+        Line::Delta { .. } | Line::Resources { .. } => true,
         Line::Msg { msg } => !matches!(
             msg,
             Msg::Tick(_) | Msg::Painted(_) | Msg::Perf(_) | Msg::Resize { .. } | Msg::Connecting

@@ -6,9 +6,10 @@ use std::{
     time::{Duration, Instant, SystemTime, UNIX_EPOCH},
 };
 
+use driver::view::ResourceView;
 use reconciler_core::time::{Millis, Timestamp};
 use rustix::process::{Signal, getpid, kill_process};
-use tokio::time::sleep;
+use tokio::{sync::watch, time::sleep};
 
 use super::{
     connection::{Ask, ConsoleLink, LinkState, Lost, Reply, Request},
@@ -65,6 +66,16 @@ pub async fn run(
     options: Options,
     record: Option<File>,
 ) -> Result<(), ConsoleError> {
+    run_with_resources(link, watch::channel(Vec::new()).1, options, record).await
+}
+
+/// Like [`run`], and also shows `resources`. They are read whenever a snapshot arrives.
+pub(crate) async fn run_with_resources(
+    link: ConsoleLink,
+    resources: watch::Receiver<Vec<ResourceView>>,
+    options: Options,
+    record: Option<File>,
+) -> Result<(), ConsoleError> {
     let signals = Signals::listen()?;
     let screen = Screen::take(options.sync)?;
     let input = Input::start()?;
@@ -75,6 +86,7 @@ pub async fn run(
     let mut console = Console {
         clock: Clock::start(),
         link,
+        resources,
         link_open: true,
         replies_open: true,
         signals,
@@ -97,6 +109,7 @@ pub async fn run(
 struct Console {
     clock: Clock,
     link: ConsoleLink,
+    resources: watch::Receiver<Vec<ResourceView>>,
     link_open: bool,
     replies_open: bool,
     signals: Signals,
@@ -124,6 +137,7 @@ impl Console {
         let first = self.link_message();
         let mut exit = self.fold(first)?;
         while exit.is_none() {
+            self.show_resources();
             self.paint()?;
             let woken = self.wait().await;
             exit = self.handle(woken)?;
@@ -221,17 +235,24 @@ impl Console {
         Msg::LinkLost(Lost::new(self.clock.now().wall, why))
     }
 
-    /// Records a message. A write error stops the recording but not the console.
-    fn record(&mut self, msg: &Msg) {
+    fn show_resources(&mut self) {
+        if self.model.show_resources(&self.resources.borrow()) {
+            let resources = self.model.resources.clone();
+            self.record(|recorder| recorder.note_resources(resources));
+        }
+    }
+
+    /// Writes to the recording. A write error stops the recording but not the console.
+    fn record(&mut self, write: impl FnOnce(&mut Recorder) -> io::Result<()>) {
         let Some(recorder) = &mut self.recorder else { return };
-        if let Err(error) = recorder.note(msg) {
+        if let Err(error) = write(recorder) {
             tracing::warn!(%error, "cannot write the console recording; recording stopped");
             self.recorder = None;
         }
     }
 
     fn fold(&mut self, msg: Msg) -> Result<Option<Farewell>, ConsoleError> {
-        self.record(&msg);
+        self.record(|recorder| recorder.note(&msg));
         let cmds = guarded(|| update(&mut self.model, msg));
         for cmd in cmds {
             if let Some(exit) = self.execute(cmd)? {
@@ -285,7 +306,7 @@ impl Console {
     }
 
     fn fold_quietly(&mut self, msg: Msg) {
-        self.record(&msg);
+        self.record(|recorder| recorder.note(&msg));
         let cmds = guarded(|| update(&mut self.model, msg));
         debug_assert!(cmds.is_empty(), "this message must not produce commands");
     }

@@ -71,6 +71,8 @@ pub(crate) struct Layout {
     /// Empty in the tiers that have no tab bar.
     pub(crate) tabs: Rect,
     pub(crate) body: Rect,
+    /// Empty if the run has no resources.
+    pub(crate) resources: Rect,
     pub(crate) footer: Rect,
 }
 
@@ -96,7 +98,14 @@ impl Layout {
         let (header, rest) = split(screen, head);
         let (tabs, rest) = split(rest, tab);
         let (body, footer) = split(rest, rest.height.saturating_sub(foot));
-        Self { tier, header, tabs, body, footer }
+        Self { tier, header, tabs, body, resources: Rect::default(), footer }
+    }
+
+    /// The same layout with `rows` of the body given to resources, if the tier has room for them.
+    pub(crate) fn with_resources(self, rows: u16) -> Self {
+        let rows = if matches!(self.tier, Tier::Full | Tier::Compact) { rows } else { 0 };
+        let (body, resources) = split(self.body, self.body.height.saturating_sub(rows));
+        Self { body, resources, ..self }
     }
 
     /// The area of a pane, or `None` if it is hidden while `focus` has focus.

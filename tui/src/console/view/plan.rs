@@ -1,6 +1,7 @@
 //! The plan popup: the changes, the hash, and the confirmation required.
 
-use driver::view::{ChangeKind, ChangeView, PlanGroupView, PlanView};
+use driver::view::{ChangeKind, ChangeView, PlanGroupView, PlanView, ResourceChangeView};
+use reconciler_core::plan::ResourceChangeKind;
 
 use super::{
     content::Content,
@@ -24,6 +25,7 @@ pub(super) fn content(model: &Model, prompt: &Prompt, width: usize) -> Content {
     let mut body = summary(plan, width);
     body.extend(identity(model, plan, width));
     body.extend(guardrails(theme, plan, width));
+    body.extend(plan.resources().iter().flat_map(|it| resource(theme, it, width)));
     let mut room = CHANGES_MAX;
     body.extend(changed_keys(theme, &plan.config_changes(None), width));
     for group in &plan.groups {
@@ -34,8 +36,9 @@ pub(super) fn content(model: &Model, prompt: &Prompt, width: usize) -> Content {
         body.push(Line::default());
         body.push(heading(group));
         body.extend(changed_keys(theme, &keys, width));
-        if let Some(impact) = &group.impact {
-            let lines = text::wrap(&impact.summary, width.saturating_sub(2));
+        let impact = group.impact.iter().map(|impact| impact.summary.clone());
+        for note in impact.chain(plan.notes(&group.group)) {
+            let lines = text::wrap(&theme.clean(&note), width.saturating_sub(2));
             body.extend(lines.into_iter().map(|it| Line::of(Role::Plain, format!("  {it}"))));
         }
         body.extend(group.changes.iter().take(room).map(|it| change(theme, it, width)));
@@ -118,6 +121,19 @@ fn changed_keys(theme: Theme, keys: &[String], width: usize) -> Vec<Line> {
     });
     let indent = |row| if row == 0 { "  " } else { "    " };
     lines.map(|(row, line)| Line::of(Role::Draft, format!("{}{line}", indent(row)))).collect()
+}
+
+/// The change to one resource, wrapped so that the fate of its data is never cut off.
+fn resource(theme: Theme, change: &ResourceChangeView, width: usize) -> Vec<Line> {
+    let role = match change.action {
+        ResourceChangeKind::Create => Role::Good,
+        ResourceChangeKind::Keep => Role::Plain,
+        ResourceChangeKind::Update => Role::Draft,
+        _ => Role::Bad,
+    };
+    let line = format!("{} {}: {}", change.action.as_str(), change.id, change.why);
+    let lines = text::wrap(&theme.clean(&line), width).into_iter().map(|it| Line::of(role, it));
+    lines.chain(changed_keys(theme, &change.config_changes(), width)).collect()
 }
 
 fn heading(group: &PlanGroupView) -> Line {
@@ -210,13 +226,17 @@ fn disruption(plan: &PlanView, ready: usize) -> String {
             parts.push(format!("{verb} {count}"));
         }
     }
+    let resources = plan.resources();
+    let deleted = resources.iter().filter(|change| change.is_deletion());
+    parts.extend(deleted.map(|change| format!("deletes {}", change.id)));
     if parts.is_empty() && plan.demand.is_some() {
         return "A guardrail requires confirmation by name.".to_owned();
     }
     if parts.is_empty() {
-        return "Scales a group to zero.".to_owned();
+        let empties = plan.groups.iter().any(|group| group.to == 0 && group.from > 0);
+        return if empties { "Scales a group to zero." } else { "Removes resources." }.to_owned();
     }
-    let end = if plan.destroy.max(plan.replace) > 0 {
+    let end = if plan.destroy.max(plan.replace) > 0 || plan.deletes_volumes() {
         "this cannot be undone"
     } else {
         "leases are kept"

@@ -5,7 +5,7 @@ use ratatui::{Frame, buffer::Buffer, layout::Rect};
 use super::{
     holds,
     paint::{Line, Theme, blank, frame, lines},
-    panes::{events, fleet, footer, groups, header, passes},
+    panes::{events, fleet, footer, groups, header, passes, resources},
     popup,
 };
 use crate::console::{
@@ -24,7 +24,7 @@ pub fn draw(model: &Model, target: &mut Frame<'_>) {
 
 fn paint(model: &Model, buf: &mut Buffer, screen: Rect) {
     let theme = Theme::of(model);
-    let layout = Layout::of(screen);
+    let layout = Layout::of(screen).with_resources(model.resource_rows());
     if layout.tier == Tier::TooSmall {
         return too_small(model, buf, theme, screen);
     }
@@ -35,8 +35,11 @@ fn paint(model: &Model, buf: &mut Buffer, screen: Rect) {
             draw_pane(model, buf, &layout, pane, area);
         }
     }
+    resources::draw(model, buf, layout.resources);
     if !model.is_connected() {
-        buf.set_style(layout.body.intersection(buf.area), theme.style(Role::Faint));
+        for area in [layout.body, layout.resources] {
+            buf.set_style(area.intersection(buf.area), theme.style(Role::Faint));
+        }
     }
     footer::draw(model, buf, theme, &layout);
     popup::draw(model, buf, theme, screen);

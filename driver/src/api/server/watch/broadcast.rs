@@ -20,7 +20,9 @@ use crate::{
     api::server::limits::WATCHERS,
     mailbox::handle::Handle,
     snapshot::published::Snapshot,
-    view::{Difference, RunView, WatchLine, diff},
+    view::{
+        Difference, ResourceView, RunView, WatchLine, diff, diff::delta, resource::WithResources,
+    },
 };
 
 /// The maximum number of deltas kept for slow or reconnecting clients.
@@ -52,6 +54,8 @@ struct Ring {
     seq: u64,
     /// The latest view, or `None` while the next one is being built.
     latest: Option<Arc<RunView>>,
+    /// The resources as of the latest view.
+    resources: Arc<[ResourceView]>,
     /// The snapshot that the latest view was built from, and when it was read.
     of: Option<(Weak<Snapshot>, Instant)>,
     /// Serialized deltas, oldest first. The last one leads to the latest view.
@@ -66,7 +70,7 @@ pub(crate) enum Next {
     /// Send this delta, which leads to the view with this sequence number.
     Line(u64, Bytes),
     /// Send this full view.
-    Snapshot(u64, Arc<RunView>),
+    Snapshot(u64, Arc<RunView>, Arc<[ResourceView]>),
     /// Report that deltas were missed, then start over with a snapshot.
     Gap,
     /// Wait for a change.
@@ -138,7 +142,7 @@ impl Feed {
         let Some(seen) = seen else {
             // The latest view may predate the last change, or be left over from an earlier client.
             return if ring.shows(&subscription.from) || ring.is_closed {
-                Next::Snapshot(ring.seq, Arc::clone(latest))
+                Next::Snapshot(ring.seq, Arc::clone(latest), Arc::clone(&ring.resources))
             } else {
                 Next::Wait
             };
@@ -192,19 +196,22 @@ impl Feed {
     fn make(&self, published: &Arc<Snapshot>, begun: Instant) {
         let new = published.view();
         let of = Some((Arc::downgrade(published), begun));
-        let (old, seq) = {
+        let resources: Arc<[ResourceView]> = published.resources().into();
+        let (old, seq, known) = {
             let mut ring = self.lock();
-            (ring.latest.take(), ring.seq + 1)
+            let known = std::mem::replace(&mut ring.resources, Arc::clone(&resources));
+            (ring.latest.take(), ring.seq + 1, known)
         };
+        let changed = (known != resources).then_some(&*resources);
+        let line = |delta| text(&WatchLine::Delta { cursor: self.cursor(seq), delta }, changed);
         let line = match old.map(|old| diff(Arc::unwrap_or_clone(old), &new)) {
+            Some(Difference::Still) if changed.is_some() => line(delta(new.clone(), &new).into()),
             Some(Difference::Still) => {
                 let mut ring = self.lock();
                 (ring.latest, ring.of) = (Some(Arc::new(new)), of);
                 return;
             }
-            Some(Difference::Changed(delta)) => {
-                text(&WatchLine::Delta { cursor: self.cursor(seq), delta })
-            }
+            Some(Difference::Changed(delta)) => line(delta),
             Some(Difference::Unrelated) | None => None,
         };
         let mut ring = self.lock();
@@ -249,9 +256,9 @@ impl Ring {
     }
 }
 
-/// Serializes one line of a watch stream.
-pub(crate) fn text(line: &WatchLine) -> Option<Bytes> {
-    let text = serde_json::to_vec(line).map(|mut text| {
+/// Serializes one line of a watch stream, with the resources that it reports.
+pub(crate) fn text(line: &WatchLine, resources: Option<&[ResourceView]>) -> Option<Bytes> {
+    let text = serde_json::to_vec(&WithResources { released: line, resources }).map(|mut text| {
         text.push(b'\n');
         Bytes::from(text)
     });
@@ -341,7 +348,7 @@ mod tests {
             matches!(feed.next(&client(&feed), Some(oldest)), Next::Line(at, _) if at == oldest + 1)
         );
         assert!(matches!(feed.next(&client(&feed), Some(oldest - 1)), Next::Gap));
-        assert!(matches!(feed.next(&client(&feed), None), Next::Snapshot(at, _) if at == newest));
+        assert!(matches!(feed.next(&client(&feed), None), Next::Snapshot(at, ..) if at == newest));
         assert_eq!(feed.parse_cursor(&feed.cursor(oldest)), Some(oldest));
         assert_eq!(feed.parse_cursor(&feed.cursor(newest + 1)), None);
         assert_eq!(feed.parse_cursor("2.1"), None);
@@ -364,6 +371,6 @@ mod tests {
         feed.lock().of = None;
         assert!(matches!(feed.next(&client(&feed), None), Next::Wait));
         feed.lock().of = Some((Weak::new(), Instant::now()));
-        assert!(matches!(feed.next(&client(&feed), None), Next::Snapshot(3, _)));
+        assert!(matches!(feed.next(&client(&feed), None), Next::Snapshot(3, ..)));
     }
 }

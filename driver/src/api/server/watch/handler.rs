@@ -102,11 +102,12 @@ impl WatchStream {
                     self.sender.send_data(line).await.ok()?;
                     seen = Some(seq);
                 }
-                Next::Snapshot(seq, view) => {
+                Next::Snapshot(seq, view, resources) => {
                     let cursor = self.feed.cursor(seq);
                     let made = tokio::task::spawn_blocking(move || {
                         let view = Box::new(Arc::unwrap_or_clone(view));
-                        text(&WatchLine::Snapshot { cursor, view })
+                        let resources = (!resources.is_empty()).then_some(&*resources);
+                        text(&WatchLine::Snapshot { cursor, view }, resources)
                     });
                     self.sender.send_data(made.await.ok()??).await.ok()?;
                     seen = Some(seq);
@@ -134,6 +135,6 @@ impl WatchStream {
     }
 
     async fn line(&mut self, line: &WatchLine) -> Option<()> {
-        self.sender.send_data(text(line)?).await.ok()
+        self.sender.send_data(text(line, None)?).await.ok()
     }
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 use checkpoint::{sqlite::reader::Reader, store::OpenError};
 use driver::{
     Offline, StartMode,
-    view::{Edit, PlanView, Refusal, RefusalKind},
+    view::{Change, Edit, PlanView, Refusal, RefusalKind},
 };
 use reconciler_core::id::PlanHash;
 use serde::Serialize;
@@ -22,8 +22,11 @@ use crate::cli::{
 /// Shows the plan for the file. With `offline`, no provider is contacted.
 pub(crate) async fn run(context: &Context, offline: bool, detailed: bool) -> Outcome {
     let edit = context.file_edit()?;
-    let plan =
-        if offline { plan_offline(context, &edit)? } else { dry_run(context, &edit).await? };
+    let plan = if offline {
+        plan_offline(context, &edit)?
+    } else {
+        dry_run(context, &edit.into()).await?
+    };
     let next = if offline {
         context.command("plan")
     } else {
@@ -40,32 +43,34 @@ fn plan_offline(context: &Context, edit: &Edit) -> Result<PlanView, Failure> {
     Ok(context.hints.plan(plan))
 }
 
-/// Plans `edit` without changing anything: through the running driver, or else by inspecting the
+/// Plans `change` without changing anything: through the running driver, or else by inspecting the
 /// providers directly.
-pub(crate) async fn dry_run(context: &Context, edit: &Edit) -> Result<PlanView, Failure> {
+pub(crate) async fn dry_run(context: &Context, change: &Change) -> Result<PlanView, Failure> {
     // Without a driver, the plan below makes this check.
     if context.is_driven()? {
         crate::cli::commands::repair::provider::check(context).await?;
     }
-    if let Some(answer) = context.query_driver(async |link| link.plan(edit.clone()).await).await? {
+    if let Some(answer) =
+        context.query_driver(async |link| link.plan_change(change.clone()).await).await?
+    {
         return Ok(context.hints.plan(answer?));
     }
     let options = context.options(StartMode::Waiting, std::time::Duration::ZERO);
-    Ok(context.hints.plan(Offline::open(&context.paths)?.plan(&options, edit).await?))
+    Ok(context.hints.plan(Offline::open(&context.paths)?.plan_change(&options, change).await?))
 }
 
-/// True if the plan `hash` has succeeded and `edit` has nothing left to do, which makes repeating a
+/// True if the plan `hash` has succeeded and `change` has nothing left to do, which makes repeating a
 /// confirmation idempotent.
 pub(crate) async fn is_done(
     context: &Context,
-    edit: &Edit,
+    change: &Change,
     hash: PlanHash,
 ) -> Result<bool, Failure> {
     // A remote driver's journal is not readable here. That driver refuses a used plan itself.
     if context.remote.is_some() || !Offline::has_succeeded(&context.paths, hash)? {
         return Ok(false);
     }
-    Ok(dry_run(context, edit).await.is_ok_and(|present| present.empty))
+    Ok(dry_run(context, change).await.is_ok_and(|present| present.empty))
 }
 
 /// The hash of an already confirmed plan that starts with `prefix`. Finds none with `--attach`.
@@ -83,13 +88,13 @@ pub(crate) fn find_used(
     }
 }
 
-/// Returns the current plan for `edit` if its hash is `hash`. Does not lock the run.
+/// Returns the current plan for `change` if its hash is `hash`. Does not lock the run.
 pub(crate) async fn check_current(
     context: &Context,
-    edit: &Edit,
+    change: &Change,
     hash: PlanHash,
 ) -> Result<PlanView, Failure> {
-    let present = dry_run(context, edit).await?;
+    let present = dry_run(context, change).await?;
     if present.hash == hash {
         return Ok(present);
     }
@@ -101,13 +106,13 @@ pub(crate) async fn check_current(
     };
     let mut moved = vec![
         format!("the live generation is {}", present.base),
-        format!("{} plans were confirmed so far", present.serial),
+        format!("plans confirmed so far: {}", present.serial),
         format!("the plan would now be {}", present.hash),
     ];
     if !used {
         // The old plan's inputs were not stored, so list likely causes: the file's age and recent
         // events.
-        moved.extend(file_age(context, edit));
+        moved.extend(file_age(context, &change.edit));
         moved.extend(Offline::open(&context.paths)?.recent_events());
     }
     Err(Refusal {

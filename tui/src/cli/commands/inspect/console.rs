@@ -222,10 +222,12 @@ async fn shown(
     let (answers, replies) = mpsc::unbounded_channel();
     let source = Requester { face: Frontend::Console, who: options.who.clone(), typed: None };
     let reconnect_now = Arc::new(Notify::new());
-    let mut feed = tokio::spawn(feed::feed(link.clone(), shown, Arc::clone(&reconnect_now)));
+    let (shown_resources, resources) = watch::channel(Vec::new());
+    let mut feed =
+        tokio::spawn(feed::feed(link.clone(), shown, shown_resources, Arc::clone(&reconnect_now)));
     let mut serve = tokio::spawn(serve(link, local, source, requests_rx, answers));
     let console_link = ConsoleLink { snapshots, requests, replies, again: reconnect_now };
-    let ended = console::run(console_link, options, record).await;
+    let ended = console::run_with_resources(console_link, resources, options, record).await;
     feed.abort();
     serve.abort();
     // Both tasks were aborted, so their results do not matter.

@@ -7,22 +7,26 @@ use driver::{
     api::CallError,
     view::{ExplainView, Refusal},
 };
+use reconciler_core::id::ResourceId;
 
 use super::status;
 use crate::{
     cli::{
         output::{
             exit::{Exit, Failure, Outcome},
-            print, style,
+            print, resource_text, style,
         },
-        session::context::Context,
+        session::{context::Context, resources},
     },
     explain_rows,
     node_status::NodeStatus,
 };
 
-/// Explains a node, or every node of a group. With `short`, prints one line per node.
+/// Explains a node, every node of a group, or a resource. With `short`, prints one line per node.
 pub(crate) async fn run(context: &Context, subject: &str, short: bool) -> Outcome {
+    if let Ok(id) = subject.parse() {
+        return resource(context, &id, short).await;
+    }
     let views = explained(context, subject).await?;
     let views: Vec<ExplainView> =
         views.into_iter().map(|view| context.hints.explained(view)).collect();
@@ -38,6 +42,21 @@ pub(crate) async fn run(context: &Context, subject: &str, short: bool) -> Outcom
         for line in shown {
             print::line(line);
         }
+    }
+    Ok(Exit::Done)
+}
+
+async fn resource(context: &Context, id: &ResourceId, short: bool) -> Outcome {
+    let Some(found) = resources::list(context).await?.into_iter().find(|it| it.id == *id) else {
+        let text = format!("there is no {} `{}`", id.kind.as_str(), id.name);
+        return Err(Failure::new(Exit::Invalid, text).hint("levelhead status"));
+    };
+    if context.global.json {
+        print::json(&[found])?;
+    } else if short {
+        print::line(resource_text::headline(&found));
+    } else {
+        resource_text::explanation(&found).iter().for_each(print::line);
     }
     Ok(Exit::Done)
 }

@@ -15,8 +15,8 @@ use driver::{
     api::Seen,
     config, system_clock,
     view::{
-        DriftView, FileView, GroupView, NodeView, OutstandingView, RunState, RunView, SurgeView,
-        UpdateView,
+        DriftView, FileView, GroupView, NodeView, OutstandingView, ResourceView, RunState, RunView,
+        SurgeView, UpdateView,
     },
 };
 use reconciler_core::{
@@ -26,16 +26,18 @@ use reconciler_core::{
     id::{GroupId, LogicalNodeId},
     observed::StageName,
 };
-use serde::Serialize;
 
 use crate::{
     cli::{
         output::{
             exit::{Exit, Failure, Outcome},
-            print, style,
+            print, resource_text,
+            status_json::StatusJson,
+            style,
         },
         session::{
             context::Context,
+            resources,
             signals::{StopSignals, exit_of},
         },
     },
@@ -62,10 +64,13 @@ pub(crate) async fn run(
     if view.driver.is_none() {
         crate::cli::commands::repair::provider::warn(context).await;
     }
+    let resources = resources::list(context).await?;
     if context.global.json {
-        print::json(&StatusJson { view: &view, stale: &stale })?;
+        let mut json = StatusJson::new(&view, &resources);
+        json.stale = stale;
+        print::json(&json)?;
     } else {
-        show(context, &view, problems);
+        show(context, &view, &resources, problems);
     }
     Ok(Exit::Done)
 }
@@ -85,15 +90,16 @@ async fn watch(context: &Context, problems: bool) -> Outcome {
         // Only the current state matters, so skip notices of missed updates.
         let Seen::View(view) = seen else { continue };
         let view = with_local_context(context, Arc::unwrap_or_clone(view));
+        let resources = context.hints.resources(updates.resources().to_vec());
         if context.global.json {
-            print::json(&view)?;
+            print::json(&StatusJson::new(&view, &resources))?;
         } else {
             match (on_screen, std::mem::take(&mut is_first)) {
                 (true, _) => print::raw(b"\x1b[H\x1b[2J"),
                 (false, true) => {}
                 (false, false) => print::line(""),
             }
-            show(context, &view, problems);
+            show(context, &view, &resources, problems);
         }
         if print::is_stdout_closed() {
             return Ok(Exit::Done);
@@ -118,15 +124,6 @@ fn fixture(context: &Context) -> Outcome {
     let text = offline.fleet_text(&shape.run, shape.uuid, system_clock()());
     text.lines().for_each(print::line);
     Ok(Exit::Done)
-}
-
-/// The output of `status --json`. `stale` lists the slots that could not be inspected.
-#[derive(Serialize)]
-struct StatusJson<'a> {
-    #[serde(flatten)]
-    view: &'a RunView,
-    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
-    stale: &'a BTreeSet<LogicalNodeId>,
 }
 
 /// Returns the current state of the run.
@@ -201,7 +198,7 @@ fn revised(context: &Context, view: &RunView) -> Vec<(GroupId, String, String)> 
     config::revised(&config::revisions(&context.loaded.shape), &live.collect())
 }
 
-fn show(context: &Context, view: &RunView, problems: bool) {
+fn show(context: &Context, view: &RunView, resources: &[ResourceView], problems: bool) {
     let driver = view.driver.as_ref().map_or_else(
         || "no driver is running; the nodes are not supervised".to_owned(),
         |driver| format!("driver pid {} since {}", driver.pid, style::time(driver.since)),
@@ -212,8 +209,9 @@ fn show(context: &Context, view: &RunView, problems: bool) {
     ));
     print_groups(view);
     print_nodes(view, problems);
+    resource_text::table(resources, problems).into_iter().for_each(print::line);
     print::line("");
-    remarks(view).into_iter().for_each(print::line);
+    remarks(view).into_iter().chain(resource_text::remarks(resources)).for_each(print::line);
     let word = match view.state {
         RunState::Converged => "converged",
         RunState::Converging => "converging",

@@ -8,3 +8,4 @@ pub(crate) mod groups;
 pub(crate) mod header;
 pub(crate) mod overview;
 pub(crate) mod passes;
+pub(crate) mod resources;

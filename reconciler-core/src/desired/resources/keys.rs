@@ -1,0 +1,59 @@
+//! The settings of a resource under their keys in the config file.
+
+use alloc::{collections::BTreeMap, format, string::String};
+
+use super::{network::NetworkSpec, service::ServiceSpec, spec::ResourceSpec, volume::VolumeSpec};
+
+impl ResourceSpec {
+    /// Every setting that has a value, as TOML. Plans hash these and show how they change.
+    pub fn keys(&self) -> BTreeMap<&'static str, String> {
+        let text = |value: &dyn core::fmt::Display| Some(format!("{:?}", format!("{value}")));
+        let optional = |value: &Option<String>| value.as_ref().and_then(|value| text(value));
+        let flag = |value: &bool| value.then(|| "true".into());
+        let keys: &[(&str, Option<String>)] = match self {
+            Self::Network(NetworkSpec {
+                provider,
+                external,
+                name,
+                internal,
+                driver,
+                subnet,
+                gateway,
+            }) => &[
+                ("provider", text(provider)),
+                ("external", flag(external)),
+                ("name", optional(name)),
+                ("internal", flag(internal)),
+                ("driver", optional(driver)),
+                ("subnet", optional(subnet)),
+                ("gateway", optional(gateway)),
+            ],
+            Self::Volume(VolumeSpec {
+                provider,
+                access,
+                reclaim,
+                min_free_mib,
+                external,
+                name,
+            }) => &[
+                ("provider", text(provider)),
+                ("access", text(&access.as_str())),
+                ("reclaim", text(&reclaim.as_str())),
+                ("min_free", min_free_mib.map(|mib| format!("\"{mib} MiB\""))),
+                ("external", flag(external)),
+                ("name", optional(name)),
+            ],
+            Self::Service(ServiceSpec { group, port, listen, drain }) => &[
+                ("group", text(group)),
+                ("port", text(port)),
+                ("listen", text(listen)),
+                ("drain", text(&duration(drain.get()))),
+            ],
+        };
+        keys.iter().filter_map(|(key, value)| Some((*key, value.clone()?))).collect()
+    }
+}
+
+fn duration(millis: u64) -> String {
+    if millis.is_multiple_of(1000) { format!("{}s", millis / 1000) } else { format!("{millis}ms") }
+}

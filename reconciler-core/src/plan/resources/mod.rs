@@ -1,0 +1,4 @@
+//! Plans the changes to volumes, networks and services, and which volumes are deleted.
+
+pub(super) mod change;
+pub(super) mod deletion;
