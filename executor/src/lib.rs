@@ -11,6 +11,7 @@
 //! - [`dispatch`]: queues, limits and runs provider calls and health probes.
 //! - [`agent`]: the program that runs a workload on a node and reports to the driver.
 //! - [`secret`]: reads secrets and redacts their values from all text.
+//! - [`volume`]: declared volumes, with their snapshots and backups.
 //! - [`output`]: reads the log files of local workloads.
 //!
 //! The `docker` feature enables the Docker provider.
@@ -34,6 +35,7 @@ pub mod provider;
 pub mod secret;
 #[doc(hidden)]
 pub mod token_bucket;
+pub mod volume;
 
 #[doc(hidden)]
 pub use crate::compat::root::*;

@@ -187,6 +187,18 @@ pub trait ProviderFactory: Send + Sync {
         false
     }
 
+    /// Opens the provider's declared volumes; `None` if it has none that can be copied.
+    ///
+    /// # Errors
+    /// Fails if the options are not valid.
+    fn volume_store(
+        &self,
+        _options: &ProviderOptions,
+        _env: &ProviderEnv,
+    ) -> Result<Option<crate::volume::VolumeStore>, BuildError> {
+        Ok(None)
+    }
+
     /// Builds a provider.
     ///
     /// # Errors

@@ -6,3 +6,4 @@ pub(crate) mod mutex;
 pub(crate) mod options;
 pub(crate) mod program;
 pub(crate) mod template;
+pub(crate) mod volumes;

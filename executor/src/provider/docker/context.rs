@@ -31,10 +31,12 @@ use super::{
         ports::{PortPair, Ports},
     },
     logs::LogLimit,
+    volume::NamedVolumes,
 };
 use crate::{
     plugin::{EffectContext, ProviderEnv},
-    provider::common::{fence_file::check_fence, mutex::locked},
+    provider::common::{fence_file::check_fence, mutex::locked, volumes::Volumes},
+    volume::VolumeStore,
 };
 
 /// The timeout of an inspection, which is slightly shorter than the dispatcher's.
@@ -55,7 +57,8 @@ pub(crate) struct DockerContext {
     /// Notified when the warnings may have changed.
     pub(super) warnings_stale: Arc<Notify>,
     pub(super) data: Claims,
-    pub(super) fence: RecordedFence,
+    pub(super) volumes: Volumes,
+    pub(super) fence: Arc<RecordedFence>,
     pub(super) log_limit: LogLimit,
     pub(super) created: CreatedCache,
     pub(super) ports: Ports,
@@ -96,7 +99,10 @@ impl DockerContext {
     pub(super) fn new(engine: Engine, options: Options, name: String, env: ProviderEnv) -> Self {
         let images = Images::new(env.state_dir.clone(), &options);
         let (ports, exit_waiters) = (Ports::default(), ExitWaiters::default());
+        let fence = Arc::default();
+        let named = NamedVolumes::new(&engine, &env.state_dir, Arc::clone(&fence));
         Self {
+            volumes: Volumes::new(VolumeStore::new(Arc::new(named), &env.state_dir)),
             log_limit: LogLimit::new(options.log_max_bytes),
             data: Claims::new(&env.state_dir),
             engine,
@@ -107,7 +113,7 @@ impl DockerContext {
             images,
             pins: Pins::default(),
             warnings_stale: Arc::default(),
-            fence: RecordedFence::default(),
+            fence,
             ports,
             exit_waiters,
             created: CreatedCache::default(),

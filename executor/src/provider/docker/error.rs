@@ -6,7 +6,10 @@ use reconciler_core::{
     time::Millis,
 };
 
-use crate::provider::common::{fence_file::StaleFence, template::TemplateError};
+use crate::{
+    provider::common::{fence_file::StaleFence, template::TemplateError, volumes},
+    volume::VolumeError,
+};
 
 /// The pause after the engine was unreachable or rate-limited a request.
 const PAUSE: Millis = Millis::from_secs(2);
@@ -122,6 +125,21 @@ pub(crate) enum Problem {
     NoLease(String),
     #[error(transparent)]
     Engine(#[from] EngineError),
+}
+
+impl From<VolumeError> for Problem {
+    fn from(error: VolumeError) -> Self {
+        let (class, text) = (volumes::class_of(&error), error.to_string());
+        if class == FailureClass::Invalid {
+            Self::Invalid(text)
+        } else if class == FailureClass::Capacity {
+            Self::NoCapacity(text)
+        } else if let VolumeError::Io(error) = error {
+            error.downcast().map_or(Self::Unavailable(text), Self::Engine)
+        } else {
+            Self::Unavailable(text)
+        }
+    }
 }
 
 impl Problem {

@@ -110,6 +110,14 @@ impl ProviderFactory for DockerFactory {
         true
     }
 
+    fn volume_store(
+        &self,
+        options: &ProviderOptions,
+        env: &ProviderEnv,
+    ) -> Result<Option<crate::volume::VolumeStore>, BuildError> {
+        Ok(Some(context(options, env)?.volumes.store))
+    }
+
     fn data_store(
         &self,
         options: &ProviderOptions,

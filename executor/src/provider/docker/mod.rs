@@ -5,6 +5,7 @@
 //! - `engine`: the client and the event stream of the engine that `host` selects.
 //! - `config`: the provider's options.
 //! - `images`, `data` and `logs`: image locks, slot volumes and container output.
+//! - `volume`: declared volumes.
 //! - `warnings`: conditions that the user should see.
 
 mod backend;
@@ -20,6 +21,7 @@ mod images;
 mod lease;
 mod logs;
 mod plugin;
+mod volume;
 mod warnings;
 
 pub use factory::DockerFactory;

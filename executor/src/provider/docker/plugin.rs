@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use reconciler_core::{
     effect::{EffectFailure, HookRun, Inspection, Listing, NodeRequest},
-    id::{AttemptId, Fence, LogicalNodeId, RevisionDigest, Uuid},
+    id::{AttemptId, Fence, LogicalNodeId, ResourceKind, RevisionDigest, Uuid},
     observed::{Endpoint, LeaseFacts, ProbeAnswer, ProviderMetadata},
     redact::Redacted,
 };
@@ -18,11 +18,12 @@ use super::{
     lease::{container_state::started_of, inspect, lifecycle, mounts},
     logs,
     logs::tail::tail,
-    warnings,
+    volume, warnings,
 };
 use crate::plugin::{
     BoxFuture, Capabilities, EffectContext, Exit, Fencing, ImageRequest, ImageResponse, Leased,
-    ProbeCall, ProviderPlugin, ProvisionPlugin, SessionSink, StartRequest, Stopped, Warning,
+    ProbeCall, ProviderPlugin, ProvisionPlugin, ResourceDirectory, ResourceHandler, SessionSink,
+    StartRequest, Stopped, Warning,
 };
 
 /// The interval between routine listings. Exits arrive as engine events.
@@ -83,6 +84,14 @@ impl ProviderPlugin for DockerPlugin {
         Some(self.provider.as_ref())
     }
 
+    fn resource_handler(&self, kind: ResourceKind) -> Option<&dyn ResourceHandler> {
+        (kind == ResourceKind::Volume).then_some(&self.provider.volumes)
+    }
+
+    fn set_resources(&self, resources: ResourceDirectory) {
+        self.provider.volumes.set_records(&resources);
+    }
+
     fn image<'a>(&'a self, request: &'a ImageRequest) -> BoxFuture<'a, ImageResponse> {
         let response = self.provider.images.handle(&self.provider.engine, request);
         Box::pin(async move { response.await.map_err(|problem| problem.failure()) })
@@ -106,7 +115,10 @@ impl ProviderPlugin for DockerPlugin {
         ctx: &'a EffectContext,
         request: &'a NodeRequest,
     ) -> BoxFuture<'a, Result<Leased, EffectFailure>> {
-        Box::pin(lifecycle::create(&self.provider, ctx, request))
+        Box::pin(async move {
+            let _volumes = volume::attach(&self.provider, request, None).await?;
+            Box::pin(lifecycle::create(&self.provider, ctx, request)).await
+        })
     }
 
     fn lookup_endpoint<'a>(
@@ -182,7 +194,11 @@ impl ProvisionPlugin for DockerPlugin {
         start: &'a StartRequest,
         sink: SessionSink,
     ) -> BoxFuture<'a, Result<ProviderMetadata, EffectFailure>> {
-        Box::pin(session::start(&self.provider, ctx, start, sink))
+        Box::pin(async move {
+            let _volumes =
+                volume::attach(&self.provider, &start.request, Some(&start.lease)).await?;
+            Box::pin(session::start(&self.provider, ctx, start, sink)).await
+        })
     }
 
     fn stop_workload<'a>(
@@ -200,7 +216,10 @@ impl ProvisionPlugin for DockerPlugin {
         ctx: &'a EffectContext,
         run: &'a HookRun,
     ) -> BoxFuture<'a, Result<(), EffectFailure>> {
-        Box::pin(hook::run(&self.provider, ctx, run))
+        Box::pin(async move {
+            let _volumes = volume::attach(&self.provider, &run.request, Some(&run.lease)).await?;
+            Box::pin(hook::run(&self.provider, ctx, run)).await
+        })
     }
 
     fn probe<'a>(&'a self, request: &'a ProbeCall) -> BoxFuture<'a, ProbeAnswer> {

@@ -35,13 +35,16 @@ use super::{
     },
     shim::Shim,
     tree::ProcessTable,
+    volume::Directories,
 };
 use crate::{
     plugin::{EffectContext, ProviderEnv},
     provider::common::{
         fence_file::{FenceFile, check_fence},
         mutex::locked,
+        volumes::Volumes,
     },
+    volume::VolumeStore,
 };
 
 /// The number of released attempts to remember, which exceeds the number in progress at once.
@@ -58,6 +61,8 @@ pub(crate) struct ProcessContext {
     pub(super) sweeper: Arc<Sweeper>,
     pub(super) process_table: ProcessTable,
     pub(super) data: Claims,
+    pub(super) directories: Arc<Directories>,
+    pub(super) volumes: Volumes,
     /// Reads the exit statuses of watched workloads.
     pub(super) exit_pool: BlockingPool,
     pub(super) shim: Arc<Shim>,
@@ -76,7 +81,10 @@ impl ProcessContext {
         env.state_dir = resolved(&env.state_dir);
         // Nodes do not start in the driver's working directory.
         env.base_dir = std::path::absolute(&env.base_dir).unwrap_or(env.base_dir);
+        let directories = Arc::new(Directories::new(&env));
         Self {
+            volumes: Volumes::new(VolumeStore::new(directories.clone(), &env.state_dir)),
+            directories,
             fence: FenceFile::open(&env.state_dir),
             ports: Ports::default(),
             inherited: Inherited::read(),
@@ -198,7 +206,7 @@ impl ProcessContext {
 
 /// Makes `path` absolute and resolves its links, because nodes carry it and are recognised by it.
 /// Components that do not exist yet will be created as plain directories.
-fn resolved(path: &Path) -> PathBuf {
+pub(super) fn resolved(path: &Path) -> PathBuf {
     let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
     let whole = path.ancestors().find_map(|known| {
         let rest = path.strip_prefix(known).ok()?;

@@ -35,6 +35,8 @@ pub(crate) enum Problem {
     Invalid(String),
     #[error(transparent)]
     Template(#[from] TemplateError),
+    #[error(transparent)]
+    Volume(#[from] crate::volume::VolumeError),
     #[error("{0}")]
     Secrets(String),
     #[error("{0}")]
@@ -74,6 +76,7 @@ impl Problem {
                 FailureClass::Invalid
             }
             Self::Io { source, .. } => class_of(source),
+            Self::Volume(error) => crate::provider::common::volumes::class_of(error),
             Self::Secrets(_) => FailureClass::Auth,
             Self::Workload(_) => FailureClass::Workload,
             Self::NoAgents | Self::ShimLost(_) => FailureClass::Unavailable,
@@ -98,6 +101,7 @@ impl Problem {
                 | Self::Corrupt { .. }
                 | Self::Template(_)
                 | Self::Invalid(_)
+                | Self::Volume(_)
                 | Self::Secrets(_)
                 | Self::NoAgents
         );

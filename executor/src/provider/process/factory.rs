@@ -9,7 +9,9 @@ use reconciler_core::{
     id::{LogicalNodeId, Uuid},
 };
 
-use super::{data::Store, plugin::capabilities, provider::ProcessProvider, tree::Quota};
+use super::{
+    data::Store, plugin::capabilities, provider::ProcessProvider, tree::Quota, volume::Directories,
+};
 use crate::{
     output::LOG_BYTES_DEFAULT,
     plugin::{
@@ -20,6 +22,7 @@ use crate::{
         options::{OptionReader, reject_invalid},
         template::uses_data,
     },
+    volume::VolumeStore,
 };
 
 /// Builds providers of kind `process`.
@@ -85,6 +88,14 @@ impl ProviderFactory for ProcessFactory {
 
     fn has_volumes(&self) -> bool {
         true
+    }
+
+    fn volume_store(
+        &self,
+        _options: &ProviderOptions,
+        env: &ProviderEnv,
+    ) -> Result<Option<VolumeStore>, BuildError> {
+        Ok(Some(VolumeStore::new(Arc::new(Directories::new(env)), &env.state_dir)))
     }
 
     fn data_store(

@@ -6,6 +6,7 @@
 //!   statuses.
 //! - `tree`: finds and stops all descendants of a workload.
 //! - `data`: the slot directories that outlive leases.
+//! - `volume`: the directories of declared volumes.
 //! - `os` and `sys`: Linux primitives.
 
 pub(crate) mod bootstrap;
@@ -21,6 +22,7 @@ mod provider;
 mod shim;
 mod sys;
 mod tree;
+mod volume;
 
 pub use factory::ProcessFactory;
 pub(crate) use os::exit_status::DAEMONIZED;

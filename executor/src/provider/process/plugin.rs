@@ -7,7 +7,7 @@ use std::{sync::Arc, time::Duration};
 
 use reconciler_core::{
     effect::{EffectFailure, HookRun, Inspection, Listing, NodeRequest},
-    id::{AttemptId, Fence, LogicalNodeId, Uuid},
+    id::{AttemptId, Fence, LogicalNodeId, ResourceKind, Uuid},
     observed::{Endpoint, LeaseFacts, ProbeAnswer, ProviderMetadata},
     redact::Redacted,
 };
@@ -22,7 +22,8 @@ use super::{
 };
 use crate::plugin::{
     BoxFuture, Capabilities, EffectContext, Exit, Fencing, Leased, ProbeCall, ProviderEnv,
-    ProviderPlugin, ProvisionPlugin, SessionSink, StartRequest, Stopped,
+    ProviderPlugin, ProvisionPlugin, ResourceDirectory, ResourceHandler, SessionSink, StartRequest,
+    Stopped,
 };
 
 /// Exits are watched, so a listing only finds changes that nothing reported.
@@ -104,6 +105,14 @@ impl ProviderPlugin for ProcessPlugin {
 
     fn capabilities(&self) -> Capabilities {
         capabilities()
+    }
+
+    fn resource_handler(&self, kind: ResourceKind) -> Option<&dyn ResourceHandler> {
+        (kind == ResourceKind::Volume).then_some(&self.provider.volumes)
+    }
+
+    fn set_resources(&self, resources: ResourceDirectory) {
+        self.provider.volumes.set_records(&resources);
     }
 
     fn recognizes(&self, lease: &LeaseFacts) -> bool {

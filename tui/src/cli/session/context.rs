@@ -195,7 +195,8 @@ impl Context {
 
     /// Starts logging to the state directory, unless the driver is remote.
     pub(crate) fn log(&self) -> Result<Option<logging::Guard>, Failure> {
-        if self.remote.is_some() {
+        // Logging starts once per process, but a command may make several changes.
+        if self.remote.is_some() || tracing::dispatcher::has_been_set() {
             return Ok(None);
         }
         self.filesystem_warning().into_iter().for_each(print::note);

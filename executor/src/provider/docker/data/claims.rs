@@ -160,6 +160,9 @@ fn mount_paths(
     for mounted in volumes.chain(provider.options.binds.iter().map(|bind| &bind.path)) {
         paths.remove(&normalized(mounted));
     }
+    for declared in request.spec.volume_mounts().iter().filter_map(|mount| mount.path.as_ref()) {
+        paths.remove(declared);
+    }
     paths.extend(uses_data(&request.spec.boot).then(|| DATA_MOUNT.to_owned()));
     paths
 }

@@ -12,6 +12,6 @@ mod release;
 mod store;
 
 pub(super) use claims::{Claim, Claims, claim};
-pub(super) use node::NodeData;
+pub(super) use node::{NodeData, normalized};
 pub(super) use release::{release, remove_empty};
 pub(super) use store::Store;

@@ -49,7 +49,7 @@ pub(super) fn volume_name(run: Uuid, slot: &LogicalNodeId, set: DataSet, path: &
 }
 
 /// `path` as the engine compares mount points: absolute, without empty or `.` parts.
-pub(super) fn normalized(path: &str) -> String {
+pub(in crate::provider::docker) fn normalized(path: &str) -> String {
     let parts: Vec<_> = path.split('/').filter(|part| !matches!(*part, "" | ".")).collect();
     format!("/{}", parts.join("/"))
 }

@@ -25,7 +25,7 @@ use super::{
 use crate::{
     provider::{
         common::template::{DATA_VAR, Values, mount_paths},
-        docker::{bootstrap::agent, data::NodeData, error::Problem},
+        docker::{bootstrap::agent, data::NodeData, error::Problem, volume},
     },
     secret::Missing,
 };
@@ -157,6 +157,7 @@ impl ContainerSpec<'_> {
             None => (None, None),
         };
         let volumes = labels::of_attempt(request, &self.provider.name, self.fence);
+        let mounts = mounts::mounts(options, request.attempt.uuid, &volumes, self.data);
         Ok(ContainerCreateBody {
             image: Some(self.image.to_owned()),
             entrypoint,
@@ -174,7 +175,7 @@ impl ContainerSpec<'_> {
                 }),
                 init: options.init.then_some(true),
                 readonly_rootfs: Some(options.read_only),
-                mounts: Some(mounts::mounts(options, request.attempt.uuid, &volumes, self.data)),
+                mounts: Some(volume::mount(self.provider, request, is_node, mounts)?),
                 log_config: self.provider.log_limit.config(),
                 ..resources(&request.spec.shape, options.gpu_driver.as_deref())
             }),

@@ -75,11 +75,11 @@ impl HookExecution<'_> {
         let definite = |problem: Problem| problem.definite();
         let (point, hook) = (self.run.point, &self.run.hook);
         let spec = &self.run.request.spec;
-        let (inherited, env) = (&self.provider.inherited, &self.provider.env);
+        let env = &self.provider.env;
         // A failure here has started nothing.
-        let launch = Preparation::new(inherited, env, self.dir, self.owner, spec)
-            .and_then(|preparation| preparation.hook(&hook.argv, point))
-            .map_err(definite)?;
+        let preparation =
+            Preparation::new(self.provider, self.dir, self.owner, spec).map_err(definite)?;
+        let launch = preparation.hook(&hook.argv, point).map_err(definite)?;
         self.dir.forget_hook_log(point).map_err(definite)?;
         self.dir.forget_hook_exit().map_err(definite)?;
         self.record(None, None).map_err(definite)?;

@@ -32,6 +32,7 @@ use crate::{
             template::{DATA_VAR, Values},
         },
         process::{
+            context::ProcessContext,
             data,
             error::Problem,
             lease::files::{LeaseDir, Owner, STREAMS, hook_log_name},
@@ -41,6 +42,7 @@ use crate::{
                 user::{Credentials, User},
             },
             tree::Quota,
+            volume,
         },
     },
     secret::Missing,
@@ -84,21 +86,22 @@ pub(crate) struct Preparation<'a> {
     provider_env: &'a ProviderEnv,
     user: Option<Credentials>,
     owner: &'a Owner,
+    _volumes: volume::Attached,
 }
 
 impl<'a> Preparation<'a> {
     pub(crate) fn new(
-        inherited: &Inherited,
-        provider_env: &'a ProviderEnv,
+        provider: &'a ProcessContext,
         dir: &'a LeaseDir,
         owner: &'a Owner,
         spec: &NodeSpec,
     ) -> Result<Self, Problem> {
-        let boot = &spec.boot;
+        let (boot, inherited, provider_env) = (&spec.boot, &provider.inherited, &provider.env);
+        let volumes = volume::attach(provider, (owner.run, &owner.slot), spec, Some(dir))?;
         let user = spec.settings().user.as_deref().map(User::resolve).transpose()?;
         let data = data::prepare(&provider_env.state_dir, dir, owner, spec)?;
         let values = Values::new(&owner.slot, owner.attempt, boot, &owner.ports);
-        let values = values.with_data(data.to_str());
+        let values = values.with_data(data.to_str()).with_volumes(volumes.paths.clone());
         let mut env = inherited.0.clone();
         if let Some(user) = &user {
             env.extend(USER_VARS.map(|var| (var.to_owned(), user.name.clone())));
@@ -133,8 +136,19 @@ impl<'a> Preparation<'a> {
         env.insert(DATA_VAR.to_owned(), data.as_os_str().as_bytes().to_vec());
         let (workdir, program_dirs) = directories(&provider_env.base_dir, &data, boot, &values)?;
         let user = user.and_then(|user| user.credentials);
-        user.iter().try_for_each(|user| user.take_over(&data, &workdir))?;
-        Ok(Self { values, env, workdir, program_dirs, provider_env, user, owner })
+        for dir in volumes.owned.iter().chain([&data]) {
+            user.iter().try_for_each(|user| user.take_over(dir, &workdir))?;
+        }
+        Ok(Self {
+            values,
+            env,
+            workdir,
+            program_dirs,
+            provider_env,
+            user,
+            owner,
+            _volumes: volumes,
+        })
     }
 
     /// The launch of the workload, wrapped in the agent if the node joins through one.
@@ -244,7 +258,7 @@ impl<'a> Preparation<'a> {
 
 /// The working directory, and the directories in which `./program` is looked for.
 ///
-/// The data directory is never searched: a workload must not be able to replace its own program.
+/// The data directory and volumes are never searched: a workload must not be able to replace its own program.
 fn directories(
     base_dir: &Path,
     data: &Path,
@@ -254,7 +268,7 @@ fn directories(
     let mut program_dirs = vec![base_dir.to_owned()];
     let Some(written) = &boot.workdir else { return Ok((data.to_owned(), program_dirs)) };
     let workdir = base_dir.join(values.workdir(written)?);
-    if placeholder::below_data(written).is_some() {
+    if placeholder::below_data(written).is_some() || placeholder::below_volume(written).is_some() {
         fs::create_dir_all(&workdir).map_err(Problem::io("create", &workdir))?;
     } else if workdir.is_dir() {
         program_dirs.push(workdir.clone());

@@ -47,7 +47,7 @@ fn execute(provider: &ProcessContext, call: &ProbeCall) -> Result<Option<Problem
     let name = format!("probe-{}.log", call.kind.as_str());
     let log = dir.file(&name);
     kill_old_probes(provider)?;
-    let preparation = Preparation::new(&provider.inherited, &provider.env, &dir, &owner, spec)?;
+    let preparation = Preparation::new(provider, &dir, &owner, spec)?;
     let launch = preparation.probe(&call.argv, name)?;
     // Remove the old log, so that the last lines come from this run only.
     drop(fs::remove_file(crate::output::older(&log)));

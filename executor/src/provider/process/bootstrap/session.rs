@@ -155,8 +155,7 @@ impl Session<'_> {
         }
         self.reports.pass(SessionStage::StdoutStreaming);
         let spec = &self.start.request.spec;
-        let (inherited, env) = (&self.provider.inherited, &self.provider.env);
-        let preparation = Preparation::new(inherited, env, self.dir, self.owner, spec)?;
+        let preparation = Preparation::new(self.provider, self.dir, self.owner, spec)?;
         // Prepare this first, so that a missing program fails before any verify command runs.
         let launch = preparation.workload(&self.start.request.spec, self.ctx.fence)?;
         self.dir.mark_starting()?;

@@ -14,7 +14,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use reconciler_core::{desired::NodeSpec, id::PlanHash};
+use reconciler_core::{
+    desired::NodeSpec,
+    id::{PlanHash, Uuid},
+};
 
 use crate::provider::process::{
     error::Problem,
@@ -43,8 +46,7 @@ pub(in crate::provider::process) fn prepare(
     if !runs_as_other_user(spec) {
         return create(&path).map(|()| path.clone()).map_err(Problem::io("create", &path));
     }
-    let dir_hash = PlanHash::of(state_dir.as_os_str().as_bytes()).short();
-    let target = Path::new(SHARED).join(format!("{}-{dir_hash}", owner.run)).join(name);
+    let target = shared_dir(state_dir, owner.run).join(name);
     match share(&path, &target) {
         Ok(()) => Ok(target),
         Err(error) if error.kind() == ErrorKind::CrossesDevices => Err(Problem::Invalid(format!(
@@ -56,7 +58,22 @@ pub(in crate::provider::process) fn prepare(
     }
 }
 
-fn runs_as_other_user(spec: &NodeSpec) -> bool {
+/// The directory under [`SHARED`] of one provider of `run`.
+pub(in crate::provider::process) fn shared_dir(state_dir: &Path, run: Uuid) -> PathBuf {
+    Path::new(SHARED)
+        .join(format!("{run}-{}", PlanHash::of(state_dir.as_os_str().as_bytes()).short()))
+}
+
+/// Creates the directories above `target`, so that other users can pass through them.
+pub(in crate::provider::process) fn create_shared_parents(target: &Path) -> io::Result<()> {
+    for parent in target.ancestors().skip(1).take(2) {
+        create(parent)?;
+        fs::set_permissions(parent, Permissions::from_mode(0o711))?;
+    }
+    Ok(())
+}
+
+pub(in crate::provider::process) fn runs_as_other_user(spec: &NodeSpec) -> bool {
     let is_root = |user: &str| matches!(user.split(':').next(), Some("root" | "0"));
     rustix::process::geteuid().is_root() && spec.settings().user.is_some_and(|user| !is_root(&user))
 }
@@ -67,10 +84,7 @@ fn create(path: &Path) -> io::Result<()> {
 
 /// Moves the directory at `link`, if there is one, to `target` and leaves a link in its place.
 fn share(link: &Path, target: &Path) -> io::Result<()> {
-    for parent in target.ancestors().skip(1).take(2) {
-        create(parent)?;
-        fs::set_permissions(parent, Permissions::from_mode(0o711))?;
-    }
+    create_shared_parents(target)?;
     remove_if_empty(link);
     if link.exists() { fs::rename(link, target) } else { create(target) }?;
     link.parent().map_or(Ok(()), create)?;
@@ -87,7 +101,7 @@ pub(super) fn location(path: &Path) -> PathBuf {
     shared_target(path).unwrap_or_else(|| path.to_owned())
 }
 
-pub(super) fn is_empty(path: &Path) -> bool {
+pub(in crate::provider::process) fn is_empty(path: &Path) -> bool {
     fs::read_dir(path).is_ok_and(|mut entries| entries.next().is_none())
 }
 
@@ -118,7 +132,7 @@ pub(super) fn delete(path: &Path) -> io::Result<()> {
     remove_tree(path)
 }
 
-fn remove_tree(path: &Path) -> io::Result<()> {
+pub(in crate::provider::process) fn remove_tree(path: &Path) -> io::Result<()> {
     match fs::remove_dir_all(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
         // Some programs, such as Go for its module cache, make their directories read-only.

@@ -30,6 +30,7 @@ use crate::{
             logs::archive,
             os::exit_status::deadline_in,
             tree::Tree,
+            volume,
         },
     },
 };
@@ -93,6 +94,7 @@ fn make(
         boot,
         &values.with_data(Some("")).with_volumes(template::mount_paths(&request.spec)),
     )?;
+    volume::attach(provider, (ctx.run, &ctx.slot), &request.spec, None)?;
     let ports = provider.ports.reserve(&names, &request.spec, &provider.env.state_dir)?;
     let mut owner = Owner {
         form: Owner::FORM,

@@ -14,12 +14,21 @@ pub(crate) enum VolumeVerb {
         #[command(flatten)]
         file: FileFlag,
     },
+    /// Save a named copy of a volume, kept with the run.
+    Snapshot(super::save::SnapshotArgs),
+    /// Write a volume to a new archive file.
+    Backup(super::save::BackupArgs),
+    /// Replace a volume's content with a snapshot or a backup.
+    Restore(super::restore::RestoreArgs),
 }
 
 impl VolumeVerb {
     pub(crate) fn file(&self) -> &Path {
         match self {
             Self::List { file } => &file.file,
+            Self::Snapshot(args) => &args.of.file.file,
+            Self::Backup(args) => &args.of.file.file,
+            Self::Restore(args) => &args.of.file.file,
         }
     }
 }

@@ -1,8 +1,12 @@
 //! `levelhead volume`, with one file per subcommand.
 
 mod args;
+mod known;
 mod list;
+mod restore;
 mod run;
+mod save;
+mod target;
 
 pub(crate) use args::VolumeVerb;
 pub(crate) use run::run;

@@ -1,10 +1,13 @@
 //! Dispatches the subcommands of `levelhead volume`.
 
-use super::{args::VolumeVerb, list};
+use super::{args::VolumeVerb, list, restore, save};
 use crate::cli::{output::exit::Outcome, session::context::Context};
 
 pub(crate) async fn run(context: &Context, verb: VolumeVerb) -> Outcome {
     match verb {
         VolumeVerb::List { .. } => list::run(context).await,
+        VolumeVerb::Snapshot(args) => save::snapshot(context, args).await,
+        VolumeVerb::Backup(args) => save::backup(context, args).await,
+        VolumeVerb::Restore(args) => restore::run(context, args).await,
     }
 }

@@ -1,0 +1,11 @@
+//! Declared volumes, which are labelled named volumes.
+//!
+//! `named` manages them, `transfer` copies their content through the engine, and `node` mounts them
+//! in containers.
+
+mod named;
+mod node;
+mod transfer;
+
+pub(super) use named::NamedVolumes;
+pub(super) use node::{attach, mount};

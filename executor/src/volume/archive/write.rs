@@ -1,0 +1,58 @@
+//! Writes an archive, reads it back, and only then gives it its name.
+
+use std::{
+    io::{self, BufWriter, Read, Write as _},
+    os::unix::fs::FileExt as _,
+    path::Path,
+    sync::atomic::AtomicBool,
+};
+
+use reconciler_core::id::LogicalNodeId;
+use rustix::fs::{Advice, fadvise};
+
+use super::{
+    digest::{BUFFER, Digesting},
+    item::{Item, Kind},
+    manifest::{LENGTH, Manifest},
+    new_file::NewFile,
+    read::{Archive, root_of},
+};
+use crate::volume::error::{VolumeError, cannot};
+
+/// Adds an item of a slot, or with `None` of the volume.
+type Add<'a> = &'a mut dyn FnMut(Option<&LogicalNodeId>, &Item, &mut dyn Read) -> io::Result<()>;
+
+/// Creates the archive `target` with the items that `content` adds. Returns the complete manifest.
+pub(in crate::volume) fn write(
+    target: &Path,
+    mut manifest: Manifest,
+    cancelled: &AtomicBool,
+    content: impl FnOnce(Add<'_>) -> io::Result<()>,
+) -> Result<Manifest, VolumeError> {
+    let write = || -> io::Result<Manifest> {
+        let new = NewFile::beside(target)?;
+        let mut file = &new.file;
+        file.write_all(&[0; LENGTH])?;
+        let body = Digesting::new(BufWriter::with_capacity(BUFFER, file), cancelled);
+        let mut tar = tar::Builder::new(body);
+        content(&mut |slot, item, data| {
+            if let Kind::File(size) = item.kind {
+                manifest.files += 1;
+                manifest.bytes += size;
+            }
+            item.append(&mut tar, &root_of(slot), data)
+        })?;
+        let mut body = tar.into_inner()?;
+        body.flush()?;
+        manifest.sha256 = body.digest();
+        drop(body);
+        file.write_all_at(&manifest.entry()?, 0)?;
+        file.sync_all()?;
+        // Where the system allows it, verify what is on the disk and not what is cached.
+        fadvise(file, 0, None, Advice::DontNeed).unwrap_or(());
+        let verified = Archive::verify(file.try_clone()?, cancelled)?;
+        new.publish(target)?;
+        Ok(verified.manifest)
+    };
+    Ok(write().map_err(cannot("write", target))?)
+}

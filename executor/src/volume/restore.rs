@@ -1,0 +1,213 @@
+//! Replaces the content of a volume with that of a snapshot or a backup.
+//!
+//! The archive is verified and the present content is saved before anything changes. Where the
+//! backend cannot swap the content atomically, the parts are marked as incomplete while they are
+//! written, and a failure puts the saved content back. The marks outlive a kill, and keep nodes from
+//! starting until a restore succeeds.
+
+use std::{io, path::Path, sync::atomic::AtomicBool};
+
+use reconciler_core::id::LogicalNodeId;
+use serde::Serialize;
+
+use super::{
+    archive::{item::fingerprint, manifest::Manifest, read::Archive},
+    backend::{Found, Part, Volume},
+    error::VolumeError,
+    snapshots::SavedCopy,
+    state::{Gate, Lock, Marker},
+    store::{VolumeStore, parts},
+};
+
+/// The result of a restore.
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct Restored {
+    /// The archive that was restored.
+    pub from: SavedCopy,
+    /// The snapshot of the content that was replaced, unless there was none.
+    pub previous: Option<SavedCopy>,
+    /// The slots whose copies were restored, for a per-slot volume.
+    pub slots: Vec<LogicalNodeId>,
+}
+
+/// A part to restore.
+struct Target<'a> {
+    part: Part<'a>,
+    /// Selects its content in the archive.
+    from: Option<&'a LogicalNodeId>,
+    was_present: bool,
+}
+
+impl VolumeStore {
+    /// Reads a snapshot or a backup completely, and checks that it can be restored into `volume`.
+    ///
+    /// # Errors
+    /// Fails if the file cannot be read, is damaged or unsafe, or does not fit the volume.
+    pub fn verify(
+        &self,
+        volume: &Volume,
+        slot: Option<&LogicalNodeId>,
+        source: &Path,
+    ) -> Result<Manifest, VolumeError> {
+        let archive = Archive::open(source, &self.cancelled)?;
+        slots_to_restore(volume, slot, &archive)?;
+        Ok(archive.manifest)
+    }
+
+    /// Restores the archive `source`, and creates the volume if it does not exist. With `slot`,
+    /// restores only that slot's copy.
+    ///
+    /// # Errors
+    /// Fails if the archive is not valid, a user of the volume is running, or the content cannot be
+    /// saved or written. Only [`VolumeError::Incomplete`] means that the volume was left changed.
+    pub fn restore(
+        &self,
+        volume: &Volume,
+        slot: Option<&LogicalNodeId>,
+        source: &Path,
+    ) -> Result<Restored, VolumeError> {
+        let archive = Archive::open(source, &self.cancelled)?;
+        let slots = slots_to_restore(volume, slot, &archive)?;
+        let parts = parts(volume, &slots);
+        let _command = self.state(volume).command(volume)?;
+        let _gates = self.exclude_users(&parts)?;
+        let mut targets = Vec::new();
+        for part in parts {
+            let from = part.slot.or(slot).filter(|_| archive.manifest.per_slot);
+            targets.push(Target { part, from, was_present: self.is_present(part)? });
+        }
+        let present: Vec<_> =
+            targets.iter().filter(|it| it.was_present).map(|it| it.part).collect();
+        let previous = self.set_aside(volume, &present, "before-restore")?;
+        if !self.swap(&targets, &archive)?
+            && let Err(error) = self.overwrite(volume, &targets, &archive)
+        {
+            return Err(self.undo(volume, &targets, previous.as_ref(), &error));
+        }
+        for Target { part, .. } in &targets {
+            self.state(volume).set(Marker::Created, *part)?;
+            self.state(volume).clear(Marker::Incomplete, *part)?;
+        }
+        let from = SavedCopy::new(source.to_owned(), Some(archive.manifest.clone()));
+        Ok(Restored { from, previous, slots })
+    }
+
+    /// Keeps nodes from starting, and fails if one is running.
+    fn exclude_users(&self, parts: &[Part<'_>]) -> Result<Vec<Lock>, VolumeError> {
+        let check = || {
+            parts.iter().try_for_each(|part| {
+                let users = self.users_of(&[*part])?.into_iter().filter(|user| user.running);
+                let names = users.map(|user| user.name).collect::<Vec<_>>().join(", ");
+                let in_use = VolumeError::InUse(format!("{part} is in use by {names}"));
+                if names.is_empty() { Ok(()) } else { Err(in_use) }
+            })
+        };
+        // The first check keeps a closed gate from failing the probes of running nodes.
+        check()?;
+        let close = |part: &Part<'_>| {
+            [Gate::Writers, Gate::Readers].map(|gate| self.state(part.volume).close(gate, *part))
+        };
+        let gates = parts.iter().flat_map(close).collect::<Result<_, _>>()?;
+        check().map(|()| gates)
+    }
+
+    fn swap(&self, targets: &[Target<'_>], archive: &Archive<'_>) -> io::Result<bool> {
+        let [Target { part, from, was_present: true }] = targets else { return Ok(false) };
+        self.backend.swap(*part, &|sink| archive.export(*from, sink)).map_err(unchanged)
+    }
+
+    fn overwrite(
+        &self,
+        volume: &Volume,
+        targets: &[Target<'_>],
+        archive: &Archive<'_>,
+    ) -> Result<(), VolumeError> {
+        targets.iter().try_for_each(|it| self.state(volume).set(Marker::Incomplete, it.part))?;
+        if volume.is_per_slot() {
+            self.ensure(volume.whole())?;
+        }
+        for target in targets {
+            if !target.was_present {
+                self.ensure(target.part)?;
+            }
+            self.write_and_compare(target.part, archive, target.from)?;
+        }
+        Ok(())
+    }
+
+    fn write_and_compare(
+        &self,
+        part: Part<'_>,
+        archive: &Archive<'_>,
+        from: Option<&LogicalNodeId>,
+    ) -> io::Result<()> {
+        self.backend.overwrite(part, &|sink| archive.export(from, sink))?;
+        let written = fingerprint(&|sink| self.backend.export(part, sink))?;
+        if written != fingerprint(&|sink| archive.export(from, sink))? {
+            return Err(io::Error::other(format!("{part} differs from what was written to it")));
+        }
+        Ok(())
+    }
+
+    /// Puts back what was there before a restore that failed with `error`, and describes the result.
+    fn undo(
+        &self,
+        volume: &Volume,
+        targets: &[Target<'_>],
+        previous: Option<&SavedCopy>,
+        error: &VolumeError,
+    ) -> VolumeError {
+        // The interruption that ended the restore must not end this.
+        let never = AtomicBool::new(false);
+        let put_back = || -> Result<(), VolumeError> {
+            let saved = previous.map(|saved| Archive::open(&saved.path, &never)).transpose()?;
+            for Target { part, was_present, .. } in targets {
+                if *was_present {
+                    let has =
+                        |it: &&Archive<'_>| part.slot.is_none_or(|slot| it.slots.contains(slot));
+                    let Some(saved) = saved.as_ref().filter(has) else { continue };
+                    self.write_and_compare(*part, saved, part.slot)?;
+                } else if self.backend.find(*part)? == Found::Present {
+                    self.backend.delete(*part)?;
+                }
+                self.state(volume).clear(Marker::Incomplete, *part)?;
+            }
+            targets.iter().try_for_each(|target| self.check_complete(target.part))
+        };
+        let Err(second) = put_back() else {
+            return unchanged(error).into();
+        };
+        let saved =
+            previous.map(|it| format!(". Its earlier content is in snapshot `{}`", it.name));
+        VolumeError::Incomplete(format!("{error}; {second}{}", saved.unwrap_or_default()))
+    }
+}
+
+fn unchanged(error: impl std::fmt::Display) -> io::Error {
+    io::Error::other(format!("{error}; the volume is as it was before"))
+}
+
+/// The slots of a per-slot volume that get content from `archive`.
+fn slots_to_restore(
+    volume: &Volume,
+    slot: Option<&LogicalNodeId>,
+    archive: &Archive<'_>,
+) -> Result<Vec<LogicalNodeId>, VolumeError> {
+    let whole = volume.whole();
+    let held = archive.slots.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+    let refuse = |text| Err(VolumeError::Invalid(text));
+    match (archive.manifest.per_slot, volume.is_per_slot(), slot) {
+        (true, _, Some(slot)) if !archive.slots.contains(slot) => {
+            refuse(format!("the archive has no data of {slot}, only of {held}"))
+        }
+        (true, false, None) => {
+            refuse(format!("the archive has the data of {held}; choose one with --slot"))
+        }
+        (false, true, None) => refuse(format!("{whole} is per-slot; choose a slot with --slot")),
+        (false, false, Some(_)) => refuse(format!("{whole} is not per-slot; remove --slot")),
+        (true, true, None) => Ok(archive.slots.iter().cloned().collect()),
+        (_, true, Some(slot)) => Ok(vec![slot.clone()]),
+        (true, false, Some(_)) | (false, false, None) => Ok(Vec::new()),
+    }
+}
