@@ -1,7 +1,7 @@
 //! Starts a driver: opens the journal with its lock and fence, builds the providers, and assembles
 //! the event loop.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
 
 use checkpoint::{
     local::{paths::StatePaths, this_machine},
@@ -22,7 +22,7 @@ use tokio::sync::mpsc;
 use crate::{
     api::Listen,
     backend::{Holdings, ProviderGuards, Providers},
-    config::ProviderDecl,
+    config::{Inputs, ProviderDecl},
     controller::{
         Controller, Setup, capacity, plan::secrets, providers::ProviderInfo, state::Mode,
     },
@@ -79,6 +79,14 @@ impl Driver {
     #[must_use]
     pub fn listening(self, listen: Listen) -> Self {
         Self { listen: Some(listen), ..self }
+    }
+
+    /// Watches the cluster file at `path` with its overlays and env files, instead of
+    /// [`Options::follow`]. It is loaded with `inputs` until a file with other inputs is confirmed.
+    #[must_use]
+    pub fn watching(mut self, path: PathBuf, inputs: Inputs) -> Self {
+        self.event_loop.watch(path, inputs);
+        self
     }
 
     /// Applies the config file again if the run was last taken down, even if the file is unchanged.

@@ -15,6 +15,8 @@ const WITH_FILE: [&str; 12] = [
 ];
 /// Verbs that must be run on the driver's machine, and so never get `--attach`.
 const LOCAL_ONLY: [&str; 6] = ["driver", "doctor", "logs", "token", "ownership", "provider"];
+/// Verbs that read variables from the environment instead of the journal.
+const APPLYING: [&str; 3] = ["apply", "plan", "up"];
 /// Verbs that do not operate on a run.
 const STANDALONE: [&str; 7] = ["init", "completions", "config", "man", "help", "version", "--help"];
 
@@ -24,13 +26,35 @@ pub struct CommandHints {
     file: PathBuf,
     state_dir: Option<PathBuf>,
     driver: Vec<(&'static str, String)>,
+    /// The flags for overlays and env files, each after a space.
+    inputs: String,
+    /// The text before and after a command that applies the file.
+    applying: (String, String),
 }
 
 impl CommandHints {
     /// Selects the run declared in `file`, with the user's `--state-dir` if there was one.
     pub fn new(file: &Path, state_dir: Option<&Path>) -> Self {
         let state_dir = state_dir.map(Path::to_owned);
-        Self { file: file.to_owned(), state_dir, driver: Vec::new() }
+        Self { file: file.to_owned(), state_dir, ..Self::default() }
+    }
+
+    /// Adds `--overlay` and `--env-file`.
+    pub(crate) fn with_inputs(self, overlays: &[PathBuf], env_files: &[PathBuf]) -> Self {
+        let overlays = overlays.iter().map(|file| format!(" --overlay {}", quoted(file)));
+        let env_files = env_files.iter().map(|file| format!(" --env-file {}", quoted(file)));
+        Self { inputs: overlays.chain(env_files).collect(), ..self }
+    }
+
+    /// Adds the `variables` and `flags` that `plan`, `apply` and `up` need to make the same plan.
+    pub(crate) fn applying<'a>(
+        self,
+        variables: impl Iterator<Item = (&'a String, &'a String)>,
+        flags: String,
+    ) -> Self {
+        let set =
+            variables.map(|(name, value)| [name, "=", &quoted(Path::new(value)), " "].concat());
+        Self { applying: (set.collect(), flags), ..self }
     }
 
     /// Adds `--attach` and its related flags, as pairs of flag and value.
@@ -55,7 +79,10 @@ impl CommandHints {
             format!(" {flag} {value}")
         });
         let (state, driver) = (state.unwrap_or_default(), driver.collect::<String>());
-        format!("{PROGRAM}{words} {flag}{}{state}{driver}", quoted(&self.file))
+        let line =
+            format!("{PROGRAM}{words} {flag}{}{}{state}{driver}", quoted(&self.file), self.inputs);
+        let (variables, flags) = &self.applying;
+        if APPLYING.contains(&verb) { format!("{variables}{line}{flags}") } else { line }
     }
 
     /// Completes the commands in `text`: the whole text if it is a command, and otherwise those in

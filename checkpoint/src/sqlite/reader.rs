@@ -23,6 +23,7 @@ use crate::{
         operation_lease::LeaseRow,
         owner::OwnerRecord,
         ownership::Owned,
+        record::ShapeRow,
         recovered::Recovered,
         step::StepRow,
         unreadable::Unreadable,
@@ -85,6 +86,15 @@ impl Reader {
             Ok((recovered::scan(&tx)?, resource::all(&tx)?))
         };
         read().map_err(|error| self.to_error(error))
+    }
+
+    /// The live shape, or `None` if none was ever journaled.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the file is damaged or cannot be read.
+    pub fn shape(&self) -> Result<Option<ShapeRow>, OpenError> {
+        recovered::current_shape(&self.conn).map_err(|error| self.to_error(error))
     }
 
     /// Up to `limit` events in sequence order: those after `after`, or the newest if that is

@@ -176,6 +176,7 @@ fn root_settings(
     let mut parsed = group::read(root, version, &providers, out);
     let resources =
         resources::read(&Declarations { root, version, providers: &providers }, &mut parsed, out);
+    let origin = super::declared::origin(root, version, &parsed, out);
     let (settings, groups): (Vec<_>, Vec<_>) =
         parsed.into_iter().map(|p| ((p.group.group.clone(), p.settings), p.group)).unzip();
     let declared = providers.valid.iter();
@@ -186,7 +187,7 @@ fn root_settings(
     let shape = ClusterShape::new(run?, uuid?, Generation::new(1), groups);
     let set = |shape: ClusterShape, (group, settings)| shape.with_settings(&group, settings);
     let declare = |shape: ClusterShape, (name, spec)| shape.with_resource(name, spec);
-    let shape = shape.map(|shape| resources.into_iter().fold(shape, declare));
+    let shape = shape.map(|shape| resources.into_iter().fold(shape.with_origin(origin), declare));
     if let Ok(shape) = &shape {
         let support = ProviderSupport::new(&providers.valid, registry);
         provider_errors::report(root, claims::conflicts(shape, &support), out);

@@ -4,7 +4,9 @@
 //! module that parses the user's TOML. `reconciler-core` decides what a shape means, and the event
 //! loop decides when to apply it.
 
+mod applied;
 mod compare;
+mod declared;
 pub(crate) mod diagnostics;
 pub mod import;
 mod inputs;
@@ -16,6 +18,7 @@ mod starter;
 pub(crate) mod validate;
 mod writeback;
 
+pub use applied::absolute_path;
 pub use compare::{differs, revised, revisions};
 pub use diagnostics::{
     diagnostic::Diagnostic,

@@ -29,9 +29,10 @@ pub(crate) enum FileChange {
     Changed,
 }
 
-/// A digest of everything that `shape` declares.
-fn declared(shape: &ClusterShape) -> Option<String> {
-    let plain = shape.at_generation(Generation::new(1)).with_origin(Origin::default());
+/// A digest of everything that `shape` declares for the run `uuid`.
+fn declared(shape: &ClusterShape, uuid: Uuid) -> Option<String> {
+    let mut plain = shape.at_generation(Generation::new(1)).with_origin(Origin::default());
+    plain.uuid = uuid;
     Some(RevisionDigest::of(&serde_json::to_vec(&plain).ok()?).to_string())
 }
 
@@ -91,7 +92,8 @@ impl Desired {
         commit: &mut Commit,
     ) -> Arc<ClusterShape> {
         let digest = if let Edit::File { digest, .. } = edit { Some(digest.clone()) } else { None };
-        let target = self.keeping_failed_updates(edit, target.with_origin(self.origin_after(edit)));
+        let origin = self.origin_after(edit, target);
+        let target = self.keeping_failed_updates(edit, target.with_origin(origin));
         let reshaped = target.generation != self.shape.generation;
         let file_changed = (digest.is_some() && digest != self.file_digest)
             || (target.origin() != self.shape.origin() && self.source.is_some());
@@ -128,7 +130,7 @@ impl Desired {
         if !self.has_applied(shape, digest) {
             return FileChange::Changed;
         }
-        let commit = self.record_reformatted(digest, now).map(Box::new);
+        let commit = self.record_reformatted(shape.origin(), digest, now).map(Box::new);
         commit.map_or(FileChange::Unchanged, FileChange::Reformatted)
     }
 
@@ -171,11 +173,24 @@ impl Desired {
     }
 
     /// The origin of the live shape once `edit` is applied.
-    fn origin_after(&self, edit: &Edit) -> Origin {
+    fn origin_after(&self, edit: &Edit, target: &ClusterShape) -> Origin {
         let mut origin = self.shape.origin().clone();
         if let Edit::File { shape, .. } = edit {
-            origin.path = shape.origin().path.clone().or(origin.path);
-            origin.declared = declared(shape);
+            let file = shape.origin();
+            origin.path = file.path.clone().or(origin.path);
+            origin.declared = declared(shape, self.shape.uuid);
+            origin.found_by_path = file.found_by_path;
+            origin.inputs.clone_from(&file.inputs);
+            origin.groups.clone_from(&file.groups);
+        }
+        // What `down` or a recovery undoes is no live edit: the next file sets it again.
+        if matches!(edit, Edit::Down) {
+            origin.groups.clear();
+        } else if matches!(edit, Edit::Recover { .. }) {
+            let size = |shape: &ClusterShape, name: &GroupId| {
+                shape.group(name).map(|group| (group.count, group.count_on()))
+            };
+            origin.groups.retain(|name, _| size(&self.shape, name) == size(target, name));
         }
         origin.down = is_down_after(edit, &self.shape);
         origin
@@ -183,9 +198,11 @@ impl Desired {
 
     /// True if `shape` declares the same as the file that was last applied.
     fn has_applied(&mut self, shape: &ClusterShape, digest: &str) -> bool {
-        let declared = declared(shape);
+        let declared = declared(shape, self.shape.uuid);
         if self.file_digest() != Some(digest) {
-            return declared.is_some() && self.shape.origin().declared == declared;
+            let (applied, file) = (self.shape.origin(), &shape.origin().groups);
+            let same_groups = applied.groups.iter().all(|(name, it)| file.get(name) == Some(it));
+            return declared.is_some() && applied.declared == declared && same_groups;
         }
         // Older journals have only the digest of the file's bytes.
         if self.shape.origin().declared != declared {
@@ -196,12 +213,20 @@ impl Desired {
         true
     }
 
-    /// Records `digest` as applied without changing the shape; returns the commit, if the digest is
-    /// new.
-    fn record_reformatted(&mut self, digest: &str, now: Timestamp) -> Option<Commit> {
-        if self.file_digest.as_deref() == Some(digest) {
+    /// Records `digest` and the inputs of `file` as applied without changing the shape. Returns the
+    /// commit, if they are new.
+    fn record_reformatted(
+        &mut self,
+        file: &Origin,
+        digest: &str,
+        now: Timestamp,
+    ) -> Option<Commit> {
+        let mut origin = self.shape.origin().clone();
+        if self.file_digest.as_deref() == Some(digest) && origin.inputs == file.inputs {
             return None;
         }
+        origin.inputs.clone_from(&file.inputs);
+        self.shape = Arc::new(self.shape.with_origin(origin));
         self.file_digest = Some(digest.to_owned());
         let row = ShapeRow {
             shape: Arc::clone(&self.shape),

@@ -41,14 +41,18 @@ pub(crate) fn as_drift<'a>(
         .into_iter()
         .filter_map(|warning| Some((subject(warning)?, warning)))
         .filter(|(subject, warning)| seen.insert((subject.clone(), warning.kind)))
-        .map(|(subject, Warning { kind, reason, expected, found, .. })| DriftView {
+        .map(|(subject, Warning { kind, reason, expected, found, slot, .. })| DriftView {
             subject,
             kind: *kind,
             severity: Severity::Warning,
             repair: Repair::Person,
             expected: expected.clone(),
             found: found.clone(),
-            reason: reason.clone(),
+            reason: if *kind == DriftKind::Image && wanted.origin().follows_image(&slot.group) {
+                "the tag now names another image; `levelhead up` rolls it out".to_owned()
+            } else {
+                reason.clone()
+            },
             detail: format!("desired={expected};observed={found}"),
             way_out: None,
         })

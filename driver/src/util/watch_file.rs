@@ -1,4 +1,4 @@
-//! Reports changes of a file through inotify, including a switched link anywhere in its path.
+//! Reports changes of files through inotify, including a switched link anywhere in their paths.
 
 use std::{
     ffi::{OsStr, OsString},
@@ -6,14 +6,16 @@ use std::{
     mem::MaybeUninit,
     os::{fd::AsFd, unix::ffi::OsStrExt as _},
     path::{Path, PathBuf},
+    pin::pin,
     time::Duration,
 };
 
+use futures_util::future::{Either, select};
 use rustix::fs::{
     inotify,
     inotify::{CreateFlags, ReadFlags, WatchFlags},
 };
-use tokio::net::unix::pipe;
+use tokio::{net::unix::pipe, sync::watch};
 
 /// Pause between two batches of events, because other files in the watched directories may change
 /// very often.
@@ -24,19 +26,26 @@ const LINKS_MAX: usize = 40;
 /// An inotify watch, and the directory entry that matters in it. The file's own watch has no entry.
 type Watch = (i32, Option<OsString>);
 
-/// Calls `changed` whenever `path` may have other content, until `changed` returns false.
+/// Calls `changed` whenever one of `paths` may have other content, until it returns false.
 ///
-/// The first call comes once the watches are in place, so a change just before that is not missed.
+/// It is also called once the watches for a new list are in place, so no earlier change is missed.
 ///
 /// # Errors
 /// Fails if inotify is not available.
-pub(crate) async fn watch_file(path: &Path, changed: impl Fn() -> bool) -> io::Result<()> {
+pub(crate) async fn watch_files(
+    mut paths: watch::Receiver<Vec<PathBuf>>,
+    changed: impl Fn() -> bool,
+) -> io::Result<()> {
     let inotify = inotify::init(CreateFlags::CLOEXEC | CreateFlags::NONBLOCK)?;
     // An inotify descriptor can be polled and read like a pipe.
     let inotify = pipe::Receiver::from_owned_fd_unchecked(inotify)?;
     let mut watches = Vec::new();
     loop {
-        let current = watch_path(&inotify, path)?;
+        let mut current = Vec::new();
+        let wanted = paths.borrow_and_update().clone();
+        for path in &wanted {
+            current.extend(watch_path(&inotify, path)?);
+        }
         for (old, _) in std::mem::replace(&mut watches, current) {
             if watches.iter().all(|(watch, _)| *watch != old) {
                 // The kernel has already removed the watch of a deleted directory.
@@ -47,7 +56,11 @@ pub(crate) async fn watch_file(path: &Path, changed: impl Fn() -> bool) -> io::R
             return Ok(());
         }
         loop {
-            inotify.readable().await?;
+            match select(pin!(inotify.readable()), pin!(paths.changed())).await {
+                Either::Left((readable, _)) => readable?,
+                Either::Right((Ok(()), _)) => break,
+                Either::Right((Err(_closed), _)) => return Ok(()),
+            }
             if drain(&inotify, &watches)? {
                 break;
             }

@@ -40,7 +40,8 @@ pub enum Edit {
         /// Groups and slots by name.
         subjects: Vec<String>,
     },
-    /// Restarts groups or slots in place, one node at a time per group.
+    /// Restarts groups or slots in place, one node at a time per group. With the subject
+    /// [`Edit::ROLLING`], replaces the nodes of groups through an update instead.
     Restart {
         /// Groups and slots by name.
         subjects: Vec<String>,
@@ -77,6 +78,20 @@ pub enum Edit {
         /// The groups.
         groups: Vec<GroupId>,
     },
+}
+
+impl Edit {
+    /// The subject that turns [`Self::Restart`] into a rolling restart. No group or slot can have
+    /// this name, so a driver that does not know it refuses the edit.
+    pub const ROLLING: &str = "--rolling";
+
+    /// The groups that this edit replaces through an update, if it is a rolling restart.
+    pub fn rolling_subjects(&self) -> Option<Vec<&str>> {
+        let Self::Restart { subjects } = self else { return None };
+        let names = subjects.iter().map(String::as_str);
+        let names: Vec<&str> = names.filter(|name| *name != Self::ROLLING).collect();
+        (names.len() < subjects.len()).then_some(names)
+    }
 }
 
 /// A recovery action for an open operation.

@@ -42,7 +42,7 @@ pub use settings::{
     attachments::{NetworkAttachment, VolumeMount},
     group::{GroupSettings, ProbeOptions},
     node::{NodeSettings, StopTarget},
-    origin::Origin,
+    origin::{AppliedInputs, ApplyOptions, DeclaredGroup, Origin},
     ports::{PortSpec, PortSpecError},
     signal::StopSignal,
 };

@@ -38,7 +38,10 @@ use super::{
         exit::{Exit, Failure, Outcome},
         print, style,
     },
-    session::context::Context,
+    session::{
+        config_file::{ConfigFile, Purpose},
+        context::Context,
+    },
 };
 use crate::command_hint::CommandHints;
 
@@ -130,7 +133,8 @@ fn standalone(verb: StandaloneVerb, global: &Global, catalogue: &ProviderRegistr
         StandaloneVerb::Init { file, run, uuid } => init::run(&file.file, &run, uuid, global),
         StandaloneVerb::Import(args) => import::run(&args, global.json, catalogue),
         StandaloneVerb::Validate { file } => {
-            let hints = CommandHints::new(&file.file, None);
+            let hints = CommandHints::new(&file.file, None)
+                .with_inputs(&global.inputs.overlay, &global.inputs.env_file);
             validate::run(&file.file, global, catalogue)
                 .map_err(|failure| failure.with_run_flags(&hints))
         }
@@ -153,8 +157,7 @@ fn on_run(verb: RunVerb, global: &Global, catalogue: &ProviderRegistry) -> Outco
     require_local_verb(&verb, global)?;
     let runtime =
         runtime(&verb).map_err(|error| Failure::internal("cannot start the runtime", &error))?;
-    let hints = CommandHints::new(file_of(&verb), global.state_dir.as_deref())
-        .attached(global.driver.flags());
+    let hints = global.hints(file_of(&verb));
     let outcome = runtime.block_on(run_async(verb, global, catalogue));
     let outcome = outcome.map_err(|failure| failure.with_run_flags(&hints));
     // A blocking read of a terminal or pipe may never return, so do not wait for it.
@@ -263,17 +266,21 @@ const fn local_only_name(verb: &RunVerb) -> Option<&'static str> {
     }
 }
 
-/// With `--attach`, the console opens even if the local file is invalid.
+/// The console opens even if the file is invalid, unless it has to be the driver.
 fn console_context(
     global: &Global,
     catalogue: &ProviderRegistry,
     file: &Path,
 ) -> Result<Context, Failure> {
     if global.driver.attach.is_some() {
-        Context::open_lenient(global, catalogue, file)
-    } else {
-        Context::open(global, catalogue, file)
+        return Context::open_lenient(global, catalogue, file);
     }
+    Context::open(global, catalogue, file).or_else(|failure| {
+        let is_driven = |context: &Context| context.is_driven().unwrap_or(false);
+        let has_run = ConfigFile::locate(global, file, Purpose::Manage).applied().is_some();
+        let lenient = has_run.then(|| Context::open_lenient(global, catalogue, file).ok());
+        lenient.flatten().filter(is_driven).ok_or(failure)
+    })
 }
 
 /// Opens the console on a run or a recording.
@@ -292,25 +299,26 @@ async fn open_console(
 async fn run_async(verb: RunVerb, global: &Global, catalogue: &ProviderRegistry) -> Outcome {
     let file = file_of(&verb).to_owned();
     let context = || Context::open(global, catalogue, &file);
+    let applying = |reset| Context::open_for(global, catalogue, &file, Purpose::Apply(reset));
     // Verbs that only read also work when the file is invalid.
     let lenient = || Context::open_lenient(global, catalogue, &file);
     let act =
         async |action, change: ChangeFlags| start_stop::run(&context()?, action, &change).await;
     match verb {
-        RunVerb::Plan { offline, detailed_exitcode, .. } => {
-            plan::run(&context()?, offline, detailed_exitcode).await
+        RunVerb::Plan { offline, detailed_exitcode, reset, .. } => {
+            plan::run(&applying(reset)?, offline, detailed_exitcode).await
         }
-        RunVerb::Apply { confirm, plan, flags, .. } => {
-            apply::run(&context()?, apply::Confirm { hash: confirm, plan }, &flags).await
+        RunVerb::Apply { confirm, plan, flags, reset, .. } => {
+            apply::run(&applying(reset)?, apply::Confirm { hash: confirm, plan }, &flags).await
         }
-        RunVerb::Up { how, flags, .. } => up::run(&context()?, &how, &flags).await,
+        RunVerb::Up { how, flags, reset, .. } => up::run(&applying(reset)?, &how, &flags).await,
         RunVerb::Down(args) => down::run(&context()?, &args).await,
         RunVerb::Scale { counts, data, change } => {
             scale::run(&context()?, counts, data, &change).await
         }
         RunVerb::Stop { subjects, change } => act(Action::Stop(subjects), change).await,
         RunVerb::Start { subjects, change } => act(Action::Start(subjects), change).await,
-        RunVerb::Restart { subjects, change } => act(Action::Restart(subjects), change).await,
+        RunVerb::Restart { what, change } => act(Action::Restart(what.subjects()), change).await,
         RunVerb::Run { groups, change } => act(Action::Run(groups), change).await,
         RunVerb::Rm { groups, data, change } => act(Action::Remove(groups, data), change).await,
         RunVerb::Status { all: true, .. } => status_all::run(global).await,

@@ -24,7 +24,7 @@ use crate::{
         security::{auth::Guard, tls_listener::Listen},
     },
     mailbox::{agent::ListenRequest, handle::Handle, message::Message},
-    util::{clock::Clock, watch_file::watch_file},
+    util::{clock::Clock, watch_file::watch_files},
 };
 
 /// The inputs of [`serve`].
@@ -84,7 +84,8 @@ async fn on_socket(
     let (watched, mut watching) = (path.clone(), JoinSet::new());
     watching.spawn(async move {
         let changed = || !matches!(notice.try_send(()), Err(TrySendError::Closed(())));
-        if let Err(error) = watch_file(&watched, changed).await {
+        let (_open, watched) = tokio::sync::watch::channel(vec![watched]);
+        if let Err(error) = watch_files(watched, changed).await {
             tracing::warn!(%error, "cannot watch the control socket for deletion");
         }
     });

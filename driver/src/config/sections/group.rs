@@ -111,7 +111,12 @@ fn read_group<'d>(
     let spec = NodeSpec { role, provider: provider?, shape, boot: boot.spec, join };
     let spec = spec.with_settings(&boot.settings).with_ports(&boot.port_specs);
     let group = RunNodeGroupSpec::new(parsed.ok()?, count?, spec, policy);
-    Some(ParsedGroup { section, group: RunNodeGroupSpec { power, ..group }, settings })
+    Some(ParsedGroup {
+        section,
+        group: RunNodeGroupSpec { power, ..group },
+        settings,
+        may_surge: false,
+    })
 }
 
 fn count(section: &Section<'_>, version: FileVersion, out: &mut Report) -> Option<u32> {

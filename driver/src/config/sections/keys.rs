@@ -54,7 +54,7 @@ pub(crate) const GROUP: TableSchema = TableSchema {
 pub(crate) const SHAPE: TableSchema = TableSchema {
     what: "`shape`",
     header: "[group.NAME.shape]",
-    keys: &["image", "cpus", "memory", "disk", "gpus", "labels"],
+    keys: &["image", "cpus", "memory", "disk", "gpus", "labels", "on_new_image"],
 };
 pub(crate) const BOOT: TableSchema = TableSchema {
     what: "`boot`",

@@ -12,6 +12,8 @@ pub(crate) struct ParsedGroup<'d> {
     pub(crate) section: Section<'d>,
     pub(crate) group: RunNodeGroupSpec,
     pub(crate) settings: GroupSettings,
+    /// True if the group has no surge, but a rolling restart may give it one.
+    pub(crate) may_surge: bool,
 }
 
 impl<'d> ParsedGroup<'d> {

@@ -48,21 +48,13 @@ impl StateRef<'_> {
                 self.all_known(counts.keys())?;
                 live.with_counts(counts).map_err(|error| invalid(&error))?
             }
-            Edit::File { shape, .. } => {
-                if shape.uuid != live.uuid {
-                    let text =
-                        format!("the config file belongs to run {} ({})", shape.run, shape.uuid);
-                    let here = format!("this driver supervises {} ({})", live.run, live.uuid);
-                    return Err(refuse(RefusalKind::Invalid, format!("{text}; {here}")));
-                }
-                shape.check().map_err(|error| invalid(&error))?;
-                // A client of another version may compute digests differently, so recompute them.
-                let shape = shape.redigested().with_rounds_of(live);
-                shape.at_generation(live.generation.next())
-            }
+            Edit::File { shape, .. } => self.with_file(shape)?,
             Edit::Stop { subjects } => self.with_run_state(subjects, RunStateChange::Stop)?,
             Edit::Start { subjects } => self.with_run_state(subjects, RunStateChange::Start)?,
-            Edit::Restart { subjects } => self.with_run_state(subjects, RunStateChange::Restart)?,
+            Edit::Restart { subjects } => match edit.rolling_subjects() {
+                Some(names) => self.restarted_rolling(&names)?,
+                None => self.with_run_state(subjects, RunStateChange::Restart)?,
+            },
             Edit::Run { groups } => self.run_again(groups)?,
             Edit::Remove { groups } => {
                 self.all_known(groups)?;
@@ -147,7 +139,7 @@ impl StateRef<'_> {
         unknown.map_or(Ok(()), |unknown| Err(self.unknown("group", unknown.as_str())))
     }
 
-    fn unknown(&self, what: &str, name: &str) -> Refusal {
+    pub(super) fn unknown(&self, what: &str, name: &str) -> Refusal {
         let known: Vec<&str> = self.shape.groups().map(|g| g.group.as_str()).collect();
         Refusal {
             hint: Some(format!("the groups are: {}", known.join(", "))),
@@ -237,6 +229,6 @@ fn still_needed(error: &ShapeError) -> Refusal {
     Refusal { hint: Some(hint.to_owned()), ..invalid(error) }
 }
 
-fn invalid(error: &ShapeError) -> Refusal {
+pub(super) fn invalid(error: &ShapeError) -> Refusal {
     refuse(RefusalKind::Invalid, error.to_string())
 }

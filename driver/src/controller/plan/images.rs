@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use executor::plugin::{ImageRequest, ImageResponse, ImageWant};
 use reconciler_core::{
+    desired::RunNodeGroupSpec,
     effect::FailureClass,
     id::{GroupId, ProviderName},
     plan::ImageNeed,
@@ -34,7 +35,7 @@ impl Images {
     pub(crate) fn lookups(&self) -> Vec<ImageRequest> {
         let want =
             |need: &ImageNeed| if need.is_in_use { ImageWant::Locked } else { ImageWant::Present };
-        self.needs.iter().map(|need| request(need, want(need))).collect()
+        self.needs.iter().map(|need| request(&need.group, want(need))).collect()
     }
 
     /// Stores the responses to `lookups`. Refuses an image that is unavailable.
@@ -51,7 +52,7 @@ impl Images {
             Err(_unreachable) => ImageWant::Unlock,
         };
         let fresh = self.all().filter(|(need, _)| !need.is_in_use);
-        fresh.map(|(need, answer)| request(need, want(answer))).collect()
+        fresh.map(|(need, answer)| request(&need.group, want(answer))).collect()
     }
 
     /// Checks the responses to `locks`. Refuses an image that is unavailable.
@@ -82,7 +83,7 @@ impl Images {
     }
 }
 
-fn request(ImageNeed { group, .. }: &ImageNeed, want: ImageWant) -> ImageRequest {
+pub(super) fn request(group: &RunNodeGroupSpec, want: ImageWant) -> ImageRequest {
     ImageRequest {
         provider: group.spec.provider.clone(),
         revision: group.revision,

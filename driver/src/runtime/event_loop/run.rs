@@ -14,7 +14,7 @@ use crate::{
     api,
     mailbox::message::{Message, StopReason},
     runtime::journal_writer::journal_refusal,
-    util::watch_file::watch_file,
+    util::watch_file::watch_files,
     view::{RefusalKind, refusal::refuse},
 };
 
@@ -96,13 +96,13 @@ impl EventLoop {
         for follower in self.cx.dispatcher.follow_warnings(warn) {
             tasks.spawn(follower);
         }
-        if let Some(file) = self.reload.path().map(ToOwned::to_owned) {
+        if let Some(files) = self.reload.files() {
             let mailbox = self.cx.mailbox.clone();
             drop(mailbox.send(Message::FileChanged));
             tasks.spawn(async move {
                 let changed = || mailbox.send(Message::FileChanged).is_ok();
-                if let Err(error) = watch_file(&file, changed).await {
-                    tracing::error!(%error, file = %file.display(), "cannot watch the config file");
+                if let Err(error) = watch_files(files, changed).await {
+                    tracing::error!(%error, "cannot watch the config file");
                 }
             });
         }

@@ -65,6 +65,11 @@ impl EventLoop {
         Handle::new(self.cx.mailbox.clone(), self.publisher.subscribe())
     }
 
+    /// See [`Driver::watching`](crate::Driver::watching).
+    pub(crate) fn watch(&mut self, path: std::path::PathBuf, inputs: crate::config::Inputs) {
+        self.reload.watch(path, inputs);
+    }
+
     /// Makes the next reload apply the config file again if the run was taken down.
     pub(crate) fn forget_file_if_down(&mut self) {
         self.cx.controller.forget_file_if_down();

@@ -1,12 +1,14 @@
 //! Reads the watched config file, and applies it when its content has changed.
 
-use std::path::Path;
+use std::{collections::BTreeMap, path::PathBuf};
 
-use tokio::time::Instant;
+use reconciler_core::id::ProviderName;
+use tokio::{sync::watch, time::Instant};
 
-use super::watched_file::WatchedConfig;
+use super::{loader::Loader, watched_file::WatchedConfig};
 use crate::{
     backend::ProviderGuards,
+    config::{Inputs, ProviderDecl, ProviderRegistry},
     controller::{
         Confirming,
         desired::{Desired, FileChange},
@@ -26,6 +28,10 @@ pub(crate) struct Reload {
     file: Option<WatchedConfig>,
     /// True if the file must be read in the next step.
     requested: bool,
+    /// True if an `up` has changed the inputs, and the file was not read with them yet.
+    has_new_inputs: bool,
+    /// The providers that the driver was started with, and their factories.
+    providers: (BTreeMap<ProviderName, ProviderDecl>, ProviderRegistry),
     /// True if the content lacked an image or a secret. It is retried after the next listing.
     lacks_prerequisite: bool,
     /// The number of contents that wait for their images or secrets.
@@ -34,18 +40,28 @@ pub(crate) struct Reload {
 
 impl Reload {
     pub(crate) fn new(options: &Options) -> Self {
-        let watched =
-            |it: ConfigWatch| WatchedConfig::new(it.path, it.load, options.providers.clone());
+        let watched = |it: ConfigWatch| {
+            WatchedConfig::new(it.path, Loader::Custom(it.load), options.providers.clone())
+        };
         Self {
             file: options.follow.clone().map(watched),
             requested: false,
+            has_new_inputs: false,
+            providers: (options.providers.clone(), options.catalogue.clone()),
             lacks_prerequisite: false,
             open_checks: 0,
         }
     }
 
-    pub(crate) fn path(&self) -> Option<&Path> {
-        self.file.as_ref().map(WatchedConfig::path)
+    /// Watches the cluster file at `path`, starting with `inputs`.
+    pub(crate) fn watch(&mut self, path: PathBuf, inputs: Inputs) {
+        let (declared, registry) = self.providers.clone();
+        self.file = Some(WatchedConfig::new(path, Loader::Inputs(inputs, registry), declared));
+    }
+
+    /// The paths to watch, which change with the file's content.
+    pub(crate) fn files(&self) -> Option<watch::Receiver<Vec<PathBuf>>> {
+        self.file.as_ref().map(WatchedConfig::files)
     }
 
     pub(crate) fn view(&self, desired: &Desired) -> Option<FileView> {
@@ -76,13 +92,14 @@ impl Reload {
     pub(crate) fn note_listing(&mut self, backends: &ProviderGuards) {
         self.requested |= backends.reload_is_due();
         self.requested |= std::mem::take(&mut self.lacks_prerequisite);
+        self.requested |= self.file.as_ref().is_some_and(WatchedConfig::may_lack_a_file);
     }
 
     /// Records that an operator confirmed `edit`.
     pub(crate) fn note_confirmed(&mut self, edit: &Edit) {
         self.lacks_prerequisite = false;
         if let Some(file) = &mut self.file {
-            file.note_confirmed(edit);
+            self.has_new_inputs |= file.note_confirmed(edit);
         }
     }
 
@@ -90,8 +107,15 @@ impl Reload {
     pub(crate) fn poll(&mut self, cx: &mut Context) -> bool {
         let is_quiet = self.reread_at().is_some_and(|at| at <= Instant::now());
         let is_due = std::mem::take(&mut self.requested) || is_quiet;
-        let Some(file) = self.file.as_mut().filter(|_| is_due) else { return false };
-        let problem = match file.load(&cx.controller) {
+        let is_read = std::mem::take(&mut self.has_new_inputs) || is_due;
+        let Some(file) = self.file.as_mut().filter(|_| is_read) else { return false };
+        let loaded = file.load(&cx.controller);
+        // An `up` may have come from another file, and this one must not undo it unless it changes.
+        let applied = cx.controller.desired().file_digest();
+        if !is_due && !loaded.as_ref().is_ok_and(|it| Some(it.digest.as_str()) == applied) {
+            return false;
+        }
+        let problem = match loaded {
             Ok(content) => self.handle_content(cx, content).err(),
             Err(problem) => {
                 file.note_invalid();

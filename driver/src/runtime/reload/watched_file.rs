@@ -10,17 +10,15 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use reconciler_core::{
-    desired::ClusterShape,
-    id::{GroupId, ProviderName},
-};
-use tokio::time::Instant;
+use reconciler_core::{desired::ClusterShape, id::ProviderName};
+use tokio::{sync::watch, time::Instant};
 
+use super::loader::Loader;
 use crate::{
     config,
     config::ProviderDecl,
     controller::Controller,
-    options::{Content, Load},
+    options::Content,
     view::{Edit, FileView},
 };
 
@@ -54,15 +52,13 @@ impl Pending {
 /// The watched file and a summary of its last content.
 pub(super) struct WatchedConfig {
     path: PathBuf,
-    load: Load,
+    loader: Loader,
+    /// The paths to watch: the file, its overlays and its env files.
+    files: watch::Sender<Vec<PathBuf>>,
     /// The providers that the driver was started with.
     providers: BTreeMap<ProviderName, ProviderDecl>,
-    /// The node counts of the last valid content.
-    counts: BTreeMap<GroupId, u32>,
-    /// The number of stopped nodes that it declares.
-    offs: BTreeMap<GroupId, u32>,
-    /// The revisions that it declares.
-    revisions: BTreeMap<GroupId, String>,
+    /// The shape of the last valid content.
+    shape: Option<ClusterShape>,
     /// The error in the current content. It is reported only once.
     problem: Option<String>,
     pending: Option<Pending>,
@@ -79,9 +75,22 @@ impl WatchedConfig {
         &self.path
     }
 
+    pub(super) fn files(&self) -> watch::Receiver<Vec<PathBuf>> {
+        self.files.subscribe()
+    }
+
+    /// True if the content is invalid, possibly because of a file that is not watched yet.
+    pub(super) const fn may_lack_a_file(&self) -> bool {
+        self.digest.is_none() && self.problem.is_some() && matches!(self.loader, Loader::Inputs(..))
+    }
+
     /// Reads the file. Fails if it is invalid, or if its providers differ from the driver's.
     pub(super) fn load(&self, controller: &Controller) -> Result<Content, String> {
-        let content = (self.load)()?;
+        let (content, mut files) = self.loader.load(&self.path)?;
+        files.push(self.path.clone());
+        if *self.files.borrow() != files {
+            self.files.send_replace(files);
+        }
         if content.providers == self.providers {
             return Ok(content);
         }
@@ -94,16 +103,15 @@ impl WatchedConfig {
 
     pub(super) fn new(
         path: PathBuf,
-        load: Load,
+        loader: Loader,
         providers: BTreeMap<ProviderName, ProviderDecl>,
     ) -> Self {
         Self {
+            files: watch::Sender::new(vec![path.clone()]),
             path,
-            load,
+            loader,
             providers,
-            counts: BTreeMap::new(),
-            offs: BTreeMap::new(),
-            revisions: BTreeMap::new(),
+            shape: None,
             problem: None,
             pending: None,
 
@@ -122,24 +130,25 @@ impl WatchedConfig {
             None => now + QUIET_PERIOD.saturating_sub(self.age().unwrap_or_default()),
         };
         self.quiet_at = Some(quiet_at);
-        self.counts = content.shape.counts();
-        self.offs = content.shape.offs();
-        self.revisions = config::revisions(&content.shape);
+        self.shape = Some(content.shape.clone());
         self.digest = Some(content.digest.clone());
         self.pending = if !is_new {
             None
         } else if !content.auto {
             Some(Pending::Confirmation)
         } else {
-            let must_wait = now < quiet_at && live.is_disrupted_by(&content.shape);
+            let target = content.shape.with_live_edits_of(live);
+            let must_wait = now < quiet_at && live.is_disrupted_by(&target);
             must_wait.then_some(Pending::Quiet(quiet_at))
         };
         is_new && self.pending.is_none()
     }
 
-    /// The time since the file last changed. This uses ctime, because many tools preserve mtime.
+    /// The time since a file last changed. This uses ctime, because many tools preserve mtime.
     fn age(&self) -> Option<Duration> {
-        let meta = self.path.metadata().ok()?;
+        let files = self.files.borrow();
+        let all = files.iter().filter_map(|file| file.metadata().ok());
+        let meta = all.max_by_key(|meta| (meta.ctime(), meta.ctime_nsec()))?;
         let changed =
             Duration::new(meta.ctime().try_into().ok()?, meta.ctime_nsec().try_into().ok()?);
         SystemTime::UNIX_EPOCH.checked_add(changed)?.elapsed().ok()
@@ -154,11 +163,17 @@ impl WatchedConfig {
     }
 
     /// Records that an operator confirmed `edit`, which earlier content of the file must not undo
-    /// later.
-    pub(super) fn note_confirmed(&mut self, edit: &Edit) {
+    /// later. Returns true if the file is read with other inputs from now on.
+    pub(super) fn note_confirmed(&mut self, edit: &Edit) -> bool {
         if self.reread_at().is_some() && (self.has_content(edit) || matches!(edit, Edit::Down)) {
             self.pending = None;
         }
+        let Edit::File { shape, .. } = edit else { return false };
+        let has_new_inputs = self.loader.adopt(&shape.origin().inputs);
+        if has_new_inputs && !self.has_content(edit) {
+            (self.digest, self.pending, self.problem, self.shape) = (None, None, None, None);
+        }
+        has_new_inputs
     }
 
     /// True if `edit` is the file's current content.
@@ -184,18 +199,14 @@ impl WatchedConfig {
         // Once the content is applied, by anyone, its problem no longer matters.
         let is_applied = self.digest.is_some() && self.digest.as_deref() == applied;
         let pending = self.pending.map(|pending| pending.text().to_owned());
-        let (differs, off_differs) = if self.counts.is_empty() {
-            (Vec::new(), Vec::new())
-        } else {
-            let counts = config::differs(&self.counts, &live.counts());
-            (counts, config::differs(&self.offs, &live.offs()))
-        };
+        let file = self.shape.as_ref().unwrap_or(live);
+        let revisions = config::revisions(&file.with_redeploys_of(live));
         FileView {
             path: self.path.display().to_string(),
             problem: self.problem.clone().or(pending).filter(|_| !is_applied),
-            differs,
-            off_differs,
-            revised: config::revised(&self.revisions, &config::revisions(live)),
+            differs: config::differs(&file.counts(), &live.counts()),
+            off_differs: config::differs(&file.offs(), &live.offs()),
+            revised: config::revised(&revisions, &config::revisions(live)),
         }
     }
 }

@@ -3,6 +3,7 @@
 pub(crate) mod attachments;
 pub(crate) mod failed_updates;
 pub(crate) mod group;
+mod live_edits;
 pub(crate) mod node;
 pub(crate) mod origin;
 pub(crate) mod ports;

@@ -1,11 +1,14 @@
 //! The config file that a shape was last applied from, and which reloads of it can destroy
 //! something.
 
-use alloc::string::String;
+use alloc::{collections::BTreeMap, string::String, vec::Vec};
 
 use serde::{Deserialize, Serialize};
 
-use crate::desired::{ClusterShape, RunNodeGroupSpec, compact_serde};
+use crate::{
+    desired::{ClusterShape, RunNodeGroupSpec, compact_serde},
+    id::GroupId,
+};
 
 /// Where a run's shape was last applied from. It is journaled with the shape, and is not part of
 /// the shape's content.
@@ -22,10 +25,87 @@ pub struct Origin {
     /// True from `down` until a file or a count is applied again.
     #[serde(skip_serializing_if = "compact_serde::is_default")]
     pub down: bool,
+    /// True if the file declares no UUID, so that the run is found by its name and `path`.
+    #[serde(skip_serializing_if = "compact_serde::is_default")]
+    pub found_by_path: bool,
+    /// The overlays, env files and variables with which the file was loaded.
+    #[serde(skip_serializing_if = "compact_serde::is_default")]
+    pub inputs: AppliedInputs,
+    /// What the file declared for each group. Empty after `down`, and for a version 1 file that
+    /// needs none of it.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub groups: BTreeMap<GroupId, DeclaredGroup>,
+    /// How to apply a file. It travels with the file's shape, and is not journaled.
+    #[serde(skip_serializing_if = "compact_serde::is_default")]
+    pub options: ApplyOptions,
+}
+
+/// The inputs of a config file besides its text. They contain no credentials.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct AppliedInputs {
+    /// The absolute paths given with `--overlay`.
+    pub overlays: Vec<String>,
+    /// The absolute paths given with `--env-file`.
+    pub env_files: Vec<String>,
+    /// The variables that were taken from the environment.
+    pub variables: BTreeMap<String, String>,
+}
+
+/// A group as its file declared it, before any live edit.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct DeclaredGroup {
+    /// The declared count.
+    pub count: u32,
+    /// True for `power = "off"`.
+    pub off: bool,
+    /// True if a tag that names another image is planned as an update.
+    pub follows_image: bool,
+    /// True if the group has no surge, but a rolling restart may give it one.
+    pub may_surge: bool,
+}
+
+/// Choices that affect one application of a file.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct ApplyOptions {
+    /// Keeps the live counts and stops whose declared values have not changed.
+    pub merge: bool,
+    /// Allows a file without overlays or env files to follow one that had them.
+    pub reset_inputs: bool,
+    /// The old and the new image id of each group whose tag has moved. The driver fills this in.
+    #[serde(skip)]
+    pub moved_images: BTreeMap<GroupId, (String, String)>,
 }
 
 impl Origin {
-    pub(crate) const NONE: Self = Self { path: None, declared: None, down: false };
+    pub(crate) const NONE: Self = Self {
+        path: None,
+        declared: None,
+        down: false,
+        found_by_path: false,
+        inputs: AppliedInputs {
+            overlays: Vec::new(),
+            env_files: Vec::new(),
+            variables: BTreeMap::new(),
+        },
+        groups: BTreeMap::new(),
+        options: ApplyOptions { merge: false, reset_inputs: false, moved_images: BTreeMap::new() },
+    };
+
+    /// True if the file allows a rolling restart of `group` to add a surge.
+    pub fn may_surge(&self, group: &GroupId) -> bool {
+        self.groups.get(group).is_some_and(|declared| declared.may_surge)
+    }
+
+    /// True if the file asks for a moved image tag of `group` to be planned as an update.
+    pub fn follows_image(&self, group: &GroupId) -> bool {
+        self.groups.get(group).is_some_and(|declared| declared.follows_image)
+    }
 }
 
 impl ClusterShape {

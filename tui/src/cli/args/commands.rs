@@ -10,6 +10,7 @@ use super::{
     flags::{ApplyFlags, ChangeFlags, ConfirmFlags, FileArg, FileFlag, UpdateArgs, Volumes},
     global::Global,
     hash::HashPrefix,
+    inputs::ResetFlags,
     recovery::RecoveryCommand,
     values::{
         ConsoleFlags, ListenFlags, LogFormat, NameKind, UpdateAction, WaitCondition, count,
@@ -110,6 +111,8 @@ pub(crate) enum RunVerb {
         /// Exit with 2 if there are changes, and 0 if there are none.
         #[arg(long)]
         detailed_exitcode: bool,
+        #[command(flatten)]
+        reset: ResetFlags,
     },
     /// Apply a plan that you reviewed earlier.
     Apply {
@@ -127,6 +130,8 @@ pub(crate) enum RunVerb {
         #[arg(long, value_name = "PLAN_FILE")]
         plan: Option<PathBuf>,
         #[command(flatten)]
+        reset: ResetFlags,
+        #[command(flatten)]
         flags: ApplyFlags,
     },
     /// Create, update or remove nodes to match the file.
@@ -135,6 +140,8 @@ pub(crate) enum RunVerb {
         file: FileArg,
         #[command(flatten)]
         how: ConfirmFlags,
+        #[command(flatten)]
+        reset: ResetFlags,
         #[command(flatten)]
         flags: ApplyFlags,
     },
@@ -166,11 +173,10 @@ pub(crate) enum RunVerb {
         #[command(flatten)]
         change: ChangeFlags,
     },
-    /// Restart nodes in place, one at a time per group.
+    /// Restart nodes in place, or replace them with --rolling.
     Restart {
-        /// Groups such as `web`, or single nodes such as `web-0`.
-        #[arg(value_name = "GROUP|NODE", required = true)]
-        subjects: Vec<String>,
+        #[command(flatten)]
+        what: crate::cli::commands::deploy::start_stop::Restart,
         #[command(flatten)]
         change: ChangeFlags,
     },

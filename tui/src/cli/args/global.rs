@@ -1,11 +1,11 @@
 //! Flags that every verb accepts.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 
-use super::values::Attach;
-use crate::cli::output::style::When;
+use super::{inputs::InputFlags, values::Attach};
+use crate::{cli::output::style::When, command_hint::CommandHints};
 
 #[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Global options")]
@@ -20,5 +20,15 @@ pub(crate) struct Global {
     #[arg(long, global = true, value_name = "WHEN", default_value = "auto")]
     pub(crate) color: When,
     #[command(flatten)]
+    pub(crate) inputs: InputFlags,
+    #[command(flatten)]
     pub(crate) driver: Attach,
+}
+
+impl Global {
+    /// Completes suggested commands with `file` and the flags that select its run.
+    pub(crate) fn hints(&self, file: &Path) -> CommandHints {
+        let hints = CommandHints::new(file, self.state_dir.as_deref());
+        hints.with_inputs(&self.inputs.overlay, &self.inputs.env_file).attached(self.driver.flags())
+    }
 }

@@ -5,5 +5,6 @@ pub(crate) mod flags;
 pub(crate) mod global;
 pub(crate) mod hash;
 pub(crate) mod help;
+pub(crate) mod inputs;
 pub(crate) mod recovery;
 pub(crate) mod values;

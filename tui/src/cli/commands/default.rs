@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use driver::{
-    Offline, config,
+    Offline,
     config::ProviderRegistry,
     view::{RunState, RunView},
 };
@@ -15,7 +15,10 @@ use crate::cli::{
         exit::{Exit, Failure, Outcome},
         print,
     },
-    session::context::Context,
+    session::{
+        config_file::{ConfigFile, Purpose},
+        context::Context,
+    },
 };
 
 /// The default cluster file.
@@ -44,7 +47,8 @@ fn describe(
         return Ok((format!("there is no {shown} here"), next));
     }
     if global.driver.attach.is_none()
-        && let Err(error) = config::load(file, catalogue)
+        && let Err(error) =
+            ConfigFile::locate(global, file, Purpose::Manage).resolve(file, catalogue)
     {
         let next = "`levelhead validate` shows each error".to_owned();
         return Ok((format!("{shown} is not valid: {error}"), next));

@@ -3,7 +3,6 @@
 use std::{
     collections::BTreeMap,
     path::{Path, PathBuf},
-    sync::Arc,
     time::Duration,
 };
 
@@ -13,15 +12,15 @@ use checkpoint::{
     store::OpenError,
 };
 use driver::{
-    AgentListenConfig, ConfigWatch, Content, Driver, DriverClient, Offline, Options, StartMode,
+    AgentListenConfig, Driver, DriverClient, Offline, Options, StartMode,
     api::{CallError, Client},
-    config::{self, Confirm, Loaded, ProblemView, ProviderRegistry},
+    config::{Confirm, Loaded, ProviderRegistry},
     start, system_clock,
     view::Edit,
 };
 use executor::secret::Secrets;
 use reconciler_core::{
-    desired::{ClusterShape, Origin},
+    desired::ClusterShape,
     id::{ProviderName, RunName, Uuid},
     limits,
 };
@@ -29,6 +28,7 @@ use tokio::time::Instant;
 
 use super::{
     absolute_path::absolute,
+    config_file::{ConfigFile, Purpose},
     driver_gone::{DRIVERS_TRIED, is_gone},
     logging, ping, remote,
     remote::Remote,
@@ -55,6 +55,8 @@ pub(crate) struct Context {
     pub(crate) catalogue: ProviderRegistry,
     pub(crate) file: PathBuf,
     pub(crate) loaded: Loaded,
+    /// The inputs of the file, and the run as it was last applied.
+    pub(crate) config: ConfigFile,
     pub(crate) paths: StatePaths,
     /// Completes suggested commands with the user's file, state directory and driver flags.
     pub(crate) hints: CommandHints,
@@ -63,43 +65,57 @@ pub(crate) struct Context {
 }
 
 impl Context {
-    /// Loads the file and locates the run's state.
+    /// Loads the file as it was last applied, and locates the run's state.
     pub(crate) fn open(
         global: &Global,
         catalogue: &ProviderRegistry,
         file: &Path,
     ) -> Result<Self, Failure> {
-        Self::with(global, catalogue, file, read(global, catalogue, file)?)
+        Self::open_for(global, catalogue, file, Purpose::Manage)
+    }
+
+    /// Like [`Self::open`], for any purpose.
+    pub(crate) fn open_for(
+        global: &Global,
+        catalogue: &ProviderRegistry,
+        file: &Path,
+        purpose: Purpose,
+    ) -> Result<Self, Failure> {
+        let mut config = ConfigFile::locate(global, file, purpose);
+        let loaded = read(global, catalogue, file, &mut config)?;
+        Self::with(global, catalogue, file, (config, loaded))
     }
 
     /// Like [`Self::open`], for verbs that only read. An invalid file is tolerated if it still
-    /// identifies the run. A missing one is tolerated while a driver runs on the given
-    /// `--state-dir`.
+    /// identifies the run. A missing one is tolerated if the run is found by its path, or while a
+    /// driver runs on the given `--state-dir`.
     pub(crate) fn open_lenient(
         global: &Global,
         catalogue: &ProviderRegistry,
         file: &Path,
     ) -> Result<Self, Failure> {
-        let failure = match read(global, catalogue, file) {
-            Ok(loaded) => return Self::with(global, catalogue, file, loaded),
+        let mut config = ConfigFile::locate(global, file, Purpose::Manage);
+        let failure = match read(global, catalogue, file, &mut config) {
+            Ok(loaded) => return Self::with(global, catalogue, file, (config, loaded)),
+            Err(failure) if failure.exit == Exit::Journal => return Err(failure),
             Err(failure) => failure,
         };
-        let source = config::read(file).ok();
-        let of_file = source.as_ref().and_then(config::identify);
-        let Some((run, uuid)) = of_file.or_else(|| identity_from_journal(global)) else {
+        let Some(identity) = config.identity.clone().or_else(|| identity_from_journal(global))
+        else {
             return Err(failure);
         };
         let what = if file.exists() { "is not valid" } else { "does not exist" };
         print::note(format!("warning: {} {what}; showing the run without it", file.display()));
-        Self::with(global, catalogue, file, placeholder(file, (run, uuid)))
+        Self::with(global, catalogue, file, (config, placeholder(file, identity)))
     }
 
     fn with(
         global: &Global,
         catalogue: &ProviderRegistry,
         file: &Path,
-        loaded: Loaded,
+        (config, loaded): (ConfigFile, Loaded),
     ) -> Result<Self, Failure> {
+        config.notes(global).iter().for_each(print::note);
         let paths = match &global.state_dir {
             Some(dir) => StatePaths::new(absolute(dir)?),
             None => StatePaths::of_run(&loaded.shape.run, loaded.shape.uuid).map_err(|error| {
@@ -113,8 +129,8 @@ impl Context {
             file: file.to_owned(),
             loaded,
             paths,
-            hints: CommandHints::new(file, global.state_dir.as_deref())
-                .attached(global.driver.flags()),
+            hints: config.complete(global.hints(file)),
+            config,
             remote: remote::from_flags(&global.driver)?,
         })
     }
@@ -130,15 +146,12 @@ impl Context {
     ///
     /// Fails if there is no file, which is possible with `--attach`.
     pub(crate) fn file_edit(&self) -> Result<Edit, Failure> {
-        if self.loaded.digest.is_empty() {
+        let Some(shape) = self.config.shape_to_apply() else {
             let text = format!("there is no {} to apply", self.file.display());
             let hint = "name the file, or change counts with `levelhead scale GROUP=N`";
             return Err(Failure::new(Exit::Invalid, text).hint(hint));
-        }
-        Ok(Edit::File {
-            shape: Box::new(located(&self.loaded.shape, &self.file)),
-            digest: self.loaded.digest.clone(),
-        })
+        };
+        Ok(Edit::File { shape: Box::new(shape), digest: self.loaded.digest.clone() })
     }
 
     /// Describes a wait for `thing`, which needs a first inspection of every provider.
@@ -172,25 +185,10 @@ impl Context {
         }
     }
 
-    /// The watch through which a driver reloads the file.
-    pub(crate) fn followed(&self) -> ConfigWatch {
-        let (path, catalogue) = (self.file.clone(), self.catalogue.clone());
-        let load = move || match config::load(&path, &catalogue) {
-            Ok(Loaded { shape, providers, digest, confirm, .. }) => {
-                let shape = located(&shape, &path);
-                Ok(Content { shape, providers, digest, auto: confirm == Confirm::Auto })
-            }
-            Err(error) => {
-                let first = error.to_views().into_iter().next();
-                // Line 0 means that the file could not be read.
-                let describe = |view: ProblemView| match view.line {
-                    0 => view.message,
-                    line => format!("line {line}: {}", view.message),
-                };
-                Err(first.map_or_else(|| error.to_string(), describe))
-            }
-        };
-        ConfigWatch { path: self.file.clone(), load: Arc::new(load) }
+    /// Locks the run and creates a driver that supervises it and reloads its file.
+    pub(crate) fn supervisor(&self, pace: Duration) -> Result<Driver, Failure> {
+        let driver = self.take(StartMode::Driving, pace)?;
+        Ok(driver.watching(self.file.clone(), self.config.inputs.clone()))
     }
 
     /// Starts logging to the state directory, unless the driver is remote.
@@ -280,17 +278,15 @@ impl Context {
     }
 }
 
-/// `shape` with the path of the file that declares it.
-fn located(shape: &ClusterShape, file: &Path) -> ClusterShape {
-    let mut origin = Origin::default();
-    origin.path = std::path::absolute(file).ok().map(|path| path.display().to_string());
-    shape.with_origin(origin)
-}
-
 /// Loads the file. With `--attach` it may be missing.
-fn read(global: &Global, catalogue: &ProviderRegistry, file: &Path) -> Result<Loaded, Failure> {
+fn read(
+    global: &Global,
+    catalogue: &ProviderRegistry,
+    file: &Path,
+    config: &mut ConfigFile,
+) -> Result<Loaded, Failure> {
     if file.exists() {
-        return Ok(config::load(file, catalogue)?);
+        return Ok(config.load(file, catalogue)?.loaded.clone());
     }
     if global.driver.attach.is_some() {
         return Ok(placeholder(file, remote_identity()));

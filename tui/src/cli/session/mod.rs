@@ -2,8 +2,10 @@
 
 pub(crate) mod absolute_path;
 pub(crate) mod attach;
+pub(crate) mod config_file;
 pub(crate) mod context;
 pub(crate) mod driver_gone;
+pub(crate) mod known_runs;
 pub(crate) mod logging;
 pub(crate) mod ping;
 pub(crate) mod remote;

@@ -10,6 +10,7 @@ use reconciler_core::{
 };
 
 use super::{
+    deploy,
     keys::Keys,
     value::{Value, format_pair, quoted},
 };
@@ -40,22 +41,21 @@ pub(crate) fn config_changes(
         };
         if let Some(spec) = spec {
             let has_nodes = old.count > 0 && new.count > 0;
-            changes.extend(compare(
-                name,
-                has_nodes,
-                &Keys::of_spec(spec),
-                &Keys::of_spec(&new.spec),
-            ));
+            let (mut old, mut new) = (Keys::of_spec(spec), Keys::of_spec(&new.spec));
+            deploy::describe_redeploy(&mut old, &mut new, target.origin(), name);
+            changes.extend(compare(name, has_nodes, &old, &new));
         }
         let policy = |group: &RunNodeGroupSpec, shape: &ClusterShape| {
             Keys::of_policy(group, shape.settings(name))
         };
         if old != new || base.settings(name) != target.settings(name) {
-            let (old, new) = (policy(old, base), policy(new, target));
+            let (mut old, mut new) = (policy(old, base), policy(new, target));
+            deploy::hide_added_surge([&mut old, &mut new], [base, target], name);
             changes.extend(compare(name, false, &old, &new));
         }
     }
     changes.extend(guardrails(base.guardrails(), target.guardrails()));
+    changes.extend(deploy::input_changes(base.origin(), target.origin()));
     changes
 }
 

@@ -1,5 +1,6 @@
 //! Lists the config keys that a plan changes.
 
 pub(crate) mod compare;
+mod deploy;
 mod keys;
 mod value;

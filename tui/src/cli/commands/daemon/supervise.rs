@@ -4,9 +4,8 @@
 use std::{sync::Arc, time::Duration};
 
 use driver::{
-    Handle, Snapshot, StartMode,
+    Handle, Snapshot,
     api::{Listen, ListenError, ListenFiles},
-    start,
 };
 use tokio::{sync::mpsc, time::Instant};
 
@@ -41,9 +40,7 @@ pub(crate) async fn run(
     // Bind before locking the run, so that a bad listener changes nothing.
     let listen = listen(context, listening)?;
     crate::cli::commands::repair::provider::check(context).await?;
-    let mut options = context.options(StartMode::Driving, pace);
-    options.follow = Some(context.followed());
-    let mut driver = start(options).map_err(Failure::from)?;
+    let mut driver = context.supervisor(pace)?;
     if let Some(listen) = listen {
         let address = listen.address();
         let address = address.map_or_else(|error| error.to_string(), |at| at.to_string());

@@ -1,5 +1,6 @@
 //! `levelhead stop`, `start`, `restart`, `run` and `rm`.
 
+use clap::Args;
 use driver::view::Edit;
 use reconciler_core::id::GroupId;
 
@@ -9,6 +10,25 @@ use crate::cli::{
     output::exit::Outcome,
     session::context::Context,
 };
+
+/// The arguments of `restart`.
+#[derive(Debug, Args)]
+pub(crate) struct Restart {
+    /// Groups such as `web`, or single nodes such as `web-0`.
+    #[arg(value_name = "GROUP|NODE", required = true)]
+    subjects: Vec<String>,
+    /// Replace the nodes of whole groups as an update does, and keep the old ones if the new fail.
+    #[arg(long)]
+    rolling: bool,
+}
+
+impl Restart {
+    /// The subjects of [`Edit::Restart`].
+    pub(crate) fn subjects(self) -> Vec<String> {
+        let flag = self.rolling.then(|| Edit::ROLLING.to_owned());
+        flag.into_iter().chain(self.subjects).collect()
+    }
+}
 
 /// A verb with the groups or slots that it names.
 pub(crate) enum Action {

@@ -2,19 +2,21 @@
 
 use std::{collections::BTreeMap, path::Path, sync::Arc};
 
-use driver::config::{self, ProviderRegistry};
+use driver::config::ProviderRegistry;
 use reconciler_core::{desired::RunNodeGroupSpec, id::GroupId};
 
 use crate::cli::{
-    args::global::Global,
+    args::{global::Global, inputs::ResetFlags},
     output::{
         exit::{Exit, Outcome},
         print,
     },
+    session::config_file::{ConfigFile, Purpose},
 };
 
 pub(crate) fn run(file: &Path, global: &Global, catalogue: &ProviderRegistry) -> Outcome {
-    let loaded = config::load(file, catalogue)?;
+    let mut config = ConfigFile::locate(global, file, Purpose::Apply(ResetFlags::default()));
+    let loaded = &config.load(file, catalogue)?.loaded;
     let nodes: u64 = loaded.shape.groups().map(|group| u64::from(group.count)).sum();
     let groups = loaded.shape.groups().len();
     let hooks: BTreeMap<_, Vec<_>> = loaded.shape.groups().filter_map(hooks_of).collect();

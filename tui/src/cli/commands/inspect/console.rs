@@ -9,9 +9,8 @@ use std::{
 };
 
 use driver::{
-    Driver, DriverClient, Frontend, Requester, StartMode, StopReason,
+    Driver, DriverClient, Frontend, Requester, StopReason,
     api::CallError,
-    start,
     view::{ExplainView, Refusal, RefusalKind},
 };
 use reconciler_core::id::LogicalNodeId;
@@ -93,9 +92,7 @@ pub(crate) async fn run(context: &Context, flags: &ConsoleFlags) -> Outcome {
 /// Starts the console's own driver. After `down` it applies the file again, unless the console is
 /// read-only.
 fn own_driver(context: &Context, flags: &ConsoleFlags, read_only: bool) -> Result<Driver, Failure> {
-    let mut options = context.options(StartMode::Driving, flags.pace);
-    options.follow = Some(context.followed());
-    let driver = start(options)?;
+    let driver = context.supervisor(flags.pace)?;
     Ok(if read_only { driver } else { driver.reapplying_after_down() })
 }
 

@@ -195,7 +195,9 @@ fn revised(context: &Context, view: &RunView) -> Vec<(GroupId, String, String)> 
         return Vec::new();
     }
     let live = view.groups.iter().map(|group| (group.group.clone(), group.revision.clone()));
-    config::revised(&config::revisions(&context.loaded.shape), &live.collect())
+    let file = &context.loaded.shape;
+    let file = file.with_redeploys_of(context.config.applied().unwrap_or(file));
+    config::revised(&config::revisions(&file), &live.collect())
 }
 
 fn show(context: &Context, view: &RunView, resources: &[ResourceView], problems: bool) {

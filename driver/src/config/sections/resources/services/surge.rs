@@ -39,11 +39,13 @@ pub(super) fn apply(
         named.find_map(|(_, spec)| Some(spec.as_volume()?.access)).unwrap_or_default()
     };
     let can_surge = policy.mode == UpdateMode::Rolling && spec.claims(access).is_empty();
+    let has_budget = update.raw("max_unavailable").is_some();
+    group.may_surge = !is_served && can_surge && !has_data && !has_budget;
     if is_served && can_surge && !has_data {
         group.settings.surge_unless_data = true;
         let policy = &mut group.policy_mut().update;
         policy.max_surge = Amount::Nodes(1);
-        if update.raw("max_unavailable").is_none() {
+        if !has_budget {
             policy.max_unavailable = Amount::Nodes(0);
         }
     }

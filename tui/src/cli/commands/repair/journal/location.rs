@@ -23,7 +23,10 @@ use crate::{
     cli::{
         args::global::Global,
         output::exit::{Exit, Failure, chain},
-        session::absolute_path::absolute,
+        session::{
+            absolute_path::absolute,
+            config_file::{ConfigFile, Purpose},
+        },
     },
     command_hint::quoted,
 };
@@ -53,9 +56,10 @@ impl JournalLocation {
         let hint =
             "pass the cluster file with --file FILE, or the state directory with --state-dir DIR";
         let invalid = |message: String| Failure::new(Exit::Invalid, message).hint(hint);
-        let source = config::read(&file).map_err(|error| invalid(chain(&error)))?;
-        let (name, run) = config::identify(&source)
-            .ok_or_else(|| invalid(format!("{} does not declare a run", file.display())))?;
+        let Some((name, run)) = ConfigFile::locate(&global, &file, Purpose::Manage).identity else {
+            config::read(&file).map_err(|error| invalid(chain(&error)))?;
+            return Err(invalid(format!("{} does not declare a run", file.display())));
+        };
         let paths = match &global.state_dir {
             Some(dir) => StatePaths::new(absolute(dir)?),
             None => StatePaths::of_run(&name, run).map_err(|error| {
@@ -72,7 +76,10 @@ impl JournalLocation {
         let dir = self.global.state_dir.as_deref();
         let dir = dir.map(|dir| format!(" --state-dir {}", quoted(dir)));
         let (file, dir) = (file.unwrap_or_default(), dir.unwrap_or_default());
-        format!("levelhead journal {words}{file}{dir}")
+        let overlays = self.global.inputs.overlay.iter();
+        let overlays: String =
+            overlays.flat_map(|it| [" --overlay ".to_owned(), quoted(it)]).collect();
+        format!("levelhead journal {words}{file}{overlays}{dir}")
     }
 
     /// The highest fence that the providers have seen.
@@ -88,7 +95,7 @@ impl JournalLocation {
 /// The failure for a journal that cannot be locked or opened for writing.
 pub(crate) fn lock_failure(error: OpenError, journal: &JournalLocation) -> Failure {
     let file = journal.file.as_deref().unwrap_or(Path::new("cluster.toml"));
-    let here = crate::command_hint::CommandHints::new(file, journal.global.state_dir.as_deref());
+    let here = journal.global.hints(file);
     Failure::from(driver::StartError::Journal(error)).with_run_flags(&here)
 }
 

@@ -1,0 +1,54 @@
+//! Reads the watched config file with the overlays, env files and variables of the last `up`.
+
+use std::path::{Path, PathBuf};
+
+use reconciler_core::desired::AppliedInputs;
+
+use crate::{
+    config,
+    config::{ConfigError, Confirm, Inputs, Loaded, ProblemView, ProviderRegistry},
+    options::{Content, Load},
+};
+
+/// The way in which a watched file is read.
+pub(crate) enum Loader {
+    /// An embedding program reads it.
+    Custom(Load),
+    /// It is a cluster file. The driver's own environment is not used.
+    Inputs(Inputs, ProviderRegistry),
+}
+
+impl Loader {
+    /// Returns the content of `path`, and the other files that it depends on.
+    pub(super) fn load(&self, path: &Path) -> Result<(Content, Vec<PathBuf>), String> {
+        let (inputs, registry) = match self {
+            Self::Custom(load) => return Ok((load()?, Vec::new())),
+            Self::Inputs(inputs, registry) => (inputs, registry),
+        };
+        let source = config::read(path).map_err(|error| describe(&error.into()))?;
+        let resolved =
+            config::resolve(&source, inputs, registry).map_err(|error| describe(&error))?;
+        let shape = resolved.shape_to_apply(inputs);
+        let others = resolved.files.into_iter().filter(|file| file != path).collect();
+        let Loaded { providers, digest, confirm, .. } = resolved.loaded;
+        Ok((Content { shape, providers, digest, auto: confirm == Confirm::Auto }, others))
+    }
+
+    /// Switches to the inputs of a confirmed `up`. Returns true if they differ.
+    pub(super) fn adopt(&mut self, applied: &AppliedInputs) -> bool {
+        let Self::Inputs(inputs, _) = self else { return false };
+        let mut next = Inputs::of_applied(applied);
+        next.uuid = inputs.uuid;
+        std::mem::replace(inputs, next) != *inputs
+    }
+}
+
+/// The first problem, on one line.
+fn describe(error: &ConfigError) -> String {
+    // Line 0 means that the file could not be read.
+    let describe = |view: ProblemView| match view.line {
+        0 => view.message,
+        line => format!("line {line}: {}", view.message),
+    };
+    error.to_views().into_iter().next().map_or_else(|| error.to_string(), describe)
+}

@@ -1,0 +1,116 @@
+//! Redeploys groups without a change to their file, and decides which live edits outlast a file.
+//!
+//! A *redeploy* is a rolling restart, or the rollout of a moved image tag. It stores the generation
+//! that requested it in the group's spec. That gives a revision which has never run, so the normal
+//! update replaces the nodes, and a rollback restores the previous mark with the previous spec.
+
+use alloc::{borrow::ToOwned, string::ToString, sync::Arc, vec::Vec};
+
+use crate::{
+    desired::{Amount, ClusterShape, NodeSpec, RunNodeGroupSpec},
+    id::GroupId,
+};
+
+impl NodeSpec {
+    /// The key of the stored setting that marks a redeploy.
+    pub const REDEPLOY: &str = "redeploy";
+}
+
+impl RunNodeGroupSpec {
+    fn mark_redeploy(&mut self, mark: &str) {
+        let spec = Arc::make_mut(&mut self.spec);
+        spec.set_setting(NodeSpec::REDEPLOY, Some(mark.to_owned()));
+        self.revision = spec.revision();
+    }
+}
+
+impl ClusterShape {
+    /// The same generation with a new revision for each of `names`, although nothing in it differs.
+    #[must_use]
+    pub fn redeployed<'a>(&self, names: impl IntoIterator<Item = &'a GroupId>) -> Self {
+        let mark = self.generation.to_string();
+        self.with_each(names, |group| group.mark_redeploy(&mark))
+    }
+
+    /// The next generation, in which the nodes of `names` are replaced by identical ones.
+    ///
+    /// A group gets a surge where its file allows it. The new nodes may run other code than the old
+    /// ones, so an old node that is gone cannot be brought back by a rollback.
+    #[must_use]
+    pub fn restarted_rolling(&self, names: &[GroupId]) -> Self {
+        let surging = names.iter().filter(|name| self.origin().may_surge(name));
+        let next = self.at_generation(self.generation.next()).redeployed(names);
+        next.with_surge(&surging.collect::<Vec<_>>())
+    }
+
+    /// The shape of a file with the redeploys of `live`, so that applying it does not undo them.
+    #[must_use]
+    pub fn with_redeploys_of(&self, live: &Self) -> Self {
+        let mark = |name: &GroupId| live.group(name)?.spec.setting(NodeSpec::REDEPLOY);
+        let marked = || live.groups().filter(|group| mark(&group.group).is_some());
+        let next = self.with_each(marked().map(|group| &group.group), |group| {
+            group.mark_redeploy(mark(&group.group).unwrap_or_default());
+        });
+        // The surge of a rolling restart lasts as long as its revision.
+        let surging = marked().filter(|group| {
+            let name = &group.group;
+            [live, self].iter().all(|shape| shape.origin().may_surge(name))
+                && !group.policy.update.max_surge.is_zero()
+                && next.group(name).is_some_and(|new| new.revision == group.revision)
+        });
+        next.with_surge(&surging.map(|group| &group.group).collect::<Vec<_>>())
+    }
+
+    /// The same generation with a surge of one for `names`, except for nodes with slot data.
+    fn with_surge(&self, names: &[&GroupId]) -> Self {
+        let next = self.with_each(names.iter().copied(), |group| {
+            let update = &mut Arc::make_mut(&mut group.policy).update;
+            (update.max_surge, update.max_unavailable) = (Amount::Nodes(1), Amount::Nodes(0));
+        });
+        names.iter().fold(next, |shape, name| {
+            let mut settings = shape.settings(name).cloned().unwrap_or_default();
+            settings.surge_unless_data = true;
+            shape.with_settings(name, settings)
+        })
+    }
+
+    /// The shape of a file with everything of `live` that applying it keeps: restarts, redeploys
+    /// and, if the file merges, the counts and stops whose declared values have not changed.
+    #[must_use]
+    pub fn with_live_edits_of(&self, live: &Self) -> Self {
+        let shape = self.with_rounds_of(live).with_redeploys_of(live);
+        let declared = &live.origin().groups;
+        let merged = declared.keys().filter(|_| self.origin().options.merge);
+        shape.with_each(merged, |group| {
+            let Some((declared, live)) = declared.get(&group.group).zip(live.group(&group.group))
+            else {
+                return;
+            };
+            if group.count == declared.count {
+                group.count = live.count;
+            }
+            if group.power.is_all_off() == declared.off {
+                group.power = live.power.clone();
+            }
+        })
+    }
+
+    /// The same generation with `edit` applied to those of `names` that exist.
+    fn with_each<'a>(
+        &self,
+        names: impl IntoIterator<Item = &'a GroupId>,
+        edit: impl Fn(&mut RunNodeGroupSpec),
+    ) -> Self {
+        let (mut next, mut names) = (self.clone(), names.into_iter().peekable());
+        if names.peek().is_some() {
+            next.groups = self.groups.changed(|groups| {
+                for name in names {
+                    if let Some(group) = groups.get_mut(name) {
+                        edit(Arc::make_mut(group));
+                    }
+                }
+            });
+        }
+        next
+    }
+}

@@ -1,0 +1,255 @@
+//! Loads the cluster file together with what its run remembers: its UUID, overlays, env files and
+//! variables.
+
+use std::path::{Path, PathBuf};
+
+use checkpoint::local::paths::StatePaths;
+use driver::config::{self, ConfigError, Inputs, ProviderRegistry, Resolved, Source};
+use reconciler_core::{
+    desired::ClusterShape,
+    id::{RunName, Uuid},
+};
+
+use super::known_runs::{KnownRun, new_uuid};
+use crate::{
+    cli::{
+        args::{global::Global, inputs::ResetFlags},
+        output::exit::{Exit, Failure},
+    },
+    command_hint::{CommandHints, quoted},
+};
+
+/// The reason that a verb reads the file.
+#[derive(Clone, Copy)]
+pub(crate) enum Purpose {
+    /// To plan or apply it. Variables come from the environment.
+    Apply(ResetFlags),
+    /// To work on the run as it is. Variables are those of the last `up`.
+    Manage,
+}
+
+/// A cluster file and its run.
+pub(crate) struct ConfigFile {
+    /// The absolute path, with links unresolved.
+    path: PathBuf,
+    purpose: Purpose,
+    /// The text, if it could be read.
+    pub(crate) source: Option<Source>,
+    /// The inputs to load it with.
+    pub(crate) inputs: Inputs,
+    /// The run's name and UUID. An invalid or missing file may still have them.
+    pub(crate) identity: Option<(RunName, Uuid)>,
+    /// The run, if it has been applied and its state is on this machine.
+    applied: Option<KnownRun>,
+    /// The content, once it has been loaded.
+    pub(crate) resolved: Option<Resolved>,
+}
+
+impl ConfigFile {
+    /// Finds the run of `file` and its inputs. Creates nothing.
+    pub(crate) fn locate(global: &Global, file: &Path, purpose: Purpose) -> Self {
+        let (path, source) = (config::absolute_path(file), config::read(file).ok());
+        let state_dir = global.state_dir.as_deref().map(config::absolute_path);
+        let mut inputs = global.inputs.given();
+        let identify = |inputs: &Inputs| config::identify_with(source.as_ref()?, inputs);
+        let (declared, is_remote) = (identify(&inputs), global.driver.attach.is_some());
+        let applied = if is_remote {
+            None
+        } else {
+            find_applied(declared.as_ref(), &path, state_dir.as_deref())
+        };
+        if let Some(applied) = &applied {
+            reuse(&mut inputs, &applied.shape, purpose);
+        }
+        let known = applied.as_ref().map(|it| (it.shape.run.clone(), it.shape.uuid));
+        let identity = match identify(&inputs).or(declared) {
+            Some((run, Some(uuid))) => Some((run, uuid)),
+            // Only the remote driver knows the UUID, and it accepts this one for its run's name.
+            Some((run, None)) if is_remote => Some((run, Uuid::from_bytes([0; 16]))),
+            Some((run, None)) => known.or_else(|| {
+                let uuid = new_uuid(&run, &path, state_dir.as_deref());
+                Some((run, uuid))
+            }),
+            None => known,
+        };
+        if identify(&inputs).is_none_or(|(_, uuid)| uuid.is_none()) {
+            // Without any identity the file is invalid, but a missing UUID is not among its errors.
+            inputs.uuid = Some(identity.as_ref().map_or(Uuid::from_bytes([0; 16]), |it| it.1));
+        }
+        Self { path, purpose, source, inputs, identity, applied, resolved: None }
+    }
+
+    /// Validates the file, which the user named `file`.
+    pub(crate) fn load(
+        &mut self,
+        file: &Path,
+        catalogue: &ProviderRegistry,
+    ) -> Result<&Resolved, Failure> {
+        let resolved = self.resolve(file, catalogue)?;
+        self.check_name(&resolved.loaded.shape)?;
+        Ok(self.resolved.insert(resolved))
+    }
+
+    /// Like [`Self::load`], but keeps nothing.
+    pub(crate) fn resolve(
+        &self,
+        file: &Path,
+        catalogue: &ProviderRegistry,
+    ) -> Result<Resolved, ConfigError> {
+        let source = self.source.clone().map_or_else(|| config::read(file), Ok)?;
+        let result = config::resolve(&source, &self.inputs, catalogue);
+        if result.is_ok() || self.applied.is_none() || !matches!(self.purpose, Purpose::Manage) {
+            return result;
+        }
+        // The file may have gained a variable since the last `up`, or lost an env file. Neither
+        // must prevent `down`.
+        let mut inputs = self.inputs.clone();
+        inputs.variables = Inputs::from_environment().variables;
+        inputs.variables.extend(self.inputs.variables.clone());
+        inputs.env_files.retain(|file| file.exists());
+        config::resolve(&source, &inputs, catalogue).or(result)
+    }
+
+    /// Refuses to give the UUID of a run to a file that names another run.
+    fn check_name(&self, file: &ClusterShape) -> Result<(), Failure> {
+        let by_path = self.applied.as_ref().filter(|_| self.inputs.uuid.is_some());
+        let Some(other) = by_path.filter(|it| it.shape.run != file.run) else { return Ok(()) };
+        let (dir, run) = (other.dir.display(), &other.shape.run);
+        let text =
+            format!("{dir} belongs to the run `{run}`, but the file declares `{}`", file.run);
+        let hint = format!(
+            "set `run = \"{run}\"` again; or, for a separate run, pass its --overlay and use \
+             another --state-dir or none"
+        );
+        Err(Failure::new(Exit::Journal, text).hint(hint))
+    }
+
+    /// The live shape as the journal had it when the verb started.
+    pub(crate) fn applied(&self) -> Option<&ClusterShape> {
+        self.applied.as_ref().map(|known| known.shape.as_ref())
+    }
+
+    /// The shape that applies the file, if it is valid.
+    pub(crate) fn shape_to_apply(&self) -> Option<ClusterShape> {
+        let shape = self.resolved.as_ref()?.shape_to_apply(&self.inputs);
+        let mut origin = shape.origin().clone();
+        if let Purpose::Apply(flags) = self.purpose {
+            origin.options.merge &= !flags.reset;
+            origin.options.reset_inputs = flags.reset_inputs;
+        }
+        Some(shape.with_origin(origin))
+    }
+
+    /// `hints` with everything that a repeated `plan`, `apply` or `up` needs.
+    pub(crate) fn complete(&self, hints: CommandHints) -> CommandHints {
+        let Some(resolved) = &self.resolved else { return hints };
+        let flags = match self.purpose {
+            Purpose::Apply(flags) => flags,
+            Purpose::Manage => ResetFlags::default(),
+        };
+        let flags = [(flags.reset, " --reset"), (flags.reset_inputs, " --reset-inputs")];
+        let flags = flags.into_iter().filter_map(|(is_set, flag)| is_set.then_some(flag));
+        // A credential is recorded as a marker, which differs from its value in the environment.
+        let is_plain = |(name, value): &(&String, &String)| {
+            std::env::var(name).is_ok_and(|given| given == **value)
+        };
+        hints.applying(resolved.variables.iter().filter(is_plain), flags.collect())
+    }
+
+    /// Tells the user about runs that the file has left behind, and about what `up` carries over.
+    pub(crate) fn notes(&self, global: &Global) -> Vec<String> {
+        let mut notes = Vec::new();
+        if let (Some((run, _)), Some(_)) = (&self.identity, self.inputs.uuid)
+            && global.state_dir.is_none()
+            && global.driver.attach.is_none()
+        {
+            // Runs of other names matter only until this one exists.
+            let others = KnownRun::all(self.applied.as_ref().map(|_| run));
+            notes.extend(others.iter().filter_map(|other| other.warning(&self.path, run)));
+        }
+        if let (Purpose::Apply(_), Some(live), Some(file)) =
+            (self.purpose, self.applied(), self.shape_to_apply())
+        {
+            notes.extend(reused_note(global, &self.inputs));
+            notes.extend(unset_note(live, &self.inputs));
+            notes.extend(kept_edits_note(live, &file));
+        }
+        notes
+    }
+}
+
+/// The run that a file was applied to. `declared` is the identity in the file.
+fn find_applied(
+    declared: Option<&(RunName, Option<Uuid>)>,
+    file: &Path,
+    state_dir: Option<&Path>,
+) -> Option<KnownRun> {
+    let is_by_path = |known: &KnownRun| known.shape.origin().found_by_path;
+    match (state_dir, declared) {
+        (Some(dir), _) => KnownRun::read(dir).filter(|known| {
+            let is_declared =
+                |(_, uuid): &(_, Option<Uuid>)| uuid.is_none_or(|uuid| uuid == known.shape.uuid);
+            declared.is_some_and(is_declared) || is_by_path(known)
+        }),
+        (None, Some((run, Some(uuid)))) => {
+            KnownRun::read(StatePaths::of_run(run, *uuid).ok()?.dir())
+        }
+        (None, Some((run, None))) => {
+            KnownRun::all(Some(run)).into_iter().find(|known| known.is_from(file))
+        }
+        // The file is gone or has lost its name, so only its path can identify the run.
+        (None, None) => {
+            let all = KnownRun::all(None).into_iter();
+            let mut found = all.filter(|known| is_by_path(known) && known.is_from(file));
+            found.next().filter(|_| found.next().is_none())
+        }
+    }
+}
+
+/// Completes `inputs` with those that `live` was last applied with.
+fn reuse(inputs: &mut Inputs, live: &ClusterShape, purpose: Purpose) {
+    let last = Inputs::of_applied(&live.origin().inputs);
+    match purpose {
+        Purpose::Apply(flags) if flags.reset_inputs => return,
+        Purpose::Apply(_) => {}
+        Purpose::Manage => inputs.variables = last.variables,
+    }
+    if inputs.overlays.is_empty() {
+        inputs.overlays = last.overlays;
+    }
+    if inputs.env_files.is_empty() {
+        inputs.env_files = last.env_files;
+    }
+}
+
+fn reused_note(global: &Global, inputs: &Inputs) -> Option<String> {
+    let kinds = [
+        ("--overlay", &global.inputs.overlay, &inputs.overlays),
+        ("--env-file", &global.inputs.env_file, &inputs.env_files),
+    ];
+    let reused = kinds.into_iter().filter(|(_, given, _)| given.is_empty());
+    let flags = reused.flat_map(|(flag, _, files)| {
+        files.iter().map(move |file| format!("{flag} {}", quoted(file)))
+    });
+    let flags = flags.collect::<Vec<_>>().join(" ");
+    (!flags.is_empty())
+        .then(|| format!("note: using {flags} from the last `up`; --reset-inputs drops that"))
+}
+
+fn unset_note(live: &ClusterShape, inputs: &Inputs) -> Option<String> {
+    let before = live.origin().inputs.variables.keys();
+    let unset = before.filter(|name| !inputs.variables.contains_key(*name));
+    let names = unset.map(String::as_str).collect::<Vec<_>>().join(", ");
+    (!names.is_empty())
+        .then(|| format!("warning: set in the environment of the last `up`, but not now: {names}"))
+}
+
+fn kept_edits_note(live: &ClusterShape, file: &ClusterShape) -> Option<String> {
+    let merged = file.with_live_edits_of(live);
+    let counts = config::differs(&file.counts(), &merged.counts()).into_iter();
+    let counts = counts.map(|(group, _, live)| format!("{group} scaled to {live}"));
+    let offs = config::differs(&file.offs(), &merged.offs()).into_iter();
+    let offs = offs.map(|(group, _, live)| format!("{live} of {group} stopped"));
+    let edits = counts.chain(offs).collect::<Vec<_>>().join(", ");
+    (!edits.is_empty()).then(|| format!("note: keeping live edits ({edits}); --reset undoes them"))
+}
