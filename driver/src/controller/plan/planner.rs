@@ -32,7 +32,7 @@ use super::{
     recovery::RecoveryBinding,
     resources::ResourcePlan,
     secrets::SecretNeeds,
-    to_view::{note_surge_data, plan_view},
+    to_view::{downtime_notes, note_surge_data, plan_view},
     update_control::pauses,
 };
 use crate::{
@@ -174,7 +174,7 @@ impl PlanJob {
         let extras = PlanExtras {
             config_changes: config_changes(plan, &self.cluster, &self.base, &self.target),
             resources: self.resources.views().to_vec(),
-            notes: BTreeMap::new(),
+            notes: downtime_notes(plan, &self.target),
         };
         view.bound.set_extras(&extras);
         // A recovery changes its operation even if no step follows.

@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use reconciler_core::{
     canonical::Canon,
+    desired::ClusterShape,
     effect::CommandKind,
     id::GroupId,
-    plan::{Change, ChangeKind as CoreKind, LifecyclePlan, PlanStep},
+    plan::{Change, ChangeKind as CoreKind, Impact, LifecyclePlan, PlanStep},
 };
 
 use crate::view::{
@@ -99,6 +100,21 @@ pub(crate) fn note_surge_data(
     for change in changes.filter(|change| surging.contains(&change.slot)) {
         change.why.push_str(note);
     }
+}
+
+/// Explains each update that causes downtime because a port or volume rules out a surge.
+pub(crate) fn downtime_notes(
+    plan: &LifecyclePlan,
+    target: &ClusterShape,
+) -> BTreeMap<GroupId, Vec<String>> {
+    let note = |impact: &Impact| {
+        let claim = target.claims_of(&target.group(&impact.group)?.spec).first()?.describe();
+        let note = format!(
+            "this update causes downtime: only one node at a time can have {claim}, so the old one stops first"
+        );
+        Some((impact.group.clone(), vec![note]))
+    };
+    plan.impacts.iter().filter(|impact| impact.downtime).filter_map(note).collect()
 }
 
 /// Replaces the change of a blocked slot with the reason that it waits or is held.
