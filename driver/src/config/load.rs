@@ -172,7 +172,7 @@ fn root_settings(
     let confirm = confirm(root, out);
     let parallelism = root.whole("parallelism", 1..=limits::PARALLELISM_MAX, out);
     let agents = agent::read(root, out);
-    let providers = provider::read(root, registry, out);
+    let providers = provider::read(root, version, registry, out);
     let mut parsed = group::read(root, version, &providers, out);
     let resources =
         resources::read(&Declarations { root, version, providers: &providers }, &mut parsed, out);
@@ -196,8 +196,8 @@ fn root_settings(
         Ok(shape) => Some(Loaded {
             path: source.path.clone(),
             digest: source.digest.clone(),
+            providers: providers.into_used(&shape),
             shape,
-            providers: providers.valid,
             agents,
             confirm,
             parallelism: parallelism.map_or(limits::PARALLELISM_DEFAULT, |given| given.value),

@@ -88,6 +88,16 @@ pub trait ProviderFactory: Send + Sync {
     /// Returns every problem with `options`.
     fn validate(&self, options: &ProviderOptions) -> Vec<OptionProblem>;
 
+    /// The options whose default is different in a version 2 file.
+    fn version_2_defaults(&self) -> ProviderOptions {
+        ProviderOptions::new()
+    }
+
+    /// True if nodes are containers, which have container settings and join networks.
+    fn runs_containers(&self) -> bool {
+        false
+    }
+
     /// True if a service in a crash loop may be retried without limit.
     ///
     /// The default is false, which suits a provider that rents a machine for each attempt.

@@ -40,6 +40,11 @@ pub use run_state::DesiredRunState;
 pub use secret::{SecretRef, SecretRefError, is_variable_name};
 pub use settings::{
     attachments::{NetworkAttachment, VolumeMount},
+    container::{
+        health::HealthCheck,
+        mount::{ContainerMount, MountSource},
+        settings::{ContainerSettings, Entrypoint},
+    },
     group::{GroupSettings, ProbeOptions},
     node::{NodeSettings, StopTarget},
     origin::{AppliedInputs, ApplyOptions, DeclaredGroup, Origin},

@@ -136,7 +136,7 @@ fn of_wanted(record: &NodeRecord, wanted: &RunNodeGroupSpec, out: &mut Vec<Drift
     for (one, suffix) in record.attempts().zip(["", " on the replacement node"]) {
         // Probes apply only to running workloads that are not being deleted.
         if one.stage.session().is_some() && one.deletion.is_none() {
-            let probes = one.policy.probes.declared();
+            let probes = one.policy.probes.declared().filter(|(_, probe)| one.needs(probe));
             out.extend(probes.filter_map(|(kind, _)| of_probe(one, kind, suffix)));
         }
     }

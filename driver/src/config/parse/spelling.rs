@@ -18,10 +18,9 @@ use crate::config::diagnostics::diagnostic::{Diagnostic, Report};
 type Value<'d> = Spanned<DeValue<'d>>;
 
 /// The places of commands below a group. `*` is every member of a table or an array.
-const COMMANDS: [&[&str]; 6] = [
+const COMMANDS: [&[&str]; 5] = [
     &["boot", "command"],
     &["boot", "entrypoint"],
-    &["boot", "healthcheck", "command"],
     &["boot", "verify", "*", "command"],
     &["policy", "hooks", "*", "command"],
     &["policy", "probes", "*", "exec"],
@@ -43,6 +42,8 @@ pub(crate) fn normalize(root: &mut DeTable<'_>, version: FileVersion, out: &mut 
         for path in COMMANDS {
             visit(group, path, &mut |value| command(value, version, out));
         }
+        // As in a Dockerfile, a health check that is a string runs in a shell, so it stays whole.
+        visit(group, &["boot", "healthcheck", "command", "*"], &mut to_text);
         for path in TEXTS {
             visit(group, path, &mut |table| {
                 join_dotted_keys(table, out);

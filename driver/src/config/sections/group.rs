@@ -89,7 +89,7 @@ fn read_group<'d>(
     }
     let count = count(&section, version, out);
     let role = role(&section, out).unwrap_or_else(|| name.value.to_owned());
-    let provider = provider::chosen(&section, providers, out);
+    let provider = provider::of_group(&section, version, providers, out);
     let capabilities = provider.as_ref().and_then(|name| providers.capabilities(name));
     let shape = shape::read(&section, capabilities, out);
     let boot = boot::read(&section, shape.image.is_some(), capabilities, out);

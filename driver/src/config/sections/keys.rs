@@ -54,7 +54,7 @@ pub(crate) const GROUP: TableSchema = TableSchema {
 pub(crate) const SHAPE: TableSchema = TableSchema {
     what: "`shape`",
     header: "[group.NAME.shape]",
-    keys: &["image", "cpus", "memory", "disk", "gpus", "labels", "on_new_image"],
+    keys: &["image", "platform", "cpus", "memory", "disk", "gpus", "labels", "on_new_image"],
 };
 pub(crate) const BOOT: TableSchema = TableSchema {
     what: "`boot`",
@@ -75,6 +75,26 @@ pub(crate) const BOOT: TableSchema = TableSchema {
         "user",
         "volumes",
         "networks",
+        "mounts",
+        "entrypoint",
+        "healthcheck",
+        "hostname",
+        "cap_add",
+        "cap_drop",
+        "privileged",
+        "devices",
+        "sysctls",
+        "ulimits",
+        "shm_size",
+        "secret_files",
+        "read_only",
+        "init",
+        "tty",
+        "extra_hosts",
+        "dns",
+        "security_opt",
+        "group_add",
+        "runtime",
     ],
 };
 pub(crate) const CAPACITY: TableSchema = TableSchema {

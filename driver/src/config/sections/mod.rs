@@ -3,6 +3,7 @@
 pub(crate) mod agent;
 pub(crate) mod boot;
 pub(crate) mod capacity;
+pub(crate) mod container;
 pub(crate) mod dependencies;
 pub(crate) mod env;
 pub(crate) mod group;

@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeMap, ops::Range};
 
-use executor::plugin::{Capabilities, OptionProblem, ProviderOptions};
-use reconciler_core::{id::ProviderName, ownership::Capacity};
+use executor::plugin::{Capabilities, OptionProblem, ProviderFactory, ProviderOptions};
+use reconciler_core::{desired::ClusterShape, id::ProviderName, ownership::Capacity};
 use serde_json::Value;
 use toml::{
     Spanned,
@@ -19,12 +19,18 @@ use crate::config::{
     parse::{
         reader,
         reader::{At, Section},
+        version::FileVersion,
     },
     registry::ProviderRegistry,
 };
 
 /// The name and kind of the provider that exists without being declared.
 pub(crate) const BUILT_IN: &str = "process";
+/// The name and kind of the built-in provider for containers. A run has it only if it uses it, and
+/// a file may give the name to a provider of its own.
+pub(crate) const CONTAINERS: &str = "docker";
+
+const LIST_INTERVAL: &str = "list_interval";
 
 /// The keys that are not passed to the factory as options.
 const OWN_KEYS: [&str; 2] = ["kind", "capacity"];
@@ -51,6 +57,10 @@ pub(crate) struct Providers {
     capabilities: BTreeMap<ProviderName, Capabilities>,
     /// All provider names, including those whose declaration has errors.
     pub(crate) names: Vec<String>,
+    /// The valid providers that run containers.
+    with_containers: Vec<ProviderName>,
+    /// The built-in provider for containers, unless the file has a table of that name.
+    implicit: Option<ProviderName>,
     /// The valid providers that can hold volumes.
     pub(crate) with_volumes: Vec<ProviderName>,
 }
@@ -61,8 +71,24 @@ impl Providers {
         self.capabilities.get(name)
     }
 
+    pub(crate) fn runs_containers(&self, name: &ProviderName) -> bool {
+        self.with_containers.contains(name)
+    }
+
+    /// The providers of the run. The built-in one for containers is among them only if it is used.
+    pub(crate) fn into_used(
+        mut self,
+        shape: &ClusterShape,
+    ) -> BTreeMap<ProviderName, ProviderDecl> {
+        if let Some(unused) = self.implicit.filter(|name| !is_used(name, shape)) {
+            self.valid.remove(&unused);
+        }
+        self.valid
+    }
+
     fn add(&mut self, name: ProviderName, decl: ProviderDecl, registry: &ProviderRegistry) {
         if let Some(factory) = registry.get(&decl.kind) {
+            self.with_containers.extend(factory.runs_containers().then(|| name.clone()));
             self.capabilities.insert(name.clone(), factory.capabilities(&decl.options));
             self.with_volumes.extend(factory.has_volumes().then(|| name.clone()));
             self.valid.insert(name, decl);
@@ -70,7 +96,35 @@ impl Providers {
     }
 }
 
-pub(crate) fn read(root: &Section<'_>, registry: &ProviderRegistry, out: &mut Report) -> Providers {
+/// True if a group or a resource of `shape` is on the provider `name`.
+pub(crate) fn is_used(name: &ProviderName, shape: &ClusterShape) -> bool {
+    shape.groups().any(|group| group.spec.provider == *name)
+        || shape.resources().values().any(|spec| spec.provider() == Some(name))
+}
+
+/// The built-in provider for containers, if this build has it.
+pub(crate) fn containers(
+    version: FileVersion,
+    registry: &ProviderRegistry,
+) -> Option<(ProviderName, ProviderDecl)> {
+    let options = default_options(registry.get(CONTAINERS)?.as_ref(), version);
+    let decl = ProviderDecl { kind: CONTAINERS.to_owned(), options, capacity: None };
+    Some((CONTAINERS.parse().ok()?, decl))
+}
+
+fn default_options(factory: &dyn ProviderFactory, version: FileVersion) -> ProviderOptions {
+    match version {
+        FileVersion::V1 => ProviderOptions::new(),
+        FileVersion::V2 => factory.version_2_defaults(),
+    }
+}
+
+pub(crate) fn read(
+    root: &Section<'_>,
+    version: FileVersion,
+    registry: &ProviderRegistry,
+    out: &mut Report,
+) -> Providers {
     let mut providers = Providers::default();
     let declared = root.sub_free("provider", "of providers", out);
     let count = declared.entries().count();
@@ -85,7 +139,7 @@ pub(crate) fn read(root: &Section<'_>, registry: &ProviderRegistry, out: &mut Re
         if let Err(error) = &parsed {
             out.push(Diagnostic::new(name.span.clone(), error.to_string()).hint(error.rule));
         }
-        let decl = declaration(&name, value, registry, out);
+        let decl = declaration(&name, value, version, registry, out);
         if let (Ok(name), Some(decl)) = (parsed, decl) {
             providers.add(name, decl, registry);
         }
@@ -100,6 +154,11 @@ pub(crate) fn read(root: &Section<'_>, registry: &ProviderRegistry, out: &mut Re
         providers.names.push(BUILT_IN.to_owned());
         providers.add(name, decl, registry);
     }
+    if let (Some((name, decl)), None) = (containers(version, registry), declared.raw(CONTAINERS)) {
+        providers.names.push(CONTAINERS.to_owned());
+        providers.implicit = Some(name.clone());
+        providers.add(name, decl, registry);
+    }
     providers
 }
 
@@ -107,6 +166,7 @@ pub(crate) fn read(root: &Section<'_>, registry: &ProviderRegistry, out: &mut Re
 fn declaration(
     name: &At<&str>,
     value: &Spanned<DeValue<'_>>,
+    version: FileVersion,
     registry: &ProviderRegistry,
     out: &mut Report,
 ) -> Option<ProviderDecl> {
@@ -114,10 +174,17 @@ fn declaration(
     let section = Section::free(value, "for a provider", out);
     let kind = kind(name, &section, registry, out)?;
     let factory = registry.get(kind)?;
-    let mut options = ProviderOptions::new();
+    let mut options = default_options(factory.as_ref(), version);
     let mut spans = BTreeMap::new();
     for (key, value) in section.entries().filter(|(key, _)| !OWN_KEYS.contains(&key.value)) {
         flatten(key.value, &key.span, value, &mut options, &mut spans);
+    }
+    // Factories get this duration in one spelling.
+    if factory.version_2_defaults().contains_key(LIST_INTERVAL)
+        && section.raw(LIST_INTERVAL).is_some()
+    {
+        let length = section.duration(LIST_INTERVAL, out)?.value;
+        options.insert(LIST_INTERVAL.to_owned(), format!("{}ms", length.get()).into());
     }
     for problem in factory.validate(&options) {
         out.push(located(problem, &spans, &section.span));
@@ -135,6 +202,12 @@ fn kind<'d>(
     let kinds = listed(registry.kinds());
     if section.raw("kind").is_none() && name.value == BUILT_IN {
         return Some(BUILT_IN);
+    }
+    if section.raw("kind").is_none()
+        && name.value == CONTAINERS
+        && registry.get(CONTAINERS).is_some()
+    {
+        return Some(CONTAINERS);
     }
     section.require("kind", &format!("add `kind`, one of: {kinds}"), out);
     let kind = section.text("kind", out)?;
@@ -227,7 +300,22 @@ fn located(problem: OptionProblem, spans: &Spans, section: &Range<usize>) -> Dia
         .hint(problem.hint.as_deref().unwrap_or("see the documentation of this provider kind"))
 }
 
-/// Reads the `provider` key of a group, which defaults to the built-in provider.
+/// Reads the `provider` key of a group. In version 2, a group with an image defaults to containers.
+pub(crate) fn of_group(
+    group: &Section<'_>,
+    version: FileVersion,
+    providers: &Providers,
+    out: &mut Report,
+) -> Option<ProviderName> {
+    let has_image = group.raw("shape").is_some_and(|shape| shape.get_ref().get("image").is_some());
+    let is_open = version == FileVersion::V2 && has_image && group.raw("provider").is_none();
+    if is_open && providers.names.iter().any(|name| name == CONTAINERS) {
+        return CONTAINERS.parse().ok();
+    }
+    chosen(group, providers, out)
+}
+
+/// Reads the `provider` key of a table, which defaults to the built-in provider.
 pub(crate) fn chosen(
     group: &Section<'_>,
     providers: &Providers,

@@ -54,6 +54,8 @@ fn within_group(group: &RunNodeGroupSpec, claim: &Claim) -> Option<OptionProblem
                 group.group,
                 port.host_port.unwrap_or_default()
             )
+        } else if let Claim::Address(..) = claim {
+            "keep `count` at 1, or remove `address` and use the group's name".to_owned()
         } else {
             "keep `count` at 1, or set the volume's `access` to \"per-slot\" or \"shared\""
                 .to_owned()
@@ -76,6 +78,8 @@ fn with_service(shape: &ClusterShape, claim: &Claim) -> Option<OptionProblem> {
 fn shared(claim: &Claim, other: &str) -> OptionProblem {
     let hint = if matches!(claim, Claim::Port(_)) {
         "choose another port, or \"auto\" for a free one"
+    } else if let Claim::Address(..) = claim {
+        "choose another address"
     } else {
         "mount it read-only in one of them, or set its `access` to \"shared\""
     };
@@ -83,6 +87,12 @@ fn shared(claim: &Claim, other: &str) -> OptionProblem {
 }
 
 fn problem(claim: &Claim, message: String, hint: String) -> OptionProblem {
-    let key = if matches!(claim, Claim::Port(_)) { "boot.ports" } else { "boot.volumes" };
+    let key = if matches!(claim, Claim::Port(_)) {
+        "boot.ports"
+    } else if let Claim::Address(..) = claim {
+        "boot.networks"
+    } else {
+        "boot.volumes"
+    };
     OptionProblem { key: key.to_owned(), message, hint: Some(hint) }
 }

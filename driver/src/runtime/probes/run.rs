@@ -80,6 +80,8 @@ impl Probes {
         let options = probe_options(cx.controller.shape(), record, target.kind);
         // An agent of release 0.1 knows no options, so the driver runs such a probe itself.
         let capable = options.is_none() || agents.supports_probe_options(target.attempt.uuid);
+        let probe = record.policy.probes.of(target.kind);
+        let capable = capable && !probe.is_some_and(|probe| probe.is_engine_health());
         // If the agent is lost, the node may be hanging, so probe it directly.
         if record.spec.join == JoinMode::Agent && !record.misses_agent() && capable {
             self.probe_via_agent(cx, agents, target, options);

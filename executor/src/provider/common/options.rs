@@ -1,6 +1,6 @@
 //! Reads a provider's options, and collects every problem instead of stopping at the first.
 
-use std::ops::RangeInclusive;
+use std::{ops::RangeInclusive, time::Duration};
 
 use serde_json::Value;
 
@@ -57,6 +57,15 @@ impl<'a> OptionReader<'a> {
     ) -> Option<u64> {
         let expected = format!("an integer from {} to {}", range.start(), range.end());
         self.value(key, &expected, hint, |value| value.as_u64().filter(|n| range.contains(n)))
+    }
+
+    /// Reads the time between listings, which the loader has converted to milliseconds.
+    pub(crate) fn list_interval(&mut self) -> Option<Duration> {
+        let hint = "for example, list_interval = \"5s\"";
+        self.value("list_interval", "a duration from 100ms to 1h", hint, |value| {
+            let millis = value.as_str()?.strip_suffix("ms")?.parse().ok()?;
+            (100..=3_600_000).contains(&millis).then(|| Duration::from_millis(millis))
+        })
     }
 
     /// Reads the size at which a log file is rotated.

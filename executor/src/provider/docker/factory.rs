@@ -35,8 +35,17 @@ impl ProviderFactory for DockerFactory {
         true
     }
 
-    fn capabilities(&self, _options: &ProviderOptions) -> Capabilities {
-        capabilities()
+    fn version_2_defaults(&self) -> ProviderOptions {
+        let defaults = [("pull", "missing"), ("list_interval", "5000ms")];
+        defaults.into_iter().map(|(key, value)| (key.to_owned(), value.into())).collect()
+    }
+
+    fn runs_containers(&self) -> bool {
+        true
+    }
+
+    fn capabilities(&self, options: &ProviderOptions) -> Capabilities {
+        capabilities(&options::read(options).0)
     }
 
     fn validate(&self, options: &ProviderOptions) -> Vec<OptionProblem> {

@@ -12,6 +12,7 @@ use tokio::sync::Notify;
 
 use super::{
     bootstrap::{hook, probe, session},
+    config::options::Options,
     context::DockerContext,
     engine::events,
     error::Problem,
@@ -34,14 +35,14 @@ const PROXY_CLOSE_DELAY: Duration = Duration::from_millis(250);
 /// Raise this when the same spec gives a different result.
 const VERSION: u32 = 1;
 
-pub(super) const fn capabilities() -> Capabilities {
+pub(super) fn capabilities(options: &Options) -> Capabilities {
     Capabilities {
         kind: "docker",
         version: VERSION,
         fencing: Fencing::Advisory,
         // A container appears in listings as soon as its creation has returned.
         visibility: Duration::ZERO,
-        listing_period: LISTING_PERIOD,
+        listing_period: options.list_interval.unwrap_or(LISTING_PERIOD),
         rate: None,
         images: true,
         resources: true,
@@ -77,7 +78,10 @@ impl ProviderPlugin for DockerPlugin {
     }
 
     fn capabilities(&self) -> Capabilities {
-        Capabilities { mounts: mounts::describe(&self.provider.options), ..capabilities() }
+        Capabilities {
+            mounts: mounts::describe(&self.provider.options),
+            ..capabilities(&self.provider.options)
+        }
     }
 
     fn backend(&self) -> Option<&dyn crate::plugin::Backend> {

@@ -31,6 +31,10 @@ impl ProviderFactory for ExecFactory {
         options::read(options).0.retry_forever
     }
 
+    fn version_2_defaults(&self) -> ProviderOptions {
+        [("list_interval".to_owned(), "5000ms".into())].into()
+    }
+
     fn validate(&self, options: &ProviderOptions) -> Vec<OptionProblem> {
         options::read(options).1
     }

@@ -15,11 +15,12 @@ use crate::{
     provider::common::options::OptionReader,
 };
 
-const KEYS: [&str; 11] = [
+const KEYS: [&str; 12] = [
     "program",
     "timeout_ms",
     "env",
     "visibility_ms",
+    "list_interval",
     "listing_period_ms",
     "rate_per_second",
     "rate_burst",
@@ -103,7 +104,7 @@ pub(super) fn read(options: &ProviderOptions) -> (Options, Vec<OptionProblem>) {
         timeout: millis(&mut reader, "timeout_ms", 1, 30_000),
         env: env(&mut reader),
         visibility: millis(&mut reader, "visibility_ms", 0, 60_000),
-        listing_period: millis(&mut reader, "listing_period_ms", 100, 15_000),
+        listing_period: listing_period(&mut reader),
         rate: Rate {
             per_second: calls(&mut reader, "rate_per_second", 10_000, 20),
             burst: calls(&mut reader, "rate_burst", 100_000, 40),
@@ -168,6 +169,13 @@ fn agent(reader: &mut OptionReader<'_>) -> Option<String> {
     reader.value("agent", "a path", hint, |value| {
         value.as_str().filter(|path| !path.is_empty() && !has_nul(path)).map(str::to_owned)
     })
+}
+
+/// `listing_period_ms` wins, because `list_interval` may be the default of version 2.
+fn listing_period(reader: &mut OptionReader<'_>) -> Duration {
+    let period = millis(reader, "listing_period_ms", 100, 15_000);
+    let interval = reader.list_interval();
+    interval.filter(|_| !reader.options.contains_key("listing_period_ms")).unwrap_or(period)
 }
 
 fn millis(reader: &mut OptionReader<'_>, key: &str, min: u64, default: u64) -> Duration {

@@ -1,6 +1,8 @@
-//! Things that only one node can have at a time: fixed ports, and volumes with a single writer.
+//! Things that only one node can have at a time: fixed ports and addresses, and volumes with a
+//! single writer.
 
 use alloc::{format, string::String, vec::Vec};
+use core::net::IpAddr;
 
 use super::volume::VolumeAccess;
 use crate::{
@@ -18,6 +20,8 @@ pub enum Claim {
     Volume(ResourceName),
     /// Writing to the slot's own copy of a volume.
     SlotVolume(ResourceName),
+    /// A fixed address on a network.
+    Address(ResourceName, IpAddr),
 }
 
 impl Claim {
@@ -25,7 +29,7 @@ impl Claim {
     pub fn clashes_with(&self, other: &Self, same_slot: bool) -> bool {
         match self {
             Self::Port(ours) => matches!(other, Self::Port(theirs) if ours.clashes_with(theirs)),
-            Self::Volume(_) => self == other,
+            Self::Volume(_) | Self::Address(..) => self == other,
             Self::SlotVolume(_) => same_slot && self == other,
         }
     }
@@ -35,6 +39,7 @@ impl Claim {
         match self {
             Self::Port(port) => port.describe(),
             Self::Volume(name) | Self::SlotVolume(name) => format!("volume {name}"),
+            Self::Address(network, address) => format!("address {address} on network {network}"),
         }
     }
 }
@@ -52,7 +57,9 @@ impl NodeSpec {
             VolumeAccess::PerSlot => Some(Claim::SlotVolume(mount.name)),
             VolumeAccess::Shared => None,
         });
-        self.fixed_ports().into_iter().map(Claim::Port).chain(volumes).collect()
+        let networks = self.network_attachments().into_iter();
+        let addresses = networks.filter_map(|one| Some(Claim::Address(one.name, one.address?)));
+        self.fixed_ports().into_iter().map(Claim::Port).chain(volumes).chain(addresses).collect()
     }
 }
 

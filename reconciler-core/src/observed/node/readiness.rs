@@ -27,7 +27,10 @@ impl NodeRecord {
 
     /// Whether the probe of `kind` passes or is not declared.
     pub fn passes(&self, kind: ProbeKind) -> bool {
-        self.policy.probes.of(kind).is_none() || self.verdict(kind) == ProbeVerdict::Passing
+        self.policy
+            .probes
+            .of(kind)
+            .is_none_or(|probe| self.verdict(kind) == ProbeVerdict::Passing || !self.needs(probe))
     }
 
     /// The first declared probe that is not known to pass.
@@ -105,7 +108,7 @@ impl NodeRecord {
         let startup = startup.and_then(|probe| Some((ProbeKind::Startup, probe, started?)));
         let others = [ProbeKind::Liveness, ProbeKind::Readiness];
         let others = others.into_iter().filter_map(move |kind| Some((kind, probes.of(kind)?, up?)));
-        let all = startup.into_iter().chain(others);
+        let all = startup.into_iter().chain(others.filter(|(_, probe, _)| self.needs(probe)));
         all.map(|(kind, probe, from)| (kind, probe, from.after(probe.initial_delay)))
     }
 

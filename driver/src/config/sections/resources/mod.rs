@@ -1,5 +1,7 @@
 //! The tables of volumes, networks and services, and the keys with which groups use them.
 
+mod network_reach;
+mod networks;
 pub(crate) mod read;
 mod services;
 mod volumes;

@@ -5,7 +5,7 @@ use reconciler_core::{desired::ResourceSpec, id::ResourceName};
 use crate::config::{
     diagnostics::diagnostic::Report,
     parse::{reader::Section, version::FileVersion},
-    sections::{parsed_group::ParsedGroup, provider::Providers},
+    sections::{container, parsed_group::ParsedGroup, provider::Providers},
 };
 
 /// The parts of the file that every reader needs.
@@ -25,7 +25,9 @@ pub(crate) fn read<'d>(
     // Volumes.
     all.extend(super::volumes::read(file, groups, out));
 
-    // Networks.
+    // Networks, and the other settings of containers.
+    container::read::apply(groups, file.version, file.providers, out);
+    all.extend(super::networks::read(file, groups, out));
 
     // Services.
     let services = super::services::read(file, groups, &all, out);

@@ -46,7 +46,10 @@ impl Keys {
         keys.table("shape.labels", spec.declared_labels());
         keys.boot(boot);
         for (key, value) in spec.stored_settings() {
-            keys.set(&format!("boot.{key}"), text(value));
+            let table = if key == "platform" { "shape" } else { "boot" };
+            let is_secret = key.starts_with("secret_files.");
+            let value = if is_secret { Value::Reference(value.to_owned()) } else { text(value) };
+            keys.set(&format!("{table}.{key}"), value);
         }
         let settings = spec.settings();
         keys.set("boot.stop_signal", settings.stop_signal.map(|signal| text(&signal.to_string())));
@@ -85,7 +88,7 @@ impl Keys {
         keys.timeouts(timeouts);
         keys.update(update);
         keys.hooks(hooks);
-        for (kind, probe) in probes.declared() {
+        for (kind, probe) in probes.declared().filter(|(_, probe)| !probe.is_engine_health()) {
             let table = format!("policy.probes.{}", kind.as_str());
             keys.probe(&table, probe);
             if let Some(options) = settings.and_then(|settings| settings.probes.get(&kind)) {

@@ -3,6 +3,7 @@
 use std::{
     collections::BTreeMap,
     net::{IpAddr, Ipv4Addr},
+    time::Duration,
 };
 
 use serde_json::Value;
@@ -25,7 +26,8 @@ use crate::{
     },
 };
 
-const KEYS: [&str; 19] = [
+const KEYS: [&str; 20] = [
+    "list_interval",
     "host",
     "tls",
     "pull",
@@ -68,6 +70,8 @@ pub(crate) struct Options {
     /// The engine's address. Without it, the engine is chosen as the `docker` command would.
     pub(crate) host: Option<String>,
     pub(crate) tls: Option<TlsFiles>,
+    /// The time between routine listings.
+    pub(crate) list_interval: Option<Duration>,
     pub(crate) pull: Pull,
     /// A platform whose images the engine runs by emulation, such as `linux/amd64`.
     pub(crate) platform: Option<String>,
@@ -113,6 +117,7 @@ pub(crate) fn read(options: &ProviderOptions) -> (Options, Vec<OptionProblem>) {
     let found = Options {
         host: host::read(&mut reader),
         tls: host::read_tls(&mut reader),
+        list_interval: reader.list_interval(),
         pull: pull(&mut reader),
         platform: platform(&mut reader),
         publish: publish(&mut reader),
@@ -151,7 +156,11 @@ fn pull(reader: &mut OptionReader<'_>) -> Pull {
         None | Some(Some("never")) => Pull::Never,
         Some(Some("missing")) => Pull::Missing,
         Some(_) => {
-            reader.report("pull", "must be \"never\" or \"missing\"", "never is the default");
+            reader.report(
+                "pull",
+                "must be \"never\" or \"missing\"",
+                "for example, pull = \"missing\"",
+            );
             Pull::Never
         }
     }

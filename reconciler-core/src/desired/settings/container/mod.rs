@@ -1,0 +1,6 @@
+//! The settings that only containers have.
+
+pub(crate) mod health;
+pub(crate) mod mount;
+pub(crate) mod settings;
+mod words;
