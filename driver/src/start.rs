@@ -224,11 +224,13 @@ fn assemble(
     let directory = ResourceDirectory::default();
     directory.replace(controller.cluster().resources().cloned());
     let handlers = Handlers::new(&options, &providers, &directory);
-    let runner = ResourceRunner::new(handlers, Arc::clone(&fence));
+    let dispatcher = dispatcher(&options, providers, Arc::clone(&fence), mailbox.clone());
+    dispatcher.set_services(handlers.services().clone());
+    let runner = ResourceRunner::new(handlers, fence);
     let cx = Context {
         controller,
         directory,
-        dispatcher: dispatcher(&options, providers, fence, mailbox.clone()),
+        dispatcher,
         journal: JournalWriter::new(store),
         facts: FactQueue::default(),
         mailbox,

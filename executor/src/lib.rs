@@ -9,6 +9,7 @@
 //! - [`provider`]: the built-in providers (`process`, `docker` and `exec`).
 //! - [`conformance`]: the test suite that every provider must pass.
 //! - [`dispatch`]: queues, limits and runs provider calls and health probes.
+//! - [`service`]: runs a proxy for each service, and drains nodes before they are stopped.
 //! - [`agent`]: the program that runs a workload on a node and reports to the driver.
 //! - [`secret`]: reads secrets and redacts their values from all text.
 //! - [`volume`]: declared volumes, with their snapshots and backups.
@@ -32,7 +33,9 @@ pub mod plugin;
 mod probe;
 mod program;
 pub mod provider;
+mod proxy;
 pub mod secret;
+pub mod service;
 #[doc(hidden)]
 pub mod token_bucket;
 pub mod volume;

@@ -132,6 +132,11 @@ impl StatePaths {
         self.dir.join("logs")
     }
 
+    /// The parent of the services' directories.
+    pub fn services(&self) -> PathBuf {
+        self.dir.join("services")
+    }
+
     /// The parent of the providers' directories.
     pub fn providers(&self) -> PathBuf {
         self.dir.join("providers")

@@ -5,6 +5,7 @@
 
 use std::{
     collections::BTreeSet,
+    net::IpAddr,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -15,6 +16,7 @@ use executor::plugin::{
     Warning,
 };
 use reconciler_core::{
+    desired::NodeSpec,
     effect::{
         Certainty, EffectFailure, ExitStatus, FailureClass, HookRun, Inspection, Listing,
         NodeRequest,
@@ -290,6 +292,13 @@ impl Provider for Guarded {
             }
             self.0.vouch(began).await.map_or_else(ProbeAnswer::Unknown, |()| answer)
         })
+    }
+
+    fn host_address<'a>(
+        &'a self,
+        spec: &'a NodeSpec,
+    ) -> BoxFuture<'a, Result<IpAddr, EffectFailure>> {
+        self.0.provider.host_address(spec)
     }
 
     fn relay(&self) -> Option<Duration> {

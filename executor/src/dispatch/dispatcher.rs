@@ -6,7 +6,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::{
-        Arc, Mutex,
+        Arc, Mutex, OnceLock,
         atomic::{AtomicBool, AtomicUsize, Ordering},
     },
     time::Duration,
@@ -18,11 +18,11 @@ use reconciler_core::{
     id::{ProviderName, Uuid},
     limits,
 };
-use tokio::sync::{Notify, OwnedSemaphorePermit};
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 
 use super::{
     dedup::{Admission, Identity},
-    inspect,
+    gate, inspect,
     job::{Job, QueueKind},
     perform::{ambiguous, definite, perform},
     preflights::{Now, built_in},
@@ -106,6 +106,10 @@ impl Dispatcher {
             notices: Arc::default(),
             settled: Notify::new(),
             closed: AtomicBool::new(false),
+            closing: Notify::new(),
+            services: OnceLock::new(),
+            uncounted: Arc::new(Semaphore::new(gate::UNCOUNTED_MAX)),
+            has_freed_permit: AtomicBool::new(false),
         };
         Self { shared: Arc::new(shared) }
     }
@@ -136,7 +140,10 @@ impl Dispatcher {
             Admission::Fresh if proven != claimed => {
                 definite(FailureClass::Invalid, "the journaled intent belongs to a different step")
             }
-            Admission::Fresh => return shared.accept(intent),
+            Admission::Fresh => {
+                shared.count_in_flight(&intent.provider);
+                return shared.queue_after_gate(intent);
+            }
         };
         shared.count_in_flight(&identity.provider);
         shared.reject(identity, failure);
@@ -161,6 +168,7 @@ impl Dispatcher {
     /// Workloads keep running.
     pub async fn shutdown(&self, bound: Duration) -> usize {
         self.shared.closed.store(true, Ordering::SeqCst);
+        self.shared.closing.notify_waiters();
         self.shared.reject_queued();
         let idle = async {
             loop {
@@ -195,8 +203,7 @@ impl Shared {
         }
     }
 
-    fn accept(self: &Arc<Self>, intent: Arc<Intent>) {
-        self.count_in_flight(&intent.provider);
+    pub(super) fn queue_effect(self: &Arc<Self>, intent: Arc<Intent>) {
         let Some(throttled) = self.providers.get(&intent.provider) else {
             let message = format!("provider `{}` does not exist", intent.provider);
             let failure = definite(FailureClass::Invalid, &message);
@@ -267,13 +274,14 @@ impl Shared {
         });
         for job in jobs {
             if let Job::Effect(intent) = job {
-                let failure = definite(
-                    FailureClass::Withdrawn,
-                    "not started because the driver is shutting down",
-                );
-                self.reject(Identity::of(&intent), failure);
+                self.withdraw(&intent);
             }
         }
+    }
+
+    pub(super) fn withdraw(self: &Arc<Self>, intent: &Intent) {
+        let message = "not started because the driver is shutting down";
+        self.reject(Identity::of(intent), definite(FailureClass::Withdrawn, message));
     }
 
     /// Fails a step without performing it. The report is sent from a new task, because the caller

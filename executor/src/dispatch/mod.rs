@@ -2,6 +2,7 @@
 
 mod dedup;
 mod dispatcher;
+mod gate;
 mod images;
 mod inspect;
 mod job;

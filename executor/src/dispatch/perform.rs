@@ -28,6 +28,7 @@ use super::{
 use crate::{
     plugin::{EffectContext, Provider, SessionSink, StartRequest, Stopped},
     provider::common::mutex::locked,
+    service::has_addresses,
 };
 
 /// Performs `intent`. Returns its result, and the follow-up inspection if one was needed.
@@ -115,7 +116,16 @@ async fn effect(
     };
     let provider = Arc::clone(&throttled.provider);
     let notices = Arc::clone(&shared.notices);
-    let work = async move { call(provider.as_ref(), &ctx, &intent.action, report, &notices).await };
+    let services = shared.services.get().cloned();
+    let work = async move {
+        let filled = match services.filter(|_| has_addresses(&intent.action)) {
+            // Few effects have addresses, so the others do not pay for this future's size.
+            Some(services) => Some(Box::pin(services.fill_action(&intent.action)).await?),
+            None => None,
+        };
+        let action = filled.as_ref().unwrap_or(&intent.action);
+        call(provider.as_ref(), &ctx, action, report, &notices).await
+    };
     match within(timeout, work).await {
         Finish::Done(result) => result,
         Finish::TimedOut(rest) => {

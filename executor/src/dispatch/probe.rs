@@ -72,7 +72,7 @@ impl Dispatcher {
         }
         tokio::spawn(async move {
             let answer = match shared.providers.get(&probing.provider).cloned() {
-                Some(throttled) => run_probe(&throttled, &probing, options).await,
+                Some(throttled) => run_probe(&shared, &throttled, &probing, options).await,
                 None => unknown("the provider does not exist"),
             };
             report_result(&shared, probing, answer);
@@ -87,6 +87,7 @@ fn report_result(shared: &Shared, probing: Probing, answer: ProbeAnswer) {
 }
 
 async fn run_probe(
+    shared: &Shared,
     throttled: &ThrottledProvider,
     probing: &Probing,
     options: Option<(Arc<ProbeOptions>, Secrets)>,
@@ -99,7 +100,7 @@ async fn run_probe(
         let answer = network_probe(throttled, probing, options, timeout).await;
         return answer.unwrap_or_else(ProbeAnswer::Unknown);
     };
-    let call = ProbeCall {
+    let mut call = ProbeCall {
         request: probing.request.clone(),
         lease: probing.lease.clone(),
         workload: probing.workload.clone(),
@@ -108,7 +109,15 @@ async fn run_probe(
         timeout,
     };
     let provider = Arc::clone(&throttled.provider);
-    let work = async move { provider.probe(&call).await };
+    let services = shared.services.get().cloned();
+    let work = async move {
+        if let Some(services) = services
+            && let Err(failure) = services.fill(&mut call.request, &mut call.argv).await
+        {
+            return ProbeAnswer::Unknown(failure.message);
+        }
+        provider.probe(&call).await
+    };
     match finished(within(timeout + PROBE_MARGIN, work).await) {
         Some(Ok(answer)) => answer,
         Some(Err(why)) => ProbeAnswer::Unknown(why),

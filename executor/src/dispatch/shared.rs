@@ -4,7 +4,7 @@ use std::{
     collections::{BTreeMap, HashSet},
     hash::{Hash, Hasher},
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc, Mutex, MutexGuard, OnceLock, PoisonError,
         atomic::{AtomicBool, AtomicUsize, Ordering},
     },
 };
@@ -13,7 +13,7 @@ use reconciler_core::{
     id::{Fence, ProviderName, Uuid},
     observed::ProviderMetadata,
 };
-use tokio::sync::Notify;
+use tokio::sync::{Notify, Semaphore};
 
 use super::{
     dedup::Ledger,
@@ -21,7 +21,7 @@ use super::{
     report::ReportSink,
     throttle::{permits::Permits, provider::ThrottledProvider},
 };
-use crate::plugin::Preflight;
+use crate::{plugin::Preflight, service::Services};
 
 /// Returns the current fence without blocking.
 pub type FenceReader = Arc<dyn Fn() -> Fence + Send + Sync>;
@@ -40,6 +40,12 @@ pub(crate) struct Shared {
     pub(super) notices: Arc<Mutex<Vec<Notice>>>,
     pub(super) settled: Notify,
     pub(super) closed: AtomicBool,
+    /// Notified when shutdown begins.
+    pub(super) closing: Notify,
+    pub(super) services: OnceLock<Services>,
+    /// Permits for effects that wait in `gate` without counting as in flight at their provider.
+    pub(super) uncounted: Arc<Semaphore>,
+    pub(super) has_freed_permit: AtomicBool,
 }
 
 impl Shared {

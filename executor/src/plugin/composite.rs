@@ -1,8 +1,9 @@
 //! Joins the two plugins into a provider.
 
-use std::{collections::BTreeSet, future::ready, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, future::ready, net::IpAddr, sync::Arc, time::Duration};
 
 use reconciler_core::{
+    desired::NodeSpec,
     effect::{EffectFailure, HookRun, Inspection, Listing, NodeRequest},
     id::{AttemptId, Fence, LogicalNodeId, ResourceKind, RevisionDigest, Uuid},
     observed::{Endpoint, LeaseFacts, ProbeAnswer, ProviderMetadata},
@@ -199,6 +200,13 @@ impl<M: ProviderPlugin + ?Sized, W: ProvisionPlugin + ?Sized> Provider for Compo
 
     fn probe<'a>(&'a self, call: &'a ProbeCall) -> BoxFuture<'a, ProbeAnswer> {
         self.workloads.probe(call)
+    }
+
+    fn host_address<'a>(
+        &'a self,
+        spec: &'a NodeSpec,
+    ) -> BoxFuture<'a, Result<IpAddr, EffectFailure>> {
+        self.machines.host_address(spec)
     }
 
     fn relay(&self) -> Option<Duration> {

@@ -1,8 +1,15 @@
 //! The plugin that gets a machine for a node.
 
-use std::{collections::BTreeSet, future::ready, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeSet,
+    future::ready,
+    net::{IpAddr, Ipv4Addr},
+    sync::Arc,
+    time::Duration,
+};
 
 use reconciler_core::{
+    desired::NodeSpec,
     effect::{EffectFailure, Inspection, Listing, NodeRequest},
     id::{AttemptId, Fence, LogicalNodeId, ResourceKind, RevisionDigest, Uuid},
     observed::{Endpoint, LeaseFacts},
@@ -172,6 +179,17 @@ pub trait ProviderPlugin: Send + Sync {
         port: u16,
     ) -> BoxFuture<'a, Result<(String, u16), Redacted>> {
         Box::pin(ready(Ok((endpoint.host.to_string(), port))))
+    }
+
+    /// The address of the driver's machine as a node with `spec` sees it. Services that the node
+    /// uses also listen there. The default suits nodes that share this machine's loopback interface.
+    ///
+    /// A failure of class `Invalid` says why such a node cannot reach this machine.
+    fn host_address<'a>(
+        &'a self,
+        _spec: &'a NodeSpec,
+    ) -> BoxFuture<'a, Result<IpAddr, EffectFailure>> {
+        Box::pin(ready(Ok(Ipv4Addr::LOCALHOST.into())))
     }
 
     /// Makes the data of `attempt` the data of `slot`, because that attempt now serves the slot.

@@ -1,8 +1,16 @@
 //! The interface through which the driver calls a provider.
 
-use std::{collections::BTreeSet, future::Future, pin::Pin, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeSet,
+    future::Future,
+    net::{IpAddr, Ipv4Addr},
+    pin::Pin,
+    sync::Arc,
+    time::Duration,
+};
 
 use reconciler_core::{
+    desired::NodeSpec,
     effect::{
         Certainty, EffectFailure, ExitStatus, FailureClass, HookRun, Inspection, Listing,
         NodeRequest,
@@ -226,6 +234,17 @@ pub trait Provider: Send + Sync {
         port: u16,
     ) -> BoxFuture<'a, Result<(String, u16), Redacted>> {
         Box::pin(std::future::ready(Ok((endpoint.host.to_string(), port))))
+    }
+
+    /// The address of the driver's machine as a node with `spec` sees it. Services that the node
+    /// uses also listen there. The default suits nodes that share this machine's loopback interface.
+    ///
+    /// A failure of class `Invalid` says why such a node cannot reach this machine.
+    fn host_address<'a>(
+        &'a self,
+        _spec: &'a NodeSpec,
+    ) -> BoxFuture<'a, Result<IpAddr, EffectFailure>> {
+        Box::pin(std::future::ready(Ok(Ipv4Addr::LOCALHOST.into())))
     }
 
     /// The last lines of a lease's output, redacted. Empty if the provider keeps no output.

@@ -10,3 +10,4 @@ mod tls;
 
 pub(crate) use headers::{secret_names, with_secrets};
 pub(crate) use network::{Route, over_network, port_number};
+pub(crate) use target::{Target, authority, is_loopback};

@@ -12,7 +12,7 @@ use reconciler_core::{observed::ProbeAnswer, redact::Redacted};
 use tokio::net::TcpStream;
 
 /// Where a probe connects.
-pub(super) struct Target {
+pub(crate) struct Target {
     host: String,
     /// Tried if `host` does not accept the connection: a server that binds `localhost` may get
     /// either loopback address.
@@ -27,7 +27,7 @@ impl Target {
     }
 
     /// `host`, and the other loopback address if `host` is one.
-    pub(super) fn either_loopback(host: &str, port: u16) -> Self {
+    pub(crate) fn either_loopback(host: &str, port: u16) -> Self {
         let (host, fallback) = match host {
             "127.0.0.1" | "localhost" => ("127.0.0.1", Some(Ipv6Addr::LOCALHOST.into())),
             "::1" => (host, Some(Ipv4Addr::LOCALHOST.into())),
@@ -37,7 +37,7 @@ impl Target {
     }
 
     /// Connects, and returns the host that accepted.
-    pub(super) async fn connect(&self) -> Result<(TcpStream, String)> {
+    pub(crate) async fn connect(&self) -> Result<(TcpStream, String)> {
         let error = match TcpStream::connect((self.host.as_str(), self.port)).await {
             Ok(stream) => return Ok((stream, self.host.clone())),
             Err(error) => error,
@@ -61,7 +61,7 @@ impl std::fmt::Display for Target {
     }
 }
 
-fn is_loopback(host: &str) -> bool {
+pub(crate) fn is_loopback(host: &str) -> bool {
     host.eq_ignore_ascii_case("localhost") || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
 }
 
@@ -71,7 +71,7 @@ pub(super) fn unbracketed(host: &str) -> &str {
 }
 
 /// Formats `HOST:PORT` for a URL.
-pub(super) fn authority(host: &str, port: u16) -> String {
+pub(crate) fn authority(host: &str, port: u16) -> String {
     if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
 }
 

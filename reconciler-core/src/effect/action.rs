@@ -6,10 +6,10 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     command::NodeManagerCommand, hook::HookRun, idempotency::session_key, kind::ActionKind,
-    lease::LeaseFacts,
+    lease::LeaseFacts, manager_command::CommandKind,
 };
 use crate::{
-    desired::Policy,
+    desired::{HookPoint, Policy},
     id::{IdempotencyKey, SessionId, Uuid},
     time::Millis,
 };
@@ -31,6 +31,12 @@ impl Action {
             Self::Command(command) => ActionKind::Command(command.kind()),
             Self::Hook(run) => ActionKind::Hook(run.point),
         }
+    }
+
+    /// True for the steps that stop a running workload: its pre-stop hook and its stop signal.
+    pub fn stops_workload(&self) -> bool {
+        let kind = self.kind();
+        kind == ActionKind::Hook(HookPoint::PreStop) || kind == CommandKind::CancelBootstrap
     }
 
     /// The action's time limit under `policy`.

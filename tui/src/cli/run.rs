@@ -27,7 +27,7 @@ use super::{
             apply, down, init, node, plan, scale, start_stop, start_stop::Action, up, update,
             validate, wait,
         },
-        inspect::{console, doctor, events, explain, export, status, status_all, watch},
+        inspect::{console, doctor, events, explain, export, port, status, status_all, watch},
         logs::command,
         repair::{journal, ownership, provider, recovery, release},
         setup::{completions, config, import, man, names, token, version},
@@ -196,6 +196,7 @@ fn file_of(verb: &RunVerb) -> &Path {
         RunVerb::Ownership(verb) => verb.file(),
         RunVerb::Explain { file, .. }
         | RunVerb::Logs { file, .. }
+        | RunVerb::Port(port::Port { file, .. })
         | RunVerb::Names { file, .. }
         | RunVerb::Release { file, .. }
         | RunVerb::Doctor { file, .. } => &file.file,
@@ -258,6 +259,7 @@ const fn local_only_name(verb: &RunVerb) -> Option<&'static str> {
         | RunVerb::Wait { .. }
         | RunVerb::Events { .. }
         | RunVerb::Explain { .. }
+        | RunVerb::Port(_)
         | RunVerb::Release { .. }
         | RunVerb::Recovery { .. }
         | RunVerb::Export { .. }
@@ -333,6 +335,7 @@ async fn run_async(verb: RunVerb, global: &Global, catalogue: &ProviderRegistry)
         RunVerb::Wait { what, timeout, .. } => wait::run(&lenient()?, &what, timeout).await,
         RunVerb::Provider(verb) => provider::run(&context()?, &verb).await,
         RunVerb::Volume(verb) => volume::run(&context()?, verb).await,
+        RunVerb::Port(args) => port::run(&lenient()?, &args).await,
         RunVerb::Token(verb) => token::run(&lenient()?, &verb),
         RunVerb::Events { after, limit, follow, .. } => {
             events::run(&lenient()?, after, limit, follow).await

@@ -63,8 +63,10 @@ impl Operations {
         let key = action.idempotency_key(attempt.uuid);
         let step = self.next_step;
         let fence = self.fence;
-        // Leave time for the journal sync and the dispatcher's queue.
-        let deadline = now.after(timeout).after(QUEUE_SLACK);
+        // Leave time for the journal sync, the dispatcher's queue, and the drain before a stop.
+        let drains = cx.shape.services().filter(|_| action.stops_workload());
+        let drain = drains.map(|(_, service)| service.drain).max().unwrap_or(Millis::ZERO);
+        let deadline = now.after(timeout).after(QUEUE_SLACK).after(drain);
         let pending = Pending { operation, step, command: kind, key, fence, deadline };
         let sent = Fact::Dispatched { slot: slot.clone(), attempt, pending: pending.clone() };
         if !fold(cx.cluster, sent, now) {

@@ -127,6 +127,10 @@ impl EventLoop {
 
     /// Shuts down gracefully: waits briefly for effects in flight, and journals all that is known.
     pub(crate) async fn finish(&mut self, reason: StopReason) -> Result<Ended, DriveError> {
+        // The proxies keep these tables until the next driver runs.
+        if let Some(services) = self.cx.dispatcher.services() {
+            services.flush().await;
+        }
         // The dispatcher closes the providers, so the calls for resources end first.
         let unfinished_resources = self.resources.shutdown(STOP_TIMEOUT).await;
         let unfinished = self.cx.dispatcher.shutdown(STOP_TIMEOUT).await;

@@ -101,6 +101,11 @@ impl EventLoop {
         snapshot.in_progress = self.is_in_progress();
         snapshot.verifying |= self.reload.is_pending();
         snapshot.observed = self.first_round_over();
+        // A step publishes before the next one dispatches, so a drain sees the stop that it precedes.
+        if let Some(services) = self.cx.dispatcher.services().filter(|_| controller.is_driving()) {
+            let (observed, desired) = (snapshot.cluster.snapshot(), Arc::clone(&snapshot.shape));
+            services.update(controller.fence(), observed, desired);
+        }
         self.publisher.publish(snapshot);
     }
 }

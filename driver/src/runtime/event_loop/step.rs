@@ -77,6 +77,9 @@ impl EventLoop {
                 self.resources.dispatch(&self.cx, intent);
             }
         }
+        if self.cx.dispatcher.take_freed_permit() && !self.cx.controller.worklist().is_empty() {
+            self.cx.facts.request_pass();
+        }
         Ok(())
     }
 

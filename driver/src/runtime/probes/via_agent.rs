@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 
 use executor::agent::protocol::{Answer, ProbeRequest, ToAgent};
 use reconciler_core::{
-    desired::{Probe, ProbeKind, ProbeOptions},
+    desired::{Probe, ProbeCheck, ProbeKind, ProbeOptions},
     id::{AttemptId, LogicalNodeId, SessionId, Uuid},
     observed::ProbeAnswer,
     redact::Redacted,
@@ -72,11 +72,22 @@ impl Probes {
         let until = Instant::now() + time + RESULT_MARGIN;
         let uuid = attempt.uuid;
         let agent = agents.connection(uuid, session);
+        let mut check = probe.check.clone();
+        let is_filled = match (&mut check, cx.dispatcher.services()) {
+            (ProbeCheck::Exec { argv }, Some(services)) => {
+                services.fill_probe(&record.request(cx.controller.shape().uuid), argv)
+            }
+            _ => true,
+        };
         let pending = AgentProbe { slot, attempt, session, kind, probe };
+        if !is_filled {
+            let why = Redacted::new("an address in its command is not known yet");
+            return self.report(cx, pending, ProbeAnswer::Unknown(why));
+        }
         let Some(agent) = agent else { return self.report_unknown(cx, pending) };
         let id = self.next_request_id;
         self.next_request_id = id.wrapping_add(1);
-        let (check, timeout_ms) = (pending.probe.check.clone(), pending.probe.timeout.get());
+        let timeout_ms = pending.probe.timeout.get();
         agent.send(match options.map(Arc::unwrap_or_clone) {
             Some(options) => AgentCommand::Probe(ProbeRequest::new(id, check, options, timeout_ms)),
             None => AgentCommand::Send(ToAgent::Ask { id, check, timeout_ms }),

@@ -5,6 +5,7 @@ use std::{panic::AssertUnwindSafe, sync::Arc, time::Duration};
 use executor::{
     plugin::{BoxFuture, ResourceCall, ResourceDirectory, ResourceHandler},
     secret::Secrets,
+    service::Services,
 };
 use futures_util::FutureExt as _;
 use reconciler_core::{
@@ -32,7 +33,7 @@ pub(crate) struct Handlers {
     secrets: Secrets,
     providers: Providers,
     /// The handler of services, which live on the driver's machine and belong to no provider.
-    services: Option<Arc<dyn ResourceHandler>>,
+    services: Services,
 }
 
 impl Handlers {
@@ -50,8 +51,13 @@ impl Handlers {
             run: (options.uuid, options.run.clone()),
             secrets: options.secrets.clone(),
             providers: providers.clone(),
-            services: None,
+            services: Services::new(options.paths.services(), providers.clone()),
         }
+    }
+
+    /// The handler of services, which also routes their traffic.
+    pub(crate) const fn services(&self) -> &Services {
+        &self.services
     }
 
     /// Performs the pending effect of a record.
@@ -106,10 +112,7 @@ impl Handlers {
     fn of(&self, record: &ResourceRecord) -> Result<&dyn ResourceHandler, Redacted> {
         let kind = record.id.kind;
         let Some(name) = record.spec.provider() else {
-            return self
-                .services
-                .as_deref()
-                .ok_or_else(|| Redacted::new("services are not available"));
+            return Ok(&self.services);
         };
         let Some(provider) = self.providers.get(name) else {
             return Err(format!("provider `{name}` is not declared; add it to the file").into());

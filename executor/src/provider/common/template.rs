@@ -197,7 +197,7 @@ pub(crate) fn uses_data(boot: &BootSpec) -> bool {
     texts(boot).chain(&boot.workdir).any(|text| placeholder::uses_data(text))
 }
 
-fn texts(boot: &BootSpec) -> impl Iterator<Item = &String> {
+pub(crate) fn texts(boot: &BootSpec) -> impl Iterator<Item = &String> {
     let verify = boot.verify.iter().flat_map(|command| &command.argv);
     boot.command.iter().chain(boot.env.values()).chain(verify)
 }

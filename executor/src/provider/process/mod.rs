@@ -4,6 +4,7 @@
 //! - `bootstrap`: starts and stops workloads, and runs verify commands, hooks and probes.
 //! - `shim`: the parent of all nodes. It outlives the driver, writes the `logs` and records exit
 //!   statuses.
+//! - `proxy`: starts the proxy of a service, which outlives the driver in the same way.
 //! - `tree`: finds and stops all descendants of a workload.
 //! - `data`: the slot directories that outlive leases.
 //! - `volume`: the directories of declared volumes.
@@ -19,6 +20,7 @@ mod logs;
 pub(crate) mod os;
 mod plugin;
 mod provider;
+pub(crate) mod proxy;
 mod shim;
 mod sys;
 mod tree;

@@ -279,6 +279,8 @@ pub(crate) enum RunVerb {
         #[command(flatten)]
         file: FileFlag,
     },
+    /// Print the address of a service.
+    Port(crate::cli::commands::inspect::port::Port),
     /// Show a node's output.
     Logs {
         /// The node, such as `web-0`.

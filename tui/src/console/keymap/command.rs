@@ -74,6 +74,7 @@ pub(crate) static COMMANDS: &[Command] = &[
     plain("pause", Show(View::Pause)),
     plain("perf", Show(View::Perf)),
     plain("plan", Edit(Verb::Preview)),
+    shell("port"),
     plain("present", Intent::Response(super::Response::Back)),
     plain("prior", Show(View::PreviousMatch)),
     plain("problems", Show(View::Problems)),

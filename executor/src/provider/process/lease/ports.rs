@@ -97,6 +97,11 @@ pub(crate) fn hold_for_node(ports: &[u16]) -> Vec<OwnedFd> {
     ports.iter().filter_map(|port| claim(*port, "node").ok()).collect()
 }
 
+/// Free ports for a program that binds its port at once, and so needs no lasting reservation.
+pub(crate) fn free_ports() -> impl Iterator<Item = u16> {
+    candidates().filter(|port| matches!(try_port(*port), Ok(Some(_))))
+}
+
 /// Every port worth trying, from a random start in each range. Ephemeral ports are the last resort.
 fn candidates() -> impl Iterator<Item = u16> {
     let ephemeral = ephemeral_range().unwrap_or(EPHEMERAL_DEFAULT);

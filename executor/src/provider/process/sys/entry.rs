@@ -1,4 +1,4 @@
-//! Turns a process into the shim.
+//! Turns a process into the shim, or into the proxy of a service.
 //!
 //! The shim is the current executable, started again with [`SHIM_VAR`] set. A constructor checks
 //! that variable before `main` runs, so this works in every program that links this crate, with no
@@ -16,10 +16,12 @@ use std::{
 use rustix::{process::Pid, stdio};
 
 use super::fork::{SingleThread, exit_now};
-use crate::provider::process::shim::serve;
+use crate::provider::process::{os::fd_limit, shim::serve};
 
 /// Set only for the shim: `recover` if its predecessor was killed, otherwise `start`.
 pub(crate) const SHIM_VAR: &str = "LEVELHEAD_SHIM";
+/// The value of that variable for a proxy.
+pub(crate) const PROXY_MODE: &str = "proxy";
 
 static CONSTRUCTOR_RAN: AtomicBool = AtomicBool::new(false);
 
@@ -35,8 +37,20 @@ extern "C" fn before_main() {
     let is_setuid = unsafe { libc::getauxval(libc::AT_SECURE) } != 0;
     let has_listener = rustix::net::sockopt::socket_acceptconn(stdio::stdin()) == Ok(true);
     if has_listener && !is_setuid {
-        run(mode == "recover");
+        if mode == PROXY_MODE { run_proxy() } else { run(mode == "recover") }
     }
+}
+
+fn run_proxy() -> ! {
+    // The constructor that does this may come after ours.
+    #[cfg(target_env = "gnu")]
+    super::name_service::configure();
+    super::signals::unblock_signals();
+    // SAFETY: `SIG_IGN` is a valid action. Rust's runtime does the same before `main`.
+    unsafe { libc::signal(libc::SIGPIPE, libc::SIG_IGN) };
+    fd_limit::raise_own_limit();
+    let serve = || close_inherited(&SingleThread::new()).and_then(|()| crate::proxy::serve());
+    exit_now(i32::from(!matches!(std::panic::catch_unwind(serve), Ok(Ok(())))))
 }
 
 fn run(recover: bool) -> ! {

@@ -11,7 +11,7 @@ mod reactor;
 mod signals;
 
 pub(super) use accounts::{Account, account, group_id, groups_of, switch_user};
-pub(super) use entry::{SHIM_VAR, can_reexecute, close_inherited, fork_shim};
+pub(super) use entry::{PROXY_MODE, SHIM_VAR, can_reexecute, close_inherited, fork_shim};
 pub(super) use fork::{SingleThread, execute, exit_now};
 pub(super) use reactor::watchable;
 pub(crate) use signals::signal_from;

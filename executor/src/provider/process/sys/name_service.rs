@@ -14,7 +14,7 @@ unsafe extern "C" {
 #[unsafe(link_section = ".init_array")]
 static CONFIGURE: extern "C" fn() = configure;
 
-extern "C" fn configure() {
+pub(super) extern "C" fn configure() {
     if !cfg!(target_feature = "crt-static") {
         return;
     }

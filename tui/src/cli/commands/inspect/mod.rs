@@ -5,6 +5,7 @@ pub(crate) mod doctor;
 pub(crate) mod events;
 pub(crate) mod explain;
 pub(crate) mod export;
+pub(crate) mod port;
 pub(crate) mod status;
 pub(crate) mod status_all;
 pub(crate) mod watch;

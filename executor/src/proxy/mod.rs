@@ -1,0 +1,19 @@
+//! The process that carries the traffic of one service.
+//!
+//! It makes no decisions: the driver sends it a table of nodes through a control socket, and it
+//! keeps using the last table while no driver runs. `service` starts and controls it.
+//!
+//! - `server` answers the control socket, and `listeners` accepts connections.
+//! - `pool` picks a node for a connection, and `session` relays it through two `pipe`s.
+//! - `http` finds the gaps between HTTP/1 requests, in which a connection can change nodes.
+
+mod http;
+mod listeners;
+mod log;
+mod pipe;
+mod pool;
+pub(crate) mod protocol;
+mod server;
+mod session;
+
+pub(crate) use server::serve;

@@ -1,0 +1,80 @@
+//! The messages of the control socket. A connection carries one request and one reply, each a line
+//! of JSON.
+//!
+//! A proxy outlives upgrades of the driver, so fields may be added but never changed.
+
+use std::net::{IpAddr, SocketAddr};
+
+use reconciler_core::id::{Fence, Uuid};
+use serde::{Deserialize, Serialize};
+
+/// The name of the process.
+pub(crate) const NAME: &str = "levelhead-proxy";
+/// The control socket, in the service's directory.
+pub(crate) const SOCKET: &str = "control.sock";
+
+/// The nodes that get new connections.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Table {
+    /// Orders tables, so that one which is delivered late is ignored.
+    pub(crate) version: (Fence, u64),
+    /// How long a connection waits while no node accepts it.
+    pub(crate) wait_ms: u64,
+    pub(crate) nodes: Vec<Route>,
+}
+
+/// One node of a [`Table`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Route {
+    pub(crate) attempt: Uuid,
+    /// The slot, for the log.
+    pub(crate) name: String,
+    pub(crate) host: String,
+    pub(crate) port: u16,
+    /// Set if a relay, such as Docker's, accepts connections for the node: the time that it may
+    /// take to close one that nothing listens for.
+    pub(crate) relay_ms: Option<u64>,
+    /// True if a probe has shown that the node is up.
+    pub(crate) probed: bool,
+}
+
+/// A request to a proxy.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Request {
+    pub(crate) fence: Fence,
+    /// Applied before the command.
+    pub(crate) table: Option<Table>,
+    pub(crate) command: Command,
+}
+
+/// The action of a [`Request`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Command {
+    /// Only replies. The fence is not checked.
+    Ping,
+    /// Never replies, so the connection ends when the proxy does. The fence is not checked.
+    Watch,
+    /// Only applies the table.
+    Route,
+    /// Listens on this address in place of the previous one.
+    Listen(SocketAddr),
+    /// Also listens on this address of the machine, with the same port.
+    Expose(IpAddr),
+    /// Replies when the connections to a node that left the table have ended, or `limit_ms` after
+    /// it left. `None` stands for all such nodes.
+    Drain { attempt: Option<Uuid>, limit_ms: u64 },
+    /// Exits.
+    Stop,
+}
+
+/// The reply to a [`Request`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Reply {
+    Done,
+    /// The proxy has seen this higher fence.
+    Fenced(Fence),
+    /// An address could not be bound, with this `errno`.
+    CannotBind(i32),
+}

@@ -1,0 +1,199 @@
+//! The proxy's main function and its control socket. The working directory is the service's.
+
+use std::{
+    collections::BTreeSet,
+    fs, io,
+    net::{IpAddr, SocketAddr},
+    os::unix::fs::MetadataExt as _,
+    sync::Arc,
+    time::Duration,
+};
+
+use reconciler_core::id::Fence;
+use serde::{Deserialize, Serialize};
+use tokio::{
+    io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader},
+    net::{UnixListener, UnixStream},
+    runtime::Builder,
+    sync::{Mutex, Notify},
+    time::{Instant, interval, sleep},
+};
+
+use super::{
+    listeners::{ACCEPT_PAUSE, Listeners},
+    log::log,
+    pool::Pool,
+    protocol::{Command, NAME, Reply, Request, SOCKET, Table},
+};
+
+/// The file from which a proxy continues where a killed one stopped.
+const STATE: &str = "state.json";
+const STATE_NEXT: &str = "state.json.next";
+/// The longest request. It has room for a table of the largest group.
+const REQUEST_MAX: u64 = 64 << 20;
+/// The most threads that carry traffic.
+const THREADS_MAX: usize = 8;
+/// How often the proxy checks that it is still needed.
+const CHECK_PERIOD: Duration = Duration::from_secs(1);
+/// How long a proxy without an address waits for one, in case its driver died while starting it.
+const UNUSED_MAX: Duration = Duration::from_secs(30);
+
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+struct Saved {
+    fence: Fence,
+    exposed: BTreeSet<IpAddr>,
+    table: Table,
+}
+
+struct State {
+    saved: Saved,
+    address: Option<SocketAddr>,
+    listeners: Listeners,
+}
+
+struct Server {
+    state: Mutex<State>,
+    pool: Arc<Pool>,
+    stop: Notify,
+}
+
+/// Runs the proxy until it is stopped or its directory is deleted. Standard input is its listening
+/// control socket.
+pub(crate) fn serve() -> io::Result<()> {
+    rustix::process::setsid()?;
+    drop(fs::write("/proc/self/comm", NAME));
+    let control = rustix::stdio::stdin().try_clone_to_owned()?;
+    let control = std::os::unix::net::UnixListener::from(control);
+    control.set_nonblocking(true)?;
+    // The nodes and their clients usually need the other half of this machine.
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    let threads = (cores / 2).clamp(1, THREADS_MAX);
+    let traffic = Builder::new_multi_thread().worker_threads(threads).enable_all().build()?;
+    let saved = fs::read(STATE).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
+    let (saved, pool): (Saved, _) = (saved.unwrap_or_default(), Arc::new(Pool::default()));
+    pool.replace(&saved.table);
+    let listeners = Listeners::new(traffic.handle().clone(), Arc::clone(&pool));
+    let state = Mutex::new(State { saved, address: None, listeners });
+    let server = Arc::new(Server { state, pool, stop: Notify::new() });
+    // Control has a thread of its own, so that a slow disk does not delay traffic.
+    let ended = Builder::new_current_thread().enable_all().build()?.block_on(server.run(control));
+    traffic.shutdown_background();
+    ended
+}
+
+impl Server {
+    async fn run(self: Arc<Self>, control: std::os::unix::net::UnixListener) -> io::Result<()> {
+        let control = UnixListener::from_std(control)?;
+        let inode = || fs::symlink_metadata(SOCKET).map(|file| file.ino()).ok();
+        let (own_socket, started) = (inode(), Instant::now());
+        let mut checks = interval(CHECK_PERIOD);
+        loop {
+            tokio::select! {
+                accepted = control.accept() => match accepted {
+                    Ok((stream, _)) => drop(tokio::spawn(Arc::clone(&self).answer(stream))),
+                    Err(_) => sleep(ACCEPT_PAUSE).await,
+                },
+                () = self.stop.notified() => return Ok(()),
+                _ = checks.tick() => {
+                    let is_unused = self.state.lock().await.address.is_none();
+                    let is_deleted = own_socket.is_none() || inode() != own_socket;
+                    if is_deleted || (is_unused && started.elapsed() > UNUSED_MAX) {
+                        return Ok(());
+                    }
+                }
+            }
+        }
+    }
+
+    async fn answer(self: Arc<Self>, mut stream: UnixStream) -> io::Result<()> {
+        let mut line = Vec::new();
+        BufReader::new((&mut stream).take(REQUEST_MAX)).read_until(b'\n', &mut line).await?;
+        let request: Request = serde_json::from_slice(&line)?;
+        let command = request.command;
+        let reply = match command {
+            Command::Watch => return stream.read_u8().await.map(drop),
+            Command::Ping => Reply::Done,
+            Command::Route
+            | Command::Listen(_)
+            | Command::Expose(_)
+            | Command::Drain { .. }
+            | Command::Stop => self.state.lock().await.apply(request, &self.pool).await,
+        };
+        if let (Command::Drain { attempt, limit_ms }, Reply::Done) = (command, reply) {
+            self.pool.drained(attempt, Duration::from_millis(limit_ms)).await;
+        }
+        let sent =
+            stream.write_all(format!("{}\n", serde_json::to_string(&reply)?).as_bytes()).await;
+        if (command, reply) == (Command::Stop, Reply::Done) {
+            self.stop.notify_one();
+        }
+        sent
+    }
+}
+
+impl State {
+    async fn apply(&mut self, request: Request, pool: &Pool) -> Reply {
+        if request.fence < self.saved.fence {
+            return Reply::Fenced(self.saved.fence);
+        }
+        let before = self.saved.clone();
+        self.saved.fence = request.fence;
+        if let Some(table) = request.table.filter(|it| it.version > self.saved.table.version) {
+            pool.replace(&table);
+            self.saved.table = table;
+        }
+        let bound = match request.command {
+            Command::Listen(address) => self.listen(address).await,
+            Command::Expose(ip) => self.expose(ip),
+            Command::Stop => {
+                self.listeners.close(|_| true).await;
+                log(format_args!("stopped"));
+                drop((fs::remove_file(STATE), fs::remove_file(SOCKET)));
+                return Reply::Done;
+            }
+            Command::Ping | Command::Watch | Command::Route | Command::Drain { .. } => Ok(()),
+        };
+        if self.saved != before
+            && let Err(error) = self.save()
+        {
+            log(format_args!("cannot write {STATE}: {error}"));
+        }
+        let errno = |error: io::Error| error.raw_os_error().unwrap_or(libc::EINVAL);
+        bound.map_or_else(|error| Reply::CannotBind(errno(error)), |()| Reply::Done)
+    }
+
+    /// Moves to `address`, or stays where it is if that cannot be bound. Open connections go on.
+    async fn listen(&mut self, address: SocketAddr) -> io::Result<()> {
+        if self.address == Some(address) {
+            return Ok(());
+        }
+        // Our own listeners would be in the way of a wildcard address with the same port.
+        self.listeners.close(|open| open.port() == address.port()).await;
+        let opened = self.listeners.open(address);
+        if opened.is_ok() {
+            self.address = Some(address);
+            self.listeners.close(|open| open != address).await;
+        } else if let Some(previous) = self.address {
+            self.listeners.open(previous)?;
+        }
+        // A network may be gone by now. The next node that needs an address asks for it again.
+        for ip in std::mem::take(&mut self.saved.exposed) {
+            drop(self.expose(ip));
+        }
+        opened
+    }
+
+    fn expose(&mut self, ip: IpAddr) -> io::Result<()> {
+        if let Some(address) = self.address.filter(|address| address.ip().is_loopback()) {
+            self.listeners.open((ip, address.port()).into())?;
+        }
+        self.saved.exposed.insert(ip);
+        Ok(())
+    }
+
+    fn save(&self) -> io::Result<()> {
+        fs::write(STATE_NEXT, serde_json::to_vec(&self.saved)?)?;
+        fs::rename(STATE_NEXT, STATE)
+    }
+}

@@ -1,0 +1,198 @@
+//! Relays one client connection, and gives it another node where that loses nothing.
+//!
+//! That is so if no byte has been exchanged, between two HTTP/1 requests, and if a node closed the
+//! connection on a request that is safe to send again.
+
+use std::{
+    future::poll_fn,
+    io,
+    pin::pin,
+    sync::Arc,
+    task::{Context, Poll},
+    time::Duration,
+};
+
+use rustix::net::{Shutdown, shutdown, sockopt::set_socket_linger};
+use tokio::{
+    net::TcpStream,
+    time::{Instant, timeout},
+};
+
+use super::{
+    http::{Exchange, is_safe_request},
+    pipe::{Pipe, PipeEnd},
+    pool::{Hold, Node, Pool},
+};
+
+/// How often one request is sent again. It may be the reason that nodes crash.
+const RESENDS_MAX: u8 = 2;
+/// A node that closes a silent connection within this time has refused it.
+const REFUSAL_WINDOW: Duration = Duration::from_secs(5);
+/// How long a keep-alive connection without a node waits for its next request.
+const KEEP_ALIVE: Duration = Duration::from_secs(75);
+/// How long a connection to a retired node must be silent to count as idle.
+const IDLE_AFTER: Duration = Duration::from_millis(500);
+
+/// Why the connection to a node has ended.
+enum End {
+    /// The client's connection is over too.
+    Closed,
+    /// The node was retired, and nothing is in progress.
+    Moved,
+    /// The node closed it without an answer, and another one can be tried.
+    Unanswered,
+}
+
+struct Session {
+    client: TcpStream,
+    up: Pipe,
+    down: Pipe,
+    exchange: Exchange,
+    /// The unanswered request, if all of it that was sent came in one chunk.
+    request: Vec<u8>,
+    resends: u8,
+    /// True if the current node has sent anything.
+    has_answered: bool,
+    client_spoke_last: bool,
+    /// The number of chunks so far, in both directions.
+    chunks: u64,
+}
+
+/// Serves `client` until its connection ends.
+pub(super) async fn run(client: TcpStream, pool: &Pool) {
+    let mut session = Session {
+        client,
+        up: Pipe::default(),
+        down: Pipe::default(),
+        exchange: Exchange::default(),
+        request: Vec::new(),
+        resends: 0,
+        has_answered: false,
+        client_spoke_last: false,
+        chunks: 0,
+    };
+    while let Some((stream, hold)) = pool.connect().await {
+        match session.relay(stream, hold, pool).await {
+            End::Closed => return,
+            End::Unanswered => {
+                session.up = Pipe::starting_with(session.request.clone());
+                session.down = Pipe::default();
+                session.resends += 1;
+            }
+            // In some protocols the server speaks first.
+            End::Moved if session.exchange.is_unused() => {}
+            End::Moved => {
+                if !matches!(timeout(KEEP_ALIVE, session.client.peek(&mut [0])).await, Ok(Ok(1))) {
+                    return;
+                }
+            }
+        }
+    }
+    reset_on_close(&session.client);
+}
+
+/// Makes the peer see an error, so that it does not take a broken stream for a complete one.
+fn reset_on_close(stream: &TcpStream) {
+    set_socket_linger(stream, Some(Duration::ZERO)).unwrap_or_default();
+}
+
+impl Session {
+    async fn relay(&mut self, mut stream: TcpStream, mut hold: Hold, pool: &Pool) -> End {
+        let (node, since) = (Arc::clone(&hold.node), Instant::now());
+        self.has_answered = false;
+        let mut retired = pin!(node.retired.notified());
+        let while_serving = poll_fn(|cx| match self.poll(cx, &mut stream, &node, since) {
+            Poll::Ready(end) => Poll::Ready(Some(end)),
+            Poll::Pending if node.is_retired() => Poll::Ready(None),
+            Poll::Pending => retired.as_mut().poll(cx).map(|()| None),
+        });
+        if let Some(end) = while_serving.await {
+            return end;
+        }
+        loop {
+            let before = self.chunks;
+            let relayed = poll_fn(|cx| self.poll(cx, &mut stream, &node, since));
+            if let Ok(end) = timeout(IDLE_AFTER, relayed).await {
+                return end;
+            }
+            // If no other node serves, waiting for an idle connection only prolongs the outage.
+            let is_waiting = self.client_spoke_last || self.exchange.awaits_response();
+            let is_idle = self.chunks == before && !is_waiting && self.down.is_idle();
+            let is_over = self.chunks == before && self.down.end.is_some();
+            hold.set_active(!(is_over || (is_idle && pool.is_empty())));
+        }
+    }
+
+    fn poll(
+        &mut self,
+        cx: &mut Context<'_>,
+        stream: &mut TcpStream,
+        node: &Node,
+        since: Instant,
+    ) -> Poll<End> {
+        let down = self.down.poll(cx, (stream, &mut self.client), |bytes| {
+            self.exchange.node_sent(bytes);
+            self.request.clear();
+            (self.has_answered, self.client_spoke_last, self.resends) = (true, false, 0);
+            self.chunks += 1;
+        });
+        if let Poll::Ready(end) = down {
+            if end != PipeEnd::ReceiverLost && self.may_resend(node, since) {
+                if !self.has_answered {
+                    node.note_refusal(&io::Error::other("it closed the connection at once"));
+                }
+                return Poll::Ready(End::Unanswered);
+            }
+            if end != PipeEnd::Finished {
+                reset_on_close(&self.client);
+                return Poll::Ready(End::Closed);
+            }
+            if self.up.end.is_none() {
+                shutdown(&self.client, Shutdown::Write).unwrap_or_default();
+            }
+        }
+        if node.is_retired() && self.exchange.is_idle() && self.up.is_idle() && self.down.is_idle()
+        {
+            return Poll::Ready(End::Moved);
+        }
+        let up = self.up.poll(cx, (&mut self.client, stream), |bytes| {
+            self.request.clear();
+            if self.exchange.is_idle() {
+                self.request.extend_from_slice(bytes);
+            }
+            self.exchange.client_sent(bytes);
+            self.client_spoke_last = true;
+            self.chunks += 1;
+        });
+        match up {
+            Poll::Ready(PipeEnd::SenderLost) => {
+                reset_on_close(stream);
+                return Poll::Ready(End::Closed);
+            }
+            Poll::Ready(PipeEnd::Finished) if self.down.end.is_none() => {
+                shutdown(&*stream, Shutdown::Write).unwrap_or_default();
+            }
+            // A node that takes no more bytes may still have sent a response.
+            Poll::Ready(PipeEnd::Finished | PipeEnd::ReceiverLost) | Poll::Pending => {}
+        }
+        let is_over = self.up.end.is_some() && self.down.end.is_some();
+        if is_over { Poll::Ready(End::Closed) } else { Poll::Pending }
+    }
+
+    /// True if the node has closed the connection, and another one can get what it was sent.
+    fn may_resend(&self, node: &Node, since: Instant) -> bool {
+        let was_reset = self.down.end == Some(PipeEnd::SenderLost)
+            || self.up.end == Some(PipeEnd::ReceiverLost);
+        if self.resends >= RESENDS_MAX {
+            return false;
+        }
+        if self.exchange.is_unused() {
+            let is_refusal = (was_reset || node.has_relay()) && since.elapsed() < REFUSAL_WINDOW;
+            return is_refusal && self.up.end.is_none();
+        }
+        // A relay resets a connection only if it closes it with the client's bytes unread.
+        let is_unread = was_reset && node.has_relay() && !self.has_answered;
+        let is_safe = self.exchange.awaits_response() && is_safe_request(&self.request);
+        !self.request.is_empty() && (is_unread || is_safe)
+    }
+}

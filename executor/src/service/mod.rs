@@ -1,0 +1,15 @@
+//! Runs the services of a run: one proxy process for each, fed with the nodes that get traffic.
+//!
+//! - `routes` keeps each proxy's table current, and drains a node before it is stopped.
+//! - `handler` starts, inspects and stops the proxies, through `control`.
+//! - `addresses` fills the `{service:…}` and `{nodes:…}` placeholders, and `fill` applies them to
+//!   the calls of a provider.
+
+mod addresses;
+mod control;
+mod fill;
+mod handler;
+mod routes;
+
+pub(crate) use fill::has_addresses;
+pub use routes::Services;

@@ -1,0 +1,225 @@
+//! Keeps the table of each proxy current, and drains a node before it is stopped.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io,
+    path::PathBuf,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use reconciler_core::{
+    desired::{ClusterShape, ServiceSpec},
+    effect::Intent,
+    id::{Fence, GroupId, ProviderName, ResourceId, ResourceName, Uuid},
+    observed::{ClusterState, NodeRecord, Shared},
+    resource::{ResourceAction, connection_wait, serving},
+};
+use tokio::{sync::watch, task::JoinSet};
+
+use super::{addresses::Host, control::Proxy};
+use crate::{
+    plugin::{BoxFuture, Provider},
+    provider::common::mutex::locked,
+    proxy::protocol::{Command, Reply, Request, Route, Table},
+};
+
+/// The pause before a table that was not delivered is sent again.
+const RESEND_PAUSE: Duration = Duration::from_millis(250);
+
+/// The services of a run. Clones share their state.
+///
+/// It is the [`ResourceHandler`](crate::plugin::ResourceHandler) of services. A
+/// [`Dispatcher`](crate::dispatch::Dispatcher) that is given it drains nodes before it stops them,
+/// and fills the placeholders for addresses.
+#[derive(Clone)]
+pub struct Services(pub(super) Arc<Inner>);
+
+pub(super) struct Inner {
+    dir: PathBuf,
+    pub(super) providers: BTreeMap<ProviderName, Arc<dyn Provider>>,
+    /// `None` while the driver only observes.
+    pub(super) view: watch::Sender<Option<Arc<View>>>,
+    /// The groups that each service has sent traffic to under this driver.
+    routed: Mutex<BTreeMap<ResourceName, BTreeSet<GroupId>>>,
+    /// The address of this machine as an attempt sees it.
+    pub(super) hosts: Mutex<BTreeMap<Uuid, Host>>,
+}
+
+/// The state of the run at one moment.
+pub(super) struct View {
+    /// The driver's fence, and the number of the view under it.
+    version: (Fence, u64),
+    pub(super) observed: ClusterState,
+    pub(super) desired: Arc<ClusterShape>,
+}
+
+impl View {
+    /// The spec of a service that is declared, or is not removed yet.
+    fn service(&self, name: &ResourceName) -> Option<&ServiceSpec> {
+        let id = ResourceId::service(name.clone());
+        let recorded = || self.observed.resource(&id).map(|record| &record.spec);
+        self.desired.resources().get(&id).or_else(recorded)?.as_service()
+    }
+
+    fn is_removing(&self, name: &ResourceName) -> bool {
+        let record = self.observed.resource(&ResourceId::service(name.clone()));
+        let pending = record.and_then(|record| record.pending.as_ref());
+        pending.is_some_and(|intent| intent.action == ResourceAction::Remove)
+    }
+
+    /// True if the table of a service is certainly the same in both views.
+    fn routes_like(&self, other: &Self, name: &ResourceName) -> bool {
+        let Some(group) = self.service(name).map(|spec| &spec.group) else { return true };
+        let nodes = self.observed.group(group).zip(other.observed.group(group));
+        Arc::ptr_eq(&self.desired, &other.desired)
+            && self.is_removing(name) == other.is_removing(name)
+            && nodes.is_some_and(|(a, b)| Shared::ptr_eq(a, b))
+    }
+}
+
+impl Services {
+    /// Creates the services of a run, without any I/O. Each will get a directory in `dir`.
+    pub fn new(dir: PathBuf, providers: BTreeMap<ProviderName, Arc<dyn Provider>>) -> Self {
+        let (view, routed, hosts) = (watch::Sender::new(None), Mutex::default(), Mutex::default());
+        Self(Arc::new(Inner { dir, providers, view, routed, hosts }))
+    }
+
+    /// Sets the state of the run, and sends the tables that have changed in the background.
+    ///
+    /// Call it within the runtime, after a pass and before the effects of that pass are dispatched.
+    pub fn update(&self, fence: Fence, observed: ClusterState, desired: Arc<ClusterShape>) {
+        let version = (fence, self.view().map_or(1, |view| view.version.1 + 1));
+        let view = Arc::new(View { version, observed, desired });
+        self.0.view.send_replace(Some(Arc::clone(&view)));
+        let recorded = view.observed.resources();
+        let recorded = recorded.filter_map(|it| Some((&it.id.name, it.spec.as_service()?)));
+        let mut routed = locked(&self.0.routed);
+        for (name, spec) in view.desired.services().chain(recorded) {
+            let groups = routed.entry(name.clone()).or_insert_with(|| {
+                tokio::spawn(self.follow(name.clone()));
+                BTreeSet::new()
+            });
+            groups.insert(spec.group.clone());
+        }
+    }
+
+    /// Delivers the current tables. A driver calls this before it exits.
+    pub async fn flush(&self) {
+        let names: Vec<_> = locked(&self.0.routed).keys().cloned().collect();
+        self.send_all(names.into_iter().map(|name| (name, Command::Route)).collect()).await;
+    }
+
+    /// Returns the drain that must precede `intent`, if it stops a node that may have connections.
+    ///
+    /// The request carries the current table, which the node has left. So the node gets no new
+    /// connection whatever an earlier driver or an earlier request did.
+    pub(crate) fn drain(&self, intent: &Intent) -> Option<BoxFuture<'static, ()>> {
+        let view = self.view().filter(|_| intent.action.stops_workload())?;
+        let drain = |(name, groups): (&ResourceName, &BTreeSet<GroupId>)| {
+            let spec = view.service(name).filter(|_| groups.contains(&intent.slot.group))?;
+            let (attempt, limit_ms) = (Some(intent.attempt.uuid), spec.drain.get());
+            Some((name.clone(), Command::Drain { attempt, limit_ms }))
+        };
+        let drains: Vec<_> = locked(&self.0.routed).iter().filter_map(drain).collect();
+        let services = (!drains.is_empty()).then(|| self.clone())?;
+        Some(Box::pin(async move { services.send_all(drains).await }))
+    }
+
+    pub(super) fn view(&self) -> Option<Arc<View>> {
+        self.0.view.borrow().clone()
+    }
+
+    pub(super) fn proxy(&self, name: &ResourceName) -> Proxy {
+        Proxy { dir: self.0.dir.join(name.as_str()) }
+    }
+
+    /// Sends `command` with the current table. Returns `None` if the proxy is not running.
+    pub(super) async fn send(
+        &self,
+        name: &ResourceName,
+        command: Command,
+    ) -> io::Result<Option<Reply>> {
+        let view = self.view().ok_or_else(|| io::Error::other("this driver only observes"))?;
+        let request = Request { fence: view.version.0, table: self.table(&view, name), command };
+        drop(view);
+        self.proxy(name).request(&request).await
+    }
+
+    async fn send_all(&self, commands: Vec<(ResourceName, Command)>) {
+        let mut requests = JoinSet::new();
+        for (name, command) in commands {
+            let services = self.clone();
+            requests.spawn(async move {
+                if let Err(error) = services.send(&name, command).await {
+                    tracing::warn!(%error, service = %name, "the service's proxy does not answer");
+                }
+            });
+        }
+        while requests.join_next().await.is_some() {}
+    }
+
+    /// Sends the table of one service whenever it changes, until the driver is gone. A proxy that
+    /// is started later gets the table with its address.
+    fn follow(&self, name: ResourceName) -> impl Future<Output = ()> + use<> {
+        let (inner, mut views) = (Arc::downgrade(&self.0), self.0.view.subscribe());
+        let proxy = self.proxy(&name);
+        async move {
+            let (mut seen, mut sent): (Option<Arc<View>>, Option<Table>) = (None, None);
+            while let Some(services) = inner.upgrade().map(Self) {
+                let Some(view) = views.borrow_and_update().clone() else { return };
+                let is_same = seen.take().is_some_and(|seen| seen.routes_like(&view, &name));
+                let table = if is_same { None } else { services.table(&view, &name) };
+                drop(services);
+                let is_sent = |table: &Table| {
+                    sent.as_ref()
+                        .is_some_and(|it| (it.wait_ms, &it.nodes) == (table.wait_ms, &table.nodes))
+                };
+                if let Some(table) = table.filter(|table| !is_sent(table)) {
+                    let (fence, table) = (view.version.0, Some(table));
+                    let request = Request { fence, table, command: Command::Route };
+                    if proxy.request(&request).await.is_err() {
+                        sent = None;
+                        tokio::time::sleep(RESEND_PAUSE).await;
+                        continue;
+                    }
+                    sent = request.table;
+                }
+                seen = Some(view);
+                if views.changed().await.is_err() {
+                    return;
+                }
+            }
+        }
+    }
+
+    fn table(&self, view: &View, name: &ResourceName) -> Option<Table> {
+        let spec = view.service(name)?;
+        if view.is_removing(name) {
+            return Some(Table { version: view.version, ..Table::default() });
+        }
+        let nodes = serving(&view.observed, &spec.group).filter_map(|(node, endpoint)| {
+            let relay = self.0.providers.get(&node.spec.provider).and_then(|it| it.relay());
+            let probes = &node.policy.probes;
+            Some(Route {
+                attempt: node.attempt.uuid,
+                name: node.slot.to_string(),
+                host: endpoint.host.to_string(),
+                port: port_of(node, Some(&spec.port))?,
+                relay_ms: relay.and_then(|time| time.as_millis().try_into().ok()),
+                probed: probes.readiness.is_some() || probes.startup.is_some(),
+            })
+        });
+        let wait_ms = connection_wait(&view.observed, &view.desired, &spec.group).get();
+        Some(Table { version: view.version, wait_ms, nodes: nodes.collect() })
+    }
+}
+
+/// The number of a node's port, by default its first. While an update renames a port, the only
+/// port of a node stands for any name.
+pub(super) fn port_of(node: &NodeRecord, name: Option<&str>) -> Option<u16> {
+    let ports = &node.stage.endpoint()?.ports;
+    let name = name.or_else(|| node.spec.boot.ports.first().map(String::as_str));
+    let only = || ports.values().next().filter(|_| ports.len() == 1);
+    name.and_then(|name| ports.get(name)).or_else(only).copied()
+}
