@@ -100,6 +100,7 @@ pub(crate) static COMMANDS: &[Command] = &[
     with("update", UPDATE, None),
     shell("validate"),
     shell("version"),
+    shell("volume"),
     shell("wait"),
     shell("watch"),
     plain("wrap", Show(View::Wrap)),

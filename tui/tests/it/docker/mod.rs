@@ -1,6 +1,7 @@
 //! End-to-end tests against a real Docker Engine.
 
 mod agent;
+mod backups;
 pub(crate) mod daemon;
 pub(crate) mod drift;
 #[path = "../../../../executor/tests/it/docker/engine.rs"]

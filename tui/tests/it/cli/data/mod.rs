@@ -3,5 +3,6 @@
 mod commands;
 mod retention;
 mod surge;
+pub(crate) mod volumes;
 mod volumes_flag;
 mod writer;

@@ -15,13 +15,13 @@ use tempfile::TempDir;
 use crate::support::world::{Done, World, servers};
 
 /// A tmpfs mount that is unmounted on drop.
-struct Mount {
+pub(crate) struct Mount {
     at: PathBuf,
 }
 
 impl Mount {
     /// Mounts a tmpfs of `size` at `at`. Returns `None` if that is not permitted.
-    fn new(at: &Path, size: &str) -> Option<Self> {
+    pub(crate) fn new(at: &Path, size: &str) -> Option<Self> {
         fs::create_dir(at).unwrap();
         let options = format!("size={size},mode=0700");
         let mounted = mount(&["-t", "tmpfs", "-o", &options, "levelhead-test"], at);
