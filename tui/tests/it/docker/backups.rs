@@ -31,7 +31,7 @@ boot.volumes = ["data:/cache"]
 boot.user = "1234"
 boot.settle = "50ms"
 policy.hooks.pre_start = {{ command = ["sh", "-c", "echo -n h >> {{volume:data}}/rows"] }}
-policy.probes.readiness = {{ exec = "grep -q n$ {{volume:data}}/rows", interval = "200ms", timeout = "10s" }}
+policy.probes.readiness = {{ exec = "grep -q n$ {{volume:data}}/rows", interval = "1s", timeout = "1s" }}
 "#,
         provider("networks = ['none']")
     )

@@ -17,7 +17,7 @@ boot.volumes = ["data"]
 boot.verify = [{ command = "test -w {volume:data}" }]
 boot.settle = "50ms"
 policy.hooks.pre_start = { command = "test -w {volume:data}" }
-policy.probes.readiness = { exec = "test -d {volume:data}/appendonlydir", interval = "100ms", timeout = "5s" }
+policy.probes.readiness = { exec = "test -d {volume:data}/appendonlydir", interval = "1s", timeout = "1s" }
 "#;
 
 fn redis(world: &World, words: &[&str]) -> String {
