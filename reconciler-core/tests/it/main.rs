@@ -12,6 +12,7 @@ mod ownership;
 mod plan;
 mod probes;
 mod properties;
+mod resources;
 mod retries;
 mod rollout;
 mod rules;

@@ -4,4 +4,5 @@ mod history;
 mod model;
 mod reader;
 mod refusal;
+mod resources;
 mod size;

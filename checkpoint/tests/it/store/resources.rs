@@ -1,0 +1,144 @@
+//! The records of volumes, networks and services, in both stores and in maintenance.
+
+use std::sync::Arc;
+
+use checkpoint::{
+    memory::MemoryStore,
+    sqlite::{
+        Journal,
+        maintenance::{
+            backup,
+            finding::Integrity,
+            inspect,
+            restore::{Replacement, Source},
+            verify,
+        },
+        reader::Reader,
+    },
+    store::{Commit, ResourceStore, ResourceWrite, Store, StoreError},
+};
+use reconciler_core::{
+    desired::{ResourceSpec, VolumeSpec},
+    id::Fence,
+    resource::{ResourceAction, ResourceFact, ResourceRecord},
+    time::Timestamp,
+};
+use rusqlite::Connection;
+
+use crate::support::builders::{RUN, first_commit, home, open, populate_journal, used};
+
+/// The record of a volume whose creation has begun.
+fn begun(name: &str) -> Arc<ResourceRecord> {
+    let spec = Arc::new(ResourceSpec::Volume(VolumeSpec::new("process".parse().unwrap())));
+    let mut record = ResourceRecord::new(format!("volume.{name}").parse().unwrap(), spec.clone());
+    record.apply(ResourceFact::Began(ResourceAction::Ensure, spec, Fence::new(1)), Timestamp::ZERO);
+    Arc::new(record)
+}
+
+fn names(records: &[ResourceRecord]) -> Vec<&str> {
+    records.iter().map(|record| record.id.name.as_str()).collect()
+}
+
+/// Leaves the records `a` and `c`. `wait` returns the result of the next commit.
+fn exercise<S: Store + ResourceStore>(store: &mut S, wait: impl Fn(&mut S) -> bool) {
+    let confirming = || Commit { used_plan: Some(used(9)), ..Commit::default() };
+    let writes = vec![ResourceWrite::Begin(begun("a")), ResourceWrite::Put(begun("b"))];
+    store.submit_with(confirming(), writes);
+    assert!(store.take_durable().is_empty(), "nothing is durable before its commit");
+    assert!(wait(store));
+    let durable: Vec<_> = store.take_durable().into_iter().map(|it| it.redeem()).collect();
+    assert_eq!(durable, [begun("a")]);
+
+    // The plan is used, so this commit is refused as a whole. The next one shares its batch.
+    let refused = vec![ResourceWrite::Begin(begun("x")), ResourceWrite::Remove(begun("a").id.clone())];
+    store.submit_with(confirming(), refused);
+    let writes = vec![ResourceWrite::Remove(begun("b").id.clone()), ResourceWrite::Put(begun("c"))];
+    store.submit_with(Commit::default(), writes);
+    assert_eq!((wait(store), wait(store)), (false, true));
+    assert!(store.take_durable().is_empty());
+}
+
+fn succeeds(journal: &mut Journal) -> bool {
+    journal.wait().unwrap().result.is_ok()
+}
+
+#[test]
+fn both_stores_write_resources_atomically_with_their_commit() {
+    let mut memory = MemoryStore::new();
+    exercise(&mut memory, |store| store.poll().unwrap().result.is_ok());
+    let expected = memory.restart().0.recovered_resources();
+    assert_eq!(names(&expected), ["a", "c"]);
+
+    let home = home();
+    let dir = home.path().join("run");
+    let (mut journal, _) = open(&dir);
+    exercise(&mut journal, succeeds);
+    assert_eq!(Reader::open(&dir).unwrap().recovered_with_resources().unwrap().1, expected);
+    drop(journal);
+    assert_eq!(open(&dir).0.recovered_resources(), expected);
+}
+
+#[test]
+fn fenced_driver_writes_no_resource_and_gets_no_intent() {
+    let home = home();
+    let dir = home.path().join("run");
+    let (mut journal, _) = open(&dir);
+    let db = Connection::open(dir.join("journal.db")).unwrap();
+    db.execute("UPDATE owner SET fence = fence + 1", []).unwrap();
+    journal.submit_with(first_commit(), vec![ResourceWrite::Begin(begun("a"))]);
+    assert!(matches!(journal.wait().unwrap().result, Err(StoreError::Fenced { .. })));
+    assert!(journal.take_durable().is_empty());
+    let rows: i64 = db.query_row("SELECT count(*) FROM resource", [], |row| row.get(0)).unwrap();
+    assert_eq!(rows, 0);
+}
+
+#[test]
+fn resources_are_backed_up_exported_verified_and_restored() {
+    let home = home();
+    let (dir, copy) = (home.path().join("run"), home.path().join("copy.db"));
+    exercise(&mut open(&dir).0, succeeds);
+    assert_eq!(backup::make(&dir, &copy, Timestamp::ZERO).unwrap().rows["resource"], 2);
+    let mut exported = Vec::new();
+    let keep = |row: serde_json::Value| {
+        exported.extend((row["table"] == "resource").then(|| row["record"]["id"].clone()));
+        true
+    };
+    inspect::export(&dir, keep).unwrap();
+    assert_eq!(exported, ["volume.a", "volume.c"]);
+
+    let db = Connection::open(dir.join("journal.db")).unwrap();
+    db.execute("UPDATE resource SET sum = sum + 1 WHERE id = 'volume.a'", []).unwrap();
+    drop(db);
+    let report = verify::journal(&dir).unwrap();
+    let found: Vec<_> = report.findings.iter().map(|it| (it.place, it.key.as_str())).collect();
+    assert_eq!((report.integrity, found), (Integrity::Degraded, vec![("resource", "volume.a")]));
+    assert_eq!(names(&open(&dir).0.recovered_resources()), ["c"]);
+
+    let (source, seen, now) = (Source::Backup(copy), Fence::new(0), Timestamp::ZERO);
+    let restore = Replacement { dir: &dir, source, run: Some(RUN), seen, now };
+    restore.confirm(restore.preview().unwrap().hash, &mut |_step| {}).unwrap();
+    assert_eq!(names(&open(&dir).0.recovered_resources()), ["a", "c"]);
+}
+
+#[test]
+fn journal_of_schema_8_is_read_as_it_is_and_migrated_by_a_driver() {
+    let home = home();
+    let dir = home.path().join("run");
+    let before = populate_journal(&dir);
+    let sql = "DROP TABLE resource; DELETE FROM migration WHERE version = 9; PRAGMA user_version = 8";
+    Connection::open(dir.join("journal.db")).unwrap().execute_batch(sql).unwrap();
+    let schema = || {
+        let report = verify::journal(&dir).unwrap();
+        assert_eq!(report.integrity, Integrity::Healthy, "{report:?}");
+        report.manifest.unwrap().schema
+    };
+
+    let (recovered, resources) = Reader::open(&dir).unwrap().recovered_with_resources().unwrap();
+    assert_eq!((recovered.records, resources), (before.records, Vec::new()));
+    inspect::export(&dir, |_row| true).unwrap();
+    let manifest = backup::make(&dir, &home.path().join("copy.db"), Timestamp::ZERO).unwrap();
+    assert_eq!((manifest.schema, schema()), (8, 8));
+
+    exercise(&mut open(&dir).0, succeeds);
+    assert_eq!(schema(), 9);
+}

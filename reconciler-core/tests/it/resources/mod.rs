@@ -1,0 +1,6 @@
+//! The rules for volumes, networks and services, alone and together with nodes.
+
+mod builders;
+mod nodes;
+mod properties;
+mod rules;
