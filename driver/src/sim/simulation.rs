@@ -8,7 +8,7 @@ use std::{
 
 use checkpoint::memory::MemoryStore;
 use reconciler_core::{
-    effect::ExitStatus, observed::ClusterState, reconcile::standing, time::Timestamp,
+    effect::ExitStatus, observed::ClusterState, reconcile::{WaitsFor, resource_outlook, standing}, time::Timestamp,
 };
 use tokio::{
     sync::{mpsc::UnboundedSender, watch},
@@ -23,7 +23,7 @@ use super::{
         fleet::START_TIME_MS,
         model::{CrashPoint, Input, Scenario},
     },
-    world::resources::{Resource, Resources},
+    world::{attachments::Attachments, resources::{Resource, Resources}},
 };
 use crate::{runtime::event_loop::EventLoop, view::RunState};
 
@@ -53,6 +53,8 @@ pub(crate) struct RunStatus {
     pub(crate) gated: u32,
     /// The lease IDs of the reported orphans.
     pub(crate) orphans: Vec<String>,
+    /// The volumes and networks that make no progress by themselves, each with its reason.
+    pub(crate) blocked: Vec<String>,
     /// The reason given for each slot that is not steady.
     pub(crate) reasons: Vec<String>,
 }
@@ -71,7 +73,10 @@ impl RunStatus {
         let off = shape.groups().filter(|g| g.power.off_count(g.count) > 0);
         let orphans = cluster.groups().flat_map(|(_, group)| group.orphans());
         let plan = reconciler_core::reconcile::reconcile(cluster, shape, wall);
+        let resources = resource_outlook(cluster, shape, wall).into_iter();
+        let blocked = resources.filter(|one| one.waits_for != WaitsFor::Itself);
         Self {
+            blocked: blocked.map(|one| format!("{}: {}", one.id, one.why)).collect(),
             converged: state == RunState::Converged,
             quiescent,
             idle: driver.controller().next_due().is_none() && cluster.missing().is_empty(),
@@ -93,6 +98,7 @@ impl RunStatus {
     pub(crate) fn explained(&self) -> bool {
         !(self.held.is_empty() && self.paused.is_empty() && self.orphans.is_empty())
             || self.gated > 0
+            || !self.blocked.is_empty()
     }
 }
 
@@ -115,6 +121,7 @@ pub(crate) struct Simulation {
     /// The offset of the wall clock from simulated time, in milliseconds.
     pub(crate) skew: i64,
     pub(crate) resources: Resources,
+    pub(crate) attachments: Attachments,
     /// The durable content of the journal.
     pub(crate) disk: MemoryStore,
     /// When the current driver took over, in simulated milliseconds.
@@ -161,6 +168,7 @@ impl SharedSim {
             begun: Instant::now(),
             skew: 0,
             resources: Resources::default(),
+            attachments: Attachments::default(),
             disk: MemoryStore::new(),
             taken_at: 0,
             processes: Vec::new(),

@@ -4,11 +4,12 @@
 
 use std::time::Duration;
 
-use reconciler_core::desired::GroupKind;
+use checkpoint::store::ResourceStore as _;
+use reconciler_core::{desired::GroupKind, id::ResourceKind};
 use tokio::time::Instant;
 
 use crate::sim::{
-    scenario::{event::Broken, model::Input},
+    scenario::{event::Broken, fleet::{ATTACHED_GROUP, VOLUMES_SUBJECT}, model::Input},
     simulation::Simulation,
     supervisor::Supervisor,
 };
@@ -19,9 +20,33 @@ const UNAIDED: Duration = Duration::from_mins(30);
 const ROUNDS: u32 = 64;
 const ROUND: Duration = Duration::from_mins(1);
 
-/// Runs the liveness phase.
+/// Runs the liveness phase. A run with resources is then taken down, and must leave none behind.
 pub(crate) async fn play(supervisor: &mut Supervisor) {
     supervisor.shared.with(heal);
+    settle(supervisor).await;
+    if supervisor.shared.with(take_down) {
+        settle(supervisor).await;
+        supervisor.shared.with(|sim| {
+            let left = &sim.attachments.existing;
+            if sim.broken.is_none() && !left.is_empty() {
+                fail(sim, format!("{left:?} are left after deleting everything"));
+            }
+        });
+    }
+}
+
+/// Requests `down --volumes`, and returns true, if any volume or network exists.
+fn take_down(sim: &mut Simulation) -> bool {
+    if sim.broken.is_some() || sim.attachments.existing.is_empty() {
+        return false;
+    }
+    sim.over = false;
+    sim.request(Input::Stop(VOLUMES_SUBJECT.to_owned()));
+    sim.record_activity();
+    true
+}
+
+async fn settle(supervisor: &mut Supervisor) {
     let alone = Instant::now() + UNAIDED;
     while Instant::now() < alone {
         if run_round(supervisor).await {
@@ -94,7 +119,8 @@ fn stuck(sim: &mut Simulation) -> bool {
     stuck
 }
 
-/// Acts as an operator: releases holds, resumes updates, starts stopped groups and removes orphans.
+/// Acts as an operator: releases holds, resumes updates, starts stopped groups, removes orphans,
+/// restores lost volumes and applies a file that declares them again.
 fn help(sim: &mut Simulation) {
     let Some(status) = sim.status.clone() else { return };
     for subject in status.held {
@@ -105,6 +131,11 @@ fn help(sim: &mut Simulation) {
     }
     for group in status.off {
         sim.request(Input::Start(group));
+    }
+    if !status.blocked.is_empty() && sim.disk.shape().is_some_and(|row| !row.shape.origin().down) {
+        let (records, known) = (sim.disk.recovered_resources(), &mut sim.attachments);
+        known.existing.extend(known.vanished.extract_if(.., |id| id.kind == ResourceKind::Volume && records.iter().any(|it| it.id == *id)));
+        sim.request(Input::Revise(ATTACHED_GROUP.to_owned(), 0));
     }
     for id in status.orphans {
         if sim.resources.leases.remove(&id).is_some() {

@@ -1,5 +1,6 @@
 //! The invariants that every simulation checks.
 
+pub(crate) mod attachments;
 pub(crate) mod commits;
 pub(crate) mod effects;
 pub(crate) mod history;

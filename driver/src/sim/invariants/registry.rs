@@ -5,7 +5,7 @@
 
 use std::fmt;
 
-use super::{commits, effects, quiescence};
+use super::{attachments, commits, effects, quiescence};
 use crate::sim::{
     scenario::event::{Broken, Event},
     simulation::Simulation,
@@ -43,7 +43,7 @@ const fn invariant(
     Invariant { name, cites, says, check }
 }
 
-/// All invariants.
+/// The invariants of nodes.
 pub const INVARIANTS: [Invariant; 25] = [
     invariant(
         "intent-first",
@@ -172,6 +172,16 @@ pub const INVARIANTS: [Invariant; 25] = [
     ),
 ];
 
+/// The invariants of volumes and networks. The length of [`INVARIANTS`] is part of its released type.
+const OF_RESOURCES: [Invariant; 6] = [
+    invariant("resource-intent-first", "durability", "a resource's intent is journaled under the current fence before its effect", attachments::intent_first),
+    invariant("resource-one-call", "ordering", "calls for one resource never overlap", attachments::one_call),
+    invariant("created-first", "ordering", "a resource is ready before a node that uses it is created or started", attachments::created_first),
+    invariant("removed-last", "ordering", "a resource is removed only after its last node", attachments::removed_last),
+    invariant("data-kept", "ownership", "a volume is removed or made anew only after a confirmed deletion", attachments::data_kept),
+    invariant("resources-accounted", "ownership", "the records match what exists, and only volumes outlast `down`", attachments::all_accounted),
+];
+
 /// Checks every invariant against an event, and records the first violation.
 pub(crate) fn check(sim: &mut Simulation, event: &Event<'_>) {
     if sim.broken.is_some() {
@@ -179,7 +189,7 @@ pub(crate) fn check(sim: &mut Simulation, event: &Event<'_>) {
     }
     let broken =
         |invariant: &Invariant| Some((invariant.name, (invariant.check)(sim, event).err()?));
-    if let Some((invariant, why)) = INVARIANTS.iter().find_map(broken) {
+    if let Some((invariant, why)) = INVARIANTS.iter().chain(&OF_RESOURCES).find_map(broken) {
         let at = sim.now();
         sim.log(&format!("BROKEN {invariant}: {why}"));
         sim.broken = Some(Broken { law: invariant, why, at });

@@ -3,9 +3,11 @@
 use std::{collections::BTreeMap, fmt};
 
 use checkpoint::store::Commit;
+use executor::plugin::ResourceCall;
 use reconciler_core::{
     id::{Fence, LogicalNodeId, OperationId, PassNumber, StepId},
     observed::{NodeRecord, Shared},
+    resource::ResourceRecord,
 };
 
 use crate::{runtime::event_loop::EventLoop, sim::invariants::history::Call};
@@ -19,6 +21,8 @@ pub(crate) enum Event<'a> {
         /// True if it created a resource.
         new: bool,
     },
+    /// An effect or an inspection reached the handler of a volume or network.
+    ResourceCalled { process: usize, call: &'a ResourceCall, is_effect: bool },
     /// A commit became durable.
     Written(&'a Written<'a>),
     /// A driver took over the run and has not acted yet.
@@ -39,6 +43,8 @@ pub(crate) struct Written<'a> {
     pub(crate) before: &'a BTreeMap<LogicalNodeId, Option<Shared<NodeRecord>>>,
     /// All previous records. Empty unless the commit has intents.
     pub(crate) all: &'a [Shared<NodeRecord>],
+    /// The previous records of volumes and networks.
+    pub(crate) resources: &'a [ResourceRecord],
     /// The previous highest pass, operation and step numbers.
     pub(crate) numbers: (PassNumber, OperationId, StepId),
 }

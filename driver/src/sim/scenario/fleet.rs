@@ -5,9 +5,9 @@ use std::sync::Arc;
 use reconciler_core::{
     desired::{
         Amount, BootSpec, ClusterShape, DesiredNodeShape, JoinMode, NodeSpec, Policy, Probe,
-        ProbeCheck, Probes, RestartPolicy, RunNodeGroupSpec, ShapeError, UpdatePolicy,
+        ProbeCheck, Probes, RestartPolicy, RunNodeGroupSpec, ShapeError, UpdatePolicy, NetworkAttachment, NetworkSpec, Reclaim, ResourceSpec, VolumeAccess, VolumeMount, VolumeSpec,
     },
-    id::{Generation, RunName, Uuid},
+    id::{Generation, ResourceName, RunName, Uuid},
     time::Millis,
 };
 
@@ -24,6 +24,13 @@ pub(crate) const PARALLELISM: u32 = 4;
 
 /// The names of the simulated providers.
 pub(crate) const PROVIDER_NAMES: [&str; 2] = ["strict", "lax"];
+
+/// A group with this name uses a volume and a network, which depend on its revision.
+pub(crate) const ATTACHED_GROUP: &str = "app";
+/// Stopping this subject takes the run down.
+pub(crate) const RUN_SUBJECT: &str = "the run";
+/// Stopping this subject takes the run down and deletes its volumes.
+pub(crate) const VOLUMES_SUBJECT: &str = "the run and its volumes";
 
 pub(crate) fn run_name() -> RunName {
     "sim".parse().expect("a valid run name")
@@ -61,13 +68,42 @@ fn probes() -> Probes {
 /// Returns the node spec of a group at a revision.
 pub(crate) fn spec(group: &Group, revision: u32) -> NodeSpec {
     let command = vec!["serve".to_owned(), format!("--revision={revision}")];
-    NodeSpec {
+    let spec = NodeSpec {
         role: "worker".to_owned(),
         provider: group.provider.parse().unwrap_or_else(|_| "strict".parse().expect("a name")),
         shape: DesiredNodeShape::default(),
         boot: BootSpec { command, ..BootSpec::default() },
         join: JoinMode::None,
+    };
+    if group.name != ATTACHED_GROUP {
+        return spec;
     }
+    let name = |name: &str| name.parse::<ResourceName>().expect("a valid resource name");
+    let network = name(if revision.is_multiple_of(2) { "even" } else { "odd" });
+    let volume = (revision != 3).then(|| VolumeMount::new(name("data"), None));
+    spec.with_network_attachments(&[NetworkAttachment::new(network)]).with_volume_mounts(volume.as_slice())
+}
+
+/// Builds a shape that declares exactly the resources that its groups use. The volume is reclaimed
+/// if it was last declared with the network `even`.
+fn declaring(generation: Generation, groups: Vec<RunNodeGroupSpec>) -> Result<ClusterShape, ShapeError> {
+    let specs: Vec<_> = groups.iter().map(|group| Arc::clone(&group.spec)).collect();
+    let mut shape = ClusterShape::new(run_name(), RUN, generation, groups)?;
+    for spec in specs {
+        let mut volume = VolumeSpec::new(spec.provider.clone());
+        volume.access = VolumeAccess::Shared;
+        for network in spec.network_attachments() {
+            if network.name.as_str() == "even" {
+                volume.reclaim = Reclaim::Delete;
+            }
+            let declared = ResourceSpec::Network(NetworkSpec::new(spec.provider.clone()));
+            shape = shape.with_resource(network.name, declared);
+        }
+        for mount in spec.volume_mounts() {
+            shape = shape.with_resource(mount.name, ResourceSpec::Volume(volume.clone()));
+        }
+    }
+    Ok(shape)
 }
 
 pub(crate) fn shape(groups: &[Group]) -> Result<ClusterShape, ShapeError> {
@@ -75,7 +111,7 @@ pub(crate) fn shape(groups: &[Group]) -> Result<ClusterShape, ShapeError> {
         let name = group.name.parse().ok()?;
         Some(RunNodeGroupSpec::new(name, group.count, spec(group, 0), policy(group)))
     });
-    ClusterShape::new(run_name(), RUN, Generation::new(1), specs)
+    declaring(Generation::new(1), specs.collect())
 }
 
 /// Returns `shape` with one group replaced by the result of `change`.
@@ -87,6 +123,5 @@ pub(crate) fn changed(
     let specs = shape.groups().map(|spec| {
         if spec.group.as_str() == group { change(spec) } else { RunNodeGroupSpec::clone(spec) }
     });
-    let specs: Vec<_> = specs.collect();
-    ClusterShape::new(shape.run.clone(), shape.uuid, shape.generation, specs)
+    declaring(shape.generation, specs.collect())
 }

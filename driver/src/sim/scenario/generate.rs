@@ -7,13 +7,16 @@ use reconciler_core::{
 };
 
 use super::{
-    fleet::PROVIDER_NAMES,
+    fleet::{ATTACHED_GROUP, PROVIDER_NAMES, RUN_SUBJECT, VOLUMES_SUBJECT},
     model::{CrashPoint, EffectFault, Group, Input, ListingFault, Scenario, Timed},
     rng::Rng,
 };
 
 /// The period in which inputs are scheduled, in milliseconds. The liveness phase follows.
 pub(crate) const LENGTH_MS: u64 = 300_000;
+
+/// Odd seeds from this one on have a volume and networks. The seeded bugs are found with lower ones.
+const FIRST_WITH_RESOURCES: u64 = 128;
 
 /// The kinds of input. Each scenario omits some, so that the others interact more often.
 #[derive(Clone, Copy)]
@@ -56,7 +59,8 @@ const KINDS: [Kind; 15] = [
 /// Generates the scenario for a seed.
 pub fn generate(seed: u64) -> Scenario {
     let mut rng = Rng::new(seed, "story");
-    let groups = fleet(&mut rng);
+    let has_resources = seed >= FIRST_WITH_RESOURCES && !seed.is_multiple_of(2);
+    let groups = fleet(if has_resources { ATTACHED_GROUP } else { "db" }, &mut rng);
     let mut kinds: Vec<Kind> = KINDS.into_iter().filter(|_| !rng.one_in(2)).collect();
     kinds.extend([Kind::Effects, Kind::Counts, Kind::Nodes, Kind::Crashes]);
     let n = rng.between(6, 36);
@@ -76,13 +80,16 @@ pub fn generate(seed: u64) -> Scenario {
         })
         .collect();
     let groups = add_probes(groups, &mut inputs, seed);
+    if has_resources {
+        inputs.extend(resource_inputs(seed));
+    }
     inputs.sort_by_key(|timed| timed.at);
     Scenario { seed, bug: None, groups, inputs }
 }
 
-fn fleet(rng: &mut Rng) -> Vec<Group> {
+fn fleet(first: &str, rng: &mut Rng) -> Vec<Group> {
     let n = rng.between(1, 3);
-    let names = ["db", "web", "zip"];
+    let names = [first, "web", "zip"];
     let mut groups: Vec<Group> = Vec::new();
     for name in names.into_iter().take(usize::try_from(n).unwrap_or(1)) {
         let kind = if rng.one_in(6) { GroupKind::Job } else { GroupKind::Service };
@@ -124,6 +131,25 @@ fn add_probes(groups: Vec<Group>, inputs: &mut Vec<Timed>, seed: u64) -> Vec<Gro
         }
     }
     groups
+}
+
+/// Inputs that change, remove and lose volumes and networks. They have their own random stream too.
+fn resource_inputs(seed: u64) -> Vec<Timed> {
+    let mut rng = Rng::new(seed, "resources");
+    let (group, mut at) = (|| ATTACHED_GROUP.to_owned(), 0);
+    let count = rng.between(2, 8);
+    let timed = |_| {
+        at = if rng.one_in(2) { at + rng.below(3_000) } else { rng.below(LENGTH_MS) };
+        let input = match rng.below(7) {
+            0 => Input::Vanish((*rng.pick(&["network.even", "network.odd", "volume.data"])).into()),
+            1 => Input::Stop((*rng.pick(&[RUN_SUBJECT, VOLUMES_SUBJECT])).into()),
+            2 => Input::Scale(group(), 2),
+            3 => Input::Rollback(group()),
+            _ => Input::Revise(group(), small(rng.below(4))),
+        };
+        Timed { at, input }
+    };
+    (0..count).map(timed).collect()
 }
 
 fn small(n: u64) -> u32 {

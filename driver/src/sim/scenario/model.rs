@@ -31,7 +31,7 @@ pub struct Scenario {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct Group {
-    /// The group's name.
+    /// The group's name. A group named `app` uses a volume and a network.
     pub name: String,
     /// The number of nodes.
     pub count: u32,
@@ -72,7 +72,7 @@ pub enum Input {
     BadFile,
     /// An operator restarts a group or slot.
     Restart(String),
-    /// An operator stops a group or slot.
+    /// An operator stops a group or slot, or takes down `the run` or `the run and its volumes`.
     Stop(String),
     /// An operator starts a group or slot.
     Start(String),
@@ -96,7 +96,7 @@ pub enum Input {
     Ill(String, u64),
     /// The workloads of a slot cannot be probed for this many milliseconds.
     Mute(String, u64),
-    /// The resources of a slot disappear from their provider.
+    /// The leases of a slot disappear from their provider, or a resource such as `volume.data` does.
     Vanish(String),
     /// A resource appears that carries the run's labels but that no driver created.
     Foreign(String, u32),

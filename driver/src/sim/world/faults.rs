@@ -28,6 +28,7 @@ pub(crate) fn inject(sim: &mut Simulation, input: &Input) {
             sim.resources.probe_faults.insert(slot.clone(), fault);
         }
         Input::Vanish(slot) => {
+            sim.attachments.vanish(slot);
             for id in sim.resources.of_slot(slot) {
                 if let Some(resource) = sim.resources.leases.remove(&id) {
                     sim.history.causes.insert(resource.attempt);

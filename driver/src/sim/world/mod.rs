@@ -1,5 +1,6 @@
 //! Simulated providers, disk and operators.
 
+pub(crate) mod attachments;
 pub(crate) mod effect;
 pub(crate) mod faults;
 mod observation;

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use reconciler_core::id::PlanHash;
+use reconciler_core::{id::PlanHash, plan::DeleteVolumes};
 use tokio::sync::{mpsc::UnboundedSender, oneshot};
 
 use crate::{
@@ -18,7 +18,7 @@ use crate::{
         },
         simulation::SharedSim,
     },
-    view::{AcceptedView, Edit, Refusal, RefusalKind, ReleaseView},
+    view::{AcceptedView, Change, Edit, Refusal, RefusalKind, ReleaseView},
 };
 
 /// The maximum number of tries for a request whose plan is stale.
@@ -125,7 +125,10 @@ impl Operator {
             self.done("not applicable");
             return None;
         };
-        let change = edit.into();
+        let mut change = Change::from(edit);
+        if matches!(input, Input::Stop(subject) if subject == fleet::VOLUMES_SUBJECT) {
+            change = change.deleting(DeleteVolumes::All);
+        }
         let planner = driver.controller().prepare_plan(&change, driver.now());
         match planner.and_then(|planner| planner.plan()) {
             Err(refusal) => {
@@ -169,10 +172,14 @@ fn edit(input: &Input, state: &Controller) -> Option<Edit> {
                 probed: false,
             };
             let spec = std::sync::Arc::new(fleet::spec(&group, *revision));
-            let shape = state.shape().with_specs([(name.parse().ok()?, spec)]);
+            let mut shape = state.shape().with_specs([(name.parse().ok()?, spec)]);
+            if name == fleet::ATTACHED_GROUP {
+                shape = fleet::changed(&shape, name, Clone::clone).ok()?;
+            }
             Edit::File { shape: Box::new(shape), digest: format!("{name} at {revision}") }
         }
         Input::Restart(subject) => Edit::Restart { subjects: subjects(subject) },
+        Input::Stop(subject) if subject.starts_with(fleet::RUN_SUBJECT) => Edit::Down,
         Input::Stop(subject) => Edit::Stop { subjects: subjects(subject) },
         Input::Start(subject) => Edit::Start { subjects: subjects(subject) },
         Input::Pause(group) => Edit::Pause { groups: groups(group)? },

@@ -7,7 +7,7 @@
 use std::{sync::Arc, time::Duration};
 
 use executor::plugin::{
-    BoxFuture, Capabilities, EffectContext, Exit, Fencing, Leased, ProbeCall, Provider,
+    BoxFuture, Capabilities, EffectContext, Exit, Fencing, Leased, ProbeCall, Provider, ResourceHandler,
     SessionObservation, SessionSink, StartRequest,
 };
 use reconciler_core::{
@@ -15,12 +15,13 @@ use reconciler_core::{
         CommandKind, EffectFailure, ExitStatus, FailureClass, Inspection, LeaseRevision, Listing,
         NodeRequest,
     },
-    id::{AttemptId, LogicalNodeId, Uuid},
+    id::{AttemptId, LogicalNodeId, ResourceKind, Uuid},
     observed::{Endpoint, LeaseFacts, LeaseId, ProbeAnswer, ProviderMetadata, SessionStage},
     redact::Redacted,
 };
 
 use super::{
+    attachments::SimHandler,
     effect::ApplyContext,
     observation::{inspect_attempt, listing},
     probe_faults::answer,
@@ -42,6 +43,7 @@ pub(crate) struct SimProvider {
     process: usize,
     name: &'static str,
     capabilities: Capabilities,
+    handler: SimHandler,
 }
 
 impl SimProvider {
@@ -62,7 +64,8 @@ impl SimProvider {
             secrets: false,
             mounts: Vec::new(),
         };
-        Self { shared, process, name, capabilities }
+        let handler = SimHandler { shared: shared.clone(), process };
+        Self { shared, process, name, capabilities, handler }
     }
 
     /// Runs one effect, from request to response.
@@ -152,6 +155,10 @@ fn create(
 impl Provider for SimProvider {
     fn capabilities(&self) -> &Capabilities {
         &self.capabilities
+    }
+
+    fn resource_handler(&self, _kind: ResourceKind) -> Option<&dyn ResourceHandler> {
+        Some(&self.handler)
     }
 
     fn create_lease<'a>(

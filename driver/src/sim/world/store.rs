@@ -9,12 +9,14 @@ use std::{
 
 use checkpoint::{
     model::{record::RecordWrite, recovered::Recovered},
-    store::{Commit, Committed, Store, StoreError, Ticket},
+    store::{Commit, Committed, ResourceStore, ResourceWrite, Store, StoreError, Ticket},
 };
 use reconciler_core::{
+    durable::Durable,
     effect::Intent,
     id::{Fence, LogicalNodeId, PlanHash},
     observed::{NodeRecord, Shared},
+    resource::ResourceRecord,
 };
 use tokio::time::Instant;
 
@@ -43,13 +45,15 @@ pub(crate) struct SimStore {
     process: usize,
     fence: Fence,
     last: Ticket,
-    queue: Vec<(Ticket, Commit)>,
+    queue: Vec<Job>,
     answers: Answers,
+    durable: Arc<Mutex<Vec<Durable<Arc<ResourceRecord>>>>>,
     /// When the writer finishes the batches submitted so far.
     free_at: Instant,
     wake: Arc<Mutex<StoreWake>>,
 }
 
+type Job = (Ticket, Commit, Vec<ResourceWrite>);
 type Answers = Arc<Mutex<VecDeque<Committed>>>;
 
 impl SimStore {
@@ -70,6 +74,7 @@ impl SimStore {
             last: Ticket(0),
             queue: Vec::new(),
             answers: Arc::default(),
+            durable: Arc::default(),
             free_at: Instant::now(),
             wake: Arc::new(Mutex::new(wake)),
         };
@@ -109,8 +114,18 @@ fn through_bytes(recovered: Recovered) -> Recovered {
     Recovered { records, ..recovered }
 }
 
-impl Store for SimStore {
-    fn submit(&mut self, commit: Commit) -> Ticket {
+impl ResourceStore for SimStore {
+    fn recovered_resources(&self) -> Vec<ResourceRecord> {
+        let records = self.shared.with(|sim| sim.disk.recovered_resources());
+        let text = serde_json::to_string(&records).expect("a record is written as JSON");
+        serde_json::from_str(&text).expect("a written record can be read back")
+    }
+
+    fn take_durable(&mut self) -> Vec<Durable<Arc<ResourceRecord>>> {
+        std::mem::take(&mut locked(&self.durable))
+    }
+
+    fn submit_with(&mut self, commit: Commit, writes: Vec<ResourceWrite>) -> Ticket {
         self.last = Ticket(self.last.0 + 1);
         let lost = self.shared.with(|sim| {
             sim.is_dead(self.process)
@@ -125,8 +140,18 @@ impl Store for SimStore {
         {
             locked(&self.answers).push_back(answer);
         }
-        self.queue.push((self.last, commit));
+        self.queue.push((self.last, commit, writes));
         self.last
+    }
+}
+
+impl Store for SimStore {
+    fn submit(&mut self, commit: Commit) -> Ticket {
+        self.submit_with(commit, Vec::new())
+    }
+
+    fn resources(&mut self) -> Option<&mut dyn ResourceStore> {
+        Some(self)
     }
 
     #[expect(clippy::disallowed_methods, reason = "the simulated writer is a task")]
@@ -138,10 +163,13 @@ impl Store for SimStore {
         self.free_at = self.free_at.max(Instant::now()) + self.delay();
         let (shared, process, fence) = (self.shared.clone(), self.process, self.fence);
         let (answers, wake, at) = (Arc::clone(&self.answers), Arc::clone(&self.wake), self.free_at);
+        let durable = Arc::clone(&self.durable);
         tokio::spawn(async move {
             tokio::time::sleep_until(at).await;
             let done = shared.with(|sim| write(sim, (process, fence), batch));
+            let intents = shared.with(|sim| std::mem::take(&mut sim.attachments.durable));
             if let Some(done) = done {
+                locked(&durable).extend(intents);
                 locked(&answers).extend(done);
                 locked(&wake)();
             }
@@ -162,7 +190,7 @@ impl Store for SimStore {
 fn write(
     sim: &mut Simulation,
     (process, fence): (usize, Fence),
-    batch: Vec<(Ticket, Commit)>,
+    batch: Vec<Job>,
 ) -> Option<Vec<Committed>> {
     if sim.is_dead(process) {
         sim.log(&format!("lost: {} commits of driver {process}", batch.len()));
@@ -170,7 +198,8 @@ fn write(
     }
     let full = std::mem::take(&mut sim.full);
     let mut done = Vec::new();
-    for (ticket, commit) in batch {
+    for (ticket, commit, writes) in batch {
+        sim.attachments.writes = writes;
         let acked = acks_early(sim.bug, &commit);
         let result = if full {
             Err(StoreError::WriterGone)
@@ -187,7 +216,7 @@ fn write(
     (!sim.dies_at(CrashPoint::AfterCommit, process)).then_some(done)
 }
 
-type CommitResult = Result<Vec<reconciler_core::durable::Durable<Intent>>, StoreError>;
+type CommitResult = Result<Vec<Durable<Intent>>, StoreError>;
 
 fn commit_fenced(
     sim: &mut Simulation,
@@ -241,19 +270,22 @@ fn commit_atomic(
     let all =
         if commit.intents.is_empty() { Vec::new() } else { sim.disk.records().cloned().collect() };
     let kept = commit.clone();
-    sim.disk.submit(commit);
+    let resources = &sim.disk.recovered_resources();
+    sim.disk.submit_with(commit, std::mem::take(&mut sim.attachments.writes));
     let result = sim.disk.poll().map_or(Err(StoreError::WriterGone), |done| done.result);
     if result.is_ok() {
         let numbers = sim.history.newest;
-        let written = Written { process, mine, commit: &kept, before: &before, all: &all, numbers };
+        let written = Written { process, mine, commit: &kept, before: &before, all: &all, resources, numbers };
         sim.log(&written.to_string());
         registry::check(sim, &Event::Written(&written));
         let shape = sim.disk.shape().map(|row| Arc::clone(&row.shape));
         sim.history.wrote(&kept, shape.as_deref());
         disown(sim, &before);
-        if !kept.intents.is_empty() {
+        let intents = sim.disk.take_durable();
+        if !kept.intents.is_empty() || !intents.is_empty() {
             sim.start_takeover(process);
         }
+        sim.attachments.durable.extend(intents);
     }
     result
 }
