@@ -8,7 +8,10 @@ use std::{
 
 use checkpoint::memory::MemoryStore;
 use reconciler_core::{
-    effect::ExitStatus, observed::ClusterState, reconcile::{WaitsFor, resource_outlook, standing}, time::Timestamp,
+    effect::ExitStatus,
+    observed::ClusterState,
+    reconcile::{WaitsFor, resource_outlook, standing},
+    time::Timestamp,
 };
 use tokio::{
     sync::{mpsc::UnboundedSender, watch},
@@ -23,7 +26,10 @@ use super::{
         fleet::START_TIME_MS,
         model::{CrashPoint, Input, Scenario},
     },
-    world::{attachments::Attachments, resources::{Resource, Resources}},
+    world::{
+        attachments::Attachments,
+        resources::{Resource, Resources},
+    },
 };
 use crate::{runtime::event_loop::EventLoop, view::RunState};
 

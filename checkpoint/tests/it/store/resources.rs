@@ -50,7 +50,8 @@ fn exercise<S: Store + ResourceStore>(store: &mut S, wait: impl Fn(&mut S) -> bo
     assert_eq!(durable, [begun("a")]);
 
     // The plan is used, so this commit is refused as a whole. The next one shares its batch.
-    let refused = vec![ResourceWrite::Begin(begun("x")), ResourceWrite::Remove(begun("a").id.clone())];
+    let refused =
+        vec![ResourceWrite::Begin(begun("x")), ResourceWrite::Remove(begun("a").id.clone())];
     store.submit_with(confirming(), refused);
     let writes = vec![ResourceWrite::Remove(begun("b").id.clone()), ResourceWrite::Put(begun("c"))];
     store.submit_with(Commit::default(), writes);
@@ -125,7 +126,8 @@ fn journal_of_schema_8_is_read_as_it_is_and_migrated_by_a_driver() {
     let home = home();
     let dir = home.path().join("run");
     let before = populate_journal(&dir);
-    let sql = "DROP TABLE resource; DELETE FROM migration WHERE version = 9; PRAGMA user_version = 8";
+    let sql =
+        "DROP TABLE resource; DELETE FROM migration WHERE version = 9; PRAGMA user_version = 8";
     Connection::open(dir.join("journal.db")).unwrap().execute_batch(sql).unwrap();
     let schema = || {
         let report = verify::journal(&dir).unwrap();

@@ -9,7 +9,11 @@ use reconciler_core::{desired::GroupKind, id::ResourceKind};
 use tokio::time::Instant;
 
 use crate::sim::{
-    scenario::{event::Broken, fleet::{ATTACHED_GROUP, VOLUMES_SUBJECT}, model::Input},
+    scenario::{
+        event::Broken,
+        fleet::{ATTACHED_GROUP, VOLUMES_SUBJECT},
+        model::Input,
+    },
     simulation::Simulation,
     supervisor::Supervisor,
 };
@@ -134,7 +138,9 @@ fn help(sim: &mut Simulation) {
     }
     if !status.blocked.is_empty() && sim.disk.shape().is_some_and(|row| !row.shape.origin().down) {
         let (records, known) = (sim.disk.recovered_resources(), &mut sim.attachments);
-        known.existing.extend(known.vanished.extract_if(.., |id| id.kind == ResourceKind::Volume && records.iter().any(|it| it.id == *id)));
+        known.existing.extend(known.vanished.extract_if(.., |id| {
+            id.kind == ResourceKind::Volume && records.iter().any(|it| it.id == *id)
+        }));
         sim.request(Input::Revise(ATTACHED_GROUP.to_owned(), 0));
     }
     for id in status.orphans {

@@ -174,12 +174,42 @@ pub const INVARIANTS: [Invariant; 25] = [
 
 /// The invariants of volumes and networks. The length of [`INVARIANTS`] is part of its released type.
 const OF_RESOURCES: [Invariant; 6] = [
-    invariant("resource-intent-first", "durability", "a resource's intent is journaled under the current fence before its effect", attachments::intent_first),
-    invariant("resource-one-call", "ordering", "calls for one resource never overlap", attachments::one_call),
-    invariant("created-first", "ordering", "a resource is ready before a node that uses it is created or started", attachments::created_first),
-    invariant("removed-last", "ordering", "a resource is removed only after its last node", attachments::removed_last),
-    invariant("data-kept", "ownership", "a volume is removed or made anew only after a confirmed deletion", attachments::data_kept),
-    invariant("resources-accounted", "ownership", "the records match what exists, and only volumes outlast `down`", attachments::all_accounted),
+    invariant(
+        "resource-intent-first",
+        "durability",
+        "a resource's intent is journaled under the current fence before its effect",
+        attachments::intent_first,
+    ),
+    invariant(
+        "resource-one-call",
+        "ordering",
+        "calls for one resource never overlap",
+        attachments::one_call,
+    ),
+    invariant(
+        "created-first",
+        "ordering",
+        "a resource is ready before a node that uses it is created or started",
+        attachments::created_first,
+    ),
+    invariant(
+        "removed-last",
+        "ordering",
+        "a resource is removed only after its last node",
+        attachments::removed_last,
+    ),
+    invariant(
+        "data-kept",
+        "ownership",
+        "a volume is removed or made anew only after a confirmed deletion",
+        attachments::data_kept,
+    ),
+    invariant(
+        "resources-accounted",
+        "ownership",
+        "the records match what exists, and only volumes outlast `down`",
+        attachments::all_accounted,
+    ),
 ];
 
 /// Checks every invariant against an event, and records the first violation.

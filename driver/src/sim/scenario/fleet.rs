@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use reconciler_core::{
     desired::{
-        Amount, BootSpec, ClusterShape, DesiredNodeShape, JoinMode, NodeSpec, Policy, Probe,
-        ProbeCheck, Probes, RestartPolicy, RunNodeGroupSpec, ShapeError, UpdatePolicy, NetworkAttachment, NetworkSpec, Reclaim, ResourceSpec, VolumeAccess, VolumeMount, VolumeSpec,
+        Amount, BootSpec, ClusterShape, DesiredNodeShape, JoinMode, NetworkAttachment, NetworkSpec,
+        NodeSpec, Policy, Probe, ProbeCheck, Probes, Reclaim, ResourceSpec, RestartPolicy,
+        RunNodeGroupSpec, ShapeError, UpdatePolicy, VolumeAccess, VolumeMount, VolumeSpec,
     },
     id::{Generation, ResourceName, RunName, Uuid},
     time::Millis,
@@ -81,12 +82,16 @@ pub(crate) fn spec(group: &Group, revision: u32) -> NodeSpec {
     let name = |name: &str| name.parse::<ResourceName>().expect("a valid resource name");
     let network = name(if revision.is_multiple_of(2) { "even" } else { "odd" });
     let volume = (revision != 3).then(|| VolumeMount::new(name("data"), None));
-    spec.with_network_attachments(&[NetworkAttachment::new(network)]).with_volume_mounts(volume.as_slice())
+    spec.with_network_attachments(&[NetworkAttachment::new(network)])
+        .with_volume_mounts(volume.as_slice())
 }
 
 /// Builds a shape that declares exactly the resources that its groups use. The volume is reclaimed
 /// if it was last declared with the network `even`.
-fn declaring(generation: Generation, groups: Vec<RunNodeGroupSpec>) -> Result<ClusterShape, ShapeError> {
+fn declaring(
+    generation: Generation,
+    groups: Vec<RunNodeGroupSpec>,
+) -> Result<ClusterShape, ShapeError> {
     let specs: Vec<_> = groups.iter().map(|group| Arc::clone(&group.spec)).collect();
     let mut shape = ClusterShape::new(run_name(), RUN, generation, groups)?;
     for spec in specs {

@@ -7,8 +7,8 @@
 use std::{sync::Arc, time::Duration};
 
 use executor::plugin::{
-    BoxFuture, Capabilities, EffectContext, Exit, Fencing, Leased, ProbeCall, Provider, ResourceHandler,
-    SessionObservation, SessionSink, StartRequest,
+    BoxFuture, Capabilities, EffectContext, Exit, Fencing, Leased, ProbeCall, Provider,
+    ResourceHandler, SessionObservation, SessionSink, StartRequest,
 };
 use reconciler_core::{
     effect::{

@@ -275,7 +275,15 @@ fn commit_atomic(
     let result = sim.disk.poll().map_or(Err(StoreError::WriterGone), |done| done.result);
     if result.is_ok() {
         let numbers = sim.history.newest;
-        let written = Written { process, mine, commit: &kept, before: &before, all: &all, resources, numbers };
+        let written = Written {
+            process,
+            mine,
+            commit: &kept,
+            before: &before,
+            all: &all,
+            resources,
+            numbers,
+        };
         sim.log(&written.to_string());
         registry::check(sim, &Event::Written(&written));
         let shape = sim.disk.shape().map(|row| Arc::clone(&row.shape));

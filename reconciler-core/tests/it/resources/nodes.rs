@@ -116,7 +116,10 @@ fn undeclared_resource_stays_for_a_rollback_and_after_one() {
     }
     let rollouts = updating.rollouts().map(|(group, it)| (group.clone(), it.clone()));
     let updated = run(&new, StageName::HandedOff, Some(ready(&spec)));
-    assert_eq!(steps(&updated.clone().with_rollouts(rollouts, T0), &new), [ResourceStep::WaitForNodes]);
+    assert_eq!(
+        steps(&updated.clone().with_rollouts(rollouts, T0), &new),
+        [ResourceStep::WaitForNodes]
+    );
     assert_eq!(steps(&updated, &new), [ResourceStep::Act(ResourceAction::Remove, spec)]);
 }
 
@@ -140,7 +143,8 @@ fn wait_ends_at_once_for_a_refusal_and_after_four_other_failures() {
     let spec = service("http");
     let shape = declaring(shape(&[]), &spec);
     let party = |class, tries: usize| {
-        let fail = [ResourceFact::Finished(Err(definite(class))), began(ResourceAction::Ensure, &spec)];
+        let fail =
+            [ResourceFact::Finished(Err(definite(class))), began(ResourceAction::Ensure, &spec)];
         let facts: Vec<_> = fail.into_iter().cycle().take(2 * tries).collect();
         resource_outlook(&state([]).with_resources([after(&spec, &facts)]), &shape, T0)[0].waits_for
     };

@@ -34,11 +34,15 @@ enum Input {
 enum Fault {
     Refused,
     /// The effect is applied or not, and then its response is lost or the driver crashes.
-    Unknown { applied: bool, crash: bool },
+    Unknown {
+        applied: bool,
+        crash: bool,
+    },
 }
 
 fn input() -> impl Strategy<Value = Input> {
-    let unknown = any::<(bool, bool)>().prop_map(|(applied, crash)| Fault::Unknown { applied, crash });
+    let unknown =
+        any::<(bool, bool)>().prop_map(|(applied, crash)| Fault::Unknown { applied, crash });
     let fault = prop_oneof![Just(Fault::Refused), unknown];
     prop_oneof![
         2 => any::<Option<bool>>().prop_map(Input::Declare),
@@ -77,7 +81,9 @@ impl World {
 
     fn take(&mut self, input: Input) {
         match input {
-            Input::Declare(which) => self.wanted = which.map(|it| self.specs[usize::from(it)].clone()),
+            Input::Declare(which) => {
+                self.wanted = which.map(|it| self.specs[usize::from(it)].clone())
+            }
             Input::Use(in_use) => self.in_use = in_use,
             Input::ConfirmDeletion if self.holds_data() => {
                 self.may_delete = true;
@@ -85,7 +91,9 @@ impl World {
             }
             Input::ConfirmDeletion => {}
             Input::Vanish => self.exists = false,
-            Input::Inspect if self.exists => self.fold(ResourceFact::Inspected(ResourceInspection::Present)),
+            Input::Inspect if self.exists => {
+                self.fold(ResourceFact::Inspected(ResourceInspection::Present))
+            }
             Input::Inspect => self.fold(ResourceFact::Inspected(ResourceInspection::Absent)),
             Input::Step(fault) => drop(self.step(fault)),
         }
@@ -109,7 +117,9 @@ impl World {
             }
             self.fold(match fault {
                 None => succeeded(),
-                Some(Fault::Refused) => ResourceFact::Finished(Err(definite(FailureClass::Invalid))),
+                Some(Fault::Refused) => {
+                    ResourceFact::Finished(Err(definite(FailureClass::Invalid)))
+                }
                 Some(Fault::Unknown { crash: true, .. }) => ResourceFact::Interrupted,
                 Some(Fault::Unknown { crash: false, .. }) => {
                     ResourceFact::Finished(Err(ambiguous(FailureClass::Unavailable)))

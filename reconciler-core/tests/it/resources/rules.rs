@@ -114,7 +114,12 @@ fn failure_backs_off_unless_the_spec_changes_or_an_operator_retries() {
         &spec,
         &[
             (&[refused()], Some(&spec), false, Wait(Some(at(500)))),
-            (&[refused(), began(Ensure, &spec), refused()], Some(&spec), false, Wait(Some(at(1_000)))),
+            (
+                &[refused(), began(Ensure, &spec), refused()],
+                Some(&spec),
+                false,
+                Wait(Some(at(1_000))),
+            ),
             (&[refused()], Some(&fixed), true, Act(Ensure, fixed.clone())),
             (&[refused(), Retry], Some(&spec), false, Act(Ensure, spec.clone())),
             (&[refused()], None, true, Forget),
