@@ -35,8 +35,11 @@ pub(crate) enum Verb {
     },
     /// Run one benchmark, or all of them
     Bench {
-        /// core, journal, loop, processes, docker or console
+        /// core, journal, loop, processes, docker, console or service
         name: Option<String>,
+        /// The levelhead binary that `service` measures [default: a new release build]
+        #[arg(long, value_name = "PATH")]
+        binary: Option<std::path::PathBuf>,
         /// Count the instructions of `core` with callgrind, and fail if a count exceeds its limit
         #[arg(long, requires = "name")]
         counts: bool,

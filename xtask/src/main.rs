@@ -41,7 +41,7 @@ fn dispatch(verb: Verb) -> Result<()> {
         Verb::Deps => deps::run(&shell),
         Verb::Dist { profile } => dist::run(&shell, &profile),
         Verb::Bench { name, counts: true, .. } => bench::count(&shell, name.as_deref()),
-        Verb::Bench { name, .. } => bench::run(&shell, name.as_deref()),
+        Verb::Bench { name, binary, .. } => bench::run(&shell, name.as_deref(), binary.as_deref()),
         Verb::Mutants { files } => long::mutants(&shell, &files),
         Verb::Fuzz { cases, names } => long::fuzz(&shell, cases, &names),
         Verb::Semver => released::semver(&shell),

@@ -1,6 +1,7 @@
 //! `cargo xtask bench`: timed benchmarks, and instruction counts.
 
 mod counts;
+mod service;
 mod timed;
 
 pub(crate) use counts::count;

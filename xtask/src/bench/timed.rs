@@ -1,7 +1,10 @@
 //! Runs the crates' benchmarks by their short names.
 
+use std::path::Path;
+
 use anyhow::{Result, ensure};
 
+use super::service;
 use crate::shell::{Cmd, Shell};
 
 /// Short name, package and bench target.
@@ -14,14 +17,18 @@ const BENCHES: [(&str, &str, &str); 6] = [
     ("loop", "driver", "loop"),
 ];
 
-/// Runs the benchmark called `name`, or all of them.
-pub(crate) fn run(shell: &Shell, name: Option<&str>) -> Result<()> {
-    let names = BENCHES.map(|(name, ..)| name);
+/// Runs the benchmark called `name`, or all of them. `binary` is for `service`.
+pub(crate) fn run(shell: &Shell, name: Option<&str>, binary: Option<&Path>) -> Result<()> {
+    ensure!(binary.is_none() || name == Some("service"), "--binary applies only to `service`");
+    let names: Vec<_> = BENCHES.iter().map(|(name, ..)| *name).chain(["service"]).collect();
     if let Some(name) = name {
         ensure!(names.contains(&name), "no benchmark `{name}`; choose from {}", names.join(", "));
     }
     for (_, package, target) in BENCHES.iter().filter(|row| name.is_none_or(|name| name == row.0)) {
         shell.run(&Cmd::new(&format!("cargo bench -p {package} --bench {target}")))?;
+    }
+    if name.is_none_or(|name| name == "service") {
+        service::run(shell, binary)?;
     }
     Ok(())
 }

@@ -14,4 +14,5 @@ pub(crate) mod probes;
 pub(crate) mod recovery;
 pub(crate) mod restarts;
 pub(crate) mod secrets;
+pub(crate) mod services;
 pub(crate) mod supervision;

@@ -1,0 +1,84 @@
+//! Connections that are not HTTP: half-close, large transfers, and the drain before a stop.
+
+use std::{
+    io::{BufRead as _, BufReader, Read as _, Write as _},
+    net::{Shutdown, TcpStream},
+    thread,
+};
+
+use rustix::process::Signal;
+
+use super::support::{DOWN, UP, address_of, connect, python_world, write_v2};
+use crate::support::world::{ended, until_true};
+
+/// Greets with its version, echoes, and says goodbye when the client has finished sending.
+const ECHO: &str = r#"
+import socketserver, sys
+class Echo(socketserver.BaseRequestHandler):
+    def handle(self):
+        self.request.sendall(sys.argv[2].encode() + b"\n")
+        while data := self.request.recv(65536):
+            self.request.sendall(data)
+        self.request.sendall(b"bye")
+socketserver.ThreadingTCPServer(("127.0.0.1", int(sys.argv[1])), Echo).serve_forever()
+"#;
+
+fn db(version: u32, drain: &str) -> String {
+    format!(
+        "[group.db]\nboot.command = ['python3', '-c', '''{ECHO}''', '{{port}}', '{version}']\n\
+         boot.settle = '1ms'\npolicy.hooks.pre_stop.command = 'touch stopped-{version}'\n\
+         [service.db]\ndrain = '{drain}'\n"
+    )
+}
+
+fn line(stream: &mut BufReader<TcpStream>) -> String {
+    let mut line = String::new();
+    stream.read_line(&mut line).unwrap();
+    line
+}
+
+#[test]
+fn an_open_connection_delays_a_stop_until_it_ends_or_the_drain_does() {
+    let Some(mut world) = python_world(&db(1, "10m")) else { return };
+    world.expect(0, UP);
+    let address = address_of(&world, "db");
+    // The node counts as ready before it listens, so the first connection is retried.
+    let mut old = connect(address).unwrap();
+    assert_eq!(line(&mut old), "1\n");
+
+    write_v2(&world, &db(2, "10m"));
+    world.drive();
+    let log = world.state().join("services/db/proxy.log");
+    until_true("the old node has left the table", || {
+        let log = std::fs::read_to_string(&log).unwrap();
+        log.contains("table: 2") && (0..3).all(|_| line(&mut connect(address).unwrap()) == "2\n")
+    });
+    world.end_driver(Signal::KILL);
+    let mut up = world.spawn("up", UP);
+    let (mut sender, data) = (old.get_ref().try_clone().unwrap(), "0123456789".repeat(800_000));
+    let mut echoed = String::new();
+    thread::scope(|scope| {
+        scope.spawn(|| {
+            sender.write_all(data.as_bytes()).unwrap();
+            assert!(!world.dir().join("stopped-1").exists(), "the hook ran before the drain");
+            sender.shutdown(Shutdown::Write).unwrap();
+        });
+        old.read_to_string(&mut echoed).unwrap();
+    });
+    assert!(echoed == data + "bye", "got {} bytes", echoed.len());
+    assert!(ended(&mut up).success());
+    assert!(world.dir().join("stopped-1").exists());
+
+    let mut kept = connect(address).unwrap();
+    assert_eq!(line(&mut kept), "2\n");
+    write_v2(&world, &db(3, "100ms"));
+    world.expect(0, UP);
+    assert_eq!(line(&mut kept), "", "the node was stopped with the connection open");
+
+    // An idle connection does not delay `down`, which would otherwise outlast the test's limit.
+    write_v2(&world, &db(3, "10m"));
+    world.expect(0, UP);
+    let mut idle = connect(address).unwrap();
+    assert_eq!(line(&mut idle), "3\n");
+    world.expect(0, DOWN);
+}

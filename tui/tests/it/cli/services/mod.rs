@@ -1,0 +1,6 @@
+//! Services: traffic during changes, single connections, and addresses.
+
+mod addresses;
+mod connections;
+pub(crate) mod support;
+mod traffic;
