@@ -44,8 +44,11 @@ pub struct ProviderMetadata(Option<Arc<Vec<Entry>>>);
 type Entry = (Box<str>, Box<str>);
 
 impl ProviderMetadata {
-    /// The only entry that is read outside the provider: the lease's mounts, one per line.
+    /// An entry that is read outside the provider: the lease's mounts, one per line.
     pub const MOUNTS: &str = "mounts";
+    /// The other such entry. It is present if the node has slot data that its spec may not show,
+    /// such as the volumes of its image.
+    pub const SLOT_DATA: &str = "slot-data";
 
     /// Stores the entries of `facts`.
     pub fn new(facts: HandleFacts) -> Self {

@@ -68,7 +68,9 @@ pub(super) fn run(shell: &Shell, binary: Option<&Path>) -> Result<()> {
     setup.shell.read(&setup.levelhead.clone().args(["up", "--yes"]))?;
     let service = setup.shell.read(&setup.levelhead.clone().args(["port", "web"]))?;
     let haproxy = start_haproxy(&mut setup)?;
-    Shell::print("| Connections | Levelhead, requests/s | HAProxy | Ratio | Levelhead, p99 | HAProxy |")?;
+    Shell::print(
+        "| Connections | Levelhead, requests/s | HAProxy | Ratio | Levelhead, p99 | HAProxy |",
+    )?;
     Shell::print("|---|---|---|---|---|---|")?;
     for (case, header) in [("Kept alive", "keep-alive"), ("One per request", "close")] {
         let (mut ours, mut theirs) = (Vec::new(), Vec::new());
@@ -87,7 +89,8 @@ pub(super) fn run(shell: &Shell, binary: Option<&Path>) -> Result<()> {
 
 fn build(shell: &Shell) -> Result<PathBuf> {
     shell.run(&Cmd::new("cargo build --release -p tui"))?;
-    let metadata = cargo_metadata::MetadataCommand::new().current_dir(shell.root()).no_deps().exec()?;
+    let metadata =
+        cargo_metadata::MetadataCommand::new().current_dir(shell.root()).no_deps().exec()?;
     Ok(metadata.target_directory.join("release/levelhead").into())
 }
 
@@ -117,7 +120,8 @@ fn start_haproxy(setup: &mut Setup) -> Result<String> {
 
 /// Returns the requests per second, and the 99th percentile of the latency in milliseconds.
 fn measure(shell: &Shell, address: &str, connection: &str) -> Result<(f64, f64)> {
-    let target = ["--header".to_owned(), format!("Connection: {connection}"), format!("http://{address}/")];
+    let target =
+        ["--header".to_owned(), format!("Connection: {connection}"), format!("http://{address}/")];
     let report = shell.read(&Cmd::new(WRK).args(target))?;
     let has_errors = report.contains("Socket errors") || report.contains("Non-2xx");
     ensure!(!has_errors, "requests to {address} failed:\n{report}");

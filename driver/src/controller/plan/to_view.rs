@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use reconciler_core::{
     canonical::Canon,
-    desired::ClusterShape,
+    desired::{Claim, ClusterShape},
     effect::CommandKind,
     id::GroupId,
     plan::{Change, ChangeKind as CoreKind, Impact, LifecyclePlan, PlanStep},
@@ -108,7 +108,14 @@ pub(crate) fn downtime_notes(
     target: &ClusterShape,
 ) -> BTreeMap<GroupId, Vec<String>> {
     let note = |impact: &Impact| {
-        let claim = target.claims_of(&target.group(&impact.group)?.spec).first()?.describe();
+        let group = target.group(&impact.group)?;
+        let (boot, settings) = (&group.spec.boot, target.settings(&impact.group));
+        let mut texts = boot.command.iter().chain(boot.env.values()).chain(&boot.workdir);
+        // A default surge is given up only for slot data.
+        let has_data = settings.is_some_and(|it| it.surge_unless_data)
+            || texts.any(|text| executor::placeholder::uses_data(text));
+        let claim = target.claims_of(&group.spec).first().map(Claim::describe);
+        let claim = claim.or_else(|| has_data.then(|| "the slot's data".to_owned()))?;
         let note = format!(
             "this update causes downtime: only one node at a time can have {claim}, so the old one stops first"
         );

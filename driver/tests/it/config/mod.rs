@@ -11,6 +11,7 @@ mod node_settings;
 mod probes;
 mod render;
 mod secrets;
+mod services;
 mod spellings;
 pub(crate) mod support;
 mod update;

@@ -130,8 +130,8 @@ impl<'a> GroupContext<'a> {
         if let Some((state, spec)) = updating {
             let successor_blocked = context.successor_blocked().is_some();
             context.budget = Some(Budget::of(
-                state,
-                spec,
+                (state, spec),
+                desired.settings(group),
                 freeze,
                 context.dependency_status,
                 successor_blocked,

@@ -7,9 +7,9 @@
 use alloc::vec::Vec;
 
 use crate::{
-    desired::{RunNodeGroupSpec, UpdateMode},
+    desired::{GroupSettings, RunNodeGroupSpec, UpdateMode},
     hold::forbids_everything,
-    observed::{Freeze, GroupState, NodeRecord},
+    observed::{Freeze, GroupState, NodeRecord, ProviderMetadata},
     reconcile::{dependencies::DependencyStatus, explain::reason::Rule},
     time::Timestamp,
 };
@@ -51,8 +51,8 @@ pub(crate) enum Turn {
 impl Budget {
     /// The budget of a group that has outdated nodes.
     pub(crate) fn of(
-        state: &GroupState,
-        wanted: &RunNodeGroupSpec,
+        (state, wanted): (&GroupState, &RunNodeGroupSpec),
+        settings: Option<&GroupSettings>,
         freeze: Option<Freeze>,
         dependency_status: DependencyStatus,
         successor_blocked: bool,
@@ -75,6 +75,9 @@ impl Budget {
             occupied: state.occupied_slots().collect(),
             ..Self::default()
         };
+        if settings.is_some_and(|it| it.surge_unless_data) && has_slot_data(state, wanted) {
+            (budget.surge_max, budget.unavailable_max) = (0, budget.unavailable_max.max(1));
+        }
         if freeze.is_none() && state.hold().is_none() {
             match update.mode {
                 UpdateMode::Rolling if !dependency_status.is_behind() => {
@@ -178,6 +181,12 @@ impl Budget {
             surge_max: self.surge_max,
         }
     }
+}
+
+/// True if the outdated nodes have slot data. The first one with a lease stands for all.
+fn has_slot_data(state: &GroupState, wanted: &RunNodeGroupSpec) -> bool {
+    let lease = state.others(wanted.revision).find_map(|record| record.stage.lease());
+    lease.is_some_and(|lease| lease.handle.get(ProviderMetadata::SLOT_DATA).is_some())
 }
 
 /// True for a ready node without a surge attempt whose record can be trusted.

@@ -27,7 +27,9 @@ fn nodes_are_given_the_addresses_of_services_and_of_their_peers() {
     world.expect(0, UP);
     let address = address_of(&world, "web");
     let read = |name: &str| {
-        until(name, || fs::read_to_string(world.dir().join(name)).ok().filter(|it| it.ends_with('\n')))
+        until(name, || {
+            fs::read_to_string(world.dir().join(name)).ok().filter(|it| it.ends_with('\n'))
+        })
     };
     assert_eq!(read("hook"), format!("127.0.0.1 {}\n", address.port()));
     let lines: Vec<_> = (0..20).map(|index| read(&format!("peer-{index}"))).collect();

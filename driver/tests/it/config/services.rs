@@ -1,0 +1,70 @@
+//! The `[service.NAME]` tables, the placeholders for addresses, and the default surge.
+
+use super::support::{HEAD, checked, problems};
+
+const WEB: &str = "[group.web]\ncount = 1\nboot.command = 'serve'\n";
+const PORTS: &str = "boot.ports = { dns = 'auto/udp', http = 'auto' }\n";
+
+fn file(version: u32, body: &str) -> String {
+    format!("{}{WEB}{body}\n", HEAD.replace("version = 1", &format!("version = {version}")))
+}
+
+#[test]
+fn a_service_defaults_to_its_own_group_and_the_first_tcp_port() {
+    let rows = [
+        ("", "127.0.0.1:0"),
+        ("listen = 8080", "127.0.0.1:8080"),
+        ("listen = 'localhost:81'", "127.0.0.1:81"),
+        ("listen = '*:82'", "[::]:82"),
+        ("listen = '[::1]:83'", "[::1]:83"),
+    ];
+    for (line, listen) in rows {
+        let loaded = checked(&file(2, &format!("{PORTS}[service.web]\n{line}"))).unwrap();
+        let (_, service) = loaded.shape.services().next().unwrap();
+        assert_eq!((service.group.as_str(), service.port.as_str()), ("web", "http"));
+        assert_eq!(service.listen.to_string(), listen);
+    }
+}
+
+#[test]
+fn version_2_surges_behind_a_service_unless_nodes_cannot_overlap() {
+    let rows = [
+        (2, "boot.ports = ['http']", (1, 0)),
+        (2, "boot.ports = ['http']\npolicy.update.max_unavailable = 1", (1, 1)),
+        (1, "boot.ports = ['http']", (0, 1)),
+        (2, "boot.ports = ['http']\npolicy.update.max_surge = 0", (0, 1)),
+        (2, "boot.ports = ['http']\npolicy.update.mode = 'recreate'", (0, 1)),
+        (2, "boot.ports = { http = 8080 }", (0, 1)),
+        (2, "boot.ports = ['http']\nboot.env.DIR = '{data}'", (0, 1)),
+        (2, "boot.ports = ['http']\nboot.workdir = '{data}'", (0, 1)),
+        (2, "boot.ports = ['http']\nboot.volumes = ['v']\n[volume.v]", (0, 1)),
+        (2, "boot.ports = ['http']\nboot.volumes = ['v']\n[volume.v]\naccess = 'shared'", (1, 0)),
+    ];
+    for (version, lines, want) in rows {
+        let loaded = checked(&file(version, &format!("{lines}\n[service.web]")));
+        let loaded = loaded.unwrap_or_else(|error| panic!("{}", error.render(false)));
+        let update = &loaded.shape.groups().next().unwrap().policy.update;
+        assert_eq!((update.surge(1), update.unavailable(1)), want, "{version}: {lines}");
+    }
+}
+
+#[test]
+fn each_mistake_gets_one_error() {
+    let rows = [
+        ("[service.wbe]", "there is no group `wbe`"),
+        ("[service.web]\nport = 'dns'", "has no TCP port `dns`"),
+        ("[service.web]\nlisten = 'example:80'", "not a valid address"),
+        ("[service.web]\ndrain = '2h'", "at most 1h"),
+        ("[service.web]\nlisten = 81\n[service.b]\ngroup = 'web'\nlisten = '*:81'", "port 81"),
+        ("boot.env.A = '{service:db.host}'", "names a service that is not declared"),
+        ("boot.env.A = '{service:web.url}'\n[service.web]", "is not a placeholder"),
+        ("policy.hooks.pre_stop.command = ['a', '{nodes:db}']", "a group that is not declared"),
+        ("boot.env.A = '{nodes:web.raft}'", "has no port `raft`"),
+        ("boot.env.A = '{data}'\npolicy.update.max_surge = 1", "cannot surge"),
+    ];
+    for (lines, message) in rows {
+        let found = problems(&file(2, &format!("{PORTS}{lines}")));
+        assert!(found.len() == 1 && found[0].message.contains(message), "{lines}: {found:?}");
+    }
+    assert_eq!(problems(&file(1, "boot.env.A = '{service:a.b}'")).len(), 0, "text in 0.1");
+}
