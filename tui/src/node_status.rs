@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use driver::view::NodeView;
+use driver::view::{EventView, NodeView};
 use reconciler_core::{
     desired::HookPoint,
     effect::{ActionKind, CommandKind},
@@ -110,6 +110,18 @@ impl fmt::Display for NodeStatus {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(self.as_str())
     }
+}
+
+/// The text of an event for people: the stages of a running workload get everyday names.
+pub(crate) fn event_text(event: &EventView) -> String {
+    let names = [
+        (StageName::BootstrapRunning, "starting"),
+        (StageName::SwactorJoined, "joined"),
+        (StageName::HandedOff, "running"),
+        (StageName::Dormant, "stable"),
+    ];
+    let names = names.iter().filter(|_| event.kind == "stage");
+    names.fold(event.text.clone(), |text, (stage, name)| text.replace(stage.as_str(), name))
 }
 
 /// True if the node waits on its own or its group's hold, and no retry is scheduled.

@@ -40,6 +40,15 @@ pub struct Change {
 }
 
 impl Change {
+    const NOT_READY: &str = "not ready yet";
+    const STILL_RUNNING: &str = "job is still running";
+
+    /// True if a [`ChangeKind::Repair`] with the reason `why` only waits for a node that has not
+    /// failed.
+    pub fn only_awaits(why: &str) -> bool {
+        [Self::NOT_READY, Self::STILL_RUNNING].contains(&why)
+    }
+
     /// Corrects the change after the dry run showed that the node keeps its outdated revision.
     pub(super) fn keep_revision(&mut self, observed: &ClusterState, target: &ClusterShape) {
         let known = observed.record(&self.slot).zip(target.wanted(&self.slot));
@@ -66,6 +75,7 @@ pub(super) fn of_slot(
         (Some(_), None) if target.group(&slot.group).is_none() => {
             (ChangeKind::Destroy, "group removed from the configuration")
         }
+        (Some(_), None) if target.origin().down => (ChangeKind::Destroy, "the run goes down"),
         (Some(_), None) if target.group(&slot.group).is_some_and(|group| group.count == 0) => {
             (ChangeKind::Destroy, "group scaled to zero")
         }
@@ -173,7 +183,7 @@ fn same_revision(
         return Some((ChangeKind::Start, "stopping; started again afterwards"));
     }
     if record.is_working() {
-        return Some((ChangeKind::Repair, "job is still running"));
+        return Some((ChangeKind::Repair, Change::STILL_RUNNING));
     }
     if record.is_ready() {
         return None;
@@ -193,6 +203,6 @@ fn same_revision(
         | NodeStage::BootstrapRunning { .. }
         | NodeStage::SwactorJoined { .. }
         | NodeStage::HandedOff { .. }
-        | NodeStage::Dormant { .. } => (ChangeKind::Repair, "not ready yet"),
+        | NodeStage::Dormant { .. } => (ChangeKind::Repair, Change::NOT_READY),
     })
 }

@@ -1,5 +1,6 @@
 //! A plan as it is displayed, saved and confirmed.
 
+mod awaited;
 pub(crate) mod config_change;
 pub(crate) mod extras;
 pub(super) mod inputs;

@@ -98,6 +98,7 @@ fn node(change: &ChangeView) -> String {
     let (mark, action) = match change.kind {
         ChangeKind::Create => ("+", "create"),
         ChangeKind::Replace => ("-/+", "replace"),
+        ChangeKind::Repair if change.is_awaited() => ("..", "await"),
         ChangeKind::Repair => ("~", "repair"),
         ChangeKind::Destroy => ("-", "destroy"),
         ChangeKind::Stop => (".", "stop"),
@@ -139,11 +140,12 @@ pub(crate) fn summary(plan: &PlanView) -> String {
     let totals = [
         (plan.create, "to create", true),
         (plan.replace, "to replace", true),
-        (plan.repair, "to repair", true),
+        (plan.repair.saturating_sub(plan.awaited()), "to repair", true),
         (plan.destroy, "to destroy", true),
         (plan.stop, "to stop", false),
         (plan.start, "to start", false),
         (plan.restart, "to restart", false),
+        (plan.awaited(), "to await", false),
         (plan.unchanged, "unchanged", true),
         (plan.waits, "waiting", false),
         (plan.held, "held", true),

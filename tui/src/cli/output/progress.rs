@@ -5,10 +5,11 @@ use std::{
     io::{self, IsTerminal as _, Write as _},
 };
 
-use driver::view::{GroupView, RunView};
+use driver::view::{GroupView, NodeView, RunView};
 use reconciler_core::id::GroupId;
 
 use super::print;
+use crate::node_status::NodeStatus;
 
 /// Maximum number of bars. Further groups are only counted.
 const BARS_MAX: usize = 12;
@@ -74,17 +75,22 @@ fn counts(view: &RunView, group: &GroupView) -> String {
     format!("{}/{} ready{}", group.ready, running_target(group), more.concat())
 }
 
-/// The number of failing nodes that are not being deleted.
+/// The number of failing nodes, without those that are being deleted or are on their first retry.
 ///
 /// A node counts as failing whenever it has recent failures and is not ready, which includes a
-/// recovered node on its way out.
+/// recovered node on its way out, and the replacement of a node that was killed once.
 fn failing(view: &RunView, group: &GroupView) -> u32 {
-    if group.failing == 0 || group.deleting == 0 {
-        return group.failing;
+    if group.failing == 0 {
+        return 0;
     }
-    let nodes = view.nodes.iter().filter(|node| node.slot.group == group.group && node.deleting);
-    let leaving = nodes.filter(|node| node.failures > 0 && !node.ready && !node.completed).count();
-    group.failing.saturating_sub(u32::try_from(leaving).unwrap_or(u32::MAX))
+    let is_recovering = |node: &NodeView| {
+        let is_starting = matches!(NodeStatus::of(node), NodeStatus::Pending | NodeStatus::Starting);
+        node.deleting || (node.failures == 1 && is_starting)
+    };
+    let nodes = view.nodes.iter().filter(|node| node.slot.group == group.group);
+    let counted = nodes.filter(|node| node.failures > 0 && !node.ready && !node.completed);
+    let recovering = counted.filter(|node| is_recovering(node)).count();
+    group.failing.saturating_sub(u32::try_from(recovering).unwrap_or(u32::MAX))
 }
 
 /// The number of nodes that should be running.

@@ -61,8 +61,8 @@ const FILTERS: &[(&str, &str)] = &[
 const STAGES: &[(&str, &str)] = &[
     ("PROGRESS", "five steps: new, lease, endpoint, bootstrap, handoff"),
     ("HISTORY", "one stage letter per pass, newest last:"),
-    ("", "N new  L lease  E endpoint  B bootstrap  H handed off"),
-    ("", "d dormant (stable)  F failed  ? held  X deleting"),
+    ("", "N new  L lease  E endpoint  B starting  H running"),
+    ("", "d stable  F failed  ? held  X deleting"),
     ("", ". absent; an unexpected transition is underlined"),
 ];
 

@@ -83,7 +83,8 @@ fn summary(plan: &PlanView, width: usize) -> Vec<Line> {
         (Role::Bad, "- destroy", plan.destroy),
         (Role::Draft, "~ replace", plan.replace),
         (Role::Good, "+ create", plan.create),
-        (Role::Busy, "* repair", plan.repair),
+        (Role::Busy, "* repair", plan.repair.saturating_sub(plan.awaited())),
+        (Role::Busy, "? await", plan.awaited()),
         (Role::Bad, ". stop", plan.stop),
         (Role::Good, "> start", plan.start),
         (Role::Draft, "~ restart", plan.restart),
@@ -151,6 +152,7 @@ fn change(theme: Theme, change: &ChangeView, width: usize) -> Line {
     let (role, sign, word) = match change.kind {
         ChangeKind::Create => (Role::Good, '+', "create"),
         ChangeKind::Replace => (Role::Draft, '~', "replace"),
+        ChangeKind::Repair if change.is_awaited() => (Role::Busy, '?', "await"),
         ChangeKind::Repair => (Role::Busy, '*', "repair"),
         ChangeKind::Destroy => (Role::Bad, '-', "destroy"),
         ChangeKind::Stop => (Role::Bad, '.', "stop"),

@@ -133,7 +133,7 @@ pub(crate) fn print(context: &Context, event: &EventView) -> Result<(), Failure>
         event.pass,
         event.subject,
         event.kind,
-        event.text
+        crate::node_status::event_text(event)
     ));
     Ok(())
 }

@@ -3,11 +3,11 @@
 use driver::view::{EventView, RunView};
 use ratatui::{buffer::Buffer, layout::Rect};
 
-use crate::console::{
+use crate::{node_status::event_text, console::{
     model::Model,
     style::{clock::Zone, layout::Pane, palette::Role, text},
     view::paint::{Pen, Theme},
-};
+}};
 
 /// The indentation of an event's wrapped text.
 const INDENT: usize = 4;
@@ -53,7 +53,7 @@ pub(crate) fn draw(model: &Model, view: &RunView, buf: &mut Buffer, area: Rect) 
 fn full_text(model: &Model, view: &RunView, width: usize) -> Vec<String> {
     let event = view.events.get(model.events.at()).filter(|_| model.wraps);
     event.map_or_else(Vec::new, |event| {
-        let text = Theme::of(model).clean(&model.options.place.text(&event.text));
+        let text = Theme::of(model).clean(&model.options.place.text(&event_text(event)));
         text::wrap(&text, width.saturating_sub(INDENT).max(1))
     })
 }
@@ -70,7 +70,7 @@ fn row(pen: &mut Pen<'_>, event: &EventView, zone: Zone) {
     pen.number(Role::Faint, &event.pass.to_string(), 6);
     pen.cell(Role::Plain, subject, 14);
     pen.cell(role, &event.kind, 8);
-    pen.put(Role::Plain, &event.text);
+    pen.put(Role::Plain, &event_text(event));
     if event.count > 1 {
         pen.put(Role::Faint, &format!(" (x{})", event.count));
     }

@@ -4,5 +4,6 @@ mod commands;
 mod retention;
 mod surge;
 pub(crate) mod volumes;
+mod volume_plans;
 mod volumes_flag;
 mod writer;

@@ -1,0 +1,42 @@
+//! `levelhead volume delete` and `volume prune`: delete volumes through a confirmed plan.
+
+use clap::Args;
+use driver::view::Edit;
+use reconciler_core::{id::ResourceName, plan::DeleteVolumes};
+
+use crate::cli::{
+    args::flags::ChangeFlags,
+    change::{entry, request::ChangeRequest},
+    output::exit::Outcome,
+    session::context::Context,
+};
+
+#[derive(Debug, Args)]
+pub(crate) struct Delete {
+    /// The volumes to delete. No node may use them.
+    #[arg(value_name = "NAME", required = true)]
+    names: Vec<ResourceName>,
+    #[command(flatten)]
+    pub(crate) change: ChangeFlags,
+}
+
+pub(crate) async fn delete(context: &Context, args: &Delete) -> Outcome {
+    let names: Vec<_> = args.names.iter().map(ResourceName::as_str).collect();
+    let words = format!("volume delete {}", names.join(" "));
+    let volumes = DeleteVolumes::Named(args.names.iter().cloned().collect());
+    run(context, &volumes, &words, &args.change).await
+}
+
+pub(crate) async fn prune(context: &Context, change: &ChangeFlags) -> Outcome {
+    run(context, &DeleteVolumes::Undeclared, "volume prune", change).await
+}
+
+async fn run(
+    context: &Context,
+    delete_volumes: &DeleteVolumes,
+    words: &str,
+    change: &ChangeFlags,
+) -> Outcome {
+    let request = ChangeRequest { delete_volumes, ..ChangeRequest::new(context, &change.flags) };
+    entry::run_request(request, Edit::None, words, &change.how).await
+}
