@@ -233,6 +233,7 @@ const fn local_only_name(verb: &RunVerb) -> Option<&'static str> {
         RunVerb::Logs { .. } => Some("logs"),
         RunVerb::Token(_) => Some("token"),
         RunVerb::Provider(_) => Some("provider"),
+        RunVerb::Volume(volume::VolumeVerb::Delete(_) | volume::VolumeVerb::Prune(_)) => None,
         RunVerb::Volume(_) => Some("volume"),
         RunVerb::Ownership(_) => Some("ownership"),
         RunVerb::Recovery { verb: None | Some(RecoveryCommand::Show { .. }), .. } => {

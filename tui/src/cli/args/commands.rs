@@ -270,7 +270,7 @@ pub(crate) enum RunVerb {
     },
     /// Explain a node's status and what it is waiting for.
     Explain {
-        /// A node such as `web-0`, or a group.
+        /// A node such as `web-0`, a group, or a resource such as `volume.data`.
         #[arg(value_name = "GROUP|NODE")]
         subject: String,
         /// Print one line per node.

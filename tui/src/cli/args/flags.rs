@@ -72,7 +72,7 @@ pub(crate) struct ConfirmFlags {
 #[derive(Clone, Copy, Debug, Args)]
 pub(crate) struct Volumes {
     /// Also delete the data directories and volumes of the removed nodes, including data kept
-    /// earlier.
+    /// earlier. With `down`, this includes the volumes that the file declares.
     #[arg(long, conflicts_with = "detach")]
     pub(crate) volumes: bool,
 }

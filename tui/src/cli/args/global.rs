@@ -28,7 +28,10 @@ pub(crate) struct Global {
 impl Global {
     /// Completes suggested commands with `file` and the flags that select its run.
     pub(crate) fn hints(&self, file: &Path) -> CommandHints {
-        let hints = CommandHints::new(file, self.state_dir.as_deref());
+        // A pasted command gets the variable from the same shell.
+        let inherited = std::env::var_os("LEVELHEAD_STATE_DIR").map(PathBuf::from);
+        let state_dir = self.state_dir.as_ref().filter(|dir| inherited.as_ref() != Some(dir));
+        let hints = CommandHints::new(file, state_dir.map(PathBuf::as_path));
         hints.with_inputs(&self.inputs.overlay, &self.inputs.env_file).attached(self.driver.flags())
     }
 }

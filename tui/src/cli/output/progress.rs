@@ -84,7 +84,8 @@ fn failing(view: &RunView, group: &GroupView) -> u32 {
         return 0;
     }
     let is_recovering = |node: &NodeView| {
-        let is_starting = matches!(NodeStatus::of(node), NodeStatus::Pending | NodeStatus::Starting);
+        let is_starting =
+            matches!(NodeStatus::of(node), NodeStatus::Pending | NodeStatus::Starting);
         node.deleting || (node.failures == 1 && is_starting)
     };
     let nodes = view.nodes.iter().filter(|node| node.slot.group == group.group);

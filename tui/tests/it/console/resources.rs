@@ -51,10 +51,11 @@ fn a_plan_that_deletes_a_volume_needs_the_name_of_the_run() {
     shown["resources"] = json!([{ "id": "volume.data", "action": "delete", "why": "requested" }]);
     let shown: PlanView = serde_json::from_value(shown).unwrap();
     let mut console = Console::new(80, 24);
-    let (id, _) = console.ask("+p");
+    let (id, _) = console.ask("+");
     console.msg(Msg::Reply(Reply::Plan(id, Ok(Box::new(shown)))));
     let screen = console.screen(80, 24).backend().to_string();
-    for part in ["delete volume.data: requested", "Deletes volume.data; this cannot", "(disabled)"] {
+    for part in ["delete volume.data: requested", "Deletes volume.data; this cannot", "(disabled)"]
+    {
         assert!(screen.contains(part), "no {part:?} in {screen}");
     }
 }

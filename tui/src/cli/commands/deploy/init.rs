@@ -5,15 +5,12 @@ use std::{fs::OpenOptions, io::Write as _, os::unix::fs::OpenOptionsExt as _, pa
 use driver::config;
 use reconciler_core::id::{RunName, Uuid};
 
-use crate::{
-    cli::{
-        args::global::Global,
-        output::{
-            exit::{Exit, Failure, Outcome},
-            print,
-        },
+use crate::cli::{
+    args::global::Global,
+    output::{
+        exit::{Exit, Failure, Outcome},
+        print,
     },
-    command_hint::CommandHints,
 };
 
 /// Writes a starter file unless `file` exists. With `uuid_only`, prints a UUID instead.
@@ -46,7 +43,7 @@ pub(crate) fn run(file: &Path, run: &str, uuid_only: bool, global: &Global) -> O
         return Ok(Exit::Done);
     }
     print::note(format!("wrote {}", file.display()));
-    let place = CommandHints::new(file, global.state_dir.as_deref());
+    let place = global.hints(file);
     print::note(format!("next: {}", place.command("plan")));
     Ok(Exit::Done)
 }

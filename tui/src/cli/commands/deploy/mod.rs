@@ -10,6 +10,5 @@ pub(crate) mod start_stop;
 pub(crate) mod up;
 pub(crate) mod update;
 pub(crate) mod validate;
-pub(crate) mod volume_delete;
 pub(crate) mod volumes;
 pub(crate) mod wait;

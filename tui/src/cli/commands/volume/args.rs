@@ -4,7 +4,7 @@ use std::path::Path;
 
 use clap::Subcommand;
 
-use crate::cli::args::flags::FileFlag;
+use crate::cli::args::flags::{ChangeFlags, FileFlag};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum VolumeVerb {
@@ -20,6 +20,11 @@ pub(crate) enum VolumeVerb {
     Backup(super::save::BackupArgs),
     /// Replace a volume's content with a snapshot or a backup.
     Restore(super::restore::RestoreArgs),
+    /// Delete volumes with their data.
+    #[command(alias = "rm")]
+    Delete(super::delete::DeleteArgs),
+    /// Delete the volumes that are no longer declared.
+    Prune(ChangeFlags),
 }
 
 impl VolumeVerb {
@@ -29,6 +34,8 @@ impl VolumeVerb {
             Self::Snapshot(args) => &args.of.file.file,
             Self::Backup(args) => &args.of.file.file,
             Self::Restore(args) => &args.of.file.file,
+            Self::Delete(args) => &args.change.file.file,
+            Self::Prune(change) => &change.file.file,
         }
     }
 }

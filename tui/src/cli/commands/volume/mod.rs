@@ -1,6 +1,7 @@
 //! `levelhead volume`, with one file per subcommand.
 
 mod args;
+mod delete;
 mod known;
 mod list;
 mod restore;

@@ -1,6 +1,6 @@
 //! Dispatches the subcommands of `levelhead volume`.
 
-use super::{args::VolumeVerb, list, restore, save};
+use super::{args::VolumeVerb, delete, list, restore, save};
 use crate::cli::{output::exit::Outcome, session::context::Context};
 
 pub(crate) async fn run(context: &Context, verb: VolumeVerb) -> Outcome {
@@ -9,5 +9,7 @@ pub(crate) async fn run(context: &Context, verb: VolumeVerb) -> Outcome {
         VolumeVerb::Snapshot(args) => save::snapshot(context, args).await,
         VolumeVerb::Backup(args) => save::backup(context, args).await,
         VolumeVerb::Restore(args) => restore::run(context, args).await,
+        VolumeVerb::Delete(args) => delete::named(context, &args).await,
+        VolumeVerb::Prune(change) => delete::prune(context, &change).await,
     }
 }

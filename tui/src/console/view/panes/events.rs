@@ -3,11 +3,14 @@
 use driver::view::{EventView, RunView};
 use ratatui::{buffer::Buffer, layout::Rect};
 
-use crate::{node_status::event_text, console::{
-    model::Model,
-    style::{clock::Zone, layout::Pane, palette::Role, text},
-    view::paint::{Pen, Theme},
-}};
+use crate::{
+    console::{
+        model::Model,
+        style::{clock::Zone, layout::Pane, palette::Role, text},
+        view::paint::{Pen, Theme},
+    },
+    node_status::event_text,
+};
 
 /// The indentation of an event's wrapped text.
 const INDENT: usize = 4;

@@ -3,7 +3,7 @@
 mod commands;
 mod retention;
 mod surge;
-pub(crate) mod volumes;
 mod volume_plans;
+pub(crate) mod volumes;
 mod volumes_flag;
 mod writer;

@@ -54,7 +54,10 @@ fn a_volume_outlives_its_nodes_until_its_deletion_is_confirmed() {
 
     world.expect(0, &["scale", "db=0", "--yes"]);
     world.expect(0, &["volume", "prune", "--yes"]);
-    assert_has(&world.expect(0, &["down", "--yes"]).err, &["= keep volume.data", "kept volume data"]);
+    assert_has(
+        &world.expect(0, &["down", "--yes"]).err,
+        &["= keep volume.data", "kept volume data"],
+    );
     assert_has(&world.expect(0, &["status"]).out, &["volume.data is kept", "volume delete data"]);
     // The hash of a plan without the deletion does not confirm one with it.
     let plain = world.json(&["down", "--dry-run"]);
@@ -74,14 +77,15 @@ fn a_reload_keeps_a_volume_that_only_a_person_can_reclaim() {
     world.expect(0, &["up", "--yes"]);
     let (reclaimed, pruned) = (fill(&world, "volume.tmp"), fill(&world, "volume.old"));
     world.write(&web);
-    let auto = fs::read_to_string(world.file()).unwrap();
-    world.write_raw(&format!("confirm = \"auto\"\n{auto}"));
     world.drive();
     until_true("the file is reloaded", || resource(&world, "volume.tmp")["status"] == "kept");
     assert!(reclaimed.exists() && pruned.exists());
 
     let mut plan = world.json(&["plan"]);
-    assert_eq!((&plan["empty"], &plan["resources"][0]["action"]), (&json!(false), &json!("delete")));
+    assert_eq!(
+        (&plan["empty"], &plan["resources"][0]["action"]),
+        (&json!(false), &json!("delete"))
+    );
     fs::write(world.dir().join("plan.json"), plan.to_string()).unwrap();
     plan.as_object_mut().unwrap().remove("resources");
     fs::write(world.dir().join("hidden.json"), plan.to_string()).unwrap();

@@ -12,7 +12,7 @@ use crate::cli::{
 };
 
 #[derive(Debug, Args)]
-pub(crate) struct Delete {
+pub(crate) struct DeleteArgs {
     /// The volumes to delete. No node may use them.
     #[arg(value_name = "NAME", required = true)]
     names: Vec<ResourceName>,
@@ -20,14 +20,14 @@ pub(crate) struct Delete {
     pub(crate) change: ChangeFlags,
 }
 
-pub(crate) async fn delete(context: &Context, args: &Delete) -> Outcome {
+pub(super) async fn named(context: &Context, args: &DeleteArgs) -> Outcome {
     let names: Vec<_> = args.names.iter().map(ResourceName::as_str).collect();
     let words = format!("volume delete {}", names.join(" "));
     let volumes = DeleteVolumes::Named(args.names.iter().cloned().collect());
     run(context, &volumes, &words, &args.change).await
 }
 
-pub(crate) async fn prune(context: &Context, change: &ChangeFlags) -> Outcome {
+pub(super) async fn prune(context: &Context, change: &ChangeFlags) -> Outcome {
     run(context, &DeleteVolumes::Undeclared, "volume prune", change).await
 }
 
