@@ -17,14 +17,14 @@ use reconciler_core::{
 };
 
 use super::{
-    offline_inspect::observe,
+    offline_inspect::{images, observe},
     offline_operations::{listed, operation_view, unread_view},
 };
 use crate::{
     backend::{Holdings, ProviderGuards, Providers, check_declared},
     controller::{
         Controller, Setup,
-        plan::{recent_plans, secrets},
+        plan::{deploy::FollowedTags, recent_plans, secrets},
         providers::ProviderInfo,
         restore::event_view,
         state::Mode,
@@ -219,14 +219,10 @@ impl Offline {
         observe(&mut state, options, &providers, |state| state.state().recovery_inspections(edit))
             .await;
         state.providers().backends().check(state.cluster())?;
-        let mut job = state.prepare_plan(change, (options.clock)())?;
-        let mut found = Vec::new();
-        for request in job.image_requests() {
-            found.push(match providers.get(&request.provider) {
-                Some(provider) => provider.image(&request).await,
-                None => Ok(None),
-            });
-        }
+        let (tags, mut change) = (FollowedTags::of(edit, state.shape()), change.clone());
+        tags.note_moved(&images(&providers, tags.lookups()).await, &mut change.edit);
+        let mut job = state.prepare_plan(&change, (options.clock)())?;
+        let found = images(&providers, job.image_requests()).await;
         job.set_images(found)?;
         for provider in state
             .providers()

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use executor::plugin::{Provider, ResourceDirectory};
+use executor::plugin::{ImageRequest, ImageResponse, Provider, ResourceDirectory};
 use futures_util::{StreamExt as _, future::join_all, stream, stream::select_all};
 use reconciler_core::{
     effect::Listing,
@@ -110,4 +110,16 @@ pub(crate) async fn inspect(
     let look = provider.inspect(options.uuid, &slot, attempt, record.stage.lease()).await;
     let look = options.secrets.redact_inspection(&slot.group, look);
     Fact::Looked { slot, attempt, look, visibility, idle }
+}
+
+/// Sends each of `requests` to its provider.
+pub(crate) async fn images(providers: &Providers, requests: Vec<ImageRequest>) -> Vec<ImageResponse> {
+    let mut found = Vec::new();
+    for request in requests {
+        found.push(match providers.get(&request.provider) {
+            Some(provider) => provider.image(&request).await,
+            None => Ok(None),
+        });
+    }
+    found
 }

@@ -3,29 +3,38 @@
 use crate::{
     controller::{
         Confirming,
-        plan::prerequisites::{Checks, MissingPrerequisite},
+        plan::{deploy::FollowedTags, prerequisites::{Checks, MissingPrerequisite}},
     },
     mailbox::message::{Checked, DeferredApply, Message, Request, Responder},
     runtime::context::Context,
     view::{AcceptedView, Change, Edit, PlanView, consent::Consent, requester::Requester},
 };
 
-/// Before a plan is made, asks the backends in the background to identify themselves. The request
-/// then comes back as [`Message::Refreshed`]. Returns it at once if no refresh is needed.
-pub(crate) fn refresh_backends(cx: &Context, request: Request) -> Option<Request> {
+/// Before a plan is made, asks the backends in the background which image tags have moved, and to
+/// identify themselves. The request then comes back as [`Message::Refreshed`]. Returns it at once
+/// if there is nothing to ask.
+pub(crate) fn refresh_backends(cx: &Context, mut request: Request) -> Option<Request> {
     let (controller, backends) = (&cx.controller, cx.controller.providers().backends());
+    let Some(edit) = request.edit() else { return Some(request) };
+    let tags = FollowedTags::of(edit, controller.shape());
+    let lookups = tags.lookups();
     // A driver that only observes has just listed its providers.
-    if request.edit().is_none()
-        || !controller.is_driving()
-        || !backends.can_refresh(controller.cluster())
-    {
+    let identifies = controller.is_driving() && backends.can_refresh(controller.cluster());
+    if lookups.is_empty() && !identifies {
         return Some(request);
     }
     let (backends, mailbox) = (backends.clone(), cx.mailbox.clone());
-    #[expect(clippy::disallowed_methods, reason = "the task ends within its own timeout")]
-    tokio::spawn(async move {
-        backends.refresh().await;
-        drop(mailbox.send(Message::Refreshed(request)));
+    cx.dispatcher.images(lookups, move |found| {
+        if let Request::Plan(change, _) | Request::Apply { change, .. } = &mut request {
+            tags.note_moved(&found, &mut change.edit);
+        }
+        #[expect(clippy::disallowed_methods, reason = "the task ends within its own timeout")]
+        tokio::spawn(async move {
+            if identifies {
+                backends.refresh().await;
+            }
+            drop(mailbox.send(Message::Refreshed(request)));
+        });
     });
     None
 }

@@ -177,7 +177,8 @@ async fn report_kept(context: &Context, edit: &Edit) {
         removes(edit, slot)
             || matches!(edit, Edit::File { shape, .. } if shape.wanted(slot).is_none())
     };
-    let updates = matches!(edit, Edit::File { .. } | Edit::Resume { .. } | Edit::Rollback { .. });
+    let updates = matches!(edit, Edit::File { .. } | Edit::Resume { .. } | Edit::Rollback { .. })
+        || edit.rolling_subjects().is_some();
     if !updates && !matches!(edit, Edit::Down | Edit::Remove { .. } | Edit::Counts { .. }) {
         return;
     }
