@@ -189,6 +189,13 @@ fn summary(
         print::note(format!("to delete the kept volumes: {}", context.command(words)));
     }
     problem_lines(context, view).iter().for_each(print::note);
+    if let Some(groups) = edit.rolling_subjects()
+        && view.outstanding.iter().any(OutstandingView::is_rollback)
+    {
+        let again = context.command(&format!("restart --rolling {}", groups.join(" ")));
+        print::note("the file has not changed: fix the code, or run `up` to stay on the old nodes");
+        print::note(format!("next: {again}"));
+    }
     if held {
         return Ok(Exit::Partial);
     }

@@ -70,6 +70,7 @@ mod tests {
             ("stop", "web-0 db"),
             ("start", "web"),
             ("restart", "web-0"),
+            ("restart", "--rolling web"),
             ("run", "batch"),
             ("rm", "web db"),
             ("update", "web pause"),

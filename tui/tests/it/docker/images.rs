@@ -89,6 +89,36 @@ fn failing_healthcheck_is_shown_until_it_passes() {
 }
 
 #[test]
+fn up_rolls_out_a_rebuilt_image_and_a_broken_one_is_rolled_back() {
+    let Some(mut fleet) = Fleet::new("") else { return };
+    let running = |argv: &[&str]| ContainerConfig { cmd: Some(words(argv)), ..Default::default() };
+    let (image, _) = build(&fleet, running(&["sleep", "3600"]));
+    let file = sleepers(1).replace(IMAGE, &image).replace(COMMAND, "");
+    fleet.world.write(&file);
+    fleet.world.expect(0, &UP);
+    let (_, second) = build(&fleet, running(&["sleep", "3601"]));
+    assert_eq!(fleet.world.json(&["plan", "FILE"])["empty"], true);
+    let file = file.replace("image = ", "on_new_image = \"update\"\nimage = ");
+    fleet.world.write(&file.replace("settle = \"50ms\"", "settle = \"1s\""));
+    let plan = fleet.world.expect(0, &["plan", "FILE"]).out;
+    assert!(plan.contains("~ image id: ") && plan.contains(&second[7..19]), "{plan}");
+    let apply = plan.lines().find_map(|line| line.strip_prefix("next: ")).unwrap();
+    assert_eq!(fleet.world.paste(apply).code, 0);
+    let runs = |fleet: &Fleet| {
+        let id = fleet.node("web-0").id;
+        fleet.ask(fleet.docker.inspect_container(&id, None)).unwrap().image.unwrap()
+    };
+    assert_eq!(runs(&fleet), second);
+    fleet.world.drive();
+    assert_eq!(fleet.world.json(&["plan", "FILE"])["empty"], true);
+    build(&fleet, running(&["false"]));
+    fleet.world.expect(72, &UP);
+    assert_eq!(runs(&fleet), second);
+    fleet.world.expect(0, &DOWN);
+    fleet.untag(&image);
+}
+
+#[test]
 fn moved_tag_is_reported_and_the_old_image_is_kept_until_it_is_rolled_out() {
     let Some(mut fleet) = Fleet::new("") else { return };
     let (image, old) = build(&fleet, ContainerConfig::default());

@@ -1,0 +1,6 @@
+//! Version 2 runs: identity without a UUID, overlays and variables, live edits, rolling restarts.
+
+mod identity;
+mod live_edits;
+mod overlays;
+mod site;
