@@ -2,7 +2,7 @@
 
 use executor::plugin::{ImageRequest, ImageResponse, ImageWant};
 use reconciler_core::{
-    desired::{ClusterShape, GuardedAction, Guardrail, Origin, RunNodeGroupSpec},
+    desired::{ClusterShape, GroupKind, GuardedAction, Guardrail, NodeSpec, Origin, RunNodeGroupSpec},
     effect::FailureClass,
     id::{GroupId, LogicalNodeId},
     redact::Redacted,
@@ -78,6 +78,18 @@ fn refuse_lost_inputs(live: &Origin, file: &Origin) -> Result<(), Refusal> {
     let message = format!("the run was last applied with {flag} {}", before.join(", "));
     let hint = format!("pass {flag} again, or --reset-inputs to apply the file without it");
     Err(Refusal { hint: Some(hint), ..refuse(RefusalKind::Invalid, message) })
+}
+
+/// True if `target` begins a rolling restart of a service that neither surges nor has an image, so
+/// that a rollback would run the new code too.
+pub(super) fn restarts_unprotected(target: &ClusterShape, name: &GroupId) -> bool {
+    let mark = target.generation.to_string();
+    target.group(name).is_some_and(|group| {
+        group.spec.stored_settings().any(|setting| setting == (NodeSpec::REDEPLOY, &mark))
+            && group.policy.kind == GroupKind::Service
+            && group.policy.update.surge(group.count) == 0
+            && group.spec.shape.image.is_none()
+    })
 }
 
 /// The groups of a file that keep their revision, unless their image tag has moved.

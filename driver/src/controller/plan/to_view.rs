@@ -102,7 +102,8 @@ pub(crate) fn note_surge_data(
     }
 }
 
-/// Explains each update that causes downtime because a port or volume rules out a surge.
+/// Explains each update that causes downtime because a port or volume rules out a surge, and
+/// warns about rolling restarts without one.
 pub(crate) fn downtime_notes(
     plan: &LifecyclePlan,
     target: &ClusterShape,
@@ -121,7 +122,13 @@ pub(crate) fn downtime_notes(
         );
         Some((impact.group.clone(), vec![note]))
     };
-    plan.impacts.iter().filter(|impact| impact.downtime).filter_map(note).collect()
+    let mut notes: BTreeMap<GroupId, Vec<String>> =
+        plan.impacts.iter().filter(|impact| impact.downtime).filter_map(note).collect();
+    for impact in plan.impacts.iter().filter(|it| super::deploy::restarts_unprotected(target, &it.group)) {
+        let note = "without a surge, an old node stops first and cannot return if the new code fails";
+        notes.entry(impact.group.clone()).or_default().push(note.to_owned());
+    }
+    notes
 }
 
 /// Replaces the change of a blocked slot with the reason that it waits or is held.
