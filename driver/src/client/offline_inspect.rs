@@ -113,7 +113,10 @@ pub(crate) async fn inspect(
 }
 
 /// Sends each of `requests` to its provider.
-pub(crate) async fn images(providers: &Providers, requests: Vec<ImageRequest>) -> Vec<ImageResponse> {
+pub(crate) async fn images(
+    providers: &Providers,
+    requests: Vec<ImageRequest>,
+) -> Vec<ImageResponse> {
     let mut found = Vec::new();
     for request in requests {
         found.push(match providers.get(&request.provider) {

@@ -2,7 +2,9 @@
 
 use executor::plugin::{ImageRequest, ImageResponse, ImageWant};
 use reconciler_core::{
-    desired::{ClusterShape, GroupKind, GuardedAction, Guardrail, NodeSpec, Origin, RunNodeGroupSpec},
+    desired::{
+        ClusterShape, GroupKind, GuardedAction, Guardrail, NodeSpec, Origin, RunNodeGroupSpec,
+    },
     effect::FailureClass,
     id::{GroupId, LogicalNodeId},
     redact::Redacted,

@@ -124,8 +124,11 @@ pub(crate) fn downtime_notes(
     };
     let mut notes: BTreeMap<GroupId, Vec<String>> =
         plan.impacts.iter().filter(|impact| impact.downtime).filter_map(note).collect();
-    for impact in plan.impacts.iter().filter(|it| super::deploy::restarts_unprotected(target, &it.group)) {
-        let note = "without a surge, an old node stops first and cannot return if the new code fails";
+    for impact in
+        plan.impacts.iter().filter(|it| super::deploy::restarts_unprotected(target, &it.group))
+    {
+        let note =
+            "without a surge, an old node stops first and cannot return if the new code fails";
         notes.entry(impact.group.clone()).or_default().push(note.to_owned());
     }
     notes

@@ -3,7 +3,10 @@
 use crate::{
     controller::{
         Confirming,
-        plan::{deploy::FollowedTags, prerequisites::{Checks, MissingPrerequisite}},
+        plan::{
+            deploy::FollowedTags,
+            prerequisites::{Checks, MissingPrerequisite},
+        },
     },
     mailbox::message::{Checked, DeferredApply, Message, Request, Responder},
     runtime::context::Context,

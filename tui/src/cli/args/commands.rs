@@ -176,7 +176,7 @@ pub(crate) enum RunVerb {
     /// Restart nodes in place, or replace them with --rolling.
     Restart {
         #[command(flatten)]
-        what: crate::cli::commands::deploy::start_stop::Restart,
+        what: crate::cli::commands::deploy::start_stop::RestartArgs,
         #[command(flatten)]
         change: ChangeFlags,
     },

@@ -13,7 +13,7 @@ use crate::cli::{
 
 /// The arguments of `restart`.
 #[derive(Debug, Args)]
-pub(crate) struct Restart {
+pub(crate) struct RestartArgs {
     /// Groups such as `web`, or single nodes such as `web-0`.
     #[arg(value_name = "GROUP|NODE", required = true)]
     subjects: Vec<String>,
@@ -22,7 +22,7 @@ pub(crate) struct Restart {
     rolling: bool,
 }
 
-impl Restart {
+impl RestartArgs {
     /// The subjects of [`Edit::Restart`].
     pub(crate) fn subjects(self) -> Vec<String> {
         let flag = self.rolling.then(|| Edit::ROLLING.to_owned());

@@ -72,7 +72,10 @@ fn rolling_restart_deploys_new_code_and_keeps_the_old_nodes_if_it_is_broken() {
     site.expect(0, "levelhead up -y");
     site.write("app.sh", &code("two"));
     let plan = site.expect(0, "levelhead restart --rolling web --dry-run");
-    assert!(plan.out.contains("+ rolling restart") && plan.out.contains("at least 2 of 2"), "{plan:?}");
+    assert!(
+        plan.out.contains("+ rolling restart") && plan.out.contains("at least 2 of 2"),
+        "{plan:?}"
+    );
     site.expect(0, super::site::next_of(&plan));
     assert_eq!(responses(&site), ["two", "two"]);
     assert_eq!(site.json("levelhead plan")["empty"], true);
@@ -91,7 +94,10 @@ fn rolling_restart_deploys_new_code_and_keeps_the_old_nodes_if_it_is_broken() {
 
     site.write("cluster.toml", &format!("{file}policy.update.max_surge = 0\n"));
     let plan = site.expect(0, "levelhead up -y && levelhead restart --rolling web --dry-run");
-    assert!(plan.out.contains("without a surge") && plan.out.contains("at least 1 of 2"), "{plan:?}");
+    assert!(
+        plan.out.contains("without a surge") && plan.out.contains("at least 1 of 2"),
+        "{plan:?}"
+    );
 
     let node = site.expect(65, "levelhead restart --rolling web-0 -y");
     assert!(node.next().starts_with("levelhead restart --rolling web "), "{node:?}");

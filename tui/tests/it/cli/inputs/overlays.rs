@@ -66,7 +66,8 @@ fn driver_reloads_with_the_inputs_of_the_last_up_and_watches_them() {
     site.expect(0, &format!("{remote} --overlay more.toml --env-file prod.env"));
 
     site.write("cluster.toml", &format!("{file}boot.env.NEW = \"${{NEW}}\"\n"));
-    let problem = until("it is refused", || site.status()["file"]["problem"].as_str().map(String::from));
+    let problem =
+        until("it is refused", || site.status()["file"]["problem"].as_str().map(String::from));
     assert!(problem.contains("NEW"), "{problem}");
     assert_eq!(site.pids("levelhead status")["web-0"], first);
     site.expect(0, "rm prod.env; NEW=1 levelhead down -y");
