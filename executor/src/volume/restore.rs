@@ -129,7 +129,8 @@ impl VolumeStore {
         }
         for target in targets {
             if !target.was_present {
-                self.ensure(target.part)?;
+                self.check_space(target.part)?;
+                self.backend.create(target.part)?;
             }
             self.write_and_compare(target.part, archive, target.from)?;
         }

@@ -167,7 +167,7 @@ impl VolumeStore {
         }
     }
 
-    fn check_space(&self, part: Part<'_>) -> Result<(), VolumeError> {
+    pub(super) fn check_space(&self, part: Part<'_>) -> Result<(), VolumeError> {
         let wanted = u64::from(part.volume.spec.min_free_mib.unwrap_or(MIN_FREE_MIB));
         let free = (wanted > 0).then(|| self.backend.free_bytes(part)).flatten();
         match free.map(|bytes| bytes >> 20) {

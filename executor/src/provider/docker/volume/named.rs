@@ -4,7 +4,7 @@ use std::{
     collections::HashMap,
     io,
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{Arc, OnceLock},
 };
 
 use bollard::{
@@ -46,6 +46,8 @@ pub(in crate::provider::docker) struct NamedVolumes {
     engine: Engine,
     state_dir: PathBuf,
     fence: Arc<RecordedFence>,
+    /// The engine's disk usage, which is slow to compute and covers all volumes.
+    usage: OnceLock<Value>,
 }
 
 /// Waits for a request on a blocking thread.
@@ -80,7 +82,7 @@ impl NamedVolumes {
         state_dir: &Path,
         fence: Arc<RecordedFence>,
     ) -> Self {
-        Self { engine: Engine::new(engine.host.clone()), state_dir: state_dir.to_owned(), fence }
+        Self { engine: Engine::new(engine.host.clone()), state_dir: state_dir.to_owned(), fence, usage: OnceLock::new() }
     }
 
     fn get(&self, path: String) -> Result<Value, EngineError> {
@@ -184,8 +186,8 @@ impl VolumeBackend for NamedVolumes {
     }
 
     fn size(&self, part: Part<'_>) -> Option<u64> {
-        let (usage, name) =
-            (self.get("/system/df?type=volume".to_owned()).ok()?, engine_name(part));
+        let read = || self.get("/system/df?type=volume".to_owned()).unwrap_or_default();
+        let (usage, name) = (self.usage.get_or_init(read), engine_name(part));
         let found = usage["Volumes"].as_array()?.iter().find(|volume| volume["Name"] == name)?;
         found["UsageData"]["Size"].as_u64()
     }

@@ -65,7 +65,7 @@ impl Directories {
         shared_dir(&self.state_dir, volume.run).join(format!("volume.{}", volume.name))
     }
 
-    /// The file that holds the volume's `name` once this run has created that directory.
+    /// The file that records that this run has created the directory of the volume's `name`.
     fn claim(&self, volume: &Volume) -> PathBuf {
         self.private(volume).with_extension("name")
     }
@@ -117,6 +117,15 @@ fn create_dir(path: &Path, part: Part<'_>) -> io::Result<()> {
     path.parent().map_or(Ok(()), |parent| File::open(parent)?.sync_all())
 }
 
+/// Notes a mount point, so that the volume counts as lost, not as empty, while its disk is missing.
+fn claim_of(name: &str, dir: &Path) -> io::Result<String> {
+    Ok(format!("{name}{}", if is_mount_point(dir)? { "\nmount point" } else { "" }))
+}
+
+fn is_mount_point(dir: &Path) -> io::Result<bool> {
+    Ok(fs::metadata(dir.join(".."))?.dev() != fs::metadata(dir)?.dev())
+}
+
 /// The directory in which new content for `dir` is prepared.
 fn staging(dir: &Path) -> PathBuf {
     dir.with_file_name(format!(".{}.restoring", dir.file_name().unwrap_or_default().display()))
@@ -142,9 +151,11 @@ impl VolumeBackend for Directories {
             Some(facts) if !facts.is_dir() => return Ok(Found::Foreign),
             Some(_) => {}
         }
-        if spec.name.is_none()
-            || spec.external
-            || if_found(fs::read_to_string(self.claim(part.volume)))? == spec.name
+        let Some(name) = spec.name.as_ref().filter(|_| !spec.external) else {
+            return Ok(Found::Present);
+        };
+        if let Some(claim) = if_found(fs::read_to_string(self.claim(part.volume)))?
+            && (claim == *name || claim == claim_of(name, &self.path(part.volume.whole()))?)
         {
             return Ok(Found::Present);
         }
@@ -176,7 +187,8 @@ impl VolumeBackend for Directories {
         let Some(name) = volume.spec.name.as_ref().filter(|_| part.slot.is_none()) else {
             return Ok(());
         };
-        write_atomically(&volumes, &format!("{}.name", volume.name), name.as_bytes())
+        let claim = claim_of(name, &self.path(part))?;
+        write_atomically(&volumes, &format!("{}.name", volume.name), claim.as_bytes())
     }
 
     /// Of a link that the user made, only the link is deleted.
@@ -226,9 +238,8 @@ impl VolumeBackend for Directories {
     fn swap(&self, part: Part<'_>, content: Source<'_>) -> io::Result<bool> {
         let dir = fs::canonicalize(self.path(part))?;
         let (new, Some(parent)) = (staging(&dir), dir.parent()) else { return Ok(false) };
-        let is_mount_point = fs::metadata(parent)?.dev() != fs::metadata(&dir)?.dev();
         // Others may have an external directory open or mounted, so it must stay the same one.
-        if is_mount_point
+        if is_mount_point(&dir)?
             || part.volume.spec.external
             || remove_tree(&new).and_then(|()| create_private_dir(&new)).is_err()
         {

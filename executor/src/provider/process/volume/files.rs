@@ -127,7 +127,8 @@ fn set_attributes(path: &Path, item: &Item) -> io::Result<()> {
     // Only root can give files away. For others they stay their own, and then must not be setuid.
     let mode = match lchown(path, Some(item.uid), Some(item.gid)) {
         Ok(()) => item.mode,
-        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => item.mode & 0o1777,
+        // In a user namespace, an id that is not mapped is invalid.
+        Err(error) if matches!(error.raw_os_error(), Some(libc::EPERM | libc::EINVAL)) => item.mode & 0o1777,
         Err(error) => return Err(error),
     };
     if !matches!(item.kind, Kind::Symlink(_)) {

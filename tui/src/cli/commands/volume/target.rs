@@ -93,7 +93,7 @@ impl Target {
             (Ok(done), Ok(())) => Ok(done),
             (Err(failure), Ok(())) => Err(failure),
             (result, Err(late)) => {
-                let first = result.err().map_or("that succeeded".to_owned(), |it| it.message);
+                let first = result.err().map_or("the data was copied".to_owned(), |it| it.message);
                 let text = format!("{first}, but the nodes are not ready again: {}", late.message);
                 Err(Failure::new(late.exit, text).hint(format!("levelhead {start}")))
             }
