@@ -4,6 +4,7 @@ use reconciler_core::{effect::EffectFailure, id::Uuid};
 
 use super::{
     context::DockerContext,
+    engine::Engine,
     error::{EngineError, Problem},
 };
 use crate::{
@@ -48,15 +49,17 @@ impl DockerContext {
         let (id, root) = (field("ID"), field("DockerRootDir"));
         let is_known = *locked(&self.last_engine_id) == id;
         // Podman makes up a new id for every response.
-        if id.is_empty() || (!is_known && self.is_podman().await?) {
+        if id.is_empty() || (!is_known && self.engine.is_podman().await?) {
             return Ok(format!("{} {root}", field("Name")));
         }
         id.clone_into(&mut locked(&self.last_engine_id));
         Ok(format!("{id} {root}"))
     }
+}
 
-    async fn is_podman(&self) -> Result<bool, EngineError> {
-        let version = self.engine.get("/version".to_owned(), Self::inspect_deadline()).await?;
+impl Engine {
+    pub(super) async fn is_podman(&self) -> Result<bool, EngineError> {
+        let version = self.get("/version".to_owned(), DockerContext::inspect_deadline()).await?;
         let mut components = version["Components"].as_array().into_iter().flatten();
         Ok(components.any(|one| one["Name"].as_str().is_some_and(|name| name.contains("Podman"))))
     }

@@ -82,7 +82,12 @@ impl NamedVolumes {
         state_dir: &Path,
         fence: Arc<RecordedFence>,
     ) -> Self {
-        Self { engine: Engine::new(engine.host.clone()), state_dir: state_dir.to_owned(), fence, usage: OnceLock::new() }
+        Self {
+            engine: Engine::new(engine.host.clone()),
+            state_dir: state_dir.to_owned(),
+            fence,
+            usage: OnceLock::new(),
+        }
     }
 
     fn get(&self, path: String) -> Result<Value, EngineError> {

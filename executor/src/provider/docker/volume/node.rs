@@ -101,6 +101,10 @@ fn make_writable(engine: &Engine, container: &str, mounted: &Mounted) -> io::Res
     let Some(owner) = user.and_then(|user| resolve(engine, container, &user)) else {
         return Ok(());
     };
+    // Podman sets the owner itself, and reports every file as root's.
+    if wait(engine.is_podman())? {
+        return Ok(());
+    }
     for (mount, volume) in
         mounted.iter().filter(|(it, volume)| !it.read_only && !volume.spec.external)
     {

@@ -85,6 +85,11 @@ pub(super) struct Transfer<'a> {
 
 impl<'a> Transfer<'a> {
     pub(super) fn open(engine: &'a Engine, part: Part<'a>) -> io::Result<Self> {
+        if wait(engine.is_podman())? {
+            return Err(io::Error::other(
+                "Podman's API does not keep the owners of files, so its volumes cannot be copied; use `podman volume export` and `podman volume import`",
+            ));
+        }
         let volume = part.volume;
         clean_up(engine, volume)?;
         let transfer = Self { engine, volume };

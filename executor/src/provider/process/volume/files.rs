@@ -128,7 +128,9 @@ fn set_attributes(path: &Path, item: &Item) -> io::Result<()> {
     let mode = match lchown(path, Some(item.uid), Some(item.gid)) {
         Ok(()) => item.mode,
         // In a user namespace, an id that is not mapped is invalid.
-        Err(error) if matches!(error.raw_os_error(), Some(libc::EPERM | libc::EINVAL)) => item.mode & 0o1777,
+        Err(error) if matches!(error.raw_os_error(), Some(libc::EPERM | libc::EINVAL)) => {
+            item.mode & 0o1777
+        }
         Err(error) => return Err(error),
     };
     if !matches!(item.kind, Kind::Symlink(_)) {
