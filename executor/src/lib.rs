@@ -39,6 +39,8 @@ pub mod service;
 #[doc(hidden)]
 pub mod token_bucket;
 pub mod volume;
+#[doc(hidden)]
+pub mod variables;
 
 #[doc(hidden)]
 pub use crate::compat::root::*;

@@ -16,6 +16,21 @@ pub const DATA: &str = "data";
 /// The name of the placeholder for the node's first port.
 pub const PORT: &str = "port";
 
+/// The name of the placeholder for an opening brace. The config loader uses it to keep text from
+/// being read as a placeholder.
+pub const BRACE: &str = "brace";
+
+/// The prefixes of the placeholders that name something, such as `{port:http}`.
+pub const PREFIXES: [&str; 5] = ["port", "service", "nodes", "volume", "secret"];
+
+/// The prefix of the `secret_env` variables that hold credentials for `{secret:NAME}` alone.
+pub const EMBEDDED_PREFIX: &str = "LEVELHEAD_SECRET_";
+
+/// The names of the placeholders that are one word.
+pub fn words() -> impl Iterator<Item = &'static str> {
+    ALWAYS.into_iter().chain([DATA, PORT, BRACE])
+}
+
 /// One placeholder in a text, known or not.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -64,6 +79,19 @@ impl<'a> Placeholder<'a> {
     /// The `NAME` of `{volume:NAME}`.
     pub fn volume_name(&self) -> Option<&'a str> {
         self.name.strip_prefix("volume:")
+    }
+
+    /// The `NAME` of `{secret:NAME}`.
+    pub fn secret_name(&self) -> Option<&'a str> {
+        self.name.strip_prefix("secret:")
+    }
+
+    /// True if it has the form of a placeholder that exists, unlike `{print}` or `{port: 80}`.
+    pub fn is_known(&self) -> bool {
+        match self.name.split_once(':') {
+            Some((prefix, rest)) => PREFIXES.contains(&prefix) && !rest.contains([' ', ',']),
+            None => words().any(|word| word == self.name),
+        }
     }
 
     /// True if the name is one word. A port name such as `22/tcp` is not.

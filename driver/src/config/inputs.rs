@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, fmt, path::PathBuf};
 
+use executor::variables::Variables;
 use reconciler_core::id::Uuid;
 
 /// The overlays, env files and variables with which a config file is loaded.
@@ -21,10 +22,7 @@ pub struct Inputs {
 impl Inputs {
     /// The variables of this process, with no overlays or env files.
     pub fn from_environment() -> Self {
-        let text = |(name, value): (std::ffi::OsString, std::ffi::OsString)| {
-            Some((name.into_string().ok()?, value.into_string().ok()?))
-        };
-        Self { variables: std::env::vars_os().filter_map(text).collect(), ..Self::default() }
+        Self { variables: Variables::of_process().collect(), ..Self::default() }
     }
 }
 

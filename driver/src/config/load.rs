@@ -14,12 +14,14 @@ use reconciler_core::{
 use serde::{Deserialize, Serialize};
 
 use super::{
+    assemble::document::{Document, Texts},
+    defaults,
     diagnostics::{
         diagnostic::{Diagnostic, Report},
-        render::{ConfigError, Problems},
+        render::{ConfigError, ProblemView, Problems},
     },
     inputs::Inputs,
-    parse::{reader::Section, source, source::Source, spelling, syntax, version::FileVersion},
+    parse::{reader::Section, source, source::Source, version::FileVersion},
     registry::ProviderRegistry,
     sections::{
         agent, capacity, group, guardrail, provider,
@@ -87,6 +89,8 @@ pub struct Resolved {
     pub files: Vec<PathBuf>,
     /// The value of `on_edit`.
     pub on_edit: OnEdit,
+    /// The problems that leave the file valid, such as a literal credential.
+    pub warnings: Vec<ProblemView>,
 }
 
 /// Reads and validates a config file, with the variables of this process.
@@ -117,23 +121,33 @@ pub fn resolve(
     inputs: &Inputs,
     registry: &ProviderRegistry,
 ) -> Result<Resolved, ConfigError> {
-    let (mut tree, syntax) = syntax::parse(&source.text);
-    let mut out = Report::default();
-    let version =
-        FileVersion::read(&Section::root(tree.get_ref(), &mut Report::default()), &mut out);
-    spelling::normalize(tree.get_mut(), version, &mut out);
-    let root = Section::root(tree.get_ref(), &mut out);
-    let on_edit = on_edit(&root, version, &mut out);
-    let loaded = root_settings(&root, version, source, inputs, registry, &mut out);
+    let texts = Texts::read(source, inputs)?;
+    validate(&texts, &Document::new(&texts), source, inputs, registry)
+}
+
+/// Validates a document that was made from `texts`.
+pub(super) fn validate(
+    texts: &Texts<'_>,
+    document: &Document<'_>,
+    source: &Source,
+    inputs: &Inputs,
+    registry: &ProviderRegistry,
+) -> Result<Resolved, ConfigError> {
+    let version = document.version;
+    let ((loaded, on_edit), out) = document.read(|tree, out| {
+        let root = Section::root(tree, out);
+        (root_settings(&root, version, source, inputs, registry, out), on_edit(&root, version, out))
+    });
+    let files = texts.files.clone();
     match loaded {
-        Some(loaded) if out.is_empty() && syntax.is_empty() => {
-            let files = vec![source.path.clone()];
-            Ok(Resolved { loaded, variables: BTreeMap::new(), files, on_edit })
-        }
-        Some(_) | None => {
-            let problems = Problems::new(source, out, syntax);
-            Err(ConfigError::Invalid(Box::new(problems)))
-        }
+        Some(loaded) if out.is_empty() && document.syntax.is_empty() => Ok(Resolved {
+            loaded: Loaded { digest: document.digest(), ..loaded },
+            variables: document.variables(),
+            files: document.files(),
+            on_edit,
+            warnings: Problems::new(files, out.into_warnings(), Vec::new()).views(),
+        }),
+        Some(_) | None => Err(Problems::new(files, out, document.syntax.clone()).into()),
     }
 }
 
@@ -146,11 +160,11 @@ pub fn identify(source: &Source) -> Option<(RunName, Uuid)> {
 
 /// Like [`identify`], with overlays and variables. The UUID is `None` if the file leaves it to
 /// [`Inputs::uuid`].
-pub fn identify_with(source: &Source, _inputs: &Inputs) -> Option<(RunName, Option<Uuid>)> {
-    let (tree, _syntax) = syntax::parse(&source.text);
-    let mut ignored = Report::default();
-    let root = Section::root(tree.get_ref(), &mut ignored);
-    let is_optional = FileVersion::read(&root, &mut ignored) == FileVersion::V2;
+pub fn identify_with(source: &Source, inputs: &Inputs) -> Option<(RunName, Option<Uuid>)> {
+    let texts = Texts::read(source, inputs).ok()?;
+    let (document, mut ignored) = (Document::new(&texts), Report::default());
+    let root = Section::root(&document.root, &mut ignored);
+    let is_optional = document.version == FileVersion::V2;
     let uuid = match root.raw("uuid") {
         None if is_optional => None,
         Some(_) | None => Some(uuid(&root, &mut ignored)?),
@@ -168,12 +182,18 @@ fn root_settings(
 ) -> Option<Loaded> {
     let run = run(root, out);
     let supplied = inputs.uuid.filter(|_| version == FileVersion::V2 && root.raw("uuid").is_none());
-    let uuid = supplied.or_else(|| uuid(root, out));
+    // A caller cannot supply a UUID without the run's name, which is then the one problem.
+    let is_moot = run.is_none() && version == FileVersion::V2 && root.raw("uuid").is_none();
+    let uuid = if is_moot { None } else { supplied.or_else(|| uuid(root, out)) };
     let confirm = confirm(root, out);
     let parallelism = root.whole("parallelism", 1..=limits::PARALLELISM_MAX, out);
     let agents = agent::read(root, out);
     let providers = provider::read(root, version, registry, out);
     let mut parsed = group::read(root, version, &providers, out);
+    if supplied.is_some() {
+        defaults::require_uuid(root, &providers, out);
+    }
+    defaults::workdirs(version, &providers, &mut parsed);
     let resources =
         resources::read(&Declarations { root, version, providers: &providers }, &mut parsed, out);
     let origin = super::declared::origin(root, version, &parsed, out);

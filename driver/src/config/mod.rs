@@ -5,8 +5,10 @@
 //! loop decides when to apply it.
 
 mod applied;
+mod assemble;
 mod compare;
 mod declared;
+mod defaults;
 pub(crate) mod diagnostics;
 pub mod import;
 mod inputs;

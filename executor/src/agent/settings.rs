@@ -85,6 +85,7 @@ impl LocalNode {
             first_port,
             data,
             volumes: volumes.clone(),
+            secrets: named_secrets(argv),
         };
         let word = |(index, text): (usize, &String)| {
             let text = values.fill(text).map_err(io::Error::other)?;
@@ -96,6 +97,13 @@ impl LocalNode {
         };
         argv.iter().enumerate().map(word).collect()
     }
+}
+
+/// The secrets that `argv` names. The agent has them in its own environment.
+fn named_secrets(argv: &[String]) -> SecretEnv {
+    let names = argv.iter().flat_map(|text| placeholder::find(text));
+    let secret = |name: &str| Some((name.to_owned(), Secret::new(std::env::var(name).ok()?)));
+    names.filter_map(|found| secret(found.secret_name()?)).collect()
 }
 
 impl Settings {

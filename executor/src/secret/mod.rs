@@ -1,5 +1,7 @@
 //! Reads the secrets of nodes, and redacts their values from all text that is stored or shown.
 
+#[doc(hidden)]
+pub mod credential;
 pub(crate) mod redact;
 mod source;
 mod vault;

@@ -13,6 +13,8 @@ use rustix::{
     io::Errno,
 };
 
+use crate::variables::EnvReference;
+
 /// Maximum size of a secret. It becomes an environment variable, which Linux limits to 128 KiB.
 const BYTES_MAX: u64 = 64 * 1024;
 
@@ -58,16 +60,15 @@ pub(super) enum SourceError {
     #[error("it is not valid UTF-8")]
     NotText,
     #[error("{0}")]
+    EnvFile(String),
+    #[error("{0}")]
     Io(#[from] io::Error),
 }
 
 /// Reads the value of `reference`. Relative paths are resolved against `base_dir`.
 pub(super) fn read(reference: &SecretRef, base_dir: &Path) -> Result<Secret, SourceError> {
     let text = match reference {
-        SecretRef::Env(name) => {
-            let value = std::env::var_os(name).ok_or(SourceError::NotSet)?;
-            value.into_string().map_err(|_bytes| SourceError::NotText)?
-        }
+        SecretRef::Env(name) => variable(name, base_dir)?,
         SecretRef::File(path) => content(&base_dir.join(path))?,
     };
     if text.len() as u64 > BYTES_MAX {
@@ -80,6 +81,14 @@ pub(super) fn read(reference: &SecretRef, base_dir: &Path) -> Result<Secret, Sou
         return Err(SourceError::Nul);
     }
     Ok(Secret(text))
+}
+
+fn variable(name: &str, base_dir: &Path) -> Result<String, SourceError> {
+    if let Some(reference) = EnvReference::parse(name) {
+        return reference.read(base_dir).map_err(SourceError::EnvFile)?.ok_or(SourceError::NotSet);
+    }
+    let value = std::env::var_os(name).ok_or(SourceError::NotSet)?;
+    value.into_string().map_err(|_bytes| SourceError::NotText)
 }
 
 /// Reads a file, without the one trailing newline that editors and `echo` add.

@@ -14,6 +14,7 @@ use reconciler_core::{
 };
 
 use super::{
+    credential,
     redact::{lines::Lines, matcher::Needles, stream::Cleaner},
     source,
     source::Secret,
@@ -87,18 +88,23 @@ impl Secrets {
         Self(Arc::new(Shared { base_dir, ..Shared::default() }))
     }
 
-    /// Reads every secret of `boot`. Their values are redacted from now on.
+    /// Reads every secret of `boot`. Their values are redacted from now on, and so are the
+    /// credentials that `boot` spells out.
     ///
     /// # Errors
     ///
     /// Lists every secret that could not be read.
     pub fn resolve(&self, boot: &BootSpec) -> Result<SecretEnv, Vec<Missing>> {
+        for literal in credential::literals(boot) {
+            self.remember(&Secret::new(literal.to_owned()));
+        }
         let mut env = SecretEnv::new();
         let mut missing = Vec::new();
         for (variable, reference) in &boot.secret_env {
             match source::read(reference, &self.0.base_dir) {
                 Ok(secret) => {
-                    self.remember(reference, &secret);
+                    self.write().resolved.insert(reference.clone());
+                    self.remember(&secret);
                     env.insert(variable.clone(), secret);
                 }
                 Err(error) => missing.push(Missing {
@@ -155,9 +161,8 @@ impl Secrets {
         Arc::clone(&self.read().needles)
     }
 
-    fn remember(&self, reference: &SecretRef, secret: &Secret) {
+    fn remember(&self, secret: &Secret) {
         let mut known = self.write();
-        known.resolved.insert(reference.clone());
         let before = known.values.iter().position(|value| value == secret);
         if let Some(at) = before {
             let value = known.values.remove(at);

@@ -19,6 +19,7 @@ const FILE: &str = "file:";
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum SecretRef {
     /// `env:NAME`: a variable in the environment of the program that starts the node.
+    /// `NAME@FILES` falls back to env files, and `NAME#FILES` reads only them.
     Env(String),
     /// `file:PATH`: the content of a file. A relative path starts at the config file's directory.
     File(String),
@@ -47,17 +48,23 @@ pub fn is_variable_name(name: &str) -> bool {
     name.starts_with(first) && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
 }
 
+fn is_path(path: &str) -> bool {
+    !path.is_empty() && path.len() <= limits::PATH_LEN_MAX && !path.contains(char::is_control)
+}
+
 impl FromStr for SecretRef {
     type Err = SecretRefError;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         if let Some(name) = text.strip_prefix(ENV) {
-            let name = Some(name).filter(|name| is_variable_name(name));
+            let name = Some(name).filter(|name| match name.split_once(['@', '#']) {
+                Some((name, files)) => is_variable_name(&name.replace(['.', '-'], "_")) && is_path(files),
+                None => is_variable_name(name),
+            });
             return name.map(|n| Self::Env(n.to_owned())).ok_or(SecretRefError::BadName);
         }
         let path = text.strip_prefix(FILE).ok_or(SecretRefError::NoScheme)?;
-        let fits = !path.is_empty() && path.len() <= limits::PATH_LEN_MAX;
-        if !fits || path.contains(char::is_control) {
+        if !is_path(path) {
             return Err(SecretRefError::BadPath);
         }
         Ok(Self::File(path.to_owned()))

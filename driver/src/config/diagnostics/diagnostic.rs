@@ -83,13 +83,59 @@ fn sanitize(text: &str) -> Redacted {
     Redacted::new(&excerpt(Redacted::new(text).as_str()))
 }
 
+/// The checks that a file can relax. The default is the strictness of version 1.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Rules {
+    /// A literal credential is only a warning.
+    pub(crate) warn_credentials: bool,
+    /// A word in braces that is no placeholder is text.
+    pub(crate) lenient_placeholders: bool,
+}
+
 /// All problems found in one file.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Report {
     list: Vec<Diagnostic>,
+    warnings: Vec<Diagnostic>,
+    pub(crate) rules: Rules,
 }
 
 impl Report {
+    pub(crate) fn with_rules(rules: Rules) -> Self {
+        Self { rules, ..Self::default() }
+    }
+
+    /// Adds a problem that leaves the file valid.
+    pub(crate) fn warn(&mut self, diagnostic: Diagnostic) {
+        self.warnings.push(diagnostic);
+    }
+
+    /// Reports a literal credential, as an error or a warning.
+    pub(crate) fn credential(&mut self, diagnostic: Diagnostic) {
+        let mut found = diagnostic.label("value hidden").secret();
+        if self.rules.warn_credentials {
+            found.message = format!("{} and will be stored in the journal", found.message).into();
+            self.warn(found);
+        } else {
+            self.push(found);
+        }
+    }
+
+    /// Adds the warnings of `other`, and those of its errors that `edit` returns.
+    pub(crate) fn absorb(&mut self, other: Self, edit: impl Fn(Diagnostic) -> Option<Diagnostic>) {
+        self.list.extend(other.list.into_iter().filter_map(edit));
+        self.warnings.extend(other.warnings);
+    }
+
+    /// A report whose errors are the warnings of this one.
+    pub(crate) fn into_warnings(self) -> Self {
+        Self { list: self.warnings, ..Self::default() }
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &Diagnostic> {
+        self.list.iter()
+    }
+
     pub(crate) fn push(&mut self, diagnostic: Diagnostic) {
         self.list.push(diagnostic);
     }

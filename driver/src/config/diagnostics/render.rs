@@ -15,8 +15,9 @@ use super::{
     mask::mask,
 };
 use crate::config::parse::{
+    files::Files,
     lines::Lines,
-    source::{ReadError, Source},
+    source::ReadError,
 };
 
 /// The maximum number of diagnostics that [`ConfigError::render`] prints. The rest are counted.
@@ -38,7 +39,7 @@ pub enum ConfigError {
 pub struct Problems {
     /// The path of the file.
     pub path: PathBuf,
-    text: String,
+    files: Files,
     lines: Lines,
     list: Vec<Diagnostic>,
     broken: bool,
@@ -89,7 +90,7 @@ impl ConfigError {
     pub fn to_views(&self) -> Vec<ProblemView> {
         match self {
             Self::Read(error) => vec![read_view(error)],
-            Self::Invalid(problems) => problems.list.iter().map(|d| problems.view(d)).collect(),
+            Self::Invalid(problems) => problems.views(),
         }
     }
 
@@ -120,12 +121,22 @@ impl ConfigError {
     }
 }
 
+impl From<Problems> for ConfigError {
+    fn from(problems: Problems) -> Self {
+        Self::Invalid(Box::new(problems))
+    }
+}
+
 impl Problems {
-    pub(crate) fn new(source: &Source, report: Report, syntax: Vec<Diagnostic>) -> Self {
-        let lines = Lines::of(&source.text);
+    pub(crate) fn new(files: Files, report: Report, syntax: Vec<Diagnostic>) -> Self {
+        let lines = Lines::of(files.text());
         let broken = !syntax.is_empty();
         let list = report.finish(&lines, syntax);
-        Self { path: source.path.clone(), text: source.text.clone(), lines, list, broken }
+        Self { path: files.at(0).0.to_owned(), files, lines, list, broken }
+    }
+
+    pub(crate) fn views(&self) -> Vec<ProblemView> {
+        self.list.iter().map(|diagnostic| self.view(diagnostic)).collect()
     }
 
     /// Returns true if the file has TOML syntax errors, which may hide further problems.
@@ -144,9 +155,8 @@ impl Problems {
 
     fn render(&self, renderer: &Renderer) -> String {
         let known = self.list.iter().filter(|d| d.secret).map(|d| d.span.clone());
-        let masked = mask(&self.text, known);
-        let name = self.name();
-        let file = MaskedFile { text: &masked, lines: &self.lines, name: &name };
+        let masked = mask(self.files.text(), known);
+        let file = MaskedFile { text: &masked, lines: &self.lines, files: &self.files };
         let shown = self.list.iter().take(SHOWN_MAX);
         let mut parts: Vec<String> =
             shown.map(|diagnostic| renderer.render(&[excerpt(&file, diagnostic)])).collect();
@@ -158,20 +168,31 @@ impl Problems {
     }
 
     fn position(&self, offset: usize) -> PlaceView {
-        let before = self.text.get(self.lines.start(offset)..offset).unwrap_or_default();
-        PlaceView { line: self.lines.number(offset) + 1, column: before.chars().count() + 1 }
+        let Some(line) = line_number(&self.files, &self.lines, offset) else {
+            return PlaceView { line: 0, column: 0 };
+        };
+        let before = self.files.text().get(self.lines.start(offset)..offset).unwrap_or_default();
+        PlaceView { line, column: before.chars().count() + 1 }
     }
 
     fn view(&self, diagnostic: &Diagnostic) -> ProblemView {
         let start = self.position(diagnostic.span.start);
         ProblemView {
-            file: self.name(),
+            file: one_line(&self.files.at(diagnostic.span.start).0.to_string_lossy()),
             line: start.line,
             column: start.column,
             end: self.position(diagnostic.span.end),
             message: diagnostic.message.to_string(),
             hint: diagnostic.hint.as_ref().map(ToString::to_string),
         }
+    }
+}
+
+impl fmt::Display for ProblemView {
+    /// Formats the problem on one line, with its place and its hint.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}:{}: {}", self.file, self.line, self.column, self.message)?;
+        self.hint.iter().try_for_each(|hint| write!(f, "; {hint}"))
     }
 }
 
@@ -186,9 +207,9 @@ fn excerpt<'a>(file: &MaskedFile<'a>, diagnostic: &'a Diagnostic) -> Group<'a> {
     let label = diagnostic.label.as_ref().map(Redacted::as_str);
     let quote = file.quote(AnnotationKind::Primary, &diagnostic.span, label);
     let title = Level::ERROR.primary_title(diagnostic.message.as_str());
-    let mut group = Group::with_title(title).element(quote);
+    let mut group = Group::with_title(title).elements(quote);
     if let Some((span, label)) = &diagnostic.related {
-        group = group.element(file.quote(AnnotationKind::Context, span, Some(label.as_str())));
+        group = group.elements(file.quote(AnnotationKind::Context, span, Some(label.as_str())));
     }
     if let Some(hint) = &diagnostic.hint {
         group = group.element(Level::HELP.message(hint.as_str()));
@@ -200,7 +221,7 @@ fn excerpt<'a>(file: &MaskedFile<'a>, diagnostic: &'a Diagnostic) -> Group<'a> {
 struct MaskedFile<'a> {
     text: &'a str,
     lines: &'a Lines,
-    name: &'a str,
+    files: &'a Files,
 }
 
 impl<'a> MaskedFile<'a> {
@@ -210,18 +231,25 @@ impl<'a> MaskedFile<'a> {
         kind: AnnotationKind,
         span: &Range<usize>,
         label: Option<&'a str>,
-    ) -> Snippet<'a, Annotation<'a>> {
+    ) -> Option<Snippet<'a, Annotation<'a>>> {
         let start = self.lines.start(span.start);
         let line = self.text.get(start..).unwrap_or_default();
         let line = line.split('\n').next().unwrap_or_default();
         let line = line.strip_suffix('\r').unwrap_or(line);
         let from = (span.start - start).min(line.len());
         let to = (span.end - start).clamp(from, line.len());
-        Snippet::source(line)
-            .line_start(self.lines.number(span.start) + 1)
-            .path(self.name)
-            .annotation(kind.span(from..to).label(label))
+        let snippet = Snippet::source(line)
+            .line_start(line_number(self.files, self.lines, span.start)?)
+            .path(one_line(&self.files.at(span.start).0.to_string_lossy()));
+        Some(snippet.annotation(kind.span(from..to).label(label)))
     }
+}
+
+/// The 1-based line of `offset` in its own file, or `None` in a further input that has no text.
+fn line_number(files: &Files, lines: &Lines, offset: usize) -> Option<usize> {
+    let (_, file) = files.at(offset);
+    let line = lines.number(offset) - lines.number(file.start) + 1;
+    (file.start == 0 || !file.is_empty()).then_some(line)
 }
 
 fn read_view(error: &ReadError) -> ProblemView {

@@ -2,6 +2,7 @@
 
 pub(crate) mod command_line;
 pub(crate) mod duration;
+pub(crate) mod files;
 pub(crate) mod lines;
 pub(crate) mod quantity;
 pub(crate) mod reader;

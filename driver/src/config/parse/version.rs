@@ -1,7 +1,7 @@
 //! The version of the file format, which selects defaults.
 
 use super::reader::Section;
-use crate::config::diagnostics::diagnostic::{Diagnostic, Report};
+use crate::config::diagnostics::diagnostic::{Diagnostic, Report, Rules};
 
 /// A version of the file format. Both accept the same keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,5 +21,21 @@ impl FileVersion {
             out.push(Diagnostic::new(found.span, message).hint("write `version = 2`"));
         }
         if found.value == 1 { Self::V1 } else { Self::V2 }
+    }
+}
+
+/// Reads `credentials` and `placeholders`, whose defaults depend on the version.
+pub(crate) fn rules(root: &Section<'_>, version: FileVersion, out: &mut Report) -> Rules {
+    let mut is_new = |key, old: &str, new: &str| {
+        let Some(text) = root.text(key, out) else { return version == FileVersion::V2 };
+        if text.value != old && text.value != new {
+            let message = format!("unknown value `{}` for `{key}`", text.value);
+            out.push(Diagnostic::new(text.span, message).hint(format!("use {new:?} or {old:?}")));
+        }
+        text.value != old
+    };
+    Rules {
+        warn_credentials: is_new("credentials", "deny", "warn"),
+        lenient_placeholders: is_new("placeholders", "strict", "lenient"),
     }
 }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use executor::plugin::Capabilities;
+use executor::{placeholder::{EMBEDDED_PREFIX, find}, plugin::Capabilities, secret::credential::is_credential_variable};
 use reconciler_core::{
     desired::{SecretRef, is_variable_name},
     redact::is_secret_key,
@@ -54,7 +54,9 @@ pub(crate) fn read_secrets(
     }
     let mut secrets = BTreeMap::new();
     for (name, value) in boot.text_map("secret_env", out) {
-        check_name(&name, out);
+        if !name.value.strip_prefix(EMBEDDED_PREFIX).is_some_and(is_variable_name) {
+            check_name(&name, out);
+        }
         if env.contains_key(name.value) {
             let message = format!("`{}` is set in both `env` and `secret_env`", name.value);
             out.push(Diagnostic::new(name.span.clone(), message).hint("remove one of them"));
@@ -87,8 +89,12 @@ fn check_name(name: &At<&str>, out: &mut Report) {
 }
 
 fn check_value(name: &At<&str>, value: &At<&str>, out: &mut Report) {
-    let is_plain = !is_secret_key(name.value) || credential::is_setting(name.value, value.value);
-    if is_plain || placeholder::is_all_placeholders(value.value) {
+    // A warning is repeated by every `up`, so it is limited to the likelier names.
+    let is_plain = !is_secret_key(name.value)
+        || credential::is_setting(name.value, value.value)
+        || (out.rules.warn_credentials && !is_credential_variable(name.value, value.value));
+    let has_secret = find(value.value).any(|it| it.secret_name().is_some() && !it.doubled);
+    if is_plain || has_secret || placeholder::is_all_placeholders(value.value) {
         return credential::check(std::slice::from_ref(value), out);
     }
     let message = format!("`{}` looks like a plaintext credential", name.value);
@@ -96,7 +102,5 @@ fn check_value(name: &At<&str>, value: &At<&str>, out: &mut Report) {
         "move it to `secret_env` and use a reference: \"env:{}\" or \"file:PATH\"",
         name.value
     );
-    out.push(
-        Diagnostic::new(value.span.clone(), message).label("value hidden").hint(hint).secret(),
-    );
+    out.credential(Diagnostic::new(value.span.clone(), message).hint(hint));
 }

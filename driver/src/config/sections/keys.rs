@@ -24,6 +24,7 @@ pub(crate) const ROOT: TableSchema = TableSchema {
         "uuid",
         "env_file",
         "credentials",
+        "placeholders",
         "on_edit",
         "confirm",
         "parallelism",

@@ -1,7 +1,7 @@
 //! Rejects placeholders that cannot be filled when a node starts.
 
 use executor::{
-    placeholder::{DATA, PORT, Placeholder, below_data, below_volume, find},
+    placeholder::{BRACE, DATA, PORT, Placeholder, below_data, below_volume, find},
     plugin::Capabilities,
 };
 
@@ -54,7 +54,8 @@ impl Scope<'_> {
     /// Checks one word of a command or one environment value.
     pub(crate) fn check(&self, text: &At<&str>, out: &mut Report) {
         // Doubled braces are either filled or an escape.
-        for found in find(text.value).filter(|found| !found.doubled) {
+        let is_lenient = out.rules.lenient_placeholders;
+        for found in find(text.value).filter(|it| !it.doubled && (it.is_known() || !is_lenient)) {
             if let Some((message, hint)) = self.problem(&found) {
                 out.push(Diagnostic::new(text.span.clone(), message).hint(hint));
             }
@@ -98,7 +99,9 @@ impl Scope<'_> {
                 let message = format!("`{{{name}}}` names a port that is not declared");
                 Some((message, format!("declared ports: {declared}; {escape}")))
             }
-            (_, None) if found.is_always_filled() => None,
+            (_, None) if found.is_always_filled() || found.name == BRACE => None,
+            // Secrets are checked when variables are filled.
+            (_, None) if found.secret_name().is_some() => None,
             // Addresses are checked once all groups and services are known.
             (_, None) if found.address().is_some() => None,
             // The reader of `boot.volumes` checks these.

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use checkpoint::model::recovered::Recovered;
-use executor::secret::{Missing, Secrets};
+use executor::secret::{Missing, Secrets, credential};
 use reconciler_core::{
     desired::{BootSpec, ClusterShape},
     effect::{ActionKind, CommandKind},
@@ -28,7 +28,7 @@ pub(crate) fn expect(recovered: &Recovered, secrets: &Secrets) {
     let mut seen = BTreeSet::new();
     for (group, spec) in wanted.chain(implemented) {
         let boot = &spec.boot;
-        if !boot.secret_env.is_empty() && seen.insert((group, &boot.secret_env)) {
+        if seen.insert((group, &boot.secret_env, &boot.env, &boot.command)) && credential::any_in(boot) {
             secrets.were_given(group, boot);
         }
     }

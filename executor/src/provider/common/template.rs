@@ -14,7 +14,7 @@ use reconciler_core::{
     id::{LogicalNodeId, Uuid},
 };
 
-use crate::placeholder::{self, DATA, PORT, Placeholder};
+use crate::{placeholder::{self, BRACE, DATA, EMBEDDED_PREFIX, PORT, Placeholder}, secret::SecretEnv};
 
 /// Tells a node where its data directory is.
 pub(crate) const DATA_VAR: &str = "LEVELHEAD_DATA";
@@ -42,8 +42,7 @@ const MAIN_PORT: &str = "main";
 /// The path of each of a node's volumes, as the node sees it, by name.
 pub(crate) type VolumePaths = BTreeMap<String, String>;
 
-/// The values of the placeholders.
-#[derive(Debug)]
+/// The values of the placeholders. They include secrets, so this does not implement `Debug`.
 pub(crate) struct Values<'a> {
     pub(crate) slot: &'a LogicalNodeId,
     pub(crate) attempt: Uuid,
@@ -51,6 +50,7 @@ pub(crate) struct Values<'a> {
     pub(crate) first_port: Option<u16>,
     pub(crate) data: Option<String>,
     pub(crate) volumes: VolumePaths,
+    pub(crate) secrets: SecretEnv,
 }
 
 impl<'a> Values<'a> {
@@ -66,7 +66,7 @@ impl<'a> Values<'a> {
             // program gave it.
             None => ports.values().next().copied().filter(|_| ports.len() == 1),
         };
-        Self { slot, attempt, ports, first_port, data: None, volumes: VolumePaths::new() }
+        Self { slot, attempt, ports, first_port, data: None, volumes: VolumePaths::new(), secrets: SecretEnv::new() }
     }
 
     /// Sets the value of `{data}`.
@@ -79,6 +79,11 @@ impl<'a> Values<'a> {
         Self { volumes, ..self }
     }
 
+    /// Sets the values of `{secret:NAME}`. Without them, such a placeholder stays as it is.
+    pub(crate) fn with_secrets(self, secrets: SecretEnv) -> Self {
+        Self { secrets, ..self }
+    }
+
     fn volume(&self, name: &str) -> Result<&str, TemplateError> {
         let path = self.volumes.get(name).map(String::as_str);
         path.ok_or_else(|| TemplateError::NoVolume(name.to_owned()))
@@ -87,8 +92,8 @@ impl<'a> Values<'a> {
     /// `text` with its placeholders filled.
     pub(crate) fn fill(&self, text: &str) -> Result<String, TemplateError> {
         replace(text, |found| match self.value(found.name) {
-            _ if found.doubled && found.volume_name().is_some() => Ok(Some(found.name.to_owned())),
-            Ok(Some(value)) if !(found.doubled && found.name == DATA) => Ok(Some(value)),
+            _ if found.doubled && is_escapable(found) => Ok(Some(found.name.to_owned())),
+            Ok(Some(value)) => Ok(Some(value)),
             Ok(_) | Err(_) if found.doubled => Ok(Some(found.name.to_owned())),
             unfilled => unfilled,
         })
@@ -111,7 +116,11 @@ impl<'a> Values<'a> {
         if let Some(volume) = name.strip_prefix("volume:") {
             return self.volume(volume).map(|path| Some(path.to_owned()));
         }
+        if let Some(variable) = name.strip_prefix("secret:") {
+            return Ok(self.secrets.get(variable).map(|secret| secret.expose().to_owned()));
+        }
         Ok(Some(match name {
+            BRACE => "{".to_owned(),
             DATA => self.data.clone().ok_or(TemplateError::NoData)?,
             "slot" => self.slot.to_string(),
             "group" => self.slot.group.to_string(),
@@ -130,6 +139,13 @@ impl<'a> Values<'a> {
             },
         }))
     }
+}
+
+/// True if doubled braces keep the placeholder from being filled.
+fn is_escapable(found: &Placeholder<'_>) -> bool {
+    matches!(found.name, DATA | BRACE)
+        || found.volume_name().is_some()
+        || found.secret_name().is_some_and(|name| !name.starts_with(EMBEDDED_PREFIX))
 }
 
 /// `text` with each placeholder replaced by its `value`, if it has one.

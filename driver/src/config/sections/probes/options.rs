@@ -113,7 +113,7 @@ fn check_value(name: &str, value: &At<&str>, boot: &Boot, out: &mut Report) {
     if secrets.peek().is_none() && credential::is_in_header(name, value.value) {
         let hint = "add a variable to `boot.secret_env` and refer to it as `{secret:NAME}`";
         let found = at("this header looks like a plaintext credential");
-        return out.push(found.label("value hidden").hint(hint).secret());
+        return out.credential(found.hint(hint));
     }
     credential::check(std::slice::from_ref(value), out);
     if HeaderValue::from_bytes(value.value.as_bytes()).is_err() {

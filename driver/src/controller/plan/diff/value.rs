@@ -1,5 +1,6 @@
 //! Formats config values for display: TOML syntax, credentials redacted, bounded length.
 
+use executor::secret::credential::has_token;
 use reconciler_core::{
     limits,
     redact::{self, MARK, Redacted},
@@ -9,23 +10,6 @@ use reconciler_core::{
 const SHOWN_MAX: usize = 100;
 /// How many characters are kept before the first difference when a common prefix is cut.
 const CONTEXT: usize = 20;
-/// Prefixes of widely used access tokens.
-const TOKEN_PREFIXES: [&str; 12] = [
-    "AKIA",
-    "ASIA",
-    "AIza",
-    "eyJ",
-    "ghp_",
-    "ghs_",
-    "github_pat_",
-    "glpat-",
-    "hf_",
-    "sk-",
-    "sk_live_",
-    "xox",
-];
-/// Shorter words are not taken for tokens, whatever their prefix.
-const TOKEN_LEN_MIN: usize = 20;
 
 /// The unredacted value of a config key. Values are compared before they are redacted, so a
 /// changed credential is still reported.
@@ -97,14 +81,6 @@ fn redacted(raw: &str, clean: &str) -> String {
     // Redaction truncates long text, and so cannot vouch for the rest of it.
     let is_safe = !clean.contains(MARK) && raw.len() <= limits::TEXT_LEN_MAX;
     quoted(if is_safe { raw } else { clean })
-}
-
-fn has_token(text: &str) -> bool {
-    let is_token = |word: &str| {
-        word.len() >= TOKEN_LEN_MIN && TOKEN_PREFIXES.iter().any(|start| word.starts_with(start))
-    };
-    let mut words = text.split(|c: char| !c.is_ascii_alphanumeric() && !matches!(c, '_' | '-'));
-    text.contains("PRIVATE KEY-----") || words.any(is_token)
 }
 
 /// A TOML basic string. Control and invisible characters become escapes.

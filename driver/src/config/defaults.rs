@@ -1,0 +1,39 @@
+//! The defaults of version 2 that depend on the kind of a provider.
+
+use super::{
+    diagnostics::diagnostic::{Diagnostic, Report},
+    parse::{reader::Section, version::FileVersion},
+    sections::{
+        parsed_group::ParsedGroup,
+        provider::{BUILT_IN, Providers},
+    },
+};
+
+/// Starts the processes of a version 2 file in its directory, unless they set `workdir`.
+pub(super) fn workdirs(version: FileVersion, providers: &Providers, groups: &mut [ParsedGroup<'_>]) {
+    for parsed in groups.iter_mut().filter(|_| version == FileVersion::V2) {
+        let provider = providers.valid.get(&parsed.group.spec.provider);
+        if provider.is_some_and(|provider| provider.kind == BUILT_IN)
+            && parsed.table(&["boot"]).raw("workdir").is_none()
+        {
+            parsed.edit_spec(|mut spec| {
+                spec.boot.workdir = Some(".".to_owned());
+                spec
+            });
+        }
+    }
+}
+
+/// Refuses a provider that may cost money in a file without `uuid`. If the file moved or the state
+/// were lost, nothing would lead back to the machines that it rented.
+pub(super) fn require_uuid(root: &Section<'_>, providers: &Providers, out: &mut Report) {
+    let Some((name, _)) = providers.valid.iter().find(|(_, decl)| decl.kind == "exec") else {
+        return;
+    };
+    let declared = root.sub_free("provider", "", &mut Report::default());
+    let span = declared.raw(name.as_str()).map_or_else(|| root.span.clone(), toml::Spanned::span);
+    let message = format!("`uuid` is missing, and provider `{name}` may rent machines");
+    let hint = "add `uuid = \"…\"` at the top of the file; take it from `levelhead init --uuid`, or \
+                for an existing run from `levelhead status --json`";
+    out.push(Diagnostic::new(span, message).hint(hint));
+}

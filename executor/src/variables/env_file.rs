@@ -1,0 +1,174 @@
+//! Reads the `NAME=value` lines of an env file, with the syntax of Compose.
+
+use std::{
+    fs::File,
+    io::{self, Read as _},
+    path::Path,
+};
+
+use rustix::fs::{Mode, OFlags};
+
+/// The maximum size of an env file.
+const BYTES_MAX: u64 = 1 << 20;
+
+const BLANKS: [char; 2] = [' ', '\t'];
+
+/// Why an env file cannot be used. It never quotes the file.
+#[derive(Debug, thiserror::Error)]
+pub enum EnvFileError {
+    /// The file cannot be read.
+    #[error("{0}")]
+    Io(#[from] io::Error),
+    /// A line is malformed.
+    #[error("line {line}: {why}")]
+    Syntax {
+        /// The 1-based line.
+        line: usize,
+        /// The problem.
+        why: &'static str,
+    },
+}
+
+/// One variable of a file.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Entry {
+    pub(super) name: String,
+    /// The value before expansion. `None` for a bare name, which takes the value that it has.
+    pub(super) template: Option<String>,
+}
+
+pub(super) fn read(path: &Path) -> Result<Vec<Entry>, EnvFileError> {
+    // Without `NONBLOCK`, opening a FIFO that has no writer would block forever.
+    let flags = OFlags::RDONLY | OFlags::CLOEXEC | OFlags::NOCTTY | OFlags::NONBLOCK;
+    let file = File::from(rustix::fs::open(path, flags, Mode::empty()).map_err(io::Error::from)?);
+    if !file.metadata()?.is_file() && path != Path::new("/dev/null") {
+        return Err(io::Error::other("it is not a regular file").into());
+    }
+    let mut bytes = Vec::new();
+    if file.take(BYTES_MAX + 1).read_to_end(&mut bytes)? as u64 > BYTES_MAX {
+        return Err(io::Error::other("it is larger than 1 MiB").into());
+    }
+    let text = String::from_utf8(bytes).ok().filter(|text| !text.contains('\0'));
+    parse(&text.ok_or_else(|| io::Error::other("it is not UTF-8 text"))?)
+}
+
+fn parse(text: &str) -> Result<Vec<Entry>, EnvFileError> {
+    let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n");
+    let (mut rest, mut entries) = (text.trim_start(), Vec::new());
+    while !rest.is_empty() {
+        rest = if rest.starts_with('#') {
+            split_line(rest).1
+        } else {
+            let (entry, after) = entry(rest).map_err(|why| {
+                let line = text[..text.len() - rest.len()].matches('\n').count() + 1;
+                EnvFileError::Syntax { line, why }
+            })?;
+            entries.push(entry);
+            after
+        }
+        .trim_start();
+    }
+    Ok(entries)
+}
+
+fn split_line(text: &str) -> (&str, &str) {
+    text.split_once('\n').unwrap_or((text, ""))
+}
+
+/// Reads one entry, and returns it with the text after it.
+fn entry(text: &str) -> Result<(Entry, &str), &'static str> {
+    const EXPECTED: &str = "expected NAME=value";
+    let exported = text.strip_prefix("export").filter(|rest| rest.starts_with(BLANKS));
+    let text = exported.unwrap_or(text).trim_start_matches(BLANKS);
+    let end = text.find(|c: char| !c.is_ascii_alphanumeric() && !matches!(c, '_' | '.' | '-'));
+    let (name, rest) = text.split_at(end.unwrap_or(text.len()));
+    if name.is_empty() {
+        return Err(EXPECTED);
+    }
+    let name = name.to_owned();
+    let Some(value) = rest.trim_start_matches(BLANKS).strip_prefix(['=', ':']) else {
+        return Ok((Entry { name, template: None }, end_of_line(rest).ok_or(EXPECTED)?));
+    };
+    let trimmed = value.trim_start_matches(BLANKS);
+    let (template, rest) = if let Some(quote @ ('"' | '\'')) = trimmed.chars().next() {
+        let (template, rest) = quoted(&trimmed[1..], quote).ok_or("the quote is not closed")?;
+        (template, end_of_line(rest).ok_or("there is text after the closing quote")?)
+    } else {
+        let (line, rest) = split_line(value);
+        let comment = line.match_indices('#').find(|(at, _)| line[..*at].ends_with(BLANKS));
+        (line[..comment.map_or(line.len(), |(at, _)| at)].trim().to_owned(), rest)
+    };
+    Ok((Entry { name, template: Some(template) }, rest))
+}
+
+/// The text after this line, if the rest of the line is blank or a comment.
+fn end_of_line(text: &str) -> Option<&str> {
+    let (line, rest) = split_line(text);
+    let line = line.trim_start();
+    (line.is_empty() || line.starts_with('#')).then_some(rest)
+}
+
+/// Reads up to the closing quote. A dollar sign that is only text is doubled.
+fn quoted(text: &str, quote: char) -> Option<(String, &str)> {
+    let (mut value, mut chars) = (String::new(), text.chars());
+    loop {
+        match chars.next()? {
+            c if c == quote => return Some((value, chars.as_str())),
+            '$' if quote == '\'' => value.push_str("$$"),
+            '\\' => {
+                let escaped = match (quote, chars.clone().next()?) {
+                    ('\'', '\'') => "'",
+                    ('"', '"') => "\"",
+                    ('"', '\\') => "\\",
+                    ('"', '$') => "$$",
+                    ('"', 'n') => "\n",
+                    ('"', 'r') => "\r",
+                    ('"', 't') => "\t",
+                    _ => {
+                        value.push('\\');
+                        continue;
+                    }
+                };
+                value.push_str(escaped);
+                chars.next();
+            }
+            c => value.push(c),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn dotenv_syntax_is_read() {
+        let text = "\u{feff}# note\r\n\r\nexport A = 1 # one\r\nB=#fff\nC= # none\nD\n\
+                    E=\"a\\n\\\"b\\\" \\$ \\d\" # note\nF='$x \\n\r\ny'\nexport=a=b\ng.h: i j ";
+        let entries = parse(text).unwrap();
+        let read: Vec<_> = entries.iter().map(|e| (&*e.name, e.template.as_deref())).collect();
+        let want = [
+            ("A", Some("1")),
+            ("B", Some("#fff")),
+            ("C", Some("")),
+            ("D", None),
+            ("E", Some("a\n\"b\" $$ \\d")),
+            ("F", Some("$$x \\n\ny")),
+            ("export", Some("a=b")),
+            ("g.h", Some("i j")),
+        ];
+        assert_eq!(read, want);
+    }
+
+    #[test]
+    fn errors_name_the_line() {
+        for (text, want) in [
+            ("A=1\n\nB=\"open\nC=2", "line 3: the quote is not closed"),
+            ("A='x'y", "line 1: there is text after the closing quote"),
+            ("A=1\r\ntwo words", "line 2: expected NAME=value"),
+            ("=1", "line 1: expected NAME=value"),
+        ] {
+            assert_eq!(parse(text).unwrap_err().to_string(), want);
+        }
+    }
+}

@@ -1,0 +1,13 @@
+//! Variables for `${NAME}`, from the environment and from env files.
+//!
+//! The config loader and the reader of secrets share this code, so that both see the same values.
+
+mod env_file;
+mod expand;
+mod reference;
+mod set;
+
+pub use env_file::EnvFileError;
+pub use expand::{ExpandError, Piece, expand};
+pub use reference::EnvReference;
+pub use set::{Variable, Variables};

@@ -1,0 +1,64 @@
+//! References to secrets in env files.
+//!
+//! A reference names its files, so every program that has a node's spec can read its secrets, also
+//! after a rollback to a revision that was loaded with other files.
+
+use std::{fmt, path::Path};
+
+use super::set::Variables;
+
+/// The text after `env:` in a secret reference.
+///
+/// `NAME@FILES` is the variable of the environment, or else of the files. `NAME#FILES` is the
+/// variable of the files. Colons separate the files, and are written as `%3A` inside one.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct EnvReference {
+    name: String,
+    environment_wins: bool,
+    files: Vec<String>,
+}
+
+impl EnvReference {
+    /// The reference to [`Variables::get`].
+    pub fn to(variables: &Variables, name: &str) -> Self {
+        Self { name: name.to_owned(), environment_wins: true, files: variables.files_of(name) }
+    }
+
+    /// The reference to [`Variables::in_files`].
+    pub fn to_files(variables: &Variables, name: &str) -> Self {
+        Self { environment_wins: false, ..Self::to(variables, name) }
+    }
+
+    /// Parses a reference that names files.
+    pub(crate) fn parse(text: &str) -> Option<Self> {
+        let (name, files) = text.split_once(['@', '#'])?;
+        let files = files.split(':').map(|file| file.replace("%3A", ":").replace("%25", "%"));
+        let environment_wins = text[name.len()..].starts_with('@');
+        Some(Self { name: name.to_owned(), environment_wins, files: files.collect() })
+    }
+
+    /// Reads the value, or returns `None` if the variable is not set.
+    pub(crate) fn read(&self, base_dir: &Path) -> Result<Option<String>, String> {
+        let mut variables = Variables::new(Variables::of_process());
+        let overridden = variables.in_environment(&self.name).filter(|_| self.environment_wins);
+        if let Some(variable) = overridden {
+            return variable.value.clone().map(Some);
+        }
+        for file in &self.files {
+            variables.read(base_dir, file).map_err(|error| format!("{file}, {error}"))?;
+        }
+        variables.in_files(&self.name).map(|variable| variable.value.clone()).transpose()
+    }
+}
+
+impl fmt::Display for EnvReference {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "env:{}", self.name)?;
+        let mut separator = if self.environment_wins { '@' } else { '#' };
+        for file in &self.files {
+            write!(f, "{separator}{}", file.replace('%', "%25").replace(':', "%3A"))?;
+            separator = ':';
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,146 @@
+//! The variables of an environment and of a list of env files.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io,
+    path::Path,
+    sync::Arc,
+};
+
+use super::{
+    env_file::{self, EnvFileError},
+    expand::{Piece, expand},
+};
+
+/// The most text that the env files may expand to. It stops values that double on every line.
+const BYTES_MAX: usize = 8 << 20;
+
+/// The most variables that one value may be made from.
+const USES_MAX: usize = 64;
+
+/// One variable. Its value may be a credential, so it does not implement `Debug`.
+#[non_exhaustive]
+pub struct Variable {
+    /// The value, or why it cannot be expanded. That matters only if the variable is used.
+    pub value: Result<String, String>,
+    /// The variables that the value is made from, directly or not.
+    pub uses: BTreeSet<String>,
+    /// The positions of the files that define it and those variables.
+    files: BTreeSet<usize>,
+}
+
+impl Variable {
+    fn new(value: Result<String, String>) -> Self {
+        Self { value, uses: BTreeSet::new(), files: BTreeSet::new() }
+    }
+
+    /// True if the value is the empty text.
+    pub fn is_empty(&self) -> bool {
+        self.value.as_deref() == Ok("")
+    }
+}
+
+/// Variables by name.
+type ByName = BTreeMap<String, Arc<Variable>>;
+
+/// An environment with env files below it. A later file wins over an earlier one.
+#[derive(Clone)]
+pub struct Variables {
+    environment: Arc<ByName>,
+    from_files: ByName,
+    /// The files as references name them.
+    files: Vec<String>,
+    bytes: usize,
+}
+
+impl Variables {
+    /// The variables of `environment`, with no files.
+    pub fn new(environment: impl IntoIterator<Item = (String, String)>) -> Self {
+        let variable = |(name, value)| (name, Arc::new(Variable::new(Ok(value))));
+        let environment = Arc::new(environment.into_iter().map(variable).collect());
+        Self { environment, from_files: ByName::new(), files: Vec::new(), bytes: 0 }
+    }
+
+    /// The variables of this process, without those that are not UTF-8.
+    pub fn of_process() -> impl Iterator<Item = (String, String)> {
+        let all = std::env::vars_os();
+        all.filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
+    }
+
+    /// Reads the env file `file`, which is relative to `base_dir`. Returns the names that it lists.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the file cannot be read, is malformed or is too large.
+    pub fn read(&mut self, base_dir: &Path, file: &str) -> Result<Vec<String>, EnvFileError> {
+        let entries = env_file::read(&base_dir.join(file))?;
+        let position = self.files.len();
+        self.files.push(file.to_owned());
+        let mut names = Vec::new();
+        for env_file::Entry { name, template } in entries {
+            let template = match template {
+                Some(template) => Some(template),
+                None => self.get(&name).map(|_| format!("${{{name}}}")),
+            };
+            if let Some(template) = template {
+                let mut variable = self.expanded(&template)?;
+                variable.files.insert(position);
+                self.from_files.insert(name.clone(), Arc::new(variable));
+            }
+            names.push(name);
+        }
+        Ok(names)
+    }
+
+    /// The variable of the environment, or else of the files.
+    pub fn get(&self, name: &str) -> Option<&Arc<Variable>> {
+        self.in_environment(name).or_else(|| self.in_files(name))
+    }
+
+    /// The variable of the environment.
+    pub fn in_environment(&self, name: &str) -> Option<&Arc<Variable>> {
+        self.environment.get(name)
+    }
+
+    /// The variable of the files.
+    pub fn in_files(&self, name: &str) -> Option<&Arc<Variable>> {
+        self.from_files.get(name)
+    }
+
+    /// The files that are needed to compute `name` again, in order.
+    pub fn files_of(&self, name: &str) -> Vec<String> {
+        let positions = self.in_files(name).into_iter().flat_map(|variable| &variable.files);
+        positions.filter_map(|position| self.files.get(*position).cloned()).collect()
+    }
+
+    fn expanded(&mut self, template: &str) -> io::Result<Variable> {
+        let mut variable = Variable::new(Ok(String::new()));
+        let pieces = expand(template, &mut |name| {
+            let used = self.get(name)?;
+            variable.uses.extend(used.uses.iter().cloned().chain([name.to_owned()]));
+            // The files do not depend on the environment, so that a reference does not either.
+            variable.files.extend(self.in_files(name).iter().flat_map(|used| &used.files));
+            Some(used.is_empty())
+        });
+        if variable.uses.len() > USES_MAX {
+            return Err(io::Error::other(format!("a value uses more than {USES_MAX} variables")));
+        }
+        let text = |piece| match piece {
+            Piece::Text(text) => Ok(text),
+            Piece::Variable(name) => {
+                self.get(name).map_or(Ok(""), |used| used.value.as_deref().map_err(Clone::clone))
+            }
+        };
+        let texts: Result<Vec<&str>, String> = pieces
+            .map_err(|error| error.to_string())
+            .and_then(|pieces| pieces.into_iter().map(text).collect());
+        let length = texts.as_ref().map_or_else(String::len, |all| all.iter().map(|t| t.len()).sum());
+        let bytes = self.bytes + length + variable.uses.iter().map(String::len).sum::<usize>();
+        if bytes > BYTES_MAX {
+            return Err(io::Error::other("its values expand to more than 8 MiB"));
+        }
+        variable.value = texts.map(|texts| texts.concat());
+        self.bytes = bytes;
+        Ok(variable)
+    }
+}
