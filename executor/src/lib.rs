@@ -38,9 +38,9 @@ pub mod secret;
 pub mod service;
 #[doc(hidden)]
 pub mod token_bucket;
-pub mod volume;
 #[doc(hidden)]
 pub mod variables;
+pub mod volume;
 
 #[doc(hidden)]
 pub use crate::compat::root::*;

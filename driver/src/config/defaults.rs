@@ -10,7 +10,11 @@ use super::{
 };
 
 /// Starts the processes of a version 2 file in its directory, unless they set `workdir`.
-pub(super) fn workdirs(version: FileVersion, providers: &Providers, groups: &mut [ParsedGroup<'_>]) {
+pub(super) fn workdirs(
+    version: FileVersion,
+    providers: &Providers,
+    groups: &mut [ParsedGroup<'_>],
+) {
     for parsed in groups.iter_mut().filter(|_| version == FileVersion::V2) {
         let provider = providers.valid.get(&parsed.group.spec.provider);
         if provider.is_some_and(|provider| provider.kind == BUILT_IN)

@@ -12,6 +12,7 @@ use reconciler_core::{
     limits,
 };
 use serde::{Deserialize, Serialize};
+use toml::de::DeTable;
 
 use super::{
     assemble::document::{Document, Texts},
@@ -122,31 +123,35 @@ pub fn resolve(
     registry: &ProviderRegistry,
 ) -> Result<Resolved, ConfigError> {
     let texts = Texts::read(source, inputs)?;
-    validate(&texts, &Document::new(&texts), source, inputs, registry)
+    let document = Document::new(&texts);
+    validate(&texts, &document, source, inputs, registry).map(|(resolved, _)| resolved)
 }
 
-/// Validates a document that was made from `texts`.
-pub(super) fn validate(
+/// Validates a document that was made from `texts`. Also returns the tree as it was accepted.
+pub(super) fn validate<'d>(
     texts: &Texts<'_>,
-    document: &Document<'_>,
+    document: &'d Document<'_>,
     source: &Source,
     inputs: &Inputs,
     registry: &ProviderRegistry,
-) -> Result<Resolved, ConfigError> {
+) -> Result<(Resolved, DeTable<'d>), ConfigError> {
     let version = document.version;
-    let ((loaded, on_edit), out) = document.read(|tree, out| {
+    let ((loaded, on_edit), tree, out) = document.read(|tree, out| {
         let root = Section::root(tree, out);
         (root_settings(&root, version, source, inputs, registry, out), on_edit(&root, version, out))
     });
     let files = texts.files.clone();
     match loaded {
-        Some(loaded) if out.is_empty() && document.syntax.is_empty() => Ok(Resolved {
-            loaded: Loaded { digest: document.digest(), ..loaded },
-            variables: document.variables(),
-            files: document.files(),
-            on_edit,
-            warnings: Problems::new(files, out.into_warnings(), Vec::new()).views(),
-        }),
+        Some(loaded) if out.is_empty() && document.syntax.is_empty() => Ok((
+            Resolved {
+                loaded: Loaded { digest: document.digest(), ..loaded },
+                variables: document.variables(),
+                files: document.files(),
+                on_edit,
+                warnings: Problems::new(files, out.into_warnings(), Vec::new()).views(),
+            },
+            tree,
+        )),
         Some(_) | None => Err(Problems::new(files, out, document.syntax.clone()).into()),
     }
 }

@@ -7,6 +7,7 @@
 mod applied;
 mod assemble;
 mod compare;
+mod convert;
 mod declared;
 mod defaults;
 pub(crate) mod diagnostics;
@@ -22,6 +23,10 @@ mod writeback;
 
 pub use applied::absolute_path;
 pub use compare::{differs, revised, revisions};
+pub use convert::{
+    render::render,
+    upgrade::{UpgradeError, upgrade},
+};
 pub use diagnostics::{
     diagnostic::Diagnostic,
     render::{ConfigError, PlaceView, ProblemView, Problems, SHOWN_MAX},
@@ -39,7 +44,7 @@ pub use registry::ProviderRegistry;
 pub use sections::provider::ProviderDecl;
 pub use starter::starter;
 pub(crate) use validate::provider_support::ProviderSupport;
-pub use writeback::{WriteBackError, with_counts};
+pub use writeback::{WriteBackError, with_counts, with_counts_for};
 
 #[doc(hidden)]
 pub use crate::compat::config::*;

@@ -1,11 +1,21 @@
 //! Writes live node counts back into a config file.
 //!
 //! Only the digits of each count are replaced, so comments, spacing and line ends are preserved.
+//! A group of a version 2 file gets a `count` if it needs one.
 
 use std::{collections::BTreeMap, ops::Range};
 
 use reconciler_core::{id::GroupId, limits};
 use toml::de::{DeTable, DeValue};
+
+use super::{
+    Inputs, Source,
+    assemble::{
+        document::{Document, Texts},
+        tree::plain,
+    },
+    convert::edit::{add, edited},
+};
 
 /// An error from [`with_counts`].
 #[derive(Debug, thiserror::Error)]
@@ -16,8 +26,10 @@ pub enum WriteBackError {
     /// The file does not declare the group.
     #[error("group `{0}` is not declared in the file")]
     NoGroup(GroupId),
-    /// The group's `count` is missing or is not an integer.
-    #[error("group `{0}` has no integer `count` in the file")]
+    /// The group's `count` is not an integer in this file.
+    #[error(
+        "group `{0}` has no integer `count` in the file; if a variable or an overlay sets it, change it there"
+    )]
     NoCount(GroupId),
     /// The count exceeds the limit.
     #[error("group `{group}` cannot have {count} nodes; at most {max} are allowed", max = limits::GROUP_COUNT_MAX)]
@@ -38,6 +50,8 @@ pub enum WriteBackError {
 pub fn with_counts(text: &str, counts: &BTreeMap<GroupId, u32>) -> Result<String, WriteBackError> {
     let tree = DeTable::parse(text).map_err(WriteBackError::Syntax)?;
     let mut edits: Vec<(Range<usize>, u32)> = Vec::new();
+    let version = tree.get_ref().get("version").map(|version| plain(version.get_ref()));
+    let mut missing = Vec::new();
     for (group, count) in counts {
         if *count > limits::GROUP_COUNT_MAX {
             return Err(WriteBackError::TooLarge { group: group.clone(), count: *count });
@@ -47,6 +61,10 @@ pub fn with_counts(text: &str, counts: &BTreeMap<GroupId, u32>) -> Result<String
             .and_then(|groups| groups.get(group.as_str()))
             .and_then(|table| table.get_ref().as_table())
             .ok_or_else(|| WriteBackError::NoGroup(group.clone()))?;
+        if !table.contains_key("count") && version != Some(1.into()) {
+            missing.extend((*count != 1).then_some((group, count)));
+            continue;
+        }
         let value = table.get("count").ok_or_else(|| WriteBackError::NoCount(group.clone()))?;
         let DeValue::Integer(number) = value.get_ref() else {
             return Err(WriteBackError::NoCount(group.clone()));
@@ -61,5 +79,45 @@ pub fn with_counts(text: &str, counts: &BTreeMap<GroupId, u32>) -> Result<String
     for (span, count) in edits {
         out.replace_range(span, &count.to_string());
     }
-    Ok(out)
+    if missing.is_empty() {
+        return Ok(out);
+    }
+    let with_new = edited(&out, |document| {
+        for (group, count) in missing {
+            add(document.as_item_mut(), &["group", group.as_str(), "count"], i64::from(*count));
+        }
+    });
+    Ok(with_new.unwrap_or(out))
+}
+
+/// Like [`with_counts`] for a file with overlays and variables. Groups that already have their
+/// count are left alone, wherever it comes from.
+///
+/// # Errors
+///
+/// Also fails if a count must change that a variable or an overlay sets.
+pub fn with_counts_for(
+    source: &Source,
+    inputs: &Inputs,
+    counts: &BTreeMap<GroupId, u32>,
+) -> Result<String, WriteBackError> {
+    let Ok(texts) = Texts::read(source, inputs) else { return with_counts(&source.text, counts) };
+    let (document, mut changed) = (Document::new(&texts), BTreeMap::new());
+    for (group, count) in counts {
+        let table = document.root.get("group").and_then(|all| all.get_ref().get(group.as_str()));
+        let value = table.and_then(|table| table.get_ref().get("count"));
+        let declared = match value.map(|value| plain(value.get_ref())) {
+            Some(toml::Value::String(text)) => text.trim().parse().ok(),
+            Some(other) => other.as_integer(),
+            None => table.map(|_| 1),
+        };
+        if declared == Some(i64::from(*count)) {
+            continue;
+        }
+        if value.is_some_and(|value| value.span().start > source.text.len()) {
+            return Err(WriteBackError::NoCount(group.clone()));
+        }
+        changed.insert(group.clone(), *count);
+    }
+    with_counts(&source.text, &changed)
 }

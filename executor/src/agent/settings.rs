@@ -30,6 +30,10 @@ use crate::provider::common::{
     program::DIRS_VAR,
     template::{DATA_VAR, Values, VolumePaths},
 };
+use crate::{
+    placeholder,
+    secret::{Secret, SecretEnv},
+};
 
 /// Why the agent's settings could not be read.
 #[derive(Debug, thiserror::Error)]

@@ -73,8 +73,13 @@ pub fn is_credential_variable(name: &str, value: &str) -> bool {
     let last = name.rsplit(['_', '.', '-']).next().unwrap_or(name).to_ascii_uppercase();
     let is_named = is_secret_key(name) || (name != "PWD" && matches!(&*last, "PW" | "PWD"));
     // Base64 can start with a slash, but has no dots.
-    let is_path = value.contains('.') && ["/", "./", "../", "~/"].iter().any(|s| value.starts_with(s));
-    is_named && !value.is_empty() && !ABOUT.contains(&&*last) && !is_path && !is_setting(name, value)
+    let is_path =
+        value.contains('.') && ["/", "./", "../", "~/"].iter().any(|s| value.starts_with(s));
+    is_named
+        && !value.is_empty()
+        && !ABOUT.contains(&&*last)
+        && !is_path
+        && !is_setting(name, value)
 }
 
 /// Returns true if `text` contains a private key or an access token of a well-known service.

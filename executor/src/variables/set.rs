@@ -134,7 +134,8 @@ impl Variables {
         let texts: Result<Vec<&str>, String> = pieces
             .map_err(|error| error.to_string())
             .and_then(|pieces| pieces.into_iter().map(text).collect());
-        let length = texts.as_ref().map_or_else(String::len, |all| all.iter().map(|t| t.len()).sum());
+        let length =
+            texts.as_ref().map_or_else(String::len, |all| all.iter().map(|t| t.len()).sum());
         let bytes = self.bytes + length + variable.uses.iter().map(String::len).sum::<usize>();
         if bytes > BYTES_MAX {
             return Err(io::Error::other("its values expand to more than 8 MiB"));

@@ -58,7 +58,9 @@ impl FromStr for SecretRef {
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         if let Some(name) = text.strip_prefix(ENV) {
             let name = Some(name).filter(|name| match name.split_once(['@', '#']) {
-                Some((name, files)) => is_variable_name(&name.replace(['.', '-'], "_")) && is_path(files),
+                Some((name, files)) => {
+                    is_variable_name(&name.replace(['.', '-'], "_")) && is_path(files)
+                }
                 None => is_variable_name(name),
             });
             return name.map(|n| Self::Env(n.to_owned())).ok_or(SecretRefError::BadName);

@@ -30,7 +30,7 @@ use super::{
         inspect::{console, doctor, events, explain, export, port, status, status_all, watch},
         logs::command,
         repair::{journal, ownership, provider, recovery, release},
-        setup::{completions, config, import, man, names, token, version},
+        setup::{completions, config, file, import, man, names, token, version},
         volume,
     },
     output::{
@@ -138,6 +138,7 @@ fn standalone(verb: StandaloneVerb, global: &Global, catalogue: &ProviderRegistr
             validate::run(&file.file, global, catalogue)
                 .map_err(|failure| failure.with_run_flags(&hints))
         }
+        StandaloneVerb::File(verb) => file::run(&verb, global, catalogue),
         StandaloneVerb::Journal(verb) => {
             require_local("journal", global)?;
             journal::run(verb, global)

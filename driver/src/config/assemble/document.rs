@@ -10,9 +10,7 @@ use executor::variables::Variables;
 use sha2::{Digest as _, Sha256};
 use toml::de::{DeTable, DeValue};
 
-use super::{
-    env_files::EnvFile, fill::Filler, node_env::NodeEnv, overlay, scope::Scope, tree,
-};
+use super::{env_files::EnvFile, fill::Filler, node_env::NodeEnv, overlay, scope::Scope, tree};
 use crate::config::{
     applied::absolute_path,
     diagnostics::{
@@ -43,7 +41,8 @@ pub(crate) struct Texts<'a> {
 impl<'a> Texts<'a> {
     /// Reads the overlays of `inputs`.
     pub(crate) fn read(source: &'a Source, inputs: &'a Inputs) -> Result<Self, ConfigError> {
-        let (mut files, mut overlays, mut out) = (Files::new(source), Vec::new(), Report::default());
+        let (mut files, mut overlays, mut out) =
+            (Files::new(source), Vec::new(), Report::default());
         for path in &inputs.overlays {
             match source::read(path) {
                 Ok(overlay) => overlays.push(files.add(path, &overlay.text)),
@@ -136,7 +135,8 @@ impl<'d> Document<'d> {
         let root = Section::root(&self.root, &mut Report::default());
         self.report.rules = rules(&root, self.version, &mut self.report);
         let pass = |(mut root, mut filler, mut out): (DeTable<'d>, Filler, Report)| {
-            for (key, value) in root.iter_mut().filter(|(it, _)| !RULES.contains(&&**it.get_ref())) {
+            for (key, value) in root.iter_mut().filter(|(it, _)| !RULES.contains(&&**it.get_ref()))
+            {
                 filler.walk(value, &[key.get_ref()], &mut out);
             }
             (root, filler, out)
@@ -165,11 +165,14 @@ impl<'d> Document<'d> {
         self.filler.filled.iter().any(|(filled, _)| filled == span)
     }
 
-    /// Runs `read` on the tree, and returns its result with all problems.
+    /// Runs `read` on the tree, and returns its result, the tree that it read and all problems.
     ///
     /// A variable gives text. Where `read` refuses such a text and it is also a number or a boolean,
     /// `read` runs again with that. This works for every key, including the options of providers.
-    pub(crate) fn read<T>(&self, read: impl Fn(&DeTable<'_>, &mut Report) -> T) -> (T, Report) {
+    pub(crate) fn read<T>(
+        &self,
+        read: impl Fn(&DeTable<'_>, &mut Report) -> T,
+    ) -> (T, DeTable<'_>, Report) {
         /// One wrong value can hide another, but not this many times.
         const ROUNDS_MAX: usize = 4;
         // A problem with a provider's option starts at its key, so values are told by their ends.
@@ -183,7 +186,7 @@ impl<'d> Document<'d> {
             let refused = refused.map(|(end, text)| (*end, *text)).collect();
             rounds += 1;
             if rounds == ROUNDS_MAX || !retype(&mut root, &refused) {
-                return (result, self.merged(found, &filled));
+                return (result, root, self.merged(found, &filled));
             }
         }
     }
@@ -194,7 +197,9 @@ impl<'d> Document<'d> {
         let mut all = self.report.clone();
         all.absorb(found, |problem| match filled.get(&problem.span.end) {
             _ if failed.contains(&problem.span.end) => None,
-            Some(text) if problem.label.is_none() => Some(problem.label(format!("this is {text:?}"))),
+            Some(text) if problem.label.is_none() => {
+                Some(problem.label(format!("this is {text:?}")))
+            }
             Some(_) | None => Some(problem),
         });
         all
@@ -230,8 +235,11 @@ fn retype<'d>(root: &mut DeTable<'d>, texts: &BTreeMap<usize, &'d str>) -> bool 
     for (_, member) in root.iter_mut() {
         tree::each_leaf(member, &mut |value| {
             let text = texts.get(&value.span().end).filter(|_| value.get_ref().is_str());
-            let typed = text.and_then(|text| DeValue::parse(text.trim()).ok()).map(toml::Spanned::into_inner);
-            if let Some(typed) = typed.filter(|it| it.is_integer() || it.is_float() || it.is_bool()) {
+            let typed = text
+                .and_then(|text| DeValue::parse(text.trim()).ok())
+                .map(toml::Spanned::into_inner);
+            if let Some(typed) = typed.filter(|it| it.is_integer() || it.is_float() || it.is_bool())
+            {
                 (*value.get_mut(), changed) = (typed, true);
             }
         });

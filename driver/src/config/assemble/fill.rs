@@ -232,7 +232,8 @@ impl Filler {
             Place::Env(key) => is_announced || holds_credential(key, value, out),
             Place::Header(key) => is_announced || credential::is_in_header(key, value),
             Place::Workdir | Place::Other if is_credential => {
-                let message = format!("`{name}` looks like a credential, which this key would store");
+                let message =
+                    format!("`{name}` looks like a credential, which this key would store");
                 let hint = "credentials can be used in commands, `env` and probe headers; if this \
                             is not one, give the variable another name";
                 return Err(Problem::new(message, hint));
@@ -248,13 +249,15 @@ impl Filler {
     fn check_placeholders(&self, mixed: &Mixed, span: &Range<usize>, out: &mut Report) {
         for found in mixed.written().filter(|found| !braces::is_embedded(found)) {
             if let Some(name) = found.secret_name().filter(|name| !self.node.declares(name)) {
-                let message = format!("the text refers to `{name}`, which `secret_env` does not have");
+                let message =
+                    format!("the text refers to `{name}`, which `secret_env` does not have");
                 let hint = "declare it in [group.NAME.boot]: secret_env = { NAME = \"file:PATH\" }";
                 out.push(Diagnostic::new(span.clone(), message).hint(hint));
             } else if out.rules.lenient_placeholders
                 && let Some(near) = braces::intended(&found)
             {
-                let message = format!("`{{{}}}` is not a placeholder and is left as it is", found.name);
+                let message =
+                    format!("`{{{}}}` is not a placeholder and is left as it is", found.name);
                 let hint = format!("did you mean `{{{near}}}`?");
                 out.warn(Diagnostic::new(span.clone(), message).hint(hint));
             }
@@ -322,7 +325,8 @@ impl Problem {
 
 impl From<ExpandError> for Problem {
     fn from(error: ExpandError) -> Self {
-        const SET: &str = "set it in the environment, or in a file that the top-level `env_file` names";
+        const SET: &str =
+            "set it in the environment, or in a file that the top-level `env_file` names";
         let hint = match error {
             ExpandError::Unset(_) => format!(
                 "{SET}; or give a default, as in `${{NAME:-default}}`; or write `$${{NAME}}` to \

@@ -109,7 +109,12 @@ impl Filler {
     }
 
     /// Fills a value of `env`. One that is only a credential moves to `secret_env`.
-    fn variable(&mut self, key: &str, value: &Value<'_>, out: &mut Report) -> Result<Filled, Problem> {
+    fn variable(
+        &mut self,
+        key: &str,
+        value: &Value<'_>,
+        out: &mut Report,
+    ) -> Result<Filled, Problem> {
         let pieces = match value.get_ref().as_str() {
             Some(text) => self.pieces(text)?,
             None if !is_optional(value) => return Ok(Filled::Unchanged),

@@ -14,11 +14,7 @@ use super::{
     diagnostic::{Diagnostic, Report},
     mask::mask,
 };
-use crate::config::parse::{
-    files::Files,
-    lines::Lines,
-    source::ReadError,
-};
+use crate::config::parse::{files::Files, lines::Lines, source::ReadError};
 
 /// The maximum number of diagnostics that [`ConfigError::render`] prints. The rest are counted.
 pub const SHOWN_MAX: usize = 64;

@@ -3,7 +3,11 @@
 
 use std::collections::BTreeMap;
 
-use executor::{placeholder::{EMBEDDED_PREFIX, find}, plugin::Capabilities, secret::credential::is_credential_variable};
+use executor::{
+    placeholder::{EMBEDDED_PREFIX, find},
+    plugin::Capabilities,
+    secret::credential::is_credential_variable,
+};
 use reconciler_core::{
     desired::{SecretRef, is_variable_name},
     redact::is_secret_key,

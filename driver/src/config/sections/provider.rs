@@ -189,8 +189,26 @@ fn declaration(
     for problem in factory.validate(&options) {
         out.push(located(problem, &spans, &section.span));
     }
+    drop_old_defaults(factory.as_ref(), &mut options);
     let capacity = capacity::read(&section, out);
     (out.len() == before).then(|| ProviderDecl { kind: kind.to_owned(), options, capacity })
+}
+
+/// Removes the options that only restate a default of version 1. A converted file then has the same
+/// providers as before, and a running driver can reload it.
+fn drop_old_defaults(factory: &dyn ProviderFactory, options: &mut ProviderOptions) {
+    let changed = factory.version_2_defaults();
+    if changed.contains_key("pull") && options.get("pull").is_some_and(|pull| pull == "never") {
+        options.remove("pull");
+    }
+    let mut without = options.clone();
+    let period = |options: &ProviderOptions| factory.capabilities(options).listing_period;
+    if changed.contains_key(LIST_INTERVAL)
+        && without.remove(LIST_INTERVAL).is_some()
+        && period(&without) == period(options)
+    {
+        *options = without;
+    }
 }
 
 fn kind<'d>(

@@ -28,7 +28,9 @@ pub(crate) fn expect(recovered: &Recovered, secrets: &Secrets) {
     let mut seen = BTreeSet::new();
     for (group, spec) in wanted.chain(implemented) {
         let boot = &spec.boot;
-        if seen.insert((group, &boot.secret_env, &boot.env, &boot.command)) && credential::any_in(boot) {
+        if seen.insert((group, &boot.secret_env, &boot.env, &boot.command))
+            && credential::any_in(boot)
+        {
             secrets.were_given(group, boot);
         }
     }

@@ -14,7 +14,10 @@ use reconciler_core::{
     id::{LogicalNodeId, Uuid},
 };
 
-use crate::{placeholder::{self, BRACE, DATA, EMBEDDED_PREFIX, PORT, Placeholder}, secret::SecretEnv};
+use crate::{
+    placeholder::{self, BRACE, DATA, EMBEDDED_PREFIX, PORT, Placeholder},
+    secret::SecretEnv,
+};
 
 /// Tells a node where its data directory is.
 pub(crate) const DATA_VAR: &str = "LEVELHEAD_DATA";
@@ -66,7 +69,15 @@ impl<'a> Values<'a> {
             // program gave it.
             None => ports.values().next().copied().filter(|_| ports.len() == 1),
         };
-        Self { slot, attempt, ports, first_port, data: None, volumes: VolumePaths::new(), secrets: SecretEnv::new() }
+        Self {
+            slot,
+            attempt,
+            ports,
+            first_port,
+            data: None,
+            volumes: VolumePaths::new(),
+            secrets: SecretEnv::new(),
+        }
     }
 
     /// Sets the value of `{data}`.

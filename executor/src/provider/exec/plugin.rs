@@ -14,6 +14,7 @@ use reconciler_core::{
 };
 use serde_json::Value;
 
+use super::request::with_secret_vars;
 use super::{
     agent::wrap_in_agent,
     backend::Identity,
@@ -29,7 +30,7 @@ use crate::{
         Backend, BoxFuture, Capabilities, EffectContext, Leased, ProviderPlugin, ProvisionPlugin,
         SessionObservation, SessionSink, StartRequest, Stopped,
     },
-    provider::common::template::{TemplateError, Values, filled},
+    provider::common::template::{TemplateError, Values},
 };
 
 /// The size limit of a response about one node.
@@ -168,9 +169,9 @@ impl ProvisionPlugin for ExecPlugin {
             let StartRequest { request, endpoint, .. } = start;
             let (attempt, boot) = (request.attempt.uuid, &request.spec.boot);
             let values = Values::new(&request.slot, attempt, boot, &endpoint.ports);
-            let spec = filled(&request.spec, &values)
+            let values = values.with_secrets(self.secrets(boot)?.0);
+            let (spec, mut secrets) = with_secret_vars(&request.spec, &values)
                 .map_err(|error| failed(Certainty::Definite, FailureClass::Invalid, &error))?;
-            let mut secrets = self.secrets(&request.spec.boot)?;
             let spec = match (spec.join, &self.agent) {
                 (JoinMode::None | JoinMode::Probe, _) => spec,
                 (JoinMode::Agent, agent) => {
@@ -265,10 +266,10 @@ impl ProvisionPlugin for ExecPlugin {
             let (attempt, boot) = (run.request.attempt.uuid, &run.request.spec.boot);
             let values = Values::new(&run.request.slot, attempt, boot, &run.endpoint.ports);
             let refuse = |error| failed(Certainty::Definite, FailureClass::Invalid, &error);
-            let spec = filled(&run.request.spec, &values).map_err(refuse)?;
+            let values = values.with_secrets(self.secrets(boot)?.0);
+            let (spec, secrets) = with_secret_vars(&run.request.spec, &values).map_err(refuse)?;
             let argv = run.hook.argv.iter().map(|text| values.fill(text));
             let argv = argv.collect::<Result<_, TemplateError>>().map_err(refuse)?;
-            let secrets = self.secrets(boot)?;
             let timeout = Duration::from_millis(run.hook.timeout.get());
             let call = Request {
                 spec: Some(spec_value(&spec)),

@@ -9,7 +9,12 @@ use reconciler_core::{
 use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
 
-use crate::{plugin::EffectContext, secret::SecretEnv};
+use crate::{
+    placeholder,
+    plugin::EffectContext,
+    provider::common::template::{TemplateError, Values, filled},
+    secret::{Secret, SecretEnv},
+};
 
 /// The protocol version. Raise it if an old program would misread a request.
 pub(super) const VERSION: u32 = 1;
@@ -82,6 +87,21 @@ impl SecretVars {
     fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
+}
+
+/// Fills the placeholders of `spec`. A variable that contains a secret moves to the secret ones.
+pub(super) fn with_secret_vars(
+    spec: &NodeSpec,
+    values: &Values<'_>,
+) -> Result<(NodeSpec, SecretVars), TemplateError> {
+    let (mut result, mut secrets) = (filled(spec, values)?, values.secrets.clone());
+    for (name, template) in &spec.boot.env {
+        if placeholder::find(template).any(|found| found.secret_name().is_some() && !found.doubled)
+        {
+            secrets.extend(result.boot.env.remove(name).map(|it| (name.clone(), Secret::new(it))));
+        }
+    }
+    Ok((result, SecretVars(secrets)))
 }
 
 impl Serialize for SecretVars {

@@ -19,7 +19,7 @@ use super::{
 };
 use crate::cli::commands::{
     repair::{journal::JournalVerb, ownership::OwnershipVerb},
-    setup::{config::ConfigVerb, import::Import, token::TokenVerb},
+    setup::{config::ConfigVerb, file::FileVerb, import::Import, token::TokenVerb},
 };
 
 /// Run processes and containers declared in one TOML file, and keep them running.
@@ -70,6 +70,9 @@ pub(crate) enum StandaloneVerb {
         #[command(flatten)]
         file: FileArg,
     },
+    /// Print the file as it is resolved, or convert it to version 2.
+    #[command(subcommand)]
+    File(FileVerb),
     /// Verify, back up, restore or read the run's state database.
     #[command(subcommand)]
     Journal(JournalVerb),

@@ -19,13 +19,14 @@ use crate::cli::{
 #[derive(Clone, Debug)]
 pub(crate) struct LocalAccess {
     here: Option<(PathBuf, StatePaths)>,
+    inputs: config::Inputs,
 }
 
 impl LocalAccess {
     /// With `--attach`, every action is refused.
     pub(crate) fn of(context: &Context) -> Self {
         let here = context.remote.is_none().then(|| (context.file.clone(), context.paths.clone()));
-        Self { here }
+        Self { here, inputs: context.config.inputs.clone() }
     }
 
     fn here(&self) -> Result<&(PathBuf, StatePaths), Refusal> {
@@ -54,8 +55,8 @@ impl LocalAccess {
             hint: None,
         };
         let source = config::read(file).map_err(|error| invalid(chain(&error)))?;
-        let text =
-            config::with_counts(&source.text, counts).map_err(|error| invalid(chain(&error)))?;
+        let text = config::with_counts_for(&source, &self.inputs, counts)
+            .map_err(|error| invalid(chain(&error)))?;
         let shown = file.display().to_string();
         export::replace(file, &text)
             .map_err(|error| invalid(format!("cannot write {shown}: {error}")))?;

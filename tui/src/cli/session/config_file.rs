@@ -156,9 +156,25 @@ impl ConfigFile {
         hints.applying(resolved.variables.iter().filter(is_plain), flags.collect())
     }
 
+    /// One line for each problem that leaves the file valid.
+    pub(crate) fn warnings(&self) -> Vec<String> {
+        let all = self.resolved.as_ref().map_or(&[][..], |resolved| &resolved.warnings);
+        let more = all.len().saturating_sub(config::SHOWN_MAX);
+        let shown = all.iter().take(config::SHOWN_MAX).map(|it| format!("warning: {it}"));
+        shown.chain((more > 0).then(|| format!("and {more} more warnings"))).collect()
+    }
+
+    /// Says which overlays and env files are those of the last `up`, if any are.
+    pub(crate) fn reused_inputs_note(&self, global: &Global) -> Option<String> {
+        reused_note(global, &self.inputs)
+    }
+
     /// Tells the user about runs that the file has left behind, and about what `up` carries over.
     pub(crate) fn notes(&self, global: &Global) -> Vec<String> {
         let mut notes = Vec::new();
+        if let Purpose::Apply(_) = self.purpose {
+            notes.extend(self.warnings());
+        }
         if let (Some((run, _)), Some(_)) = (&self.identity, self.inputs.uuid)
             && global.state_dir.is_none()
             && global.driver.attach.is_none()

@@ -51,6 +51,7 @@ pub(crate) static COMMANDS: &[Command] = &[
     plain("events", Show(View::Pane(Pane::Events))),
     with("explain", SUBJECT, Some(Show(View::Open))),
     plain("export", Edit(Verb::WriteBack)),
+    shell("file"),
     with("filter", "WORDS", Some(Show(View::Filter))),
     plain("fleet", Show(View::Pane(Pane::Fleet))),
     plain("follow", Show(View::Follow)),

@@ -22,7 +22,7 @@ use crate::{
             error::{EngineError, Problem},
         },
     },
-    secret::redact::log_tail::clean,
+    secret::{Missing, redact::log_tail::clean},
 };
 
 /// The number of output bytes to keep.
@@ -106,7 +106,11 @@ async fn filled(
     let data = identity.data.and_then(|data| data.dir());
     let ports = identity.ports.into_iter().map(|(name, pair)| (name, pair.inside)).collect();
     let values = Values::new(&request.slot, request.attempt.uuid, &request.spec.boot, &ports);
-    let values = values.with_data(data).with_volumes(mount_paths(&request.spec));
+    let mut values = values.with_data(data).with_volumes(mount_paths(&request.spec));
+    if call.argv.iter().any(|text| text.contains("{secret:")) {
+        let secrets = provider.env.secrets.resolve(&request.spec.boot);
+        values.secrets = secrets.map_err(|missing| Problem::Secrets(Missing::summary(&missing)))?;
+    }
     Ok(call.argv.iter().map(|text| values.fill(text)).collect::<Result<_, _>>()?)
 }
 

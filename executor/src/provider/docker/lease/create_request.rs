@@ -143,7 +143,9 @@ impl ContainerSpec<'_> {
         let boot = &request.spec.boot;
         let values = Values::new(&request.slot, request.attempt.uuid, boot, &inside);
         let values = values.with_data(self.data.and_then(NodeData::dir));
-        let values = values.with_volumes(mount_paths(&request.spec));
+        let secrets = self.provider.env.secrets.resolve(boot);
+        let secrets = secrets.map_err(|missing| Problem::Secrets(Missing::summary(&missing)))?;
+        let values = values.with_volumes(mount_paths(&request.spec)).with_secrets(secrets);
         let argv = argv.iter().map(|text| values.fill(text)).collect::<Result<Vec<_>, _>>()?;
         let is_node = labels.get(labels::ROLE).is_some_and(|role| role == Role::Node.as_str());
         if argv.first().map_or(!is_node, String::is_empty) {
@@ -204,9 +206,9 @@ impl ContainerSpec<'_> {
             }
             env.insert(name.clone(), values.fill(value)?);
         }
-        let secrets = self.provider.env.secrets.resolve(boot);
-        let secrets = secrets.map_err(|missing| Problem::Secrets(Missing::summary(&missing)))?;
-        env.extend(secrets.iter().map(|(name, value)| (name.clone(), value.expose().to_owned())));
+        env.extend(
+            values.secrets.iter().map(|(name, value)| (name.clone(), value.expose().to_owned())),
+        );
         let identity = [
             ("LEVELHEAD_RUN", request.run.to_string()),
             ("LEVELHEAD_SLOT", request.slot.to_string()),

@@ -102,6 +102,9 @@ impl<'a> Preparation<'a> {
         let data = data::prepare(&provider_env.state_dir, dir, owner, spec)?;
         let values = Values::new(&owner.slot, owner.attempt, boot, &owner.ports);
         let values = values.with_data(data.to_str()).with_volumes(volumes.paths.clone());
+        let secrets = provider_env.secrets.resolve(boot);
+        let secrets = secrets.map_err(|missing| Problem::Secrets(Missing::summary(&missing)))?;
+        let values = values.with_secrets(secrets.clone());
         let mut env = inherited.0.clone();
         if let Some(user) = &user {
             env.extend(USER_VARS.map(|var| (var.to_owned(), user.name.clone())));
@@ -120,8 +123,6 @@ impl<'a> Preparation<'a> {
             }
             env.insert(name.clone(), values.fill(value)?.into_bytes());
         }
-        let secrets = provider_env.secrets.resolve(boot);
-        let secrets = secrets.map_err(|missing| Problem::Secrets(Missing::summary(&missing)))?;
         env.extend(secrets.iter().map(|(name, value)| (name.clone(), value.expose().into())));
         let identity = [
             ("LEVELHEAD_RUN", owner.run.to_string()),

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, path::Path, sync::Arc};
 
-use driver::config::ProviderRegistry;
+use driver::config::{ProviderRegistry, Resolved};
 use reconciler_core::{desired::RunNodeGroupSpec, id::GroupId};
 
 use crate::cli::{
@@ -16,7 +16,7 @@ use crate::cli::{
 
 pub(crate) fn run(file: &Path, global: &Global, catalogue: &ProviderRegistry) -> Outcome {
     let mut config = ConfigFile::locate(global, file, Purpose::Apply(ResetFlags::default()));
-    let loaded = &config.load(file, catalogue)?.loaded;
+    let Resolved { loaded, warnings, .. } = config.load(file, catalogue)?.clone();
     let nodes: u64 = loaded.shape.groups().map(|group| u64::from(group.count)).sum();
     let groups = loaded.shape.groups().len();
     let hooks: BTreeMap<_, Vec<_>> = loaded.shape.groups().filter_map(hooks_of).collect();
@@ -28,8 +28,10 @@ pub(crate) fn run(file: &Path, global: &Global, catalogue: &ProviderRegistry) ->
             "groups": groups,
             "nodes": nodes,
             "hooks": hooks,
+            "warnings": warnings,
         }))?;
     } else {
+        config.warnings().iter().for_each(print::note);
         print::line(format!("{} is valid (groups: {groups}, nodes: {nodes})", file.display()));
         for (group, points) in hooks {
             print::line(format!("hooks of {group}: {}", points.join(", ")));

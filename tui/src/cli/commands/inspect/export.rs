@@ -22,7 +22,7 @@ pub(crate) async fn run(context: &Context, write: bool) -> Outcome {
     let declared = |group: &GroupId| context.loaded.shape.group(group).is_some();
     let groups = view.groups.iter().filter(|group| declared(&group.group));
     let counts: BTreeMap<GroupId, u32> = groups.map(|g| (g.group.clone(), g.want)).collect();
-    let text = config::with_counts(&source.text, &counts)
+    let text = config::with_counts_for(&source, &context.config.inputs, &counts)
         .map_err(|error| Failure::new(Exit::Invalid, chain(&error)))?;
     if context.global.json {
         print::json(&serde_json::json!({"file": context.file, "counts": counts, "text": text}))?;
