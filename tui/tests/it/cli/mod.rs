@@ -7,6 +7,7 @@ pub(crate) mod daemon;
 pub(crate) mod data;
 pub(crate) mod guides;
 pub(crate) mod inputs;
+pub(crate) mod import;
 pub(crate) mod journal;
 pub(crate) mod operator;
 pub(crate) mod output;

@@ -8,6 +8,7 @@ pub(crate) mod drift;
 mod engine;
 mod guide;
 mod images;
+mod import;
 mod leftovers;
 mod lifecycle;
 mod output;

@@ -338,7 +338,11 @@ fn checked(
         item.skip("the path in the container is empty or not absolute");
         return None;
     }
-    let read_only = options.iter().any(|option| option == "ro");
+    let mut read_only = options.iter().any(|option| option == "ro");
+    if read_only && matches!(source, Source::Anonymous) {
+        item.note("`read_only` is not imported: a volume without a name is always writable");
+        read_only = false;
+    }
     options.retain(|option| {
         let is_kept = match &source {
             Source::Bind(_) => BIND_OPTIONS.contains(&option.as_str()),

@@ -76,7 +76,7 @@ pub(super) fn write(
             listener.set("port", (ports.len() > 1).then(|| Value::text(&name)));
             listener.set(
                 "listen",
-                Value::Text(format!("{}:{}", port.address("0.0.0.0"), port.host.written())),
+                Value::Text(format!("{}:{}", port.address(), port.host.written())),
             );
             services.push(listener);
             entries.push((name, Value::scalar(port.target.written())));
@@ -109,12 +109,12 @@ impl Port {
         names::valid(self.name.as_ref().unwrap_or(&known))
     }
 
-    /// The address, or `every` if the port is published on all interfaces.
-    fn address(&self, every: &str) -> String {
+    /// The address, or `*` if the port is published on all interfaces.
+    fn address(&self) -> String {
         let mut address = self.address.clone();
-        address.default_to(|_| every.to_owned());
+        address.default_to(|_| "*".to_owned());
         match address.written() {
-            text if text.is_empty() => every.to_owned(),
+            text if text.is_empty() => "*".to_owned(),
             text if address.value().contains(':') && !address.value().starts_with('[') => {
                 format!("[{text}]")
             }
@@ -126,7 +126,7 @@ impl Port {
         let host =
             if self.host == Template::default() { "auto".to_owned() } else { self.host.written() };
         let protocol = if self.protocol == "udp" { "/udp" } else { "" };
-        format!("{}:{host}:{}{protocol}", self.address("*"), self.target.written())
+        format!("{}:{host}:{}{protocol}", self.address(), self.target.written())
     }
 }
 

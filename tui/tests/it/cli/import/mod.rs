@@ -1,0 +1,6 @@
+//! `levelhead import`. The comparison with `docker-compose` is among the Docker tests.
+
+mod compose;
+mod invalid;
+mod procfile;
+pub(crate) mod support;
