@@ -5,6 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use executor::variables::EnvFileError;
 use serde::Serialize;
 
 use crate::config::parse::source::ReadError;
@@ -75,6 +76,10 @@ impl ImportError {
     pub(super) fn at(file: &Path, line: usize, message: impl fmt::Display) -> Self {
         let message = format!("{}:{line}: {message}", file.display());
         Self { message, hint: "fix that line, then import the file again" }
+    }
+
+    pub(super) fn env_file(file: &Path, error: &EnvFileError) -> Self {
+        Self { message: format!("{}: {error}", file.display()), hint: "fix the env file, then import again" }
     }
 
     pub(super) fn general(message: impl Into<String>) -> Self {

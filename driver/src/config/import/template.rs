@@ -1,6 +1,6 @@
 //! A Compose value with its variables, which can be split into fields without resolving them.
 
-use std::collections::BTreeMap;
+use std::rc::Rc;
 
 use executor::placeholder;
 
@@ -9,6 +9,9 @@ const MARK: char = '\0';
 /// The deepest nesting of variables in defaults.
 const DEPTH_MAX: usize = 16;
 const OPERATORS: [&str; 6] = [":-", ":?", ":+", "-", "?", "+"];
+
+/// Returns the value of a variable.
+type Lookup<'a> = &'a dyn Fn(&str) -> Option<Rc<str>>;
 
 /// One `$NAME` or `${NAME...}`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,7 +22,7 @@ pub(super) struct Variable {
     /// The text after the operator.
     pub(super) argument: Template,
     /// The variable's value during the import.
-    pub(super) found: Option<String>,
+    pub(super) found: Option<Rc<str>>,
 }
 
 impl Variable {
@@ -31,7 +34,7 @@ impl Variable {
             .filter(|found| !(self.operator.starts_with(':') && found.is_empty()));
         match (self.operator.trim_start_matches(':'), found) {
             ("-", None) | ("+", Some(_)) => self.argument.value(),
-            (_, found) => found.cloned().unwrap_or_default(),
+            (_, found) => found.map(ToString::to_string).unwrap_or_default(),
         }
     }
 
@@ -62,14 +65,14 @@ impl Template {
     }
 
     /// Parses Compose's interpolation syntax. Returns `None` if a `${` is malformed.
-    pub(super) fn parse(mut text: &str, values: &BTreeMap<String, String>) -> Option<Self> {
+    pub(super) fn parse(mut text: &str, values: Lookup<'_>) -> Option<Self> {
         Self::parse_part(&mut text, values, 0)
     }
 
     /// Consumes all of `rest`, or inside a variable (`depth` above 0) up to its closing brace.
     fn parse_part(
         rest: &mut &str,
-        values: &BTreeMap<String, String>,
+        values: Lookup<'_>,
         depth: usize,
     ) -> Option<Self> {
         let (mut parsed, mut open) = (Self::default(), 0_usize);
@@ -94,7 +97,7 @@ impl Template {
 
     fn parse_variable(
         rest: &mut &str,
-        values: &BTreeMap<String, String>,
+        values: Lookup<'_>,
         depth: usize,
     ) -> Option<Variable> {
         let braced = rest.strip_prefix('{');
@@ -113,13 +116,19 @@ impl Template {
         } else if braced.is_some() {
             *rest = rest.strip_prefix('}')?;
         }
-        let found = values.get(name).cloned();
+        let found = values(name);
         Some(Variable {
             name: name.to_owned(),
             operator: operator.unwrap_or_default(),
             argument,
             found,
         })
+    }
+
+    /// The most bytes that the variables can add.
+    pub(super) fn added_bytes(&self) -> usize {
+        let bytes = |it: &Variable| it.found.as_deref().map_or(0, str::len) + it.argument.added_bytes();
+        self.variables.iter().map(bytes).sum()
     }
 
     pub(super) fn variables(&self) -> &[Variable] {
@@ -160,19 +169,19 @@ impl Template {
 
     /// The text for a key in which placeholders are expanded, such as `command` or `env`.
     pub(super) fn written_without_placeholders(&self) -> String {
-        let mut text = self.written();
+        let text = self.written();
         let known = placeholder::find(&text).filter(|found| {
             let kind = found.name.split_once(':').map(|(kind, _)| kind);
             found.is_always_filled()
                 || matches!(found.name, placeholder::DATA | placeholder::PORT)
                 || matches!(kind, Some("port" | "service" | "nodes" | "volume"))
         });
-        let spans: Vec<_> = known.map(|found| found.span).collect();
-        for span in spans.into_iter().rev() {
-            text.insert(span.end, '}');
-            text.insert(span.start, '{');
+        let (mut escaped, mut done) = (String::new(), 0);
+        for found in known {
+            escaped.extend([&text[done..found.span.start], "{{", found.name, "}}"]);
+            done = found.span.end;
         }
-        text
+        escaped + &text[done..]
     }
 
     /// Replaces the variables that `chosen` selects with their values.
@@ -237,8 +246,7 @@ mod tests {
 
     #[test]
     fn variables_are_kept_and_evaluated_as_compose_does() {
-        let values =
-            [("A", "a"), ("E", "")].map(|(name, value)| (name.to_owned(), value.to_owned())).into();
+        let values = |name: &str| [("A", "a"), ("E", "")].into_iter().find(|it| it.0 == name).map(|it| Rc::from(it.1));
         let rows = [
             ("$A/${A}x$U", "${A}/${A}x${U:-}", "a/ax"),
             ("$$A $${A} 5$ $(x)", "$$A $${A} 5$$ $$(x)", "$A ${A} 5$ $(x)"),

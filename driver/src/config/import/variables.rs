@@ -4,25 +4,30 @@ use std::{
     cell::{Cell, RefCell},
     collections::{BTreeMap, BTreeSet},
     path::Path,
+    rc::Rc,
 };
 
 use reconciler_core::redact::ends_as_secret;
 
 use super::{
     document::Value,
-    outcome::Result,
+    outcome::{ImportError, Result},
     template::{Template, Variable},
     yaml::Node,
 };
-use crate::config::{inputs::Inputs, parse::source};
+use crate::config::inputs::Inputs;
+
+/// The most text that variables may add to the input.
+const ADDED_BYTES_MAX: usize = 8 << 20;
 
 /// The values of variables during the import.
 pub(super) struct Variables {
-    values: BTreeMap<String, String>,
+    values: BTreeMap<String, Rc<str>>,
     /// The names that only `.env` sets, and that a shell therefore lacks.
     from_file: BTreeSet<String>,
     has_file: bool,
     is_used: Cell<bool>,
+    added_bytes: Cell<usize>,
     /// The variables that were used without having a value or a default.
     unset: RefCell<BTreeSet<String>>,
 }
@@ -31,31 +36,22 @@ impl Variables {
     pub(super) fn read(directory: &Path, inputs: &Inputs) -> Result<Self> {
         let path = directory.join(".env");
         let has_file = path.is_file();
-        let mut values = inputs.variables.clone();
-        let mut from_file = BTreeSet::new();
-        if has_file {
-            for line in source::read(&path)?.text.lines() {
-                let Some((name, value)) = line.trim().trim_start_matches("export ").split_once('=')
-                else {
-                    continue;
-                };
-                if !inputs.variables.contains_key(name) {
-                    values.insert(name.to_owned(), value.trim_matches(['"', '\'']).to_owned());
-                    from_file.insert(name.to_owned());
-                }
-            }
-        }
+        let mut all = executor::variables::Variables::new(inputs.variables.clone());
+        let listed = if has_file { all.read(directory, ".env") } else { Ok(Vec::new()) };
+        let listed = listed.map_err(|error| ImportError::env_file(&path, &error))?;
+        let value = |name: &String| Some((name.clone(), Rc::from(all.get(name)?.value.as_deref().ok()?)));
         Ok(Self {
-            values,
-            from_file,
+            values: inputs.variables.keys().chain(&listed).filter_map(value).collect(),
+            from_file: listed.into_iter().filter(|name| !inputs.variables.contains_key(name)).collect(),
             has_file,
             is_used: Cell::new(false),
+            added_bytes: Cell::new(0),
             unset: RefCell::default(),
         })
     }
 
     pub(super) fn get(&self, name: &str) -> Option<&str> {
-        self.values.get(name).map(String::as_str)
+        self.values.get(name).map(Rc::as_ref)
     }
 
     pub(super) fn is_from_file(&self, name: &str) -> bool {
@@ -86,7 +82,11 @@ impl Variables {
     pub(super) fn parse(&self, text: &str, node: &Node) -> Result<Template> {
         let message =
             "invalid variable; write `${NAME}` or `${NAME:-default}`, or `$$` for a dollar sign";
-        let template = Template::parse(text, &self.values).ok_or_else(|| node.error(message))?;
+        let template = Template::parse(text, &|name| self.values.get(name).cloned()).ok_or_else(|| node.error(message))?;
+        self.added_bytes.set(self.added_bytes.get() + template.added_bytes());
+        if self.added_bytes.get() > ADDED_BYTES_MAX {
+            return Err(node.error(format!("the variables add more than {} MiB to the file", ADDED_BYTES_MAX >> 20)));
+        }
         for variable in template.variables() {
             self.pass();
             if variable.found.is_none() && variable.has_no_default() {

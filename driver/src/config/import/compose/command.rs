@@ -1,5 +1,7 @@
 //! The keys that hold commands: `entrypoint`, `command` and `healthcheck`.
 
+use std::collections::BTreeSet;
+
 use crate::config::{
     import::{
         document::{Table, Value},
@@ -51,10 +53,9 @@ fn command(node: &Node, variables: &Variables) -> Result<Option<Value>> {
             .words()
             .is_some_and(|words| words == [Template::literal(it.value())])
     };
-    let stands_alone: Vec<Variable> =
-        split(&line)?.iter().filter_map(Template::as_variable).cloned().collect();
+    let stands_alone: BTreeSet<String> = split(&line)?.iter().filter_map(|word| Some(word.as_variable()?.name.clone())).collect();
     let changes_words =
-        |it: &Variable| !is_word(it) && (!it.value().is_empty() || stands_alone.contains(it));
+        |it: &Variable| !is_word(it) && (!it.value().is_empty() || stands_alone.contains(&it.name));
     let line = resolved(&line, node, |it| {
         !same && changes_words(it) && !is_credential(&it.name) && !it.operator.ends_with('?')
     });

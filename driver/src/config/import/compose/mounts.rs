@@ -17,6 +17,8 @@ use crate::config::import::{
 
 /// The longest chain of `volumes_from`.
 const CHAIN_MAX: usize = 16;
+/// The most mounts that a group can have.
+const MOUNTS_MAX: usize = 256;
 /// The options of a bind mount that the engine takes besides `ro`.
 const BIND_OPTIONS: [&str; 8] =
     ["z", "Z", "shared", "slave", "private", "rshared", "rslave", "rprivate"];
@@ -174,6 +176,9 @@ impl<'a> Volumes<'a> {
         }
         for item in service.node.items_of("volumes")? {
             all.extend(if item.is_map() { long(project, item)? } else { short(project, item)? });
+        }
+        if all.len() > MOUNTS_MAX {
+            return Err(service.node.error(format!("the service has more than {MOUNTS_MAX} mounts")));
         }
         self.known.insert(&service.group, all.clone());
         Ok(all)

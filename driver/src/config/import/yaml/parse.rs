@@ -12,6 +12,9 @@ use crate::config::import::outcome::{ImportError, Result};
 
 /// The deepest nesting. Compose's own keys need about ten levels.
 const DEPTH_MAX: usize = 64;
+/// The most items or entries in one list or mapping, and the longest key in bytes.
+const ENTRIES_MAX: usize = 4_096;
+const KEY_BYTES_MAX: usize = 1_024;
 const MERGE_KEY: &str = "<<";
 
 /// Parses every document of `text` that is not empty.
@@ -106,6 +109,9 @@ impl Builder<'_> {
         node.is_anchored = children.iter().any(|child| child.is_anchored);
         node.content =
             if node.is_map() { Content::Map(entries(children)?) } else { Content::List(children) };
+        if node.children().len() > ENTRIES_MAX {
+            return Err(node.error(format!("a list or mapping has more than {ENTRIES_MAX} entries")));
+        }
         self.add(node, anchor)
     }
 
@@ -148,6 +154,9 @@ fn entries(children: Vec<Node>) -> Result<Vec<Node>> {
         let Content::Text(name) = &key.content else {
             return Err(key.error("a key must be a string"));
         };
+        if name.len() > KEY_BYTES_MAX {
+            return Err(key.error(format!("a key is longer than {KEY_BYTES_MAX} bytes")));
+        }
         (value.key, value.line) = (name.clone(), key.line);
         if name == MERGE_KEY {
             let sources =
