@@ -79,7 +79,10 @@ impl ImportError {
     }
 
     pub(super) fn env_file(file: &Path, error: &EnvFileError) -> Self {
-        Self { message: format!("{}: {error}", file.display()), hint: "fix the env file, then import again" }
+        Self {
+            message: format!("{}: {error}", file.display()),
+            hint: "fix the env file, then import again",
+        }
     }
 
     pub(super) fn general(message: impl Into<String>) -> Self {

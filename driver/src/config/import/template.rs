@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use executor::placeholder;
+use executor::placeholder::{self, Placeholder};
 
 /// Stands for one variable in [`Template::masked`]. The input cannot contain it.
 const MARK: char = '\0';
@@ -70,11 +70,7 @@ impl Template {
     }
 
     /// Consumes all of `rest`, or inside a variable (`depth` above 0) up to its closing brace.
-    fn parse_part(
-        rest: &mut &str,
-        values: Lookup<'_>,
-        depth: usize,
-    ) -> Option<Self> {
+    fn parse_part(rest: &mut &str, values: Lookup<'_>, depth: usize) -> Option<Self> {
         let (mut parsed, mut open) = (Self::default(), 0_usize);
         while let Some(c) = rest.chars().next() {
             *rest = &rest[c.len_utf8()..];
@@ -95,11 +91,7 @@ impl Template {
         (depth == 0).then_some(parsed)
     }
 
-    fn parse_variable(
-        rest: &mut &str,
-        values: Lookup<'_>,
-        depth: usize,
-    ) -> Option<Variable> {
+    fn parse_variable(rest: &mut &str, values: Lookup<'_>, depth: usize) -> Option<Variable> {
         let braced = rest.strip_prefix('{');
         let text = braced.unwrap_or(rest);
         let end = text.find(|c: char| !c.is_ascii_alphanumeric() && c != '_');
@@ -127,7 +119,8 @@ impl Template {
 
     /// The most bytes that the variables can add.
     pub(super) fn added_bytes(&self) -> usize {
-        let bytes = |it: &Variable| it.found.as_deref().map_or(0, str::len) + it.argument.added_bytes();
+        let bytes =
+            |it: &Variable| it.found.as_deref().map_or(0, str::len) + it.argument.added_bytes();
         self.variables.iter().map(bytes).sum()
     }
 
@@ -170,14 +163,8 @@ impl Template {
     /// The text for a key in which placeholders are expanded, such as `command` or `env`.
     pub(super) fn written_without_placeholders(&self) -> String {
         let text = self.written();
-        let known = placeholder::find(&text).filter(|found| {
-            let kind = found.name.split_once(':').map(|(kind, _)| kind);
-            found.is_always_filled()
-                || matches!(found.name, placeholder::DATA | placeholder::PORT)
-                || matches!(kind, Some("port" | "service" | "nodes" | "volume"))
-        });
         let (mut escaped, mut done) = (String::new(), 0);
-        for found in known {
+        for found in placeholder::find(&text).filter(Placeholder::is_known) {
             escaped.extend([&text[done..found.span.start], "{{", found.name, "}}"]);
             done = found.span.end;
         }
@@ -246,7 +233,9 @@ mod tests {
 
     #[test]
     fn variables_are_kept_and_evaluated_as_compose_does() {
-        let values = |name: &str| [("A", "a"), ("E", "")].into_iter().find(|it| it.0 == name).map(|it| Rc::from(it.1));
+        let values = |name: &str| {
+            [("A", "a"), ("E", "")].into_iter().find(|it| it.0 == name).map(|it| Rc::from(it.1))
+        };
         let rows = [
             ("$A/${A}x$U", "${A}/${A}x${U:-}", "a/ax"),
             ("$$A $${A} 5$ $(x)", "$$A $${A} 5$$ $$(x)", "$A ${A} 5$ $(x)"),

@@ -39,10 +39,14 @@ impl Variables {
         let mut all = executor::variables::Variables::new(inputs.variables.clone());
         let listed = if has_file { all.read(directory, ".env") } else { Ok(Vec::new()) };
         let listed = listed.map_err(|error| ImportError::env_file(&path, &error))?;
-        let value = |name: &String| Some((name.clone(), Rc::from(all.get(name)?.value.as_deref().ok()?)));
+        let value =
+            |name: &String| Some((name.clone(), Rc::from(all.get(name)?.value.as_deref().ok()?)));
         Ok(Self {
             values: inputs.variables.keys().chain(&listed).filter_map(value).collect(),
-            from_file: listed.into_iter().filter(|name| !inputs.variables.contains_key(name)).collect(),
+            from_file: listed
+                .into_iter()
+                .filter(|name| !inputs.variables.contains_key(name))
+                .collect(),
             has_file,
             is_used: Cell::new(false),
             added_bytes: Cell::new(0),
@@ -82,10 +86,14 @@ impl Variables {
     pub(super) fn parse(&self, text: &str, node: &Node) -> Result<Template> {
         let message =
             "invalid variable; write `${NAME}` or `${NAME:-default}`, or `$$` for a dollar sign";
-        let template = Template::parse(text, &|name| self.values.get(name).cloned()).ok_or_else(|| node.error(message))?;
+        let template = Template::parse(text, &|name| self.values.get(name).cloned())
+            .ok_or_else(|| node.error(message))?;
         self.added_bytes.set(self.added_bytes.get() + template.added_bytes());
         if self.added_bytes.get() > ADDED_BYTES_MAX {
-            return Err(node.error(format!("the variables add more than {} MiB to the file", ADDED_BYTES_MAX >> 20)));
+            return Err(node.error(format!(
+                "the variables add more than {} MiB to the file",
+                ADDED_BYTES_MAX >> 20
+            )));
         }
         for variable in template.variables() {
             self.pass();

@@ -9,7 +9,8 @@ use super::support::fleet::{Fleet, IMAGE};
 use crate::cli::import::support::{import, write_files};
 
 /// The fields of `docker inspect` that must be equal.
-const CONFIG: &str = "Entrypoint Cmd User WorkingDir StopSignal StopTimeout OpenStdin Tty Healthcheck";
+const CONFIG: &str =
+    "Entrypoint Cmd User WorkingDir StopSignal StopTimeout OpenStdin Tty Healthcheck";
 const HOST_CONFIG: &str = "Init ReadonlyRootfs Memory NanoCpus ShmSize CapAdd CapDrop Devices \
     Sysctls Ulimits ExtraHosts Dns SecurityOpt GroupAdd Tmpfs";
 
@@ -53,7 +54,8 @@ fn output(command: &mut Command) -> String {
 }
 
 fn inspect(id: &str) -> Value {
-    serde_json::from_str::<Value>(&output(Command::new("docker").args(["inspect", id]))).unwrap()[0].take()
+    serde_json::from_str::<Value>(&output(Command::new("docker").args(["inspect", id]))).unwrap()[0]
+        .take()
 }
 
 /// Sorts a list, and treats every way to say "nothing" alike.
@@ -62,7 +64,11 @@ fn normal(value: &Value) -> Value {
     if let Some(items) = value.as_array_mut() {
         items.sort_by_key(Value::to_string);
     }
-    if [json!([]), json!({}), json!(""), json!(false), json!(0)].contains(&value) { Value::Null } else { value }
+    if [json!([]), json!({}), json!(""), json!(false), json!(0)].contains(&value) {
+        Value::Null
+    } else {
+        value
+    }
 }
 
 fn entries(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
@@ -87,9 +93,23 @@ fn settings(id: &str) -> BTreeMap<String, Value> {
     let env = config["Env"].as_array().into_iter().flatten().filter_map(Value::as_str);
     set("Env", env.filter(|it| it.contains('=') && !it.starts_with("LEVELHEAD_")).collect());
     let is_ours = |name: &str| name.starts_with("levelhead.") || name.starts_with("com.docker.");
-    set("Labels", entries(&config["Labels"]).filter(|(name, _)| !is_ours(name)).map(|it| json!(it)).collect());
-    let mounts = found["Mounts"].as_array().unwrap().iter().filter(|it| it["Destination"] != "/run/secrets/key");
-    let mount = |it: &Value| json!([it["Type"], it["Destination"], it["RW"], (it["Type"] == "bind").then_some(&it["Source"])]);
+    set(
+        "Labels",
+        entries(&config["Labels"]).filter(|(name, _)| !is_ours(name)).map(|it| json!(it)).collect(),
+    );
+    let mounts = found["Mounts"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .filter(|it| it["Destination"] != "/run/secrets/key");
+    let mount = |it: &Value| {
+        json!([
+            it["Type"],
+            it["Destination"],
+            it["RW"],
+            (it["Type"] == "bind").then_some(&it["Source"])
+        ])
+    };
     set("Mounts", mounts.map(mount).collect());
     let port = |(port, bound): (&String, &Value)| {
         let fixed = (!port.starts_with("900")).then_some(&bound[0]["HostPort"]);
@@ -119,14 +139,19 @@ fn imported_containers_match_those_of_docker_compose() {
         "IMAGE={IMAGE}\nPROJECT={name}\nPORT={port}\nNET=10.213.{}\nPASSED=yes\nPASSWORD=hunter-two\n",
         port % 256
     );
-    write_files(world, &[
-        ("docker-compose.yml", include_str!("import.yaml")),
-        (".env", &env),
-        ("web.env", "FROM_FILE={port} x\nOVERRIDDEN=file\n"),
-        ("key.txt", "the key\n"),
-        ("html/index.html", ""),
-    ]);
-    let look_around = |id: &str| output(Command::new("docker").args(["exec", id, "sh", "-c", LOOK_AROUND, &name]));
+    write_files(
+        world,
+        &[
+            ("docker-compose.yml", include_str!("import.yaml")),
+            (".env", &env),
+            ("web.env", "FROM_FILE={port} x\nOVERRIDDEN=file\n"),
+            ("key.txt", "the key\n"),
+            ("html/index.html", ""),
+        ],
+    );
+    let look_around = |id: &str| {
+        output(Command::new("docker").args(["exec", id, "sh", "-c", LOOK_AROUND, &name]))
+    };
     let services = [("web", "web-0"), ("my.db", "my-db-0"), ("migrate", "migrate-0")];
 
     let compose = Compose { fleet: &fleet, name: name.clone() };
@@ -134,7 +159,9 @@ fn imported_containers_match_those_of_docker_compose() {
     let ids = services.map(|(service, _)| {
         let labels = [format!("project={name}"), format!("service={service}")];
         let filters = labels.map(|label| format!("--filter=label=com.docker.compose.{label}"));
-        output(Command::new("docker").args(["ps", "-aq", "--no-trunc"]).args(filters)).trim().to_owned()
+        output(Command::new("docker").args(["ps", "-aq", "--no-trunc"]).args(filters))
+            .trim()
+            .to_owned()
     });
     let expected = ids.each_ref().map(|id| settings(id));
     let seen = look_around(&ids[0]);
@@ -149,7 +176,10 @@ fn imported_containers_match_those_of_docker_compose() {
     for ((_, slot), expected) in services.iter().zip(expected) {
         for (key, ours) in settings(&fleet.node(slot).id) {
             if ours != expected[&key] {
-                differences.push(format!("{slot} {key}:\n  Compose   {}\n  Levelhead {ours}", expected[&key]));
+                differences.push(format!(
+                    "{slot} {key}:\n  Compose   {}\n  Levelhead {ours}",
+                    expected[&key]
+                ));
             }
         }
     }

@@ -53,7 +53,8 @@ fn command(node: &Node, variables: &Variables) -> Result<Option<Value>> {
             .words()
             .is_some_and(|words| words == [Template::literal(it.value())])
     };
-    let stands_alone: BTreeSet<String> = split(&line)?.iter().filter_map(|word| Some(word.as_variable()?.name.clone())).collect();
+    let stands_alone: BTreeSet<String> =
+        split(&line)?.iter().filter_map(|word| Some(word.as_variable()?.name.clone())).collect();
     let changes_words =
         |it: &Variable| !is_word(it) && (!it.value().is_empty() || stands_alone.contains(&it.name));
     let line = resolved(&line, node, |it| {

@@ -178,7 +178,9 @@ impl<'a> Volumes<'a> {
             all.extend(if item.is_map() { long(project, item)? } else { short(project, item)? });
         }
         if all.len() > MOUNTS_MAX {
-            return Err(service.node.error(format!("the service has more than {MOUNTS_MAX} mounts")));
+            return Err(service
+                .node
+                .error(format!("the service has more than {MOUNTS_MAX} mounts")));
         }
         self.known.insert(&service.group, all.clone());
         Ok(all)

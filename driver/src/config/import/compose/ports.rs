@@ -74,10 +74,8 @@ pub(super) fn write(
             let mut listener = Table::new("service", &own);
             listener.set("group", (!is_first).then(|| Value::text(&service.group)));
             listener.set("port", (ports.len() > 1).then(|| Value::text(&name)));
-            listener.set(
-                "listen",
-                Value::Text(format!("{}:{}", port.address(), port.host.written())),
-            );
+            listener
+                .set("listen", Value::Text(format!("{}:{}", port.address(), port.host.written())));
             services.push(listener);
             entries.push((name, Value::scalar(port.target.written())));
             continue;

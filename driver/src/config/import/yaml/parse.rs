@@ -110,7 +110,9 @@ impl Builder<'_> {
         node.content =
             if node.is_map() { Content::Map(entries(children)?) } else { Content::List(children) };
         if node.children().len() > ENTRIES_MAX {
-            return Err(node.error(format!("a list or mapping has more than {ENTRIES_MAX} entries")));
+            return Err(
+                node.error(format!("a list or mapping has more than {ENTRIES_MAX} entries"))
+            );
         }
         self.add(node, anchor)
     }

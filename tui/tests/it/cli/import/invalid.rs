@@ -33,9 +33,15 @@ fn bad_yaml_is_refused_with_its_line() {
         (service("user: !vault x"), ":4: unknown tag `!vault`"),
         (service("user: \"a\\0\""), ":4: a value cannot contain a NUL"),
         (service("labels: &self {a: *self}"), ":4: an alias cannot be inside its own anchor"),
-        (service(&format!("dns: {}", "[".repeat(100) + &"]".repeat(100))), ":4: the file is nested more than 64"),
+        (
+            service(&format!("dns: {}", "[".repeat(100) + &"]".repeat(100))),
+            ":4: the file is nested more than 64",
+        ),
         ("- ".repeat(100_000), ":1: the file is nested more than 64"),
-        (service(&format!("dns: [{}]", "x,".repeat(5_000))), ":4: a list or mapping has more than 4096"),
+        (
+            service(&format!("dns: [{}]", "x,".repeat(5_000))),
+            ":4: a list or mapping has more than 4096",
+        ),
         (bomb, ":6: the file expands to more than 8 MiB"),
         ("#".repeat(2 << 20), "is larger than 1048576 bytes"),
         ("include: [compose.yaml]".to_owned(), ":1: `include` has a cycle"),

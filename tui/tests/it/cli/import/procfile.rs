@@ -21,7 +21,10 @@ fn procfile_application_runs_behind_its_service() {
         web: python3 -m http.server --bind 127.0.0.1 --directory public $PORT\r\n\r\n\
         mail.worker: cp public/index.html seen && echo \"$PS {port} ${NOT_SET-unset}\" > told; exec sleep 600\r\n\
         release: sleep 0.2; mkdir public && echo \"$GREETING\" > public/index.html\r\n";
-    write_files(&world, &[("Procfile", procfile), (".env", &format!("PORT={port}\nGREETING='hello $ world'\n"))]);
+    write_files(
+        &world,
+        &[("Procfile", procfile), (".env", &format!("PORT={port}\nGREETING='hello $ world'\n"))],
+    );
     let done = import(&world, &[]);
     assert_has(&done.err, &["Procfile:4: mail.worker: renamed to `mail-worker`"]);
 
@@ -31,7 +34,9 @@ fn procfile_application_runs_behind_its_service() {
     let mut response = String::new();
     stream.read_to_string(&mut response).unwrap();
     assert!(response.ends_with("hello $ world\n"), "{response}");
-    let told = until("the worker has run", || fs::read_to_string(world.dir().join("told")).ok().filter(|it| !it.is_empty()));
+    let told = until("the worker has run", || {
+        fs::read_to_string(world.dir().join("told")).ok().filter(|it| !it.is_empty())
+    });
     assert_eq!(told, "mail-worker.0 {port} unset\n");
     world.expect(0, &["down", "--yes"]);
 }
@@ -39,9 +44,15 @@ fn procfile_application_runs_behind_its_service() {
 #[test]
 fn web_process_with_its_own_port_gets_no_service() {
     let world = World::new("");
-    write_files(&world, &[("Procfile.dev", "web: bin/rails server -p 3000\ncss: bin/rails css:watch\n")]);
+    write_files(
+        &world,
+        &[("Procfile.dev", "web: bin/rails server -p 3000\ncss: bin/rails css:watch\n")],
+    );
     let done = import(&world, &[]);
-    assert_has(&done.out, &["boot.command = \"bin/rails server -p 3000\"", "boot.ports = { http = 3000 }"]);
+    assert_has(
+        &done.out,
+        &["boot.command = \"bin/rails server -p 3000\"", "boot.ports = { http = 3000 }"],
+    );
     assert!(!done.out.contains("[service"), "{}", done.out);
     assert_has(&done.err, &["Procfile.dev:1: web: gets no service"]);
 }
