@@ -92,7 +92,8 @@ impl CommandHints {
             return self.command(text);
         }
         let parts = text.split('`').enumerate().map(|(nth, part)| {
-            let command = nth % 2 == 1 && part.starts_with(PROGRAM);
+            // The text of a failure may have been completed before.
+            let command = nth % 2 == 1 && part.starts_with(PROGRAM) && !part.contains(" --file ");
             if command { self.command(part) } else { part.to_owned() }
         });
         parts.collect::<Vec<_>>().join("`")

@@ -6,6 +6,7 @@ use driver::view::Edit;
 use crate::cli::{
     args::flags::{ApplyFlags, ConfirmFlags, FileArg, Volumes},
     change::entry,
+    commands::volume,
     output::exit::Outcome,
     session::context::Context,
 };
@@ -23,5 +24,10 @@ pub(crate) struct Down {
 }
 
 pub(crate) async fn run(context: &Context, args: &Down) -> Outcome {
-    entry::removing(context, Edit::Down, "down", args.data, &args.how, &args.flags).await
+    let exit =
+        entry::removing(context, Edit::Down, "down", args.data, &args.how, &args.flags).await?;
+    if args.data.volumes {
+        volume::note_snapshots(context);
+    }
+    Ok(exit)
 }

@@ -38,5 +38,7 @@ async fn run(
     change: &ChangeFlags,
 ) -> Outcome {
     let request = ChangeRequest { delete_volumes, ..ChangeRequest::new(context, &change.flags) };
-    entry::run_request(request, Edit::None, words, &change.how).await
+    let exit = entry::run_request(request, Edit::None, words, &change.how).await?;
+    super::known::note_snapshots(context);
+    Ok(exit)
 }

@@ -15,7 +15,10 @@ use reconciler_core::{
 };
 
 use crate::cli::{
-    output::exit::{Exit, Failure},
+    output::{
+        exit::{Exit, Failure},
+        print,
+    },
     session::context::Context,
 };
 
@@ -75,6 +78,13 @@ pub(super) fn snapshots(
     }
     all.retain(|_, snapshots| !snapshots.is_empty());
     Ok(all)
+}
+
+/// Says that a deletion leaves the snapshots, if there are any.
+pub(crate) fn note_snapshots(context: &Context) {
+    if context.remote.is_none() && snapshots(context).is_ok_and(|all| !all.is_empty()) {
+        print::note(format!("snapshots are kept; `{}` shows them", context.command("volume list")));
+    }
 }
 
 /// Runs a call of a store on a blocking thread.

@@ -10,4 +10,5 @@ mod save;
 mod target;
 
 pub(crate) use args::VolumeVerb;
+pub(crate) use known::note_snapshots;
 pub(crate) use run::run;

@@ -61,7 +61,7 @@ fn redis_data_is_saved_restored_and_never_replaced_by_an_empty_volume() {
     run(&world, 0, "up --yes");
     assert_eq!(redis(&world, &["get", "k"]), "second");
 
-    run(&world, 0, "down --volumes --yes");
+    assert!(run(&world, 0, "down --volumes --yes").err.contains("snapshots are kept"));
     assert!(!dir.exists());
     assert_eq!(
         snapshot_names(&world, "data"),
