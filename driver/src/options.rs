@@ -17,7 +17,11 @@ use reconciler_core::{
 };
 
 use crate::{
-    config::{ProviderDecl, ProviderRegistry, sections::agent::AgentListenConfig},
+    config::{
+        ProviderDecl, ProviderRegistry,
+        parse::version::FileVersion,
+        sections::{agent::AgentListenConfig, provider},
+    },
     util::clock::{Clock, system_clock},
 };
 
@@ -232,5 +236,19 @@ impl ProviderFactory for Instances {
     ) -> Result<Arc<dyn Provider>, BuildError> {
         let missing = || BuildError::Options("no provider of this name was added".to_owned());
         self.get(options).cloned().ok_or_else(missing)
+    }
+}
+
+impl Options {
+    /// The built-in provider for containers, if the run does not declare it. A driver keeps it ready
+    /// for nodes in the journal and for groups that a later file adds, and otherwise never calls it.
+    pub(crate) fn standby(&self) -> Option<(ProviderName, ProviderDecl)> {
+        let built_in = provider::containers(FileVersion::V2, &self.catalogue);
+        built_in.filter(|(name, _)| !self.providers.contains_key(name))
+    }
+
+    /// The declared providers and the standby one.
+    pub(crate) fn all_providers(&self) -> BTreeMap<ProviderName, ProviderDecl> {
+        self.providers.clone().into_iter().chain(self.standby()).collect()
     }
 }

@@ -122,6 +122,12 @@ pub(crate) fn build_providers(
     may_write: bool,
 ) -> Result<(Providers, ProviderGuards), StartError> {
     let mut providers = build_unguarded(options)?;
+    // Without a driver every provider is listed, and no later file can need the standby one.
+    if let Some((name, _)) =
+        options.standby().filter(|(name, _)| !may_write && !holdings.uses(name))
+    {
+        providers.remove(&name);
+    }
     let backends = ProviderGuards::guard(options, &mut providers, holdings, may_write);
     Ok((providers, backends))
 }
@@ -130,7 +136,11 @@ pub(crate) fn build_providers(
 pub(crate) fn build_unguarded(options: &Options) -> Result<Providers, StartError> {
     let build =
         |(name, decl): (&ProviderName, _)| Ok((name.clone(), build_provider(options, name, decl)?));
-    options.providers.iter().map(build).collect()
+    // A run that may not need the standby provider must not fail because of it.
+    let standby = options.standby().and_then(|(name, decl)| {
+        build_provider(options, &name, &decl).ok().map(|provider| Ok((name, provider)))
+    });
+    options.providers.iter().map(build).chain(standby).collect()
 }
 
 /// Builds one provider of a run.

@@ -5,6 +5,7 @@
 
 pub(crate) mod agents;
 mod client;
+mod pulls;
 pub(crate) mod security;
 mod server;
 mod wire;

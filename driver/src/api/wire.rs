@@ -87,3 +87,9 @@ pub(crate) struct OperationsQuery {
 pub(crate) struct SnapshotQuery {
     pub(super) after: Option<PassNumber>,
 }
+
+/// The response of `GET /v1/pulls`.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct PullsBody {
+    pub(crate) pulls: Vec<executor::plugin::PullProgress>,
+}

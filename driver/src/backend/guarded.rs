@@ -157,6 +157,10 @@ impl Provider for Guarded {
         self.0.provider.image(request)
     }
 
+    fn pulls(&self) -> Vec<executor::plugin::PullProgress> {
+        self.0.provider.pulls()
+    }
+
     fn retain_images(&self, run: Uuid, in_use: &BTreeSet<RevisionDigest>) {
         self.0.provider.retain_images(run, in_use);
     }

@@ -37,6 +37,14 @@ pub(crate) struct Holdings<'a> {
     pub(crate) resources: &'a [ResourceRecord],
 }
 
+impl Holdings<'_> {
+    /// True if a node or a resource may exist at `provider`.
+    pub(crate) fn uses(self, provider: &ProviderName) -> bool {
+        !held(provider, self.nodes.iter()).is_empty()
+            || self.resources.iter().any(|record| holder(record) == Some(provider))
+    }
+}
+
 /// The backends of a run's providers.
 #[derive(Clone, Default)]
 pub(crate) struct ProviderGuards {
@@ -207,7 +215,8 @@ pub(crate) fn check_declared(options: &Options, records: Holdings<'_>) -> Result
     let owning = records.nodes.iter().flat_map(NodeRecord::attempts).filter(|one| one.may_own());
     let mut providers =
         owning.map(|one| &one.spec.provider).chain(records.resources.iter().filter_map(holder));
-    let Some(name) = providers.find(|name| !options.providers.contains_key(*name)) else {
+    let known = options.all_providers();
+    let Some(name) = providers.find(|name| !known.contains_key(*name)) else {
         return Ok(());
     };
     let resources = resources_at(name, records.resources.iter());

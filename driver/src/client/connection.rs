@@ -55,6 +55,17 @@ impl DriverClient {
         }
     }
 
+    /// Returns the image pulls in progress.
+    ///
+    /// # Errors
+    /// Fails if the driver does not respond, or is of release 0.1.
+    pub async fn pulls(&self) -> Result<Vec<executor::plugin::PullProgress>, CallError> {
+        match self {
+            Self::Embedded(handle) => Ok(handle.pulls()),
+            Self::Attached(client) => client.pulls().await,
+        }
+    }
+
     /// Starts watching the run.
     pub fn watch(&self) -> Watcher {
         match self {

@@ -34,7 +34,8 @@ impl Offline {
         let in_use: BTreeSet<_> = leased.clone().map(|record| &record.spec.provider).collect();
         // A provider that cannot be built leaves its nodes stale.
         let providers = in_use.into_iter().filter_map(|name| {
-            let provider = build_provider(options, name, options.providers.get(name)?).ok()?;
+            let provider =
+                build_provider(options, name, options.all_providers().get(name)?).ok()?;
             provider.is_cheap_to_inspect().then(|| (name.clone(), provider))
         });
         let mut providers = providers.collect();

@@ -25,6 +25,8 @@ pub(crate) struct ProviderInfo {
     secrets: Secrets,
     declared: Declared,
     fit: ProviderSupport,
+    /// See [`Options::standby`].
+    standby: Option<ProviderName>,
     parallelism: u32,
 }
 
@@ -36,6 +38,7 @@ impl Default for ProviderInfo {
             secrets: Secrets::default(),
             declared: Declared::new(),
             fit: ProviderSupport::default(),
+            standby: None,
             parallelism: limits::PARALLELISM_DEFAULT,
         }
     }
@@ -51,13 +54,22 @@ impl ProviderInfo {
             backends,
             secrets: options.secrets.clone(),
             declared: declared(&options.providers),
-            fit: ProviderSupport::new(&options.providers, &options.catalogue),
+            fit: ProviderSupport::new(&options.all_providers(), &options.catalogue),
+            standby: options
+                .standby()
+                .map(|(name, _)| name)
+                .filter(|name| providers.contains_key(name)),
             parallelism: options.parallelism,
         }
     }
 
     pub(crate) const fn capabilities(&self) -> &BTreeMap<ProviderName, Capabilities> {
         &self.capabilities
+    }
+
+    /// The built-in provider that is not declared, and so is called only once the run uses it.
+    pub(crate) const fn standby(&self) -> Option<&ProviderName> {
+        self.standby.as_ref()
     }
 
     /// The guards that tie each provider to the backend of its leases.
@@ -105,13 +117,19 @@ impl ProviderInfo {
             text.push_str(&self.backends.digest_text(name));
             (name.clone(), text)
         };
-        self.capabilities.iter().map(text).collect()
+        self.capabilities
+            .iter()
+            .filter(|(name, _)| Some(*name) != self.standby())
+            .map(text)
+            .collect()
     }
 
     /// The providers to query for warnings: those that run images and responded to their last
     /// listing.
     pub(crate) fn providers_with_warnings(&self, cluster: &ClusterState) -> Vec<ProviderName> {
-        let responds = |name| cluster.providers().get(name).is_none_or(|it| !it.is_blind());
+        let responds = |name| {
+            cluster.providers().get(name).map_or(Some(name) != self.standby(), |it| !it.is_blind())
+        };
         let all = self.capabilities.iter().filter(|(name, can)| can.images && responds(*name));
         all.map(|(name, _)| name.clone()).collect()
     }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use executor::{dispatch::Pulls, plugin::PullProgress};
 use reconciler_core::id::{Generation, LogicalNodeId, PlanHash};
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -23,14 +24,21 @@ use crate::{
 pub struct Handle {
     inbox: mpsc::UnboundedSender<Message>,
     published: watch::Receiver<Arc<Snapshot>>,
+    pulls: Pulls,
 }
 
 impl Handle {
     pub(crate) fn new(
         inbox: mpsc::UnboundedSender<Message>,
         published: watch::Receiver<Arc<Snapshot>>,
+        pulls: Pulls,
     ) -> Self {
-        Self { inbox, published }
+        Self { inbox, published, pulls }
+    }
+
+    /// Returns the image pulls in progress. A confirmation waits for those of its plan.
+    pub fn pulls(&self) -> Vec<PullProgress> {
+        self.pulls.progress()
     }
 
     /// Returns a receiver that holds the latest snapshot and can wait for the next one.

@@ -1,13 +1,33 @@
 //! Resolves images through providers. This takes no permit, so a slow pull delays no effect.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, Weak},
+};
 
 use reconciler_core::id::RevisionDigest;
 
-use super::dispatcher::Dispatcher;
-use crate::plugin::{ImageRequest, ImageResponse};
+use super::{dispatcher::Dispatcher, shared::Shared};
+use crate::plugin::{ImageRequest, ImageResponse, PullProgress};
+
+/// Reads the progress of a dispatcher's pulls from any task.
+#[derive(Clone, Debug, Default)]
+pub struct Pulls(Weak<Shared>);
+
+impl Pulls {
+    /// The pulls in progress.
+    pub fn progress(&self) -> Vec<PullProgress> {
+        let Some(shared) = self.0.upgrade() else { return Vec::new() };
+        shared.providers.values().flat_map(|throttled| throttled.provider.pulls()).collect()
+    }
+}
 
 impl Dispatcher {
+    /// A reader of the pulls in progress.
+    pub fn pulls(&self) -> Pulls {
+        Pulls(Arc::downgrade(&self.shared))
+    }
+
     /// Tells every provider which revisions still need their locked images.
     pub fn retain_images(&self, in_use: &BTreeSet<RevisionDigest>) {
         for throttled in self.shared.providers.values() {

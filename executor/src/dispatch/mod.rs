@@ -18,6 +18,7 @@ pub(crate) mod throttle;
 mod warnings;
 
 pub use dispatcher::{Dispatcher, Settings};
+pub use images::Pulls;
 pub use notice::Notice;
 pub use preflights::Now;
 pub use probe::Probing;

@@ -99,9 +99,9 @@ impl Preflight for SecretsReadable {
         intent: &'a Intent,
         _provider: &'a dyn Provider,
     ) -> BoxFuture<'a, Result<(), EffectFailure>> {
-        let boot = node_request(intent).map(|request| &request.spec.boot);
+        let boot = node_request(intent).map(|request| request.spec.all_secrets());
         match boot.filter(|boot| !boot.secret_env.is_empty()) {
-            Some(boot) => Box::pin(check_secrets(self.0.clone(), boot.clone())),
+            Some(boot) => Box::pin(check_secrets(self.0.clone(), boot.into_owned())),
             None => Box::pin(ready(Ok(()))),
         }
     }

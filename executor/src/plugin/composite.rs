@@ -88,6 +88,10 @@ impl<M: ProviderPlugin + ?Sized, W: ProvisionPlugin + ?Sized> Provider for Compo
         self.machines.image(request)
     }
 
+    fn pulls(&self) -> Vec<super::PullProgress> {
+        self.machines.pulls()
+    }
+
     fn retain_images(&self, run: Uuid, in_use: &BTreeSet<RevisionDigest>) {
         self.machines.retain_images(run, in_use);
     }

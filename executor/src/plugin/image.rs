@@ -3,9 +3,11 @@
 use std::time::Duration;
 
 use reconciler_core::{
+    desired::NodeSpec,
     effect::EffectFailure,
     id::{ProviderName, RevisionDigest},
 };
+use serde::{Deserialize, Serialize};
 
 /// The content id of the image, if it is known.
 ///
@@ -20,12 +22,36 @@ pub struct ImageRequest {
     pub provider: ProviderName,
     /// The revision that runs the image.
     pub revision: RevisionDigest,
-    /// The image name, as configured.
+    /// The image name, as configured. If the group sets a platform, a space and that follow.
     pub image: String,
     /// The action to take.
     pub want: ImageWant,
-    /// The time limit for a pull.
+    /// The longest time that a pull may make no progress.
     pub timeout: Duration,
+}
+
+impl ImageRequest {
+    /// The value of [`Self::image`] for nodes with `spec`.
+    pub fn image_of(spec: &NodeSpec) -> String {
+        let parts = spec.shape.image.clone().into_iter().chain(spec.container().platform);
+        parts.collect::<Vec<_>>().join(" ")
+    }
+}
+
+/// The state of a pull that is in progress.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct PullProgress {
+    /// The image name.
+    pub image: String,
+    /// The number of layers, as far as it is known.
+    pub layers: usize,
+    /// The number of layers that are downloaded and unpacked.
+    pub layers_done: usize,
+    /// The size of the layers whose download has begun.
+    pub bytes: u64,
+    /// The number of bytes downloaded.
+    pub bytes_done: u64,
 }
 
 /// The action of an [`ImageRequest`].

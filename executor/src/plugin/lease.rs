@@ -153,6 +153,11 @@ pub trait ProviderPlugin: Send + Sync {
     /// Names the revisions whose locked images must stay available. Must return at once.
     fn retain_images(&self, _run: Uuid, _in_use: &BTreeSet<RevisionDigest>) {}
 
+    /// The pulls in progress. Must return at once.
+    fn pulls(&self) -> Vec<super::PullProgress> {
+        Vec::new()
+    }
+
     /// The current warnings about the nodes of `run`, or `None` if they cannot be determined within
     /// a few seconds.
     fn warnings(&self, _run: Uuid) -> BoxFuture<'_, Option<Vec<Warning>>> {

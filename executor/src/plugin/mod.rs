@@ -35,7 +35,7 @@ pub use factory::{
     ProviderOptions,
 };
 pub use fence_file::{FENCE_FILE, highest_fence};
-pub use image::{ImageRequest, ImageResponse, ImageWant};
+pub use image::{ImageRequest, ImageResponse, ImageWant, PullProgress};
 pub use lease::ProviderPlugin;
 pub use preflight::Preflight;
 pub use probe::ProbeCall;

@@ -114,6 +114,11 @@ pub trait Provider: Send + Sync {
     /// begins.
     fn retain_images(&self, _run: Uuid, _in_use: &BTreeSet<RevisionDigest>) {}
 
+    /// The pulls in progress. Must return at once.
+    fn pulls(&self) -> Vec<super::PullProgress> {
+        Vec::new()
+    }
+
     /// The current warnings about the nodes of `run`; `None` if they cannot be determined within a
     /// few seconds.
     fn warnings(&self, _run: Uuid) -> BoxFuture<'_, Option<Vec<Warning>>> {

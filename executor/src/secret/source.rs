@@ -93,6 +93,11 @@ fn variable(name: &str, base_dir: &Path) -> Result<String, SourceError> {
 
 /// Reads a file, without the one trailing newline that editors and `echo` add.
 fn content(path: &Path) -> Result<String, SourceError> {
+    let text = whole_content(path)?;
+    Ok(text.strip_suffix("\r\n").or_else(|| text.strip_suffix('\n')).unwrap_or(&text).to_owned())
+}
+
+pub(super) fn whole_content(path: &Path) -> Result<String, SourceError> {
     // Without `NONBLOCK`, opening a FIFO that has no writer would block forever.
     let flags =
         OFlags::RDONLY | OFlags::CLOEXEC | OFlags::NOFOLLOW | OFlags::NOCTTY | OFlags::NONBLOCK;
@@ -112,14 +117,7 @@ fn content(path: &Path) -> Result<String, SourceError> {
     let mut bytes = Vec::new();
     // Two extra bytes for the line ending, and one to detect an oversized file.
     file.take(BYTES_MAX + 3).read_to_end(&mut bytes)?;
-    let mut text = String::from_utf8(bytes).map_err(|_bytes| SourceError::NotText)?;
-    if text.ends_with('\n') {
-        text.pop();
-        if text.ends_with('\r') {
-            text.pop();
-        }
-    }
-    Ok(text)
+    String::from_utf8(bytes).map_err(|_bytes| SourceError::NotText)
 }
 
 #[cfg(test)]

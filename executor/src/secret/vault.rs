@@ -117,6 +117,26 @@ impl Secrets {
         if missing.is_empty() { Ok(env) } else { Err(missing) }
     }
 
+    /// Reads secrets by the paths of the files that will hold them. Unlike a variable, such a file
+    /// keeps the last line ending of its source, which formats such as SSH keys need.
+    #[cfg(feature = "docker")]
+    pub(crate) fn resolve_files(
+        &self,
+        secret_env: BTreeMap<String, SecretRef>,
+    ) -> Result<SecretEnv, Vec<Missing>> {
+        let boot = BootSpec { secret_env, ..BootSpec::default() };
+        let mut files = self.resolve(&boot)?;
+        for (content, reference) in files.values_mut().zip(boot.secret_env.values()) {
+            if let SecretRef::File(path) = reference
+                && let Ok(whole) = source::whole_content(&self.0.base_dir.join(path))
+                && whole.starts_with(content.expose())
+            {
+                *content = Secret::new(whole);
+            }
+        }
+        Ok(files)
+    }
+
     /// Sets the issuer of join tokens, so that providers can start nodes that have an agent.
     pub fn open_to_agents(&self, grants: Arc<Grants>) {
         *self.0.grants.write().unwrap_or_else(PoisonError::into_inner) = Some(grants);

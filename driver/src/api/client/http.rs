@@ -14,6 +14,7 @@ use super::{
     tls::{Credentials, Remote, RemoteError},
     transport::{Target, timed_out},
 };
+use crate::api::{pulls::timeout_unless_pulling, wire::PullsBody};
 use crate::{
     api::wire::{ApplyCall, PlanCall, ReleaseCall},
     view::{
@@ -192,7 +193,16 @@ impl Client {
         Consent { hash, since }: Consent,
         source: Requester,
     ) -> Result<AcceptedView, CallError> {
-        self.post("/v1/apply", &ApplyCall { edit, delete_volumes, hash, since, source }).await
+        let call = ApplyCall { edit, delete_volumes, hash, since, source };
+        let body = Body::from(serde_json::to_vec(&call).map_err(CallError::Answer)?);
+        let request = self.exchange(Method::POST, "/v1/apply", body);
+        let is_pulling = || async { self.pulls().await.is_ok_and(|all| !all.is_empty()) };
+        let reply = timeout_unless_pulling(REQUEST_TIMEOUT, Box::pin(request), is_pulling).await;
+        reply.unwrap_or_else(|| Err(timed_out(&self.target)))
+    }
+
+    pub(crate) async fn pulls(&self) -> Result<Vec<executor::plugin::PullProgress>, CallError> {
+        Ok(self.call::<PullsBody>(Method::GET, "/v1/pulls", Body::empty()).await?.pulls)
     }
 
     /// Previews the release of a hold, or performs it if `confirm` is the preview's hash.

@@ -24,9 +24,13 @@ use super::{
 };
 use crate::{
     api::{
+        pulls::timeout_unless_pulling,
         security::auth::{Caller, Guard},
-        wire::{ApplyCall, ExplainQuery, OutputQuery, PlanCall, ReleaseCall, SnapshotQuery},
+        wire::{
+            ApplyCall, ExplainQuery, OutputQuery, PlanCall, PullsBody, ReleaseCall, SnapshotQuery,
+        },
     },
+    mailbox::handle::Handle,
     view::{
         Change, HealthView, ReadyView, RefusalKind, consent::Consent, refusal::refuse,
         resource::WithResources,
@@ -39,12 +43,14 @@ struct Middleware {
     guard: Guard,
     rate: Arc<Rate>,
     counters: Arc<ApiCounters>,
+    handle: Handle,
 }
 
 /// Builds the router for one listener.
 pub(crate) fn router(api: Api, guard: Guard) -> Router {
     let rate = Arc::new(Rate::new(Instant::now()));
-    let layer = Middleware { guard, rate, counters: Arc::clone(&api.counters) };
+    let layer =
+        Middleware { guard, rate, counters: Arc::clone(&api.counters), handle: api.handle.clone() };
     Router::new()
         .route("/metrics", get(metrics))
         .route("/v1/apply", post(apply))
@@ -56,6 +62,7 @@ pub(crate) fn router(api: Api, guard: Guard) -> Router {
         .route("/v1/operations/{id}", get(history::operation))
         .route("/v1/output", get(output))
         .route("/v1/plan", post(plan))
+        .route("/v1/pulls", get(pulls))
         .route("/v1/ready", get(ready))
         .route("/v1/release", post(release))
         .route("/v1/resources", get(resources))
@@ -86,11 +93,16 @@ async fn handle_request(
     } else if let Err(refused) = layer.guard.admit(&mut request) {
         refused.into_response()
     } else {
-        timeout(REQUEST_TIME, next.run(request)).await.unwrap_or_else(|_late| {
-            let text = "the request timed out; a requested change may or may not have been applied";
-            Refused::with(StatusCode::REQUEST_TIMEOUT, refuse(RefusalKind::Unavailable, text))
-                .into_response()
-        })
+        let is_apply = request.uri().path() == "/v1/apply";
+        let is_pulling = || std::future::ready(is_apply && !layer.handle.pulls().is_empty());
+        timeout_unless_pulling(REQUEST_TIME, next.run(request), is_pulling).await.unwrap_or_else(
+            || {
+                let text =
+                    "the request timed out; a requested change may or may not have been applied";
+                Refused::with(StatusCode::REQUEST_TIMEOUT, refuse(RefusalKind::Unavailable, text))
+                    .into_response()
+            },
+        )
     };
     layer.counters.record_response(response.status());
     response
@@ -164,6 +176,10 @@ async fn snapshot(
         Json(WithResources { released: latest.view(), resources }).into_response()
     })
     .await
+}
+
+async fn pulls(State(api): State<Api>) -> Response {
+    Json(PullsBody { pulls: api.handle.pulls() }).into_response()
 }
 
 async fn resources(State(api): State<Api>) -> Response {

@@ -9,7 +9,11 @@ use reconciler_core::{
     id::{GroupId, PlanHash, ProviderName},
 };
 
-use crate::config::{registry::ProviderRegistry, sections::provider::ProviderDecl};
+use crate::config::{
+    parse::version::FileVersion,
+    registry::ProviderRegistry,
+    sections::provider::{ProviderDecl, containers},
+};
 
 /// The declared providers of a run, with their factories.
 #[derive(Default)]
@@ -24,6 +28,20 @@ impl ProviderSupport {
         registry: &ProviderRegistry,
     ) -> Self {
         Self { providers: providers.clone(), registry: registry.clone() }
+    }
+
+    /// True if these providers are the ones that a file declares. The built-in one for containers
+    /// may be among them even if the file does not use it.
+    pub(crate) fn serves(&self, declared: &BTreeMap<ProviderName, ProviderDecl>) -> bool {
+        let built_in =
+            [FileVersion::V1, FileVersion::V2].map(|version| containers(version, &self.registry));
+        let is_built_in =
+            |name, decl| built_in.iter().flatten().any(|it| (&it.0, &it.1) == (name, decl));
+        declared.iter().all(|(name, decl)| self.providers.get(name) == Some(decl))
+            && self
+                .providers
+                .iter()
+                .all(|(name, decl)| declared.contains_key(name) || is_built_in(name, decl))
     }
 
     /// Returns the digest of a provider's options, if it has any. File layout does not affect it.

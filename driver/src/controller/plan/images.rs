@@ -63,9 +63,8 @@ impl Images {
     /// Adds the image ids to the provider texts that the plan's hash covers.
     pub(crate) fn bind(&self, texts: &mut BTreeMap<ProviderName, String>) {
         for (need, id) in self.ids() {
-            if let Some(text) = texts.get_mut(&need.group.spec.provider) {
-                text.extend([" image.", need.group.group.as_str(), "=", id]);
-            }
+            let text = texts.entry(need.group.spec.provider.clone()).or_default();
+            text.extend([" image.", need.group.group.as_str(), "=", id]);
         }
     }
 
@@ -87,7 +86,7 @@ pub(super) fn request(group: &RunNodeGroupSpec, want: ImageWant) -> ImageRequest
     ImageRequest {
         provider: group.spec.provider.clone(),
         revision: group.revision,
-        image: group.spec.shape.image.clone().unwrap_or_default(),
+        image: ImageRequest::image_of(&group.spec),
         want,
         timeout: Duration::from_millis(group.policy.timeouts.create.get()),
     }

@@ -1,7 +1,10 @@
 //! Checks that the secrets of a plan are readable before it is confirmed, and registers those that
 //! existing nodes received.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    borrow::Cow,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use checkpoint::model::recovered::Recovered;
 use executor::secret::{Missing, Secrets, credential};
@@ -28,7 +31,8 @@ pub(crate) fn expect(recovered: &Recovered, secrets: &Secrets) {
     let mut seen = BTreeSet::new();
     for (group, spec) in wanted.chain(implemented) {
         let boot = &spec.boot;
-        if seen.insert((group, &boot.secret_env, &boot.env, &boot.command))
+        if seen.insert((group, &boot.secret_env, &boot.env, &boot.command, &spec.shape.labels))
+            && let boot = &spec.all_secrets()
             && credential::any_in(boot)
         {
             secrets.were_given(group, boot);
@@ -60,7 +64,7 @@ impl SecretNeeds {
             let group = &step.slot.group;
             let need = all.entry((group, step.revision)).or_insert_with(|| Need {
                 group: group.clone(),
-                boot: boot.clone(),
+                boot: boot.into_owned(),
                 slots: BTreeSet::new(),
             });
             need.slots.insert(step.slot.clone());
@@ -104,13 +108,13 @@ fn boot<'a>(
     step: &PlanStep,
     cluster: &'a ClusterState,
     target: &'a ClusterShape,
-) -> Option<&'a BootSpec> {
+) -> Option<Cow<'a, BootSpec>> {
     let declared = target.group(&step.slot.group).filter(|group| group.revision == step.revision);
     let spec = declared.map(|group| &group.spec).or_else(|| {
         let record = cluster.record(&step.slot)?;
         (record.revision == step.revision).then_some(&record.spec)
     });
-    spec.map(|spec| &spec.boot)
+    spec.map(|spec| spec.all_secrets())
 }
 
 fn line(group: &GroupId, slots: &BTreeSet<LogicalNodeId>, missing: &Missing) -> String {

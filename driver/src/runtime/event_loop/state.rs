@@ -45,7 +45,7 @@ impl EventLoop {
     ) -> Self {
         let now = cx.now();
         Self {
-            inventory: Inventory::new(cx.controller.providers()),
+            inventory: Inventory::new(&cx.controller),
             resources,
             probes: Probes::new(),
             agents: Agents::new(options.agents.clone(), options.paths.agents()),
@@ -62,7 +62,7 @@ impl EventLoop {
     }
 
     pub(crate) fn handle(&self) -> Handle {
-        Handle::new(self.cx.mailbox.clone(), self.publisher.subscribe())
+        Handle::new(self.cx.mailbox.clone(), self.publisher.subscribe(), self.cx.dispatcher.pulls())
     }
 
     /// See [`Driver::watching`](crate::Driver::watching).
@@ -92,6 +92,7 @@ impl EventLoop {
     }
 
     pub(super) fn publish(&mut self) {
+        self.inventory.list_standby_if_used(&self.cx.controller);
         self.inventory.retain_images(&self.cx);
         let controller = &self.cx.controller;
         let mut snapshot = Snapshot::live(controller, self.publisher.driver(), self.cx.now());

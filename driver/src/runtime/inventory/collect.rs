@@ -20,7 +20,8 @@ use tokio::time::Instant;
 
 use super::schedule::Listings;
 use crate::{
-    controller::{providers::ProviderInfo, warnings::Warnings},
+    config::sections::provider,
+    controller::{Controller, warnings::Warnings},
     runtime::context::Context,
 };
 
@@ -31,6 +32,8 @@ const ORPHAN_PERIOD: Duration = Duration::from_secs(5);
 /// Tracks the listings and inspections in progress, and the providers' warnings.
 pub(crate) struct Inventory {
     listings: Listings,
+    /// The standby provider, until the run uses it.
+    unused: Option<ProviderName>,
     /// The attempts that are being inspected. Each maps to the session that its record was idle
     /// before when the inspection was requested.
     inspections: BTreeMap<(LogicalNodeId, AttemptId), Option<SessionId>>,
@@ -42,9 +45,23 @@ pub(crate) struct Inventory {
 }
 
 impl Inventory {
-    pub(crate) fn new(providers: &ProviderInfo) -> Self {
+    pub(crate) fn new(controller: &Controller) -> Self {
+        let (providers, cluster) = (controller.providers(), controller.cluster());
+        let is_used = |name: &ProviderName| {
+            let records = cluster.groups().flat_map(|(_, group)| group.records());
+            provider::is_used(name, controller.shape())
+                || records.flat_map(|it| it.attempts()).any(|one| one.spec.provider == *name)
+        };
+        let unused = providers.standby().filter(|name| !is_used(name)).cloned();
+        let mut listings = Listings::new();
+        for (name, can) in providers.capabilities() {
+            if unused.as_ref() != Some(name) {
+                listings.add(name.clone(), can, true);
+            }
+        }
         Self {
-            listings: Listings::new(providers.capabilities()),
+            listings,
+            unused,
             inspections: BTreeMap::new(),
             listed: false,
             warnings: Warnings::default(),
@@ -75,10 +92,20 @@ impl Inventory {
         Arc::make_mut(&mut self.warnings).insert(provider, warnings);
     }
 
+    /// Starts to list the standby provider once the desired state uses it.
+    pub(crate) fn list_standby_if_used(&mut self, controller: &Controller) {
+        if let Some(name) = self.unused.take_if(|name| provider::is_used(name, controller.shape()))
+            && let Some(can) = controller.providers().capabilities().get(&name)
+        {
+            self.listings.add(name, can, false);
+        }
+    }
+
     /// Tells the providers which revisions need their images, if that has changed.
     pub(crate) fn retain_images(&mut self, cx: &Context) {
         let controller = &cx.controller;
-        if !controller.providers().capabilities().values().any(|can| can.images) {
+        let mut all = controller.providers().capabilities().iter();
+        if !all.any(|(name, can)| can.images && self.unused.as_ref() != Some(name)) {
             return;
         }
         let in_use = revisions_in_use(controller.cluster(), controller.shape()).collect();

@@ -32,20 +32,24 @@ struct Round {
 }
 
 impl Listings {
-    /// Makes every provider due for its first listing.
-    pub(super) fn new(capabilities: &BTreeMap<ProviderName, Capabilities>) -> Self {
-        let round = |c: &Capabilities| Round {
-            period: c.listing_period,
-            next_at: Instant::now(),
-            asked_at: Timestamp::ZERO,
-            in_flight: false,
-            seen: false,
-        };
+    pub(super) fn new() -> Self {
         Self {
-            rounds: capabilities.iter().map(|(name, c)| (name.clone(), round(c))).collect(),
+            rounds: BTreeMap::new(),
             first_until: Instant::now() + FIRST_ROUND_TIMEOUT,
             first_inspections: BTreeSet::new(),
         }
+    }
+
+    /// Makes a provider due for its first listing. The first round waits for it if `is_awaited`.
+    pub(super) fn add(&mut self, name: ProviderName, can: &Capabilities, is_awaited: bool) {
+        let round = Round {
+            period: can.listing_period,
+            next_at: Instant::now(),
+            asked_at: Timestamp::ZERO,
+            in_flight: false,
+            seen: !is_awaited,
+        };
+        self.rounds.insert(name, round);
     }
 
     /// True once every provider has been observed, or the time for that is up.

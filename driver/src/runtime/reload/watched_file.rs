@@ -91,7 +91,7 @@ impl WatchedConfig {
         if *self.files.borrow() != files {
             self.files.send_replace(files);
         }
-        if content.providers == self.providers {
+        if controller.providers().fit().serves(&content.providers) {
             return Ok(content);
         }
         let changed =

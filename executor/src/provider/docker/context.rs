@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeMap,
     net::{IpAddr, Ipv4Addr},
-    sync::{Arc, Mutex, MutexGuard},
+    sync::{Arc, Mutex, MutexGuard, OnceLock},
     time::{Duration, Instant},
 };
 
@@ -11,12 +11,13 @@ use bollard::models::{ContainerInspectResponse, ContainerSummary};
 use reconciler_core::{
     desired::PortSpec,
     desired::ProbeKind,
-    id::{Fence, IdempotencyKey, LogicalNodeId, Uuid},
+    id::{IdempotencyKey, LogicalNodeId, Uuid},
     observed::{Endpoint, LeaseFacts, LeaseId, ProviderMetadata},
 };
 use tokio::sync::Notify;
 
 use super::{
+    bootstrap::health::HealthCache,
     config::options::Options,
     data::Claims,
     engine::{Engine, exit_waiters::ExitWaiters, list_waiters::ListBatcher},
@@ -34,7 +35,7 @@ use super::{
     volume::NamedVolumes,
 };
 use crate::{
-    plugin::{EffectContext, ProviderEnv},
+    plugin::{EffectContext, ProviderEnv, ResourceDirectory},
     provider::common::{fence_file::check_fence, mutex::locked, volumes::Volumes},
     volume::VolumeStore,
 };
@@ -58,6 +59,9 @@ pub(crate) struct DockerContext {
     pub(super) warnings_stale: Arc<Notify>,
     pub(super) data: Claims,
     pub(super) volumes: Volumes,
+    /// The run's resource records, in which nodes find their networks.
+    pub(super) resources: OnceLock<ResourceDirectory>,
+    pub(super) health: HealthCache,
     pub(super) fence: Arc<RecordedFence>,
     pub(super) log_limit: LogLimit,
     pub(super) created: CreatedCache,
@@ -112,6 +116,8 @@ impl DockerContext {
             env,
             images,
             pins: Pins::default(),
+            resources: OnceLock::new(),
+            health: HealthCache::default(),
             warnings_stale: Arc::default(),
             fence,
             ports,
@@ -207,9 +213,14 @@ impl DockerContext {
 }
 
 /// The lease of the container `id`.
-pub(super) fn lease(id: &str, fence: Fence, mounts: Option<String>) -> LeaseFacts {
-    let facts = mounts.into_iter().map(|mounts| (ProviderMetadata::MOUNTS.to_owned(), mounts));
-    LeaseFacts { id: LeaseId::new(id), fence, handle: ProviderMetadata::new(facts.collect()) }
+pub(super) fn lease(id: &str, identity: &Identity) -> LeaseFacts {
+    let facts = [
+        (ProviderMetadata::MOUNTS, identity.mounts.clone()),
+        (ProviderMetadata::HEALTH_CHECKED, identity.is_checked.then(|| "true".to_owned())),
+    ];
+    let facts = facts.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?)));
+    let handle = ProviderMetadata::new(facts.collect());
+    LeaseFacts { id: LeaseId::new(id), fence: identity.fence, handle }
 }
 
 impl Container {

@@ -74,6 +74,7 @@ impl ProviderFactory for DockerFactory {
             validate::unreachable_probe(&options, group),
             validate::stop_target(&options, group),
             validate::program(&options, group),
+            validate::container(&options, group),
         ];
         problems.into_iter().flatten().collect()
     }

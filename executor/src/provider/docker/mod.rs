@@ -5,7 +5,7 @@
 //! - `engine`: the client and the event stream of the engine that `host` selects.
 //! - `config`: the provider's options.
 //! - `images`, `data` and `logs`: image locks, slot volumes and container output.
-//! - `volume`: declared volumes.
+//! - `volume` and `network`: declared volumes and networks.
 //! - `warnings`: conditions that the user should see.
 
 mod backend;
@@ -20,6 +20,7 @@ mod host;
 mod images;
 mod lease;
 mod logs;
+mod network;
 mod plugin;
 mod volume;
 mod warnings;

@@ -23,8 +23,8 @@ use super::{
 };
 use crate::plugin::{
     BoxFuture, Capabilities, EffectContext, Exit, Fencing, ImageRequest, ImageResponse, Leased,
-    ProbeCall, ProviderPlugin, ProvisionPlugin, ResourceDirectory, ResourceHandler, SessionSink,
-    StartRequest, Stopped, Warning,
+    ProbeCall, ProviderPlugin, ProvisionPlugin, PullProgress, ResourceDirectory, ResourceHandler,
+    SessionSink, StartRequest, Stopped, Warning,
 };
 
 /// The interval between routine listings. Exits arrive as engine events.
@@ -89,16 +89,24 @@ impl ProviderPlugin for DockerPlugin {
     }
 
     fn resource_handler(&self, kind: ResourceKind) -> Option<&dyn ResourceHandler> {
+        if kind == ResourceKind::Network {
+            return Some(self.provider.as_ref());
+        }
         (kind == ResourceKind::Volume).then_some(&self.provider.volumes)
     }
 
     fn set_resources(&self, resources: ResourceDirectory) {
         self.provider.volumes.set_records(&resources);
+        self.provider.resources.get_or_init(|| resources);
     }
 
     fn image<'a>(&'a self, request: &'a ImageRequest) -> BoxFuture<'a, ImageResponse> {
         let response = self.provider.images.handle(&self.provider.engine, request);
         Box::pin(async move { response.await.map_err(|problem| problem.failure()) })
+    }
+
+    fn pulls(&self) -> Vec<PullProgress> {
+        self.provider.images.pulls()
     }
 
     fn retain_images(&self, run: Uuid, in_use: &BTreeSet<RevisionDigest>) {

@@ -87,8 +87,13 @@ impl Collector<'_> {
         let output = self.provider.env.secrets.last_lines(&warning.slot.group, &output);
         let code = code.map(|code| format!(", exit status {code}")).unwrap_or_default();
         let found = format!("unhealthy{code}: {output}");
+        let reason = if node.labels.contains_key(labels::HEALTH) {
+            "the container's health check fails"
+        } else {
+            "the image's HEALTHCHECK fails; only probes affect readiness"
+        };
         Some(Warning {
-            reason: "the image's HEALTHCHECK fails; only probes affect readiness".to_owned(),
+            reason: reason.to_owned(),
             expected: "healthy".to_owned(),
             found: found.trim_end_matches([':', ' ']).to_owned(),
             ..warning

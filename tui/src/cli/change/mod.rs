@@ -5,5 +5,6 @@ pub(crate) mod deadline;
 pub(crate) mod entry;
 pub(crate) mod kills;
 pub(crate) mod prompt;
+mod pulls;
 pub(crate) mod request;
 pub(crate) mod wait;

@@ -1,6 +1,7 @@
 //! Makes the agent the first process of a container, where it runs the node's command.
 
 use bollard::models::{ContainerCreateBody, Mount, MountType};
+use reconciler_core::desired::Entrypoint;
 
 use crate::provider::docker::{error::Problem, lease::container_spec::ContainerSpec};
 
@@ -13,7 +14,8 @@ pub(crate) fn wrap_in_agent(
     body: &mut ContainerCreateBody,
 ) -> Result<(), Problem> {
     let (request, options) = (container_spec.request, &container_spec.provider.options);
-    if options.entrypoint {
+    let own = request.spec.container().entrypoint;
+    if own.map_or(options.entrypoint, |own| own == Entrypoint::Image) {
         let text = "an agent cannot be combined with the option `entrypoint`; remove the option, and put the image's entrypoint in `boot.command`";
         return Err(Problem::Invalid(text.to_owned()));
     }

@@ -6,16 +6,22 @@
 
 use std::time::{Duration, Instant};
 
-use bollard::{
-    models::ContainerCreateBody,
-    query_parameters::{CreateContainerOptions, KillContainerOptions, WaitContainerOptions},
+use bollard::query_parameters::{
+    CreateContainerOptions, KillContainerOptions, WaitContainerOptions,
 };
 use futures_util::StreamExt as _;
 use reconciler_core::{effect::ExitStatus, redact::Redacted};
 
 use crate::provider::docker::{
-    context::DockerContext, engine::events::with_why, error::Problem, lease::container_state::Run,
+    context::DockerContext,
+    engine::events::with_why,
+    error::Problem,
+    lease::{
+        container_spec::ContainerSpec, container_state::Run, create_request::HelperCommand,
+        secret_files,
+    },
     logs::tail::tail,
+    network::connect_rest,
 };
 
 /// The part of an effect's time that is kept for SIGKILL and the report.
@@ -51,16 +57,20 @@ impl Ended {
 
 /// Creates a helper container without starting it.
 pub(crate) async fn create_helper(
-    provider: &DockerContext,
-    body: ContainerCreateBody,
+    spec: &ContainerSpec<'_>,
+    what: &HelperCommand<'_>,
     name: String,
     limit: Instant,
 ) -> Result<String, Problem> {
-    let platform = provider.options.platform.clone().unwrap_or_default();
-    let options = CreateContainerOptions { name: Some(name), platform };
+    let (provider, body) = (spec.provider, spec.helper(what)?);
+    let options = CreateContainerOptions { name: Some(name), platform: spec.platform() };
     let make =
         |client: bollard::Docker| async move { client.create_container(Some(options), body).await };
-    Ok(Box::pin(provider.engine.call(limit, make)).await?.id)
+    let id = Box::pin(provider.engine.call(limit, make)).await?.id;
+    let networks = spec.helper_networks(what)?.unwrap_or_default();
+    connect_rest(provider, &networks, (&id, &[]), limit).await?;
+    secret_files::upload(provider, (&spec.request.spec, spec.data), &id, limit).await?;
+    Ok(id)
 }
 
 /// Starts a helper container and waits for it to exit. Kills it after `time`, or shortly before

@@ -42,9 +42,7 @@ pub(crate) async fn run(
     if already_succeeded(provider, ctx, hook).await.map_err(failed)? {
         return Ok(());
     }
-    let (revision, spec) = (hook.request.revision, &hook.request.spec);
-    let image = spec.shape.image.as_deref().unwrap_or_default();
-    let image = provider.images.locked(&provider.engine, revision, image, ctx.deadline).await;
+    let image = provider.images.locked(&provider.engine, &hook.request, ctx.deadline).await;
     let image = image.map_err(failed)?;
     let container_spec = ContainerSpec {
         provider,
@@ -60,9 +58,8 @@ pub(crate) async fn run(
         hook: Some((hook.point, ctx.key)),
         node: runs.then_some(node.id.as_str()),
     };
-    let body = container_spec.helper(&helper).map_err(failed)?;
     let name = hook_name(&ctx.slot, ctx.attempt.uuid, ctx.key);
-    let id = create_helper(provider, body, name, ctx.deadline).await.map_err(failed)?;
+    let id = create_helper(&container_spec, &helper, name, ctx.deadline).await.map_err(failed)?;
     let time = Duration::from_millis(hook.hook.timeout.get());
     let ended = run_to_end(provider, &id, time, ctx.deadline).await.map_err(failed)?;
     let what = format!("the {} hook", hook.point.as_str());

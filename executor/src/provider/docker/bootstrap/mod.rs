@@ -1,6 +1,7 @@
 //! Starts and stops workloads, and runs their hooks and probes.
 
 pub(crate) mod agent;
+pub(crate) mod health;
 pub(crate) mod helper_container;
 pub(crate) mod hook;
 pub(crate) mod probe;

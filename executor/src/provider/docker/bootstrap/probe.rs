@@ -36,6 +36,9 @@ struct Ended {
 
 /// Runs one probe. A command that times out is left running.
 pub(crate) async fn run(provider: &DockerContext, call: &ProbeCall) -> ProbeAnswer {
+    if call.argv.is_empty() {
+        return super::health::probe(provider, call).await;
+    }
     match execute(provider, call).await {
         Ok(None) => {
             let text = format!("the command timed out after {} ms", call.timeout.as_millis());

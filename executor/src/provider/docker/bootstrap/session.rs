@@ -23,6 +23,7 @@ use crate::{
             labels::{Identity, Role, verify_name},
             lifecycle::remove,
             ownership::owned_containers,
+            secret_files,
         },
     },
     secret::Missing,
@@ -60,6 +61,8 @@ pub(crate) async fn start(
         return Ok(handle(&started));
     }
     same_secrets(provider, start, &node).map_err(failed)?;
+    let spec = (&*start.request.spec, identity.data.as_ref());
+    secret_files::upload(provider, spec, &node.id, ctx.deadline).await.map_err(failed)?;
     let mut progress = Progress { sink, seq: 0 };
     if let Err(problem) = verify(provider, ctx, start, &identity, &mut progress).await {
         let failure = problem.failure();
@@ -147,9 +150,7 @@ async fn verify(
     if all.is_empty() {
         return Ok(());
     }
-    let image = request.spec.shape.image.as_deref().unwrap_or_default();
-    let image =
-        provider.images.locked(&provider.engine, request.revision, image, ctx.deadline).await?;
+    let image = provider.images.locked(&provider.engine, request, ctx.deadline).await?;
     let container_spec = ContainerSpec {
         provider,
         request,
@@ -162,14 +163,9 @@ async fn verify(
     for command in all {
         let program = command.argv.first().map(String::as_str).unwrap_or_default();
         progress.report(SessionStage::BootChecking, Some(Redacted::new(program)));
-        let body = container_spec.helper(&HelperCommand {
-            argv: &command.argv,
-            hook: None,
-            node: None,
-        })?;
-        let id =
-            create_helper(provider, body, verify_name(&ctx.slot, ctx.attempt.uuid), ctx.deadline)
-                .await?;
+        let helper = HelperCommand { argv: &command.argv, hook: None, node: None };
+        let name = verify_name(&ctx.slot, ctx.attempt.uuid);
+        let id = create_helper(&container_spec, &helper, name, ctx.deadline).await?;
         let time = Duration::from_millis(command.timeout.get());
         let time = time.min(limit.saturating_duration_since(Instant::now()));
         let ended = run_to_end(provider, &id, time, ctx.deadline).await;

@@ -16,15 +16,15 @@ pub(crate) async fn find(
     endpoint: &Endpoint,
     port: u16,
 ) -> Result<(String, u16), Redacted> {
-    if provider.options.is_on_host() {
-        return Ok((endpoint.host.to_string(), port));
-    }
     let container = provider
         .engine
         .inspect_container(lease.id.as_str(), DockerContext::inspect_deadline())
         .await;
     let container = container.map_err(|error| Problem::from(error).message())?;
     let network = container.network_settings.unwrap_or_default();
+    if network.networks.as_ref().is_some_and(|all| all.contains_key("host")) {
+        return Ok((endpoint.host.to_string(), port));
+    }
     if let Some(published) = published(&network, port) {
         return Ok((endpoint.host.to_string(), published));
     }

@@ -2,13 +2,13 @@
 
 use std::path::Path;
 
-use reconciler_core::desired::{JoinMode, ProbeCheck, RunNodeGroupSpec, StopTarget};
+use reconciler_core::desired::{Entrypoint, JoinMode, ProbeCheck, RunNodeGroupSpec, StopTarget};
 
 use super::options::Options;
 use crate::{
     placeholder::below_data,
     plugin::OptionProblem,
-    provider::docker::{host, host::CliEnv},
+    provider::docker::{host, host::CliEnv, lease::secret_files},
 };
 
 /// An agent cannot reach the driver on the loopback address, because a container has its own.
@@ -18,8 +18,8 @@ pub(crate) fn agent(
     loopback: bool,
 ) -> Option<OptionProblem> {
     let hint = "set `listen` in [agent] to an address that containers reach, such as their bridge's \
-                \"172.17.0.1:7443\", or give the provider networks = [\"host\"]";
-    (group.spec.join == JoinMode::Agent && loopback && !options.is_on_host()).then(|| {
+                \"172.17.0.1:7443\", or set boot.networks = [\"host\"]";
+    (group.spec.join == JoinMode::Agent && loopback && !is_on_host(options, group)).then(|| {
         OptionProblem {
             key: "join".to_owned(),
             message: "agents in containers cannot reach a driver on the loopback address"
@@ -29,6 +29,31 @@ pub(crate) fn agent(
     })
 }
 
+fn is_on_host(options: &Options, group: &RunNodeGroupSpec) -> bool {
+    let by_default = options.is_on_host() && group.spec.network_attachments().is_empty();
+    group.spec.container().network_mode.map_or(by_default, |mode| mode == "host")
+}
+
+/// Container settings that contradict each other.
+pub(crate) fn container(options: &Options, group: &RunNodeGroupSpec) -> Option<OptionProblem> {
+    let (key, message, hint) =
+        if let Err(problem) = secret_files::volumes(options, &group.spec, None) {
+            ("boot.secret_files", problem.to_string(), None)
+        } else if group.spec.join == JoinMode::Agent
+            && group.spec.container().entrypoint == Some(Entrypoint::Image)
+        {
+            let hint = "remove `entrypoint`, and put the image's entrypoint in `boot.command`";
+            (
+                "boot.entrypoint",
+                "an agent replaces the image's entrypoint".to_owned(),
+                Some(hint.to_owned()),
+            )
+        } else {
+            return None;
+        };
+    Some(OptionProblem { key: key.to_owned(), message, hint })
+}
+
 /// A program that the container cannot have, or that would come from the slot's data.
 pub(crate) fn program(options: &Options, group: &RunNodeGroupSpec) -> Option<OptionProblem> {
     let boot = &group.spec.boot;
@@ -36,7 +61,7 @@ pub(crate) fn program(options: &Options, group: &RunNodeGroupSpec) -> Option<Opt
     let is_relative = |program: &str| program.contains('/') && !program.starts_with(['/', '{']);
     let commands = boot.verify.iter().map(|verify| &verify.argv).chain([&boot.command]);
     let (message, hint) = commands.filter_map(|argv| argv.first()).find_map(|program| {
-        if program == "{levelhead}" && !may_have_own_binary(options) {
+        if program == "{levelhead}" && !may_have_own_binary(options, group) {
             let hint =
                 "name a program in the image, or mount this one at the same path with `binds`";
             return Some(("`{levelhead}` is a path on this machine, not in the container", hint));
@@ -51,9 +76,11 @@ pub(crate) fn program(options: &Options, group: &RunNodeGroupSpec) -> Option<Opt
 
 /// True if a container may have this program at the path that it has here: mounted, or installed in
 /// the image.
-fn may_have_own_binary(options: &Options) -> bool {
+fn may_have_own_binary(options: &Options, group: &RunNodeGroupSpec) -> bool {
     let Ok(own) = std::env::current_exe() else { return true };
-    let mounted = options.binds.iter().map(|bind| &bind.path).chain(&options.agent_path);
+    let mounts = group.spec.container().mounts;
+    let mounted =
+        options.binds.iter().map(|bind| &bind.path).chain(&options.agent_path).chain(mounts.keys());
     let installed = ["/usr/bin", "/usr/local/bin"].map(Path::new);
     mounted.map(Path::new).chain(installed).any(|dir| own.starts_with(dir))
 }
@@ -79,7 +106,7 @@ pub(crate) fn unreachable_probe(
     let (kind, _) = probes.find(|(_, probe)| !matches!(probe.check, ProbeCheck::Exec { .. }))?;
     let host = host::explicit(options, &CliEnv::read())?;
     // An agent runs the probes inside its container.
-    (group.spec.join != JoinMode::Agent && options.publishes_out_of_reach(&host)).then(|| {
+    (group.spec.join != JoinMode::Agent && !is_on_host(options, group) && options.publishes_out_of_reach(&host)).then(|| {
         OptionProblem {
             key: "provider".to_owned(),
             message: format!(
@@ -99,10 +126,11 @@ pub(crate) fn unreachable_probe(
 /// to a group.
 pub(crate) fn stop_target(options: &Options, group: &RunNodeGroupSpec) -> Option<OptionProblem> {
     let is_group = group.spec.settings().stop_target == Some(StopTarget::Group);
-    (is_group && !options.init && group.spec.join != JoinMode::Agent).then(|| OptionProblem {
+    let has_init = group.spec.container().init.unwrap_or(options.init);
+    (is_group && !has_init && group.spec.join != JoinMode::Agent).then(|| OptionProblem {
         key: "boot.stop_target".to_owned(),
         message: "stop_target = \"group\" needs an init process in the container".to_owned(),
-        hint: Some("add init = true to the provider, or remove `stop_target`".to_owned()),
+        hint: Some("add `init = true` to the group's `boot`, or remove `stop_target`".to_owned()),
     })
 }
 

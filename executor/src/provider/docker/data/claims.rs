@@ -8,6 +8,7 @@ use std::{
 
 use bollard::{Docker, models::VolumeCreateRequest};
 use reconciler_core::{
+    desired::{HealthCheck, MountSource},
     effect::NodeRequest,
     id::{LogicalNodeId, Uuid},
 };
@@ -51,12 +52,15 @@ pub(in crate::provider::docker) struct Claims {
 struct ImageConfig {
     volumes: Vec<String>,
     user: Option<String>,
+    has_check: bool,
 }
 
 /// The volumes of a container that is being created. Keep it until the container exists.
 #[derive(Debug, Default)]
 pub(in crate::provider::docker) struct Claim {
     pub(in crate::provider::docker) data: NodeData,
+    /// True if the image has a `HEALTHCHECK`.
+    pub(in crate::provider::docker) image_has_check: bool,
     user: Option<String>,
     _slot: Option<OwnedMutexGuard<()>>,
 }
@@ -111,7 +115,7 @@ pub(in crate::provider::docker) async fn claim(
     let config = image_config(provider, ctx, image).await?;
     let paths = mount_paths(provider, request, &config);
     if paths.is_empty() {
-        return Ok(Claim::default());
+        return Ok(Claim { image_has_check: config.has_check, ..Claim::default() });
     }
     let slot = Arc::clone(locked(&provider.data.slots).entry(ctx.slot.clone()).or_default());
     let slot = slot.lock_owned().await;
@@ -129,7 +133,7 @@ pub(in crate::provider::docker) async fn claim(
     }
     let user =
         request.spec.settings().user.or_else(|| provider.options.user.clone()).or(config.user);
-    Ok(Claim { data, user, _slot: Some(slot) })
+    Ok(Claim { data, image_has_check: config.has_check, user, _slot: Some(slot) })
 }
 
 async fn image_config(
@@ -143,7 +147,10 @@ async fn image_config(
     }
     let config =
         images::inspect(&provider.engine, image, ctx.deadline).await?.config.unwrap_or_default();
-    let config = ImageConfig { volumes: config.volumes.unwrap_or_default(), user: config.user };
+    let test = config.healthcheck.and_then(|check| check.test).unwrap_or_default();
+    let has_check = test.first().is_some_and(|word| word != HealthCheck::OFF);
+    let config =
+        ImageConfig { volumes: config.volumes.unwrap_or_default(), user: config.user, has_check };
     images.insert(image.to_owned(), config.clone());
     Ok(config)
 }
@@ -162,6 +169,13 @@ fn mount_paths(
     }
     for declared in request.spec.volume_mounts().iter().filter_map(|mount| mount.path.as_ref()) {
         paths.remove(declared);
+    }
+    for (path, mount) in request.spec.container().mounts {
+        if mount.source == MountSource::SlotData {
+            paths.insert(path);
+        } else {
+            paths.remove(&path);
+        }
     }
     paths.extend(uses_data(&request.spec.boot).then(|| DATA_MOUNT.to_owned()));
     paths

@@ -91,6 +91,26 @@ impl Engine {
         self.with_session(limit, |session| async move { session.transport.get(&path).await }).await
     }
 
+    pub(in crate::provider::docker) async fn post(
+        &self,
+        path: &str,
+        body: &serde_json::Value,
+        limit: Instant,
+    ) -> Result<serde_json::Value, EngineError> {
+        self.with_session(limit, |session| async move { session.transport.post(path, body).await })
+            .await
+    }
+
+    /// Lists the networks whose name contains `name`.
+    pub(in crate::provider::docker) async fn list_networks(
+        &self,
+        name: &str,
+        limit: Instant,
+    ) -> Result<serde_json::Value, EngineError> {
+        let filters = serde_json::json!({ "name": [name] }).to_string();
+        self.get(format!("/networks?filters={}", escaped(&filters)), limit).await
+    }
+
     async fn with_session<T, F>(
         &self,
         limit: Instant,

@@ -179,6 +179,7 @@ async fn follow_stream(provider: &DockerContext) -> Result<(), EngineError> {
     while let Some(event) = events.next().await {
         let event = event.map_err(EngineError::from)?;
         let Some(id) = event.actor.and_then(|actor| actor.id) else { continue };
+        provider.health.forget(&id);
         if !event.action.is_some_and(|action| action.starts_with(HEALTH_EVENT)) {
             provider.exit_waiters.handle_event(&id);
         } else if provider.exit_waiters.is_watched(&id) {

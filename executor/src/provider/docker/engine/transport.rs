@@ -11,7 +11,7 @@ use hyper::{
     Request, Response,
     body::{Bytes, Incoming},
     client::conn::http1,
-    header::{HOST, HeaderValue},
+    header::{CONTENT_TYPE, HOST, HeaderValue},
 };
 use hyper_util::rt::TokioIo;
 use serde_json::Value;
@@ -77,7 +77,16 @@ impl Transport {
 
     /// Gets a JSON document without decoding it into bollard's models.
     pub(super) async fn get(&self, path: &str) -> Result<Value, Error> {
-        let request = Request::get(path).body(bollard::body_full(Bytes::new()))?;
+        self.json(Request::get(path).body(bollard::body_full(Bytes::new()))?).await
+    }
+
+    /// Posts a JSON document that bollard's models cannot express.
+    pub(super) async fn post(&self, path: &str, body: &Value) -> Result<Value, Error> {
+        let request = Request::post(path).header(CONTENT_TYPE, "application/json");
+        self.json(request.body(bollard::body_full(body.to_string().into()))?).await
+    }
+
+    async fn json(&self, request: BollardRequest) -> Result<Value, Error> {
         let response = self.clone().send(request).await?;
         let status = response.status();
         let body = response.into_body().collect().await?.to_bytes();
@@ -97,6 +106,12 @@ impl Transport {
         let authority = self.host.authority().unwrap_or("docker");
         let authority = HeaderValue::from_str(authority).map_err(io::Error::other)?;
         request.headers_mut().insert(HOST, authority);
+        // The engine reads a login in the URL alphabet of Base64, and bollard writes the other.
+        if let Some(login) = request.headers_mut().get_mut("x-registry-auth") {
+            let text = login.to_str().unwrap_or_default().replace('+', "-").replace('/', "_");
+            *login = HeaderValue::from_str(&text).map_err(io::Error::other)?;
+            login.set_sensitive(true);
+        }
         let stream = self.connect().await.map_err(|why| io::Error::other(ConnectError(why)))?;
         let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
         // The task ends when the response is read or dropped. Its errors reach the caller through

@@ -13,13 +13,13 @@ use std::{
 };
 
 use bollard::models::ImageInspect;
-use reconciler_core::id::RevisionDigest;
+use reconciler_core::effect::NodeRequest;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Mutex as Turn;
 
-use super::{platform::Platform, pull};
+use super::{platform::Platform, progress::Pulls, pull};
 use crate::{
-    plugin::{ImageRequest, ImageWant},
+    plugin::{ImageRequest, ImageWant, PullProgress},
     provider::{
         common::{fence_file::write_atomically, mutex::locked},
         docker::{
@@ -32,6 +32,8 @@ use crate::{
 
 /// The time that a plan waits for the engine to resolve an image.
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(10);
+/// A pull for a plan may take this long, as long as it makes progress.
+const PULL_TIMEOUT: Duration = Duration::from_hours(24);
 /// The lock file in the provider's state directory.
 const FILE: &str = "images.json";
 /// The number of locks to keep. Beyond it, the oldest is dropped.
@@ -48,6 +50,28 @@ struct Lock {
     nth: u64,
 }
 
+/// The image that a group asks for.
+#[derive(Clone, Copy)]
+struct Wanted<'a> {
+    name: &'a str,
+    /// The group's `shape.platform`.
+    platform: Option<&'a str>,
+}
+
+impl<'a> Wanted<'a> {
+    /// Reads [`ImageRequest::image`].
+    fn parse(text: &'a str) -> Self {
+        let (name, platform) = text.split_once(' ').unzip();
+        Self { name: name.unwrap_or(text), platform }
+    }
+
+    /// False if the group names a platform, and the engine has the image for another.
+    fn matches(self, found: &ImageInspect) -> bool {
+        let built_for = Platform::new(found.os.as_deref(), found.architecture.as_deref());
+        self.platform.and_then(Platform::parse).zip(built_for).is_none_or(|(a, b)| a == b)
+    }
+}
+
 type Locks = BTreeMap<String, Lock>;
 
 /// The image locks of a provider.
@@ -58,6 +82,7 @@ pub(in crate::provider::docker) struct Images {
     /// The option `platform`.
     platform: Option<String>,
     locks: Mutex<Option<Locks>>,
+    pulls: Pulls,
     /// One mutex per revision that is being resolved, so that a slow pull delays no other revision.
     resolving: Mutex<BTreeMap<String, Arc<Turn<()>>>>,
 }
@@ -65,7 +90,18 @@ pub(in crate::provider::docker) struct Images {
 impl Images {
     pub(in crate::provider::docker) fn new(dir: PathBuf, options: &Options) -> Self {
         let (pull, platform) = (options.pull, options.platform.clone());
-        Self { dir, pull, platform, locks: Mutex::default(), resolving: Mutex::default() }
+        Self {
+            dir,
+            pull,
+            platform,
+            locks: Mutex::default(),
+            pulls: Pulls::default(),
+            resolving: Mutex::default(),
+        }
+    }
+
+    pub(in crate::provider::docker) fn pulls(&self) -> Vec<PullProgress> {
+        self.pulls.progress()
     }
 
     /// The name and the id of each locked image, by revision.
@@ -83,10 +119,11 @@ impl Images {
         engine: &Engine,
         request: &ImageRequest,
     ) -> Result<Option<String>, Problem> {
-        let (revision, image) = (request.revision.to_string(), request.image.as_str());
+        let wanted = Wanted::parse(&request.image);
+        let (revision, image) = (request.revision.to_string(), wanted.name);
         match &request.want {
-            ImageWant::Locked => self.resolve(engine, image, self.known(&revision, image)?).await,
-            ImageWant::Present => self.resolve(engine, image, None).await,
+            ImageWant::Locked => self.resolve(engine, wanted, self.known(&revision, image)?).await,
+            ImageWant::Present => self.resolve(engine, wanted, None).await,
             ImageWant::Lock(id) => {
                 if self.known(&revision, image)?.as_ref() != Some(id) {
                     self.unlock(&revision)?;
@@ -95,8 +132,8 @@ impl Images {
             }
             ImageWant::Fetch => {
                 self.unlock(&revision)?;
-                let limit = Instant::now() + request.timeout;
-                self.locked(engine, request.revision, image, limit).await.map(Some)
+                let limit = Instant::now() + PULL_TIMEOUT;
+                self.fetch(engine, revision, wanted, (limit, request.timeout)).await.map(Some)
             }
             ImageWant::Unlock => self.unlock(&revision).map(|()| None),
         }
@@ -106,10 +143,10 @@ impl Images {
     async fn resolve(
         &self,
         engine: &Engine,
-        image: &str,
+        wanted: Wanted<'_>,
         lock: Option<String>,
     ) -> Result<Option<String>, Problem> {
-        let limit = Instant::now() + RESOLVE_TIMEOUT;
+        let (image, limit) = (wanted.name, Instant::now() + RESOLVE_TIMEOUT);
         match inspect(engine, lock.as_deref().unwrap_or(image), limit).await {
             Err(error) if error.is_absence() => match (lock, self.pull) {
                 (Some(id), _) => Err(Problem::Invalid(format!(
@@ -119,10 +156,15 @@ impl Images {
                 (None, Pull::Missing) => Ok(None),
             },
             Err(error) => Err(error.into()),
+            Ok(found)
+                if lock.is_none() && self.pull == Pull::Missing && !wanted.matches(&found) =>
+            {
+                Ok(None)
+            }
             Ok(found) => {
                 // A locked image was accepted before, and its nodes must stay repairable.
                 if lock.is_none() {
-                    self.check_platform(image, &found, engine.platform(limit).await?)?;
+                    self.check_platform(wanted, &found, engine.platform(limit).await?)?;
                 }
                 Ok(found.id)
             }
@@ -138,15 +180,27 @@ impl Images {
         Ok(())
     }
 
-    /// The id of the image that `revision` runs. Resolves and locks the name `image` if needed.
+    /// The id of the image that the node of `request` runs. Resolves and locks its name if needed.
     pub(in crate::provider::docker) async fn locked(
         &self,
         engine: &Engine,
-        revision: RevisionDigest,
-        image: &str,
+        request: &NodeRequest,
         limit: Instant,
     ) -> Result<String, Problem> {
-        let revision = revision.to_string();
+        let image = ImageRequest::image_of(&request.spec);
+        let time = (limit, limit.saturating_duration_since(Instant::now()));
+        self.fetch(engine, request.revision.to_string(), Wanted::parse(&image), time).await
+    }
+
+    /// Ends at `limit`, or when the engine has been silent for `stall`.
+    async fn fetch(
+        &self,
+        engine: &Engine,
+        revision: String,
+        wanted: Wanted<'_>,
+        (limit, stall): (Instant, Duration),
+    ) -> Result<String, Problem> {
+        let image = wanted.name;
         if let Some(id) = self.known(&revision, image)? {
             return Ok(id);
         }
@@ -157,7 +211,7 @@ impl Images {
         if let Some(id) = self.known(&revision, image)? {
             return Ok(id);
         }
-        let found = self.resolve_or_pull(engine, image, limit).await;
+        let found = self.resolve_or_pull(engine, wanted, (limit, stall)).await;
         // Tasks that are waiting for the mutex already hold a reference to it.
         locked(&self.resolving).remove(&revision);
         self.lock(&revision, image, found?)
@@ -198,18 +252,23 @@ impl Images {
     async fn resolve_or_pull(
         &self,
         engine: &Engine,
-        image: &str,
-        limit: Instant,
+        wanted: Wanted<'_>,
+        (limit, stall): (Instant, Duration),
     ) -> Result<String, Problem> {
-        let found = match inspect(engine, image, limit).await {
-            Err(error) if error.is_absence() && self.pull == Pull::Missing => {
-                pull::pull(engine, image, self.platform.as_deref(), limit).await?;
-                inspect(engine, image, limit).await?
-            }
+        let (image, soon) = (wanted.name, || limit.min(Instant::now() + stall));
+        let mut found = inspect(engine, image, soon()).await;
+        let is_missing =
+            found.as_ref().map_or_else(EngineError::is_absence, |it| !wanted.matches(it));
+        if is_missing && self.pull == Pull::Missing {
+            let platform = wanted.platform.or(self.platform.as_deref());
+            pull::pull(engine, (image, platform), &self.pulls.begin(image), (limit, stall)).await?;
+            found = inspect(engine, image, soon()).await;
+        }
+        let found = match found {
             Err(error) if error.is_absence() => return Err(missing(image)),
             found => found?,
         };
-        self.check_platform(image, &found, engine.platform(limit).await?)?;
+        self.check_platform(wanted, &found, engine.platform(soon()).await?)?;
         found.id.ok_or_else(|| EngineError::BadResponse(format!("image {image} has no id")).into())
     }
 
@@ -217,12 +276,23 @@ impl Images {
     /// emulator.
     fn check_platform(
         &self,
-        image: &str,
+        wanted: Wanted<'_>,
         found: &ImageInspect,
         native: Option<Platform>,
     ) -> Result<(), Problem> {
         let built_for = Platform::new(found.os.as_deref(), found.architecture.as_deref());
         let (Some(built_for), Some(native)) = (built_for, native) else { return Ok(()) };
+        let image = wanted.name;
+        match wanted.platform {
+            Some(_) if wanted.matches(found) => return Ok(()),
+            Some(platform) => {
+                return Err(Problem::Invalid(format!(
+                    "image {image} is built for {built_for}, but `shape.platform` is {platform}. Remove \
+                     that key, or run `docker pull --platform {platform} {image}`"
+                )));
+            }
+            None => {}
+        }
         let emulated = self.platform.as_deref().and_then(Platform::parse);
         if native.runs(&built_for) || emulated.is_some_and(|it| it.runs(&built_for)) {
             return Ok(());

@@ -1,8 +1,10 @@
 //! Resolves, pulls and locks the image of each revision.
 
 mod locks;
+mod login;
 mod pins;
 mod platform;
+mod progress;
 mod pull;
 
 pub(super) use self::{

@@ -1,11 +1,12 @@
 //! Pulls an image, and tells a permanent failure from an outage.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use bollard::{errors::Error, query_parameters::CreateImageOptions};
 use futures_util::StreamExt as _;
 use reconciler_core::redact::is_secret_key;
 
+use super::{login::Login, progress::Pulling};
 use crate::provider::docker::{
     engine::Engine,
     error::{EngineError, Problem},
@@ -39,12 +40,13 @@ const PERMANENT: [&str; 11] = [
     "server gave http response to https client",
 ];
 
-/// Has the engine pull `image`, for `platform` if one is given.
+/// Has the engine pull `image`, for `platform` if one is given. Ends at `limit`, or when the engine
+/// has been silent for `stall`.
 pub(super) async fn pull(
     engine: &Engine,
-    image: &str,
-    platform: Option<&str>,
-    limit: Instant,
+    (image, platform): (&str, Option<&str>),
+    pulling: &Pulling<'_>,
+    (limit, stall): (Instant, Duration),
 ) -> Result<(), Problem> {
     let (name, tag) = match image.rsplit_once(':') {
         Some((name, tag)) if !tag.contains('/') && !image.contains('@') => (name, Some(tag)),
@@ -57,30 +59,35 @@ pub(super) async fn pull(
         platform: platform.unwrap_or_default().to_owned(),
         ..CreateImageOptions::default()
     };
+    let login = Login::find(image).await;
+    let credentials = login.credentials();
     let pull = |client: bollard::Docker| async move {
-        let mut progress = std::pin::pin!(client.create_image(Some(options), None, None));
-        while let Some(step) = progress.next().await {
+        let mut progress = std::pin::pin!(client.create_image(Some(options), None, credentials));
+        let silent = |_late| Error::RequestTimeoutError;
+        while let Some(step) =
+            crate::pause::timeout(stall, progress.next()).await.map_err(silent)?
+        {
             if let Err(Error::DockerStreamError { error }) = step {
                 return Err(Error::DockerResponseServerError { status_code: 200, message: error });
             }
-            step?;
+            pulling.note(step?);
         }
         Ok(())
     };
-    engine.call(limit, pull).await.map_err(|error| classify(image, error))
+    engine.call(limit, pull).await.map_err(|error| classify(image, &login, error))
 }
 
 /// No container exists yet, so even a broken response leaves nothing in doubt.
-fn classify(image: &str, error: EngineError) -> Problem {
-    let cause = error.message();
+fn classify(image: &str, login: &Login, error: EngineError) -> Problem {
+    let cause = login.hide(error.message());
     let text = format!("image {image} cannot be pulled: {}", without_key_syntax(&cause));
     let cause = cause.to_ascii_lowercase();
     let mentions = |causes: &[&str]| causes.iter().any(|known| cause.contains(known));
     match error {
         EngineError::TimedOut | EngineError::Unreachable(_) => Problem::Engine(error),
-        EngineError::Refused { .. } if mentions(&NEEDS_LOGIN) => Problem::Invalid(format!(
-            "{text}. Levelhead does not log in to registries; if the image is private, run `docker pull {image}` first"
-        )),
+        EngineError::Refused { .. } if mentions(&NEEDS_LOGIN) => {
+            Problem::Invalid(format!("{text}. {}", login.advice()))
+        }
         EngineError::Refused { status: 408 | 429, .. } => Problem::Unavailable(text),
         EngineError::Refused { status: 400..500, .. } => Problem::Invalid(text),
         EngineError::Refused { .. } if mentions(&PERMANENT) => Problem::Invalid(text),
@@ -91,7 +98,7 @@ fn classify(image: &str, error: EngineError) -> Problem {
 /// Rewrites `unauthorized: authentication required` with a comma, or redaction would take it for a
 /// key and its value.
 ///
-/// A pull sends no credentials, so the word after such a colon is never a secret.
+/// The login has been removed from `cause`, so the word after such a colon is never a secret.
 fn without_key_syntax(cause: &str) -> String {
     let word = |word: &str| match word.strip_suffix(':').filter(|key| is_secret_key(key)) {
         Some(key) => format!("{key},"),

@@ -12,11 +12,12 @@ use bollard::{
 };
 use reconciler_core::{effect::NodeRequest, id::Uuid};
 
-use super::{labels, labels::Role, mounts::volume_name};
+use super::{labels, labels::Role, mounts::volume_name, secret_files};
 use crate::{
     plugin::EffectContext,
     provider::docker::{
         context::{DockerContext, ListedContainer},
+        data::NodeData,
         error::{EngineError, Problem},
     },
 };
@@ -26,8 +27,11 @@ pub(crate) async fn create_volumes(
     provider: &DockerContext,
     ctx: &EffectContext,
     request: &NodeRequest,
+    data: &NodeData,
 ) -> Result<(), Problem> {
-    for volume in provider.options.volumes.iter().filter(|volume| !volume.keep) {
+    let for_secrets = secret_files::volumes(&provider.options, &request.spec, Some(data))?;
+    for volume in provider.options.volumes.iter().chain(&for_secrets).filter(|volume| !volume.keep)
+    {
         let volume = VolumeCreateRequest {
             name: Some(volume_name(volume, request.attempt.uuid)),
             labels: Some(labels::of_attempt(request, &provider.name, ctx.fence)),

@@ -3,16 +3,18 @@
 //! A container gets the environment that its spec declares, its identity (`LEVELHEAD_RUN`, `_SLOT`,
 //! `_ATTEMPT`, `_ORDINAL`), `PORT` if it has exactly one port, and nothing from the driver's
 //! environment. The spec's command replaces the image's `ENTRYPOINT` and `CMD`, or only `CMD` with
-//! the option `entrypoint`. Without a command, both are used. No shell is involved.
+//! `entrypoint = true`. Without a command, both are used. No shell is involved.
 
 use std::collections::{BTreeMap, HashMap};
 
 use bollard::models::{
-    ContainerCreateBody, DeviceRequest, EndpointSettings, HostConfig, NetworkingConfig,
-    PortBinding, RestartPolicy, RestartPolicyNameEnum,
+    ContainerCreateBody, DeviceRequest, HealthConfig, HostConfig, PortBinding, RestartPolicy,
+    RestartPolicyNameEnum,
 };
 use reconciler_core::{
-    desired::{DesiredNodeShape, HookPoint, JoinMode, StopSignal, StopTarget},
+    desired::{
+        DesiredNodeShape, Entrypoint, HealthCheck, HookPoint, JoinMode, StopSignal, StopTarget,
+    },
     id::IdempotencyKey,
 };
 
@@ -20,20 +22,18 @@ use super::{
     container_spec::ContainerSpec,
     labels,
     labels::{Labels, Role},
-    mounts,
+    mounts, secret_files, settings,
 };
 use crate::{
     provider::{
         common::template::{DATA_VAR, Values, mount_paths},
-        docker::{bootstrap::agent, data::NodeData, error::Problem, volume},
+        docker::{bootstrap::agent, data::NodeData, error::Problem, network::Membership, volume},
     },
     secret::Missing,
 };
 
 /// The length limit of a host name.
 const HOSTNAME_MAX: usize = 63;
-/// The engine's built-in networks, which do not support aliases.
-const BUILT_IN_NETWORKS: [&str; 4] = ["bridge", "default", "host", "none"];
 
 /// Makes the engine's init process (tini) forward signals to the command's process group.
 const SIGNAL_GROUP: &str = "TINI_KILL_PROCESS_GROUP=1";
@@ -48,29 +48,42 @@ pub(crate) struct HelperCommand<'a> {
 }
 
 impl ContainerSpec<'_> {
-    /// The node's container, labelled with the request's `key`.
-    pub(crate) fn node(&self, key: IdempotencyKey) -> Result<ContainerCreateBody, Problem> {
+    /// The node's container, labelled with the request's `key`. `image_has_check` is true if its
+    /// image has a `HEALTHCHECK`.
+    pub(crate) fn node(
+        &self,
+        key: IdempotencyKey,
+        image_has_check: bool,
+    ) -> Result<ContainerCreateBody, Problem> {
+        let own = self.request.spec.container();
         let mut labels = self.labels(Role::Node)?;
         labels.insert(labels::KEY.to_owned(), key.to_string());
+        if let Some(check) = &own.healthcheck {
+            let runs = if check.test.is_empty() { image_has_check } else { !check.is_off() };
+            labels.insert(labels::HEALTH.to_owned(), runs.to_string());
+        }
         let mut body = self.base(&self.request.spec.boot.command, labels, None)?;
         self.apply_settings(&mut body);
         if self.request.spec.join == JoinMode::Agent {
             agent::wrap_in_agent(self, &mut body)?;
         }
-        let slot = self.request.slot.to_string();
-        let networks = &self.provider.options.networks;
-        let network = networks.first().map(String::as_str);
-        if network != Some("host") {
+        let networks = Membership::of(self.provider, self.request)?;
+        if networks.first() != Some("host") {
+            let slot = self.request.slot.to_string();
             body.hostname = (slot.len() <= HOSTNAME_MAX).then_some(slot);
             self.publish(&mut body);
         }
-        body.networking_config = network.map(|name| NetworkingConfig {
-            endpoints_config: Some(HashMap::from([(name.to_owned(), self.member_of(name))])),
-        });
-        if let Some(host) = &mut body.host_config {
-            host.network_mode = network.map(ToOwned::to_owned);
-        }
+        networks.apply(&mut body);
+        settings::apply_network(&own, &mut body);
+        body.hostname = own.hostname.or(body.hostname);
+        body.tty = own.tty.then_some(true);
         Ok(body)
+    }
+
+    /// The platform to create containers for. Empty for the engine's own.
+    pub(crate) fn platform(&self) -> String {
+        let own = self.request.spec.container().platform;
+        own.or_else(|| self.provider.options.platform.clone()).unwrap_or_default()
     }
 
     /// Applies the settings that concern the workload alone, and not hooks or verify commands.
@@ -97,14 +110,30 @@ impl ContainerSpec<'_> {
             labels.insert(labels::KEY.to_owned(), key.to_string());
         }
         let mut body = self.base(what.argv, labels, what.hook.map(|(point, _)| point))?;
-        let own = self.provider.options.networks.first();
-        if let Some(host) = &mut body.host_config {
-            let alone = own.is_some_and(|name| matches!(name.as_str(), "host" | "none"));
-            let shared = what.node.map(|id| format!("container:{id}"));
-            host.pid_mode.clone_from(&shared);
-            host.network_mode = shared.filter(|_| !alone).or_else(|| own.cloned());
+        let own = self.request.spec.container();
+        let (networks, shared) =
+            (self.helper_networks(what)?, what.node.map(|id| format!("container:{id}")));
+        let host = body.host_config.get_or_insert_default();
+        host.pid_mode.clone_from(&shared);
+        if let Some(networks) = networks {
+            host.network_mode = networks.first().map(ToOwned::to_owned);
+            settings::apply_network(&own, &mut body);
+        } else {
+            host.network_mode = shared;
         }
+        let off = HealthConfig { test: Some(vec![HealthCheck::OFF.into()]), ..Default::default() };
+        body.healthcheck = own.healthcheck.map(|_| off);
         Ok(body)
+    }
+
+    /// The networks that a helper container joins, or `None` if it shares those of its node.
+    pub(in crate::provider::docker) fn helper_networks(
+        &self,
+        what: &HelperCommand<'_>,
+    ) -> Result<Option<Membership>, Problem> {
+        let networks = Membership::of(self.provider, self.request)?.anonymous();
+        let is_alone = matches!(networks.first(), Some("host" | "none"));
+        Ok((is_alone || what.node.is_none()).then_some(networks))
     }
 
     fn labels(&self, role: Role) -> Result<Labels, Problem> {
@@ -125,7 +154,8 @@ impl ContainerSpec<'_> {
         let data = self.data.and_then(|data| serde_json::to_string(data).ok());
         labels.extend(data.map(|data| (labels::DATA.to_owned(), data)));
         labels.insert(labels::MOUNTS.to_owned(), mounts::describe(options).join("\n"));
-        if options.volumes.iter().any(|volume| !volume.keep) {
+        let for_secrets = secret_files::volumes(options, &request.spec, self.data)?;
+        if options.volumes.iter().chain(&for_secrets).any(|volume| !volume.keep) {
             labels.insert(labels::VOLUMES.to_owned(), "own".to_owned());
         }
         Ok(labels)
@@ -151,15 +181,34 @@ impl ContainerSpec<'_> {
         if argv.first().map_or(!is_node, String::is_empty) {
             return Err(Problem::Invalid("the command is empty".to_owned()));
         }
-        // The image's entrypoint applies to the workload, but not to helpers.
-        let keep = options.entrypoint && is_node;
-        let (entrypoint, cmd) = match argv.split_first() {
-            Some((program, rest)) if !keep => (Some(vec![program.clone()]), Some(rest.to_vec())),
-            Some(_) => (None, Some(argv)),
-            None => (None, None),
+        // Unknown placeholders stay, because these commands are often scripts with braces.
+        let fill = |text: &str| values.fill(text).unwrap_or_else(|_unknown| text.to_owned());
+        let own = request.spec.container();
+        // An entrypoint applies to the workload, but not to helpers.
+        let chosen = own.entrypoint.clone().or(options.entrypoint.then_some(Entrypoint::Image));
+        let (entrypoint, cmd) = match (chosen.filter(|_| is_node), argv.split_first()) {
+            (Some(Entrypoint::Command(words)), first) => {
+                (Some(words.iter().map(|word| fill(word)).collect()), first.map(|_| argv.clone()))
+            }
+            (_, None) => (None, None),
+            (Some(Entrypoint::Image), Some(_)) => (None, Some(argv)),
+            (_, Some((program, rest))) => (Some(vec![program.clone()]), Some(rest.to_vec())),
         };
         let volumes = labels::of_attempt(request, &self.provider.name, self.fence);
-        let mounts = mounts::mounts(options, request.attempt.uuid, &volumes, self.data);
+        let for_secrets = secret_files::volumes(options, &request.spec, self.data)?;
+        let mounts =
+            mounts::mounts(options, &for_secrets, request.attempt.uuid, &volumes, self.data);
+        let mut host = HostConfig {
+            // Levelhead supervises the node, and a restart by the engine would conflict with that.
+            restart_policy: Some(RestartPolicy {
+                name: Some(RestartPolicyNameEnum::NO),
+                maximum_retry_count: None,
+            }),
+            mounts: Some(volume::mount(self.provider, request, is_node, mounts)?),
+            log_config: self.provider.log_limit.config(),
+            ..resources(&request.spec.shape, options.gpu_driver.as_deref())
+        };
+        settings::apply_shared(self.provider, &own, &mut host)?;
         Ok(ContainerCreateBody {
             image: Some(self.image.to_owned()),
             entrypoint,
@@ -168,19 +217,8 @@ impl ContainerSpec<'_> {
             working_dir: boot.workdir.as_deref().map(|dir| values.workdir(dir)).transpose()?,
             user: request.spec.settings().user.or_else(|| options.user.clone()),
             labels: Some(labels),
-            host_config: Some(HostConfig {
-                // Levelhead supervises the node, and a restart by the engine would conflict with
-                // that.
-                restart_policy: Some(RestartPolicy {
-                    name: Some(RestartPolicyNameEnum::NO),
-                    maximum_retry_count: None,
-                }),
-                init: options.init.then_some(true),
-                readonly_rootfs: Some(options.read_only),
-                mounts: Some(volume::mount(self.provider, request, is_node, mounts)?),
-                log_config: self.provider.log_limit.config(),
-                ..resources(&request.spec.shape, options.gpu_driver.as_deref())
-            }),
+            healthcheck: own.healthcheck.and_then(|check| settings::health(&check, fill)),
+            host_config: Some(host),
             ..ContainerCreateBody::default()
         })
     }
@@ -231,14 +269,6 @@ impl ContainerSpec<'_> {
         if let Some(host) = &mut body.host_config {
             host.port_bindings = Some(bindings);
         }
-    }
-
-    /// The node's aliases on a network: its slot name and its group name.
-    pub(crate) fn member_of(&self, network: &str) -> EndpointSettings {
-        let slot = &self.request.slot;
-        let names = vec![slot.to_string(), slot.group.to_string()];
-        let aliases = (!BUILT_IN_NETWORKS.contains(&network)).then_some(names);
-        EndpointSettings { aliases, ..EndpointSettings::default() }
     }
 }
 

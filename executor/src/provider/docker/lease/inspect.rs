@@ -67,12 +67,7 @@ pub(crate) async fn inspect(
         let workload = workload(provider, &container).await;
         let hook = hook::last_hook(provider, &all, limit).await?;
         let endpoint = Some(provider.endpoint(&identity.ports));
-        Ok(Inspection::Present {
-            lease: lease(&container.id, identity.fence, identity.mounts.clone()),
-            endpoint,
-            workload,
-            hook,
-        })
+        Ok(Inspection::Present { lease: lease(&container.id, &identity), endpoint, workload, hook })
     };
     let inspection: Result<Inspection, Problem> = inspection.await;
     inspection.unwrap_or_else(|problem| Inspection::Unknown { why: problem.message() })
@@ -131,7 +126,7 @@ pub(crate) async fn list(provider: &DockerContext, run: Uuid) -> Listing {
     for one in all.iter().filter(|one| !one.is(Role::Verify) && !one.is(Role::Hook)) {
         match Identity::read(&one.labels) {
             Ok(identity) => owned.push(OwnedLease {
-                lease: lease(&one.id, identity.fence, identity.mounts.clone()),
+                lease: lease(&one.id, &identity),
                 endpoint: Some(provider.endpoint(&identity.ports)),
                 // Only an inspection gives the start time or the exit status.
                 workload: if one.runs {

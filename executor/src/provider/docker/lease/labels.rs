@@ -34,6 +34,8 @@ pub(crate) const VOLUMES: &str = "levelhead.volumes";
 /// On a container, the slot volumes that it mounts. On a slot volume, the data set that it is part
 /// of.
 pub(crate) const DATA: &str = "levelhead.data";
+/// Set on a node whose group uses its health check, if it has one.
+pub(crate) const HEALTH: &str = "levelhead.health";
 /// The hook point, on the container of a hook.
 pub(crate) const HOOK: &str = "levelhead.hook";
 
@@ -72,6 +74,8 @@ pub(crate) struct Identity {
     pub(crate) revision: Option<LeaseRevision>,
     pub(crate) ports: BTreeMap<String, PortPair>,
     pub(crate) mounts: Option<String>,
+    /// True if the engine runs a health check that the group uses.
+    pub(crate) is_checked: bool,
     /// `None` on a container made by release 0.1.
     pub(crate) data: Option<NodeData>,
 }
@@ -111,6 +115,7 @@ impl Identity {
             revision: revision.transpose()?,
             ports,
             mounts: labels.get(MOUNTS).cloned(),
+            is_checked: labels.get(HEALTH).is_some_and(|value| value == "true"),
             data: data.transpose()?,
         })
     }

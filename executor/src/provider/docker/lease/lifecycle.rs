@@ -2,10 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use bollard::{
-    models::NetworkConnectRequest,
-    query_parameters::{CreateContainerOptions, RemoveContainerOptions},
-};
+use bollard::query_parameters::{CreateContainerOptions, RemoveContainerOptions};
 use reconciler_core::{
     effect::{EffectFailure, NodeRequest},
     observed::LeaseFacts,
@@ -16,7 +13,6 @@ use super::{
     container_spec::ContainerSpec,
     labels,
     labels::{Identity, Role},
-    mounts,
     ownership::owned_containers,
     ports::PortPair,
 };
@@ -30,6 +26,7 @@ use crate::{
             data::Claim,
             error::{EngineError, Problem},
             logs,
+            network::{Membership, connect_rest},
         },
     },
 };
@@ -49,9 +46,11 @@ pub(crate) async fn create(
     let container_spec =
         ContainerSpec { provider, request, fence: ctx.fence, ports: &ports, data, image: &image };
     let name = labels::node_name(&request.slot, request.attempt.uuid);
-    let body = container_spec.node(ctx.key).map_err(|problem| problem.failure())?;
-    let cacheable = body.labels.clone().filter(|_| request.spec.boot.verify.is_empty());
-    let platform = provider.options.platform.clone().unwrap_or_default();
+    let body =
+        container_spec.node(ctx.key, claim.image_has_check).map_err(|problem| problem.failure())?;
+    let own = body.labels.clone().unwrap_or_default();
+    let identity = Identity::read(&own).map_err(|why| Problem::Invalid(why).failure())?;
+    let platform = container_spec.platform();
     let options = CreateContainerOptions { name: Some(name.clone()), platform };
     let create =
         |client: bollard::Docker| async move { client.create_container(Some(options), body).await };
@@ -63,13 +62,11 @@ pub(crate) async fn create(
                 .map_err(|p| p.partial_failure())?;
             let initialized = claim.initialize(provider, ctx, &created.id).await;
             initialized.map_err(|problem| problem.partial_failure())?;
-            if let Some(labels) = cacheable {
-                provider.created.note(&created.id, name, labels);
+            if request.spec.boot.verify.is_empty() {
+                provider.created.note(&created.id, name, own);
             }
-            let mounts = Some(mounts::describe(&provider.options).join("\n"));
-            let (lease, endpoint) =
-                (lease(&created.id, ctx.fence, mounts), provider.endpoint(&ports));
-            Ok(Leased { lease, endpoint: Some(endpoint) })
+            let endpoint = Some(provider.endpoint(&ports));
+            Ok(Leased { lease: lease(&created.id, &identity), endpoint })
         }
         Err(error) if error.is_name_in_use() => {
             provider.ports.free(&ports);
@@ -120,11 +117,10 @@ async fn prepare(
     request: &NodeRequest,
 ) -> Result<(String, BTreeMap<String, PortPair>, Claim), Problem> {
     let boot = &request.spec.boot;
-    let Some(image) = &request.spec.shape.image else {
+    if request.spec.shape.image.is_none() {
         return Err(Problem::Invalid("a node of this provider needs `shape.image`".to_owned()));
-    };
-    let id =
-        provider.images.locked(&provider.engine, request.revision, image, ctx.deadline).await?;
+    }
+    let id = provider.images.locked(&provider.engine, request, ctx.deadline).await?;
     let claim = match data::claim(provider, ctx, request, &id).await {
         Err(Problem::Engine(error)) if error.is_absence() => return Err(refused(error, request)),
         claim => claim?,
@@ -139,7 +135,7 @@ async fn prepare(
         provider.ports.note(taken);
     }
     provider.log_limit.detect_driver(&provider.engine, ctx.deadline).await;
-    cleanup::create_volumes(provider, ctx, request).await?;
+    cleanup::create_volumes(provider, ctx, request, &claim.data).await?;
     let here = provider.engine.host.is_here();
     let declared = |name: &str| super::ports::declared(&request.spec, name, &provider.options);
     let ports =
@@ -185,7 +181,7 @@ async fn adopt(
     connect_networks(provider, ctx, container_spec, &container.id, &container.networks).await?;
     provider.ports.note(identity.ports.values().map(|pair| pair.outside));
     let endpoint = Some(provider.endpoint(&identity.ports));
-    Ok(Leased { lease: lease(&container.id, identity.fence, identity.mounts.clone()), endpoint })
+    Ok(Leased { lease: lease(&container.id, &identity), endpoint })
 }
 
 /// Connects a container to its additional networks. Older engines accept only one at creation.
@@ -196,16 +192,8 @@ async fn connect_networks(
     id: &str,
     has: &[String],
 ) -> Result<(), Problem> {
-    for network in provider.options.networks.iter().skip(1).filter(|name| !has.contains(name)) {
-        let request = NetworkConnectRequest {
-            container: id.to_owned(),
-            endpoint_config: Some(container_spec.member_of(network)),
-        };
-        let connect =
-            |client: bollard::Docker| async move { client.connect_network(network, request).await };
-        provider.engine.call(ctx.deadline, connect).await?;
-    }
-    Ok(())
+    let networks = Membership::of(provider, container_spec.request)?;
+    connect_rest(provider, &networks, (id, has), ctx.deadline).await
 }
 
 /// Removes everything that was created for an attempt. Succeeds if there is nothing.

@@ -12,3 +12,5 @@ pub(crate) mod lifecycle;
 pub(crate) mod mounts;
 pub(crate) mod ownership;
 pub(crate) mod ports;
+pub(crate) mod secret_files;
+mod settings;

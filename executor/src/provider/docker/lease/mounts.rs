@@ -21,11 +21,12 @@ pub(crate) fn volume_name(volume: &Volume, attempt: Uuid) -> String {
 /// The mounts of an attempt's containers. `labels` go on the volumes that are removed with it.
 pub(crate) fn mounts(
     options: &Options,
+    for_secrets: &[Volume],
     attempt: Uuid,
     labels: &HashMap<String, String>,
     data: Option<&NodeData>,
 ) -> Vec<Mount> {
-    let volumes = options.volumes.iter().map(|volume| Mount {
+    let volumes = options.volumes.iter().chain(for_secrets).map(|volume| Mount {
         target: Some(volume.path.clone()),
         source: Some(volume_name(volume, attempt)),
         typ: Some(MountType::VOLUME),
@@ -43,7 +44,10 @@ pub(crate) fn mounts(
         read_only: Some(bind.read_only),
         ..Mount::default()
     });
-    volumes.chain(binds).chain(data.into_iter().flat_map(NodeData::mounts)).collect()
+    let of_slot: Vec<_> = data.into_iter().flat_map(NodeData::mounts).collect();
+    // A group's own mount wins over the provider's.
+    let is_free = |mount: &Mount| of_slot.iter().all(|other| other.target != mount.target);
+    volumes.chain(binds).filter(is_free).chain(of_slot.iter().cloned()).collect()
 }
 
 /// Describes the declared mounts, one per entry: source, path and flags.
