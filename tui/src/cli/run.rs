@@ -158,9 +158,10 @@ fn on_run(verb: RunVerb, global: &Global, catalogue: &ProviderRegistry) -> Outco
     require_local_verb(&verb, global)?;
     let runtime =
         runtime(&verb).map_err(|error| Failure::internal("cannot start the runtime", &error))?;
-    let hints = global.hints(file_of(&verb));
+    let (file, reset) = (file_of(&verb).to_owned(), verb.reset_flags());
     let outcome = runtime.block_on(run_async(verb, global, catalogue));
-    let outcome = outcome.map_err(|failure| failure.with_run_flags(&hints));
+    let hints = || ConfigFile::hints_after_failure(global, catalogue, &file, reset);
+    let outcome = outcome.map_err(|failure| failure.with_run_flags(&hints()));
     // A blocking read of a terminal or pipe may never return, so do not wait for it.
     runtime.shutdown_background();
     outcome

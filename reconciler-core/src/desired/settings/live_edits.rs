@@ -47,12 +47,12 @@ impl ClusterShape {
     #[must_use]
     pub fn with_redeploys_of(&self, live: &Self) -> Self {
         let mark = |name: &GroupId| live.group(name)?.spec.setting(NodeSpec::REDEPLOY);
-        let marked = || live.groups().filter(|group| mark(&group.group).is_some());
-        let next = self.with_each(marked().map(|group| &group.group), |group| {
+        let marked = live.groups().filter(|group| mark(&group.group).is_some());
+        let next = self.with_each(marked.map(|group| &group.group), |group| {
             group.mark_redeploy(mark(&group.group).unwrap_or_default());
         });
-        // The surge of a rolling restart lasts as long as its revision.
-        let surging = marked().filter(|group| {
+        // The surge of a rolling restart lasts until the file changes the revision.
+        let surging = live.groups().filter(|group| {
             let name = &group.group;
             [live, self].iter().all(|shape| shape.origin().may_surge(name))
                 && !group.policy.update.max_surge.is_zero()

@@ -97,3 +97,44 @@ pub(crate) struct UpdateArgs {
     #[command(flatten)]
     pub(crate) change: ChangeFlags,
 }
+
+#[cfg(test)]
+mod tests {
+    use clap::{Command, CommandFactory as _};
+
+    use crate::cli::args::commands::Cli;
+
+    fn collect_changing_verbs(
+        command: &Command,
+        name: &str,
+        found: &mut Vec<(String, Vec<String>)>,
+    ) {
+        let named = |arg: &clap::Arg| arg.get_long().map(str::to_owned);
+        let flags: Vec<String> = command.get_arguments().filter_map(named).collect();
+        if flags.iter().any(|flag| flag == "detach") {
+            found.push((name.to_owned(), flags));
+        }
+        for below in command.get_subcommands() {
+            collect_changing_verbs(
+                below,
+                format!("{name} {}", below.get_name()).trim_start(),
+                found,
+            );
+        }
+    }
+
+    #[test]
+    fn every_change_is_shown_by_a_dry_run_and_confirmed_by_a_hash() {
+        let mut found = Vec::new();
+        collect_changing_verbs(&Cli::command(), "", &mut found);
+        let names: Vec<&str> = found.iter().map(|(name, _)| name.as_str()).collect();
+        for verb in "up down start stop restart rm update run scale resume rollback".split(' ') {
+            assert!(names.contains(&verb), "{verb} changes a run: {names:?}");
+        }
+        for (name, flags) in &found {
+            assert!(flags.iter().any(|flag| flag == "confirm"), "{name}: {flags:?}");
+            // The dry run of `apply` is `plan`.
+            assert!(name == "apply" || flags.iter().any(|flag| flag == "dry-run"), "{name}");
+        }
+    }
+}

@@ -142,7 +142,6 @@ impl ConfigFile {
 
     /// `hints` with everything that a repeated `plan`, `apply` or `up` needs.
     pub(crate) fn complete(&self, hints: CommandHints) -> CommandHints {
-        let Some(resolved) = &self.resolved else { return hints };
         let flags = match self.purpose {
             Purpose::Apply(flags) => flags,
             Purpose::Manage => ResetFlags::default(),
@@ -153,7 +152,33 @@ impl ConfigFile {
         let is_plain = |(name, value): &(&String, &String)| {
             std::env::var(name).is_ok_and(|given| given == **value)
         };
-        hints.applying(resolved.variables.iter().filter(is_plain), flags.collect())
+        let variables = self.resolved.iter().flat_map(|resolved| &resolved.variables);
+        hints.applying(variables.filter(is_plain), flags.collect())
+    }
+
+    /// The hints for a verb that has failed. `reset` is given if it plans or applies the file.
+    pub(crate) fn hints_after_failure(
+        global: &Global,
+        catalogue: &ProviderRegistry,
+        file: &Path,
+        reset: Option<ResetFlags>,
+    ) -> CommandHints {
+        let Some(reset) = reset else { return global.hints(file) };
+        let mut config = Self::locate(global, file, Purpose::Apply(reset));
+        config.resolved = config.resolve(file, catalogue).ok();
+        config.complete(global.hints(file))
+    }
+
+    /// The variables that the file would take from the environment if they were not overridden by
+    /// those of the last `up`.
+    pub(crate) fn ignored_variables(&self, catalogue: &ProviderRegistry) -> Vec<String> {
+        let mut inputs = self.inputs.clone();
+        inputs.variables.extend(Inputs::from_environment().variables);
+        let resolve = |source| config::resolve(source, &inputs, catalogue).ok();
+        let used = self.source.as_ref().filter(|_| self.applied.is_some()).and_then(resolve);
+        let used = used.into_iter().flat_map(|resolved| resolved.variables);
+        let ignored = used.filter(|(name, value)| self.inputs.variables.get(name) != Some(value));
+        ignored.map(|(name, _)| name).collect()
     }
 
     /// One line for each problem that leaves the file valid.

@@ -188,6 +188,13 @@ impl Context {
     /// Locks the run and creates a driver that supervises it and reloads its file.
     pub(crate) fn supervisor(&self, pace: Duration) -> Result<Driver, Failure> {
         let driver = self.take(StartMode::Driving, pace)?;
+        let ignored = self.config.ignored_variables(&self.catalogue).join(", ");
+        if !ignored.is_empty() {
+            tracing::warn!(
+                "using the variables of the last `up`, not those of this environment ({ignored}); \
+                 run `levelhead up` to change them"
+            );
+        }
         Ok(driver.watching(self.file.clone(), self.config.inputs.clone()))
     }
 

@@ -22,9 +22,9 @@ fn later_commands_reuse_the_inputs_of_the_last_up() {
     assert!(plan.err.contains("prod.toml from the last `up`"), "{plan:?}");
     assert!(plan.out.contains(r#"~ $MODE: "a" -> "b""#), "{plan:?}");
     assert!(plan.out.contains("2 to replace"), "{plan:?}");
-    let bare = site.expect(0, &format!("{secret} MODE=a levelhead plan --reset-inputs"));
-    assert!(bare.out.contains("- --overlay") && bare.out.contains("1 to destroy"), "{bare:?}");
-    site.expect(0, &format!("{secret} {}", next_of(&bare)));
+    let bare = site.expect(71, &format!("{secret} MODE=a levelhead up --reset-inputs"));
+    assert!(bare.err.contains("- --overlay") && bare.err.contains("1 to destroy"), "{bare:?}");
+    site.expect(0, &format!("{secret} {}", bare.next()));
     site.expect(0, "levelhead scale web=0 -y && levelhead down -y");
 }
 
@@ -52,6 +52,7 @@ fn driver_reloads_with_the_inputs_of_the_last_up_and_watches_them() {
     site.expect(0, "MODE=prod levelhead up -y --env-file prod.env");
     let first = site.pids("levelhead status")["web-0"].clone();
     site.drive("MODE=other N=9");
+    until_true("the driver warns", || site.expect(0, "cat driver.log").out.contains("(MODE, N)"));
     let until_ready = |n: u32| until_true("the change is applied", || site.status()["ready"] == n);
     site.write("prod.env", "N=2\n");
     until_ready(2);
