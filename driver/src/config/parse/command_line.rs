@@ -84,7 +84,7 @@ fn shell_feature(line: &str) -> Option<String> {
             (_, '`') => return Some("a backquote".to_owned()),
             (_, '$') if chars.peek().is_some_and(expands) => return Some("`$`".to_owned()),
             (None, '\'' | '"') => quote = Some(c),
-            (None, '\n') => return Some("a line break".to_owned()),
+            (None, '\n') => return Some("a line break without a backslash".to_owned()),
             (None, '|' | '&' | ';' | '<' | '>' | '(' | ')' | '*') => return Some(format!("`{c}`")),
             (None, '~' | '#') if starts_word => return Some(format!("`{c}`")),
             _ => {}

@@ -3,7 +3,7 @@
 //! A command string becomes an array, and a number or boolean becomes a string where only text
 //! makes sense. Both spellings therefore give the same revision.
 
-use reconciler_core::redact;
+use reconciler_core::redact::Redacted;
 use toml::{
     Spanned,
     de::{DeTable, DeValue},
@@ -120,9 +120,10 @@ fn not_plain(value: &Value<'_>, line: &str, why: &NotPlain) -> Diagnostic {
         let hint = "close the quote, or write the command as an array with one string per argument";
         return Diagnostic::new(value.span(), "the command has an unclosed quote").hint(hint);
     };
-    let words = || line.split(' ');
-    let is_quotable = line.len() <= QUOTED_MAX && redact::arguments(words()).eq(words());
-    let script = serde_json::Value::from(if is_quotable { line } else { "YOUR COMMAND" });
+    // A hint is shortened and redacted, and would then be another command.
+    let script = serde_json::Value::from(line).to_string();
+    let is_intact = script.len() <= QUOTED_MAX && Redacted::new(&script).as_str() == script;
+    let script = if is_intact { &script } else { "\"YOUR COMMAND\"" };
     Diagnostic::new(value.span(), format!("the command uses {feature}, which needs a shell"))
         .hint(format!("run it in one: [\"sh\", \"-c\", {script}]"))
 }
