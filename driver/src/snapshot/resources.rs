@@ -74,6 +74,9 @@ fn summary(spec: &ResourceSpec, nodes: Option<ServiceNodesView>) -> String {
     if let Some((service, ServiceNodesView { ready, want })) = spec.as_service().zip(nodes) {
         return format!("{ready} of {want} nodes of {} ready", service.group);
     }
+    if let Some(dns) = spec.as_dns() {
+        return format!("domain {}", dns.domain);
+    }
     let access = spec.as_volume().map(|volume| format!("access {}", volume.access.as_str()));
     let external = spec.keys().contains_key("external").then(|| "external".to_owned());
     let provider = spec.provider().map(|provider| format!("provider {provider}"));

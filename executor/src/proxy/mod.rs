@@ -6,7 +6,9 @@
 //! - `server` answers the control socket, and `listeners` accepts connections.
 //! - `pool` picks a node for a connection, and `session` relays it through two `pipe`s.
 //! - `http` finds the gaps between HTTP/1 requests, in which a connection can change nodes.
+//! - `dns` is what the process does instead if it is the run's DNS server.
 
+mod dns;
 mod http;
 mod listeners;
 mod log;

@@ -3,7 +3,10 @@
 //!
 //! A proxy outlives upgrades of the driver, so fields may be added but never changed.
 
-use std::net::{IpAddr, SocketAddr};
+use std::{
+    collections::BTreeMap,
+    net::{IpAddr, SocketAddr},
+};
 
 use reconciler_core::id::{Fence, Uuid};
 use serde::{Deserialize, Serialize};
@@ -38,13 +41,41 @@ pub(crate) struct Route {
     pub(crate) probed: bool,
 }
 
+/// The ready nodes, for the DNS server. All names are in lower case.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Zone {
+    /// Orders zones, so that one which is delivered late is ignored.
+    pub(crate) version: (Fence, u64),
+    pub(crate) domain: String,
+    /// Every declared group.
+    pub(crate) groups: BTreeMap<String, Vec<ZoneNode>>,
+}
+
+/// One node of a [`Zone`].
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct ZoneNode {
+    pub(crate) slot: String,
+    pub(crate) host: String,
+    /// Each port under its labels, such as `_http._tcp`, with the node's first port first.
+    pub(crate) ports: Vec<(String, u16)>,
+}
+
 /// A request to a proxy.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Request {
     pub(crate) fence: Fence,
     /// Applied before the command.
     pub(crate) table: Option<Table>,
+    /// Likewise.
+    #[serde(default)]
+    pub(crate) zone: Option<Zone>,
     pub(crate) command: Command,
+}
+
+impl Request {
+    pub(crate) const fn new(fence: Fence, command: Command) -> Self {
+        Self { fence, table: None, zone: None, command }
+    }
 }
 
 /// The action of a [`Request`].
@@ -64,6 +95,8 @@ pub(crate) enum Command {
     /// Replies when the connections to a node that left the table have ended, or `limit_ms` after
     /// it left. `None` stands for all such nodes.
     Drain { attempt: Option<Uuid>, limit_ms: u64 },
+    /// Answers DNS queries on this address in place of the previous one.
+    ServeDns(SocketAddr),
     /// Exits.
     Stop,
 }

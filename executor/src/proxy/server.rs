@@ -20,6 +20,7 @@ use tokio::{
 };
 
 use super::{
+    dns::Dns,
     listeners::{ACCEPT_PAUSE, Listeners},
     log::log,
     pool::Pool,
@@ -50,6 +51,7 @@ struct State {
     saved: Saved,
     address: Option<SocketAddr>,
     listeners: Listeners,
+    dns: Dns,
 }
 
 struct Server {
@@ -74,7 +76,7 @@ pub(crate) fn serve() -> io::Result<()> {
     let (saved, pool): (Saved, _) = (saved.unwrap_or_default(), Arc::new(Pool::default()));
     pool.replace(&saved.table);
     let listeners = Listeners::new(traffic.handle().clone(), Arc::clone(&pool));
-    let state = Mutex::new(State { saved, address: None, listeners });
+    let state = Mutex::new(State { saved, address: None, listeners, dns: Dns::default() });
     let server = Arc::new(Server { state, pool, stop: Notify::new() });
     // Control has a thread of its own, so that a slow disk does not delay traffic.
     let ended = Builder::new_current_thread().enable_all().build()?.block_on(server.run(control));
@@ -96,7 +98,7 @@ impl Server {
                 },
                 () = self.stop.notified() => return Ok(()),
                 _ = checks.tick() => {
-                    let is_unused = self.state.lock().await.address.is_none();
+                    let is_unused = self.state.lock().await.is_unused();
                     let is_deleted = own_socket.is_none() || inode() != own_socket;
                     if is_deleted || (is_unused && started.elapsed() > UNUSED_MAX) {
                         return Ok(());
@@ -117,6 +119,7 @@ impl Server {
             Command::Route
             | Command::Listen(_)
             | Command::Expose(_)
+            | Command::ServeDns(_)
             | Command::Drain { .. }
             | Command::Stop => self.state.lock().await.apply(request, &self.pool).await,
         };
@@ -133,6 +136,10 @@ impl Server {
 }
 
 impl State {
+    const fn is_unused(&self) -> bool {
+        self.address.is_none() && !self.dns.is_listening()
+    }
+
     async fn apply(&mut self, request: Request, pool: &Pool) -> Reply {
         if request.fence < self.saved.fence {
             return Reply::Fenced(self.saved.fence);
@@ -143,7 +150,11 @@ impl State {
             pool.replace(&table);
             self.saved.table = table;
         }
+        if let Some(zone) = request.zone {
+            self.dns.replace(zone);
+        }
         let bound = match request.command {
+            Command::ServeDns(address) => self.dns.listen(address).await,
             Command::Listen(address) => self.listen(address).await,
             Command::Expose(ip) => self.expose(ip),
             Command::Stop => {

@@ -4,13 +4,13 @@ use std::{fs, io, net::SocketAddr, time::Instant};
 
 use reconciler_core::{
     effect::{Certainty, EffectFailure, FailureClass},
-    id::ResourceName,
+    id::{Fence, ResourceName},
     observed::ProviderMetadata,
     redact::Redacted,
     resource::{ResourceInspection, ResourceRecord, ResourceState},
 };
 
-use super::routes::Services;
+use super::{control::Proxy, routes::Services};
 use crate::{
     plugin::{BoxFuture, ResourceCall, ResourceHandler},
     provider::process::proxy::free_ports,
@@ -28,15 +28,15 @@ pub(super) fn failure(class: FailureClass, message: &str) -> EffectFailure {
     EffectFailure { certainty: Certainty::Definite, class, message: Redacted::new(message) }
 }
 
-fn no_answer(error: &io::Error) -> EffectFailure {
-    let message = format!("the service's proxy does not answer: {error}");
+pub(super) fn no_answer(error: &io::Error) -> EffectFailure {
+    let message = format!("its process does not answer: {error}");
     EffectFailure {
         certainty: Certainty::Ambiguous,
         ..failure(FailureClass::Unavailable, &message)
     }
 }
 
-fn cannot_listen(address: SocketAddr, error: &io::Error) -> EffectFailure {
+pub(super) fn cannot_listen(address: SocketAddr, error: &io::Error) -> EffectFailure {
     let advice = match error.raw_os_error() {
         Some(libc::EADDRINUSE) => "stop the program that uses the port, or change `listen`",
         Some(libc::EACCES) => "use a port from 1024 up in `listen`",
@@ -68,14 +68,7 @@ impl ResourceHandler for Services {
     }
 
     fn inspect<'a>(&'a self, call: &'a ResourceCall) -> BoxFuture<'a, ResourceInspection> {
-        Box::pin(async move {
-            let ping = Request { fence: call.fence, table: None, command: Command::Ping };
-            match self.proxy(&call.record.id.name).request(&ping).await {
-                Ok(Some(_)) => ResourceInspection::Present,
-                Ok(None) => ResourceInspection::Absent,
-                Err(error) => ResourceInspection::Unknown(no_answer(&error).message),
-            }
-        })
+        Box::pin(async move { self.proxy(&call.record.id.name).inspect(call.fence).await })
     }
 
     fn remove<'a>(&'a self, call: &'a ResourceCall) -> BoxFuture<'a, Result<(), EffectFailure>> {
@@ -89,23 +82,37 @@ impl ResourceHandler for Services {
                 self.send(name, Command::Drain { attempt: None, limit_ms }).await?;
                 self.send(name, Command::Stop).await
             };
-            match stopped.await {
-                Ok(Some(Reply::Fenced(_))) => Err(fenced()),
-                Ok(_) => Ok(()),
-                Err(_) => self.proxy(name).kill().map_err(|error| no_answer(&error)),
-            }
+            self.proxy(name).stopped(stopped.await)
         })
     }
 
     fn watch(&self, call: &ResourceCall) -> Option<BoxFuture<'static, ()>> {
-        let proxy = self.proxy(&call.record.id.name);
-        let watch = Request { fence: call.fence, table: None, command: Command::Watch };
-        Some(Box::pin(async move { drop(proxy.exchange(&watch).await) }))
+        Some(Box::pin(self.proxy(&call.record.id.name).until_exit(call.fence)))
     }
 }
 
-fn fenced() -> EffectFailure {
-    failure(FailureClass::Fenced, "a newer driver controls the service's proxy")
+impl Proxy {
+    pub(super) async fn inspect(&self, fence: Fence) -> ResourceInspection {
+        match self.request(&Request::new(fence, Command::Ping)).await {
+            Ok(Some(_)) => ResourceInspection::Present,
+            Ok(None) => ResourceInspection::Absent,
+            Err(error) => ResourceInspection::Unknown(no_answer(&error).message),
+        }
+    }
+
+    /// The result of a removal, given the reply to `Stop`. A proxy that gave none is killed.
+    pub(super) fn stopped(&self, reply: io::Result<Option<Reply>>) -> Result<(), EffectFailure> {
+        let Ok(reply) = reply else { return self.kill().map_err(|error| no_answer(&error)) };
+        if matches!(reply, Some(Reply::Fenced(_))) { Err(fenced()) } else { Ok(()) }
+    }
+
+    pub(super) async fn until_exit(self, fence: Fence) {
+        drop(self.exchange(&Request::new(fence, Command::Watch)).await);
+    }
+}
+
+pub(super) fn fenced() -> EffectFailure {
+    failure(FailureClass::Fenced, "a newer driver controls its process")
 }
 
 impl Services {

@@ -2,11 +2,13 @@
 //!
 //! - `routes` keeps each proxy's table current, and drains a node before it is stopped.
 //! - `handler` starts, inspects and stops the proxies, through `control`.
+//! - `dns` does the same for the run's DNS server.
 //! - `addresses` fills the `{service:…}` and `{nodes:…}` placeholders, and `fill` applies them to
 //!   the calls of a provider.
 
 mod addresses;
 mod control;
+mod dns;
 mod fill;
 mod handler;
 mod routes;

@@ -4,7 +4,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     io,
     path::PathBuf,
-    sync::{Arc, Mutex},
+    sync::{Arc, Mutex, Once},
     time::Duration,
 };
 
@@ -17,9 +17,13 @@ use reconciler_core::{
 };
 use tokio::{sync::watch, task::JoinSet};
 
-use super::{addresses::Host, control::Proxy};
+use super::{
+    addresses::Host,
+    control::Proxy,
+    dns::{self, DnsServer},
+};
 use crate::{
-    plugin::{BoxFuture, Provider},
+    plugin::{BoxFuture, Provider, ResourceHandler},
     provider::common::mutex::locked,
     proxy::protocol::{Command, Reply, Request, Route, Table},
 };
@@ -29,7 +33,7 @@ const RESEND_PAUSE: Duration = Duration::from_millis(250);
 
 /// The services of a run. Clones share their state.
 ///
-/// It is the [`ResourceHandler`](crate::plugin::ResourceHandler) of services. A
+/// It is the [`ResourceHandler`] of services. A
 /// [`Dispatcher`](crate::dispatch::Dispatcher) that is given it drains nodes before it stops them,
 /// and fills the placeholders for addresses.
 #[derive(Clone)]
@@ -37,6 +41,9 @@ pub struct Services(pub(super) Arc<Inner>);
 
 pub(super) struct Inner {
     dir: PathBuf,
+    dns: DnsServer,
+    /// Starts the updates of the DNS zone when a server is first declared.
+    follow_dns: Once,
     pub(super) providers: BTreeMap<ProviderName, Arc<dyn Provider>>,
     /// `None` while the driver only observes.
     pub(super) view: watch::Sender<Option<Arc<View>>>,
@@ -49,7 +56,7 @@ pub(super) struct Inner {
 /// The state of the run at one moment.
 pub(super) struct View {
     /// The driver's fence, and the number of the view under it.
-    version: (Fence, u64),
+    pub(super) version: (Fence, u64),
     pub(super) observed: ClusterState,
     pub(super) desired: Arc<ClusterShape>,
 }
@@ -82,7 +89,14 @@ impl Services {
     /// Creates the services of a run, without any I/O. Each will get a directory in `dir`.
     pub fn new(dir: PathBuf, providers: BTreeMap<ProviderName, Arc<dyn Provider>>) -> Self {
         let (view, routed, hosts) = (watch::Sender::new(None), Mutex::default(), Mutex::default());
-        Self(Arc::new(Inner { dir, providers, view, routed, hosts }))
+        // No service has a name with a dot.
+        let dns = DnsServer::new(Proxy { dir: dir.join("dns.server") }, view.subscribe());
+        Self(Arc::new(Inner { dir, dns, follow_dns: Once::new(), providers, view, routed, hosts }))
+    }
+
+    /// The handler of the run's DNS server.
+    pub fn dns(&self) -> &dyn ResourceHandler {
+        &self.0.dns
     }
 
     /// Sets the state of the run, and sends the tables that have changed in the background.
@@ -92,6 +106,9 @@ impl Services {
         let version = (fence, self.view().map_or(1, |view| view.version.1 + 1));
         let view = Arc::new(View { version, observed, desired });
         self.0.view.send_replace(Some(Arc::clone(&view)));
+        if dns::declared(&view).is_some() {
+            self.0.follow_dns.call_once(|| drop(tokio::spawn(self.0.dns.clone().follow())));
+        }
         let recorded = view.observed.resources();
         let recorded = recorded.filter_map(|it| Some((&it.id.name, it.spec.as_service()?)));
         let mut routed = locked(&self.0.routed);
@@ -108,6 +125,9 @@ impl Services {
     pub async fn flush(&self) {
         let names: Vec<_> = locked(&self.0.routed).keys().cloned().collect();
         self.send_all(names.into_iter().map(|name| (name, Command::Route)).collect()).await;
+        if let Err(error) = self.0.dns.flush().await {
+            tracing::warn!(%error, "the DNS server does not answer");
+        }
     }
 
     /// Returns the drain that must precede `intent`, if it stops a node that may have connections.
@@ -141,7 +161,8 @@ impl Services {
         command: Command,
     ) -> io::Result<Option<Reply>> {
         let view = self.view().ok_or_else(|| io::Error::other("this driver only observes"))?;
-        let request = Request { fence: view.version.0, table: self.table(&view, name), command };
+        let request =
+            Request { table: self.table(&view, name), ..Request::new(view.version.0, command) };
         drop(view);
         self.proxy(name).request(&request).await
     }
@@ -177,7 +198,7 @@ impl Services {
                 };
                 if let Some(table) = table.filter(|table| !is_sent(table)) {
                     let (fence, table) = (view.version.0, Some(table));
-                    let request = Request { fence, table, command: Command::Route };
+                    let request = Request { table, ..Request::new(fence, Command::Route) };
                     if proxy.request(&request).await.is_err() {
                         sent = None;
                         tokio::time::sleep(RESEND_PAUSE).await;

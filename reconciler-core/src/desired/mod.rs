@@ -30,6 +30,7 @@ pub use policy::{GroupKind, Policy, RestartPolicy, Timeouts};
 pub use probe::{LivenessBudget, Probe, ProbeCheck, ProbeKind, Probes};
 pub use resources::{
     claims::Claim,
+    dns::DnsSpec,
     network::NetworkSpec,
     service::ServiceSpec,
     shape::Resources,

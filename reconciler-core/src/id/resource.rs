@@ -18,11 +18,13 @@ pub enum ResourceKind {
     Volume,
     /// A stable address for the ready nodes of a group.
     Service,
+    /// A DNS server for the ready nodes.
+    Dns,
 }
 
 impl ResourceKind {
     /// Every kind.
-    pub const ALL: &[Self] = &[Self::Network, Self::Volume, Self::Service];
+    pub const ALL: &[Self] = &[Self::Network, Self::Volume, Self::Service, Self::Dns];
 
     /// The name of the kind's table in the config file.
     pub const fn as_str(self) -> &'static str {
@@ -30,6 +32,7 @@ impl ResourceKind {
             Self::Network => "network",
             Self::Volume => "volume",
             Self::Service => "service",
+            Self::Dns => "dns",
         }
     }
 }

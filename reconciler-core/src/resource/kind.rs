@@ -27,6 +27,12 @@ impl Kind for crate::desired::ServiceSpec {
     }
 }
 
+impl Kind for crate::desired::DnsSpec {
+    fn can_update_to(&self, _next: &ResourceSpec) -> bool {
+        true
+    }
+}
+
 impl Kind for crate::desired::VolumeSpec {
     /// The data of an external volume is not Levelhead's, and removing it only drops its record.
     fn holds_data(&self) -> bool {
@@ -48,5 +54,6 @@ pub(super) fn of(spec: &ResourceSpec) -> &dyn Kind {
         ResourceSpec::Network(network) => network,
         ResourceSpec::Volume(volume) => volume,
         ResourceSpec::Service(service) => service,
+        ResourceSpec::Dns(dns) => dns,
     }
 }

@@ -11,7 +11,7 @@ use futures_util::FutureExt as _;
 use reconciler_core::{
     durable::Durable,
     effect::{Certainty, EffectFailure, FailureClass},
-    id::{Fence, RunName, Uuid},
+    id::{Fence, ResourceKind, RunName, Uuid},
     observed::ProviderMetadata,
     redact::Redacted,
     resource::{ResourceAction, ResourceInspection, ResourceRecord},
@@ -112,7 +112,11 @@ impl Handlers {
     fn of(&self, record: &ResourceRecord) -> Result<&dyn ResourceHandler, Redacted> {
         let kind = record.id.kind;
         let Some(name) = record.spec.provider() else {
-            return Ok(&self.services);
+            return Ok(if kind == ResourceKind::Dns {
+                self.services.dns()
+            } else {
+                &self.services
+            });
         };
         let Some(provider) = self.providers.get(name) else {
             return Err(format!("provider `{name}` is not declared; add it to the file").into());

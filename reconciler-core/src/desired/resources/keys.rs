@@ -2,7 +2,10 @@
 
 use alloc::{collections::BTreeMap, format, string::String};
 
-use super::{network::NetworkSpec, service::ServiceSpec, spec::ResourceSpec, volume::VolumeSpec};
+use super::{
+    dns::DnsSpec, network::NetworkSpec, service::ServiceSpec, spec::ResourceSpec,
+    volume::VolumeSpec,
+};
 
 impl ResourceSpec {
     /// Every setting that has a value, as TOML. Plans hash these and show how they change.
@@ -43,6 +46,9 @@ impl ResourceSpec {
                 ("external", flag(external)),
                 ("name", optional(name)),
             ],
+            Self::Dns(DnsSpec { listen, domain }) => {
+                &[("listen", text(listen)), ("domain", text(domain))]
+            }
             Self::Service(ServiceSpec { group, port, listen, drain }) => &[
                 ("group", text(group)),
                 ("port", text(port)),

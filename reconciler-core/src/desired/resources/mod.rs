@@ -1,6 +1,7 @@
 //! Declared resources other than nodes: volumes, networks and services.
 
 pub(crate) mod claims;
+pub(crate) mod dns;
 mod keys;
 pub(crate) mod network;
 pub(crate) mod service;

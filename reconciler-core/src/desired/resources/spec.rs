@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{network::NetworkSpec, service::ServiceSpec, volume::VolumeSpec};
+use super::{dns::DnsSpec, network::NetworkSpec, service::ServiceSpec, volume::VolumeSpec};
 use crate::id::{ProviderName, ResourceKind};
 
 /// The desired state of a resource.
@@ -16,6 +16,8 @@ pub enum ResourceSpec {
     Volume(VolumeSpec),
     /// A `[service.NAME]` table.
     Service(ServiceSpec),
+    /// The `[dns]` table.
+    Dns(DnsSpec),
 }
 
 impl ResourceSpec {
@@ -25,6 +27,7 @@ impl ResourceSpec {
             Self::Network(_) => ResourceKind::Network,
             Self::Volume(_) => ResourceKind::Volume,
             Self::Service(_) => ResourceKind::Service,
+            Self::Dns(_) => ResourceKind::Dns,
         }
     }
 
@@ -33,7 +36,7 @@ impl ResourceSpec {
         match self {
             Self::Network(network) => Some(&network.provider),
             Self::Volume(volume) => Some(&volume.provider),
-            Self::Service(_) => None,
+            Self::Service(_) | Self::Dns(_) => None,
         }
     }
 
@@ -45,6 +48,11 @@ impl ResourceSpec {
     /// The spec of a volume.
     pub const fn as_volume(&self) -> Option<&VolumeSpec> {
         if let Self::Volume(volume) = self { Some(volume) } else { None }
+    }
+
+    /// The spec of a DNS server.
+    pub const fn as_dns(&self) -> Option<&DnsSpec> {
+        if let Self::Dns(dns) = self { Some(dns) } else { None }
     }
 
     /// The spec of a service.

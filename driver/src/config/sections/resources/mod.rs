@@ -1,5 +1,6 @@
 //! The tables of volumes, networks and services, and the keys with which groups use them.
 
+mod dns;
 mod network_reach;
 mod networks;
 pub(crate) mod read;

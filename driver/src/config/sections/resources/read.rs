@@ -32,6 +32,7 @@ pub(crate) fn read<'d>(
     // Services.
     let services = super::services::read(file, groups, &all, out);
     all.extend(services);
+    all.extend(super::dns::read(file.root, out));
 
     all
 }

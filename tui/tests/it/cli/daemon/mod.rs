@@ -3,6 +3,7 @@
 pub(crate) mod clients;
 pub(crate) mod concurrent_commands;
 pub(crate) mod curl;
+mod discovery;
 pub(crate) mod headless;
 pub(crate) mod race;
 pub(crate) mod service_manager;

@@ -4,4 +4,5 @@ mod references;
 mod surge;
 mod table;
 
+pub(super) use table::listen;
 pub(crate) use table::read;

@@ -156,7 +156,7 @@ fn port(section: &Section<'_>, group: &ParsedGroup<'_>, out: &mut Report) -> Opt
 }
 
 /// Reads `listen`: `PORT`, `IP:PORT`, `localhost:PORT` or `*:PORT`.
-fn listen(section: &Section<'_>, out: &mut Report) -> Option<SocketAddr> {
+pub(crate) fn listen(section: &Section<'_>, out: &mut Report) -> Option<SocketAddr> {
     let text = if section.raw("listen")?.get_ref().is_integer() {
         section.whole("listen", 0..=u16::MAX.into(), out)?.value.to_string()
     } else {
