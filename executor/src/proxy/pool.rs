@@ -76,9 +76,11 @@ impl Pool {
         let mut nodes = locked(&self.0);
         let mut old: BTreeMap<_, _> =
             nodes.serving.drain(..).map(|it| (key(&it.route), it)).collect();
+        let before = old.len();
         let keep_or_add = |route| old.remove(&key(route)).unwrap_or_else(|| Node::new(route));
         nodes.serving = table.nodes.iter().map(keep_or_add).collect();
         nodes.wait = Duration::from_millis(table.wait_ms);
+        let has_changed = !old.is_empty() || before != table.nodes.len();
         nodes.retired.retain(|node| node.strong_count() > 0);
         for node in old.into_values() {
             node.retired_at.get_or_init(Instant::now);
@@ -86,7 +88,9 @@ impl Pool {
             nodes.retired.push(Arc::downgrade(&node));
         }
         drop(nodes);
-        log(format_args!("nodes in the table: {}", table.nodes.len()));
+        if has_changed {
+            log(format_args!("nodes in the table: {}", table.nodes.len()));
+        }
     }
 
     pub(super) fn is_empty(&self) -> bool {

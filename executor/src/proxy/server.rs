@@ -129,7 +129,9 @@ impl Server {
         let sent =
             stream.write_all(format!("{}\n", serde_json::to_string(&reply)?).as_bytes()).await;
         if (command, reply) == (Command::Stop, Reply::Done) {
+            // The connection ends with the process, which tells the driver that it is gone.
             self.stop.notify_one();
+            std::mem::forget(stream);
         }
         sent
     }

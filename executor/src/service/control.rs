@@ -14,7 +14,7 @@ use std::{
     time::Duration,
 };
 
-use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use crate::{
     provider::process::proxy::{kill_proxy, spawn_proxy},
@@ -73,7 +73,7 @@ impl Proxy {
         };
         stream.write_all(format!("{}\n", serde_json::to_string(request)?).as_bytes()).await?;
         let mut line = String::new();
-        BufReader::new(stream).read_line(&mut line).await?;
+        stream.read_to_string(&mut line).await?;
         Ok(Some(serde_json::from_str(&line)?))
     }
 

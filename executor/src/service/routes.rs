@@ -221,6 +221,8 @@ impl Services {
         }
         let nodes = serving(&view.observed, &spec.group).filter_map(|(node, endpoint)| {
             let relay = self.0.providers.get(&node.spec.provider).and_then(|it| it.relay());
+            let relay =
+                relay.filter(|_| node.spec.container().network_mode.as_deref() != Some("host"));
             let probes = &node.policy.probes;
             Some(Route {
                 attempt: node.attempt.uuid,

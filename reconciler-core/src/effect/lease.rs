@@ -46,7 +46,7 @@ type Entry = (Box<str>, Box<str>);
 impl ProviderMetadata {
     /// An entry that is read outside the provider: the lease's mounts, one per line.
     pub const MOUNTS: &str = "mounts";
-    /// The other such entry. It is present if the node has slot data that its spec may not show,
+    /// An entry that is present if the node has slot data that its spec may not show,
     /// such as the volumes of its image.
     pub const SLOT_DATA: &str = "slot-data";
 

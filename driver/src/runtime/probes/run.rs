@@ -10,7 +10,7 @@ use reconciler_core::{
     fold::Fact,
     id::{AttemptId, LogicalNodeId, SessionId, Uuid},
     observed::{AttemptSide, ClusterState, NodeRecord, ProbeAnswer},
-    time::Timestamp,
+    time::{Millis, Timestamp},
 };
 use tokio::time::Instant;
 
@@ -23,6 +23,9 @@ use crate::{
     runtime::{agents::registry::Agents, context::Context},
     util::deadline_map::DeadlineMap,
 };
+
+/// The shortest delay before the readiness probe of a starting node is repeated.
+const EARLY_RETRY_MIN: Millis = Millis::new(100);
 
 type Workload = (LogicalNodeId, AttemptId, SessionId);
 
@@ -90,6 +93,19 @@ impl Probes {
         }
     }
 
+    /// Probes a node that starts behind a service more often, because connections may be waiting
+    /// for it. The delay grows with the node's age until it reaches the probe's interval.
+    fn retry_early(&mut self, cx: &Context, target: &ProbeTarget) {
+        let record = cx.controller.cluster().record(&target.slot);
+        let Some(record) = record.and_then(|it| it.of_attempt(target.attempt)) else { return };
+        if !record.passes(target.kind)
+            && cx.controller.shape().is_behind_service(&target.slot.group)
+        {
+            let share = Millis::new(cx.now().since(record.since).get() / 4);
+            self.schedule.hasten(target, share.max(EARLY_RETRY_MIN));
+        }
+    }
+
     /// Handles a probe result, and queues it as a fact if it changes anything.
     pub(crate) fn handle_result(
         &mut self,
@@ -100,6 +116,9 @@ impl Probes {
     ) {
         let target = ProbeTarget { slot, attempt, kind };
         let trusted = self.schedule.handle_answer(&target, session, &probe);
+        if kind == ProbeKind::Readiness && answer != ProbeAnswer::Passed {
+            self.retry_early(cx, &target);
+        }
         let check = Check { slot: target.slot, attempt, probe: Some(kind) };
         if cx.controller.note_probe(&check, &probe, &answer, cx.now()) {
             cx.facts.request_pass();

@@ -131,6 +131,15 @@ impl ProbeSchedule {
         trusted
     }
 
+    /// Runs a probe again after `delay`, unless it is running or due sooner.
+    pub(super) fn hasten(&mut self, target: &ProbeTarget, delay: Millis) {
+        let at = Instant::now() + length(delay);
+        let Some(entry) = self.entry(target).filter(|it| !it.running && at < it.at) else { return };
+        let before = std::mem::replace(&mut entry.at, at);
+        self.due.remove(&(before, target.clone()));
+        self.due.insert((at, target.clone()));
+    }
+
     /// Marks the probes in progress as interrupted by a pause of the driver.
     pub(super) fn mark_interrupted(&mut self) {
         for entry in self.entries.values_mut().flat_map(BTreeMap::values_mut) {

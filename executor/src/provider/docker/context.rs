@@ -214,7 +214,9 @@ impl DockerContext {
 
 /// The lease of the container `id`.
 pub(super) fn lease(id: &str, identity: &Identity) -> LeaseFacts {
+    let data = identity.data.as_ref().filter(|data| !data.is_empty());
     let facts = [
+        (ProviderMetadata::SLOT_DATA, data.map(|_| "true".to_owned())),
         (ProviderMetadata::MOUNTS, identity.mounts.clone()),
         (ProviderMetadata::HEALTH_CHECKED, identity.is_checked.then(|| "true".to_owned())),
     ];

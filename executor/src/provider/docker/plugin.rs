@@ -1,8 +1,9 @@
 //! Implements the two plugin traits for a Docker Engine.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, net::IpAddr, sync::Arc, time::Duration};
 
 use reconciler_core::{
+    desired::NodeSpec,
     effect::{EffectFailure, HookRun, Inspection, Listing, NodeRequest},
     id::{AttemptId, Fence, LogicalNodeId, ResourceKind, RevisionDigest, Uuid},
     observed::{Endpoint, LeaseFacts, ProbeAnswer, ProviderMetadata},
@@ -187,6 +188,14 @@ impl ProviderPlugin for DockerPlugin {
 
     fn promote_data(&self, slot: &LogicalNodeId, attempt: AttemptId) {
         self.provider.data.promote(slot, attempt.uuid);
+    }
+
+    fn host_address<'a>(
+        &'a self,
+        spec: &'a NodeSpec,
+    ) -> BoxFuture<'a, Result<IpAddr, EffectFailure>> {
+        let address = super::config::host_address::find(&self.provider, spec);
+        Box::pin(async move { address.await.map_err(|problem| problem.failure()) })
     }
 
     fn proxy_close_delay(&self) -> Option<Duration> {

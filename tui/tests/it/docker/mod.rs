@@ -14,6 +14,7 @@ mod lifecycle;
 mod output;
 mod preflight;
 pub(crate) mod rollout;
+mod services;
 mod settings;
 pub(crate) mod support;
 mod volumes;

@@ -1,5 +1,6 @@
 //! Options of the Docker provider.
 
+pub(crate) mod host_address;
 pub(crate) mod options;
 pub(crate) mod port_address;
 pub(crate) mod port_rule;

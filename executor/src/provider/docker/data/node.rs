@@ -23,6 +23,10 @@ pub(crate) struct NodeData {
 }
 
 impl NodeData {
+    pub(in crate::provider::docker) fn is_empty(&self) -> bool {
+        self.volumes.is_empty()
+    }
+
     /// The value of `{data}`, if the container has it.
     pub(in crate::provider::docker) fn dir(&self) -> Option<&'static str> {
         self.volumes.contains_key(DATA_MOUNT).then_some(DATA_DIR)

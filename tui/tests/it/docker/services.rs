@@ -1,0 +1,69 @@
+//! Services in front of containers, and containers that use services.
+
+use super::support::fleet::{Fleet, IMAGE};
+use crate::{
+    cli::services::support::{DOWN, GET, Load, UP, address_of, connect, exchange, write_v2},
+    docker::engine::image_with_a_volume,
+    support::world::servers,
+};
+
+/// A group of containers that run `script` and then serve its output over HTTP.
+fn httpd(name: &str, image: &str, script: &str, more: &str) -> String {
+    format!(
+        "[group.{name}]\nshape.image = '{image}'\n{more}\n\
+         boot.command = ['sh', '-c', 'mkdir /www; ({script}) > /www/index.html; exec httpd -f -p 80 -h /www']\n\
+         boot.ports = {{ http = 80 }}\nboot.init = true\nboot.settle = '1ms'\n[service.{name}]\n"
+    )
+}
+
+#[test]
+fn no_request_fails_while_a_container_that_uses_a_service_is_replaced() {
+    let Some(fleet) = Fleet::new("") else { return };
+    let world = &fleet.world;
+    // With no probe, a new container is ready before it listens. Docker still accepts connections.
+    let file = |version: u32| {
+        let script = format!(
+            "sleep 0.5; wget -qO /dev/null http://{{service:api}}/ && echo {version} {{nodes:web}}"
+        );
+        httpd("web", IMAGE, &script, "") + &servers("api", 1) + "[service.api]\n"
+    };
+    write_v2(world, &file(1));
+    world.expect(0, UP);
+    let address = address_of(world, "web");
+    let load = Load::start(address, &[(GET, false), (GET, false)]);
+    load.expect("the start", &["1 web-0:80"]);
+    write_v2(world, &file(2));
+    assert!(world.expect(0, UP).out.contains("at least 1 of 1 available"));
+    load.expect("an update", &["2 web-0:80"]);
+    drop(load);
+
+    write_v2(
+        world,
+        &(file(2) + &httpd("alone", IMAGE, "echo {service:api}", "boot.networks = ['none']"))
+            .replace("[service.alone]\n", ""),
+    );
+    let refused = world.expect(72, UP);
+    assert!(format!("{refused:?}").contains("cannot reach service api"), "{refused:?}");
+    world.expect(0, DOWN);
+    fleet.assert_cleaned_up();
+}
+
+#[test]
+fn the_default_surge_yields_to_the_volume_of_an_image() {
+    let Some(fleet) = Fleet::new("") else { return };
+    let world = &fleet.world;
+    let image = fleet.ask(image_with_a_volume(&fleet.docker, world.uuid()));
+    let file = |version: u32| {
+        let script = format!("printf {version} >> /cache/versions; cat /cache/versions");
+        httpd("db", &image, &script, "boot.networks = ['bridge']")
+    };
+    write_v2(world, &file(1));
+    world.expect(0, UP);
+    let versions = || exchange(&mut connect(address_of(world, "db")).unwrap(), GET).unwrap();
+    assert_eq!(versions(), "1");
+    write_v2(world, &file(2));
+    assert!(world.expect(0, UP).out.contains("the slot's data"));
+    assert_eq!(versions(), "12");
+    world.expect(0, &["down", "FILE", "--yes", "--volumes"]);
+    fleet.untag(&image);
+}
