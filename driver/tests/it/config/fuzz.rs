@@ -16,7 +16,10 @@ impl Rng {
     }
 }
 
-const PIECES: [&str; 24] = [
+const PIECES: [&str; 27] = [
+    "${",
+    "$$",
+    "${A:-",
     "[",
     "]",
     "[[",

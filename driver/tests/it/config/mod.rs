@@ -16,3 +16,4 @@ mod spellings;
 pub(crate) mod support;
 mod update;
 mod valid;
+mod variables;

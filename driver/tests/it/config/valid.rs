@@ -31,7 +31,6 @@ fn starter_file_is_valid_and_declares_five_nodes() {
     assert_eq!(loaded.shape.run.as_str(), "local");
     assert_eq!((loaded.confirm, loaded.parallelism), (Confirm::Auto, 16));
     assert_eq!(loaded.digest.len(), 64);
-    // The starter file spells out only defaults, so removing one of those lines changes nothing.
     let web = loaded.shape.group(&group("web")).expect("web is declared");
     assert_eq!(*web.policy, Policy::default());
 }
@@ -39,8 +38,9 @@ fn starter_file_is_valid_and_declares_five_nodes() {
 #[test]
 fn starter_file_stays_valid_with_its_examples_uncommented() {
     let text = starter_text()
-        .replace("# [group", "[group")
-        .replace("# readiness", "readiness")
+        .replace("# policy", "policy")
+        .replace("# [service", "[service")
+        .replace("# listen", "listen")
         .replace("# after", "after");
     let loaded = checked(&text).unwrap_or_else(|e| panic!("{}", e.render(false)));
     let policy = |name| &loaded.shape.group(&group(name)).expect("it is declared").policy;

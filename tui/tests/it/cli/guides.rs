@@ -65,12 +65,14 @@ fn adopt(world: &World) {
 fn process_guide_works() {
     let world = World::new("");
     fs::remove_file(world.file()).unwrap();
+    let mut nodes = [5, 7].into_iter();
     follow(&world, PROCESS, |line, text| match line {
         "levelhead init" => adopt(&world),
         "levelhead plan" => assert!(text.contains("Plan: "), "{text}"),
         "levelhead up --yes" => {
-            assert!(text.contains("converged: 5 of 5"), "{text}");
-            assert_eq!(world.pids().len(), 5);
+            let nodes = nodes.next().unwrap();
+            assert!(text.contains(&format!("converged: {nodes} of {nodes}")), "{text}");
+            assert_eq!(world.pids().len(), nodes);
         }
         "levelhead status" => until_true("web-0 has written what is shown next", || {
             world.run(&["logs", "web-0", "--file", "FILE"]).out.contains("listens on")

@@ -18,10 +18,12 @@ fn docker_guide_works() {
     let own = EXAMPLE.replace("0f6a5c1e-6d0b-4c58-9a0e-3f1b7a52c9d4", fleet.world.uuid());
     assert_ne!(own, EXAMPLE);
     fs::write(fleet.world.dir().join("web-stack.toml"), own).unwrap();
+    let mut nodes = [5, 4].into_iter();
     follow(&fleet.world, GUIDE, |line, text| match line {
         "levelhead up web-stack.toml --yes" => {
-            assert!(text.contains("converged: 5 of 5"), "{text}");
-            assert_eq!(fleet.nodes().len(), 5);
+            let nodes = nodes.next().unwrap();
+            assert!(text.contains(&format!("converged: {nodes} of {nodes}")), "{text}");
+            assert_eq!(fleet.nodes().len(), nodes);
         }
         "levelhead logs web-0 --file web-stack.toml" => {
             assert!(text.contains("response:200"), "{text}");

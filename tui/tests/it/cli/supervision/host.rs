@@ -50,7 +50,12 @@ impl Host {
 
     /// Writes the cluster file with these groups.
     pub(crate) fn declare(&self, groups: &str) {
-        let head = format!("version = 1\nrun = \"it\"\nuuid = \"{}\"\n", self.uuid);
+        self.declare_in(1, groups);
+    }
+
+    /// Like [`Self::declare`], in this version of the format.
+    pub(crate) fn declare_in(&self, version: u32, groups: &str) {
+        let head = format!("version = {version}\nrun = \"it\"\nuuid = \"{}\"\n", self.uuid);
         self.install("cluster.toml", &(head + groups));
     }
 

@@ -52,7 +52,7 @@ fn with_children(mains: [i32; 3]) -> Vec<i32> {
 fn survive(mut host: Host, groups: &str) {
     host.install("postgres.sh", include_str!("../../../../../examples/servers/postgres.sh"));
     host.install("nginx.sh", include_str!("../../../../../examples/servers/nginx.sh"));
-    host.declare(&groups[groups.find("[group.db]").unwrap()..]);
+    host.declare_in(2, &groups[groups.find("[group.db").unwrap()..]);
     host.drive();
     let first = serve(&host, 1, 1);
     let old = with_children(first);
