@@ -37,7 +37,7 @@ pub(crate) struct Route {
     /// Set if a relay, such as Docker's, accepts connections for the node: the time that it may
     /// take to close one that nothing listens for.
     pub(crate) relay_ms: Option<u64>,
-    /// True if a probe has shown that the node is up.
+    /// True if a probe has reached the node over the network.
     pub(crate) probed: bool,
 }
 

@@ -9,7 +9,7 @@ use std::{
 };
 
 use reconciler_core::{
-    desired::{ClusterShape, ServiceSpec},
+    desired::{ClusterShape, ProbeCheck, ServiceSpec},
     effect::Intent,
     id::{Fence, GroupId, ProviderName, ResourceId, ResourceName, Uuid},
     observed::{ClusterState, NodeRecord, Shared},
@@ -223,14 +223,14 @@ impl Services {
             let relay = self.0.providers.get(&node.spec.provider).and_then(|it| it.relay());
             let relay =
                 relay.filter(|_| node.spec.container().network_mode.as_deref() != Some("host"));
-            let probes = &node.policy.probes;
+            let mut probes = node.policy.probes.readiness.iter().chain(&node.policy.probes.startup);
             Some(Route {
                 attempt: node.attempt.uuid,
                 name: node.slot.to_string(),
                 host: endpoint.host.to_string(),
                 port: port_of(node, Some(&spec.port))?,
                 relay_ms: relay.and_then(|time| time.as_millis().try_into().ok()),
-                probed: probes.readiness.is_some() || probes.startup.is_some(),
+                probed: probes.any(|probe| !matches!(probe.check, ProbeCheck::Exec { .. })),
             })
         });
         let wait_ms = connection_wait(&view.observed, &view.desired, &spec.group).get();
