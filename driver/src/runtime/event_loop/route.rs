@@ -23,7 +23,10 @@ impl EventLoop {
                     self.probes.handle_agent_event(&mut self.cx, event);
                 }
             }
-            Message::Resource(id, fact) => self.resources.handle_result(&mut self.cx, id, fact),
+            Message::Resource(id, fact) => {
+                self.requests.note_resource(&id);
+                self.resources.handle_result(&mut self.cx, id, fact);
+            }
             Message::ResourceSuspect(id) => self.resources.handle_watch(&id),
             Message::Committed => {}
             Message::FileChanged => self.reload.request(),
@@ -135,7 +138,8 @@ impl EventLoop {
         } else if matches!(request, Request::Plan(..)) {
             listings = self.inventory.list_for_orphans(&self.cx);
         }
-        if let Some(request) = self.requests.push_plan(request, inspections, listings) {
+        let resources = self.resources.inspect_lost_data(&self.cx);
+        if let Some(request) = self.requests.push_plan(request, inspections, listings, resources) {
             self.answer(request);
         }
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use reconciler_core::id::{AttemptId, LogicalNodeId, PlanHash, ProviderName};
+use reconciler_core::id::{AttemptId, LogicalNodeId, PlanHash, ProviderName, ResourceId};
 
 use crate::{
     controller::operation::release_hold::ReleaseTarget,
@@ -15,12 +15,13 @@ use crate::{
 struct PendingPlan {
     inspections: BTreeSet<(LogicalNodeId, AttemptId)>,
     listings: BTreeSet<ProviderName>,
+    resources: BTreeSet<ResourceId>,
     request: Request,
 }
 
 impl PendingPlan {
     fn is_ready(&self) -> bool {
-        self.inspections.is_empty() && self.listings.is_empty()
+        self.inspections.is_empty() && self.listings.is_empty() && self.resources.is_empty()
     }
 }
 
@@ -50,15 +51,16 @@ impl RequestQueue {
         std::mem::take(&mut self.postponed)
     }
 
-    /// Queues a request to plan or apply until `inspections` and `listings` have arrived. Returns
-    /// the request if there is nothing to wait for.
+    /// Queues a request to plan or apply until `inspections`, `listings` and the inspections of
+    /// `resources` have arrived. Returns the request if there is nothing to wait for.
     pub(crate) fn push_plan(
         &mut self,
         request: Request,
         inspections: BTreeSet<(LogicalNodeId, AttemptId)>,
         listings: BTreeSet<ProviderName>,
+        resources: BTreeSet<ResourceId>,
     ) -> Option<Request> {
-        let pending = PendingPlan { inspections, listings, request };
+        let pending = PendingPlan { inspections, listings, resources, request };
         if pending.is_ready() {
             return Some(pending.request);
         }
@@ -99,6 +101,12 @@ impl RequestQueue {
     pub(crate) fn note_listing(&mut self, provider: &ProviderName) {
         for plan in &mut self.plans {
             plan.listings.remove(provider);
+        }
+    }
+
+    pub(crate) fn note_resource(&mut self, id: &ResourceId) {
+        for plan in &mut self.plans {
+            plan.resources.remove(id);
         }
     }
 

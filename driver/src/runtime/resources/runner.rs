@@ -4,7 +4,11 @@
 //! pending. An inspection that is older than an effect therefore reaches the fold before the
 //! effect's result does, and the fold ignores it.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use executor::dispatch::FenceReader;
 use reconciler_core::{
@@ -135,6 +139,18 @@ impl ResourceRunner {
             let fact = ResourceFact::Inspected(handlers.inspect(&record, fence).await);
             drop(mailbox.send(Message::Resource(record.id.clone(), fact)));
         })));
+    }
+
+    /// Inspects the lost volumes, which an operator may just have restored. Returns those whose
+    /// result is to be awaited.
+    pub(crate) fn inspect_lost_data(&mut self, cx: &Context) -> BTreeSet<ResourceId> {
+        let records = cx.controller.cluster().resources();
+        let lost = records.filter(|it| it.state == ResourceState::Lost && it.holds_data());
+        let is_awaited = |id: &ResourceId| {
+            self.inspect(cx, id);
+            matches!(self.calls.get(id), Some(Calls { running: Some(Running::Inspection(_)), .. }))
+        };
+        lost.map(|record| record.id.clone()).filter(is_awaited).collect()
     }
 
     /// Performs an effect. If this driver is stopping or was replaced, the next one takes over.

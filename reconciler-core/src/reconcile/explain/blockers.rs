@@ -145,6 +145,13 @@ impl ExplainInputs<'_> {
         named.into_iter().map(Blocker::only).collect()
     }
 
+    /// `awaited`, followed by its last failure if it is the id of a resource.
+    fn with_failure(&self, awaited: &str) -> String {
+        let record = awaited.parse().ok().and_then(|id| self.observed.resource(&id));
+        let failure = record.and_then(|record| record.failure.as_ref());
+        failure.map_or_else(|| awaited.into(), |failure| format!("{awaited}: {}", failure.message))
+    }
+
     /// The things that block the slot under `rule`.
     pub(crate) fn blockers(&self, rule: &Rule) -> Vec<Blocker> {
         let single = |what: String| vec![Blocker { what, way_out: rule.way_out(self.slot) }];
@@ -170,7 +177,7 @@ impl ExplainInputs<'_> {
                 let named = groups.iter().map(|group| format!("the nodes of {group} to stop"));
                 named.map(Blocker::only).collect()
             }
-            Rule::Retry { tries: 0, message } => single(message.to_string()),
+            Rule::Retry { tries: 0, message } => single(self.with_failure(message.as_str())),
             Rule::Off => single(String::from("a start request")),
             Rule::AwaitAgent => single(String::from("its agent")),
             Rule::AwaitProbe(kind, ..) => single(format!("its {} probe", kind.as_str())),

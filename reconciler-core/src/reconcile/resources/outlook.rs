@@ -6,7 +6,7 @@ use alloc::{
     vec::Vec,
 };
 
-use super::demand::{declared, resource_steps};
+use super::demand::{declared, resource_demand, resource_steps};
 use crate::{
     desired::ClusterShape,
     id::ResourceId,
@@ -40,7 +40,9 @@ pub fn resource_outlook(
     let row = |(id, step): (ResourceId, ResourceStep)| {
         let is_declared = declared(desired, &id).is_some();
         let (why, waits_for, way_out) = match observed.resource(&id) {
-            Some(record) => explain(record, &step, is_declared),
+            Some(record) => explain(record, &step, is_declared, || {
+                resource_demand(observed, desired, &id).in_use
+            }),
             None => ("creating".into(), WaitsFor::Itself, None),
         };
         OutstandingResource { id, why, waits_for, way_out }
@@ -52,14 +54,24 @@ fn explain(
     record: &ResourceRecord,
     step: &ResourceStep,
     is_declared: bool,
+    in_use: impl FnOnce() -> bool,
 ) -> (String, WaitsFor, Option<String>) {
     let person = |why: &str, way_out| (why.to_string(), WaitsFor::Person, way_out);
     let again = if is_declared { "levelhead up" } else { "levelhead down" };
     let doing = match step {
         ResourceStep::NeedsOperator if record.state == ResourceState::Lost => {
-            let why = "its data is gone; restore it with `levelhead volume restore`, or delete the \
-                       volume to start with an empty one";
-            return person(why, Some(format!("levelhead volume delete {}", record.id.name)));
+            let name = &record.id.name;
+            let why = format!(
+                "its data is gone; restore it with `levelhead volume restore {name} BACKUP --stop`, \
+                 or delete the volume to start with an empty one"
+            );
+            // A volume cannot be deleted while a node uses it.
+            let next = if in_use() {
+                "levelhead down".into()
+            } else {
+                format!("levelhead volume delete {name}")
+            };
+            return person(&why, Some(next));
         }
         ResourceStep::NeedsOperator => {
             let why = "its new settings need another place for its data; undo the change of \
