@@ -51,8 +51,8 @@ impl ConfigFile {
         let (path, source) = (config::absolute_path(file), config::read(file).ok());
         let state_dir = global.state_dir.as_deref().map(config::absolute_path);
         let mut inputs = global.inputs.given();
-        let identify = |inputs: &Inputs| config::identify_with(source.as_ref()?, inputs);
-        let (declared, is_remote) = (identify(&inputs), global.driver.attach.is_some());
+        let in_file = |inputs: &Inputs| config::identify_with(source.as_ref()?, inputs);
+        let (declared, is_remote) = (in_file(&inputs), global.driver.attach.is_some());
         let applied = if is_remote {
             None
         } else {
@@ -61,18 +61,18 @@ impl ConfigFile {
         if let Some(applied) = &applied {
             reuse(&mut inputs, &applied.shape, purpose);
         }
-        let known = applied.as_ref().map(|it| (it.shape.run.clone(), it.shape.uuid));
-        let identity = match identify(&inputs).or(declared) {
+        let journaled = applied.as_ref().map(|it| (it.shape.run.clone(), it.shape.uuid));
+        let identity = match in_file(&inputs).or(declared) {
             Some((run, Some(uuid))) => Some((run, uuid)),
             // Only the remote driver knows the UUID, and it accepts this one for its run's name.
             Some((run, None)) if is_remote => Some((run, Uuid::from_bytes([0; 16]))),
-            Some((run, None)) => known.or_else(|| {
+            Some((run, None)) => journaled.or_else(|| {
                 let uuid = new_uuid(&run, &path, state_dir.as_deref());
                 Some((run, uuid))
             }),
-            None => known,
+            None => journaled,
         };
-        if identify(&inputs).is_none_or(|(_, uuid)| uuid.is_none()) {
+        if in_file(&inputs).is_none_or(|(_, uuid)| uuid.is_none()) {
             // Without any identity the file is invalid, but a missing UUID is not among its errors.
             inputs.uuid = Some(identity.as_ref().map_or(Uuid::from_bytes([0; 16]), |it| it.1));
         }

@@ -56,7 +56,7 @@ pub(crate) struct Context {
     pub(crate) file: PathBuf,
     pub(crate) loaded: Loaded,
     /// The inputs of the file, and the run as it was last applied.
-    pub(crate) config: ConfigFile,
+    pub(crate) config: Box<ConfigFile>,
     pub(crate) paths: StatePaths,
     /// Completes suggested commands with the user's file, state directory and driver flags.
     pub(crate) hints: CommandHints,
@@ -130,7 +130,7 @@ impl Context {
             loaded,
             paths,
             hints: config.complete(global.hints(file)),
-            config,
+            config: Box::new(config),
             remote: remote::from_flags(&global.driver)?,
         })
     }

@@ -56,7 +56,8 @@ pub(crate) async fn dry_run(context: &Context, change: &Change) -> Result<PlanVi
         return Ok(context.hints.plan(answer?));
     }
     let options = context.options(StartMode::Waiting, std::time::Duration::ZERO);
-    Ok(context.hints.plan(Offline::open(&context.paths)?.plan_change(&options, change).await?))
+    let offline = Offline::open(&context.paths)?;
+    Ok(context.hints.plan(Box::pin(offline.plan_change(&options, change)).await?))
 }
 
 /// True if the plan `hash` has succeeded and `change` has nothing left to do, which makes repeating a

@@ -52,8 +52,8 @@ policy.probes.readiness = { http = "/", interval = "100ms" }
 /// The response of each node.
 fn responses(site: &Site) -> Vec<String> {
     let get = |node: &serde_json::Value| {
-        let port = u16::try_from(node["ports"]["http"].as_u64().unwrap()).unwrap();
-        let mut stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
+        let address = node["endpoint"].as_str().unwrap().trim_start_matches("http=");
+        let mut stream = TcpStream::connect(address).unwrap();
         stream.write_all(b"GET / HTTP/1.0\r\n\r\n").unwrap();
         let mut text = String::new();
         stream.read_to_string(&mut text).unwrap();

@@ -17,7 +17,7 @@ fn later_commands_reuse_the_inputs_of_the_last_up() {
 
     let status = site.expect(0, "MODE=other levelhead status");
     assert!(status.err.is_empty() && !status.out.contains("cluster.toml,"), "{status:?}");
-    site.expect(0, "levelhead logs web-1");
+    site.expect(0, &format!("{secret} levelhead logs web-1"));
     let plan = site.expect(0, &format!("{secret} MODE=b levelhead plan"));
     assert!(plan.err.contains("prod.toml from the last `up`"), "{plan:?}");
     assert!(plan.out.contains(r#"~ $MODE: "a" -> "b""#), "{plan:?}");
