@@ -233,6 +233,7 @@ fn assemble(
     let controller = controller(&options, (recovered, resources), info);
     let directory = ResourceDirectory::default();
     directory.replace(controller.cluster().resources().cloned());
+    directory.set_shape(Arc::clone(controller.shape()));
     let handlers = Handlers::new(&options, &providers, &directory);
     let dispatcher = dispatcher(&options, providers, Arc::clone(&fence), mailbox.clone());
     dispatcher.set_services(handlers.services().clone());

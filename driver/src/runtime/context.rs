@@ -1,5 +1,7 @@
 //! The services that the components of the event loop share.
 
+use std::sync::Arc;
+
 use checkpoint::store::{Commit, ResourceWrite, Ticket};
 use executor::{dispatch::Dispatcher, plugin::ResourceDirectory};
 use reconciler_core::{
@@ -37,6 +39,7 @@ impl Context {
         if !resources.is_empty() {
             self.directory.replace(self.controller.cluster().resources().cloned());
         }
+        self.directory.set_shape(Arc::clone(self.controller.shape()));
         if !self.journal.keeps_resources() {
             self.refuse_intents(&resources);
         }

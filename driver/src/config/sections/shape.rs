@@ -89,10 +89,10 @@ pub(crate) fn size(shape: &Section<'_>, key: &str, unit: u64, out: &mut Report) 
 fn labels(shape: &Section<'_>, out: &mut Report) -> BTreeMap<String, String> {
     let mut labels = BTreeMap::new();
     for (name, value) in shape.text_map("labels", out) {
-        let legal = |c: char| c.is_ascii_alphanumeric() || "._-/:[]".contains(c);
+        let legal = |c: char| c.is_ascii_graphic() && c != '=';
         if name.value.is_empty() || name.value.len() > 255 || !name.value.chars().all(legal) {
             let message = format!("`{}` is not a valid label name", name.value);
-            let hint = "use 1 to 255 letters, digits or characters of `._-/:[]`";
+            let hint = "use 1 to 255 ASCII characters, without spaces or `=`";
             out.push(Diagnostic::new(name.span, message).hint(hint));
         } else if name.value.starts_with(RESERVED_LABEL) {
             let message = format!("`{}` is reserved", name.value);

@@ -1,7 +1,13 @@
 //! Starts one Compose file with `docker-compose` and, imported, with Levelhead, and compares the
 //! containers.
 
-use std::{collections::BTreeMap, net::TcpListener, process::Command};
+use std::{
+    collections::BTreeMap,
+    fs::{self, Permissions},
+    net::TcpListener,
+    os::unix::fs::PermissionsExt as _,
+    process::Command,
+};
 
 use serde_json::{Value, json};
 
@@ -88,7 +94,9 @@ fn settings(id: &str) -> BTreeMap<String, Value> {
     }
     set("process", json!(format!("{} {}", found["Path"], found["Args"])));
     set("image", found["Image"].clone());
-    set("Hostname", json!(config["Hostname"].as_str().filter(|name| !id.starts_with(name))));
+    let is_default =
+        |name: &&str| id.starts_with(name) || config["Labels"]["levelhead.slot"] == *name;
+    set("Hostname", json!(config["Hostname"].as_str().filter(|name| !is_default(name))));
     // Compose lists a variable that it does not pass by its name alone.
     let env = config["Env"].as_array().into_iter().flatten().filter_map(Value::as_str);
     set("Env", env.filter(|it| it.contains('=') && !it.starts_with("LEVELHEAD_")).collect());
@@ -97,11 +105,12 @@ fn settings(id: &str) -> BTreeMap<String, Value> {
         "Labels",
         entries(&config["Labels"]).filter(|(name, _)| !is_ours(name)).map(|it| json!(it)).collect(),
     );
+    // Secrets are mounted in different ways, so their content is compared instead.
     let mounts = found["Mounts"]
         .as_array()
         .unwrap()
         .iter()
-        .filter(|it| it["Destination"] != "/run/secrets/key");
+        .filter(|it| !it["Destination"].as_str().unwrap().starts_with("/run/secrets"));
     let mount = |it: &Value| {
         json!([
             it["Type"],
@@ -149,6 +158,7 @@ fn imported_containers_match_those_of_docker_compose() {
             ("html/index.html", ""),
         ],
     );
+    fs::set_permissions(world.dir().join("key.txt"), Permissions::from_mode(0o644)).unwrap();
     let look_around = |id: &str| {
         output(Command::new("docker").args(["exec", id, "sh", "-c", LOOK_AROUND, &name]))
     };
@@ -171,6 +181,8 @@ fn imported_containers_match_those_of_docker_compose() {
     let _run = Imported(&fleet);
     let notes = import(world, &[]).err;
     assert!(!notes.contains("not imported"), "{notes}");
+    let chmod = notes.split('`').find(|part| part.starts_with("chmod")).unwrap();
+    output(Command::new("sh").current_dir(world.dir()).args(["-c", chmod]));
     world.expect(0, &["up", "--yes"]);
     let mut differences = Vec::new();
     for ((_, slot), expected) in services.iter().zip(expected) {

@@ -28,7 +28,9 @@ services:
       migrate: { condition: service_completed_successfully }
     volumes:
       - { type: volume, source: data, target: /data, read_only: true }
+    ports: ["9002"]
     networks:
+      default:
       back: { aliases: [sql], ipv4_address: "${NET}.77" }
 
   web:

@@ -32,6 +32,10 @@ pub(super) fn shape(variables: &Variables, service: &Node, table: &mut Table) ->
         entry.accept();
         if name.starts_with("levelhead") {
             entry.skip("Levelhead sets the `levelhead*` labels itself");
+        } else if !(1..=255).contains(&name.len())
+            || !name.chars().all(|c| c.is_ascii_graphic() && c != '=')
+        {
+            entry.skip("a label's name has 1 to 255 ASCII characters, without spaces or `=`");
         } else if labels.iter().all(|(known, _)| *known != name) {
             labels.push((name, Value::Text(value.written())));
         }
@@ -107,7 +111,13 @@ fn cpus(node: &Node, variables: &Variables) -> Result<Option<Value>> {
         return Ok(None);
     }
     match (cpus.as_literal(), number) {
-        (Some(_), Some(number)) => Ok(Some(Value::scalar(number.to_string()))),
+        (Some(_), Some(number)) => {
+            let rounded = format!("{:.3}", number.max(0.001));
+            if rounded.parse() != Ok(number) {
+                node.note("rounded to three decimals");
+            }
+            Ok(Some(Value::scalar(rounded.trim_end_matches('0').trim_end_matches('.'))))
+        }
         (Some(_), None) => Err(node.wrong_type("a number")),
         (None, _) => Ok(Some(Value::Text(cpus.written()))),
     }
@@ -160,6 +170,10 @@ fn gpus(service: &Node, variables: &Variables) -> Result<Option<Value>> {
 
 fn device(item: &Node, variables: &Variables) -> Result<Option<Value>> {
     if !item.is_map() {
+        if item.text()?.contains('=') && !item.text()?.starts_with(['/', '$']) {
+            item.skip("a device must be a path; for GPUs, set `shape.gpus`");
+            return Ok(None);
+        }
         return text(Some(item), variables);
     }
     let source = variables.template(item.require("source")?)?.written();

@@ -1,6 +1,9 @@
 //! The keys `environment`, `env_file` and `secrets`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    os::unix::fs::MetadataExt as _,
+};
 
 use reconciler_core::desired::is_variable_name;
 
@@ -15,6 +18,9 @@ use crate::config::import::{
     variables::is_credential,
     yaml::Node,
 };
+
+/// The permissions that a secret's file must not have.
+const SECRET_MODE_DENIED: u32 = 0o027;
 
 pub(super) fn write(project: &Project<'_>, service: &Node, table: &mut Table) -> Result<()> {
     let files =
@@ -127,6 +133,11 @@ fn secret_source(
 ) -> Result<Option<Value>> {
     if let Some(file) = declared.get("file") {
         let path = rebased(&project.variables.template(file)?, file);
+        let found = project.directory.join(path.value());
+        if found.metadata().is_ok_and(|file| file.mode() & SECRET_MODE_DENIED != 0) {
+            let quoted = shell_words::quote(&found.to_string_lossy()).into_owned();
+            file.note(format!("other users may access this secret, so Levelhead refuses it; run `chmod 600 {quoted}`"));
+        }
         return Ok(Some(Value::Text(format!("file:{}", path.written()))));
     }
     if let Some(variable) = declared.get("environment") {

@@ -61,7 +61,9 @@ impl<'a> Networks<'a> {
             return Ok(());
         }
         let mut aliases = self.linked.get(service.group.as_str()).cloned().unwrap_or_default();
-        aliases.insert(Template::literal(&node.key).written());
+        if node.key.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c)) {
+            aliases.insert(node.key.clone());
+        }
         if let Some(name) = node.get("container_name")
             && let Some(alias) = variables.setting(Some(name))?
         {

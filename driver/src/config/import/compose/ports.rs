@@ -18,7 +18,7 @@ const SYNTAX: &str =
     "invalid port; write `[[ADDRESS:]HOST_PORT:]PORT[/udp]`, with numbers from 1 to 65535";
 
 /// One item of `ports`. The host port and the address may be empty.
-#[derive(Clone, Default, PartialEq)]
+#[derive(Clone)]
 struct Port {
     name: Option<String>,
     address: Template,
@@ -52,8 +52,10 @@ pub(super) fn write(
             .into_iter()
             .flatten()
         {
-            if ports.iter().all(|(_, known)| *known != port) {
-                ports.push((item, port));
+            match ports.iter_mut().find(|(_, known)| known.overlaps(&port)) {
+                Some((_, known)) if known.address == port.address => {}
+                Some((_, known)) => known.address = Template::default(),
+                None => ports.push((item, port)),
             }
         }
     }
@@ -98,6 +100,13 @@ fn unused(name: &str, is_taken: impl Fn(&str) -> bool) -> String {
 }
 
 impl Port {
+    /// True for the same port twice, or for one each on all IPv4 and on all IPv6 addresses.
+    fn overlaps(&self, other: &Self) -> bool {
+        let is_everywhere = |port: &Self| matches!(&*port.address(), "*" | "0.0.0.0" | "[::]");
+        (&self.host, &self.target, &self.protocol) == (&other.host, &other.target, &other.protocol)
+            && (self.address == other.address || (is_everywhere(self) && is_everywhere(other)))
+    }
+
     fn name(&self) -> String {
         let known = match (self.target.value().as_str(), self.protocol.as_str()) {
             ("80", "tcp") => "http".to_owned(),

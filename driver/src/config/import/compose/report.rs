@@ -52,6 +52,8 @@ const ADVICE: &[(&[&str], &str)] = &[
     (&["attachable"], "not needed, because any container can join the network"),
     (&["uid", "gid", "mode"], "the owner and mode cannot be set"),
     (&["create_host_path"], "a missing directory is always created"),
+    (&["volume.subpath"], "the whole volume is mounted; use a volume for each directory"),
+    (&["volume.nocopy"], "an empty volume gets the image's files at that path"),
     (&["consistency"], "it has no effect on Linux"),
     (
         &["env_file", "project_directory"],

@@ -1,7 +1,7 @@
 //! Builds the create requests for a node's container and its helper containers.
 //!
 //! A container gets the environment that its spec declares, its identity (`LEVELHEAD_RUN`, `_SLOT`,
-//! `_ATTEMPT`, `_ORDINAL`), `PORT` if it has exactly one port, and nothing from the driver's
+//! `_ATTEMPT`, `_ORDINAL`), `PORT` if its only port has no number, and nothing from the driver's
 //! environment. The spec's command replaces the image's `ENTRYPOINT` and `CMD`, or only `CMD` with
 //! `entrypoint = true`. Without a command, both are used. No shell is involved.
 
@@ -13,7 +13,8 @@ use bollard::models::{
 };
 use reconciler_core::{
     desired::{
-        DesiredNodeShape, Entrypoint, HealthCheck, HookPoint, JoinMode, StopSignal, StopTarget,
+        DesiredNodeShape, Entrypoint, HealthCheck, HookPoint, JoinMode, Policy, StopSignal,
+        StopTarget,
     },
     id::IdempotencyKey,
 };
@@ -77,7 +78,16 @@ impl ContainerSpec<'_> {
         settings::apply_network(&own, &mut body);
         body.hostname = own.hostname.or(body.hostname);
         body.tty = own.tty.then_some(true);
+        body.stop_timeout = self.stop_timeout();
         Ok(body)
+    }
+
+    /// The grace period in seconds for `docker stop` and the engine's shutdown, unless it is the
+    /// default.
+    fn stop_timeout(&self) -> Option<i64> {
+        let grace = self.provider.resources.get()?.stop_grace(&self.request.slot.group)?;
+        let seconds = i64::try_from(grace.get().div_ceil(1_000)).ok()?;
+        (grace != Policy::default().stop_grace).then_some(seconds)
     }
 
     /// The platform to create containers for. Empty for the engine's own.
@@ -232,8 +242,11 @@ impl ContainerSpec<'_> {
         let request = self.request;
         let boot = &request.spec.boot;
         let mut env = BTreeMap::new();
-        let mut all = ports.values();
-        if let (Some(port), None) = (all.next(), all.next()) {
+        let mut all = ports.iter();
+        // A program with a numbered port already knows it, and its image may use `PORT` for another.
+        if let (Some((name, port)), None) = (all.next(), all.next())
+            && request.spec.port(name).port.is_none()
+        {
             env.insert("PORT".to_owned(), port.to_string());
         }
         for (name, value) in &boot.env {

@@ -7,6 +7,7 @@ use driver::config::{
     self, ConfigError, Inputs, ProviderRegistry, Source,
     import::{self, ImportError, Imported},
 };
+use reconciler_core::id::Uuid;
 
 use crate::{
     cli::output::{
@@ -35,7 +36,9 @@ pub(crate) fn run(args: &Import, as_json: bool, catalogue: &ProviderRegistry) ->
         [directory] if directory.is_dir() => import::find_files(directory)?,
         files => files.to_vec(),
     };
-    let inputs = Inputs::from_environment();
+    let mut inputs = Inputs::from_environment();
+    // The result has no `uuid`, and any will do for checking it.
+    inputs.uuid = Some(Uuid::from_bytes([1; 16]));
     let imported = import::import(&files, &args.profiles, &inputs)?;
     let target = imported.directory.join(TARGET);
     let problems = config::resolve(&Source::new(&target, &imported.text), &inputs, catalogue).err();

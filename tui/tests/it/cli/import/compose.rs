@@ -77,6 +77,7 @@ fn ports_and_replicas_are_converted() {
             &["web.ports: not imported"],
         ),
         ("profiles: [debug]", &["count = 0"], &["`levelhead scale web=1`"]),
+        ("ports: ['0.0.0.0:25:25', '[::]:25:25']", &["{ tcp25 = \"*:25:25\" }"], &[]),
     ]);
 }
 

@@ -16,6 +16,7 @@ pub(crate) fn write_files(world: &World, files: &[(&str, &str)]) {
 /// Runs `import` with `words`, saves its output with the run's UUID, and validates that.
 pub(crate) fn import(world: &World, words: &[&str]) -> Done {
     let done = world.expect(0, &[&["import"], words].concat());
+    assert!(!done.err.contains("not valid yet"), "{}", done.err);
     world.write_raw(&format!("uuid = \"{}\"\n{}", world.uuid(), done.out));
     let validated = world.run(&["validate"]);
     assert_eq!(validated.code, 0, "{}{}", done.out, validated.err);
