@@ -5,12 +5,15 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use driver::sim::{Scenario, generate, run, shrink};
 
-/// Runs these seeds. Panics with a shrunk scenario at the first violation.
+/// Runs these seeds, and returns their traces. Panics with a shrunk scenario at the first violation.
 #[track_caller]
-fn assert_invariants(seeds: impl IntoIterator<Item = u64>) {
+fn assert_invariants(seeds: impl IntoIterator<Item = u64>) -> String {
+    let mut traces = String::new();
     for seed in seeds {
         let scenario = generate(seed);
-        if let Some(broken) = run(&scenario).broken {
+        let outcome = run(&scenario);
+        traces.push_str(&outcome.trace);
+        if let Some(broken) = outcome.broken {
             let short = shrink(&scenario);
             panic!(
                 "seed {seed} violates {} at {} ms: {}\n{}\nshrunk from `cargo xtask sim --seed {seed}`",
@@ -21,6 +24,7 @@ fn assert_invariants(seeds: impl IntoIterator<Item = u64>) {
             );
         }
     }
+    traces
 }
 
 /// The 256 fixed seeds are split into four tests so that they run in parallel.
@@ -39,9 +43,13 @@ fn invariants_hold_for_seeds_128_to_191() {
     assert_invariants(128..192);
 }
 
+/// A quarter of these seeds have resources, which must go through each of their transitions.
 #[test]
 fn invariants_hold_for_seeds_192_to_255() {
-    assert_invariants(192..256);
+    let traces = assert_invariants(192..256);
+    for expected in ["volume.data: removed", "network.odd: removed", "Lost(true)", "found by the inspection", "gone, although", "volume.data: updating"] {
+        assert!(traces.contains(expected), "no scenario has `{expected}`");
+    }
 }
 
 /// This seed stalls a driver while a step is ambiguous.
@@ -62,7 +70,7 @@ fn invariants_hold_for_fresh_seeds() {
 
 #[test]
 fn same_seed_gives_the_same_trace() {
-    for seed in [3, 17, 40, 185] {
+    for seed in [3, 17, 40, 187] {
         let scenario = generate(seed);
         let (one, other) = (run(&scenario), run(&scenario));
         assert_eq!(one, other, "seed {seed}");

@@ -76,13 +76,12 @@ pub fn decide(
         // Lost data cannot be backed up.
         return remove(if is_gone { ResourceAction::Remove } else { action });
     }
+    let is_kept = demand.in_use || rules.holds_data();
     match demand.wanted {
-        None if record.state == ResourceState::Absent => ResourceStep::Forget,
-        None if record.is_lost_data() => ResourceStep::Steady,
+        None if record.state == ResourceState::Absent || (is_gone && !is_kept) => ResourceStep::Forget,
         // Its remaining nodes still need it.
-        None if demand.in_use && !record.is_usable() => act(ResourceAction::Ensure, &record.spec),
+        None if demand.in_use && !record.is_usable() && !record.is_lost_data() => act(ResourceAction::Ensure, &record.spec),
         None if rules.holds_data() => ResourceStep::Steady,
-        None if is_gone => ResourceStep::Forget,
         None => remove(ResourceAction::Remove),
         Some(_) if record.is_lost_data() => ResourceStep::NeedsOperator,
         Some(wanted) if record.is_ready(wanted) => ResourceStep::Steady,

@@ -19,6 +19,7 @@ use checkpoint::{
 };
 use reconciler_core::{
     desired::{ResourceSpec, VolumeSpec},
+    durable::Durable,
     id::Fence,
     resource::{ResourceAction, ResourceFact, ResourceRecord},
     time::Timestamp,
@@ -46,7 +47,7 @@ fn exercise<S: Store + ResourceStore>(store: &mut S, wait: impl Fn(&mut S) -> bo
     store.submit_with(confirming(), writes);
     assert!(store.take_durable().is_empty(), "nothing is durable before its commit");
     assert!(wait(store));
-    let durable: Vec<_> = store.take_durable().into_iter().map(|it| it.redeem()).collect();
+    let durable: Vec<_> = store.take_durable().into_iter().map(Durable::redeem).collect();
     assert_eq!(durable, [begun("a")]);
 
     // The plan is used, so this commit is refused as a whole. The next one shares its batch.

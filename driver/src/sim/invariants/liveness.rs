@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use checkpoint::store::ResourceStore as _;
-use reconciler_core::{desired::GroupKind, id::ResourceKind};
+use reconciler_core::{desired::GroupKind, resource::ResourceRecord};
 use tokio::time::Instant;
 
 use crate::sim::{
@@ -76,6 +76,7 @@ async fn settle(supervisor: &mut Supervisor) {
 /// Runs one round. Returns true if the simulation is over.
 async fn run_round(supervisor: &mut Supervisor) -> bool {
     supervisor.shared.with(finish_jobs);
+    supervisor.shared.with(unblock_resources);
     supervisor.until(Instant::now() + ROUND).await;
     supervisor.shared.with(|sim| sim.over || sim.broken.is_some())
 }
@@ -113,6 +114,20 @@ fn finish_jobs(sim: &mut Simulation) {
     }
 }
 
+/// Acts as an operator once a blocked resource has been reported: restores a lost volume, and applies
+/// a file that declares it again.
+fn unblock_resources(sim: &mut Simulation) {
+    let is_blocked = sim.status.as_ref().is_some_and(|status| !status.blocked.is_empty());
+    if !is_blocked || sim.disk.shape().is_none_or(|row| row.shape.origin().down) {
+        return;
+    }
+    for record in sim.disk.recovered_resources().into_iter().filter(ResourceRecord::holds_data) {
+        let known = &mut sim.attachments;
+        known.existing.extend(known.vanished.take(&record.id));
+    }
+    sim.request(Input::Revise(ATTACHED_GROUP.to_owned(), 0));
+}
+
 /// Fails the simulation and returns true if the run is idle, has not converged and gives no reason.
 fn stuck(sim: &mut Simulation) -> bool {
     let Some(status) = sim.status.clone() else { return false };
@@ -123,8 +138,7 @@ fn stuck(sim: &mut Simulation) -> bool {
     stuck
 }
 
-/// Acts as an operator: releases holds, resumes updates, starts stopped groups, removes orphans,
-/// restores lost volumes and applies a file that declares them again.
+/// Acts as an operator: releases holds, resumes updates, starts stopped groups and removes orphans.
 fn help(sim: &mut Simulation) {
     let Some(status) = sim.status.clone() else { return };
     for subject in status.held {
@@ -135,13 +149,6 @@ fn help(sim: &mut Simulation) {
     }
     for group in status.off {
         sim.request(Input::Start(group));
-    }
-    if !status.blocked.is_empty() && sim.disk.shape().is_some_and(|row| !row.shape.origin().down) {
-        let (records, known) = (sim.disk.recovered_resources(), &mut sim.attachments);
-        known.existing.extend(known.vanished.extract_if(.., |id| {
-            id.kind == ResourceKind::Volume && records.iter().any(|it| it.id == *id)
-        }));
-        sim.request(Input::Revise(ATTACHED_GROUP.to_owned(), 0));
     }
     for id in status.orphans {
         if sim.resources.leases.remove(&id).is_some() {

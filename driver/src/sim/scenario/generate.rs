@@ -15,7 +15,7 @@ use super::{
 /// The period in which inputs are scheduled, in milliseconds. The liveness phase follows.
 pub(crate) const LENGTH_MS: u64 = 300_000;
 
-/// Odd seeds from this one on have a volume and networks. The seeded bugs are found with lower ones.
+/// Every fourth seed from this one on has a volume and networks. Seeded bugs use lower seeds.
 const FIRST_WITH_RESOURCES: u64 = 128;
 
 /// The kinds of input. Each scenario omits some, so that the others interact more often.
@@ -59,7 +59,7 @@ const KINDS: [Kind; 15] = [
 /// Generates the scenario for a seed.
 pub fn generate(seed: u64) -> Scenario {
     let mut rng = Rng::new(seed, "story");
-    let has_resources = seed >= FIRST_WITH_RESOURCES && !seed.is_multiple_of(2);
+    let has_resources = seed >= FIRST_WITH_RESOURCES && seed % 4 == 3;
     let groups = fleet(if has_resources { ATTACHED_GROUP } else { "db" }, &mut rng);
     let mut kinds: Vec<Kind> = KINDS.into_iter().filter(|_| !rng.one_in(2)).collect();
     kinds.extend([Kind::Effects, Kind::Counts, Kind::Nodes, Kind::Crashes]);

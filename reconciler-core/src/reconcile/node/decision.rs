@@ -105,9 +105,7 @@ impl<'a> GroupContext<'a> {
             calm: spec.is_some_and(|spec| is_calm(observed, spec, now)),
             owning,
             orphans,
-            crowded: state
-                .zip(spec)
-                .is_some_and(|(state, spec)| state.excess_orphans(spec.count) > 0),
+            crowded: spec.is_some() && state.is_some_and(|state| state.excess_orphans(count) > 0),
             room: count
                 .saturating_sub(owning.saturating_sub(seconds))
                 .min(count.saturating_add(surge).saturating_sub(owning))

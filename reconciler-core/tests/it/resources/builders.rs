@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use reconciler_core::{
     desired::{NetworkSpec, Reclaim, ResourceSpec, ServiceSpec, VolumeSpec},
-    id::ResourceId,
+    id::{ResourceId, ResourceName},
     observed::ProviderMetadata,
     resource::{ResourceAction, ResourceFact, ResourceRecord},
 };
@@ -12,7 +12,12 @@ use reconciler_core::{
 use crate::support::builders::{FENCE, T0, group, provider};
 
 pub(super) fn id(text: &str) -> ResourceId {
-    text.parse().unwrap()
+    text.parse().expect("a resource id")
+}
+
+/// The name of every resource in these tests.
+pub(super) fn name() -> ResourceName {
+    id("network.a").name
 }
 
 /// A network. Changing `internal` replaces it.
@@ -44,7 +49,7 @@ pub(super) fn succeeded() -> ResourceFact {
 
 /// The record of a resource named `a` whose creation began, after more `facts` at `T0`.
 pub(super) fn after(spec: &Arc<ResourceSpec>, facts: &[ResourceFact]) -> ResourceRecord {
-    let id = ResourceId { kind: spec.kind(), name: "a".parse().unwrap() };
+    let id = ResourceId { kind: spec.kind(), name: name() };
     let mut record = ResourceRecord::new(id, Arc::clone(spec));
     for fact in [began(ResourceAction::Ensure, spec)].iter().chain(facts) {
         record.apply(fact.clone(), T0);

@@ -13,20 +13,20 @@ use reconciler_core::{
     resource::{ResourceAction, ResourceFact, ResourceRecord, ResourceStep},
 };
 
-use super::builders::{after, began, id, network, ready, service, succeeded};
+use super::builders::{after, began, id, name, network, ready, service, succeeded};
 use crate::support::builders::{
     FENCE, T0, command, definite, group, in_stage, node_spec, shape, slot, stage, state,
 };
 
 /// One `web` node on `network.a`, which is not declared.
 fn attached() -> ClusterShape {
-    let networks = [NetworkAttachment::new("a".parse().unwrap())];
+    let networks = [NetworkAttachment::new(name())];
     let spec = node_spec("v1").with_network_attachments(&networks);
     shape(&[("web", 1)]).with_specs([(group("web"), Arc::new(spec))])
 }
 
 fn declaring(shape: ClusterShape, spec: &ResourceSpec) -> ClusterShape {
-    shape.with_resource("a".parse().unwrap(), spec.clone())
+    shape.with_resource(name(), spec.clone())
 }
 
 fn down(shape: &ClusterShape) -> ClusterShape {

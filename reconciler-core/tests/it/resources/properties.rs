@@ -15,7 +15,7 @@ use reconciler_core::{
     time::{Millis, Timestamp},
 };
 
-use super::builders::{began, network, service, succeeded, volume};
+use super::builders::{began, name, network, service, succeeded, volume};
 use crate::support::builders::{T0, ambiguous, definite};
 
 #[derive(Clone, Copy, Debug)]
@@ -65,7 +65,7 @@ struct World {
 
 impl World {
     fn new(specs: [Arc<ResourceSpec>; 2]) -> Self {
-        let id = ResourceId { kind: specs[0].kind(), name: "a".parse().unwrap() };
+        let id = ResourceId { kind: specs[0].kind(), name: name() };
         let (state, wanted) = (ClusterState::default(), Some(specs[0].clone()));
         Self { id, specs, state, now: T0, wanted, in_use: false, exists: false, may_delete: false }
     }
@@ -82,7 +82,7 @@ impl World {
     fn take(&mut self, input: Input) {
         match input {
             Input::Declare(which) => {
-                self.wanted = which.map(|it| self.specs[usize::from(it)].clone())
+                self.wanted = which.map(|it| self.specs[usize::from(it)].clone());
             }
             Input::Use(in_use) => self.in_use = in_use,
             Input::ConfirmDeletion if self.holds_data() => {
@@ -92,7 +92,7 @@ impl World {
             Input::ConfirmDeletion => {}
             Input::Vanish => self.exists = false,
             Input::Inspect if self.exists => {
-                self.fold(ResourceFact::Inspected(ResourceInspection::Present))
+                self.fold(ResourceFact::Inspected(ResourceInspection::Present));
             }
             Input::Inspect => self.fold(ResourceFact::Inspected(ResourceInspection::Absent)),
             Input::Step(fault) => drop(self.step(fault)),

@@ -4,6 +4,7 @@ mod commands;
 mod retention;
 mod surge;
 mod volume_plans;
+mod volume_waits;
 pub(crate) mod volumes;
 mod volumes_flag;
 mod writer;

@@ -48,3 +48,26 @@ fn switched_engine_is_refused_and_proves_no_absence() {
     fleet.world.expect(0, &["down", "FILE", "--yes"]);
     fleet.assert_cleaned_up();
 }
+
+#[test]
+fn volume_without_nodes_ties_its_provider_to_the_engine() {
+    let Some(own) = PrivateEngine::new() else { return };
+    let Some(fleet) = Fleet::new("") else { return };
+    let file = format!("{}\n[volume.data]\nprovider = \"box\"\n", sleepers(0));
+    fleet.world.write(&file);
+    fleet.world.expect(0, &["up", "FILE", "--yes"]);
+
+    let host = format!("kind = \"docker\"\nhost = \"unix://{}\"", own.socket().display());
+    let moved = file.replace("kind = \"docker\"", &host);
+    let renamed = file.replace("provider.box", "provider.new").replace("\"box\"", "\"new\"");
+    for changed in [moved, renamed] {
+        fleet.world.write(&changed);
+        let refused = fleet.world.expect(71, &["down", "FILE", "--volumes", "--yes"]).err;
+        assert!(refused.contains("it still has volume.data"), "{refused}");
+    }
+
+    fleet.world.write(&file);
+    assert_eq!(fleet.world.status()["resources"][0]["status"], "ready");
+    fleet.world.expect(0, &["down", "FILE", "--volumes", "--yes"]);
+    fleet.assert_cleaned_up();
+}
