@@ -47,7 +47,14 @@ fn invariants_hold_for_seeds_128_to_191() {
 #[test]
 fn invariants_hold_for_seeds_192_to_255() {
     let traces = assert_invariants(192..256);
-    for expected in ["volume.data: removed", "network.odd: removed", "Lost(true)", "found by the inspection", "gone, although", "volume.data: updating"] {
+    for expected in [
+        "volume.data: removed",
+        "network.odd: removed",
+        "Lost(true)",
+        "found by the inspection",
+        "gone, although",
+        "volume.data: updating",
+    ] {
         assert!(traces.contains(expected), "no scenario has `{expected}`");
     }
 }

@@ -6,7 +6,8 @@ use reconciler_core::{
     desired::DnsSpec,
     effect::{EffectFailure, FailureClass},
     observed::{Endpoint, NodeRecord, ProviderMetadata},
-    resource::{ResourceInspection, ResourceRecord, serving},
+    reconcile::serving,
+    resource::{ResourceInspection, ResourceRecord},
 };
 use tokio::sync::watch;
 

@@ -13,7 +13,8 @@ use reconciler_core::{
     effect::Intent,
     id::{Fence, GroupId, ProviderName, ResourceId, ResourceName, Uuid},
     observed::{ClusterState, NodeRecord, Shared},
-    resource::{ResourceAction, connection_wait, serving},
+    reconcile::{connection_wait, serving},
+    resource::ResourceAction,
 };
 use tokio::{sync::watch, task::JoinSet};
 

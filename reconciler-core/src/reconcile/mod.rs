@@ -28,6 +28,7 @@ pub use pass::{ReconcilePlan, Start, reconcile, reconcile_some};
 pub use resources::{
     demand::{resource_demand, resource_steps},
     outlook::{OutstandingResource, resource_outlook},
+    routing::{connection_wait, serving},
 };
 
 #[doc(hidden)]

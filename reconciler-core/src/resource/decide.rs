@@ -78,9 +78,13 @@ pub fn decide(
     }
     let is_kept = demand.in_use || rules.holds_data();
     match demand.wanted {
-        None if record.state == ResourceState::Absent || (is_gone && !is_kept) => ResourceStep::Forget,
+        None if record.state == ResourceState::Absent || (is_gone && !is_kept) => {
+            ResourceStep::Forget
+        }
         // Its remaining nodes still need it.
-        None if demand.in_use && !record.is_usable() && !record.is_lost_data() => act(ResourceAction::Ensure, &record.spec),
+        None if demand.in_use && !record.is_usable() && !record.is_lost_data() => {
+            act(ResourceAction::Ensure, &record.spec)
+        }
         None if rules.holds_data() => ResourceStep::Steady,
         None => remove(ResourceAction::Remove),
         Some(_) if record.is_lost_data() => ResourceStep::NeedsOperator,

@@ -10,7 +10,6 @@ mod event;
 mod fold;
 mod kind;
 mod record;
-mod routing;
 
 pub use decide::{ResourceDemand, ResourceStep, decide};
 pub use event::ResourceEvent;
@@ -18,4 +17,3 @@ pub use fold::{ResourceFact, ResourceInspection};
 pub use record::{
     ResourceAction, ResourceFailure, ResourceIntent, ResourceRecord, ResourceState, ResourceStatus,
 };
-pub use routing::{connection_wait, serving};

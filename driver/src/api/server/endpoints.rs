@@ -10,7 +10,7 @@ use axum::{
 use reconciler_core::{
     id::{GroupId, LogicalNodeId},
     observed::{Endpoint, NodeRecord},
-    resource::serving,
+    reconcile::serving,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};

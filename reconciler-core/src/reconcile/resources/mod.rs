@@ -5,3 +5,4 @@
 pub(super) mod demand;
 pub(super) mod gate;
 pub(super) mod outlook;
+pub(super) mod routing;
