@@ -1,4 +1,4 @@
-//! The files of a volume as a stream, and its conversion to and from tar.
+//! The files of a volume as a stream, and its conversion to tar.
 
 use std::{
     io::{self, Read, Write},
@@ -102,45 +102,6 @@ impl Item {
             }
             Some(_) | None => tar.append_data(&mut header, path, data.take(size)),
         }
-    }
-}
-
-/// Passes the entries of a tar stream to `sink`, and consumes the two blocks that end it. `other`
-/// decides about an entry that is no [`Kind`] of item.
-pub(crate) fn read_tar(
-    stream: &mut dyn Read,
-    sink: Sink<'_>,
-    other: fn(&Path) -> io::Result<()>,
-) -> io::Result<()> {
-    let mut tar = tar::Archive::new(stream);
-    for entry in tar.entries()? {
-        let mut entry = entry?;
-        let (header, path) = (entry.header(), entry.path()?.into_owned());
-        let link =
-            || entry.link_name()?.map(Into::into).ok_or_else(|| invalid(&path, "has no target"));
-        let kind = match header.entry_type().as_byte() {
-            b'0' => Kind::File(entry.size()),
-            b'1' => Kind::HardLink(link()?),
-            b'2' => Kind::Symlink(link()?),
-            b'5' => Kind::Directory,
-            b'6' => Kind::Fifo,
-            _ => {
-                other(&path)?;
-                continue;
-            }
-        };
-        let id =
-            |id: u64| u32::try_from(id).map_err(|_large| invalid(&path, "has an invalid owner"));
-        let (uid, gid) = (id(header.uid()?)?, id(header.gid()?)?);
-        let (mode, modified) = (header.mode()? & 0o7777, header.mtime().unwrap_or(0));
-        sink(&Item { path, kind, mode, uid, gid, modified }, &mut entry)?;
-    }
-    // The entries also end where a stream is cut off between two of them.
-    let mut last = [1; BLOCK];
-    match tar.into_inner().read_exact(&mut last) {
-        Err(error) if error.kind() != io::ErrorKind::UnexpectedEof => Err(error),
-        Ok(()) if last == [0; BLOCK] => Ok(()),
-        Ok(()) | Err(_) => Err(io::Error::new(io::ErrorKind::InvalidData, "the data ends early")),
     }
 }
 

@@ -14,8 +14,9 @@ use sha2::{Digest as _, Sha256};
 
 use super::{
     digest::{BUFFER, Digesting},
-    item::{Item, Kind, Sink, invalid, read_tar},
+    item::{Item, Kind, Sink, invalid},
     manifest::Manifest,
+    tar_stream::read_tar,
 };
 use crate::volume::error::VolumeError;
 
