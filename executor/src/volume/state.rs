@@ -133,6 +133,10 @@ impl State {
         self.file(name, part)
     }
 
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "a file lock has no timeout, and this thread may block"
+    )]
     fn lock(
         &self,
         path: &Path,

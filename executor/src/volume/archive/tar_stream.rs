@@ -106,7 +106,9 @@ fn number(extensions: &Extensions, key: &str) -> Option<u64> {
 /// The item of an entry, or only its path if it is of another type.
 fn item(header: &Header, extensions: &Extensions, size: u64) -> io::Result<Result<Item, PathBuf>> {
     let name = |key: &str, short: &[u8]| {
-        PathBuf::from(OsStr::from_bytes(extensions.get(key.as_bytes()).map_or(short, Vec::as_slice)))
+        PathBuf::from(OsStr::from_bytes(
+            extensions.get(key.as_bytes()).map_or(short, Vec::as_slice),
+        ))
     };
     let path = name("path", &header.path_bytes());
     let link = || name("linkpath", &header.link_name_bytes().unwrap_or_default());

@@ -154,7 +154,7 @@ fn give(
     if (uid, mode) == (root.uid, root.mode) {
         return Ok(());
     }
-    let mut header = Item { uid, gid, mode, ..root.clone() }.header();
+    let mut header = Item { mode, uid, gid, ..root.clone() }.header();
     // The engine skips an entry named `.`, but applies one named `/` to the destination itself.
     header.as_old_mut().name[0] = b'/';
     header.set_cksum();

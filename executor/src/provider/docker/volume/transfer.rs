@@ -27,7 +27,10 @@ use crate::{
     provider::docker::{engine::Engine, error::EngineError},
     volume::{
         Volume,
-        archive::{item::{BLOCK, Item, Kind, Sink, Source}, tar_stream::read_tar},
+        archive::{
+            item::{BLOCK, Item, Kind, Sink, Source},
+            tar_stream::read_tar,
+        },
         backend::Part,
     },
 };

@@ -106,7 +106,9 @@ pub(super) fn failure(error: &VolumeError) -> Failure {
         ),
         VolumeError::Busy(_) => (Exit::Refused, "try again when it has finished"),
         VolumeError::Incomplete(_) => (Exit::Partial, "levelhead volume list"),
-        _ => (Exit::Unavailable, "fix that and run the command again"),
+        VolumeError::NoSpace(_) | VolumeError::Io(_) | _ => {
+            (Exit::Unavailable, "fix that and run the command again")
+        }
     };
     Failure::new(exit, error.to_string()).hint(hint)
 }

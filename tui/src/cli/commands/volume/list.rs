@@ -94,7 +94,7 @@ pub(super) async fn run(context: &Context) -> Outcome {
                 (row.status, row.report) = (status(&known, &report), Some(report));
             }
             Err(failure) => {
-                (row.status, row.problem) = ("unknown".to_owned(), Some(failure.message))
+                (row.status, row.problem) = ("unknown".to_owned(), Some(failure.message));
             }
         }
         if let Some(moved) = moved.as_ref().filter(|_| row.status == "lost") {
@@ -141,8 +141,8 @@ fn show(context: &Context, rows: &[Row]) {
     let of_row = |row: &Row| {
         let cells = |one: &SavedCopy| {
             let made = one.manifest.as_ref().map(|manifest| style::time(manifest.created));
-            let (content, path) = (describe(one.manifest.as_ref()), one.path.display().to_string());
-            [row.name.to_string(), one.name.clone(), made.unwrap_or_default(), content, path]
+            let (summary, path) = (describe(one.manifest.as_ref()), one.path.display().to_string());
+            [row.name.to_string(), one.name.clone(), made.unwrap_or_default(), summary, path]
         };
         row.snapshots.iter().map(cells).collect::<Vec<_>>()
     };
@@ -151,7 +151,9 @@ fn show(context: &Context, rows: &[Row]) {
         table(["VOLUME", "SNAPSHOT", "CREATED", "CONTENT", "FILE"], rows.iter().flat_map(of_row));
     }
     for Row { name, status, report, problem, .. } in rows {
-        problem.iter().for_each(|problem| print::note(format!("volume `{name}`: {problem}")));
+        if let Some(problem) = problem {
+            print::note(format!("volume `{name}`: {problem}"));
+        }
         for slot in report.iter().flat_map(|report| &report.lost_slots) {
             print::note(format!("volume `{name}`: the copy of {slot} is lost"));
         }

@@ -9,7 +9,7 @@ pub(crate) async fn run(context: &Context, verb: VolumeVerb) -> Outcome {
         VolumeVerb::Snapshot(args) => save::snapshot(context, args).await,
         VolumeVerb::Backup(args) => save::backup(context, args).await,
         VolumeVerb::Restore(args) => restore::run(context, args).await,
-        VolumeVerb::Delete(args) => delete::named(context, &args).await,
-        VolumeVerb::Prune(change) => delete::prune(context, &change).await,
+        VolumeVerb::Delete(args) => Box::pin(delete::named(context, &args)).await,
+        VolumeVerb::Prune(change) => Box::pin(delete::prune(context, &change)).await,
     }
 }

@@ -70,14 +70,14 @@ async fn open(context: &Context, args: &TargetArgs) -> Result<Target, Failure> {
 async fn save(context: &Context, target: &Target, path: PathBuf, is_snapshot: bool) -> Outcome {
     let job = move |it: Target| it.store.save(&it.volume, it.slot.as_ref(), &path);
     let saved = target.run(context, |user| user.writes, job).await?;
-    let (volume, content) = (&target.volume.name, describe(saved.manifest.as_ref()));
+    let (volume, summary) = (&target.volume.name, describe(saved.manifest.as_ref()));
     if context.global.json {
         print::json(&saved)?;
     } else if is_snapshot {
-        print::line(format!("verified snapshot `{}` of volume `{volume}`: {content}", saved.name));
+        print::line(format!("verified snapshot `{}` of volume `{volume}`: {summary}", saved.name));
     } else {
         print::line(format!(
-            "verified backup {} of volume `{volume}`: {content}",
+            "verified backup {} of volume `{volume}`: {summary}",
             saved.path.display()
         ));
     }

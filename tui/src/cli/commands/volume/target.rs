@@ -131,10 +131,10 @@ async fn power(context: &Context, edit: Edit) -> Result<(), Failure> {
     };
     let how = ConfirmFlags { dry_run: false, confirm: None };
     let verb = if matches!(edit, Edit::Stop { .. }) { "stop" } else { "start" };
-    let exit = Box::pin(entry::run(&context, edit, verb, &how, &flags)).await?;
+    let outcome = Box::pin(entry::run(&context, edit, verb, &how, &flags)).await?;
     // A hold has been printed, and may be that of another group.
-    if matches!(exit, Exit::Done | Exit::Partial) {
+    if matches!(outcome, Exit::Done | Exit::Partial) {
         return Ok(());
     }
-    Err(Failure::new(exit, format!("the nodes did not {verb}")))
+    Err(Failure::new(outcome, format!("the nodes did not {verb}")))
 }

@@ -56,7 +56,8 @@ pub(super) fn read(
     if out.len() == before {
         let boot = group.table(&["boot"]);
         let policy = group.table(&["policy"]);
-        let of_boot = ["command", "entrypoint", "env", "workdir", "verify"].map(|it| boot.raw(it));
+        let of_boot = ["command", "entrypoint", "healthcheck", "env", "workdir", "verify"]
+            .map(|it| boot.raw(it));
         for value in of_boot.into_iter().chain(["hooks", "probes"].map(|it| policy.raw(it))) {
             value.inspect(|value| check_placeholders(value, &mounts, declared, out));
         }

@@ -69,7 +69,9 @@ pub(super) fn check(
         return;
     }
     if version == FileVersion::V2 && spec.access != VolumeAccess::Shared {
-        writers.iter().for_each(|writer| check_surge(name, writer, out));
+        for writer in writers {
+            check_surge(name, writer, out);
+        }
     }
 }
 

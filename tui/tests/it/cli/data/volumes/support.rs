@@ -43,7 +43,7 @@ pub(crate) fn idlers(count: u32) -> String {
 pub(crate) fn fill_with_everything(dir: &Path) {
     let long = dir.join("d".repeat(120));
     fs::create_dir_all(long.join("empty")).unwrap();
-    fs::write(long.join("näme with\nnewline"), [7; 70_000]).unwrap();
+    fs::write(long.join("näme with\nnewline"), vec![7; 70_000]).unwrap();
     fs::write(dir.join("script"), "#!/bin/sh\n").unwrap();
     fs::set_permissions(dir.join("script"), Permissions::from_mode(0o751)).unwrap();
     fs::hard_link(dir.join("script"), long.join("hard")).unwrap();
