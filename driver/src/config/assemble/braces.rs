@@ -93,11 +93,8 @@ pub(super) fn intended(found: &Placeholder<'_>) -> Option<String> {
     if found.is_known() || !found.is_word() {
         return None;
     }
-    match found.name.split_once(':') {
-        Some((prefix, rest)) => nearest(prefix, PREFIXES).map(|prefix| format!("{prefix}:{rest}")),
-        None => {
-            let words = placeholder::words().filter(|word| *word != BRACE);
-            nearest(found.name, words).map(str::to_owned)
-        }
+    if let Some((prefix, rest)) = found.name.split_once(':') {
+        return nearest(prefix, PREFIXES).map(|prefix| format!("{prefix}:{rest}"));
     }
+    nearest(found.name, placeholder::words().filter(|word| *word != BRACE)).map(str::to_owned)
 }

@@ -3,7 +3,6 @@
 use std::{io, ops::Range, path::Path};
 
 use executor::variables::{EnvFileError, Variables};
-use toml::de::DeValue;
 
 use super::tree::Value;
 use crate::config::{
@@ -45,13 +44,13 @@ impl EnvFile {
         let (path, is_required) = if item.get_ref().is_table() {
             let entry = Section::open(item, &ENTRY, out);
             entry.require("path", "write `{ path = \".env\", required = false }`", out);
-            let is_required = entry.raw("required").is_none_or(|value| match value.get_ref() {
-                DeValue::Boolean(flag) => *flag,
+            let is_required = entry.raw("required").is_none_or(|value| {
                 // A variable gives text.
-                other => other.as_str().and_then(|text| text.parse().ok()).unwrap_or_else(|| {
+                let text = value.get_ref().as_str().and_then(|text| text.parse().ok());
+                value.get_ref().as_bool().or(text).unwrap_or_else(|| {
                     out.push(reader::wrong_type(value, "true or false"));
                     true
-                }),
+                })
             });
             (entry.text("path", out)?, is_required)
         } else {

@@ -87,7 +87,7 @@ impl Filler {
             }
             for (key, member) in table.iter_mut() {
                 let path = [path, &[key.get_ref().as_ref()]].concat();
-                if !matches!(*path, ["group", _, "boot", "env" | "secret_env"]) {
+                if !matches!(*path, ["group", _, "boot", "env" | "secret_env" | "secret_files"]) {
                     self.walk(member, &path, out);
                 }
             }
@@ -329,8 +329,8 @@ impl From<ExpandError> for Problem {
             "set it in the environment, or in a file that the top-level `env_file` names";
         let hint = match error {
             ExpandError::Unset(_) => format!(
-                "{SET}; or give a default, as in `${{NAME:-default}}`; or write `$${{NAME}}` to \
-                 leave it to a shell"
+                "{SET}; or give a default, as in `${{NAME:-default}}`; or, in a script for \
+                 [\"sh\", \"-c\", …], write `$${{NAME}}` to leave it to the shell"
             ),
             ExpandError::Required { .. } => SET.to_owned(),
             ExpandError::Unclosed | ExpandError::Malformed | ExpandError::TooDeep => {

@@ -56,6 +56,7 @@ impl Filler {
         }
         if let Some(boot) = group.get_mut("boot").and_then(|it| tree::table_mut(it.get_mut())) {
             self.each_in(boot, "secret_env", Self::secret, out);
+            self.each_in(boot, "secret_files", Self::secret, out);
             self.each_in(boot, "env", Self::variable, out);
             if let Some(files) = boot.remove("env_file") {
                 self.env_files(&files, &taken, boot, out);
@@ -90,7 +91,7 @@ impl Filler {
         }
     }
 
-    /// Makes a reference in `secret_env` name the env files that have its variable.
+    /// Makes a secret reference name the env files that have its variable.
     fn secret(&mut self, _: &str, value: &Value<'_>, out: &mut Report) -> Result<Filled, Problem> {
         let Some(text) = value.get_ref().as_str() else { return Ok(Filled::Unchanged) };
         let pieces = self.pieces(text)?;

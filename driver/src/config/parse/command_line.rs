@@ -10,6 +10,8 @@ const MARK: char = '\0';
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum NotPlain {
     UnclosedQuote,
+    /// It has a space that does not separate words, as text copied from a web page may.
+    OddSpace(char),
     /// It uses this feature of a shell.
     Shell(String),
 }
@@ -21,6 +23,11 @@ pub(crate) fn split(line: &str, has_variables: bool) -> Result<Vec<String>, NotP
     let words = shell_words::split(&masked).map_err(|_unclosed| NotPlain::UnclosedQuote);
     if let Some(feature) = shell_feature(masked.trim()) {
         return Err(NotPlain::Shell(feature));
+    }
+    let is_odd = |c: &char| c.is_whitespace() && !c.is_ascii();
+    // In a command with quotes, the character may be meant.
+    if let Some(space) = masked.chars().find(is_odd).filter(|_| !masked.contains(['"', '\''])) {
+        return Err(NotPlain::OddSpace(space));
     }
     let mut variables = variables.into_iter();
     let mut restore = |word: String| {
@@ -145,6 +152,7 @@ mod tests {
             assert!(matches!(split(line, true), Err(NotPlain::Shell(_))), "{line}");
         }
         assert!(matches!(split("echo ${PORT}", false), Err(NotPlain::Shell(_))));
+        assert_eq!(split("sleep\u{a0}5", true), Err(NotPlain::OddSpace('\u{a0}')));
         assert_eq!(split("echo 'a", true), Err(NotPlain::UnclosedQuote));
     }
 }

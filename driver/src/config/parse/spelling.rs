@@ -116,6 +116,13 @@ fn command(value: &mut Value<'_>, version: FileVersion, out: &mut Report) {
 }
 
 fn not_plain(value: &Value<'_>, line: &str, why: &NotPlain) -> Diagnostic {
+    if let NotPlain::OddSpace(space) = why {
+        let code = u32::from(*space);
+        let message =
+            format!("the command has the special space U+{code:04X}, which separates nothing");
+        let hint = "type an ordinary space instead, or put the argument in quotes";
+        return Diagnostic::new(value.span(), message).hint(hint);
+    }
     let NotPlain::Shell(feature) = why else {
         let hint = "close the quote, or write the command as an array with one string per argument";
         return Diagnostic::new(value.span(), "the command has an unclosed quote").hint(hint);

@@ -27,7 +27,8 @@ pub(crate) fn parse(text: &str) -> (Spanned<DeTable<'_>>, Vec<Diagnostic>) {
             // Redaction would mistake TOML's term "basic string" for a Basic credential.
             let message = error.message().replace("basic string", "string");
             let message = format!("invalid TOML: {message}");
-            diagnostics.push(Diagnostic::new(span, message).hint(advice(error.message())));
+            let hint = pasted(text, &span).unwrap_or_else(|| advice(error.message()));
+            diagnostics.push(Diagnostic::new(span, message).hint(hint));
             continue;
         }
         let first = if traced < TRACED_MAX { first_occurrence(text, &span) } else { None };
@@ -45,6 +46,26 @@ pub(crate) fn parse(text: &str) -> (Spanned<DeTable<'_>>, Vec<Diagnostic>) {
         diagnostics.push(duplicate(text, span, first));
     }
     (tree, diagnostics)
+}
+
+/// Returns a hint if the error is at a character that editors and web pages introduce.
+fn pasted(text: &str, span: &Range<usize>) -> Option<&'static str> {
+    let at = text.get(text.floor_char_boundary(span.start.saturating_sub(1))..)?;
+    let mut near = at.chars().take(span.len().min(80) + 2).peekable();
+    while let Some(c) = near.next() {
+        return Some(match c {
+            '“' | '”' | '‘' | '’' => "replace the curly quotes with straight ones",
+            '`' if near.peek() == Some(&'`') => "remove the Markdown fence",
+            '\r' if near.peek().is_some_and(|next| *next != '\n') => {
+                "save the file with LF or CRLF line ends"
+            }
+            _ if c.is_whitespace() && !c.is_ascii() => {
+                "replace the no-break space with an ordinary one"
+            }
+            _ => continue,
+        });
+    }
+    None
 }
 
 /// Returns a hint for a parser message, or a general one if the message is unknown.

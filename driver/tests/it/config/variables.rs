@@ -210,3 +210,16 @@ fn write_back_adds_a_count_and_leaves_those_that_are_set_elsewhere() {
     assert_eq!(write([2, 5, 4]).unwrap(), format!("{}count = 4\n", project.source.text));
     assert!(write([3, 5, 1]).is_err() && write([2, 6, 1]).is_err());
 }
+
+#[test]
+fn syntax_errors_name_what_copying_introduced() {
+    for (line, want) in [
+        ("role = “web”", "curly quotes"),
+        ("role\u{a0}= \"web\"", "no-break space"),
+        ("```toml", "Markdown fence"),
+        ("count = 1\rrole = \"web\"", "line ends"),
+    ] {
+        let shown = Project::new("", line, &[]).load().unwrap_err().render(false);
+        assert!(shown.contains(want), "{shown}");
+    }
+}
