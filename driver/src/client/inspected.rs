@@ -6,11 +6,11 @@ use std::{
     time::Duration,
 };
 
-use reconciler_core::{effect::Inspection, fold::Fact, id::LogicalNodeId};
+use reconciler_core::{effect::Inspection, fold::Fact, id::{LogicalNodeId, ProviderName}};
 
 use super::{offline::Offline, offline_inspect};
 use crate::{
-    backend::ProviderGuards, options::Options, snapshot::published::Snapshot, start::build_provider,
+    backend::{ProviderGuards, Providers}, controller::Controller, options::Options, snapshot::published::Snapshot, start::build_provider,
 };
 
 /// How long one provider may take before its remaining nodes are reported as stale.
@@ -31,16 +31,7 @@ impl Offline {
     pub async fn inspect(&self, options: &Options) -> Inspected {
         let leased = self.records().iter().filter(|record| record.stage.lease().is_some());
         let mut unchecked: BTreeSet<_> = leased.clone().map(|record| record.slot.clone()).collect();
-        let in_use: BTreeSet<_> = leased.clone().map(|record| &record.spec.provider).collect();
-        // A provider that cannot be built leaves its nodes stale.
-        let providers = in_use.into_iter().filter_map(|name| {
-            let provider =
-                build_provider(options, name, options.all_providers().get(name)?).ok()?;
-            provider.is_cheap_to_inspect().then(|| (name.clone(), provider))
-        });
-        let mut providers = providers.collect();
-        ProviderGuards::guard(options, &mut providers, self.holdings(), false);
-        let mut state = self.controller(options, &providers, ProviderGuards::default(), false);
+        let (providers, mut state) = self.with_cheap(options, leased.map(|it| &it.spec.provider));
         let mut warnings = BTreeMap::new();
         for (name, provider) in &providers {
             let inspect = async {
@@ -73,5 +64,31 @@ impl Offline {
             published: Snapshot { warnings: Arc::new(warnings), ..published },
             stale: unchecked,
         }
+    }
+
+    /// Returns the journal's state after inspecting the services, and the volumes and networks of
+    /// providers that are cheap to ask. Takes no lock and writes nothing.
+    pub async fn inspect_resources(&self, options: &Options) -> Snapshot {
+        let in_use = self.holdings().resources.iter().filter_map(|it| it.spec.provider());
+        let (providers, mut state) = self.with_cheap(options, in_use);
+        let inspect = offline_inspect::inspect_resources(&mut state, options, &providers);
+        tokio::time::timeout(INSPECT_TIMEOUT, inspect).await.unwrap_or_default();
+        self.publish(state, (options.clock)())
+    }
+
+    /// The providers among `in_use` that can be built and are cheap to ask, and the controller.
+    fn with_cheap<'a>(
+        &self,
+        options: &Options,
+        in_use: impl Iterator<Item = &'a ProviderName>,
+    ) -> (Providers, Controller) {
+        let providers = in_use.collect::<BTreeSet<_>>().into_iter().filter_map(|name| {
+            let provider = build_provider(options, name, options.all_providers().get(name)?).ok()?;
+            provider.is_cheap_to_inspect().then(|| (name.clone(), provider))
+        });
+        let mut providers = providers.collect();
+        ProviderGuards::guard(options, &mut providers, self.holdings(), false);
+        let state = self.controller(options, &providers, ProviderGuards::default(), false);
+        (providers, state)
     }
 }

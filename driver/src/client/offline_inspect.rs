@@ -63,7 +63,8 @@ pub(crate) async fn observe(
     let _the_rest_stays_unknown = tokio::time::timeout(FIRST_ROUND_TIMEOUT, folding).await;
 }
 
-async fn inspect_resources(state: &mut Controller, options: &Options, providers: &Providers) {
+/// Folds an inspection of each resource.
+pub(crate) async fn inspect_resources(state: &mut Controller, options: &Options, providers: &Providers) {
     let directory = ResourceDirectory::default();
     directory.replace(state.cluster().resources().cloned());
     let (handlers, fence) = (Handlers::new(options, providers, &directory), state.fence());

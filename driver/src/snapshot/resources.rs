@@ -51,7 +51,7 @@ impl Snapshot {
                 ResourceStatus::Ready => summary(&spec, nodes),
                 ResourceStatus::Kept if declared.is_some() => "the run is down".to_owned(),
                 ResourceStatus::Kept => "no longer declared".to_owned(),
-                ResourceStatus::Lost => "its data is gone; delete it to start empty".to_owned(),
+                ResourceStatus::Lost => "its data is gone; restore or delete it".to_owned(),
                 _ => progress(record, wanted.is_some()),
             },
             next: is_deletable.then(|| format!("levelhead volume delete {}", record.id.name)),
@@ -97,6 +97,9 @@ fn progress(record: &ResourceRecord, is_wanted: bool) -> String {
         (Some(failure), _) => format!("cannot {verb} it: {}", failure.message),
         (None, Some(_)) => format!("being {doing}"),
         (None, None) if is_leaving => format!("to be {doing} once no node uses it"),
+        (None, None) if record.state == ResourceState::Lost => {
+            "no longer exists; a driver creates it again".to_owned()
+        }
         (None, None) => format!("to be {doing}"),
     }
 }

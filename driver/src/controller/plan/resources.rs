@@ -138,7 +138,7 @@ fn deletion(change: &ResourceChange, record: &ResourceRecord) -> String {
     if record.state == ResourceState::Lost {
         "its data is lost already".to_owned()
     } else if action == Some(ResourceAction::BackUpAndRemove) {
-        format!("its data{place} is backed up first")
+        format!("its data{place} is saved as a snapshot first")
     } else {
         format!("its data{place} is deleted with no backup")
     }

@@ -42,8 +42,8 @@ impl Pending {
                 "it has changes that need confirmation; run `levelhead plan` to review them"
             }
             Self::Quiet(_) => {
-                "the change removes or replaces nodes, so it is applied once the file has been \
-                 unchanged for 5 seconds"
+                "the change removes or replaces nodes or resources, so it is applied once the file \
+                 has been unchanged for 5 seconds"
             }
         }
     }

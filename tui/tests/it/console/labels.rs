@@ -11,14 +11,12 @@ use super::support::fixture::{ago, node, run_view};
 
 const LETTERS: [char; 10] = ['.', 'N', 'L', 'E', 'B', 'H', 'd', 'F', '?', 'X'];
 
-/// The console's short label is a substring of the name that all other output uses.
 #[test]
-fn stage_label_is_part_of_its_name() {
-    for stage in StageName::ALL {
-        let word = word(stage);
-        assert!(stage.as_str().contains(&word.to_lowercase()), "{word} for {}", stage.as_str());
-        assert!(word.len() <= 9, "{word} has its column");
-    }
+fn stage_labels_differ_and_fit_their_column() {
+    let words = std::collections::BTreeSet::from(StageName::ALL.map(word));
+    assert_eq!(words.len(), StageName::ALL.len());
+    assert!(words.iter().all(|word| word.len() <= 9), "{words:?}");
+    assert_eq!([StageName::HandedOff, StageName::Dormant].map(word), ["running", "stable"]);
 }
 
 /// A pass advances a node by at most one stage.

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 use driver::{
     DriverClient,
     api::Seen,
-    view::{NodeView, RunState},
+    view::{NodeView, ResourceView, RunState},
 };
 use reconciler_core::id::LogicalNodeId;
 
@@ -38,6 +38,7 @@ pub(crate) async fn follow(context: &Context, link: &DriverClient) -> Outcome {
     let mut watcher = link.watch();
     let mut stops = StopSignals::listen()?;
     let mut known: BTreeMap<LogicalNodeId, String> = BTreeMap::new();
+    let mut resources = Vec::new();
     let (mut pass, mut state) = (0, None);
     loop {
         let seen = tokio::select! {
@@ -65,6 +66,8 @@ pub(crate) async fn follow(context: &Context, link: &DriverClient) -> Outcome {
         for slot in gone.into_keys() {
             print_change(context, pass, &slot.to_string(), "gone", "")?;
         }
+        let now = context.hints.resources(watcher.resources().to_vec());
+        print_resources(context, pass, &std::mem::replace(&mut resources, now), &resources)?;
         if print::is_stdout_closed() {
             return Ok(Exit::Done);
         }
@@ -78,6 +81,22 @@ pub(crate) async fn follow(context: &Context, link: &DriverClient) -> Outcome {
             () = tokio::time::sleep(PERIOD) => {}
         }
     }
+}
+
+/// Prints the resources whose status differs between `old` and `new`.
+fn print_resources(
+    context: &Context,
+    pass: u64,
+    old: &[ResourceView],
+    new: &[ResourceView],
+) -> Result<(), Failure> {
+    for it in new.iter().filter(|it| !old.iter().any(|o| o.id == it.id && o.status == it.status)) {
+        print_change(context, pass, &it.id.to_string(), it.status.as_str(), &it.reason)?;
+    }
+    for it in old.iter().filter(|it| !new.iter().any(|new| new.id == it.id)) {
+        print_change(context, pass, &it.id.to_string(), "gone", "")?;
+    }
+    Ok(())
 }
 
 /// A node's status for people, or its stage for programs.

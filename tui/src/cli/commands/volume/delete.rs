@@ -2,13 +2,13 @@
 
 use clap::Args;
 use driver::view::Edit;
-use reconciler_core::{id::ResourceName, plan::DeleteVolumes};
+use reconciler_core::{id::{ResourceKind, ResourceName}, plan::DeleteVolumes};
 
 use crate::cli::{
     args::flags::ChangeFlags,
     change::{entry, request::ChangeRequest},
-    output::exit::Outcome,
-    session::context::Context,
+    output::{exit::Outcome, print},
+    session::{context::Context, resources},
 };
 
 #[derive(Debug, Args)]
@@ -28,6 +28,10 @@ pub(super) async fn named(context: &Context, args: &DeleteArgs) -> Outcome {
 }
 
 pub(super) async fn prune(context: &Context, change: &ChangeFlags) -> Outcome {
+    let all = resources::list(context).await?;
+    if !all.iter().any(|it| it.id.kind == ResourceKind::Volume && !it.declared) {
+        print::note("nothing to prune: every volume is declared");
+    }
     run(context, &DeleteVolumes::Undeclared, "volume prune", change).await
 }
 

@@ -4,7 +4,7 @@ use std::{fs, path::PathBuf};
 
 use serde_json::{Value, json};
 
-use crate::support::world::{World, servers, until_true};
+use crate::support::world::{World, group, servers, until_true};
 
 /// A group `db` that mounts the volume `data`, whose table has `keys`.
 fn database(keys: &str) -> String {
@@ -79,6 +79,9 @@ fn a_reload_keeps_a_volume_that_only_a_person_can_reclaim() {
     world.write(&web);
     world.drive();
     until_true("the file is reloaded", || resource(&world, "volume.tmp")["status"] == "kept");
+    let mut watch = world.spawn("watch", &["watch"]);
+    let watched = || fs::read_to_string(world.dir().join("watch.out")).unwrap();
+    until_true("the watch has its snapshot", || watched().contains("volume.old kept"));
     assert!(reclaimed.exists() && pruned.exists());
 
     let mut plan = world.json(&["plan"]);
@@ -94,6 +97,9 @@ fn a_reload_keeps_a_volume_that_only_a_person_can_reclaim() {
     assert!(!reclaimed.exists() && pruned.exists());
     world.expect(0, &["volume", "prune", "--yes"]);
     assert!(!pruned.exists());
+    until_true("the watch has the change", || watched().contains("volume.old gone"));
+    watch.kill().unwrap();
+    watch.wait().unwrap();
 }
 
 #[test]
@@ -121,10 +127,29 @@ fn deleting_a_lost_volume_creates_it_again_empty() {
     let rows = fill(&world, "volume.data");
     let directory = rows.parent().unwrap();
     fs::remove_dir_all(directory).unwrap();
+    assert_eq!(resource(&world, "volume.data")["status"], "lost");
     let held = world.expect(72, &["up", "--yes"]);
     assert_has(&held.err, &["! held volume.data"]);
-    assert_eq!(resource(&world, "volume.data")["status"], "lost");
     assert_eq!(world.paste(&format!("{} --yes", held.next())).code, 0);
     assert_eq!(resource(&world, "volume.data")["status"], "ready");
     assert!(directory.exists() && !rows.exists());
+}
+
+#[test]
+fn a_later_change_withdraws_a_deletion_that_has_not_begun() {
+    // The node ignores SIGTERM until the file `go` exists, so the deletion has to wait for it.
+    let script = "trap '' TERM; until [ -e {volume:data}/go ]; do sleep 0.05; done; rm {volume:data}/go";
+    let db = group("db", 1, &format!("[\"sh\", \"-c\", {script:?}]"));
+    let db = db.replace("ports = [\"http\"]", "volumes = [\"data\"]");
+    let mut world = World::new(&format!("[volume.data]\nreclaim = \"delete\"\n{db}"));
+    world.drive();
+    world.until_state("converged");
+    let rows = fill(&world, "volume.data");
+    world.expect(0, &["down", "--yes", "--detach"]);
+    assert_eq!(resource(&world, "volume.data")["status"], "terminating");
+    let up = world.expect(0, &["up", "--yes", "--detach"]);
+    assert_has(&up.err, &["= keep volume.data  (its deletion is withdrawn)"]);
+    fs::write(rows.with_file_name("go"), "").unwrap();
+    world.until_state("converged");
+    assert!(rows.exists());
 }
