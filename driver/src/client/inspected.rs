@@ -6,11 +6,19 @@ use std::{
     time::Duration,
 };
 
-use reconciler_core::{effect::Inspection, fold::Fact, id::{LogicalNodeId, ProviderName}};
+use reconciler_core::{
+    effect::Inspection,
+    fold::Fact,
+    id::{LogicalNodeId, ProviderName},
+};
 
 use super::{offline::Offline, offline_inspect};
 use crate::{
-    backend::{ProviderGuards, Providers}, controller::Controller, options::Options, snapshot::published::Snapshot, start::build_provider,
+    backend::{ProviderGuards, Providers},
+    controller::Controller,
+    options::Options,
+    snapshot::published::Snapshot,
+    start::build_provider,
 };
 
 /// How long one provider may take before its remaining nodes are reported as stale.
@@ -83,7 +91,8 @@ impl Offline {
         in_use: impl Iterator<Item = &'a ProviderName>,
     ) -> (Providers, Controller) {
         let providers = in_use.collect::<BTreeSet<_>>().into_iter().filter_map(|name| {
-            let provider = build_provider(options, name, options.all_providers().get(name)?).ok()?;
+            let provider =
+                build_provider(options, name, options.all_providers().get(name)?).ok()?;
             provider.is_cheap_to_inspect().then(|| (name.clone(), provider))
         });
         let mut providers = providers.collect();

@@ -64,7 +64,11 @@ pub(crate) async fn observe(
 }
 
 /// Folds an inspection of each resource.
-pub(crate) async fn inspect_resources(state: &mut Controller, options: &Options, providers: &Providers) {
+pub(crate) async fn inspect_resources(
+    state: &mut Controller,
+    options: &Options,
+    providers: &Providers,
+) {
     let directory = ResourceDirectory::default();
     directory.replace(state.cluster().resources().cloned());
     let (handlers, fence) = (Handlers::new(options, providers, &directory), state.fence());

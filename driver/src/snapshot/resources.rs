@@ -52,7 +52,10 @@ impl Snapshot {
                 ResourceStatus::Kept if declared.is_some() => "the run is down".to_owned(),
                 ResourceStatus::Kept => "no longer declared".to_owned(),
                 ResourceStatus::Lost => "its data is gone; restore or delete it".to_owned(),
-                _ => progress(record, wanted.is_some()),
+                ResourceStatus::Pending
+                | ResourceStatus::Failing
+                | ResourceStatus::Terminating
+                | _ => progress(record, wanted.is_some()),
             },
             next: is_deletable.then(|| format!("levelhead volume delete {}", record.id.name)),
             spec,

@@ -101,7 +101,9 @@ fn view(
             let cause = match requested {
                 _ if change.on_confirm.is_none() => "confirmed earlier".to_owned(),
                 DeleteVolumes::None => format!("{unwanted}, and its `reclaim` setting applies"),
-                _ => "requested".to_owned(),
+                DeleteVolumes::Named(_) | DeleteVolumes::Undeclared | DeleteVolumes::All | _ => {
+                    "requested".to_owned()
+                }
             };
             format!("{cause}; {}", deletion(change, record))
         }
@@ -184,7 +186,9 @@ fn refusal(error: &ResourceRefusal, cluster: &ClusterState, target: &ClusterShap
         ResourceRefusal::External(_) => {
             (RefusalKind::Invalid, Vec::new(), "delete it with the tool that created it".to_owned())
         }
-        _ => (RefusalKind::Invalid, Vec::new(), "`levelhead status` lists the volumes".to_owned()),
+        ResourceRefusal::Unknown(_) | _ => {
+            (RefusalKind::Invalid, Vec::new(), "`levelhead status` lists the volumes".to_owned())
+        }
     };
     Refusal { moved, hint: Some(hint), ..refuse(kind, error.to_string()) }
 }

@@ -74,7 +74,7 @@ fn resource(change: &ResourceChangeView) -> Vec<String> {
         ResourceChangeKind::Remove | ResourceChangeKind::Delete => "-",
         ResourceChangeKind::Keep => "=",
         ResourceChangeKind::Held => "!",
-        _ => "~",
+        ResourceChangeKind::Update | _ => "~",
     };
     let head = format!("{mark} {} {}  ({})", change.action.as_str(), change.id, change.why);
     let keys = change.config_changes().into_iter().map(|key| format!("    {key}"));

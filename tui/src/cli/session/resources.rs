@@ -10,12 +10,10 @@ use crate::cli::output::exit::Failure;
 /// The run's resources: from its driver or, if none is running, from the journal and a quick
 /// inspection.
 pub(crate) async fn list(context: &Context) -> Result<Vec<ResourceView>, Failure> {
-    let resources = match context.query_driver(async |link| link.resources().await).await? {
-        Some(resources) => resources?,
-        None => {
-            let options = context.options(StartMode::Waiting, Duration::ZERO);
-            Offline::open(&context.paths)?.inspect_resources(&options).await.resources()
-        }
-    };
-    Ok(context.hints.resources(resources))
+    if let Some(resources) = context.query_driver(async |link| link.resources().await).await? {
+        return Ok(context.hints.resources(resources?));
+    }
+    let options = context.options(StartMode::Waiting, Duration::ZERO);
+    let snapshot = Box::pin(Offline::open(&context.paths)?.inspect_resources(&options)).await;
+    Ok(context.hints.resources(snapshot.resources()))
 }

@@ -130,7 +130,11 @@ fn resource(theme: Theme, change: &ResourceChangeView, width: usize) -> Vec<Line
         ResourceChangeKind::Create => Role::Good,
         ResourceChangeKind::Keep => Role::Plain,
         ResourceChangeKind::Update => Role::Draft,
-        _ => Role::Bad,
+        ResourceChangeKind::Replace
+        | ResourceChangeKind::Remove
+        | ResourceChangeKind::Delete
+        | ResourceChangeKind::Held
+        | _ => Role::Bad,
     };
     let line = format!("{} {}: {}", change.action.as_str(), change.id, change.why);
     let lines = text::wrap(&theme.clean(&line), width).into_iter().map(|it| Line::of(role, it));

@@ -2,7 +2,10 @@
 
 use clap::Args;
 use driver::view::Edit;
-use reconciler_core::{id::{ResourceKind, ResourceName}, plan::DeleteVolumes};
+use reconciler_core::{
+    id::{ResourceKind, ResourceName},
+    plan::DeleteVolumes,
+};
 
 use crate::cli::{
     args::flags::ChangeFlags,

@@ -138,7 +138,8 @@ fn deleting_a_lost_volume_creates_it_again_empty() {
 #[test]
 fn a_later_change_withdraws_a_deletion_that_has_not_begun() {
     // The node ignores SIGTERM until the file `go` exists, so the deletion has to wait for it.
-    let script = "trap '' TERM; until [ -e {volume:data}/go ]; do sleep 0.05; done; rm {volume:data}/go";
+    let script =
+        "trap '' TERM; until [ -e {volume:data}/go ]; do sleep 0.05; done; rm {volume:data}/go";
     let db = group("db", 1, &format!("[\"sh\", \"-c\", {script:?}]"));
     let db = db.replace("ports = [\"http\"]", "volumes = [\"data\"]");
     let mut world = World::new(&format!("[volume.data]\nreclaim = \"delete\"\n{db}"));
