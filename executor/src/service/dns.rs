@@ -120,7 +120,7 @@ impl ResourceHandler for DnsServer {
     }
 
     fn remove<'a>(&'a self, _call: &'a ResourceCall) -> BoxFuture<'a, Result<(), EffectFailure>> {
-        Box::pin(async move { self.proxy.stopped(self.send(Command::Stop).await) })
+        Box::pin(async move { self.proxy.stopped(&self.send(Command::Stop).await) })
     }
 
     fn watch(&self, call: &ResourceCall) -> Option<BoxFuture<'static, ()>> {

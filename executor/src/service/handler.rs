@@ -82,7 +82,7 @@ impl ResourceHandler for Services {
                 self.send(name, Command::Drain { attempt: None, limit_ms }).await?;
                 self.send(name, Command::Stop).await
             };
-            self.proxy(name).stopped(stopped.await)
+            self.proxy(name).stopped(&stopped.await)
         })
     }
 
@@ -101,7 +101,7 @@ impl Proxy {
     }
 
     /// The result of a removal, given the reply to `Stop`. A proxy that gave none is killed.
-    pub(super) fn stopped(&self, reply: io::Result<Option<Reply>>) -> Result<(), EffectFailure> {
+    pub(super) fn stopped(&self, reply: &io::Result<Option<Reply>>) -> Result<(), EffectFailure> {
         let Ok(reply) = reply else { return self.kill().map_err(|error| no_answer(&error)) };
         if matches!(reply, Some(Reply::Fenced(_))) { Err(fenced()) } else { Ok(()) }
     }

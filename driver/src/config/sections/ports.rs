@@ -65,13 +65,9 @@ pub(crate) fn read(boot: &Section<'_>, host: Host, out: &mut Report) -> Vec<(Str
 
 /// Reads an item of the list form. A number there is Compose's spelling of the table form.
 fn name<'d>(item: &'d Spanned<DeValue<'d>>, out: &mut Report) -> Option<At<&'d str>> {
-    let number = match item.get_ref() {
-        DeValue::Integer(number) => Some(number.to_string()),
-        other => other
-            .as_str()
-            .filter(|text| *text != "auto" && text.parse::<PortSpec>().is_ok())
-            .map(|text| format!("\"{text}\"")),
-    };
+    let is_port = |text: &&str| *text != "auto" && text.parse::<PortSpec>().is_ok();
+    let quoted = item.get_ref().as_str().filter(is_port).map(|text| format!("\"{text}\""));
+    let number = item.get_ref().as_integer().map(ToString::to_string).or(quoted);
     let Some(number) = number else { return reader::text(item, "a string", out) };
     let hint = format!("give it one: `ports = {{ http = {number} }}`");
     out.push(Diagnostic::new(item.span(), "this port has no name").hint(hint));

@@ -1,6 +1,6 @@
 //! Receives queries over UDP and TCP.
 
-use std::{io, net::SocketAddr, sync::Arc, time::Duration};
+use std::{io, net::SocketAddr, time::Duration};
 
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
@@ -78,7 +78,7 @@ async fn serve_tcp(listener: TcpListener, zones: Zones) {
         }
         match listener.accept().await {
             Ok((stream, _)) => {
-                drop(connections.spawn(timeout(CONNECTION_TIME, converse(stream, zones.clone()))))
+                connections.spawn(timeout(CONNECTION_TIME, converse(stream, zones.clone())));
             }
             Err(_) => sleep(ACCEPT_PAUSE).await,
         }

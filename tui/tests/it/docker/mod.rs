@@ -16,5 +16,6 @@ mod preflight;
 pub(crate) mod rollout;
 mod services;
 mod settings;
+mod shop;
 pub(crate) mod support;
 mod volumes;

@@ -97,10 +97,7 @@ impl Server {
         let shim = process::getpid();
         let legacy_cgroups = self.create_legacy_cgroups(start)?;
         let unified = start.launch.quotas.iter().find(|quota| quota.is_unified);
-        let (forked, cgroup) = match unified {
-            Some(quota) => self.fork_limited(start, quota)?,
-            None => self.fork(start)?,
-        };
+        let (forked, cgroup) = self.fork(start, unified)?;
         let Some(pid) = forked else {
             become_program(start, shim, &legacy_cgroups, (&stdin, &outputs), report)
         };
@@ -175,7 +172,14 @@ impl Server {
     }
 
     /// Forks into a new cgroup if possible, and without one otherwise.
-    fn fork(&mut self, start: &Start) -> io::Result<(Option<Pid>, Option<Cgroup>)> {
+    fn fork(
+        &mut self,
+        start: &Start,
+        quota: Option<&Quota>,
+    ) -> io::Result<(Option<Pid>, Option<Cgroup>)> {
+        if let Some(quota) = quota {
+            return self.fork_limited(start, quota);
+        }
         if let Some(parent) = &self.cgroups_in {
             let cgroup = Cgroup::new(parent, &start.lease, start.tag);
             match cgroup.create().and_then(|dir| self.thread.fork(Some(dir.as_fd()))) {

@@ -2,5 +2,6 @@
 
 mod addresses;
 mod connections;
+pub(crate) mod shop;
 pub(crate) mod support;
 mod traffic;

@@ -39,7 +39,8 @@ pub(crate) fn follow_guide(world: &World, flags: &str) {
         let page: serde_json::Value = serde_json::from_str(text).unwrap();
         pages.push(format!("{} {}", page["visits"], page["greeting"]).replace('"', ""));
         if pages.len() == 1 {
-            let port = shell(world, &format!("levelhead port web --file shop.toml {flags}")).output();
+            let port =
+                shell(world, &format!("levelhead port web --file shop.toml {flags}")).output();
             let address = String::from_utf8(port.unwrap().stdout).unwrap().trim().parse().unwrap();
             load = Some(Load::start(address, &[(probe, false)]));
         } else if let Some(load) = load.take() {
