@@ -2,6 +2,7 @@
 
 mod agent;
 mod backups;
+mod containers;
 pub(crate) mod daemon;
 pub(crate) mod drift;
 #[path = "../../../../executor/tests/it/docker/engine.rs"]

@@ -1,0 +1,8 @@
+//! Container settings, networks and pulls, mostly with the defaults of version 2.
+
+mod errors;
+mod health;
+mod networks;
+mod registry;
+mod settings;
+mod support;
