@@ -93,6 +93,7 @@ fn read_group<'d>(
     let capabilities = provider.as_ref().and_then(|name| providers.capabilities(name));
     let shape = shape::read(&section, capabilities, out);
     let boot = boot::read(&section, shape.image.is_some(), capabilities, out);
+    super::container::health::check_placeholders(&section, &boot, out);
     let (join, join_span) = join(&section, capabilities, out);
     let declared = Declared::read(name, &section, out);
     let by_agent = join == JoinMode::Agent;

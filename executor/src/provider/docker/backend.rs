@@ -49,7 +49,11 @@ impl DockerContext {
         let (id, root) = (field("ID"), field("DockerRootDir"));
         let is_known = *locked(&self.last_engine_id) == id;
         // Podman makes up a new id for every response.
-        if id.is_empty() || (!is_known && self.engine.is_podman().await?) {
+        // Its `/version` is slow, so ask only if this response leaves the matter open.
+        if id.is_empty()
+            || info.get("BuildahVersion").is_some()
+            || (!is_known && self.engine.is_podman().await?)
+        {
             return Ok(format!("{} {root}", field("Name")));
         }
         id.clone_into(&mut locked(&self.last_engine_id));

@@ -10,10 +10,22 @@ use super::{
 use crate::{
     desired::{Probe, ProbeKind},
     limits,
+    observed::ProviderMetadata,
     time::Timestamp,
 };
 
+impl ProviderMetadata {
+    /// The entry that a lease has if its engine checks its health.
+    pub const HEALTH_CHECKED: &str = "health-checked";
+}
+
 impl NodeRecord {
+    /// False if `probe` follows a health check that this node does not have.
+    pub(crate) fn needs(&self, probe: &Probe) -> bool {
+        let checked = || self.stage.lease()?.handle.get(ProviderMetadata::HEALTH_CHECKED);
+        !probe.is_engine_health() || checked().is_some()
+    }
+
     /// The state of the probe of `kind` for the current workload.
     pub fn probe_status(&self, kind: ProbeKind) -> Option<&ProbeStatus> {
         let health = self.health.as_deref()?;

@@ -279,7 +279,7 @@ async fn accept(
     tokio::select! {
         answer = session.link.accept_change(request.change(edit), consent, source) => Ok(answer),
         failure = session.own.failed() => Err(failure),
-        never = super::pulls::report(&session.link) => match never {},
+        never = Box::pin(super::pulls::report(&session.link)) => match never {},
     }
 }
 

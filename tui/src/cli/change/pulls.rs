@@ -20,18 +20,18 @@ pub(super) async fn report(link: &DriverClient) -> Infallible {
     loop {
         sleep(POLL_EVERY).await;
         for pull in link.pulls().await.unwrap_or_default() {
-            let line = line(&pull);
+            let text = describe(&pull);
             let is_due =
-                |(last, at): &(String, Instant)| *last != line && at.elapsed() >= REPORT_EVERY;
+                |(last, at): &(String, Instant)| *last != text && at.elapsed() >= REPORT_EVERY;
             if printed.get(&pull.image).is_none_or(is_due) {
-                print::note(&line);
-                printed.insert(pull.image, (line, Instant::now()));
+                print::note(&text);
+                printed.insert(pull.image, (text, Instant::now()));
             }
         }
     }
 }
 
-fn line(pull: &PullProgress) -> String {
+fn describe(pull: &PullProgress) -> String {
     let image: String = pull.image.chars().filter(|c| shows(*c)).collect();
     if pull.layers == 0 {
         return format!("pulling {image}");

@@ -1,16 +1,17 @@
 //! The keys `entrypoint` and `healthcheck`, which use or replace what the image declares.
 
+use executor::placeholder::find;
 use reconciler_core::{
     desired::{Entrypoint, HealthCheck},
     time::Millis,
 };
 use toml::de::DeValue;
 
-use super::values::{as_flag, report};
+use super::values::{as_flag, items, report};
 use crate::config::{
     diagnostics::diagnostic::Report,
-    parse::reader::Section,
-    sections::{boot, keys::TableSchema},
+    parse::{reader, reader::Section},
+    sections::{boot, boot::Boot, keys::TableSchema},
     validate::credential,
 };
 
@@ -32,6 +33,22 @@ pub(super) fn entrypoint(boot: &Section<'_>, out: &mut Report) -> Option<Entrypo
         None if is_empty => Entrypoint::Ignored,
         None => Entrypoint::Command(boot::owned(&boot::command_at("entrypoint", boot, out))),
     })
+}
+
+/// Checks the placeholders of both commands. Like hooks, they can use only what `boot` gives the node.
+pub(crate) fn check_placeholders(group: &Section<'_>, boot: &Boot, out: &mut Report) {
+    // Other readers report wrong types.
+    let ignored = &mut Report::default();
+    let table = group.sub_free("boot", "", ignored);
+    let mut words = items(&table, "entrypoint", ignored);
+    words.extend(items(&table.sub_free("healthcheck", "", ignored), "command", ignored));
+    for word in words.into_iter().filter_map(|word| reader::text(word, "", ignored)) {
+        boot.check_hook(&word, out);
+        if find(word.value).any(|found| !found.doubled && found.address().is_some()) {
+            let hint = "put it in a variable of `env`, and read that variable here";
+            report(word.span, "an address placeholder cannot be used here", hint, out);
+        }
+    }
 }
 
 /// Reads `healthcheck`. `by_default` is true if the image's is used when the key is missing.

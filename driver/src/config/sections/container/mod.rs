@@ -1,6 +1,6 @@
 //! The keys of a group that only containers have.
 
-mod health;
+pub(crate) mod health;
 mod mounts;
 pub(crate) mod read;
 pub(crate) mod values;

@@ -8,7 +8,6 @@ use alloc::{format, string::String, vec::Vec};
 use super::words;
 use crate::{
     desired::{NodeSpec, Probe, ProbeCheck},
-    observed::{NodeRecord, ProviderMetadata},
     time::Millis,
 };
 
@@ -77,18 +76,5 @@ impl Probe {
     /// True for [`Self::engine_health`].
     pub const fn is_engine_health(&self) -> bool {
         matches!(&self.check, ProbeCheck::Exec { argv } if argv.is_empty())
-    }
-}
-
-impl ProviderMetadata {
-    /// The entry that a lease has if its engine checks its health.
-    pub const HEALTH_CHECKED: &str = "health-checked";
-}
-
-impl NodeRecord {
-    /// False if `probe` follows a health check that this node does not have.
-    pub(crate) fn needs(&self, probe: &Probe) -> bool {
-        let checked = || self.stage.lease()?.handle.get(ProviderMetadata::HEALTH_CHECKED);
-        !probe.is_engine_health() || checked().is_some()
     }
 }

@@ -236,8 +236,12 @@ fn providers(context: &Context) -> Vec<(ProviderName, String, ProviderOptions)> 
     let names = dirs.filter_map(|dir| dir.file_name().to_str()?.parse().ok());
     let former: BTreeSet<ProviderName> =
         names.filter(|name| !declared.contains_key(name)).collect();
+    // A built-in provider is named after its kind.
+    let kind_of = |name: &ProviderName| {
+        if name.as_str() == "docker" { name.to_string() } else { "process".to_owned() }
+    };
     let former =
-        former.into_iter().map(|name| (name, "process".to_owned(), ProviderOptions::new()));
+        former.into_iter().map(|name| (name.clone(), kind_of(&name), ProviderOptions::new()));
     let declared =
         declared.iter().map(|(name, it)| (name.clone(), it.kind.clone(), it.options.clone()));
     declared.chain(former).collect()

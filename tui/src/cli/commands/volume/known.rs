@@ -54,7 +54,14 @@ pub(super) fn store(context: &Context, volume: &Volume) -> Result<VolumeStore, F
         Failure::new(Exit::Invalid, format!("volume `{name}` is on provider `{provider}`: {why}"))
             .hint(format!("declare [provider.{provider}] as it was when the volume was created"))
     };
-    let declared = context.loaded.providers.get(provider);
+    // The built-in provider for containers is not among the file's once nothing uses it.
+    let (kind, options) = (provider.to_string(), executor::plugin::ProviderOptions::new());
+    let built_in = (kind == "docker").then_some(driver::config::ProviderDecl {
+        kind,
+        options,
+        capacity: None,
+    });
+    let declared = context.loaded.providers.get(provider).or(built_in.as_ref());
     let declared = declared.ok_or_else(|| unusable(&"it is not in the file"))?;
     let (state_dir, base_dir) = (context.paths.provider(provider), context.base_dir());
     let env = ProviderEnv { state_dir, base_dir, secrets: Secrets::default() };

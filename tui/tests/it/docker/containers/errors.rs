@@ -3,7 +3,7 @@
 use super::support::{sleeper, write};
 use crate::support::world::World;
 
-const CASES: [(&str, &str); 21] = [
+const CASES: [(&str, &str); 23] = [
     ("boot.mounts = ['data:/data']", "declare [volume.data]"),
     ("boot.mounts = ['./a:relative']", "invalid mount"),
     ("boot.mounts = ['./a:/x', { tmpfs = true, path = '/x/' }]", "two mounts have the path /x"),
@@ -15,10 +15,15 @@ const CASES: [(&str, &str); 21] = [
     ("boot.devices = ['fuse']", "HOST_PATH[:PATH[:PERMISSIONS]]"),
     ("boot.extra_hosts = ['db']", "NAME:ADDRESS"),
     ("boot.healthcheck = 'yes'", "invalid value for `healthcheck`"),
+    ("boot.healthcheck.command = 'nc localhost {port}'", "the node has no port"),
+    ("boot.entrypoint = ['wait-for', '{nodes:web}']", "cannot be used here"),
     ("shape.platform = 'amd64'", "OS/ARCH"),
     ("boot.networks = ['back']", "add [network.back]"),
     ("boot.networks = ['host', 'default']", "cannot be combined"),
-    ("boot.networks = [{ name = 'default', address = '10.9.0.2' }]", "needs a network with a `subnet`"),
+    (
+        "boot.networks = [{ name = 'default', address = '10.9.0.2' }]",
+        "needs a network with a `subnet`",
+    ),
     ("[network.n]\nsubnet = '10.9.0.0/24'\ngateway = '10.8.0.1'", "outside the network's subnet"),
     ("[network.n]\nexternal = true\ndriver = 'bridge'", "cannot be set for an external network"),
     ("[network.n]\nprovider = 'process'", "has no networks"),
@@ -30,7 +35,10 @@ const CASES: [(&str, &str); 21] = [
         "boot.ports = ['http']\npolicy.probes.readiness.tcp = 'http'\n[network.default]\ninternal = true",
         "give the probe a port number",
     ),
-    ("[group.job]\nboot.command = 'true'\nboot.cap_add = ['NET_ADMIN']", "`cap_add` needs a container"),
+    (
+        "[group.job]\nboot.command = 'true'\nboot.cap_add = ['NET_ADMIN']",
+        "`cap_add` needs a container",
+    ),
 ];
 
 #[test]

@@ -11,12 +11,16 @@ use crate::{
 #[test]
 fn a_node_is_ready_only_while_it_is_healthy() {
     let Some(mut fleet) = Fleet::new("") else { return };
-    let changes = "ENTRYPOINT [\"env\"]\nHEALTHCHECK --interval=300ms --retries=1 CMD test -e /tmp/ok";
+    let changes =
+        "ENTRYPOINT [\"env\"]\nHEALTHCHECK --interval=300ms --retries=1 CMD test -e /tmp/ok";
     let image = derive_image(&fleet, &format!("levelhead-test/{}", fleet.world.uuid()), changes);
     let checked = |name: &str, more: &str| sleeper(name, more).replace("IMAGE", &image);
     let body = "[provider.docker]\nnetworks = ['none']\n".to_owned()
         + &checked("db", "")
-        + &checked("probed", "boot.healthcheck.interval = '1h'\npolicy.probes.readiness.exec = 'true'")
+        + &checked(
+            "probed",
+            "boot.healthcheck.interval = '1h'\npolicy.probes.readiness.exec = 'true'",
+        )
         + &sleeper("web", "after = { db = 'ready' }");
     write(&fleet.world, &body);
     fleet.world.drive();

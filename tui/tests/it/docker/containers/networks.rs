@@ -19,14 +19,16 @@ fn containers_find_each_other_only_on_shared_networks() {
     assert!(!fleet.world.status()["providers"].to_string().contains("docker"));
 
     let net = format!("10.231.{}", std::process::id() % 256);
-    let db = format!("boot.networks = [{{ name = 'back', aliases = ['sql'], address = '{net}.9' }}]");
+    let db =
+        format!("boot.networks = [{{ name = 'back', aliases = ['sql'], address = '{net}.9' }}]");
     let containers = sleeper("db", &db)
         + &sleeper("web", "boot.networks = ['default', 'back']")
         + &sleeper("front", "")
         + &format!("[network.back]\ninternal = true\nsubnet = '{net}.0/24'\n");
     write(&fleet.world, &(process.clone() + &containers));
     fleet.world.expect(0, &["up", "FILE", "--yes"]);
-    let resolve = |slot: &str, name: &str| shell(&fleet, slot, &format!("nslookup -type=a {name}."));
+    let resolve =
+        |slot: &str, name: &str| shell(&fleet, slot, &format!("nslookup -type=a {name}."));
     for name in ["db", "db-0", "sql"] {
         assert!(resolve("web-0", name).contains(&format!("{net}.9")), "{name}");
     }

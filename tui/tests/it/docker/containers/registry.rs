@@ -55,7 +55,9 @@ fn a_missing_image_is_pulled_with_the_users_login() {
         return crate::skip::missing("docker-registry");
     }
     if std::env::var_os("DOCKER_HOST").is_some() {
-        return crate::skip::because("DOCKER_HOST is set, so the engine may not reach a local registry");
+        return crate::skip::because(
+            "DOCKER_HOST is set, so the engine may not reach a local registry",
+        );
     }
     let Some(fleet) = Fleet::new("") else { return };
     let (world, dir) = (&fleet.world, fleet.world.dir());

@@ -53,14 +53,16 @@ fn settings_and_secret_files_reach_the_container() {
     for name in ["html", "out"] {
         fs::create_dir(dir.join(name)).unwrap();
     }
-    fs::set_permissions(dir.join("out"), std::os::unix::fs::PermissionsExt::from_mode(0o777)).unwrap();
+    fs::set_permissions(dir.join("out"), std::os::unix::fs::PermissionsExt::from_mode(0o777))
+        .unwrap();
     fs::write(dir.join("html/index"), "hello\n").unwrap();
     let refused = world.expect(71, &["up", "FILE", "--yes"]).err;
     assert!(refused.contains("file:db for /run/secrets/db cannot be read"), "{refused}");
 
     write_secret(world, "db", "hunter2-value\n");
     world.expect(0, &["up", "FILE", "--yes"]);
-    let script = "cat /html/index /run/secrets/db /proc/sys/net/core/somaxconn; hostname; ulimit -n; id -G";
+    let script =
+        "cat /html/index /run/secrets/db /proc/sys/net/core/somaxconn; hostname; ulimit -n; id -G";
     assert_eq!(shell(&fleet, "web-0", script), "hello\nhunter2-value\n1000\nshop\n512\n0 29\n");
     assert_eq!(fs::read_to_string(dir.join("out/seen")).unwrap(), "hunter2-value\n");
     assert!(dir.join("made").is_dir());

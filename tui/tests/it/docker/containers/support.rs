@@ -63,7 +63,8 @@ pub(super) fn shell(fleet: &Fleet, slot: &str, script: &str) -> String {
 pub(super) fn derive_image(fleet: &Fleet, repo: &str, changes: &str) -> String {
     let (image, cmd) = (Some(IMAGE.to_owned()), Some(vec!["true".to_owned()]));
     let body = ContainerCreateBody { image, cmd, ..Default::default() };
-    let made = fleet.ask(fleet.docker.create_container(None::<CreateContainerOptions>, body)).unwrap();
+    let made =
+        fleet.ask(fleet.docker.create_container(None::<CreateContainerOptions>, body)).unwrap();
     let options = CommitContainerOptions {
         container: Some(made.id.clone()),
         repo: Some(repo.to_owned()),
