@@ -13,7 +13,7 @@ use reconciler_core::{
 
 use crate::{
     provider::{
-        common::{fence_file::write_atomically, template::VolumePaths, volumes},
+        common::{template::VolumePaths, volumes},
         process::{
             context::ProcessContext,
             data::runs_as_other_user,
@@ -66,9 +66,12 @@ pub(in crate::provider::process) fn attach(
     if let Some(lease) = lease.filter(|lease| !lease.file(MOUNTS_FILE).exists()) {
         let writes: BTreeMap<_, _> =
             mounted.iter().map(|(it, _)| (&it.name, !it.read_only)).collect();
+        // A probe may overlap the lease's destruction, so this must not create its directory.
+        let next = lease.file("volumes.next");
         serde_json::to_vec(&writes)
             .map_err(Into::into)
-            .and_then(|json| write_atomically(lease.path(), MOUNTS_FILE, &json))
+            .and_then(|json| fs::write(&next, json))
+            .and_then(|()| fs::rename(&next, lease.file(MOUNTS_FILE)))
             .map_err(Problem::io("write", lease.file(MOUNTS_FILE)))?;
     }
     Ok(Attached { paths, owned, _locks: locks })
