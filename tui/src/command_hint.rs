@@ -161,6 +161,7 @@ impl CommandHints {
 
     fn drifts(&self, drifts: &mut [DriftView]) {
         for drift in drifts {
+            self.rewrite(&mut drift.reason);
             drift.way_out = drift.way_out.as_deref().map(|command| self.command(command));
         }
     }

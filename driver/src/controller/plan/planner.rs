@@ -253,7 +253,11 @@ impl Planner {
         for need in &mut needs {
             need.is_in_use |= matches!(edit, Edit::Recover { .. });
         }
-        let with_data = target.groups().filter(|group| state.providers.fit().keeps_data(group));
+        let with_data = target.groups().filter(|group| {
+            // Such a group surges only if its nodes have no data.
+            let spares_data = target.settings(&group.group).is_some_and(|it| it.surge_unless_data);
+            state.providers.fit().keeps_data(group) && !spares_data
+        });
         // Other edits, and rollbacks in particular, must not be blocked by a port.
         let adds_ports = matches!(edit, Edit::Counts { .. } | Edit::File { .. });
         Ok(PlanJob {
