@@ -158,7 +158,7 @@ fn refusal(error: &ResourceRefusal, cluster: &ClusterState, target: &ClusterShap
     let keys = |id: &ResourceId| {
         let specs = cluster.resource(id).zip(target.resources().get(id));
         let changes = specs.map(|(record, new)| changed_keys(&record.spec, new, false));
-        changes.unwrap_or_default().iter().map(ConfigChange::line).collect()
+        changes.unwrap_or_default().iter().map(|key| format!("{id}: {}", key.line())).collect()
     };
     let (kind, moved, hint) = match error {
         ResourceRefusal::InUse(id, slot) => {
