@@ -117,7 +117,8 @@ pub fn project_resources(
                 check_possible(observed, target, id, kind)?;
             }
             let is_left = before.is_some() && wanted.is_none();
-            let stays = withdraws || (is_left && record.as_ref().is_some_and(exists));
+            let has_data = record.is_some_and(|record| record.holds_data() && !record.is_gone());
+            let stays = withdraws || (is_left && has_data);
             kind.or(stays.then_some(ResourceChangeKind::Keep))
         };
         changes.extend(kind.map(|kind| ResourceChange { id: id.clone(), kind, on_confirm }));

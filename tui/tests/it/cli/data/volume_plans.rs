@@ -128,6 +128,7 @@ fn deleting_a_lost_volume_creates_it_again_empty() {
     let directory = rows.parent().unwrap();
     fs::remove_dir_all(directory).unwrap();
     assert_eq!(resource(&world, "volume.data")["status"], "lost");
+    assert_eq!(world.json(&["down", "--dry-run"])["resources"], Value::Null, "nothing is kept");
     let held = world.expect(72, &["up", "--yes"]);
     assert_has(&held.err, &["! held volume.data"]);
     assert_eq!(world.paste(&format!("{} --yes", held.next())).code, 0);
