@@ -52,17 +52,17 @@ fn invalid_settings_name_their_cause() {
 }
 
 #[test]
-fn the_keys_for_version_1_behaviour_give_its_plan() {
+fn the_keys_for_version_1_behaviour_give_its_revision() {
     let Some(fleet) = crate::docker::support::fleet::Fleet::new("") else { return };
     let world = &fleet.world;
     let group = sleeper("web", "count = 1\nprovider = 'docker'\nshape.on_new_image = 'report'");
-    let steps = || world.json(&["plan", "FILE"])["groups"].clone();
+    let specs = || world.json(&["plan", "FILE"])["bound"]["specs"].clone();
     world.write(&group.replace("IMAGE", crate::docker::engine::IMAGE));
-    let old = steps();
+    let old = specs();
     assert!(old.to_string().contains("revision"), "{old}");
     let keys = "boot.entrypoint = false\nboot.healthcheck = false\nboot.networks = ['bridge']\n";
     write(world, &(group.clone() + keys));
-    assert_eq!(steps(), old);
+    assert_eq!(specs(), old);
     write(world, &group);
-    assert_ne!(steps(), old);
+    assert_ne!(specs(), old);
 }

@@ -28,9 +28,9 @@ fn a_node_is_ready_only_while_it_is_healthy() {
         let view = fleet.world.status();
         view["nodes"].as_array().unwrap().iter().any(|it| it["slot"] == slot && it["ready"] == true)
     };
-    let explains = |text: &str| fleet.world.run(&["explain", "FILE", "db-0"]).out.contains(text);
+    let shows = |text: &str| fleet.world.run(&["status", "FILE"]).out.contains(text);
     until_true("the probe decides for its group", || is_ready("probed-0"));
-    until_true("the failed check is shown", || explains("health check failed with status 1"));
+    until_true("the failed check is shown", || shows("health check failed with status 1"));
     assert!(!is_ready("db-0") && !fleet.nodes().contains_key("web-0"));
     assert_eq!(inspect(&fleet, "db-0")["Config"]["Entrypoint"], json!(["env"]));
 

@@ -9,7 +9,7 @@ use crate::{
 };
 
 #[test]
-fn containers_find_each_other_only_on_shared_networks() {
+fn containers_find_each_other_by_name_on_their_networks() {
     let Some(mut fleet) = Fleet::new("") else { return };
     // The driver starts without any container, so the built-in provider is not in use yet.
     let process = group("local", 1, r#"["sleep", "3600"]"#);
@@ -36,7 +36,9 @@ fn containers_find_each_other_only_on_shared_networks() {
     let [(name, front)] = Vec::from_iter(front.as_object().unwrap())[..] else { panic!("{front}") };
     assert!(name.ends_with("-default"), "{name}");
     assert!(resolve("web-0", "front").contains(front["IPAddress"].as_str().unwrap()));
-    assert!(!shell(&fleet, "db-0", "ip route").contains("default"));
+    let back = name.replace("-default", "-back");
+    assert_eq!(inspect(&fleet, "db-0")["HostConfig"]["NetworkMode"], back);
+    assert_eq!(fleet.ask(fleet.docker.inspect_network(&back, None)).unwrap().internal, Some(true));
 
     // The file no longer mentions the provider, and no driver remembers it.
     fleet.world.stop_drivers();

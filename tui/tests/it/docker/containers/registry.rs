@@ -63,7 +63,7 @@ fn a_missing_image_is_pulled_with_the_users_login() {
     let (world, dir) = (&fleet.world, fleet.world.dir());
     let (_registry, address) = serve(dir);
     let repo = format!("{address}/private");
-    let image = derive_image(&fleet, &repo, "");
+    let image = derive_image(&fleet, &repo, "LABEL private=yes");
     let (username, password) = (Some("pusher".to_owned()), Some("push".to_owned()));
     let login = DockerCredentials { username, password, ..Default::default() };
     let options = PushImageOptions { tag: Some("1".to_owned()), ..Default::default() };

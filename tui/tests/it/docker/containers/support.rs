@@ -38,15 +38,20 @@ pub(super) fn write_secret(world: &World, name: &str, content: &str) {
     fs::set_permissions(path, fs::Permissions::from_mode(0o600)).unwrap();
 }
 
+/// The id of a slot's running container. Those of its hooks have exited.
+fn running(fleet: &Fleet, slot: &str) -> String {
+    fleet.nodes().remove(slot).unwrap().into_iter().find(|one| one.runs).unwrap().id
+}
+
 /// `docker inspect` of a slot's container.
 pub(super) fn inspect(fleet: &Fleet, slot: &str) -> Value {
-    let found = fleet.ask(fleet.docker.inspect_container(&fleet.node(slot).id, None));
+    let found = fleet.ask(fleet.docker.inspect_container(&running(fleet, slot), None));
     serde_json::to_value(found.unwrap()).unwrap()
 }
 
 /// The output of a shell command in a slot's container.
 pub(super) fn shell(fleet: &Fleet, slot: &str, script: &str) -> String {
-    let id = fleet.node(slot).id;
+    let id = running(fleet, slot);
     let cmd = Some(["sh", "-c", script].map(str::to_owned).to_vec());
     let (attach_stdout, attach_stderr) = (Some(true), Some(true));
     let options = CreateExecOptions { cmd, attach_stdout, attach_stderr, ..Default::default() };
