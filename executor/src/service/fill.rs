@@ -23,7 +23,7 @@ use crate::{
 };
 
 /// The longest wait for the addresses of the nodes that `{nodes:…}` lists.
-const PEERS_WAIT_MAX: Duration = Duration::from_secs(60);
+const PEERS_WAIT_MAX: Duration = Duration::from_mins(1);
 
 /// The placeholders for addresses in a node's spec and in one more command.
 fn used<'a>(boot: &'a BootSpec, argv: &'a [String]) -> impl Iterator<Item = Address<'a>> {
@@ -131,11 +131,11 @@ impl Services {
     async fn expose(&self, request: &NodeRequest, argv: &[String]) -> Result<(), EffectFailure> {
         let (Ok(host), Some(view)) = (self.host(request).await, self.view()) else { return Ok(()) };
         // Those of its hooks and probes are among the services that the spec lists.
-        let named = used(&request.spec.boot, argv).filter_map(|address| match address {
+        let written = used(&request.spec.boot, argv).filter_map(|address| match address {
             Address::Service(name, _) => name.parse().ok(),
             Address::Nodes(..) => None,
         });
-        let names: BTreeSet<_> = named.chain(request.spec.services_used()).collect();
+        let names: BTreeSet<_> = written.chain(request.spec.services_used()).collect();
         for name in names.into_iter().filter(|_| !host.is_loopback()) {
             let Some(address) = view.location(name.as_str()) else { continue };
             if let Err(error) = self.bind(&name, Command::Expose(host)).await? {

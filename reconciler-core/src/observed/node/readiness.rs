@@ -26,6 +26,11 @@ impl NodeRecord {
         !probe.is_engine_health() || checked().is_some()
     }
 
+    /// Whether a probe of `kind` is declared and applies to this node.
+    pub fn has_probe(&self, kind: ProbeKind) -> bool {
+        self.policy.probes.of(kind).is_some_and(|probe| self.needs(probe))
+    }
+
     /// The state of the probe of `kind` for the current workload.
     pub fn probe_status(&self, kind: ProbeKind) -> Option<&ProbeStatus> {
         let health = self.health.as_deref()?;

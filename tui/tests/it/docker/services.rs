@@ -33,8 +33,11 @@ fn no_request_fails_while_a_container_that_uses_a_service_is_replaced() {
     let load = Load::start(address, &[(GET, false), (GET, false)]);
     load.expect("the start", &["1 web-0:80"]);
     write_v2(world, &file(2));
-    assert!(world.expect(0, UP).out.contains("at least 1 of 1 available"));
+    assert!(world.expect(0, UP).err.contains("at least 1 of 1 available"));
     load.expect("an update", &["2 web-0:80"]);
+    write_v2(world, &file(2).replace("mkdir /www", "exit 1").replacen("'1ms'", "'1m'", 1));
+    world.expect(72, UP);
+    load.expect("a rollback", &["2 web-0:80"]);
     drop(load);
 
     write_v2(
@@ -62,7 +65,7 @@ fn the_default_surge_yields_to_the_volume_of_an_image() {
     let versions = || exchange(&mut connect(address_of(world, "db")).unwrap(), GET).unwrap();
     assert_eq!(versions(), "1");
     write_v2(world, &file(2));
-    assert!(world.expect(0, UP).out.contains("the slot's data"));
+    assert!(world.expect(0, UP).err.contains("the slot's data"));
     assert_eq!(versions(), "12");
     world.expect(0, &["down", "FILE", "--yes", "--volumes"]);
     fleet.untag(&image);

@@ -66,7 +66,7 @@ impl Health {
         let mut checks = BTreeMap::new();
         for node in nodes {
             let kinds = ProbeKind::ALL.into_iter();
-            let probes = kinds.filter(|kind| node.policy.probes.of(*kind).is_some());
+            let probes = kinds.filter(|kind| node.has_probe(*kind));
             for probe in probes.map(Some).chain([None]) {
                 // A probe that has no verdict yet may still be in its initial delay.
                 let waits = probe.is_some_and(|kind| {

@@ -36,7 +36,7 @@ fn nodes_are_given_the_addresses_of_services_and_of_their_peers() {
     let ports: Vec<_> = lines.iter().map(|line| line.split(' ').next().unwrap()).collect();
     let peers = format!("127.0.0.1:{}", ports.join(",127.0.0.1:"));
     let status = world.status();
-    let web = node(&status, "web-0")["endpoint"].as_str().unwrap();
+    let web = node(&status, "web-0")["endpoint"].as_str().unwrap().trim_start_matches("http=");
     for (line, port) in lines.iter().zip(ports) {
         assert_eq!(*line, format!("{port} http://{address}/ {peers} {web} {{nodes:web}}\n"));
     }
