@@ -142,10 +142,12 @@ pub(super) fn resolved(
     chosen: impl Fn(&Variable) -> bool,
 ) -> Template {
     for variable in template.variables().iter().filter(|it| chosen(it)) {
-        node.note(format!(
-            "{} cannot stay a variable here, so its current value was used",
-            variable.name
-        ));
+        let result = if variable.value().is_empty() {
+            "and it is empty now; set it and import again"
+        } else {
+            "so its current value was used"
+        };
+        node.note(format!("{} cannot stay a variable here, {result}", variable.name));
     }
     template.resolve(chosen)
 }

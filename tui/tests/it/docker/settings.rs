@@ -38,7 +38,7 @@ fn stop_signal_goes_to_the_stop_target() {
 fn group_cannot_be_signalled_without_an_init_process() {
     let file = file("true", "stop_target = \"group\"").replace("init = true", "");
     let refused = World::new(&file).expect(65, &["validate"]).err;
-    assert!(refused.contains("add init = true"), "{refused}");
+    assert!(refused.contains("add `init = true`"), "{refused}");
 }
 
 #[test]

@@ -15,10 +15,16 @@ use crate::config::{
 
 pub(super) fn write(variables: &Variables, service: &Node, table: &mut Table) -> Result<()> {
     if let Some(entrypoint) = service.get("entrypoint") {
-        table.set(
-            "boot.entrypoint",
-            command(entrypoint, variables)?.unwrap_or(Value::List(Vec::new())),
-        );
+        match command(entrypoint, variables)? {
+            None if service.get("command").is_none() => {
+                entrypoint.skip("without `boot.command`, the image's ENTRYPOINT always runs; set that key and `boot.entrypoint = []`");
+            }
+            // As a string, the program `true` would be read as the switch.
+            Some(Value::Text(program)) if program.parse::<bool>().is_ok() => {
+                table.set_list("boot.entrypoint", vec![Value::Text(program)]);
+            }
+            words => table.set("boot.entrypoint", words.unwrap_or(Value::List(Vec::new()))),
+        }
     }
     if let Some(node) = service.get("command") {
         let command = command(node, variables)?;

@@ -95,7 +95,7 @@ fn environment(project: &Project<'_>, service: &Node, table: &mut Table) -> Resu
             value.as_variable().filter(|it| it.has_no_default() && it.found.as_deref() != Some(""));
         match secret.filter(|it| is_credential(&name) || is_credential(&it.name)) {
             Some(variable) => {
-                secret_env.push((name, Value::Text(format!("env:{}", variable.name))))
+                secret_env.push((name, Value::Text(format!("env:{}", variable.name))));
             }
             None => env.push((name, Value::Text(value.written_without_placeholders()))),
         }

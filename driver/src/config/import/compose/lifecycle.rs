@@ -56,7 +56,7 @@ impl<'a> Dependencies<'a> {
             match mode.zip(mode.map(|mode| variables.fixed(mode)).transpose()?) {
                 Some((_, mode)) if mode.ends_with("-job") => drop(all.jobs.insert(&service.group)),
                 Some((node, mode)) if mode != "replicated" => {
-                    node.skip("it applies only to a swarm")
+                    node.skip("it applies only to a swarm");
                 }
                 Some(_) | None => {}
             }
@@ -167,7 +167,7 @@ fn restart(variables: &Variables, service: &Node, is_job: bool, table: &mut Tabl
     }
     match node {
         Some(node) if is_job && is_always => {
-            node.skip("another service waits for this one to complete, so it is a job")
+            node.skip("another service waits for this one to complete, so it is a job");
         }
         Some(node) if !is_job && !is_always && !mode.is_empty() => {
             node.note("a service is also restarted after it exits with 0; set `kind = \"job\"` if it should run once");

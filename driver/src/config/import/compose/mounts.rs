@@ -307,7 +307,7 @@ fn tmpfs(text: &Template, item: &Node) -> Mount {
     for option in parts.flat_map(|options| options.split(',')) {
         match option.split('=').as_slice() {
             [key, value] if key.value() == "size" && !value.value().ends_with('%') => {
-                size = container::size_of(value, item)
+                size = container::size_of(value, item);
             }
             _ => options.push(option.written()),
         }

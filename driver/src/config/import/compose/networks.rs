@@ -199,10 +199,10 @@ fn settings(variables: &Variables, network: &Node, table: &mut Table) -> Result<
     );
     match network.get("driver") {
         Some(driver) if driver.text()? == "overlay" => {
-            driver.skip("a run is on one engine, so the network is a bridge")
+            driver.skip("a run is on one engine, so the network is a bridge");
         }
         driver => {
-            table.set("driver", text(driver)?.filter(|driver| *driver != Value::text("bridge")))
+            table.set("driver", text(driver)?.filter(|driver| *driver != Value::text("bridge")));
         }
     }
     let Some(ipam) = network.section(&["ipam"])? else { return Ok(()) };

@@ -86,7 +86,7 @@ pub(super) fn notes(root: &Node) -> Vec<Note> {
 fn walk(node: &Node, path: &str, all: &mut Vec<(String, Note)>) {
     let name = path.rsplit('.').next().unwrap_or(path);
     let mut add = |message: String| {
-        all.push((name.to_owned(), Note::at(&node.origin.path, node.line, path, message)))
+        all.push((name.to_owned(), Note::at(&node.origin.path, node.line, path, message)));
     };
     if !node.is_used() {
         // An extension with an anchor is carried over wherever an alias uses it.

@@ -145,8 +145,10 @@ fn mounts_and_networks_are_converted() {
 }
 
 #[test]
-fn commands_variables_and_policies_are_converted() {
+fn commands_and_variables_are_converted() {
     check(&[
+        ("entrypoint: 'true'", &["entrypoint = [\"true\"]"], &[]),
+        ("entrypoint: []", &[], &["web.entrypoint: not imported"]),
         (
             "command: 'serve --name \"a b\" $SET'",
             &[r#"command = 'serve --name "a b" ${SET}'"#],
@@ -171,6 +173,12 @@ fn commands_variables_and_policies_are_converted() {
             &[r#"["web.env", { path = "local.env", required = false }]"#],
             &[],
         ),
+    ]);
+}
+
+#[test]
+fn settings_and_policies_are_converted() {
+    check(&[
         (
             "healthcheck: {test: [NONE]}, privileged: yes, runtime: crun, platform: linux/arm64",
             &[
