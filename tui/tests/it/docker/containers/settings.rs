@@ -62,8 +62,8 @@ fn settings_and_secret_files_reach_the_container() {
     write_secret(world, "db", "hunter2-value\n");
     world.expect(0, &["up", "FILE", "--yes"]);
     let script =
-        "cat /html/index /run/secrets/db /proc/sys/net/core/somaxconn; hostname; ulimit -n; id -G";
-    assert_eq!(shell(&fleet, "web-0", script), "hello\nhunter2-value\n1000\nshop\n512\n0 29\n");
+        "cat /html/index /run/secrets/db /proc/sys/net/core/somaxconn; hostname; ulimit -Hn; id -G";
+    assert_eq!(shell(&fleet, "web-0", script), "hello\nhunter2-value\n1000\nshop\n1024\n0 29\n");
     assert_eq!(fs::read_to_string(dir.join("out/seen")).unwrap(), "hunter2-value\n");
     assert!(dir.join("made").is_dir());
     let found = inspect(&fleet, "web-0");
@@ -78,6 +78,7 @@ fn settings_and_secret_files_reach_the_container() {
         ("/HostConfig/CapAdd", json!(["NET_BIND_SERVICE"])),
         ("/HostConfig/Devices/0/PathInContainer", json!("/dev/nothing")),
         ("/HostConfig/ShmSize", json!(8 << 20)),
+        ("/HostConfig/Ulimits/0/Soft", json!(512)),
         ("/HostConfig/ExtraHosts", json!(["db.local:10.0.0.5"])),
         ("/HostConfig/SecurityOpt", json!(["no-new-privileges"])),
     ] {
