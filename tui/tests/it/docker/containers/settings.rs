@@ -85,11 +85,11 @@ fn settings_and_secret_files_reach_the_container() {
         assert_eq!(found.pointer(pointer), Some(&expected), "{pointer}");
     }
     assert!(found["Config"]["Labels"]["levelhead.data"].as_str().unwrap().contains("/cache"));
-    let logs = world.expect(0, &["logs", "FILE", "job-0"]).out;
+    let logs = world.expect(0, &["logs", "job-0", "--file", "FILE"]).out;
     assert!(logs.contains("[redacted]") && !logs.contains("hunter2"), "{logs}");
 
     write_secret(world, "db", "rotated-value");
-    world.expect(0, &["restart", "FILE", "web", "--yes"]);
+    world.expect(0, &["restart", "web", "--yes", "--file", "FILE"]);
     assert_eq!(shell(&fleet, "web-0", "cat /run/secrets/db"), "rotated-value");
     down(&fleet);
 }
