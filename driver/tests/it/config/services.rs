@@ -1,5 +1,10 @@
 //! The `[service.NAME]` tables, the placeholders for addresses, and the default surge.
 
+use std::sync::Arc;
+
+use driver::config::{ProviderRegistry, Source, check};
+use executor::{plugin::ProviderFactory, provider::process::ProcessFactory};
+
 use super::support::{HEAD, checked, problems};
 
 const WEB: &str = "[group.web]\ncount = 1\nboot.command = 'serve'\n";
@@ -40,8 +45,10 @@ fn version_2_surges_behind_a_service_unless_nodes_cannot_overlap() {
         (2, "boot.ports = ['http']\nboot.volumes = ['v']\n[volume.v]", (0, 1)),
         (2, "boot.ports = ['http']\nboot.volumes = ['v']\n[volume.v]\naccess = 'shared'", (1, 0)),
     ];
+    let registry = ProviderRegistry::new([Arc::new(ProcessFactory) as Arc<dyn ProviderFactory>]);
     for (version, lines, want) in rows {
-        let loaded = checked(&file(version, &format!("{lines}\n[service.web]")));
+        let text = file(version, &format!("{lines}\n[service.web]"));
+        let loaded = check(&Source::new("cluster.toml", &text), &registry);
         let loaded = loaded.unwrap_or_else(|error| panic!("{}", error.render(false)));
         let update = &loaded.shape.groups().next().unwrap().policy.update;
         assert_eq!((update.surge(1), update.unavailable(1)), want, "{version}: {lines}");

@@ -2,12 +2,14 @@
 
 use std::{
     collections::BTreeSet,
+    net::IpAddr,
     path::{Path, PathBuf},
     sync::Arc,
     time::Duration,
 };
 
 use reconciler_core::{
+    desired::NodeSpec,
     effect::{EffectFailure, HookRun, Inspection, Listing, NodeRequest},
     id::{AttemptId, Fence, LogicalNodeId, ResourceKind, RevisionDigest, Uuid},
     observed::{Endpoint, LeaseFacts, ProbeAnswer, ProviderMetadata},
@@ -104,6 +106,9 @@ impl Provider for ProcessProvider {
             &'a self, ctx: &'a EffectContext, run: &'a HookRun
         ) -> BoxFuture<'a, Result<(), EffectFailure>>;
         fn probe<'a>(&'a self, call: &'a ProbeCall) -> BoxFuture<'a, ProbeAnswer>;
+        fn host_address<'a>(
+            &'a self, spec: &'a NodeSpec
+        ) -> BoxFuture<'a, Result<IpAddr, EffectFailure>>;
         fn relay(&self) -> Option<Duration>;
         fn port_address<'a>(
             &'a self, lease: &'a LeaseFacts, endpoint: &'a Endpoint, port: u16

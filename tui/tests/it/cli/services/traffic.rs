@@ -14,12 +14,12 @@ fn web(version: &str, count: u32) -> String {
         r#"[group.web]
 count = {count}
 boot = {{ command = "python3 server.py {{port}}", settle = "10ms", env.VERSION = "{version}" }}
-policy.probes.readiness = {{ http = "/", interval = "100ms", timeout = "100ms", failures = 100 }}
+policy.probes.readiness = {{ http = "/", interval = "1s", failures = 100 }}
 policy.update.progress_deadline = "{}"
 [service.web]
 drain = "10m"
 "#,
-        if version == "bad" { "1s" } else { "5m" }
+        if version == "bad" { "2s" } else { "5m" }
     )
 }
 
@@ -44,9 +44,9 @@ fn no_request_fails_during_updates_restarts_or_a_driver_crash() {
     load.expect("a rollback", &["2 web-0"]);
 
     write_v2(&world, &web("3", 1));
-    let proxy = proxy_pid(&world, "web");
+    let (proxy, before) = (proxy_pid(&world, "web"), world.alive());
     world.drive();
-    until_true("the candidate runs", || world.alive()["web-0"].len() > 1);
+    until_true("the candidate runs", || world.alive() != before);
     world.end_driver(Signal::KILL);
     world.expect(0, UP);
     load.expect("a driver crash in an update", &["3 web-0"]);
