@@ -86,14 +86,13 @@ pub fn decide(
             act(ResourceAction::Ensure, &record.spec)
         }
         None if rules.holds_data() => ResourceStep::Steady,
-        None => remove(ResourceAction::Remove),
         Some(_) if record.is_lost_data() => ResourceStep::NeedsOperator,
         Some(wanted) if record.is_ready(wanted) => ResourceStep::Steady,
         Some(wanted) if is_gone || rules.can_update_to(wanted) => {
             act(ResourceAction::Ensure, wanted)
         }
         Some(_) if rules.holds_data() => ResourceStep::NeedsOperator,
-        Some(_) => remove(ResourceAction::Remove),
+        None | Some(_) => remove(ResourceAction::Remove),
     }
 }
 
