@@ -307,8 +307,7 @@ async fn run_async(verb: RunVerb, global: &Global, catalogue: &ProviderRegistry)
     let applying = |reset| Context::open_for(global, catalogue, &file, Purpose::Apply(reset));
     // Verbs that only read also work when the file is invalid.
     let lenient = || Context::open_lenient(global, catalogue, &file);
-    let act =
-        async |action, change: ChangeFlags| start_stop::run(&context()?, action, &change).await;
+    let act = async |action, how: ChangeFlags| start_stop::run(&context()?, action, &how).await;
     match verb {
         RunVerb::Plan { offline, detailed_exitcode, reset, .. } => {
             plan::run(&applying(reset)?, offline, detailed_exitcode).await
@@ -356,7 +355,7 @@ async fn run_async(verb: RunVerb, global: &Global, catalogue: &ProviderRegistry)
         }
         RunVerb::Export { write, .. } => export::run(&context()?, write).await,
         RunVerb::Driver { pace, log_format, listening, .. } => {
-            supervise::run(&context()?, pace, log_format, &listening).await
+            Box::pin(supervise::run(&context()?, pace, log_format, &listening)).await
         }
         RunVerb::Console { how, .. } => open_console(global, catalogue, &file, &how).await,
         RunVerb::Names { what, .. } => names::run(&lenient()?, what).await,

@@ -10,13 +10,14 @@ use reconciler_core::{
 };
 use toml::de::DeValue;
 
-use super::{env, keys, node_settings, ports};
+use super::{env, node_settings, ports};
 use crate::config::{
     diagnostics::diagnostic::{Diagnostic, Report},
     parse::{
         reader,
         reader::{At, Section},
     },
+    sections::keys,
     validate::{
         credential,
         placeholder::{Host, Scope},

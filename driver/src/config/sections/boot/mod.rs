@@ -1,0 +1,8 @@
+//! The `boot` table of a group.
+
+mod env;
+mod node_settings;
+mod ports;
+mod table;
+
+pub(crate) use table::{Boot, command, command_at, owned, read};

@@ -1,0 +1,7 @@
+//! Dependencies, guardrails, hooks, probes and updates.
+
+mod gates;
+mod guardrails;
+mod hooks;
+mod probes;
+mod update;
