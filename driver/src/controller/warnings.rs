@@ -9,7 +9,7 @@ use executor::plugin::Warning;
 use reconciler_core::{
     desired::ClusterShape,
     drift::{DriftKind, Repair, Severity},
-    id::ProviderName,
+    id::{GroupId, ProviderName},
     observed::{ClusterState, NodeRecord},
 };
 
@@ -24,7 +24,7 @@ pub(crate) type Warnings = Arc<BTreeMap<ProviderName, Vec<Warning>>>;
 pub(crate) fn as_drift<'a>(
     warnings: impl IntoIterator<Item = &'a Warning>,
     cluster: &ClusterState,
-    wanted: &ClusterShape,
+    (live, wanted): (&ClusterShape, &ClusterShape),
 ) -> Vec<DriftView> {
     let subject = |warning: &Warning| {
         let has_lease =
@@ -48,15 +48,24 @@ pub(crate) fn as_drift<'a>(
             repair: Repair::Person,
             expected: expected.clone(),
             found: found.clone(),
-            reason: if *kind == DriftKind::Image && wanted.origin().follows_image(&slot.group) {
-                "the tag now names another image; `levelhead up` rolls it out".to_owned()
-            } else {
-                reason.clone()
-            },
+            reason: moved_tag(live, &slot.group)
+                .filter(|_| *kind == DriftKind::Image)
+                .unwrap_or(reason)
+                .to_owned(),
             detail: format!("desired={expected};observed={found}"),
             way_out: None,
         })
         .collect();
     drift.sort_by(|a, b| (&a.subject, a.kind).cmp(&(&b.subject, b.kind)));
     drift
+}
+
+/// The advice for a moved tag, if `up` would roll it out.
+fn moved_tag(live: &ClusterShape, group: &GroupId) -> Option<&'static str> {
+    let has_failed = live.failed_updates().any(|(failed, _)| failed == group);
+    live.origin().follows_image(group).then_some(if has_failed {
+        "the tag names another image, and the last update failed; rebuild or retag it before the next `levelhead up`"
+    } else {
+        "the tag now names another image; `levelhead up` rolls it out"
+    })
 }

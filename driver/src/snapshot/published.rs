@@ -194,6 +194,6 @@ impl Snapshot {
 impl Snapshot {
     /// The warnings as drift.
     pub(crate) fn warning_drift(&self) -> Vec<DriftView> {
-        as_drift(self.warnings.values().flatten(), &self.cluster, &self.shape)
+        as_drift(self.warnings.values().flatten(), &self.cluster, (&self.shape, &self.shape))
     }
 }

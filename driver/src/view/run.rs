@@ -230,7 +230,8 @@ pub struct OutstandingView {
 }
 
 impl OutstandingView {
-    pub(crate) const ROLLED_BACK: &str = ". Fix or revert the file, then apply it";
+    pub(crate) const ROLLED_BACK: &str =
+        ". Fix or revert the file, code or image, then apply the file";
 
     /// Returns true if the group was rolled back after a failed update.
     pub fn is_rollback(&self) -> bool {

@@ -156,7 +156,7 @@ impl Services {
         let record = view.as_ref().and_then(|view| view.observed.record(&request.slot));
         let endpoint = record.and_then(|it| it.of_attempt(request.attempt)?.stage.endpoint());
         let known = locked(&self.0.hosts).get(&request.attempt.uuid).cloned();
-        // Until the node has a lease, its network may still be created anew.
+        // Until the node has a lease, its network may still be created again.
         if let Some(host) = known.filter(|_| endpoint.is_some()) {
             return host;
         }

@@ -175,7 +175,7 @@ impl<'d> Document<'d> {
     ) -> (T, DeTable<'_>, Report) {
         /// One wrong value can hide another, but not this many times.
         const ROUNDS_MAX: usize = 4;
-        // A problem with a provider's option starts at its key, so values are told by their ends.
+        // A problem with a provider's option starts at its key, so values are identified by their ends.
         let filled: BTreeMap<_, _> =
             self.filler.filled.iter().map(|(span, text)| (span.end, text.as_str())).collect();
         let (mut root, mut rounds): (DeTable<'_>, _) = (self.root.clone(), 0);

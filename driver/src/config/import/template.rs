@@ -43,6 +43,11 @@ impl Variable {
         self.operator.is_empty() || self.operator.ends_with('?')
     }
 
+    /// True if Compose refuses an empty value too.
+    pub(super) fn is_required(&self) -> bool {
+        self.operator == ":?"
+    }
+
     fn written(&self) -> String {
         // Compose reads an unset variable as empty, while a config file reports it.
         let operator =

@@ -61,6 +61,12 @@ fn image(shape: &Section<'_>, out: &mut Report) -> Option<String> {
         out.push(Diagnostic::new(image.span, message).hint("use \"registry/name:tag\""));
         return None;
     }
+    if image.value.ends_with([':', '@', '/']) || image.value.starts_with([':', '@', '/']) {
+        let hint =
+            "write \"name:tag\"; if a part comes from a variable, set it or give it a default";
+        let message = format!("`{}` is not a complete image name", image.value);
+        out.push(Diagnostic::new(image.span.clone(), message).hint(hint));
+    }
     Some(image.value.to_owned())
 }
 

@@ -166,7 +166,8 @@ impl PlanJob {
 
     fn view_of(&self, plan: &LifecyclePlan) -> PlanView {
         let drift = classify(&self.cluster, &self.target, None);
-        let warnings = warnings::as_drift(&self.warnings, &self.cluster, &self.target);
+        let warnings =
+            warnings::as_drift(&self.warnings, &self.cluster, (&self.base, &self.target));
         let drift = drift.iter().map(DriftView::from).chain(warnings).collect();
         let mut view = PlanView { drift, images: self.images.view(), ..plan_view(plan) };
         note_surge_data(&mut view, plan, &self.with_data, self.goes_back);

@@ -201,7 +201,7 @@ const OF_RESOURCES: [Invariant; 6] = [
     invariant(
         "data-kept",
         "ownership",
-        "a volume is removed or made anew only after a confirmed deletion",
+        "a volume is removed or created again only after a confirmed deletion",
         attachments::data_kept,
     ),
     invariant(

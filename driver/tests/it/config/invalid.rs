@@ -308,6 +308,7 @@ fn resources_need_valid_units() {
         (shape("memory = 512"), "it has no unit", 12, 10),
         (shape("memory = \"4 gigs\""), "`gigs` is not a unit", 12, 10),
         (shape("disk = \"512 MiB\""), "`disk` must be a whole number of GiB", 12, 8),
+        (shape("image = \"app:\""), "not a complete image name", 12, 9),
         (shape("gpus = 0"), "`gpus` is too small", 12, 8),
         (shape("image = \"a b\""), "an image name", 12, 9),
     ]);

@@ -22,7 +22,7 @@ const QUERY_MAX: usize = 4_096;
 
 type Zones = watch::Receiver<Zone>;
 
-/// A DNS server, which listens only once it is told to.
+/// A DNS server, which has no socket until `listen` is called.
 #[derive(Default)]
 pub(crate) struct Dns {
     zone: watch::Sender<Zone>,

@@ -82,7 +82,12 @@ fn count(f: &mut NodeUpdate<'_>, failure: &FailureFacts, was_dormant: bool) {
         | FailureClass::Withdrawn
         | FailureClass::Workload => {
             if failures >= policy.attempts {
-                let text = format!("{failures} failures in a row, the last: {}", failure.message);
+                let last = &failure.message;
+                let text = if failures == 1 {
+                    format!("1 failure: {last}")
+                } else {
+                    format!("{failures} failures in a row, the last: {last}")
+                };
                 hold(f, HoldCode::CrashLoop, &Redacted::new(&text));
             }
         }

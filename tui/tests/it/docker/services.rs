@@ -1,5 +1,10 @@
 //! Services in front of containers, and containers that use services.
 
+use std::sync::Arc;
+
+use driver::config::{ProviderRegistry, Source, check};
+use executor::{plugin::ProviderFactory, provider::docker::DockerFactory};
+
 use super::support::fleet::{Fleet, IMAGE};
 use crate::{
     cli::services::support::{DOWN, GET, Load, UP, address_of, connect, exchange, write_v2},
@@ -69,4 +74,18 @@ fn the_default_surge_yields_to_the_volume_of_an_image() {
     assert_eq!(versions(), "12");
     world.expect(0, &["down", "FILE", "--yes", "--volumes"]);
     fleet.untag(&image);
+}
+
+#[test]
+fn a_lone_container_with_a_writable_bind_mount_does_not_surge() {
+    let factory: Arc<dyn ProviderFactory> = Arc::new(DockerFactory);
+    let registry = ProviderRegistry::new([factory]);
+    for (count, mount, surge) in [(1, "./db:/db", 0), (1, "./db:/db:ro", 1), (2, "./db:/db", 1)] {
+        let text = format!(
+            "run = 'a'\nuuid = '0b6f4e1c-0f0e-4a51-9d58-6f1c2f3a4b5c'\n[service.db]\n[group.db]\n\
+             count = {count}\nshape.image = 'db'\nboot = {{ ports = ['p'], mounts = ['{mount}'] }}\n"
+        );
+        let shape = check(&Source::new("cluster.toml", &text), &registry).unwrap().shape;
+        assert_eq!(shape.groups().next().unwrap().policy.update.surge(count), surge, "{text}");
+    }
 }

@@ -47,8 +47,8 @@ pub(crate) fn convert(
         groups.push(table);
         groups.extend(services);
     }
-    let mut general: Vec<String> =
-        [volumes.advice(), dependencies.advice(&project)].into_iter().flatten().collect();
+    let mut general = volumes.advice();
+    general.extend(dependencies.advice(&project));
     let resources = volumes.tables()?.into_iter().chain(networks.tables()?);
     let mut header = Table::root(&names::valid(&project.name));
     header.set("env_file", variables.env_file());

@@ -91,8 +91,9 @@ fn environment(project: &Project<'_>, service: &Node, table: &mut Table) -> Resu
         };
         // A secret cannot be optional, be empty or have a default. Such a credential stays in
         // `env`, which stores it as a reference too.
-        let secret =
-            value.as_variable().filter(|it| it.has_no_default() && it.found.as_deref() != Some(""));
+        let secret = value.as_variable().filter(|it| {
+            it.is_required() || (it.has_no_default() && it.found.as_deref() != Some(""))
+        });
         match secret.filter(|it| is_credential(&name) || is_credential(&it.name)) {
             Some(variable) => {
                 secret_env.push((name, Value::Text(format!("env:{}", variable.name))));

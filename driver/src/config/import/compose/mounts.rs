@@ -119,20 +119,16 @@ impl<'a> Volumes<'a> {
     }
 
     /// Tells how to keep the data that Compose stored.
-    pub(super) fn advice(&self) -> Option<String> {
-        let is_new = |key: &&String| {
-            self.declared(key).is_none_or(|volume| volume.peek("external").is_none())
+    pub(super) fn advice(&self) -> Vec<String> {
+        let advice = |key: &String| {
+            let has = |setting| self.declared(key).is_some_and(|it| it.peek(setting).is_some());
+            let name = format!(" and the line `name = \"{}_{key}\"`", self.project.name);
+            let (table, name) = (self.name(key), if has("name") { "" } else { &name });
+            (!has("external")).then(|| {
+                format!("volume {table} starts empty; to keep the data that Compose stored, add the line `external = true`{name} to [volume.{table}]")
+            })
         };
-        let key = self.writers.keys().find(is_new)?;
-        let name = self
-            .declared(key)
-            .and_then(|volume| self.project.variables.template(volume.peek("name")?).ok());
-        let name = name.map_or_else(|| format!("{}_{key}", self.project.name), |name| name.value());
-        let table = self.name(key);
-        Some(format!(
-            "volumes start empty; to keep the data of one that Compose made, declare it like this: \
-             [volume.{table}] external = true, name = \"{name}\""
-        ))
+        self.writers.keys().filter_map(advice).collect()
     }
 
     fn declared(&self, key: &str) -> Option<&'a Node> {

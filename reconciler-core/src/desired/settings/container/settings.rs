@@ -85,6 +85,12 @@ impl ContainerSettings {
         self.mounts.values().any(|mount| mount.source == MountSource::SlotData)
     }
 
+    /// True if the container may write to a path of its host.
+    pub fn has_writable_bind(&self) -> bool {
+        let mut binds = self.mounts.values().filter(|it| matches!(it.source, MountSource::Bind(_)));
+        binds.any(|bind| bind.options.iter().all(|option| option != "ro"))
+    }
+
     /// The settings that are stored under one key each.
     fn single_values(&self) -> [(&'static str, Option<String>); 19] {
         let list = |items: &[String]| (!items.is_empty()).then(|| words::join(items));

@@ -39,6 +39,9 @@ pub(crate) struct TargetArgs {
     /// Stop the nodes that use the volume first, and start them again afterwards.
     #[arg(long)]
     pub(super) stop: bool,
+    /// Accepted as on other commands. This one never asks.
+    #[arg(long, short, hide = true)]
+    yes: bool,
     #[command(flatten)]
     pub(super) file: FileFlag,
 }

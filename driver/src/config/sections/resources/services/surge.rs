@@ -34,6 +34,8 @@ pub(super) fn apply(
     // this setting and may surge, but only because it says so.
     let workdir = group.table(&["boot"]).text("workdir", &mut Report::default());
     let has_data = has_data || workdir.is_some_and(|workdir| uses_data(workdir.value));
+    // A lone container often keeps a database in a bind mount. Several already share theirs.
+    let has_data = has_data || (group.group.count <= 1 && spec.container().has_writable_bind());
     let access = |name: &ResourceName| {
         let mut named = resources.iter().filter(|(known, _)| known == name);
         named.find_map(|(_, spec)| Some(spec.as_volume()?.access)).unwrap_or_default()
