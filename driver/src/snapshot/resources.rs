@@ -37,7 +37,9 @@ impl Snapshot {
         let wanted = resource_demand(&self.cluster, &self.shape, &record.id).wanted;
         let status = record.status(wanted.map(AsRef::as_ref));
         let spec = Arc::clone(declared.unwrap_or(&record.spec));
-        let is_deletable = matches!(status, ResourceStatus::Kept | ResourceStatus::Lost);
+        let delete = || format!("levelhead volume delete {}", record.id.name);
+        // The list shows the snapshots from which lost data can be restored.
+        let list = (status == ResourceStatus::Lost).then(|| "levelhead volume list".to_owned());
         let location = record.location().filter(|_| record.state != ResourceState::Absent);
         let nodes = spec.as_service().map(|service| self.nodes_behind(service));
         ResourceView {
@@ -57,7 +59,7 @@ impl Snapshot {
                 | ResourceStatus::Terminating
                 | _ => progress(record, wanted.is_some()),
             },
-            next: is_deletable.then(|| format!("levelhead volume delete {}", record.id.name)),
+            next: (status == ResourceStatus::Kept).then(delete).or(list),
             spec,
         }
     }

@@ -24,7 +24,7 @@ use super::{
     pool::{Hold, Node, Pool},
 };
 
-/// How often one request is sent again. It may be the reason that nodes crash.
+/// How many other nodes are tried after one has accepted the connection and closed it.
 const RESENDS_MAX: u8 = 2;
 /// A node that closes a silent connection within this time has refused it.
 const REFUSAL_WINDOW: Duration = Duration::from_secs(5);
@@ -192,7 +192,9 @@ impl Session {
         }
         // A relay resets a connection only if it closes it with the client's bytes unread.
         let is_unread = was_reset && node.has_relay() && !self.has_answered;
-        let is_safe = self.exchange.awaits_response() && is_safe_request(&self.request);
+        // A request that a node has read may be the reason that it crashed, so only one more gets it.
+        let is_safe =
+            self.resends == 0 && self.exchange.awaits_response() && is_safe_request(&self.request);
         !self.request.is_empty() && (is_unread || is_safe)
     }
 }

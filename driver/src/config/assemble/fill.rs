@@ -325,8 +325,7 @@ impl Problem {
 
 impl From<ExpandError> for Problem {
     fn from(error: ExpandError) -> Self {
-        const SET: &str =
-            "set it in the environment, or in a file that the top-level `env_file` names";
+        const SET: &str = "set it in the environment, or in a file that you name at the top: `env_file = \".env\"`";
         let hint = match error {
             ExpandError::Unset(_) => format!(
                 "{SET}; or give a default, as in `${{NAME:-default}}`; or, in a script for \

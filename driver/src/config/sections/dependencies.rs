@@ -22,6 +22,8 @@ pub(crate) struct Declared {
     span: Range<usize>,
     kind: GroupKind,
     after: Vec<Gate>,
+    /// The error and the names, if `after` is a list. The advice depends on those groups.
+    listed: Option<(Diagnostic, Vec<String>)>,
 }
 
 /// One entry of `after`.
@@ -34,7 +36,8 @@ struct Gate {
 
 impl Declared {
     pub(crate) fn read(name: &At<&str>, group: &Section<'_>, out: &mut Report) -> Self {
-        let after = gates(group, out);
+        let listed = without_conditions(group);
+        let after = if listed.is_some() { Vec::new() } else { group.text_map("after", out) };
         let after = after.into_iter().map(|(on, value)| Gate {
             on: on.value.to_owned(),
             span: on.span,
@@ -45,6 +48,7 @@ impl Declared {
             span: name.span.clone(),
             after: after.collect(),
             kind: kind(group, out),
+            listed,
         }
     }
 
@@ -59,21 +63,17 @@ impl Declared {
     }
 }
 
-/// Reads the entries of `after`. A plain list of names is an error, because it has no conditions.
-fn gates<'d>(group: &Section<'d>, out: &mut Report) -> Vec<(At<&'d str>, At<&'d str>)> {
-    let Some(value) = group.raw("after").filter(|value| !value.get_ref().is_table()) else {
-        return group.text_map("after", out);
-    };
+/// A plain list of names in `after` is an error, because it has no conditions.
+fn without_conditions(group: &Section<'_>) -> Option<(Diagnostic, Vec<String>)> {
+    let value = group.raw("after").filter(|value| !value.get_ref().is_table())?;
     let value_of = value.get_ref();
     let items = value_of.as_array().into_iter().flatten().map(Spanned::get_ref);
     let mut names: Vec<&str> = items.chain([value_of]).filter_map(DeValue::as_str).collect();
     if names.is_empty() {
         names.push("db");
     }
-    let gates: Vec<String> = names.iter().map(|name| format!("{name} = \"ready\"")).collect();
-    let hint = format!("write `after = {{ {} }}`", gates.join(", "));
-    out.push(wrong_type(value, "a table of groups and conditions").hint(hint));
-    Vec::new()
+    let names = names.into_iter().map(str::to_owned).collect();
+    Some((wrong_type(value, "a table of groups and conditions"), names))
 }
 
 fn kind(group: &Section<'_>, out: &mut Report) -> GroupKind {
@@ -109,6 +109,14 @@ pub(crate) fn check(all: &[Declared], out: &mut Report) {
     let by_name: BTreeMap<&str, &Declared> =
         all.iter().map(|declared| (declared.name.as_str(), declared)).collect();
     for group in all {
+        if let Some((error, names)) = &group.listed {
+            let gate = |name: &String| {
+                let is_job = by_name.get(name.as_str()).is_some_and(|on| on.kind == GroupKind::Job);
+                format!("{name} = \"{}\"", if is_job { "completed" } else { "ready" })
+            };
+            let gates: Vec<_> = names.iter().map(gate).collect();
+            out.push(error.clone().hint(format!("write `after = {{ {} }}`", gates.join(", "))));
+        }
         for gate in &group.after {
             check_gate(group, gate, &by_name, out);
         }

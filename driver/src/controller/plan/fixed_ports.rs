@@ -55,9 +55,10 @@ impl NewPorts {
             port.host_port.is_some_and(|number| is_in_use(address, number, port.udp))
         };
         let Some((user, port)) = self.0.iter().find(is_taken) else { return Ok(()) };
-        let message = format!("{user} needs {}, which another program is using", port.describe());
+        let message =
+            format!("{user} needs {}, which another program or run is using", port.describe());
         let hint = format!(
-            "stop that program, or choose another port; `ss -lnp{} sport = :{}` shows it",
+            "choose another port, or free this one; `ss -lnp{} sport = :{}` shows its user",
             if port.udp { 'u' } else { 't' },
             port.host_port.unwrap_or_default()
         );

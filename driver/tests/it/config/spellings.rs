@@ -80,6 +80,10 @@ fn keys_of_other_tools_point_to_ours() {
         ("depends_on = ['db']", "`after = "),
         ("environment = { A = '1' }", "`env = "),
         ("boot.environment = { A = '1' }", "`env = "),
+        (
+            "after = ['m']\n[group.m]\ncount = 1\nkind = 'job'\nboot.command = 'm'",
+            "m = \"completed\"",
+        ),
         ("restart = 'always'", "always restarted"),
         ("boot.ports = ['8080:80']", "`ports = { http = \"8080:80\" }`"),
     ];

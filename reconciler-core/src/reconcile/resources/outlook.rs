@@ -61,17 +61,13 @@ fn explain(
     let doing = match step {
         ResourceStep::NeedsOperator if record.state == ResourceState::Lost => {
             let name = &record.id.name;
+            // A volume cannot be deleted while a node uses it.
+            let first = if in_use() { "`levelhead down` and " } else { "" };
             let why = format!(
                 "its data is gone; restore it with `levelhead volume restore {name} BACKUP --stop`, \
-                 or delete the volume to start with an empty one"
+                 or start empty with {first}`levelhead volume delete {name}`"
             );
-            // A volume cannot be deleted while a node uses it.
-            let next = if in_use() {
-                "levelhead down".into()
-            } else {
-                format!("levelhead volume delete {name}")
-            };
-            return person(&why, Some(next));
+            return person(&why, Some("levelhead volume list".into()));
         }
         ResourceStep::NeedsOperator => {
             let why = "its new settings need another place for its data; undo the change of \

@@ -193,7 +193,7 @@ fn summary(
         && view.outstanding.iter().any(OutstandingView::is_rollback)
     {
         let again = context.command(&format!("restart --rolling {}", groups.join(" ")));
-        print::note("the file has not changed: fix the code, or run `up` to stay on the old nodes");
+        print::note("fix the code and repeat the restart, or run `up` to stay on the old nodes");
         print::note(format!("next: {again}"));
     }
     if held {

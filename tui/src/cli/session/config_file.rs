@@ -204,8 +204,9 @@ impl ConfigFile {
             && global.state_dir.is_none()
             && global.driver.attach.is_none()
         {
-            // Runs of other names matter only until this one exists.
-            let others = KnownRun::all(self.applied.as_ref().map(|_| run));
+            // Runs of other names matter only until this one exists, and an overlay is meant to add one.
+            let is_expected = self.applied.is_some() || !self.inputs.overlays.is_empty();
+            let others = KnownRun::all(is_expected.then_some(run));
             notes.extend(others.iter().filter_map(|other| other.warning(&self.path, run)));
         }
         if let (Purpose::Apply(_), Some(live), Some(file)) =

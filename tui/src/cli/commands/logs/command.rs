@@ -5,7 +5,7 @@ use std::{path::PathBuf, time::Duration};
 
 use driver::Offline;
 use executor::{plugin::ProviderEnv, secret::Secrets};
-use reconciler_core::id::LogicalNodeId;
+use reconciler_core::id::{GroupId, LogicalNodeId};
 
 use super::{
     agent,
@@ -37,7 +37,9 @@ pub(crate) async fn run(
     lines: usize,
 ) -> Outcome {
     let slot: LogicalNodeId = slot.parse().map_err(|error: reconciler_core::id::IdError| {
-        Failure::new(Exit::Invalid, error.to_string())
+        let group = slot.parse::<GroupId>().map(|group| format!("levelhead logs {group}-0"));
+        let hint = group.unwrap_or_else(|_| "levelhead status".to_owned());
+        Failure::new(Exit::Invalid, error.to_string()).hint(hint)
     })?;
     let secrets = known_secrets(context, &slot)?;
     crate::cli::commands::repair::provider::warn(context).await;

@@ -109,7 +109,7 @@ pub(super) fn failure(error: &VolumeError) -> Failure {
         }
         VolumeError::InUse(_) => (
             Exit::Refused,
-            "add --stop to stop the run's nodes and start them again; stop other containers yourself",
+            "add --stop to stop the nodes that mount it and start them again; stop other containers yourself",
         ),
         VolumeError::Busy(_) => (Exit::Refused, "try again when it has finished"),
         VolumeError::Incomplete(_) => (Exit::Partial, "levelhead volume list"),

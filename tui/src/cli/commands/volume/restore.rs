@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use driver::view::Edit;
 use reconciler_core::resource::ResourceState;
 
 use super::{
@@ -37,6 +38,10 @@ pub(super) async fn run(context: &Context, args: RestoreArgs) -> Outcome {
     }
     let job = move |it: Target| it.store.restore(&it.volume, it.slot.as_ref(), &source);
     let restored = target.run(context, |_| true, job).await?;
+    // A driver inspects lost volumes before it plans, and so sees at once that this one is back.
+    if let Ok(Some(driver)) = context.attached().await {
+        drop(driver.plan(Edit::None).await);
+    }
     if context.global.json {
         print::json(&restored)?;
         return Ok(Exit::Done);
@@ -48,7 +53,7 @@ pub(super) async fn run(context: &Context, args: RestoreArgs) -> Outcome {
         print::line(format!("its earlier content is in snapshot `{}`", previous.name));
     }
     let record = known::volumes(context)?.remove(name).and_then(|known| known.record);
-    if record.is_none_or(|record| record.state == ResourceState::Lost) {
+    if !context.is_driven()? && record.is_none_or(|record| record.state == ResourceState::Lost) {
         print::note(format!("next: {}", context.command("up")));
     }
     Ok(Exit::Done)

@@ -16,7 +16,8 @@ const MORE_WIDTH: usize = "+99 more".len();
 pub(crate) fn draw(model: &Model, buf: &mut Buffer, area: Rect) {
     for (at, kind) in model.resource_kinds().enumerate() {
         let Some(mut pen) = Pen::new(buf, Theme::of(model), area, at) else { break };
-        pen.cell(Role::Strong, &format!(" {}s", kind.as_str()), " networks ".len());
+        let plural = if kind == ResourceKind::Dns { "" } else { "s" };
+        pen.cell(Role::Strong, &format!(" {}{plural}", kind.as_str()), " networks ".len());
         row(&mut pen, &model.resources, kind);
     }
 }

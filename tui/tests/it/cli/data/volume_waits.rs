@@ -29,7 +29,7 @@ fn node_waits_for_a_volume_that_cannot_be_made_or_is_lost() {
     world.drive();
     until_true("the volume is lost", || world.status()["resources"][0]["status"] == "lost");
     // The running node keeps the volume from being deleted.
-    assert!(world.expect(72, &UP).next().starts_with("levelhead down"));
+    assert!(world.expect(72, &UP).next().starts_with("levelhead volume list"));
     assert!(!fs::exists(&place).unwrap());
 
     fs::rename(&aside, &place).unwrap();

@@ -144,7 +144,7 @@ fn port(section: &Section<'_>, group: &ParsedGroup<'_>, out: &mut Report) -> Opt
     let (message, hint) = match given.filter(|_| !names.is_empty()) {
         Some(given) => (
             format!("group `{name}` has no TCP port `{given}`"),
-            format!("its TCP ports: {}", listed(names)),
+            format!("its TCP ports: {}; the service's own port is `listen`", listed(names)),
         ),
         None => (
             format!("group `{name}` has no TCP port for the service"),

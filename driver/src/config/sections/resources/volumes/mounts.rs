@@ -129,7 +129,7 @@ fn mount(
     if !declared.contains(&name) {
         let hint = match nearest(name, declared.iter().copied()) {
             Some(near) => format!("did you mean `{near}`?"),
-            None => format!("add the line [volume.{name}] at the end of the file"),
+            None => format!("declare it with a table [volume.{name}], which may be empty"),
         };
         return Err((format!("volume `{name}` is not declared"), hint));
     }
