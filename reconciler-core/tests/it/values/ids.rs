@@ -72,19 +72,19 @@ fn invalid_name_error_states_the_rule() {
     let rows = [
         ("", "it must not be empty"),
         (long.as_str(), "it is longer than 63 characters"),
-        ("1web", "it must start with a lower-case letter"),
-        ("Web", "it must start with a lower-case letter"),
-        ("web-", "only a-z, 0-9 and single inner hyphens are allowed"),
-        ("we--b", "only a-z, 0-9 and single inner hyphens are allowed"),
-        ("we_b", "only a-z, 0-9 and single inner hyphens are allowed"),
-        ("w\u{fc}b", "only a-z, 0-9 and single inner hyphens are allowed"),
+        ("1web", "it must start with a letter"),
+        ("_web", "it must start with a letter"),
+        ("web-", "only letters, digits, `_` and single inner hyphens are allowed"),
+        ("we--b", "only letters, digits, `_` and single inner hyphens are allowed"),
+        ("we.b", "only letters, digits, `_` and single inner hyphens are allowed"),
+        ("w\u{fc}b", "only letters, digits, `_` and single inner hyphens are allowed"),
     ];
     for (text, rule) in rows {
         let error = text.parse::<GroupId>().expect_err(text);
         assert_eq!((error.what, error.rule), ("group name", rule), "{text}");
         assert_eq!(error.to_string(), format!("`{text}` is not a valid group name: {rule}"));
     }
-    assert!("a".repeat(63).parse::<GroupId>().is_ok());
+    assert!("a".repeat(63).parse::<GroupId>().is_ok() && "My_Web".parse::<GroupId>().is_ok());
 }
 
 #[test]

@@ -90,7 +90,7 @@ mod tests {
 
     #[test]
     fn invalid_arguments_give_no_edit() {
-        for (verb, words) in [("run", ""), ("rm", "No Group"), ("update", "web"), ("update", "x y")]
+        for (verb, words) in [("run", ""), ("rm", "no.group"), ("update", "web"), ("update", "x y")]
         {
             assert_eq!(edit(verb, words), None, "{verb} {words}");
         }
