@@ -47,9 +47,11 @@ fn compensation_ambiguous_after_resume() {
     let (env, run) = rolling_back(1, Fault::Block);
     operation_reaches(&env, "web-0:compensation-pending");
     run.kill();
-    env.world.with(|state| (state.inspect_fails, state.listing) = (true, ListingMode::Failing));
+    // Failing inspections would end the step within milliseconds, before the test sees it.
+    env.world.with(|state| (state.inspect_waits, state.listing) = (true, ListingMode::Failing));
     let run = env.drive(StartMode::Driving);
     step_reaches(&env, "web-0:compensation-ambiguous-after-resume");
+    env.world.open();
     run.stop();
 }
 

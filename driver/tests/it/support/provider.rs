@@ -236,6 +236,9 @@ impl Provider for FakeProvider {
         _lease: Option<&'a LeaseFacts>,
     ) -> BoxFuture<'a, Inspection> {
         Box::pin(async move {
+            if self.world.with(|state| state.inspect_waits) {
+                self.world.gate().await;
+            }
             self.world.with(|state| match state.leases.get(&id(attempt)) {
                 _any if state.inspect_fails => {
                     Inspection::Unknown { why: "the backend is unreachable".into() }

@@ -99,6 +99,8 @@ pub(crate) struct WorldState {
     pub(crate) listing: ListingMode,
     /// True if inspections return `Unknown`.
     pub(crate) inspect_fails: bool,
+    /// True if inspections answer only once the gate is open.
+    pub(crate) inspect_waits: bool,
     /// True if an inspection shows a lease without the state of its workload.
     pub(crate) hides_workloads: bool,
     /// The kinds of probe that fail.
@@ -209,6 +211,7 @@ impl World {
             listings: 0,
             listing: ListingMode::Accurate,
             inspect_fails: false,
+            inspect_waits: false,
             hides_workloads: false,
             failing: BTreeSet::new(),
             probed: Vec::new(),
