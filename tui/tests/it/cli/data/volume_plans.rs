@@ -131,7 +131,9 @@ fn deleting_a_lost_volume_creates_it_again_empty() {
     assert_eq!(world.json(&["down", "--dry-run"])["resources"], Value::Null, "nothing is kept");
     let held = world.expect(72, &["up", "--yes"]);
     assert_has(&held.err, &["! held volume.data"]);
-    assert_eq!(world.paste(&format!("{} --yes", held.next())).code, 0);
+    assert_has(&held.err, &["volume restore data", "`levelhead volume delete data"]);
+    assert_has(&world.paste(held.next()).out, &["lost"]);
+    world.expect(0, &["volume", "delete", "data", "--yes"]);
     assert_eq!(resource(&world, "volume.data")["status"], "ready");
     assert!(directory.exists() && !rows.exists());
 }
