@@ -1,6 +1,6 @@
 //! The in-process interface to a driver.
 
-use std::sync::Arc;
+use std::{panic::AssertUnwindSafe, sync::Arc};
 
 use executor::{dispatch::Pulls, plugin::PullProgress};
 use reconciler_core::id::{Generation, LogicalNodeId, PlanHash};
@@ -24,7 +24,8 @@ use crate::{
 pub struct Handle {
     inbox: mpsc::UnboundedSender<Message>,
     published: watch::Receiver<Arc<Snapshot>>,
-    pulls: Pulls,
+    /// It is only read, and a handle has been unwind safe since release 0.1.
+    pulls: Arc<AssertUnwindSafe<Pulls>>,
 }
 
 impl Handle {
@@ -33,7 +34,7 @@ impl Handle {
         published: watch::Receiver<Arc<Snapshot>>,
         pulls: Pulls,
     ) -> Self {
-        Self { inbox, published, pulls }
+        Self { inbox, published, pulls: Arc::new(AssertUnwindSafe(pulls)) }
     }
 
     /// Returns the image pulls in progress. A confirmation waits for those of its plan.
