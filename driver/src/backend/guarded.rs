@@ -11,127 +11,26 @@ use std::{
 };
 
 use executor::plugin::{
-    Backend, BoxFuture, Capabilities, EffectContext, Exit, ImageRequest, ImageResponse, Leased,
-    ProbeCall, Provider, ResourceDirectory, ResourceHandler, SessionSink, StartRequest, Stopped,
-    Warning,
+    AccessError, Backend, BoxFuture, Capabilities, EffectContext, ExecCall, ExecIo, Exit,
+    ImageRequest, ImageResponse, Leased, LogRequest, LogSender, NodeRef, ProbeCall, Provider,
+    ResourceDirectory, ResourceHandler, SessionSink, StartRequest, Stopped, UsageSample, Warning,
 };
 use reconciler_core::{
     desired::NodeSpec,
-    effect::{
-        Certainty, EffectFailure, ExitStatus, FailureClass, HookRun, Inspection, Listing,
-        NodeRequest,
-    },
+    effect::{EffectFailure, ExitStatus, HookRun, Inspection, Listing, NodeRequest},
     id::{AttemptId, Fence, LogicalNodeId, ResourceKind, RevisionDigest, Uuid},
     observed::{Endpoint, LeaseFacts, ProbeAnswer, ProviderMetadata},
     redact::Redacted,
-    time::Millis,
 };
 use tokio::sync::Notify;
 
-use super::{guard::Guard, record::unstamped};
+use super::{
+    checks::{Guarded, PAUSE},
+    record::unstamped,
+};
 
-/// The check before an effect may use an id of this age, so that a burst of effects shares one
-/// query.
-const ID_MAX_AGE: Duration = Duration::from_millis(500);
-/// How long a provider that points elsewhere is paused before the next try.
-const PAUSE: Millis = Millis::from_secs(2);
-
-pub(super) struct Guarded(pub(super) Arc<Guard>);
-
-impl Guarded {
-    /// Refuses an effect on another backend. That pauses the provider and counts against no node.
-    async fn admit(&self, lease: Option<&LeaseFacts>) -> Result<Instant, EffectFailure> {
-        let now = Instant::now();
-        self.0.refresh(now.checked_sub(ID_MAX_AGE).unwrap_or(now)).await;
-        self.0.check_lease(lease).map_err(paused)?;
-        Ok(Instant::now())
-    }
-
-    /// Runs an effect on `lease`. If `success_may_be_absence`, a success is verified like a
-    /// failure.
-    async fn effect<T>(
-        &self,
-        lease: &LeaseFacts,
-        success_may_be_absence: bool,
-        effect: impl Future<Output = Result<T, EffectFailure>>,
-    ) -> Result<T, EffectFailure> {
-        let began = self.admit(Some(lease)).await?;
-        let result = effect.await;
-        if result.as_ref().map_or_else(may_be_absence, |_| success_may_be_absence) {
-            self.0.vouch(began).await.map_err(unknown_outcome)?;
-        } else {
-            self.0.note_reported(began);
-            self.0.check_lease(Some(lease)).map_err(unknown_outcome)?;
-        }
-        result
-    }
-
-    async fn create(
-        &self,
-        ctx: &EffectContext,
-        request: &NodeRequest,
-    ) -> Result<Leased, EffectFailure> {
-        let guard = &self.0;
-        let began = self.admit(None).await?;
-        let unwritten = |error| paused(format!("cannot record the backend: {error}").into());
-        let before = guard.bind().map_err(unwritten)?;
-        let mut leased = guard.provider.create_lease(ctx, request).await?;
-        let _unreachable = guard.vouch(began).await;
-        if let Err(why) = guard.check_lease(None) {
-            // The backend changed during the call. No record could find this lease again, so give
-            // it back now.
-            let outcome = match guard.provider.destroy_lease(ctx, &leased.lease).await {
-                Ok(()) => "nothing is left there",
-                Err(_) => "remove it there by hand",
-            };
-            let text = format!(
-                "lease {} may have gone to another backend ({outcome}); {why}",
-                leased.lease.id
-            );
-            return Err(unknown_outcome(text.into()));
-        }
-        // The response may have brought the first id.
-        guard.bind().unwrap_or(before).stamp(&mut leased.lease);
-        Ok(leased)
-    }
-
-    async fn list(&self, run: Uuid) -> Listing {
-        let (guard, began) = (&self.0, Instant::now());
-        let mut listing = guard.provider.list_owned(run).await;
-        guard.seek_proof(&listing).await;
-        let (Listing::Complete(owned) | Listing::Partial(owned, _)) = &mut listing else {
-            guard.note_reported(began);
-            let moved = guard.check().err().filter(|it| guard.refusal(it).is_some());
-            return moved.map_or(listing, |mismatch| Listing::Unknown(guard.reason(&mismatch)));
-        };
-        if let Err(why) = guard.vouch(began).await {
-            return Listing::Unknown(why);
-        }
-        if !owned.is_empty() || !guard.binding().held().is_empty() {
-            let record = guard.bind().unwrap_or_else(|error| {
-                tracing::warn!(provider = %guard.name, %error, "cannot record the backend");
-                guard.binding().wanted_record()
-            });
-            for one in owned {
-                record.stamp(&mut one.lease);
-            }
-        }
-        listing
-    }
-}
-
-/// True for a failure that another backend would give for a lease that it does not have.
-const fn may_be_absence(failure: &EffectFailure) -> bool {
-    matches!(failure.class, FailureClass::NotFound | FailureClass::Invalid | FailureClass::Workload)
-}
-
-const fn paused(message: Redacted) -> EffectFailure {
-    let class = FailureClass::RateLimited { retry_after: PAUSE };
-    EffectFailure { certainty: Certainty::Definite, class, message }
-}
-
-pub(super) const fn unknown_outcome(message: Redacted) -> EffectFailure {
-    EffectFailure { certainty: Certainty::Ambiguous, class: FailureClass::Unavailable, message }
+fn unstamp(node: &mut NodeRef) {
+    node.lease = unstamped(&node.lease);
 }
 
 // A default method would hide the provider's own implementation.
@@ -321,6 +220,44 @@ impl Provider for Guarded {
 
     fn last_lines<'a>(&'a self, lease: &'a LeaseFacts) -> BoxFuture<'a, Redacted> {
         Box::pin(async move { self.0.provider.last_lines(&unstamped(lease)).await })
+    }
+
+    fn logs<'a>(
+        &'a self,
+        request: &'a LogRequest,
+        sink: LogSender,
+    ) -> BoxFuture<'a, Result<(), AccessError>> {
+        Box::pin(async move {
+            let mut request = request.clone();
+            request.attempts.iter_mut().for_each(unstamp);
+            self.0.provider.logs(&request, sink).await
+        })
+    }
+
+    fn exec<'a>(
+        &'a self,
+        call: &'a ExecCall,
+        io: ExecIo,
+    ) -> BoxFuture<'a, Result<ExitStatus, AccessError>> {
+        Box::pin(async move {
+            let mut call = call.clone();
+            self.admit(Some(&call.node.lease))
+                .await
+                .map_err(|it| AccessError::Failed(it.message))?;
+            unstamp(&mut call.node);
+            self.0.provider.exec(&call, io).await
+        })
+    }
+
+    fn usage<'a>(
+        &'a self,
+        nodes: &'a [NodeRef],
+    ) -> BoxFuture<'a, Result<Vec<Option<UsageSample>>, AccessError>> {
+        Box::pin(async move {
+            let mut nodes = nodes.to_vec();
+            nodes.iter_mut().for_each(unstamp);
+            self.0.provider.usage(&nodes).await
+        })
     }
 
     fn watch(

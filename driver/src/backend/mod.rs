@@ -5,6 +5,7 @@
 //! nodes and create them a second time.
 
 mod binding;
+mod checks;
 mod confirm;
 mod guard;
 mod guarded;

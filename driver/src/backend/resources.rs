@@ -11,7 +11,7 @@ use reconciler_core::{
 };
 
 use super::{
-    guarded::{Guarded, unknown_outcome},
+    checks::{Guarded, unknown_outcome},
     record::without_stamp,
 };
 

@@ -19,8 +19,8 @@ use reconciler_core::{
 
 use super::{
     binding::{Held, holdings},
+    checks::Guarded,
     guard::{Guard, one_line},
-    guarded::Guarded,
 };
 use crate::{
     options::Options,

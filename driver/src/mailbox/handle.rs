@@ -2,7 +2,10 @@
 
 use std::{panic::AssertUnwindSafe, sync::Arc};
 
-use executor::{dispatch::Pulls, plugin::PullProgress};
+use executor::{
+    dispatch::{Access, Pulls},
+    plugin::PullProgress,
+};
 use reconciler_core::id::{Generation, LogicalNodeId, PlanHash};
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -25,21 +28,33 @@ pub struct Handle {
     inbox: mpsc::UnboundedSender<Message>,
     published: watch::Receiver<Arc<Snapshot>>,
     /// It is only read, and a handle has been unwind safe since release 0.1.
-    pulls: Arc<AssertUnwindSafe<Pulls>>,
+    reach: Arc<AssertUnwindSafe<Reach>>,
+}
+
+/// What a handle reaches without a message to the event loop.
+#[derive(Debug)]
+pub(crate) struct Reach {
+    pub(crate) pulls: Pulls,
+    pub(crate) access: Access,
+    pub(crate) secrets: executor::secret::Secrets,
 }
 
 impl Handle {
     pub(crate) fn new(
         inbox: mpsc::UnboundedSender<Message>,
         published: watch::Receiver<Arc<Snapshot>>,
-        pulls: Pulls,
+        reach: Reach,
     ) -> Self {
-        Self { inbox, published, pulls: Arc::new(AssertUnwindSafe(pulls)) }
+        Self { inbox, published, reach: Arc::new(AssertUnwindSafe(reach)) }
+    }
+
+    pub(crate) fn reach(&self) -> &Reach {
+        &self.reach
     }
 
     /// Returns the image pulls in progress. A confirmation waits for those of its plan.
     pub fn pulls(&self) -> Vec<PullProgress> {
-        self.pulls.progress()
+        self.reach.pulls.progress()
     }
 
     /// Returns a receiver that holds the latest snapshot and can wait for the next one.

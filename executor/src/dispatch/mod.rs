@@ -1,5 +1,6 @@
 //! Sends durable intents to providers, and reports the results to the driver. See [`Dispatcher`].
 
+mod access;
 mod dedup;
 mod dispatcher;
 mod gate;
@@ -17,6 +18,7 @@ mod shared;
 pub(crate) mod throttle;
 mod warnings;
 
+pub use access::Access;
 pub use dispatcher::{Dispatcher, Settings};
 pub use images::Pulls;
 pub use notice::Notice;

@@ -3,7 +3,7 @@
 use std::{future::ready, time::Duration};
 
 use reconciler_core::{
-    effect::{EffectFailure, HookRun, HookSight, WorkloadState},
+    effect::{EffectFailure, ExitStatus, HookRun, HookSight, WorkloadState},
     id::{AttemptId, Fence, LogicalNodeId, Uuid},
     observed::{Endpoint, LeaseFacts, ProbeAnswer, ProviderMetadata},
     redact::Redacted,
@@ -11,6 +11,9 @@ use reconciler_core::{
 
 use super::{
     BoxFuture, Capabilities, EffectContext, Exit, ProbeCall, SessionSink, StartRequest, Stopped,
+    access::{
+        AccessError, ExecCall, ExecIo, LogRequest, LogSender, NodeRef, UsageSample, unsupported,
+    },
     provider::{hooks_unsupported, probes_unsupported},
 };
 
@@ -164,6 +167,36 @@ pub trait ProvisionPlugin: Send + Sync {
     /// The last lines of the workload's output, redacted. Empty if the plugin keeps no output.
     fn log_tail<'a>(&'a self, _lease: &'a LeaseFacts) -> BoxFuture<'a, Redacted> {
         Box::pin(ready(Redacted::default()))
+    }
+
+    /// Sends the output of a slot to `sink`, oldest first.
+    ///
+    /// With `follow`, it continues until the request's attempts have ended or `sink` is closed.
+    fn logs<'a>(
+        &'a self,
+        _request: &'a LogRequest,
+        _sink: LogSender,
+    ) -> BoxFuture<'a, Result<(), AccessError>> {
+        unsupported()
+    }
+
+    /// Runs a command in a node, and returns its exit status. Dropping the future ends the command.
+    fn exec<'a>(
+        &'a self,
+        _call: &'a ExecCall,
+        _io: ExecIo,
+    ) -> BoxFuture<'a, Result<ExitStatus, AccessError>> {
+        unsupported()
+    }
+
+    /// Reads the usage of `nodes`, in the same order. A node that does not run has `None`.
+    ///
+    /// It is called only while someone asks for usage, and must do no work between calls.
+    fn usage<'a>(
+        &'a self,
+        _nodes: &'a [NodeRef],
+    ) -> BoxFuture<'a, Result<Vec<Option<UsageSample>>, AccessError>> {
+        unsupported()
     }
 
     /// Deletes the saved output of a slot that was removed for good. Must return at once.

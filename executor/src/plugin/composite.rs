@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, future::ready, net::IpAddr, sync::Arc, time::Du
 
 use reconciler_core::{
     desired::NodeSpec,
-    effect::{EffectFailure, HookRun, Inspection, Listing, NodeRequest},
+    effect::{EffectFailure, ExitStatus, HookRun, Inspection, Listing, NodeRequest},
     id::{AttemptId, Fence, LogicalNodeId, ResourceKind, RevisionDigest, Uuid},
     observed::{Endpoint, LeaseFacts, ProbeAnswer, ProviderMetadata},
     redact::Redacted,
@@ -12,9 +12,10 @@ use reconciler_core::{
 use tokio::sync::Notify;
 
 use super::{
-    Backend, BoxFuture, Capabilities, EffectContext, Exit, ImageRequest, ImageResponse, Leased,
-    ProbeCall, Provider, ProviderPlugin, ProvisionPlugin, ResourceDirectory, ResourceHandler,
-    SessionSink, StartRequest, Stopped, Warning, WorkloadQuery,
+    AccessError, Backend, BoxFuture, Capabilities, EffectContext, ExecCall, ExecIo, Exit,
+    ImageRequest, ImageResponse, Leased, LogRequest, LogSender, NodeRef, ProbeCall, Provider,
+    ProviderPlugin, ProvisionPlugin, ResourceDirectory, ResourceHandler, SessionSink, StartRequest,
+    Stopped, UsageSample, Warning, WorkloadQuery,
 };
 
 /// A [`Provider`] made of a [`ProviderPlugin`] and a [`ProvisionPlugin`].
@@ -236,6 +237,29 @@ impl<M: ProviderPlugin + ?Sized, W: ProvisionPlugin + ?Sized> Provider for Compo
         workload: &ProviderMetadata,
     ) -> Option<BoxFuture<'static, Exit>> {
         self.workloads.watch(lease, workload)
+    }
+
+    fn logs<'a>(
+        &'a self,
+        request: &'a LogRequest,
+        sink: LogSender,
+    ) -> BoxFuture<'a, Result<(), AccessError>> {
+        self.workloads.logs(request, sink)
+    }
+
+    fn exec<'a>(
+        &'a self,
+        call: &'a ExecCall,
+        io: ExecIo,
+    ) -> BoxFuture<'a, Result<ExitStatus, AccessError>> {
+        self.workloads.exec(call, io)
+    }
+
+    fn usage<'a>(
+        &'a self,
+        nodes: &'a [NodeRef],
+    ) -> BoxFuture<'a, Result<Vec<Option<UsageSample>>, AccessError>> {
+        self.workloads.usage(nodes)
     }
 
     fn forget(&self, slot: &LogicalNodeId, fence: Fence) {

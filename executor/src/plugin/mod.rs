@@ -7,6 +7,7 @@
 //! 2. Implement [`ProviderFactory`]. Its `build` joins the two in a [`CompositeProvider`].
 //! 3. Test the result with the [conformance suite](crate::conformance).
 
+mod access;
 mod backend;
 mod bootstrap;
 mod capabilities;
@@ -24,6 +25,10 @@ mod resource;
 mod session;
 mod warning;
 
+pub use access::{
+    AccessError, ExecCall, ExecInput, ExecIo, ExecOutput, LogChunk, LogRequest, LogSender, NodeRef,
+    TerminalSize, UsageSample,
+};
 pub use backend::Backend;
 pub use bootstrap::{ProvisionPlugin, WorkloadInspection, WorkloadQuery};
 pub use capabilities::{Capabilities, Fencing, Rate};

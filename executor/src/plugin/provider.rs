@@ -22,6 +22,9 @@ use reconciler_core::{
 use tokio::sync::Notify;
 
 use super::{
+    access::{
+        AccessError, ExecCall, ExecIo, LogRequest, LogSender, NodeRef, UsageSample, unsupported,
+    },
     backend::Backend,
     capabilities::Capabilities,
     context::EffectContext,
@@ -264,6 +267,32 @@ pub trait Provider: Send + Sync {
         lease: &LeaseFacts,
         workload: &ProviderMetadata,
     ) -> Option<BoxFuture<'static, Exit>>;
+
+    /// See [`ProvisionPlugin::logs`](super::ProvisionPlugin::logs).
+    fn logs<'a>(
+        &'a self,
+        _request: &'a LogRequest,
+        _sink: LogSender,
+    ) -> BoxFuture<'a, Result<(), AccessError>> {
+        unsupported()
+    }
+
+    /// See [`ProvisionPlugin::exec`](super::ProvisionPlugin::exec).
+    fn exec<'a>(
+        &'a self,
+        _call: &'a ExecCall,
+        _io: ExecIo,
+    ) -> BoxFuture<'a, Result<ExitStatus, AccessError>> {
+        unsupported()
+    }
+
+    /// See [`ProvisionPlugin::usage`](super::ProvisionPlugin::usage).
+    fn usage<'a>(
+        &'a self,
+        _nodes: &'a [NodeRef],
+    ) -> BoxFuture<'a, Result<Vec<Option<UsageSample>>, AccessError>> {
+        unsupported()
+    }
 
     /// Deletes the saved output of a slot that was removed for good.
     ///

@@ -6,7 +6,7 @@ use tokio::sync::mpsc;
 
 use crate::{
     mailbox::{
-        handle::Handle,
+        handle::{Handle, Reach},
         message::{Message, StopReason},
     },
     options::Options,
@@ -34,6 +34,7 @@ pub(crate) struct EventLoop {
     /// True once the workloads from the journal are being watched.
     pub(super) adopted: bool,
     pub(super) stop: Option<StopReason>,
+    secrets: executor::secret::Secrets,
 }
 
 impl EventLoop {
@@ -56,13 +57,20 @@ impl EventLoop {
             last_run: LastRun::new(now),
             adopted: false,
             stop: None,
+            secrets: options.secrets.clone(),
             cx,
             inbox,
         }
     }
 
     pub(crate) fn handle(&self) -> Handle {
-        Handle::new(self.cx.mailbox.clone(), self.publisher.subscribe(), self.cx.dispatcher.pulls())
+        let dispatcher = &self.cx.dispatcher;
+        let reach = Reach {
+            pulls: dispatcher.pulls(),
+            access: dispatcher.access(),
+            secrets: self.secrets.clone(),
+        };
+        Handle::new(self.cx.mailbox.clone(), self.publisher.subscribe(), reach)
     }
 
     /// See [`Driver::watching`](crate::Driver::watching).

@@ -10,7 +10,7 @@ use std::{
 
 use reconciler_core::{
     desired::NodeSpec,
-    effect::{EffectFailure, HookRun, Inspection, Listing, NodeRequest},
+    effect::{EffectFailure, ExitStatus, HookRun, Inspection, Listing, NodeRequest},
     id::{AttemptId, Fence, LogicalNodeId, ResourceKind, RevisionDigest, Uuid},
     observed::{Endpoint, LeaseFacts, ProbeAnswer, ProviderMetadata},
     redact::Redacted,
@@ -19,9 +19,10 @@ use tokio::sync::Notify;
 
 use super::{logs::files, plugin::ProcessPlugin};
 use crate::plugin::{
-    Backend, BoxFuture, Capabilities, CompositeProvider, EffectContext, Exit, ImageRequest,
-    ImageResponse, Leased, ProbeCall, Provider, ProviderEnv, ResourceDirectory, ResourceHandler,
-    SessionSink, StartRequest, Stopped, Warning,
+    AccessError, Backend, BoxFuture, Capabilities, CompositeProvider, EffectContext, ExecCall,
+    ExecIo, Exit, ImageRequest, ImageResponse, Leased, LogRequest, LogSender, NodeRef, ProbeCall,
+    Provider, ProviderEnv, ResourceDirectory, ResourceHandler, SessionSink, StartRequest, Stopped,
+    UsageSample, Warning,
 };
 
 /// Runs nodes as local processes, each in its own session so that it survives the driver.
@@ -117,6 +118,15 @@ impl Provider for ProcessProvider {
         fn watch(
             &self, lease: &LeaseFacts, workload: &ProviderMetadata
         ) -> Option<BoxFuture<'static, Exit>>;
+        fn logs<'a>(
+            &'a self, request: &'a LogRequest, sink: LogSender
+        ) -> BoxFuture<'a, Result<(), AccessError>>;
+        fn exec<'a>(
+            &'a self, call: &'a ExecCall, io: ExecIo
+        ) -> BoxFuture<'a, Result<ExitStatus, AccessError>>;
+        fn usage<'a>(
+            &'a self, nodes: &'a [NodeRef]
+        ) -> BoxFuture<'a, Result<Vec<Option<UsageSample>>, AccessError>>;
         fn forget(&self, slot: &LogicalNodeId, fence: Fence);
         fn serves(&self, slot: &LogicalNodeId, attempt: AttemptId);
         fn resource_handler(&self, kind: ResourceKind) -> Option<&dyn ResourceHandler>;

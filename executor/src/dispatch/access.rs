@@ -1,0 +1,58 @@
+//! Passes calls for logs, commands and usage to providers. They take no permit, so a slow one
+//! delays no effect.
+
+use std::sync::{Arc, Weak};
+
+use reconciler_core::{
+    effect::ExitStatus,
+    id::{ProviderName, Uuid},
+};
+
+use super::{dispatcher::Dispatcher, shared::Shared};
+use crate::plugin::{AccessError, ExecCall, ExecIo, Provider};
+
+/// Reaches a dispatcher's providers from any task.
+#[derive(Clone, Debug, Default)]
+pub struct Access(Weak<Shared>);
+
+impl Access {
+    /// The run, or `None` once the dispatcher is gone.
+    pub fn run(&self) -> Option<Uuid> {
+        Some(self.0.upgrade()?.run)
+    }
+
+    /// The provider called `name`.
+    ///
+    /// # Errors
+    /// Fails if there is none, or if the dispatcher is gone.
+    pub fn provider(&self, name: &ProviderName) -> Result<Arc<dyn Provider>, AccessError> {
+        let shared = self.shared()?;
+        let missing = || AccessError::failed(format_args!("provider `{name}` is not declared"));
+        Ok(Arc::clone(&shared.providers.get(name).ok_or_else(missing)?.provider))
+    }
+
+    /// Runs a command in a node, whose environment gets the current addresses of services.
+    ///
+    /// # Errors
+    /// Fails if the command cannot be started.
+    pub async fn exec(&self, mut call: ExecCall, io: ExecIo) -> Result<ExitStatus, AccessError> {
+        let provider = self.provider(&call.node.request.spec.provider)?;
+        let services = self.shared()?.services.get().cloned();
+        if let Some(services) = services {
+            let filled = services.fill(&mut call.node.request, &mut []).await;
+            filled.map_err(|failure| AccessError::Failed(failure.message))?;
+        }
+        provider.exec(&call, io).await
+    }
+
+    fn shared(&self) -> Result<Arc<Shared>, AccessError> {
+        self.0.upgrade().ok_or_else(|| AccessError::failed("the driver has stopped"))
+    }
+}
+
+impl Dispatcher {
+    /// A way to read logs and usage, and to run commands in nodes.
+    pub fn access(&self) -> Access {
+        Access(Arc::downgrade(&self.shared))
+    }
+}

@@ -1,0 +1,17 @@
+//! Access to running nodes for people: their output, commands inside them, and their resource usage.
+//!
+//! These calls are not effects. They change no record, take no dispatcher permit and need no fence.
+//! All their data can be serialized, so that a plugin can pass a call on to another machine.
+
+mod error;
+mod exec;
+mod logs;
+mod node;
+mod usage;
+
+pub use error::AccessError;
+pub(super) use error::unsupported;
+pub use exec::{ExecCall, ExecInput, ExecIo, ExecOutput, TerminalSize};
+pub use logs::{LogChunk, LogRequest, LogSender};
+pub use node::NodeRef;
+pub use usage::UsageSample;

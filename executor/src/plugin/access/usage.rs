@@ -1,0 +1,22 @@
+//! The CPU and memory that a node uses.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+/// One reading of a workload and all its descendants.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct UsageSample {
+    /// The CPU time used since the workload started. The caller derives a rate from two readings.
+    pub cpu_time: Duration,
+    /// The memory in use, in bytes, without file cache that the kernel can drop.
+    pub memory: u64,
+}
+
+impl UsageSample {
+    /// Creates a reading.
+    pub const fn new(cpu_time: Duration, memory: u64) -> Self {
+        Self { cpu_time, memory }
+    }
+}
