@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use executor::plugin::{Backend, EffectContext, Leased, Provider};
+use executor::plugin::{EffectContext, Leased};
 use reconciler_core::{
     effect::{Certainty, EffectFailure, FailureClass, Listing, NodeRequest},
     id::Uuid,
