@@ -68,12 +68,15 @@ pub(crate) enum Verb {
     Demo,
     /// Run the simulator until an invariant fails
     Sim {
-        /// Number of new seeds to try
+        /// Number of seeds to try
         #[arg(long, default_value_t = 256, conflicts_with = "seed")]
         seeds: u64,
         /// Run only this seed
         #[arg(long)]
         seed: Option<u64>,
+        /// Run the seeds from 0 on instead of new ones; CI runs only the first few
+        #[arg(long, conflicts_with = "seed")]
+        fixed: bool,
     },
     /// Run a saved simulator scenario and print its trace
     Replay {

@@ -5,34 +5,29 @@ use driver::sim::{Bug, INVARIANTS, Scenario, generate, run, shrink};
 /// Each bug must be found within this many seeds.
 const SEEDS: u64 = 64;
 
-fn with(bug: Bug, seed: u64) -> Scenario {
-    Scenario { bug: Some(bug), ..generate(seed) }
-}
+/// A seed that exposes each bug, which saves the search. If a change makes one miss, the test still
+/// passes, more slowly, and prints its replacement.
+const KNOWN: &[(Bug, u64)] = &[];
 
-/// The first scenario that exposes `bug`.
+/// A scenario that exposes `bug`. After the known seed, small fleets are tried first because they
+/// are the quickest to simulate.
 fn found(bug: Bug) -> Option<Scenario> {
-    (0..SEEDS).map(|seed| with(bug, seed)).find(|scenario| run(scenario).broken.is_some())
+    let is_known = |scenario: &Scenario| KNOWN.contains(&(bug, scenario.seed));
+    let nodes = |scenario: &Scenario| scenario.groups.iter().map(|group| group.count).sum::<u32>();
+    let mut scenarios: Vec<_> =
+        (0..SEEDS).map(|seed| Scenario { bug: Some(bug), ..generate(seed) }).collect();
+    scenarios.sort_by_key(|scenario| (!is_known(scenario), nodes(scenario)));
+    let scenario = scenarios.into_iter().find(|scenario| run(scenario).broken.is_some())?;
+    if !is_known(&scenario) {
+        println!("put (Bug::{bug:?}, {}) in KNOWN", scenario.seed);
+    }
+    Some(scenario)
 }
 
-fn assert_found(bugs: &[Bug]) {
-    let missed: Vec<_> = bugs.iter().filter(|bug| found(**bug).is_none()).collect();
+#[test]
+fn every_seeded_bug_is_found() {
+    let missed: Vec<_> = Bug::ALL.into_iter().filter(|bug| found(*bug).is_none()).collect();
     assert!(missed.is_empty(), "{missed:?}");
-}
-
-#[test]
-fn first_half_of_seeded_bugs_is_found() {
-    assert_found(&Bug::ALL[..Bug::ALL.len() / 2]);
-}
-
-#[test]
-fn second_half_of_seeded_bugs_is_found() {
-    assert_found(&Bug::ALL[Bug::ALL.len() / 2..Bug::ALL.len() - 1]);
-}
-
-/// The last bug only prevents convergence, so its scenarios run to their time limit.
-#[test]
-fn last_seeded_bug_is_found() {
-    assert_found(&Bug::ALL[Bug::ALL.len() - 1..]);
 }
 
 #[test]

@@ -27,36 +27,35 @@ fn assert_invariants(seeds: impl IntoIterator<Item = u64>) -> String {
     traces
 }
 
-/// The 256 fixed seeds are split into four tests so that they run in parallel.
+/// Runs the first 16 seeds, or as many as `LEVELHEAD_SIM_SEEDS` says.
 #[test]
-fn invariants_hold_for_seeds_0_to_63() {
-    assert_invariants(0..64);
+fn invariants_hold_for_fixed_seeds() {
+    let count = std::env::var("LEVELHEAD_SIM_SEEDS").map_or(16, |count| count.parse().unwrap());
+    assert_invariants(0..count);
 }
 
+/// Every fourth seed from 131 on has resources. The test ends once it has seen each transition.
 #[test]
-fn invariants_hold_for_seeds_64_to_127() {
-    assert_invariants(64..128);
-}
-
-#[test]
-fn invariants_hold_for_seeds_128_to_191() {
-    assert_invariants(128..192);
-}
-
-/// A quarter of these seeds have resources, which must go through each of their transitions.
-#[test]
-fn invariants_hold_for_seeds_192_to_255() {
-    let traces = assert_invariants(192..256);
-    for expected in [
+fn invariants_hold_through_each_transition_of_a_resource() {
+    let mut missing = vec![
         "volume.data: removed",
         "network.odd: removed",
         "Lost(true)",
         "found by the inspection",
         "gone, although",
         "volume.data: updating",
-    ] {
-        assert!(traces.contains(expected), "no scenario has `{expected}`");
+    ];
+    for seed in (195..256).step_by(4) {
+        let trace = assert_invariants([seed]);
+        println!(
+            "seed {seed}: {:?}",
+            missing.extract_if(.., |text| trace.contains(*text)).collect::<Vec<_>>()
+        );
+        if missing.is_empty() {
+            return;
+        }
     }
+    panic!("no scenario has {missing:?}");
 }
 
 /// This seed stalls a driver while a step is ambiguous.

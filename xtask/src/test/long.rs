@@ -27,6 +27,12 @@ pub(crate) fn sim(shell: &Shell, flag: &str, value: &str) -> Result<()> {
     shell.run(&cargo.args([flag, value]))
 }
 
+/// Runs the simulator's test of fixed seeds on the first `count` of them.
+pub(crate) fn fixed_seeds(shell: &Shell, count: u64) -> Result<()> {
+    let test = Cmd::new("cargo test -p driver --features sim --test sim fixed_seeds");
+    shell.run(&test.env("LEVELHEAD_SIM_SEEDS", count))
+}
+
 /// Runs the end-to-end tests that match `filter`, which read a repeat count from `variable`.
 pub(crate) fn repeat(shell: &Shell, filter: &str, variable: &str, count: u32) -> Result<()> {
     shell.run(&Cmd::new(&format!("cargo {} -p tui {filter}", runner(shell))).env(variable, count))
