@@ -1,8 +1,7 @@
 //! The command line.
 //!
-//! Data goes to stdout and everything else to stderr. To add a verb, declare it in
-//! `args/commands.rs`, describe it in `args/help.txt`, implement it under `commands/` and dispatch
-//! it in `run.rs`.
+//! Data goes to stdout and everything else to stderr. To add a verb, declare and dispatch it in
+//! one file of `verbs/`, describe it in `args/help.txt` and implement it under `commands/`.
 
 mod args;
 mod change;
@@ -11,5 +10,6 @@ pub(crate) mod interactive;
 pub(crate) mod output;
 mod run;
 pub(crate) mod session;
+mod verbs;
 
 pub use run::main;

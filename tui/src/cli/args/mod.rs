@@ -1,6 +1,7 @@
 //! Argument definitions.
 
 pub(crate) mod commands;
+pub(crate) mod file_option;
 pub(crate) mod flags;
 pub(crate) mod global;
 pub(crate) mod hash;

@@ -41,17 +41,6 @@ pub(crate) enum RecoveryCommand {
     },
 }
 
-impl RecoveryCommand {
-    pub(crate) const fn file(&self) -> &FileFlag {
-        match self {
-            Self::Show { file, .. } => file,
-            Self::Resume { change, .. }
-            | Self::Rollback { change, .. }
-            | Self::Release { change, .. } => &change.file,
-        }
-    }
-}
-
 fn operation(text: &str) -> Result<OperationId, String> {
     let number: Result<u64, _> = text.parse();
     number.map(OperationId::new).map_err(|_bad| format!("`{text}` is not an operation number"))

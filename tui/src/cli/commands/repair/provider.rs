@@ -1,6 +1,6 @@
 //! `levelhead provider`, and the check that no provider has moved away from its leases.
 
-use std::{path::Path, time::Duration};
+use std::time::Duration;
 
 use clap::Subcommand;
 use driver::{Offline, StartMode};
@@ -29,13 +29,6 @@ pub(crate) enum ProviderVerb {
         #[command(flatten)]
         file: FileFlag,
     },
-}
-
-impl ProviderVerb {
-    pub(crate) fn file(&self) -> &Path {
-        let Self::Confirm { file, .. } = self;
-        &file.file
-    }
 }
 
 /// Confirms the backend of a provider.

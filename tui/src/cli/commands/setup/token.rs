@@ -1,6 +1,6 @@
 //! `levelhead token`: manages access tokens for the network API.
 
-use std::{io::ErrorKind, path::Path};
+use std::io::ErrorKind;
 
 use clap::Subcommand;
 use driver::{
@@ -41,14 +41,6 @@ pub(crate) enum TokenVerb {
         #[command(flatten)]
         file: FileFlag,
     },
-}
-
-impl TokenVerb {
-    pub(crate) fn file(&self) -> &Path {
-        match self {
-            Self::Add { file, .. } | Self::List { file } | Self::Revoke { file, .. } => &file.file,
-        }
-    }
 }
 
 pub(crate) fn run(context: &Context, verb: &TokenVerb) -> Outcome {

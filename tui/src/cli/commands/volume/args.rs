@@ -1,7 +1,5 @@
 //! The subcommands of `levelhead volume`.
 
-use std::path::Path;
-
 use clap::Subcommand;
 
 use crate::cli::args::flags::{ChangeFlags, FileFlag};
@@ -25,17 +23,4 @@ pub(crate) enum VolumeVerb {
     Delete(super::delete::DeleteArgs),
     /// Delete the volumes that are no longer declared.
     Prune(ChangeFlags),
-}
-
-impl VolumeVerb {
-    pub(crate) fn file(&self) -> &Path {
-        match self {
-            Self::List { file } => &file.file,
-            Self::Snapshot(args) => &args.of.file.file,
-            Self::Backup(args) => &args.of.file.file,
-            Self::Restore(args) => &args.of.file.file,
-            Self::Delete(args) => &args.change.file.file,
-            Self::Prune(change) => &change.file.file,
-        }
-    }
 }

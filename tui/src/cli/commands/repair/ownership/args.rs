@@ -1,7 +1,5 @@
 //! The subcommands of `levelhead ownership`.
 
-use std::path::Path;
-
 use clap::{Args, Subcommand};
 use reconciler_core::ownership::{ControllerId, HandoffTarget};
 
@@ -16,14 +14,6 @@ pub(crate) enum OwnershipVerb {
     },
     /// Take over an operation whose owner's lease has expired.
     Handoff(HandoffArgs),
-}
-
-impl OwnershipVerb {
-    pub(crate) fn file(&self) -> &Path {
-        match self {
-            Self::Status { file } | Self::Handoff(HandoffArgs { file, .. }) => &file.file,
-        }
-    }
 }
 
 /// Identifies an operation exactly, so that a handoff fails if anything has changed.

@@ -1,0 +1,157 @@
+//! Verbs that show a run. Doc comments here are help text.
+
+use std::time::Duration;
+
+use clap::Subcommand;
+
+use super::target::Target;
+use crate::cli::{
+    args::{
+        flags::{FileArg, FileFlag},
+        values::{ConsoleFlags, NameKind, WaitCondition, duration, wait_condition},
+    },
+    commands::{
+        deploy::wait,
+        inspect::{console, events, explain, export, port, status, status_all, watch},
+        logs::command,
+        setup::names,
+    },
+    output::exit::Outcome,
+};
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum InspectVerb {
+    /// Show the status of groups and nodes.
+    Status {
+        #[command(flatten)]
+        file: FileArg,
+        /// List only the nodes that have a problem.
+        #[arg(long)]
+        problems: bool,
+        /// List all runs in the default state directory, one per line.
+        #[arg(long, conflicts_with_all = ["problems", "file"])]
+        all: bool,
+        /// Print the journal's records in the test fixture format.
+        #[arg(long, hide = true, conflicts_with_all = ["problems", "json", "watch"])]
+        fixture: bool,
+        /// Refresh on every change until interrupted. Needs a running driver.
+        #[arg(long)]
+        watch: bool,
+    },
+    /// Show the run's event history.
+    Events {
+        #[command(flatten)]
+        file: FileArg,
+        /// Start after the event with this sequence number. Not available with --attach.
+        #[arg(long, value_name = "SEQ")]
+        after: Option<u64>,
+        /// Maximum number of events to show (up to 1000 with --attach).
+        #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..))]
+        limit: u32,
+        /// Keep printing new events.
+        #[arg(long)]
+        follow: bool,
+    },
+    /// Print node status changes as they happen.
+    Watch {
+        #[command(flatten)]
+        file: FileArg,
+    },
+    /// Wait until the run matches its desired state.
+    Wait {
+        #[command(flatten)]
+        file: FileArg,
+        /// Condition to wait for: `converged`, `generation=N`, `ready=GROUP` or `driver`.
+        #[arg(long = "for", value_name = "CONDITION", default_value = "converged", value_parser = wait_condition)]
+        what: WaitCondition,
+        /// Exit with 75 if the condition is not met within this time.
+        #[arg(long, value_name = "TIME", default_value = "10m", value_parser = duration)]
+        timeout: Duration,
+    },
+    /// Explain a node's status and what it is waiting for.
+    Explain {
+        /// A node such as `web-0`, a group, or a resource such as `volume.data`.
+        #[arg(value_name = "GROUP|NODE")]
+        subject: String,
+        /// Print one line per node.
+        #[arg(long)]
+        short: bool,
+        #[command(flatten)]
+        file: FileFlag,
+    },
+    /// Print the address of a service.
+    Port(port::Port),
+    /// Print the file with the current node counts, or save them to it.
+    Export {
+        #[command(flatten)]
+        file: FileArg,
+        /// Update the file in place instead of printing it.
+        #[arg(long)]
+        write: bool,
+    },
+    /// Show a node's output.
+    Logs {
+        /// The node, such as `web-0`.
+        #[arg(value_name = "NODE")]
+        slot: String,
+        #[command(flatten)]
+        file: FileFlag,
+        /// Keep printing new output, also after the node is replaced.
+        #[arg(long)]
+        follow: bool,
+        /// Show the output of the last three finished attempts instead, oldest first.
+        #[arg(long, conflicts_with = "follow")]
+        previous: bool,
+        /// Number of lines to show from the end of each log.
+        #[arg(long, default_value_t = 200)]
+        lines: usize,
+    },
+    /// Open the full-screen dashboard.
+    Console {
+        #[command(flatten)]
+        file: FileArg,
+        #[command(flatten)]
+        how: ConsoleFlags,
+    },
+    /// Print names for shell completion, one per line.
+    #[command(hide = true)]
+    Names {
+        /// The kind of name to print.
+        what: NameKind,
+        #[command(flatten)]
+        file: FileFlag,
+    },
+}
+
+impl InspectVerb {
+    pub(crate) async fn run(self, target: &Target<'_>) -> Outcome {
+        match self {
+            Self::Status { all: true, .. } => {
+                status_all::run(target.local("status --all")?.global).await
+            }
+            Self::Status { fixture, problems, watch, .. } => {
+                let target = target.local_if(fixture, "status --fixture")?;
+                status::run(&target.lenient()?, fixture, problems, watch).await
+            }
+            Self::Events { after, limit, follow, .. } => {
+                events::run(&target.lenient()?, after, limit, follow).await
+            }
+            Self::Watch { .. } => watch::run(&target.lenient()?).await,
+            Self::Wait { what, timeout, .. } => wait::run(&target.lenient()?, &what, timeout).await,
+            Self::Explain { subject, short, .. } => {
+                explain::run(&target.lenient()?, &subject, short).await
+            }
+            Self::Port(args) => port::run(&target.lenient()?, &args).await,
+            Self::Export { write, .. } => export::run(&target.open()?, write).await,
+            Self::Logs { slot, follow, previous, lines, .. } => {
+                let context = target.local("logs")?.lenient()?;
+                command::run(&context, &slot, follow, previous, lines).await
+            }
+            Self::Console { how, .. } => match &how.replay {
+                Some(record) => console::replay(target.global, target.file, &how, record).await,
+                None => console::run(&target.for_console()?, &how).await,
+            },
+            Self::Names { what, .. } => names::run(&target.lenient()?, what).await,
+        }
+    }
+}

@@ -1,0 +1,118 @@
+//! Verbs that supervise, repair or administer a run. Doc comments here are help text.
+
+use std::time::Duration;
+
+use clap::Subcommand;
+
+use super::target::Target;
+use crate::cli::{
+    args::{
+        flags::{FileArg, FileFlag},
+        hash::HashPrefix,
+        recovery::RecoveryCommand,
+        values::{ListenFlags, LogFormat, duration},
+    },
+    commands::{
+        daemon::supervise,
+        inspect::doctor,
+        repair::{
+            ownership::{self, OwnershipVerb},
+            provider, recovery, release,
+        },
+        setup::token::{self, TokenVerb},
+        volume::{self, VolumeVerb},
+    },
+    output::exit::Outcome,
+};
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum ManageVerb {
+    /// Supervise the run in the foreground.
+    Driver {
+        #[command(flatten)]
+        file: FileArg,
+        /// Minimum time between reconcile passes, to slow the driver down.
+        #[arg(long, value_name = "TIME", default_value = "0ms", value_parser = duration)]
+        pace: Duration,
+        /// Format of the log on stderr.
+        #[arg(long, default_value = "text")]
+        log_format: LogFormat,
+        #[command(flatten)]
+        listening: ListenFlags,
+    },
+    /// List, back up, restore or delete volumes.
+    #[command(subcommand)]
+    Volume(VolumeVerb),
+    /// Retry a node or group that is on hold.
+    Release {
+        /// Groups such as `web`, or single nodes such as `web-0`.
+        #[arg(required = true, value_name = "GROUP|NODE")]
+        subjects: Vec<String>,
+        /// Release whatever holds there are now.
+        #[arg(short, long, conflicts_with = "confirm")]
+        yes: bool,
+        #[command(flatten)]
+        file: FileFlag,
+        /// Release only the holds shown with this hash (at least its first 12 digits).
+        #[arg(long, value_name = "HASH")]
+        confirm: Option<HashPrefix>,
+    },
+    /// List, resume, roll back or close unfinished operations.
+    #[command(args_conflicts_with_subcommands = true)]
+    Recovery {
+        #[command(flatten)]
+        file: FileFlag,
+        #[command(subcommand)]
+        verb: Option<RecoveryCommand>,
+    },
+    /// Show who owns unfinished operations, or take one over.
+    #[command(subcommand)]
+    Ownership(OwnershipVerb),
+    /// Confirm a provider's backend after its settings changed.
+    #[command(subcommand)]
+    Provider(provider::ProviderVerb),
+    /// Manage access tokens for the driver's network API.
+    #[command(subcommand)]
+    Token(TokenVerb),
+    /// Check the local setup, or test a provider.
+    Doctor {
+        #[command(flatten)]
+        file: FileFlag,
+        /// Run the conformance checks on this provider. They create and remove real nodes.
+        #[arg(long, value_name = "NAME")]
+        provider: Option<String>,
+    },
+}
+
+impl ManageVerb {
+    /// True if the verb's stderr is read by a program.
+    pub(crate) const fn logs_json(&self) -> bool {
+        matches!(self, Self::Driver { log_format: LogFormat::Json, .. })
+    }
+
+    pub(crate) async fn run(self, target: &Target<'_>) -> Outcome {
+        match self {
+            Self::Driver { pace, log_format, listening, .. } => {
+                let context = target.local("driver")?.open()?;
+                Box::pin(supervise::run(&context, pace, log_format, &listening)).await
+            }
+            Self::Volume(verb) => {
+                let is_plan = matches!(verb, VolumeVerb::Delete(_) | VolumeVerb::Prune(_));
+                volume::run(&target.local_if(!is_plan, "volume")?.open()?, verb).await
+            }
+            Self::Release { subjects, confirm, yes, .. } => {
+                release::run(&target.open()?, &subjects, confirm, yes).await
+            }
+            Self::Recovery { verb: verb @ (None | Some(RecoveryCommand::Show { .. })), .. } => {
+                recovery::run(&target.local("recovery")?.lenient()?, verb).await
+            }
+            Self::Recovery { verb, .. } => recovery::run(&target.open()?, verb).await,
+            Self::Ownership(verb) => ownership::run(&target.local("ownership")?.lenient()?, &verb),
+            Self::Provider(verb) => provider::run(&target.local("provider")?.open()?, &verb).await,
+            Self::Token(verb) => token::run(&target.local("token")?.lenient()?, &verb),
+            Self::Doctor { provider, .. } => {
+                doctor::run(&target.local("doctor")?.open()?, provider.as_deref()).await
+            }
+        }
+    }
+}

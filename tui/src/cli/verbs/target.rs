@@ -1,0 +1,81 @@
+//! The run that a command line selects, and the ways in which a verb can open it.
+
+use std::{cell::Cell, path::Path};
+
+use driver::config::ProviderRegistry;
+
+use crate::cli::{
+    args::{global::Global, inputs::ResetFlags},
+    output::exit::{Exit, Failure},
+    session::{
+        config_file::{ConfigFile, Purpose},
+        context::Context,
+    },
+};
+
+/// A run that has not been opened yet.
+pub(crate) struct Target<'a> {
+    pub(crate) global: &'a Global,
+    pub(crate) catalogue: &'a ProviderRegistry,
+    pub(crate) file: &'a Path,
+    /// Set once the run was opened to apply the file.
+    reset: Cell<Option<ResetFlags>>,
+}
+
+impl<'a> Target<'a> {
+    pub(crate) const fn new(
+        global: &'a Global,
+        catalogue: &'a ProviderRegistry,
+        file: &'a Path,
+    ) -> Self {
+        Self { global, catalogue, file, reset: Cell::new(None) }
+    }
+
+    /// Opens the run. The file must be valid.
+    pub(crate) fn open(&self) -> Result<Context, Failure> {
+        Context::open(self.global, self.catalogue, self.file)
+    }
+
+    /// Opens the run even if the file is invalid.
+    pub(crate) fn lenient(&self) -> Result<Context, Failure> {
+        Context::open_lenient(self.global, self.catalogue, self.file)
+    }
+
+    /// Opens the run to plan or apply the file.
+    pub(crate) fn applying(&self, reset: ResetFlags) -> Result<Context, Failure> {
+        self.reset.set(Some(reset));
+        Context::open_for(self.global, self.catalogue, self.file, Purpose::Apply(reset))
+    }
+
+    /// The console opens even if the file is invalid, unless it has to be the driver.
+    pub(crate) fn for_console(&self) -> Result<Context, Failure> {
+        if self.global.driver.attach.is_some() {
+            return self.lenient();
+        }
+        self.open().or_else(|failure| {
+            let is_driven = |context: &Context| context.is_driven().unwrap_or(false);
+            let located = ConfigFile::locate(self.global, self.file, Purpose::Manage);
+            let lenient = located.applied().is_some().then(|| self.lenient().ok());
+            lenient.flatten().filter(is_driven).ok_or(failure)
+        })
+    }
+
+    /// Refuses `--attach` for the verb `name`, which needs the state directory.
+    pub(crate) fn local(&self, name: &str) -> Result<&Self, Failure> {
+        let Some(address) = &self.global.driver.attach else { return Ok(self) };
+        let text = format!("`{name}` only works on the driver's machine, not through {address}");
+        Err(Failure::new(Exit::Usage, text).hint("run it there, without --attach"))
+    }
+
+    /// Like [`Self::local`], for a verb that needs the state directory only in some cases.
+    pub(crate) fn local_if(&self, needed: bool, name: &str) -> Result<&Self, Failure> {
+        if needed { self.local(name) } else { Ok(self) }
+    }
+
+    /// Completes the commands that `failure` suggests with the flags that select this run.
+    pub(crate) fn with_hints(&self, failure: Failure) -> Failure {
+        let Self { global, catalogue, file, reset } = self;
+        let hints = ConfigFile::hints_after_failure(global, catalogue, file, reset.get());
+        failure.with_run_flags(&hints)
+    }
+}
