@@ -38,6 +38,7 @@
 //! runtime      the event loop, with agents, probes, inventory, reload and requests
 //! api          the HTTP server and client, and the agent listener
 //! mailbox      messages to the event loop, and the handle that sends them
+//! usage        measures the CPU and memory of nodes while a client asks
 //! snapshot     the immutable state that clients read
 //! controller   synchronous state: passes, plans and operations
 //! backend      ties each provider to the backend of its leases
@@ -79,6 +80,7 @@ mod runtime;
 pub mod sim;
 mod snapshot;
 mod start;
+mod usage;
 mod util;
 pub mod view;
 
@@ -95,6 +97,7 @@ pub use options::{ConfigWatch, Content, Load, Options, OptionsBuilder, StartMode
 pub use runtime::event_loop::{DriveError, Ended};
 pub use snapshot::published::Snapshot;
 pub use start::{Backends, Driver, StartError, StoreWake, start, start_on};
+pub use usage::sampler::UsageSampler;
 pub use util::clock::{Clock, system_clock};
 pub use view::{
     consent::Consent,

@@ -7,6 +7,7 @@ mod compat;
 pub mod console;
 mod explain_rows;
 mod node_status;
+mod usage_text;
 
 #[doc(hidden)]
 pub use crate::compat::root::*;

@@ -85,7 +85,7 @@ impl Offline {
     }
 
     /// The providers among `in_use` that can be built and are cheap to ask, and the controller.
-    fn with_cheap<'a>(
+    pub(super) fn with_cheap<'a>(
         &self,
         options: &Options,
         in_use: impl Iterator<Item = &'a ProviderName>,

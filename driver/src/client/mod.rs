@@ -6,4 +6,5 @@ pub(crate) mod offline;
 mod offline_backends;
 pub(crate) mod offline_inspect;
 pub(crate) mod offline_operations;
+mod usage;
 pub(crate) mod watcher;

@@ -12,6 +12,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use super::message::{Message, Request, Responder, StopReason};
 use crate::{
     snapshot::published::Snapshot,
+    usage::sampler::UsageSampler,
     view::{
         AcceptedView, Change, Edit, ExplainView, OutputView, PlanView, Refusal, RefusalKind,
         ReleaseView, consent::Consent, requester::Requester,
@@ -37,6 +38,7 @@ pub(crate) struct Reach {
     pub(crate) pulls: Pulls,
     pub(crate) access: Access,
     pub(crate) secrets: executor::secret::Secrets,
+    pub(crate) usage: Arc<UsageSampler>,
 }
 
 impl Handle {

@@ -3,3 +3,4 @@
 pub(crate) mod agent;
 pub(crate) mod handle;
 pub(crate) mod message;
+mod usage;

@@ -17,6 +17,7 @@ mod request;
 pub(crate) mod requester;
 pub(crate) mod resource;
 mod run;
+pub(crate) mod usage;
 mod watch;
 
 pub use change::Change;
@@ -43,6 +44,7 @@ pub use run::{
     DriverView, EventView, FileView, GroupView, HoldView, NodeView, OrphanView, OutstandingView,
     PassView, ProviderView, RunState, RunView, SurgeView, UpdateView, VIEW_SCHEMA, WaitsForView,
 };
+pub use usage::model::{GroupUsage, NodeUsage, UsageView};
 pub use watch::WatchLine;
 
 #[doc(hidden)]

@@ -205,6 +205,10 @@ impl Client {
         Ok(self.call::<PullsBody>(Method::GET, "/v1/pulls", Body::empty()).await?.pulls)
     }
 
+    pub(crate) async fn usage(&self) -> Result<crate::view::UsageView, CallError> {
+        self.call(Method::GET, "/v1/usage", Body::empty()).await
+    }
+
     /// Previews the release of a hold, or performs it if `confirm` is the preview's hash.
     ///
     /// # Errors

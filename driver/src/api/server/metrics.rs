@@ -19,7 +19,7 @@ use super::counters::ApiCounters;
 use crate::{
     controller::metrics::{PASS_BOUNDS, Totals},
     snapshot::published::Snapshot,
-    view::RunState,
+    view::{GroupUsage, RunState},
 };
 
 pub(crate) const CONTENT_TYPE: &str = prometheus_text::CONTENT_TYPE;
@@ -29,10 +29,20 @@ const GROUPS_MAX: usize = 100;
 /// Label value for the sum of all other groups. It is not a valid group name.
 const OTHERS: &str = "_others";
 
+/// The longest interval between scrapes over which CPU use is averaged.
+pub(crate) const RATE_INTERVAL_MAX: Duration = Duration::from_mins(5);
+/// How long a scrape waits for usage. Prometheus gives up after ten seconds by default.
+pub(crate) const USAGE_WAIT: Duration = Duration::from_secs(5);
+
 /// Renders all metrics as of `now`.
-pub(crate) fn render(snapshot: Arc<Snapshot>, api: Arc<ApiCounters>, now: Timestamp) -> String {
+pub(crate) fn render(
+    snapshot: Arc<Snapshot>,
+    usage: Vec<GroupUsage>,
+    api: Arc<ApiCounters>,
+    now: Timestamp,
+) -> String {
     let mut registry = Registry::default();
-    registry.register_collector(Box::new(Scrape { snapshot, api, now }));
+    registry.register_collector(Box::new(Scrape { snapshot, usage, api, now }));
     let mut text = String::new();
     prometheus_text::encode(&mut text, &registry).expect("writing to a string cannot fail");
     // Release 0.1 wrote bucket bounds with six decimals. The label text identifies a series, so
@@ -50,6 +60,7 @@ fn seconds(micros: u64) -> f64 {
 #[derive(Debug)]
 struct Scrape {
     snapshot: Arc<Snapshot>,
+    usage: Vec<GroupUsage>,
     api: Arc<ApiCounters>,
     now: Timestamp,
 }
@@ -60,6 +71,7 @@ impl Collector for Scrape {
         driver(out, &self.snapshot)?;
         run(out, &self.snapshot)?;
         groups(out, &self.snapshot)?;
+        usage(out, &self.usage)?;
         resources(out, &self.snapshot)?;
         providers(out, &self.snapshot, self.now)?;
         passes(out, &self.snapshot.totals)?;
@@ -142,6 +154,32 @@ fn groups(out: &mut Encoder<'_>, snapshot: &Snapshot) -> fmt::Result {
         out.gauges(name, help, "group", samples)?;
     }
     Ok(())
+}
+
+fn usage(out: &mut Encoder<'_>, groups: &[GroupUsage]) -> fmt::Result {
+    let help = "CPU cores in use per group, averaged since the previous reading.";
+    let cores = series(groups, |it| Some(it.cpu_percent? / 100.0), |a, b| a + b);
+    out.gauges("levelhead_group_cpu_cores", help, "group", cores)?;
+    let memory = series(groups, |it| it.memory_bytes, u64::saturating_add);
+    out.gauges("levelhead_group_memory_bytes", "Memory in use per group.", "group", memory)?;
+    let help = "Restarts and replacements of the group's current nodes.";
+    let restarts = series(groups, |it| Some(it.restarts), u64::saturating_add);
+    out.gauges("levelhead_group_restarts", help, "group", restarts)?;
+    let help = "Shortest uptime of a running node per group.";
+    let uptime = series(groups, |it| Some(it.uptime_ms? / 1_000), u64::min);
+    out.gauges("levelhead_group_uptime_seconds", help, "group", uptime)
+}
+
+/// The known values of the first groups, and those of all others combined.
+fn series<T>(
+    groups: &[GroupUsage],
+    value: fn(&GroupUsage) -> Option<T>,
+    combine: fn(T, T) -> T,
+) -> impl Iterator<Item = (&str, T)> {
+    let others = groups.iter().skip(GROUPS_MAX).filter_map(value).reduce(combine);
+    let first = groups.iter().take(GROUPS_MAX);
+    let first = first.filter_map(move |it| Some((it.group.as_str(), value(it)?)));
+    first.chain(others.map(|all| (OTHERS, all)))
 }
 
 fn resources(out: &mut Encoder<'_>, snapshot: &Snapshot) -> fmt::Result {

@@ -67,6 +67,7 @@ pub(crate) fn router(api: Api, guard: Guard) -> Router {
         .route("/v1/release", post(release))
         .route("/v1/resources", get(resources))
         .route("/v1/snapshot", get(snapshot))
+        .route("/v1/usage", get(usage))
         .route("/v1/watch", get(handler::watch))
         .fallback(not_found)
         .method_not_allowed_fallback(wrong_method)
@@ -150,10 +151,12 @@ async fn ready(State(api): State<Api>) -> Response {
 }
 
 async fn metrics(State(api): State<Api>) -> Result<Response, Refused> {
+    let usage = timeout(metrics::USAGE_WAIT, api.handle.usage(metrics::RATE_INTERVAL_MAX)).await;
+    let usage = usage.map(|view| view.groups).unwrap_or_default();
     let published = api.handle.published().borrow().clone();
     let (counters, now) = (Arc::clone(&api.counters), (api.clock)());
     let kind = [(header::CONTENT_TYPE, metrics::CONTENT_TYPE)];
-    blocking(move || (kind, metrics::render(published, counters, now)).into_response()).await
+    blocking(move || (kind, metrics::render(published, usage, counters, now)).into_response()).await
 }
 
 async fn snapshot(
@@ -185,6 +188,11 @@ async fn pulls(State(api): State<Api>) -> Response {
 async fn resources(State(api): State<Api>) -> Response {
     let latest = api.handle.published().borrow().clone();
     Json(serde_json::json!({ "resources": latest.resources() })).into_response()
+}
+
+async fn usage(State(api): State<Api>) -> Result<Response, Refused> {
+    let view = api.handle.usage(crate::usage::sampler::RECENT).await;
+    blocking(move || Json(view).into_response()).await
 }
 
 /// Builds a response on a blocking thread, because that is slow for a large fleet.

@@ -35,6 +35,7 @@ pub(crate) struct EventLoop {
     pub(super) adopted: bool,
     pub(super) stop: Option<StopReason>,
     secrets: executor::secret::Secrets,
+    usage: std::sync::Arc<crate::usage::sampler::UsageSampler>,
 }
 
 impl EventLoop {
@@ -58,6 +59,7 @@ impl EventLoop {
             adopted: false,
             stop: None,
             secrets: options.secrets.clone(),
+            usage: std::sync::Arc::default(),
             cx,
             inbox,
         }
@@ -69,6 +71,7 @@ impl EventLoop {
             pulls: dispatcher.pulls(),
             access: dispatcher.access(),
             secrets: self.secrets.clone(),
+            usage: std::sync::Arc::clone(&self.usage),
         };
         Handle::new(self.cx.mailbox.clone(), self.publisher.subscribe(), reach)
     }

@@ -12,11 +12,19 @@ pub struct UsageSample {
     pub cpu_time: Duration,
     /// The memory in use, in bytes, without file cache that the kernel can drop.
     pub memory: u64,
+    /// The time from the start of the workload to this reading, if the provider knows it.
+    pub uptime: Option<Duration>,
 }
 
 impl UsageSample {
     /// Creates a reading.
     pub const fn new(cpu_time: Duration, memory: u64) -> Self {
-        Self { cpu_time, memory }
+        Self { cpu_time, memory, uptime: None }
+    }
+
+    /// Adds the workload's uptime.
+    #[must_use]
+    pub const fn with_uptime(self, uptime: Duration) -> Self {
+        Self { uptime: Some(uptime), ..self }
     }
 }

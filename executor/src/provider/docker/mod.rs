@@ -22,6 +22,7 @@ mod lease;
 mod logs;
 mod network;
 mod plugin;
+mod usage;
 mod volume;
 mod warnings;
 

@@ -23,9 +23,9 @@ use super::{
     volume, warnings,
 };
 use crate::plugin::{
-    BoxFuture, Capabilities, EffectContext, Exit, Fencing, ImageRequest, ImageResponse, Leased,
-    ProbeCall, ProviderPlugin, ProvisionPlugin, PullProgress, ResourceDirectory, ResourceHandler,
-    SessionSink, StartRequest, Stopped, Warning,
+    AccessError, BoxFuture, Capabilities, EffectContext, Exit, Fencing, ImageRequest,
+    ImageResponse, Leased, NodeRef, ProbeCall, ProviderPlugin, ProvisionPlugin, PullProgress,
+    ResourceDirectory, ResourceHandler, SessionSink, StartRequest, Stopped, UsageSample, Warning,
 };
 
 /// The interval between routine listings. Exits arrive as engine events.
@@ -241,6 +241,13 @@ impl ProvisionPlugin for DockerPlugin {
             let _volumes = volume::attach(&self.provider, &run.request, Some(&run.lease)).await?;
             Box::pin(hook::run(&self.provider, ctx, run)).await
         })
+    }
+
+    fn usage<'a>(
+        &'a self,
+        nodes: &'a [NodeRef],
+    ) -> BoxFuture<'a, Result<Vec<Option<UsageSample>>, AccessError>> {
+        Box::pin(super::usage::read(&self.provider, nodes))
     }
 
     fn probe<'a>(&'a self, request: &'a ProbeCall) -> BoxFuture<'a, ProbeAnswer> {

@@ -21,9 +21,9 @@ use super::{
     logs::{archive, files},
 };
 use crate::plugin::{
-    BoxFuture, Capabilities, EffectContext, Exit, Fencing, Leased, ProbeCall, ProviderEnv,
-    ProviderPlugin, ProvisionPlugin, ResourceDirectory, ResourceHandler, SessionSink, StartRequest,
-    Stopped,
+    AccessError, BoxFuture, Capabilities, EffectContext, Exit, Fencing, Leased, NodeRef, ProbeCall,
+    ProviderEnv, ProviderPlugin, ProvisionPlugin, ResourceDirectory, ResourceHandler, SessionSink,
+    StartRequest, Stopped, UsageSample,
 };
 
 /// Exits are watched, so a listing only finds changes that nothing reported.
@@ -232,6 +232,19 @@ impl ProvisionPlugin for ProcessPlugin {
     ) -> BoxFuture<'a, Result<(), EffectFailure>> {
         let (ctx, run) = (ctx.clone(), run.clone());
         self.effect(move |provider| hook::run(provider, &ctx, &run))
+    }
+
+    fn usage<'a>(
+        &'a self,
+        nodes: &'a [NodeRef],
+    ) -> BoxFuture<'a, Result<Vec<Option<UsageSample>>, AccessError>> {
+        let nodes = nodes.to_vec();
+        let result = on_blocking_thread(&self.provider, move |provider| {
+            super::tree::usage(provider, &nodes).map_err(|problem| problem.message())
+        });
+        Box::pin(async move {
+            result.await.unwrap_or_else(|_| Err(crashed())).map_err(AccessError::Failed)
+        })
     }
 
     fn probe<'a>(&'a self, call: &'a ProbeCall) -> BoxFuture<'a, ProbeAnswer> {

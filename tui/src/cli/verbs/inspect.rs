@@ -12,7 +12,7 @@ use crate::cli::{
     },
     commands::{
         deploy::wait,
-        inspect::{console, events, explain, export, port, status, status_all, watch},
+        inspect::{console, events, explain, export, port, status, status_all, top, watch},
         logs::command,
         setup::names,
     },
@@ -79,6 +79,8 @@ pub(crate) enum InspectVerb {
         #[command(flatten)]
         file: FileFlag,
     },
+    /// Show the CPU, memory, restarts and uptime of nodes.
+    Top(top::Top),
     /// Print the address of a service.
     Port(port::Port),
     /// Print the file with the current node counts, or save them to it.
@@ -141,6 +143,7 @@ impl InspectVerb {
             Self::Explain { subject, short, .. } => {
                 explain::run(&target.lenient()?, &subject, short).await
             }
+            Self::Top(args) => top::run(&target.lenient()?, &args).await,
             Self::Port(args) => port::run(&target.lenient()?, &args).await,
             Self::Export { write, .. } => export::run(&target.open()?, write).await,
             Self::Logs { slot, follow, previous, lines, .. } => {

@@ -83,6 +83,16 @@ impl Engine {
         decode::inspection(self.get(format!("/containers/{}/json", escaped(id)), limit).await?)
     }
 
+    /// One reading of a container's statistics. Without `one-shot` the engine waits for a second.
+    pub(in crate::provider::docker) async fn container_stats(
+        &self,
+        id: &str,
+        limit: Instant,
+    ) -> Result<serde_json::Value, EngineError> {
+        let path = format!("/containers/{}/stats?stream=false&one-shot=true", escaped(id));
+        self.get(path, limit).await
+    }
+
     pub(in crate::provider::docker) async fn get(
         &self,
         path: String,

@@ -75,6 +75,13 @@ impl Cgroup {
         })
     }
 
+    /// The CPU time of all processes that are or were in it.
+    pub(super) fn cpu_time(&self) -> Option<std::time::Duration> {
+        let text = fs::read_to_string(self.0.join("cpu.stat")).ok()?;
+        let micros = text.lines().find_map(|line| line.strip_prefix("usage_usec "))?;
+        micros.parse().ok().map(std::time::Duration::from_micros)
+    }
+
     /// The live processes in it and in the cgroups below it.
     pub(crate) fn processes(&self) -> Vec<Pid> {
         let listed = fs::read_to_string(self.0.join("cgroup.procs")).unwrap_or_default();

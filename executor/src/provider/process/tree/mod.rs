@@ -9,9 +9,11 @@ mod members;
 mod process_table;
 mod quota;
 mod tag;
+mod usage;
 
 pub(super) use cgroup::Cgroup;
 pub(super) use members::{Tree, kill_probes_in};
 pub(super) use process_table::ProcessTable;
 pub(crate) use quota::Quota;
 pub(crate) use tag::{Role, Tag};
+pub(super) use usage::usage;

@@ -34,7 +34,7 @@ impl Role {
 }
 
 /// Identifies the processes of one role on one lease.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Tag(u64);
 
 impl Tag {

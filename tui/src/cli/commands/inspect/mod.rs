@@ -8,4 +8,5 @@ pub(crate) mod export;
 pub(crate) mod port;
 pub(crate) mod status;
 pub(crate) mod status_all;
+pub(crate) mod top;
 pub(crate) mod watch;

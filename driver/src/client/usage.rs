@@ -1,0 +1,38 @@
+//! Reads the usage of nodes, with or without a driver.
+
+use executor::plugin::AccessError;
+
+use super::{connection::DriverClient, offline::Offline};
+use crate::{
+    api::CallError,
+    options::Options,
+    usage::sampler::{RECENT, UsageSampler},
+    view::UsageView,
+};
+
+impl DriverClient {
+    /// Returns the CPU, memory, restarts and uptime of every node and group.
+    ///
+    /// The first call after a pause takes half a second, because a CPU rate needs two readings.
+    ///
+    /// # Errors
+    /// Fails if the driver does not respond, or is of release 0.1.
+    pub async fn usage(&self) -> Result<UsageView, CallError> {
+        match self {
+            Self::Embedded(handle) => Ok(handle.usage(RECENT).await),
+            Self::Attached(client) => client.usage().await,
+        }
+    }
+}
+
+impl Offline {
+    /// Measures the nodes of providers that are cheap to ask. Takes no lock and writes nothing.
+    pub async fn usage(&self, options: &Options, sampler: &UsageSampler) -> UsageView {
+        let attempts = self.records().iter().flat_map(|record| record.attempts());
+        let (providers, state) = self.with_cheap(options, attempts.map(|it| &it.spec.provider));
+        let snapshot = self.publish(state, (options.clock)());
+        let missing = || AccessError::failed("the provider is not queried without a driver");
+        let providers = |name: &_| providers.get(name).cloned().ok_or_else(missing);
+        sampler.view(&snapshot, &providers, RECENT, || (options.clock)()).await
+    }
+}

@@ -1,0 +1,98 @@
+//! Combines the latest readings with the records of a snapshot.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use executor::plugin::UsageSample;
+use reconciler_core::{
+    id::{ProviderName, SessionId, Uuid},
+    observed::{NodeRecord, NodeStage},
+    time::Timestamp,
+};
+use tokio::time::Instant;
+
+use crate::{
+    snapshot::published::Snapshot,
+    util::clock::millis,
+    view::{GroupUsage, NodeUsage, UsageView, usage::model::total_percent},
+};
+
+/// One start of a workload: its attempt and its session.
+pub(super) type Workload = (Uuid, SessionId);
+
+pub(super) fn workload(record: &NodeRecord) -> Option<Workload> {
+    Some((record.attempt.uuid, record.stage.session()?))
+}
+
+#[derive(Debug)]
+pub(super) struct Reading {
+    pub(super) sample: UsageSample,
+    pub(super) at: Instant,
+    pub(super) cpu_percent: Option<f64>,
+}
+
+/// The result of asking every provider once.
+#[derive(Debug, Default)]
+pub(super) struct Round {
+    /// `None` for a workload that its provider did not find running.
+    pub(super) readings: BTreeMap<Workload, Option<Reading>>,
+    pub(super) unavailable: BTreeMap<ProviderName, String>,
+}
+
+impl Round {
+    pub(super) fn view(&self, snapshot: &Snapshot, now: Timestamp) -> UsageView {
+        let mut view =
+            UsageView { at: now, unavailable: self.unavailable.clone(), ..UsageView::default() };
+        let mut empty: BTreeSet<_> = snapshot.shape.groups().map(|spec| &spec.group).collect();
+        for (name, group) in snapshot.cluster.groups() {
+            let nodes: Vec<_> = group.records().map(|record| self.node(record, now)).collect();
+            if empty.remove(name) || !nodes.is_empty() {
+                view.groups.push(GroupUsage::of(name.clone(), &nodes));
+            }
+            view.nodes.extend(nodes);
+        }
+        view.groups.extend(empty.into_iter().map(|name| GroupUsage::of(name.clone(), &[])));
+        view.groups.sort_by(|a, b| a.group.cmp(&b.group));
+        view.nodes.sort_by(|a, b| a.slot.cmp(&b.slot));
+        view
+    }
+
+    fn node(&self, record: &NodeRecord, now: Timestamp) -> NodeUsage {
+        let found = |attempt| self.readings.get(&workload(attempt)?);
+        let readings: Vec<_> = record.attempts().filter_map(|it| found(it)?.as_ref()).collect();
+        let recorded = || Some(now.since(started_at(&record.stage)?).get());
+        let uptime_ms = match found(record) {
+            Some(None) => None,
+            Some(Some(reading)) => {
+                reading.sample.uptime.map(|uptime| millis(uptime).get()).or_else(recorded)
+            }
+            None => recorded(),
+        };
+        // Sessions are numbered from one, and the first is not a restart.
+        let in_place = u64::from(record.next_session.get()).saturating_sub(2);
+        NodeUsage {
+            slot: record.slot.clone(),
+            cpu_percent: total_percent(readings.iter().filter_map(|it| it.cpu_percent)),
+            memory_bytes: readings.iter().map(|it| it.sample.memory).reduce(u64::saturating_add),
+            restarts: record.attempt.ordinal.get().saturating_sub(1).saturating_add(in_place),
+            uptime_ms,
+        }
+    }
+}
+
+/// The earliest time that the record has for its running workload.
+const fn started_at(stage: &NodeStage) -> Option<Timestamp> {
+    match stage {
+        NodeStage::BootstrapRunning { session, .. } | NodeStage::SwactorJoined { session, .. } => {
+            Some(session.started_at)
+        }
+        NodeStage::HandedOff { member, .. }
+        | NodeStage::Dormant { member, completed: None, .. } => Some(member.joined_at),
+        NodeStage::New
+        | NodeStage::LeaseRequested
+        | NodeStage::LeaseCreated { .. }
+        | NodeStage::EndpointKnown { .. }
+        | NodeStage::Dormant { completed: Some(_), .. }
+        | NodeStage::Failed { .. }
+        | NodeStage::Destroyed { .. } => None,
+    }
+}

@@ -1,0 +1,3 @@
+//! The CPU, memory, restarts and uptime of nodes.
+
+pub(crate) mod model;
