@@ -21,7 +21,10 @@ const STEPS: [(&str, Step); 8] = [
         shell.run(&Cmd::new("cargo clippy --workspace --all-targets --all-features -- -D warnings"))
     }),
     ("docs", |shell| {
-        let doc = Cmd::new("cargo doc --workspace --all-features --no-deps");
+        // Naming an example turns on the features that dev-dependencies ask for. The libraries that
+        // clippy has checked are then reused instead of being checked again.
+        let targets = ["--lib", "--bins", "--example", "converge"];
+        let doc = Cmd::new("cargo doc --workspace --all-features --no-deps").args(targets);
         shell.run(&doc.env("RUSTDOCFLAGS", "-D warnings"))
     }),
     ("core without std", core_without_std),

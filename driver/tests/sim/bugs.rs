@@ -7,7 +7,27 @@ const SEEDS: u64 = 64;
 
 /// A seed that exposes each bug, which saves the search. If a change makes one miss, the test still
 /// passes, more slowly, and prints its replacement.
-const KNOWN: &[(Bug, u64)] = &[];
+const KNOWN: &[(Bug, u64)] = &[
+    (Bug::EffectBeforeIntent, 6),
+    (Bug::PromiseBeforeSync, 6),
+    (Bug::TornCommit, 6),
+    (Bug::UnfencedWrites, 6),
+    (Bug::StaleFence, 6),
+    (Bug::StepReplayed, 6),
+    (Bug::BackoffForgotten, 2),
+    (Bug::PendingForgotten, 6),
+    (Bug::LeaseForgotten, 2),
+    (Bug::HoldForgotten, 20),
+    (Bug::DeletionForgotten, 6),
+    (Bug::RolloutForgotten, 6),
+    (Bug::GatesForgotten, 8),
+    (Bug::ListingIsProof, 6),
+    (Bug::BlindIsAbsent, 30),
+    (Bug::DoubtIsRefusal, 20),
+    (Bug::DestroyBelieved, 6),
+    (Bug::OrphansHidden, 30),
+    (Bug::ExitInvented, 6),
+];
 
 /// A scenario that exposes `bug`. After the known seed, small fleets are tried first because they
 /// are the quickest to simulate.

@@ -34,7 +34,8 @@ fn invariants_hold_for_fixed_seeds() {
     assert_invariants(0..count);
 }
 
-/// Every fourth seed from 131 on has resources. The test ends once it has seen each transition.
+/// Every fourth seed from 131 on has resources. The test ends once it has seen each transition, for
+/// which the first four seeds here are enough.
 #[test]
 fn invariants_hold_through_each_transition_of_a_resource() {
     let mut missing = vec![
@@ -45,12 +46,9 @@ fn invariants_hold_through_each_transition_of_a_resource() {
         "gone, although",
         "volume.data: updating",
     ];
-    for seed in (195..256).step_by(4) {
+    for seed in [195, 199, 211, 231].into_iter().chain((131..256).step_by(4)) {
         let trace = assert_invariants([seed]);
-        println!(
-            "seed {seed}: {:?}",
-            missing.extract_if(.., |text| trace.contains(*text)).collect::<Vec<_>>()
-        );
+        missing.retain(|text| !trace.contains(text));
         if missing.is_empty() {
             return;
         }

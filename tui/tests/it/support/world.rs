@@ -21,7 +21,7 @@ use super::{
 
 /// The timeout for every wait. It is generous because a loaded machine is slow.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(90);
-/// The delay between two checks of a condition.
+/// The shortest delay between two checks of a condition.
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The exit code and output of a finished command.
@@ -52,13 +52,14 @@ pub(crate) struct World {
 
 /// Polls `found` until it returns a value. Panics on timeout, naming the condition `what`.
 pub(crate) fn until<T>(what: &str, mut found: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + TIMEOUT;
+    let begun = Instant::now();
     loop {
         if let Some(found) = found() {
             return found;
         }
-        assert!(Instant::now() < deadline, "timed out waiting until {what}");
-        thread::sleep(POLL_INTERVAL);
+        assert!(begun.elapsed() < TIMEOUT, "timed out waiting until {what}");
+        // Most checks start a process, so a long wait would use a whole core without a backoff.
+        thread::sleep((begun.elapsed() / 5).clamp(POLL_INTERVAL, 20 * POLL_INTERVAL));
     }
 }
 

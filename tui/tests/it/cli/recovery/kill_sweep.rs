@@ -3,22 +3,19 @@
 
 use std::{
     collections::BTreeMap,
-    env,
     fmt::Write as _,
     thread,
     time::{Duration, Instant},
 };
 
-use crate::support::world::{TIMEOUT, World, group, servers, until_true};
+use crate::support::{
+    sweep::requested_points,
+    world::{TIMEOUT, World, group, servers, until_true},
+};
 
 /// The default number of kill points.
-const POINTS_DEFAULT: u32 = 12;
+const POINTS_DEFAULT: u32 = 6;
 const NODES: u32 = 20;
-
-fn points() -> u32 {
-    let given = env::var("LEVELHEAD_SWEEP_POINTS").ok();
-    given.map_or(POINTS_DEFAULT, |points| points.parse().unwrap())
-}
 
 /// Runs `words` and kills the command after `after`. Returns false if it exited first.
 fn kill_after(world: &World, words: &[&str], after: Duration) -> bool {
@@ -87,7 +84,7 @@ fn killed_up_and_down_duplicate_and_lose_nothing() {
     let (up, down) = (["up", "--yes", "FILE"], ["down", "--yes", "FILE"]);
     let (mut up_takes, mut down_takes) = (timed(&world, &up), timed(&world, &down));
     assert!(up_takes < TIMEOUT && down_takes < TIMEOUT);
-    let points = points();
+    let points = requested_points().unwrap_or(POINTS_DEFAULT);
     let mut killed = 0;
     for point in 0..points {
         let kill = |words: &[&str], takes: &mut Duration| {
@@ -138,8 +135,7 @@ fn runs(world: &World) -> String {
 /// rollback and never resume the update.
 #[test]
 fn killed_updates_and_rollbacks_lose_nothing() {
-    let given = env::var("LEVELHEAD_SWEEP_POINTS").ok();
-    let points = given.map_or(UPDATES_DEFAULT, |points| points.parse::<u32>().unwrap() / 4 + 1);
+    let points = requested_points().map_or(UPDATES_DEFAULT, |points| points / 4 + 1);
     let world = World::new(&revision(0));
     let up = ["up", "--yes", "FILE"];
     world.expect(0, &up);

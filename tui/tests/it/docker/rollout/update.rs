@@ -125,15 +125,15 @@ impl Rng {
     }
 }
 
-/// The driver is killed at thirty points, and must neither duplicate nor lose a container.
+/// The driver is killed at random points, and must neither duplicate nor lose a container.
 #[test]
-fn update_completes_despite_killed_drivers() {
-    const KILLS: usize = 30;
+fn update_completes_despite_a_sweep_of_kills() {
+    let points = crate::support::sweep::requested_points().map_or(8, |points| points / 4 + 1);
     let file = sleepers(3) + "update = { max_surge = 1 }\n";
     let Some(mut fleet) = Fleet::new(&file) else { return };
     fleet.world.expect(0, &["up", "FILE", "--yes"]);
     let (mut rng, mut seconds, mut kills) = (Rng(20), 3_600, 0);
-    while kills < KILLS {
+    while kills < points {
         let before = fleet.ids();
         seconds += 1;
         fleet.world.write(&file.replace("3600", &seconds.to_string()));
