@@ -13,5 +13,6 @@ pub(crate) mod rows;
 pub(crate) mod selection;
 pub(crate) mod sort;
 mod state;
+pub(crate) mod usage;
 
 pub use state::*;

@@ -12,7 +12,7 @@ use reconciler_core::{
     time::{Millis, Timestamp},
 };
 
-use super::{filter, filter::Filter, sort::Order};
+use super::{filter, filter::Filter, sort::Order, usage::Usage};
 
 /// One row of the fleet table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,6 +58,7 @@ pub(crate) struct Criteria<'a> {
     /// The collapsed groups.
     pub(crate) folded: &'a BTreeSet<GroupId>,
     pub(crate) order: Order,
+    pub(crate) usage: &'a Usage,
     /// Show only group headings.
     pub(crate) headings: bool,
     /// The reference time for ages.
@@ -106,7 +107,7 @@ impl Rows {
         let nodes = view.nodes.iter().enumerate();
         let mut chosen: Vec<(usize, &NodeView)> =
             nodes.filter(|(_, node)| criteria.matches(node)).collect();
-        chosen.sort_by(|(_, a), (_, b)| criteria.order.compare(a, b));
+        criteria.order.sort(&mut chosen, criteria.usage);
         let list: Vec<Row> = chosen.into_iter().map(|(at, _)| Row::Node(at)).collect();
         Self { matching: list.len(), list }
     }
@@ -159,6 +160,14 @@ impl Rows {
             Row::Group(group) => view.groups.get(*group).map(|g| RowId::Group(g.group.clone())),
             Row::Node(node) => view.nodes.get(*node).map(|n| RowId::Node(n.slot.clone())),
         }
+    }
+
+    /// The index of the first row that belongs to `group`.
+    pub(crate) fn first_of(&self, view: &RunView, group: &GroupId) -> Option<usize> {
+        self.list.iter().position(|row| match row {
+            Row::Group(at) => is_group(view.groups.get(*at), group),
+            Row::Node(at) => view.nodes.get(*at).is_some_and(|node| node.slot.group == *group),
+        })
     }
 
     /// The index of the row `id`.

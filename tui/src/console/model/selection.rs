@@ -19,7 +19,27 @@ impl Model {
     }
 
     /// Moves a pane's cursor to index `to`, or with `None` finds its current selection again.
+    ///
+    /// Selecting a node selects its group, and moving to a group selects its row in the fleet.
     pub(crate) fn move_cursor(&mut self, pane: Pane, to: Option<usize>) {
+        self.move_one_cursor(pane, to);
+        if pane != self.pane {
+            return;
+        }
+        if pane == Pane::Fleet && let Some(row) = self.fleet.selected() {
+            self.groups.pick(row.group().clone());
+            self.move_one_cursor(Pane::Groups, None);
+        } else if pane == Pane::Groups && to.is_some() && let Some(row) = self.first_row_of_selected_group() {
+            self.move_one_cursor(Pane::Fleet, Some(row));
+        }
+    }
+
+    /// The group's heading in the fleet table, or its first node if the table has no headings.
+    fn first_row_of_selected_group(&self) -> Option<usize> {
+        self.rows.first_of(self.shown.as_deref()?, self.groups.selected()?)
+    }
+
+    fn move_one_cursor(&mut self, pane: Pane, to: Option<usize>) {
         let Some(view) = self.shown.clone() else { return };
         let height = self.list_height(pane);
         match pane {

@@ -1,10 +1,11 @@
 //! Sort orders of the fleet table.
 
-use std::cmp::{Ordering, Reverse};
+use std::cmp::Reverse;
 
 use driver::view::NodeView;
 
-use crate::console::style::stage;
+use super::usage::Usage;
+use crate::console::style::{badge::Badge, stage};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum SortKey {
@@ -17,11 +18,17 @@ pub(crate) enum SortKey {
     Age,
     /// Held and failing nodes first.
     Trouble,
+    /// Highest first, like `Memory` and `Restarts`.
+    Cpu,
+    Memory,
+    Restarts,
+    /// The statuses that need most attention first.
+    Status,
+    Address,
 }
 
 impl SortKey {
-    /// All keys, in the order that `s` cycles through them.
-    pub(crate) const ALL: [Self; 4] = [Self::Slot, Self::Stage, Self::Age, Self::Trouble];
+    pub(crate) const ALL: [Self; 9] = [Self::Slot, Self::Stage, Self::Age, Self::Trouble, Self::Cpu, Self::Memory, Self::Restarts, Self::Status, Self::Address];
 
     pub(crate) const fn name(self) -> &'static str {
         match self {
@@ -29,26 +36,30 @@ impl SortKey {
             Self::Stage => "stage",
             Self::Age => "age",
             Self::Trouble => "trouble",
+            Self::Cpu => "cpu",
+            Self::Memory => "memory",
+            Self::Restarts => "restarts",
+            Self::Status => "status",
+            Self::Address => "address",
         }
     }
 
-    /// The next key, wrapping around.
+    /// The next key for the sort key, wrapping around. The last two are left to the `:sort` command.
     pub(crate) const fn next(self) -> Self {
         match self {
             Self::Slot => Self::Stage,
             Self::Stage => Self::Age,
             Self::Age => Self::Trouble,
-            Self::Trouble => Self::Slot,
+            Self::Trouble => Self::Cpu,
+            Self::Cpu => Self::Memory,
+            Self::Memory => Self::Restarts,
+            Self::Restarts | Self::Status | Self::Address => Self::Slot,
         }
     }
 
-    fn compare(self, a: &NodeView, b: &NodeView) -> Ordering {
-        match self {
-            Self::Slot => Ordering::Equal,
-            Self::Stage => a.stage.cmp(&b.stage),
-            Self::Age => Reverse(a.since).cmp(&Reverse(b.since)),
-            Self::Trouble => Reverse(trouble(a)).cmp(&Reverse(trouble(b))),
-        }
+    /// True if a new reading of the usage may change the order.
+    pub(crate) const fn is_usage(self) -> bool {
+        matches!(self, Self::Cpu | Self::Memory | Self::Restarts)
     }
 }
 
@@ -69,10 +80,22 @@ impl Order {
         self == Self::default()
     }
 
-    /// Compares two nodes, breaking ties by slot.
-    pub(crate) fn compare(self, a: &NodeView, b: &NodeView) -> Ordering {
-        let by = self.key.compare(a, b).then_with(|| a.slot.cmp(&b.slot));
-        if self.reversed { by.reverse() } else { by }
+    /// Sorts nodes that are in the order of their slots, which breaks ties.
+    pub(crate) fn sort(self, nodes: &mut [(usize, &NodeView)], usage: &Usage) {
+        match self.key {
+            SortKey::Slot => {}
+            SortKey::Stage => nodes.sort_by_key(|(_, it)| it.stage),
+            SortKey::Age => nodes.sort_by_key(|(_, it)| Reverse(it.since)),
+            SortKey::Trouble => nodes.sort_by_key(|(_, it)| Reverse(trouble(it))),
+            SortKey::Cpu => nodes.sort_by_cached_key(|(_, it)| Reverse(usage.of(it).cpu)),
+            SortKey::Memory => nodes.sort_by_cached_key(|(_, it)| Reverse(usage.of(it).memory)),
+            SortKey::Restarts => nodes.sort_by_cached_key(|(_, it)| Reverse(usage.restarts(&it.slot))),
+            SortKey::Status => nodes.sort_by_cached_key(|(_, it)| Badge::of(it, false).rank),
+            SortKey::Address => nodes.sort_by_key(|&(_, it)| (it.endpoint.is_none(), &it.endpoint)),
+        }
+        if self.reversed {
+            nodes.reverse();
+        }
     }
 
     /// The order as shown in the pane's title.

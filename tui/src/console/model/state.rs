@@ -19,6 +19,7 @@ use super::{
     popup::{Entry, Pending, PlanStage, Popup},
     rows::{Criteria, Rows},
     sort::Order,
+    usage::Usage,
 };
 pub use crate::console::style::layout::Pane;
 use crate::console::{
@@ -62,6 +63,7 @@ pub struct Model {
     pub(crate) shown: Option<Arc<RunView>>,
     /// The displayed volumes, networks and services.
     pub(crate) resources: Vec<ResourceView>,
+    pub(crate) usage: Usage,
     pub(crate) paused: bool,
     /// The pass being shown in history mode.
     pub(crate) past: Option<PassNumber>,
@@ -115,6 +117,7 @@ impl Model {
             live: None,
             shown: None,
             resources: Vec::new(),
+            usage: Usage::default(),
             paused: false,
             past: None,
             order: Order::default(),
@@ -312,6 +315,7 @@ impl Model {
             problems: self.problems,
             folded: &self.folded,
             order: self.order,
+            usage: &self.usage,
             headings: self.overview,
             now,
         };

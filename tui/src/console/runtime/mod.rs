@@ -7,3 +7,4 @@ pub mod recording;
 pub(crate) mod redraw_timer;
 pub(crate) mod replay;
 pub(crate) mod run;
+pub(crate) mod usage;

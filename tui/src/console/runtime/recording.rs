@@ -9,7 +9,7 @@ use std::{
     sync::Arc,
 };
 
-use driver::view::{Difference, ResourceView, RunDelta, RunView, diff};
+use driver::view::{Difference, ResourceView, RunDelta, RunView, UsageView, diff};
 use serde::{Deserialize, Serialize};
 
 use crate::console::{
@@ -49,6 +49,9 @@ enum Line {
     },
     Resources {
         resources: Vec<ResourceView>,
+    },
+    Usage {
+        usage: Option<UsageView>,
     },
 }
 
@@ -110,6 +113,10 @@ impl Recorder {
 
     pub(super) fn note_resources(&mut self, resources: Vec<ResourceView>) -> io::Result<()> {
         self.write(&Line::Resources { resources })
+    }
+
+    pub(super) fn note_usage(&mut self, usage: Option<UsageView>) -> io::Result<()> {
+        self.write(&Line::Usage { usage })
     }
 
     fn difference(&mut self, view: &Arc<RunView>) -> Option<Line> {
@@ -221,6 +228,7 @@ impl Player {
             Line::Resources { resources } => {
                 self.model.show_resources(&resources);
             }
+            Line::Usage { usage } => self.model.show_usage(usage.as_ref()),
             Line::Delta { delta } => {
                 if let Some(mut view) = self.last.take() {
                     delta.apply(&mut view);
@@ -275,14 +283,14 @@ impl Player {
             Some(Line::Msg { msg: Msg::Reply(_) }) => "reply".to_owned(),
             Some(Line::Msg { msg: Msg::LinkLost(_) }) => "disconnected".to_owned(),
             Some(Line::Msg { msg: Msg::Lagging(_) }) => "lagging".to_owned(),
-            Some(Line::Msg { .. } | Line::Begin { .. }) | None => String::new(),
+            Some(Line::Msg { .. } | Line::Begin { .. } | Line::Usage { .. }) | None => String::new(),
         }
     }
 }
 
 const fn is_event(line: &Line) -> bool {
     match line {
-        Line::Begin { .. } => false,
+        Line::Begin { .. } | Line::Usage { .. } => false,
         Line::Delta { .. } | Line::Resources { .. } => true,
         Line::Msg { msg } => !matches!(
             msg,

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant, SystemTime, UNIX_EPOCH},
 };
 
-use driver::view::ResourceView;
+use driver::view::{ResourceView, UsageView};
 use reconciler_core::time::{Millis, Timestamp};
 use rustix::process::{Signal, getpid, kill_process};
 use tokio::{sync::watch, time::sleep};
@@ -16,6 +16,7 @@ use super::{
     files,
     recording::Recorder,
     redraw_timer,
+    usage::UsageFeed,
 };
 use crate::console::{
     message::{Cmd, Farewell, Moment, Msg, Perf},
@@ -66,13 +67,14 @@ pub async fn run(
     options: Options,
     record: Option<File>,
 ) -> Result<(), ConsoleError> {
-    run_with_resources(link, watch::channel(Vec::new()).1, options, record).await
+    run_with_resources(link, watch::channel(Vec::new()).1, UsageFeed::new(None), options, record).await
 }
 
 /// Like [`run`], and also shows `resources`. They are read whenever a snapshot arrives.
 pub(crate) async fn run_with_resources(
     link: ConsoleLink,
     resources: watch::Receiver<Vec<ResourceView>>,
+    usage: UsageFeed,
     options: Options,
     record: Option<File>,
 ) -> Result<(), ConsoleError> {
@@ -87,6 +89,7 @@ pub(crate) async fn run_with_resources(
         clock: Clock::start(),
         link,
         resources,
+        usage,
         link_open: true,
         replies_open: true,
         signals,
@@ -110,6 +113,7 @@ struct Console {
     clock: Clock,
     link: ConsoleLink,
     resources: watch::Receiver<Vec<ResourceView>>,
+    usage: UsageFeed,
     link_open: bool,
     replies_open: bool,
     signals: Signals,
@@ -128,6 +132,7 @@ enum Woken {
     Link(bool),
     Reply(Option<Reply>),
     Signal(Caught),
+    Usage(Option<UsageView>),
     Time,
 }
 
@@ -154,6 +159,7 @@ impl Console {
             key = self.input.next() => Woken::Key(key),
             reply = self.link.replies.recv(), if self.replies_open => Woken::Reply(reply),
             changed = self.link.snapshots.changed(), if self.link_open => Woken::Link(changed.is_ok()),
+            usage = self.usage.next(&self.model) => Woken::Usage(usage),
             () = async { sleep(timeout.unwrap_or_default()).await }, if timeout.is_some() => Woken::Time,
         }
     }
@@ -171,6 +177,10 @@ impl Console {
         let mut batch = vec![Msg::Tick(self.clock.now())];
         match woken {
             Woken::Time => {}
+            Woken::Usage(usage) => {
+                self.model.show_usage(usage.as_ref());
+                self.record(|recorder| recorder.note_usage(usage));
+            }
             Woken::Key(key) => self.keys(key, &mut batch),
             Woken::Reply(Some(reply)) => {
                 self.urgent = true;

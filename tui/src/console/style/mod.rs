@@ -1,7 +1,9 @@
 //! Layout, colours and text.
 
 pub(crate) mod badge;
+pub(crate) mod chart;
 pub(crate) mod clock;
+pub(crate) mod columns;
 pub(crate) mod glyphs;
 pub(crate) mod layout;
 pub(crate) mod palette;

@@ -48,7 +48,7 @@ fn sorting_keeps_the_selection() {
     console.type_in("S");
     assert_eq!(slots(&console).first().map(String::as_str), Some("db-replica-0"));
     assert_eq!(console.model.selected(), chosen.as_ref());
-    console.type_in("s");
+    console.type_in("ssss");
     assert_eq!(slots(&console), by_slot, "the sort order wraps around");
 }
 

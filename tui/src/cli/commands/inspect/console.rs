@@ -40,6 +40,7 @@ use crate::{
         runtime::{
             connection::{Ask, ConsoleLink, LinkState, Reply, Request},
             recording::{Player, TapeError},
+            usage::UsageFeed,
         },
     },
 };
@@ -222,9 +223,10 @@ async fn shown(
     let (shown_resources, resources) = watch::channel(Vec::new());
     let mut feed =
         tokio::spawn(feed::feed(link.clone(), shown, shown_resources, Arc::clone(&reconnect_now)));
+    let usage = UsageFeed::new(Some(link.clone()));
     let mut serve = tokio::spawn(serve(link, local, source, requests_rx, answers));
     let console_link = ConsoleLink { snapshots, requests, replies, again: reconnect_now };
-    let ended = console::run_with_resources(console_link, resources, options, record).await;
+    let ended = console::run_with_resources(console_link, resources, usage, options, record).await;
     feed.abort();
     serve.abort();
     // Both tasks were aborted, so their results do not matter.

@@ -5,8 +5,8 @@ use reconciler_core::{id::LogicalNodeId, time::Timestamp};
 
 use crate::{
     console::{
-        model::{Model, popup::Explanation},
-        style::{clock, palette::Role, stage, text},
+        model::{Model, popup::Explanation, usage::Reading},
+        style::{chart, clock, palette::Role, stage, text},
         view::{
             content::{Content, keys},
             paint::{Line, Theme},
@@ -38,7 +38,8 @@ pub(crate) fn content(
         let body = vec![Line::of(Role::Faint, "this node no longer exists")];
         return Content { title, body, foot };
     };
-    let mut body = listed(model, facts(model, node), NAME_WIDTH, width);
+    let mut body = sparklines(model, node, width);
+    body.extend(listed(model, facts(model, node), NAME_WIDTH, width));
     match &explanation.answer {
         Some(Ok(view)) => {
             let zone = model.zone();
@@ -56,6 +57,29 @@ pub(crate) fn content(
         None => {}
     }
     Content { title, body, foot }
+}
+
+/// The node's recent CPU and memory, each scaled from zero to its peak. Empty without readings.
+fn sparklines(model: &Model, node: &NodeView, width: usize) -> Vec<Line> {
+    /// The least CPU that fills a sparkline, so that an idle node looks idle: 10%.
+    const CPU_SCALE: u64 = 100;
+    let room = width.saturating_sub(NAME_WIDTH + "12.5M  ".len() + "  peak 12.5M".len());
+    let mut recent: Vec<Reading> = model.usage.history(&node.slot).rev().take(room).collect();
+    recent.reverse();
+    let cpu: Vec<u64> = recent.iter().filter_map(|it| it.cpu).collect();
+    let memory: Vec<u64> = recent.iter().filter_map(|it| it.memory).collect();
+    let peak = Reading { cpu: cpu.iter().max().copied(), memory: memory.iter().max().copied() };
+    let charts = [("cpu", cpu, CPU_SCALE), ("memory", memory, 0)];
+    let figures = model.usage.of(node).cells().into_iter().zip(peak.cells());
+    let mut body = Vec::new();
+    for ((name, values, scale), (now, peak)) in charts.into_iter().zip(figures) {
+        let Some(top) = values.iter().max() else { continue };
+        let line = Line::of(Role::Faint, text::cell(name, NAME_WIDTH))
+            .and(Role::Strong, text::cell(&now, 7))
+            .and(Role::Busy, chart::sparkline(&values, scale.max(*top), model.glyphs().ascii));
+        body.extend([line.and(Role::Faint, format!("  peak {peak}")), Line::default()]);
+    }
+    body
 }
 
 /// Formats label and value pairs, wrapping the values.
@@ -125,6 +149,9 @@ fn facts(model: &Model, node: &NodeView) -> Vec<(&'static str, String)> {
         ("endpoint", node.endpoint.clone().unwrap_or_else(nothing)),
         ("lease", node.lease.clone().unwrap_or_else(nothing)),
     ];
+    if let Some(restarts) = model.usage.restarts(&node.slot) {
+        facts.insert(2, ("restarts", restarts.to_string()));
+    }
     if let Some(second) = &node.second {
         let kind = if second.deleting { "being replaced" } else { "replacement" };
         let stage = second.stage.as_str();

@@ -1,52 +1,26 @@
-//! The Fleet pane: one row per node, with its status, stage track and ribbon.
+//! The Fleet pane: one row per node, with its status, stage track, ribbon, address and usage.
 //!
 //! Only visible rows are read, so the cost of a frame does not depend on the size of the fleet.
 
 use driver::view::{GroupView, NodeView, RunView};
 use ratatui::{buffer::Buffer, layout::Rect};
 
-use super::overview;
+use super::{legend, overview, rollout};
 use crate::{
     console::{
-        model::{Model, rows::Row},
+        model::{Model, rows::Row, usage::Reading},
         style::{
             badge::Badge,
             clock,
+            columns::{CPU, Columns, MEMORY, STATUS, TRACK, USAGE},
             layout::{Pane, Tier},
             palette::Role,
             stage, text,
         },
-        view::paint::{Pen, Theme},
+        view::paint::{Line, Pen, Theme},
     },
     node_status::NodeStatus,
 };
-
-/// Column widths.
-#[derive(Clone, Copy, Debug)]
-struct Columns {
-    name: usize,
-    ribbon: usize,
-    info: usize,
-    age: usize,
-}
-
-const TRACK: usize = 9;
-/// Fits the longest status, `Terminating`.
-const STATUS: usize = 11;
-
-impl Columns {
-    fn of(view: &RunView, rows: &[Row], width: usize, tier: Tier) -> Self {
-        let (ribbon, age, most) = match tier {
-            Tier::Full => (width.saturating_sub(54).saturating_div(3).clamp(12, 32), 5, 24),
-            Tier::Compact => (8, 0, 20),
-            Tier::Minimal | Tier::TooSmall => (0, 0, 17),
-        };
-        let name = longest_name(view, rows).clamp(14, most);
-        let taken = [1, name, 1, STATUS, 1, TRACK, 1, ribbon, 1, age, 1];
-        let info = width.saturating_sub(taken.into_iter().fold(0, usize::saturating_add));
-        Self { name, ribbon, info: if ribbon == 0 { 0 } else { info }, age }
-    }
-}
 
 /// The width of the longest name among desired slots and visible rows. Including all desired slots
 /// keeps the columns still while scrolling.
@@ -92,7 +66,10 @@ pub(crate) fn draw(model: &Model, view: &RunView, buf: &mut Buffer, area: Rect, 
     let theme = Theme::of(model);
     let top = model.fleet.top();
     let rows = model.rows.window(top, usize::from(area.height.saturating_sub(1)));
-    let columns = Columns::of(view, rows, usize::from(area.width), tier);
+    let columns = Columns::of(longest_name(view, rows), usize::from(area.width), tier);
+    if columns.ribbon > 0 {
+        legend::draw(model, buf, area, rows.len().saturating_add(1));
+    }
     if let Some(mut pen) = Pen::new(buf, theme, area, 0) {
         heading(&mut pen, columns, model.past.is_some());
     }
@@ -125,11 +102,33 @@ fn heading(pen: &mut Pen<'_>, columns: Columns, past: bool) {
     pen.cell(Role::Strong, "PROGRESS", TRACK);
     if columns.ribbon > 0 {
         pen.cell(Role::Strong, "HISTORY", columns.ribbon);
-        pen.cell(Role::Strong, "INFO", columns.info);
+    }
+    if past {
+        return pen.put(Role::Strong, "INFO");
+    }
+    if columns.restarts > 0 {
+        let name = if columns.restarts >= "RESTARTS".len() { "RESTARTS" } else { "RST" };
+        pen.number(Role::Strong, name, columns.restarts);
     }
     if columns.age > 0 {
         pen.number(Role::Strong, "AGE", columns.age);
     }
+    let shared = columns.info == 0 && columns.address >= "ADDRESS/INFO".len();
+    pen.cell(Role::Strong, if shared { "ADDRESS/INFO" } else { "ADDRESS" }, columns.address);
+    if columns.usage {
+        pen.number(Role::Strong, "CPU", CPU);
+        pen.number(Role::Strong, "MEM", MEMORY);
+    }
+    if columns.info > 0 {
+        pen.put(Role::Strong, "INFO");
+    }
+}
+
+/// Writes the CPU and memory columns.
+pub(super) fn usage(pen: &mut Pen<'_>, role: Role, reading: Reading) {
+    let [cpu, memory] = reading.cells();
+    pen.number(if reading.cpu.is_some() { role } else { Role::Faint }, &cpu, CPU);
+    pen.number(if reading.memory.is_some() { role } else { Role::Faint }, &memory, MEMORY);
 }
 
 fn group_row(
@@ -156,6 +155,9 @@ fn group_row(
             pen.put(badge.role, &format!("{count} {}", badge.name));
         }
     }
+    if let Some((role, state)) = rollout::state(group) {
+        pen.line(&rollout::bar(Line::of(role, format!("  {state} ")), model, group, 12));
+    }
     if group.orphans > 0 {
         pen.put(Role::Bad, &format!("  orphans {}", group.orphans));
     }
@@ -164,6 +166,12 @@ fn group_row(
     }
     if !group.waits_for.is_empty() {
         pen.put(Role::Hold, &format!("  waiting for {}", group.waits_for.join(", ")));
+    }
+    let total = model.usage.of_group(&group.group);
+    let gap = pen.room().checked_sub(USAGE + 2 + columns.info);
+    if let Some(gap) = gap.filter(|_| columns.usage && total.memory.is_some()) {
+        pen.cell(Role::Plain, "", gap);
+        usage(pen, Role::Strong, total);
     }
 }
 
@@ -184,21 +192,65 @@ fn node_row(pen: &mut Pen<'_>, model: &Model, node: &NodeView, columns: Columns)
     pen.cell(role, &model.glyphs().track(stage::track(node)), TRACK);
     if columns.ribbon > 0 {
         ribbon(pen, node, columns.ribbon);
-        pen.cell(role, &info(model, node), columns.info);
     }
-    if columns.age > 0 && !past {
+    if past {
+        return pen.put(role, &node.reason);
+    }
+    if columns.restarts > 0 {
+        let (role, count) = match model.usage.restarts(&node.slot) {
+            None => (Role::Faint, "-".to_owned()),
+            Some(0) => (Role::Faint, "0".to_owned()),
+            Some(count) => (Role::Draft, count.to_string()),
+        };
+        pen.number(role, &count, columns.restarts);
+    }
+    if columns.age > 0 {
         pen.number(Role::Faint, &clock::length(model.now.wall.since(node.since)), columns.age);
     }
+    address_and_usage(pen, model, node, columns, role);
+}
+
+/// Without an INFO column, a node that is not serving has its reason in place of the address, and
+/// of the usage too if it has none.
+fn address_and_usage(pen: &mut Pen<'_>, model: &Model, node: &NodeView, columns: Columns, role: Role) {
+    let reading = model.usage.of(node);
+    let serves = NodeStatus::of(node) == NodeStatus::Running && node.hold.is_none();
+    let address = node.endpoint.as_deref().and_then(first_address);
+    match address {
+        Some(address) if serves || columns.info > 0 => {
+            pen.cell(Role::Plain, &fit_address(address, columns.address), columns.address);
+        }
+        None if columns.info > 0 => pen.cell(Role::Faint, "-", columns.address),
+        _ if reading.memory.is_none() => return pen.put(role, &info(model, node)),
+        _ => pen.cell(role, &info(model, node), columns.address),
+    }
+    if columns.usage {
+        usage(pen, Role::Plain, reading);
+    }
+    if columns.info > 0 {
+        pen.put(role, &info(model, node));
+    }
+}
+
+/// The first address in a list such as `http=10.0.0.1:80 admin=10.0.0.1:81`.
+fn first_address(endpoint: &str) -> Option<&str> {
+    endpoint.split(' ').next()?.rsplit('=').next()
+}
+
+/// Shortens the host of an address, but keeps its port.
+fn fit_address(address: &str, width: usize) -> String {
+    let Some((host, port)) = address.rsplit_once(':') else { return address.to_owned() };
+    format!("{}:{port}", text::fit(host, width.saturating_sub(port.len() + 1)))
 }
 
 fn ribbon(pen: &mut Pen<'_>, node: &NodeView, width: usize) {
     for (letter, illegal) in stage::ribbon(&node.ribbon, width) {
-        let mut bytes = [0; 4];
+        let (role, mut bytes) = (legend::role(letter), [0; 4]);
         let letter: &str = letter.encode_utf8(&mut bytes);
         if illegal {
             pen.underlined(Role::Bad, letter);
         } else {
-            pen.put(Role::Faint, letter);
+            pen.put(role, letter);
         }
     }
     pen.put(Role::Plain, " ");
@@ -212,9 +264,6 @@ fn moved(node: &NodeView) -> bool {
 
 /// The INFO column: the step in flight, the retry countdown, the hold or the reason.
 fn info(model: &Model, node: &NodeView) -> String {
-    if model.past.is_some() {
-        return node.reason.clone();
-    }
     if let Some(command) = node.pending {
         return format!("* {}", command.as_str());
     }

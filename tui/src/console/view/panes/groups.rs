@@ -3,30 +3,39 @@
 use driver::view::{GroupView, RunView};
 use ratatui::{buffer::Buffer, layout::Rect};
 
+use super::{fleet, rollout};
 use crate::console::{
     keymap::Context,
     model::Model,
-    style::{layout, layout::Pane, palette::Role, text},
+    style::{columns::{CPU, MEMORY, USAGE_FROM}, layout, layout::Pane, palette::Role, text},
     view::paint::{Line, Pen, Theme, lines},
 };
 
 /// The minimum width for the NODES column.
 const WIDE: u16 = 56;
-const WANT: usize = 8;
-const READY: usize = 9;
 
 pub(crate) fn draw(model: &Model, view: &RunView, buf: &mut Buffer, area: Rect) {
     let theme = Theme::of(model);
     let (list, below) = layout::list_part(Pane::Groups, area);
     // The narrow side pane leaves statuses to the Fleet pane next to it.
     let wide = list.width >= WIDE;
-    let name = usize::from(if wide { list.width / 4 } else { list.width.saturating_sub(21) })
-        .clamp(12, 30);
+    let totals = usize::from(list.width) >= USAGE_FROM && model.past.is_none();
+    // Wide enough for a draft such as `12>15*`, and for `12/15`.
+    let most = view.groups.iter().map(|it| model.draft.get(&it.group).map_or(0, |it| it.want).max(it.want)).max();
+    let digits = most.unwrap_or(0).to_string().len().max(2);
+    let widths = (digits * 2 + 2, digits * 2 + 1);
+    let width = usize::from(list.width);
+    let name = if wide { width / 4 } else { width.saturating_sub(widths.0 + widths.1 + 3) };
+    let name = name.clamp(8, 30);
     if let Some(mut pen) = Pen::new(buf, theme, list, 0) {
         pen.put(Role::Strong, " ");
         pen.cell(Role::Strong, "GROUP", name);
-        pen.cell(Role::Strong, "WANT", WANT);
-        pen.cell(Role::Strong, "READY", READY);
+        pen.cell(Role::Strong, "WANT", widths.0);
+        pen.cell(Role::Strong, "READY", widths.1);
+        if totals {
+            pen.number(Role::Strong, "CPU", CPU);
+            pen.number(Role::Strong, "MEM", MEMORY);
+        }
         if wide {
             pen.put(Role::Strong, "NODES");
         }
@@ -37,8 +46,11 @@ pub(crate) fn draw(model: &Model, view: &RunView, buf: &mut Buffer, area: Rect) 
         let Some(mut pen) = Pen::new(buf, theme, list, row.saturating_add(1)) else { break };
         let here = top.saturating_add(row) == model.groups.at();
         pen.put(Role::Plain, if here { ">" } else { " " });
-        pen.cell(Role::Plain, group.group.as_str(), name);
-        counts(&mut pen, model, group);
+        pen.cell(if here { Role::Strong } else { Role::Plain }, group.group.as_str(), name);
+        counts(&mut pen, model, group, widths);
+        if totals {
+            fleet::usage(&mut pen, Role::Plain, model.usage.of_group(&group.group));
+        }
         if wide {
             pen.counts(model.counts.of(&group.group));
         }
@@ -50,17 +62,17 @@ pub(crate) fn draw(model: &Model, view: &RunView, buf: &mut Buffer, area: Rect) 
     lines(buf, theme, below, &explain(model, selected, usize::from(below.width)));
 }
 
-fn counts(pen: &mut Pen<'_>, model: &Model, group: &GroupView) {
+fn counts(pen: &mut Pen<'_>, model: &Model, group: &GroupView, widths: (usize, usize)) {
     if model.past.is_some() {
         // Past desired counts are not recorded.
-        pen.cell(Role::Faint, "-", WANT);
-        return pen.cell(Role::Plain, &group.ready.to_string(), READY);
+        pen.cell(Role::Faint, "-", widths.0);
+        return pen.cell(Role::Plain, &group.ready.to_string(), widths.1);
     }
     let (role, want) = want(model, group);
-    pen.cell(role, &want, WANT);
+    pen.cell(role, &want, widths.0);
     let on = group.want.saturating_sub(group.off);
     let ready = if group.ready == on { Role::Good } else { Role::Busy };
-    pen.cell(ready, &format!("{}/{on}", group.ready), READY);
+    pen.cell(ready, &format!("{}/{on}", group.ready), widths.1);
 }
 
 /// The desired count. With a draft it reads `12>15*`, or `12>15!` if the live count has since
@@ -78,15 +90,17 @@ fn explain(model: &Model, group: Option<&GroupView>, width: usize) -> Vec<Line> 
     let edits = model.draft.iter().count();
     let mut out = vec![Line::default()];
     if edits == 0 {
-        out.push(Line::of(Role::Faint, " no draft"));
+        out.extend([Line::of(Role::Faint, " no draft"), Line::default()]);
     } else {
         let plural = if edits == 1 { "edit" } else { "edits" };
         let key = |usual| model.options.keys.label(Context::of(model), usual);
         let (plan, undo, discard) = (key("p"), key("u"), key("U"));
-        let text = format!(" {edits} {plural}: {plan} plan  {undo} undo  {discard} discard");
-        out.push(Line::of(Role::Draft, text));
+        let first = format!(" {edits} {plural}: {plan} plan");
+        let second = format!(" {undo} undo  {discard} discard");
+        let fits = first.len() + second.len() < width;
+        let rows = if fits { [format!("{first} {second}"), String::new()] } else { [first, second] };
+        out.extend(rows.map(|row| Line::of(Role::Draft, row)));
     }
-    out.push(Line::default());
     let Some(group) = group else { return out };
     let fact = |name: &str, value: String| {
         Line::of(Role::Faint, format!(" {}", text::cell(name, 9))).and(Role::Plain, value)
@@ -94,13 +108,12 @@ fn explain(model: &Model, group: Option<&GroupView>, width: usize) -> Vec<Line> 
     out.push(Line::of(Role::Strong, format!(" group    {}", group.group)));
     out.push(fact("role", group.role.clone()));
     out.push(fact("provider", group.provider.to_string()));
-    let revision = match &group.update {
-        Some(update) => format!("{}  {} of {} ready", group.revision, update.ready, group.want),
-        None => group.revision.clone(),
-    };
-    out.push(fact("revision", revision));
+    out.push(fact("revision", group.revision.clone()));
+    if group.update.is_some() {
+        out.push(rollout::bar(fact("update", String::new()), model, group, 9));
+    }
     if let Some(completed) = group.completed {
-        out.push(fact("job", format!("{completed} of {} completed", group.want)));
+        out.push(fact("job", format!("{completed}/{} completed", group.want)));
     }
     let after = group.after.iter().map(|(on, condition)| format!("{on} {}", condition.as_str()));
     let after: Vec<String> = after.collect();

@@ -4,6 +4,7 @@ use driver::view::{RunState, RunView};
 use ratatui::buffer::Buffer;
 use reconciler_core::time::Timestamp;
 
+use super::rollout;
 use crate::console::{
     model::{Link, Model},
     runtime::connection::Lost,
@@ -97,6 +98,14 @@ fn run_state(model: &Model, gap: &str) -> Line {
     for (role, name, count) in counts {
         if count > 0 {
             line = line.and(Role::Plain, gap).and(role, format!("{name} {count}"));
+        }
+    }
+    let mut updates = view.groups.iter().filter_map(|it| Some((it, rollout::state(it)?)));
+    if let Some((group, (role, state))) = updates.next() {
+        line = line.and(role, format!("{gap}{}: {state} ", group.group));
+        line = rollout::bar(line, model, group, 12);
+        if let more @ 1.. = updates.count() {
+            line = line.and(role, format!(" +{more} more"));
         }
     }
     if let Some(left) = due(view).and_then(|due| clock::left(due, model.now.wall)) {

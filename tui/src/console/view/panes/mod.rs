@@ -6,6 +6,8 @@ pub(crate) mod fleet;
 pub(crate) mod footer;
 pub(crate) mod groups;
 pub(crate) mod header;
+mod legend;
 pub(crate) mod overview;
 pub(crate) mod passes;
 pub(crate) mod resources;
+mod rollout;

@@ -55,7 +55,14 @@ fn entry(it: &ResourceView) -> Line {
             let counts = format!(" {}/{} ready", nodes.ready, nodes.want);
             name.and(Role::Strong, format!(" {address}")).and(role, counts)
         }
-        (ResourceStatus::Ready, None) => name.and(Role::Good, format!(" {status}")),
+        (ResourceStatus::Ready, None) => {
+            let users = match it.used_by.as_slice() {
+                [] => String::new(),
+                [group] => format!(", used by {group}"),
+                groups => format!(", used by {} groups", groups.len()),
+            };
+            name.and(Role::Good, format!(" {status}")).and(Role::Faint, users)
+        }
         (ResourceStatus::Kept, _) => name.and(Role::Faint, format!(" {status}")),
         _ => name.and(Role::Busy, format!(" {status}")),
     }
