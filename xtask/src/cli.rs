@@ -66,6 +66,8 @@ pub(crate) enum Verb {
     Upgrade,
     /// Open the console on the local example, slowed down
     Demo,
+    /// Run the console on the shop example, and save its screen as the README's image
+    Screenshot(crate::screenshot::Args),
     /// Run the simulator until an invariant fails
     Sim {
         /// Number of seeds to try

@@ -10,6 +10,7 @@ mod deps;
 mod dist;
 mod finding;
 mod released;
+mod screenshot;
 mod shell;
 mod test;
 mod tidy;
@@ -47,6 +48,7 @@ fn dispatch(verb: Verb) -> Result<()> {
         Verb::Semver => released::semver(&shell),
         Verb::Upgrade => released::upgrade(&shell),
         Verb::Demo => shell.run(&Cmd::new("cargo run -- console examples/local.toml --pace 500ms")),
+        Verb::Screenshot(args) => screenshot::run(&shell, &args),
         Verb::Sim { seed: Some(seed), .. } => long::sim(&shell, "--seed", &seed.to_string()),
         Verb::Sim { seeds, fixed: true, .. } => long::fixed_seeds(&shell, seeds),
         Verb::Sim { seeds, .. } => long::sim(&shell, "--seeds", &seeds.to_string()),

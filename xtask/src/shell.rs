@@ -107,6 +107,25 @@ impl Shell {
         Ok(())
     }
 
+    /// Fails with installation advice unless `tool`, which names its Debian package, is on PATH.
+    pub(crate) fn require(&self, tool: &str) -> Result<()> {
+        let is_installed = self.succeeds(&Cmd::new("sh -c").args([format!("command -v {tool}")]));
+        ensure!(is_installed, "{tool} is not on PATH; install the Debian package `{tool}`");
+        Ok(())
+    }
+
+    /// The absolute path of `binary`, or without one of a new build of levelhead with `profile`.
+    pub(crate) fn levelhead(&self, binary: Option<&Path>, profile: &str) -> Result<PathBuf> {
+        if let Some(binary) = binary {
+            return binary.canonicalize().with_context(|| format!("no {}", binary.display()));
+        }
+        self.run(&Cmd::new("cargo build -p tui --profile").args([profile]))?;
+        let metadata =
+            cargo_metadata::MetadataCommand::new().current_dir(&self.root).no_deps().exec()?;
+        let folder = if profile == "dev" { "debug" } else { profile };
+        Ok(metadata.target_directory.join(folder).join("levelhead").into())
+    }
+
     /// The target triple of this machine.
     pub(crate) fn host(&self) -> Result<String> {
         Ok(self.read(&Cmd::new("rustc --print host-tuple"))?.trim().to_owned())

@@ -3,7 +3,7 @@
 use std::{
     fs,
     net::{TcpListener, TcpStream},
-    path::{Path, PathBuf},
+    path::Path,
     process::{Child, Command, Stdio},
     thread,
     time::{Duration, Instant},
@@ -55,11 +55,9 @@ impl Drop for Setup {
 /// Runs the benchmark on `binary`, or on a new release build.
 pub(super) fn run(shell: &Shell, binary: Option<&Path>) -> Result<()> {
     for tool in ["wrk", "haproxy", "nginx"] {
-        let is_installed = shell.succeeds(&Cmd::new("sh -c").args([format!("command -v {tool}")]));
-        ensure!(is_installed, "{tool} is not on PATH; install the Debian package `{tool}`");
+        shell.require(tool)?;
     }
-    let binary = binary.map_or_else(|| build(shell), |path| Ok(path.to_owned()))?;
-    let binary = fs::canonicalize(&binary).with_context(|| format!("no {}", binary.display()))?;
+    let binary = shell.levelhead(binary, "release")?;
     let dir = tempfile::tempdir()?;
     fs::write(dir.path().join("cluster.toml"), CLUSTER)?;
     fs::write(dir.path().join("nginx.in"), NGINX)?;
@@ -85,13 +83,6 @@ pub(super) fn run(shell: &Shell, binary: Option<&Path>) -> Result<()> {
         ))?;
     }
     Ok(())
-}
-
-fn build(shell: &Shell) -> Result<PathBuf> {
-    shell.run(&Cmd::new("cargo build --release -p tui"))?;
-    let metadata =
-        cargo_metadata::MetadataCommand::new().current_dir(shell.root()).no_deps().exec()?;
-    Ok(metadata.target_directory.join("release/levelhead").into())
 }
 
 /// Starts `HAProxy` in front of the same nodes, and returns its address.

@@ -91,7 +91,11 @@ pub(crate) static COMMANDS: &[Command] = &[
     with("run", GROUP, None),
     plain("save", Show(View::Save)),
     with("scale", COUNT, None),
-    with("sort", "slot|stage|age|trouble|cpu|memory|restarts|status|address", Some(Show(View::Sort))),
+    with(
+        "sort",
+        "slot|stage|age|trouble|cpu|memory|restarts|status|address",
+        Some(Show(View::Sort)),
+    ),
     with("start", SUBJECT, None),
     plain("status", Show(View::Overview)),
     with("stop", SUBJECT, None),

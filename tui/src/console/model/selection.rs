@@ -26,10 +26,15 @@ impl Model {
         if pane != self.pane {
             return;
         }
-        if pane == Pane::Fleet && let Some(row) = self.fleet.selected() {
+        if pane == Pane::Fleet
+            && let Some(row) = self.fleet.selected()
+        {
             self.groups.pick(row.group().clone());
             self.move_one_cursor(Pane::Groups, None);
-        } else if pane == Pane::Groups && to.is_some() && let Some(row) = self.first_row_of_selected_group() {
+        } else if pane == Pane::Groups
+            && to.is_some()
+            && let Some(row) = self.first_row_of_selected_group()
+        {
             self.move_one_cursor(Pane::Fleet, Some(row));
         }
     }

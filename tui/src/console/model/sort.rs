@@ -28,7 +28,17 @@ pub(crate) enum SortKey {
 }
 
 impl SortKey {
-    pub(crate) const ALL: [Self; 9] = [Self::Slot, Self::Stage, Self::Age, Self::Trouble, Self::Cpu, Self::Memory, Self::Restarts, Self::Status, Self::Address];
+    pub(crate) const ALL: [Self; 9] = [
+        Self::Slot,
+        Self::Stage,
+        Self::Age,
+        Self::Trouble,
+        Self::Cpu,
+        Self::Memory,
+        Self::Restarts,
+        Self::Status,
+        Self::Address,
+    ];
 
     pub(crate) const fn name(self) -> &'static str {
         match self {
@@ -89,7 +99,9 @@ impl Order {
             SortKey::Trouble => nodes.sort_by_key(|(_, it)| Reverse(trouble(it))),
             SortKey::Cpu => nodes.sort_by_cached_key(|(_, it)| Reverse(usage.of(it).cpu)),
             SortKey::Memory => nodes.sort_by_cached_key(|(_, it)| Reverse(usage.of(it).memory)),
-            SortKey::Restarts => nodes.sort_by_cached_key(|(_, it)| Reverse(usage.restarts(&it.slot))),
+            SortKey::Restarts => {
+                nodes.sort_by_cached_key(|(_, it)| Reverse(usage.restarts(&it.slot)))
+            }
             SortKey::Status => nodes.sort_by_cached_key(|(_, it)| Badge::of(it, false).rank),
             SortKey::Address => nodes.sort_by_key(|&(_, it)| (it.endpoint.is_none(), &it.endpoint)),
         }

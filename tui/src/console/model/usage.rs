@@ -56,7 +56,8 @@ impl Usage {
         let mut before = std::mem::take(self).nodes;
         for node in &view.nodes {
             let known = before.remove_entry(&node.slot);
-            let (slot, mut series) = known.unwrap_or_else(|| (node.slot.clone(), Series::default()));
+            let (slot, mut series) =
+                known.unwrap_or_else(|| (node.slot.clone(), Series::default()));
             if series.readings.len() == HISTORY {
                 series.readings.pop_front();
             }

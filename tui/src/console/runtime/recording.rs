@@ -283,7 +283,9 @@ impl Player {
             Some(Line::Msg { msg: Msg::Reply(_) }) => "reply".to_owned(),
             Some(Line::Msg { msg: Msg::LinkLost(_) }) => "disconnected".to_owned(),
             Some(Line::Msg { msg: Msg::Lagging(_) }) => "lagging".to_owned(),
-            Some(Line::Msg { .. } | Line::Begin { .. } | Line::Usage { .. }) | None => String::new(),
+            Some(Line::Msg { .. } | Line::Begin { .. } | Line::Usage { .. }) | None => {
+                String::new()
+            }
         }
     }
 }

@@ -67,7 +67,8 @@ pub async fn run(
     options: Options,
     record: Option<File>,
 ) -> Result<(), ConsoleError> {
-    run_with_resources(link, watch::channel(Vec::new()).1, UsageFeed::new(None), options, record).await
+    run_with_resources(link, watch::channel(Vec::new()).1, UsageFeed::new(None), options, record)
+        .await
 }
 
 /// Like [`run`], and also shows `resources`. They are read whenever a snapshot arrives.

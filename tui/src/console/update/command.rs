@@ -59,7 +59,9 @@ fn run_with_args(model: &mut Model, name: &str, rest: &str) -> Vec<Cmd> {
                 model.order.key = key;
                 resort(model);
             }
-            None => model.flash(format!("usage: sort {}", SortKey::ALL.map(SortKey::name).join("|"))),
+            None => {
+                model.flash(format!("usage: sort {}", SortKey::ALL.map(SortKey::name).join("|")))
+            }
         },
         "pass" => match rest.parse() {
             Ok(pass) => history::enter(model, PassNumber::new(pass)),

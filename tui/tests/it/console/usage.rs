@@ -19,8 +19,14 @@ fn shop(width: u16, height: u16) -> Console {
         ..super::support::fixture::run_view()
     };
     let (target, prior) = ("5a164af9deaf".to_owned(), None);
-    view.groups[1].update =
-        Some(UpdateView { target, prior, reverts: false, paused: false, ready: 10, deadline: None });
+    view.groups[1].update = Some(UpdateView {
+        target,
+        prior,
+        reverts: false,
+        paused: false,
+        ready: 10,
+        deadline: None,
+    });
     Console::with(options(), width, height, view)
 }
 

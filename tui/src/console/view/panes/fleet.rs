@@ -212,7 +212,13 @@ fn node_row(pen: &mut Pen<'_>, model: &Model, node: &NodeView, columns: Columns)
 
 /// Without an INFO column, a node that is not serving has its reason in place of the address, and
 /// of the usage too if it has none.
-fn address_and_usage(pen: &mut Pen<'_>, model: &Model, node: &NodeView, columns: Columns, role: Role) {
+fn address_and_usage(
+    pen: &mut Pen<'_>,
+    model: &Model,
+    node: &NodeView,
+    columns: Columns,
+    role: Role,
+) {
     let reading = model.usage.of(node);
     let serves = NodeStatus::of(node) == NodeStatus::Running && node.hold.is_none();
     let address = node.endpoint.as_deref().and_then(first_address);

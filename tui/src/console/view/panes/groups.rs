@@ -7,7 +7,13 @@ use super::{fleet, rollout};
 use crate::console::{
     keymap::Context,
     model::Model,
-    style::{columns::{CPU, MEMORY, USAGE_FROM}, layout, layout::Pane, palette::Role, text},
+    style::{
+        columns::{CPU, MEMORY, USAGE_FROM},
+        layout,
+        layout::Pane,
+        palette::Role,
+        text,
+    },
     view::paint::{Line, Pen, Theme, lines},
 };
 
@@ -21,7 +27,11 @@ pub(crate) fn draw(model: &Model, view: &RunView, buf: &mut Buffer, area: Rect) 
     let wide = list.width >= WIDE;
     let totals = usize::from(list.width) >= USAGE_FROM && model.past.is_none();
     // Wide enough for a draft such as `12>15*`, and for `12/15`.
-    let most = view.groups.iter().map(|it| model.draft.get(&it.group).map_or(0, |it| it.want).max(it.want)).max();
+    let most = view
+        .groups
+        .iter()
+        .map(|it| model.draft.get(&it.group).map_or(0, |it| it.want).max(it.want))
+        .max();
     let digits = most.unwrap_or(0).to_string().len().max(2);
     let widths = (digits * 2 + 2, digits * 2 + 1);
     let width = usize::from(list.width);
@@ -98,7 +108,8 @@ fn explain(model: &Model, group: Option<&GroupView>, width: usize) -> Vec<Line> 
         let first = format!(" {edits} {plural}: {plan} plan");
         let second = format!(" {undo} undo  {discard} discard");
         let fits = first.len() + second.len() < width;
-        let rows = if fits { [format!("{first} {second}"), String::new()] } else { [first, second] };
+        let rows =
+            if fits { [format!("{first} {second}"), String::new()] } else { [first, second] };
         out.extend(rows.map(|row| Line::of(Role::Draft, row)));
     }
     let Some(group) = group else { return out };
