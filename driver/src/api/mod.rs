@@ -5,6 +5,7 @@
 
 pub(crate) mod agents;
 mod client;
+mod exec;
 mod pulls;
 pub(crate) mod security;
 mod server;
@@ -17,7 +18,9 @@ pub use client::{
     tls::{Credentials, RemoteError},
     watch::Seen,
 };
+pub use exec::client::ExecSession;
 pub use security::{
+grants::{Grant, Grantee},
     tls_listener::{Listen, ListenError, ListenFiles},
     tokens::{Token, TokenError, Tokens},
 };

@@ -8,3 +8,4 @@ pub(crate) mod offline_inspect;
 pub(crate) mod offline_operations;
 mod usage;
 pub(crate) mod watcher;
+mod exec;

@@ -166,7 +166,7 @@ impl Handle {
         drop(self.inbox.send(Message::Stop(reason)));
     }
 
-    async fn request<T>(
+    pub(super) async fn request<T>(
         &self,
         request: impl FnOnce(Responder<T>) -> Request,
     ) -> Result<T, Refusal> {

@@ -78,6 +78,8 @@ pub(crate) enum Request {
     Apply { change: Change, consent: Consent, source: Requester, answer: Responder<AcceptedView> },
     /// Gets the last output that a slot's agent reported.
     Output(LogicalNodeId, Responder<OutputView>),
+    /// Journals that a command is about to run in a slot.
+    Exec { slot: LogicalNodeId, text: String, answer: Responder<()> },
     /// Checks that the event loop is responsive and not blocked on the journal.
     Ping(Responder<()>),
     /// Inspects a slot or group, and ends its holds if `confirm` is their hash.
@@ -89,7 +91,7 @@ impl Request {
     pub(crate) const fn edit(&self) -> Option<&Edit> {
         match self {
             Self::Plan(change, _) | Self::Apply { change, .. } => Some(&change.edit),
-            Self::Output(..) | Self::Ping(_) | Self::Release { .. } => None,
+            Self::Output(..) | Self::Exec { .. } | Self::Ping(_) | Self::Release { .. } => None,
         }
     }
 
@@ -99,7 +101,7 @@ impl Request {
         match self {
             Self::Plan(_, answer) => drop(answer.send(Err(refusal.clone()))),
             Self::Output(_, answer) => drop(answer.send(Err(refusal.clone()))),
-            Self::Ping(answer) => drop(answer.send(Err(refusal.clone()))),
+            Self::Ping(answer) | Self::Exec { answer, .. } => drop(answer.send(Err(refusal.clone()))),
             Self::Apply { answer, .. } => drop(answer.send(Err(refusal.clone()))),
             Self::Release { answer, .. } => drop(answer.send(Err(refusal.clone()))),
         }

@@ -4,3 +4,4 @@ pub(crate) mod agent;
 pub(crate) mod handle;
 pub(crate) mod message;
 mod usage;
+pub(crate) mod exec;

@@ -9,7 +9,7 @@ use reconciler_core::{
 };
 
 use super::{dispatcher::Dispatcher, shared::Shared};
-use crate::plugin::{AccessError, ExecCall, ExecIo, Provider};
+use crate::plugin::{AccessError, BoxFuture, ExecCall, ExecIo, Provider};
 
 /// Reaches a dispatcher's providers from any task.
 #[derive(Clone, Debug, Default)]
@@ -31,18 +31,19 @@ impl Access {
         Ok(Arc::clone(&shared.providers.get(name).ok_or_else(missing)?.provider))
     }
 
-    /// Runs a command in a node, whose environment gets the current addresses of services.
+    /// Prepares a command for a node, whose environment gets the current addresses of services.
+    /// The command starts when the result is polled, and does not need the dispatcher.
     ///
     /// # Errors
-    /// Fails if the command cannot be started.
-    pub async fn exec(&self, mut call: ExecCall, io: ExecIo) -> Result<ExitStatus, AccessError> {
+    /// Fails if the provider or an address is missing.
+    pub async fn exec(&self, mut call: ExecCall, io: ExecIo) -> Result<BoxFuture<'static, Result<ExitStatus, AccessError>>, AccessError> {
         let provider = self.provider(&call.node.request.spec.provider)?;
         let services = self.shared()?.services.get().cloned();
         if let Some(services) = services {
             let filled = services.fill(&mut call.node.request, &mut []).await;
             filled.map_err(|failure| AccessError::Failed(failure.message))?;
         }
-        provider.exec(&call, io).await
+        Ok(Box::pin(async move { provider.exec(&call, io).await }))
     }
 
     fn shared(&self) -> Result<Arc<Shared>, AccessError> {

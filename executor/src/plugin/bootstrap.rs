@@ -180,7 +180,10 @@ pub trait ProvisionPlugin: Send + Sync {
         unsupported()
     }
 
-    /// Runs a command in a node, and returns its exit status. Dropping the future ends the command.
+    /// Runs a command in a node, and returns its exit status.
+    ///
+    /// If the output is closed, it ends the command and then returns. A program that cannot be
+    /// started has a message on standard error, and the code 127 if it is missing or else 126.
     fn exec<'a>(
         &'a self,
         _call: &'a ExecCall,

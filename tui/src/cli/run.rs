@@ -17,6 +17,7 @@ use super::{
         file_option, help,
     },
     commands::{
+exec,
         daemon::agent,
         default,
         deploy::{init, node, validate},
@@ -113,7 +114,7 @@ fn run(verb: Verb, target: &Target<'_>) -> Result<ExitCode, Failure> {
             super::commands::daemon::pid1::run()
                 .map_err(|error| Failure::internal("cannot run as process 1", &error))
         }
-        Verb::Run(verb) => on_run(verb, target).map(print::code),
+        Verb::Run(verb) => on_run(verb, target),
     }
 }
 
@@ -141,13 +142,15 @@ fn standalone(verb: StandaloneVerb, target: &Target<'_>) -> Outcome {
     }
 }
 
-fn on_run(verb: RunVerb, target: &Target<'_>) -> Outcome {
+fn on_run(verb: RunVerb, target: &Target<'_>) -> Result<ExitCode, Failure> {
     let runtime =
         runtime(&verb).map_err(|error| Failure::internal("cannot start the runtime", &error))?;
     let outcome = match verb {
-        RunVerb::Change(verb) => runtime.block_on(verb.run(target)),
-        RunVerb::Inspect(verb) => runtime.block_on(verb.run(target)),
-        RunVerb::Manage(verb) => runtime.block_on(verb.run(target)),
+        RunVerb::Change(verb) => runtime.block_on(verb.run(target)).map(print::code),
+        RunVerb::Inspect(verb) => runtime.block_on(verb.run(target)).map(print::code),
+        // It exits with its command's status.
+        RunVerb::Exec(args) => runtime.block_on(async { exec::run(&target.lenient()?, &args).await }).map(ExitCode::from),
+        RunVerb::Manage(verb) => runtime.block_on(verb.run(target)).map(print::code),
     };
     // A blocking read of a terminal or pipe may never return, so do not wait for it.
     runtime.shutdown_background();

@@ -1,24 +1,24 @@
 //! Authenticates and authorizes API requests.
 //!
 //! File permissions protect the Unix socket. Over the network, a client needs a token or a
-//! certificate.
+//! certificate, and a grant for logs and exec.
 
 use axum::{
     extract::Request,
     http::{Method, StatusCode, header},
 };
 
-use super::tokens::Tokens;
+use super::{grants::Grant, tokens::Tokens};
 use crate::{
     api::server::response::Refused,
     view::{Refusal, RefusalKind, refusal::refuse},
 };
 
 /// The TLS properties of a client connection.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Peer {
-    /// True if the client presented a verified certificate.
-    pub(crate) is_certified: bool,
+    /// The fingerprint of the client's verified certificate, if it presented one.
+    pub(crate) certificate: Option<String>,
 }
 
 /// The authenticated identity of a network client, for the journal.
@@ -43,10 +43,15 @@ impl Guard {
         let Self::Tokens(tokens) = self else { return Ok(()) };
         let credentials = request.headers().get(header::AUTHORIZATION);
         let peer = request.extensions().get::<Peer>();
-        let is_certified = peer.is_some_and(|peer| peer.is_certified);
+        let needed = Grant::for_path(request.uri().path());
         let Some(credentials) = credentials else {
-            if is_certified {
-                request.extensions_mut().insert(Caller("certificate".to_owned()));
+            if let Some(hash) = peer.and_then(|peer| peer.certificate.as_ref()) {
+let caller = match needed.map(|grant| tokens.holder(hash, grant).ok_or(grant)) {
+None => "certificate".to_owned(),
+Some(Ok(holder)) => format!("certificate {}", holder.name),
+Some(Err(grant)) => return Err(not_granted("the client certificate", "NAME --cert FILE", grant)),
+};
+request.extensions_mut().insert(Caller(caller));
                 return Ok(());
             }
             return Err(unauthorized("a token or a client certificate is required"));
@@ -61,6 +66,9 @@ impl Guard {
             let text = format!("the token `{}` is read-only", token.name);
             return Err(refuse(RefusalKind::Forbidden, text).into());
         }
+if let Some(grant) = needed.filter(|grant| tokens.holder(&token.hash, *grant).is_none()) {
+return Err(not_granted(&format!("the token `{}`", token.name), &token.name, grant));
+}
         request.extensions_mut().insert(Caller(format!("token {}", token.name)));
         Ok(())
     }
@@ -70,6 +78,13 @@ impl Guard {
 fn bearer(text: &str) -> Option<&str> {
     let (scheme, secret) = text.trim().split_once(' ')?;
     scheme.eq_ignore_ascii_case("bearer").then(|| secret.trim())
+}
+
+/// `words` name the credential to `levelhead token grant`.
+fn not_granted(credential: &str, words: &str, grant: Grant) -> Refused {
+    let hint = format!("run `levelhead token grant {words} --allow {grant}` on the driver's machine");
+    let text = format!("{credential} does not have the grant `{grant}`");
+    Refusal { hint: Some(hint), ..refuse(RefusalKind::Forbidden, text) }.into()
 }
 
 fn unauthorized(text: &str) -> Refused {

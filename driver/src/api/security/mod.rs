@@ -6,3 +6,4 @@ pub(crate) mod private_file;
 pub(crate) mod server_tls;
 pub(crate) mod tls_listener;
 pub(crate) mod tokens;
+pub(crate) mod grants;

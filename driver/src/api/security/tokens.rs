@@ -48,7 +48,7 @@ pub enum TokenError {
 /// The token store of a run.
 #[derive(Clone, Debug)]
 pub struct Tokens {
-    path: PathBuf,
+    pub(super) path: PathBuf,
 }
 
 impl Tokens {
@@ -83,15 +83,14 @@ impl Tokens {
         read_only: bool,
         now: Timestamp,
     ) -> Result<(), TokenError> {
-        let plain = |c: char| c.is_ascii_alphanumeric() || "-_.@".contains(c);
-        if name.is_empty() || name.len() > NAME_MAX || !name.chars().all(plain) {
-            let text = format!("invalid name: use 1 to {NAME_MAX} letters, digits or `-_.@`");
-            return Err(TokenError::Refused(text));
-        }
+check_name(name)?;
         let mut all = self.all()?;
         if all.iter().any(|token| token.name == name) {
             return Err(TokenError::Refused(format!("a token named `{name}` already exists")));
         }
+if self.grantees().is_ok_and(|all| all.iter().any(|it| it.certificate && it.name == name)) {
+return Err(TokenError::Refused(format!("`{name}` is the name of a certificate")));
+}
         if all.len() >= TOKENS_MAX {
             return Err(TokenError::Refused(format!(
                 "the limit of {TOKENS_MAX} tokens is reached"
@@ -102,7 +101,7 @@ impl Tokens {
         self.write(&all)
     }
 
-    /// Revokes a token, effective from the next request.
+    /// Revokes a token, or the grants of a certificate, effective from the next request.
     ///
     /// # Errors
     ///
@@ -111,10 +110,14 @@ impl Tokens {
         let mut all = self.all()?;
         let before = all.len();
         all.retain(|token| token.name != name);
-        if all.len() == before {
+        if all.len() < before {
+self.write(&all)?;
+// Grants without their token have no effect, so this may fail.
+drop(self.revoke_grants(name));
+} else if !self.revoke_grants(name)? {
             return Err(TokenError::Refused(format!("there is no token named `{name}`")));
         }
-        self.write(&all)
+        Ok(())
     }
 
     /// Looks up the token for `secret`. It reads the file each time, so a revocation applies
@@ -138,4 +141,13 @@ impl Tokens {
 /// Hashes a secret. Secrets are long and random, so one round of SHA-256 is enough.
 fn hash(secret: &str) -> String {
     hex::encode(Sha256::digest(secret))
+}
+
+pub(super) fn check_name(name: &str) -> Result<(), TokenError> {
+        let plain = |c: char| c.is_ascii_alphanumeric() || "-_.@".contains(c);
+        if name.is_empty() || name.len() > NAME_MAX || !name.chars().all(plain) {
+            let text = format!("invalid name: use 1 to {NAME_MAX} letters, digits or `-_.@`");
+            return Err(TokenError::Refused(text));
+        }
+Ok(())
 }

@@ -1,6 +1,6 @@
 //! Accepts and serves API connections, within the limits, until the driver shuts down.
 
-use std::{sync::Arc, time::Duration};
+use std::{pin::Pin, sync::Arc, time::Duration};
 
 use axum::{Extension, Router};
 use hyper::{
@@ -12,7 +12,6 @@ use hyper_util::{
     service::TowerToHyperService,
 };
 use tokio::{
-    io::{AsyncRead, AsyncWrite},
     net::{TcpListener, TcpStream, UnixListener, UnixStream},
     sync::watch,
     task::JoinSet,
@@ -26,7 +25,7 @@ use super::{
     counters::ApiCounters,
     limits::{CONNECTIONS, HANDSHAKE_TIME, HEAD_BYTES, HEAD_TIME, HEADERS, STALL_TIME},
 };
-use crate::api::security::{auth::Peer, server_tls::ServerTls};
+use crate::api::{client::transport::Duplex, security::{auth::Peer, grants::fingerprint, server_tls::ServerTls}};
 
 /// The response to a client that is rejected at the connection limit.
 const TOO_MANY_CONNECTIONS: &[u8] = b"HTTP/1.1 503 Service Unavailable\r\ncontent-type: application/json\r\n\
@@ -34,6 +33,9 @@ const TOO_MANY_CONNECTIONS: &[u8] = b"HTTP/1.1 503 Service Unavailable\r\nconten
     {\"kind\":\"busy\",\"message\":\"too many connections\",\"moved\":[],\"hint\":\"retry shortly\"}";
 /// The delay after a failed `accept`, such as when file descriptors run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+
+/// The stream of a connection, which a route gets back after an upgrade.
+pub(crate) type Served = Pin<Box<TimeoutStream<Box<dyn Duplex>>>>;
 
 pub(crate) enum Listener {
     Unix(UnixListener),
@@ -78,8 +80,9 @@ impl Incoming {
                 drop(stream.set_nodelay(true));
                 match timeout(HANDSHAKE_TIME, tls.accept(stream)).await {
                     Ok(Ok(stream)) => {
-                        let is_certified = stream.get_ref().1.peer_certificates().is_some();
-                        let router = router.layer(Extension(Peer { is_certified }));
+                        let leaf = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
+let certificate = leaf.map(|leaf| fingerprint(leaf));
+let router = router.layer(Extension(Peer { certificate }));
                         connection(stream, router, permit, closed).await;
                     }
                     Ok(Err(error)) => tracing::debug!(%error, "TLS handshake failed"),
@@ -143,11 +146,11 @@ async fn connection<S>(
     permit: Arc<ConnectionPermit>,
     mut closed: watch::Receiver<bool>,
 ) where
-    S: AsyncRead + AsyncWrite + Send + 'static,
+    S: Duplex + 'static,
 {
-    let mut stream = TimeoutStream::new(stream);
+    let mut stream = TimeoutStream::new(Box::new(stream) as Box<dyn Duplex>);
     stream.set_write_timeout(Some(STALL_TIME));
-    let io = TokioIo::new(Box::pin(stream));
+    let io = TokioIo::<Served>::new(Box::pin(stream));
     let (router, active) = (TowerToHyperService::new(router), Arc::clone(&permit));
     let service = service_fn(move |request| {
         let (guard, response) = (active.start_request(), router.call(request));
@@ -159,7 +162,7 @@ async fn connection<S>(
             .header_read_timeout(HEAD_TIME)
             .max_buf_size(HEAD_BYTES)
             .max_headers(HEADERS)
-            .serve_connection(io, service)
+            .serve_connection(io, service).with_upgrades()
     );
     let ended = tokio::select! {
         ended = connection.as_mut() => ended,

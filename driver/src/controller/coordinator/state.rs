@@ -152,6 +152,13 @@ impl Controller {
         commit
     }
 
+    /// Returns a commit that holds only the event of a command in `slot`.
+    pub(crate) fn record_exec(&mut self, slot: LogicalNodeId, text: &str, now: Timestamp) -> Commit {
+        let mut commit = Commit { at: now, ..Commit::default() };
+        self.recorder.record(Subject::Slot(slot), "exec", text, now, &mut commit);
+        commit
+    }
+
     /// Takes the events to log once the commit that was just built is durable.
     pub(crate) fn take_log_events(&mut self) -> Vec<LogEvent> {
         self.recorder.take_log_events()

@@ -7,3 +7,4 @@ pub(crate) mod options;
 pub(crate) mod program;
 pub(crate) mod template;
 pub(crate) mod volumes;
+pub(crate) mod unique;

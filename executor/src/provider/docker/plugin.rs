@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, net::IpAddr, sync::Arc, time::Duration};
 
 use reconciler_core::{
     desired::NodeSpec,
-    effect::{EffectFailure, HookRun, Inspection, Listing, NodeRequest},
+    effect::{EffectFailure, ExitStatus, HookRun, Inspection, Listing, NodeRequest},
     id::{AttemptId, Fence, LogicalNodeId, ResourceKind, RevisionDigest, Uuid},
     observed::{Endpoint, LeaseFacts, ProbeAnswer, ProviderMetadata},
     redact::Redacted,
@@ -12,7 +12,7 @@ use reconciler_core::{
 use tokio::sync::Notify;
 
 use super::{
-    bootstrap::{hook, probe, session},
+    bootstrap::{exec, hook, probe, session},
     config::options::Options,
     context::DockerContext,
     engine::events,
@@ -22,7 +22,7 @@ use super::{
     logs::tail::tail,
     volume, warnings,
 };
-use crate::plugin::{
+use crate::plugin::{ExecCall, ExecIo, 
     AccessError, BoxFuture, Capabilities, EffectContext, Exit, Fencing, ImageRequest,
     ImageResponse, Leased, NodeRef, ProbeCall, ProviderPlugin, ProvisionPlugin, PullProgress,
     ResourceDirectory, ResourceHandler, SessionSink, StartRequest, Stopped, UsageSample, Warning,
@@ -248,6 +248,10 @@ impl ProvisionPlugin for DockerPlugin {
         nodes: &'a [NodeRef],
     ) -> BoxFuture<'a, Result<Vec<Option<UsageSample>>, AccessError>> {
         Box::pin(super::usage::read(&self.provider, nodes))
+    }
+
+    fn exec<'a>(&'a self, call: &'a ExecCall, io: ExecIo) -> BoxFuture<'a, Result<ExitStatus, AccessError>> {
+        Box::pin(exec::run(&self.provider, call, io))
     }
 
     fn probe<'a>(&'a self, request: &'a ProbeCall) -> BoxFuture<'a, ProbeAnswer> {

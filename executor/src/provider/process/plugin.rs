@@ -6,7 +6,7 @@
 use std::{sync::Arc, time::Duration};
 
 use reconciler_core::{
-    effect::{EffectFailure, HookRun, Inspection, Listing, NodeRequest},
+    effect::{EffectFailure, ExitStatus, HookRun, Inspection, Listing, NodeRequest},
     id::{AttemptId, Fence, LogicalNodeId, ResourceKind, Uuid},
     observed::{Endpoint, LeaseFacts, ProbeAnswer, ProviderMetadata},
     redact::Redacted,
@@ -14,13 +14,13 @@ use reconciler_core::{
 use tokio::sync::oneshot;
 
 use super::{
-    bootstrap::{hook, probe, session, stop, watch::watch},
+    bootstrap::{exec, hook, probe, session, stop, watch::watch},
     context::ProcessContext,
     error::Problem,
     lease::{files::Process, inspect, lifecycle},
     logs::{archive, files},
 };
-use crate::plugin::{
+use crate::plugin::{ExecCall, ExecIo, 
     AccessError, BoxFuture, Capabilities, EffectContext, Exit, Fencing, Leased, NodeRef, ProbeCall,
     ProviderEnv, ProviderPlugin, ProvisionPlugin, ResourceDirectory, ResourceHandler, SessionSink,
     StartRequest, Stopped, UsageSample,
@@ -245,6 +245,10 @@ impl ProvisionPlugin for ProcessPlugin {
         Box::pin(async move {
             result.await.unwrap_or_else(|_| Err(crashed())).map_err(AccessError::Failed)
         })
+    }
+
+    fn exec<'a>(&'a self, call: &'a ExecCall, io: ExecIo) -> BoxFuture<'a, Result<ExitStatus, AccessError>> {
+        Box::pin(exec::run(&self.provider, call, io))
     }
 
     fn probe<'a>(&'a self, call: &'a ProbeCall) -> BoxFuture<'a, ProbeAnswer> {

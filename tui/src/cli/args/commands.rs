@@ -100,6 +100,8 @@ pub(crate) enum RunVerb {
     Change(ChangeVerb),
     #[command(flatten)]
     Inspect(InspectVerb),
+    /// Run a command or open a shell in a node.
+    Exec(crate::cli::commands::exec::Exec),
     #[command(flatten)]
     Manage(ManageVerb),
 }

@@ -6,3 +6,4 @@ pub(crate) mod helper_container;
 pub(crate) mod hook;
 pub(crate) mod probe;
 pub(crate) mod session;
+pub(crate) mod exec;

@@ -1,6 +1,6 @@
 //! The description of a process to start.
 
-use std::{ffi::CString, fs};
+use std::{ffi::CString, fs, path::PathBuf};
 
 use rustix::{
     fs::Mode,
@@ -28,6 +28,9 @@ pub(crate) struct Launch {
     pub(crate) user: Option<Credentials>,
     #[serde(default)]
     pub(crate) quotas: Vec<Quota>,
+    /// The paths of its standard input, output and error, instead of log files.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) streams: Option<[PathBuf; 3]>,
 }
 
 /// The limits that a node inherits, in their order in the protocol. `Locks` holds the node's tag

@@ -8,3 +8,5 @@ pub(crate) mod probe;
 pub(crate) mod session;
 pub(crate) mod stop;
 pub(crate) mod watch;
+pub(crate) mod exec;
+pub(crate) mod streams;

@@ -25,7 +25,7 @@ use reconciler_core::{
 use super::launch::Launch;
 use crate::{
     placeholder,
-    plugin::ProviderEnv,
+    plugin::{ExecCall, ProviderEnv},
     provider::{
         common::{
             program,
@@ -37,7 +37,7 @@ use crate::{
             error::Problem,
             lease::files::{LeaseDir, Owner, STREAMS, hook_log_name},
             os::{
-                identity::{ATTEMPT_VAR, HOOK_VAR, LEASE_VAR, PROBES, VERIFY_VAR},
+                identity::{ATTEMPT_VAR, EXEC, HOOK_VAR, LEASE_VAR, PROBES, VERIFY_VAR},
                 user,
                 user::{Credentials, User},
             },
@@ -203,6 +203,23 @@ impl<'a> Preparation<'a> {
         self.launch(argv, vec![log], &[(VERIFY_VAR, PROBES)])
     }
 
+    /// The launch of a person's command. Its arguments have no placeholders.
+    pub(crate) fn exec(&self, program: &Path, call: &ExecCall) -> Result<Launch, Problem> {
+        let added = call.env.iter().filter(|(name, _)| !self.env.contains_key(name));
+        let added = added.map(|(name, value)| (name.as_str(), value.as_str()));
+        let markers: Vec<_> = added.chain([(VERIFY_VAR, EXEC)]).collect();
+        let quotas = Quota::find(&call.node.request.spec.shape).map_err(Problem::Invalid)?;
+        Ok(Launch { quotas, ..self.build(program, &call.argv, Vec::new(), &markers)? })
+    }
+
+    /// Finds a program that a person named. As in a shell, `./name` starts in the workdir.
+    pub(crate) fn find_from_workdir(&self, name: &str) -> Result<PathBuf, program::LookupError> {
+        let first = name.contains('/').then(|| self.workdir.clone());
+        let dirs: Vec<_> = first.into_iter().chain(self.program_dirs.iter().cloned()).collect();
+        let path = self.env.get("PATH").map_or(PATH_DEFAULT.as_bytes(), Vec::as_slice);
+        program::find(name, &dirs, OsStr::from_bytes(path))
+    }
+
     fn launch(
         &self,
         argv: &[String],
@@ -247,6 +264,7 @@ impl<'a> Preparation<'a> {
             open_stdin: false,
             user: self.user.clone(),
             quotas: Vec::new(),
+streams: None,
         })
     }
 

@@ -31,6 +31,8 @@ pub(crate) const LEASE_VAR: &str = "LEVELHEAD_LEASE";
 pub(crate) const VERIFY_VAR: &str = "LEVELHEAD_VERIFY";
 /// The value of that variable in a probe.
 pub(crate) const PROBES: &str = "probe";
+/// Its value in a command of `levelhead exec`.
+pub(crate) const EXEC: &str = "exec";
 /// Tells a hook which hook point it runs for.
 pub(crate) const HOOK_VAR: &str = "LEVELHEAD_HOOK";
 
@@ -204,8 +206,11 @@ impl EnvMarkers {
             if name == ATTEMPT_VAR.as_bytes() {
                 markers.attempts.push(value.to_vec());
             } else if name == VERIFY_VAR.as_bytes() {
-                let probes = value == PROBES.as_bytes();
-                markers.role = if probes { Role::ANY_PROBE } else { Role::Command };
+markers.role = match str::from_utf8(value) {
+Ok(PROBES) => Role::ANY_PROBE,
+Ok(EXEC) => Role::EXEC,
+_ => Role::Command,
+};
             } else if name == LEASE_VAR.as_bytes() {
                 markers.lease = Some(value.to_vec());
             }

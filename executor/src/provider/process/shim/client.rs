@@ -30,7 +30,7 @@ use serde_json::{Map, Value};
 
 use super::protocol::{NAME, Record, Reply, Request, SOCKET, Start, Step, send};
 use crate::provider::{
-    common::mutex::locked,
+    common::{mutex::locked, unique::unique_name},
     process::{
         bootstrap::launch::{Launch, Limits},
         error::Problem,
@@ -91,7 +91,8 @@ impl Shim {
         fields: Map<String, Value>,
     ) -> Result<Process, Problem> {
         let record = Record::Workload { fields, ports: owner.ports.values().copied().collect() };
-        let spawned = self.start((dir, owner.attempt), Role::Workload, launch, record)?;
+        let tag = Tag::new(&dir.mark(), owner.attempt, Role::Workload);
+let spawned = self.start(dir, tag, launch, record)?;
         self.monitor();
         Ok(spawned.process)
     }
@@ -100,25 +101,29 @@ impl Shim {
     /// lease.
     pub(crate) fn start_command(
         &self,
-        lease: (&LeaseDir, Uuid),
+(dir, attempt): (&LeaseDir, Uuid),
         role: Role,
         launch: Launch,
         is_hook: bool,
     ) -> Result<Spawned, Problem> {
-        self.start(lease, role, launch, if is_hook { Record::Hook } else { Record::Nothing })
+        let record = if is_hook { Record::Hook } else { Record::Nothing };
+self.start(dir, Tag::new(&dir.mark(), attempt, role), launch, record)
+    }
+
+    /// Starts a person's command. Many may run at once, so each has its own tag and cgroup.
+    pub(crate) fn start_exec(&self, (dir, attempt): (&LeaseDir, Uuid), launch: Launch) -> Result<Spawned, Problem> {
+        let tag = Tag::new(unique_name().as_bytes(), attempt, Role::EXEC);
+        self.start(dir, tag, launch, Record::Nothing)
     }
 
     fn start(
         &self,
-        (dir, attempt): (&LeaseDir, Uuid),
-        role: Role,
-        launch: Launch,
-        record: Record,
+dir: &LeaseDir, tag: Tag, launch: Launch, record: Record,
     ) -> Result<Spawned, Problem> {
         let program = launch.program.to_string_lossy().into_owned();
         let workdir = launch.workdir.to_string_lossy().into_owned();
         let user = launch.user.as_ref().map(|user| user.name.clone());
-        let (lease, tag) = (dir.name().to_owned(), Tag::new(&dir.mark(), attempt, role));
+        let lease = dir.name().to_owned();
         let (limits, log_max_bytes) = (self.limits.clone(), self.log_max_bytes);
         let request =
             Request::Start(Box::new(Start { lease, tag, launch, limits, log_max_bytes, record }));

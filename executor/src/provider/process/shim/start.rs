@@ -25,6 +25,7 @@ use super::{
 use crate::{
     output::open_log,
     provider::process::{
+bootstrap::streams,
         lease::{
             files::{LeaseDir, Process, ShimFacts},
             ports,
@@ -264,6 +265,9 @@ fn execute(start: &Start, shim: Pid, stdin: &File, outputs: &[File]) -> Result<I
         stdio::dup2_stdin(stdin)?;
         outputs.first().map(stdio::dup2_stdout).transpose()?;
         outputs.last().map(stdio::dup2_stderr).transpose()?;
+        if let Some(paths) = &launch.streams {
+streams::adopt(paths, launch.user.as_ref())?;
+}
         start.limits.apply()?;
         let has_shim = process::getppid() == Some(shim);
         if has_shim { Ok(()) } else { Err(io::ErrorKind::BrokenPipe.into()) }

@@ -31,6 +31,8 @@ pub(crate) enum Role {
 impl Role {
     /// A probe of unknown kind.
     pub(crate) const ANY_PROBE: Self = Self::Probe(13);
+    /// A person's command. Like a probe, it is killed when its caller disconnects.
+    pub(crate) const EXEC: Self = Self::Probe(12);
 }
 
 /// Identifies the processes of one role on one lease.
