@@ -20,7 +20,7 @@ pub use client::{
 };
 pub use exec::client::ExecSession;
 pub use security::{
-grants::{Grant, Grantee},
+    grants::{Grant, Grantee},
     tls_listener::{Listen, ListenError, ListenFiles},
     tokens::{Token, TokenError, Tokens},
 };

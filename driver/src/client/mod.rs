@@ -1,6 +1,7 @@
 //! How a front end reaches a driver: in process, over the API, or from the journal alone.
 
 pub(crate) mod connection;
+mod exec;
 pub(crate) mod inspected;
 pub(crate) mod offline;
 mod offline_backends;
@@ -8,4 +9,3 @@ pub(crate) mod offline_inspect;
 pub(crate) mod offline_operations;
 mod usage;
 pub(crate) mod watcher;
-mod exec;

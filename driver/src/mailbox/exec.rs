@@ -44,7 +44,7 @@ impl Handle {
         let term = request.terminal.map(|_| request.term.unwrap_or_else(|| "xterm".to_owned()));
         call.env.extend(term.map(|term| ("TERM".to_owned(), term)));
         let name = slot.to_string();
-        let failed = move |error| {
+        let failed = move |error: AccessError| {
             let (kind, why) = if error == AccessError::Unsupported {
                 (RefusalKind::Invalid, format!("its provider `{provider}` does not support exec"))
             } else {
@@ -69,7 +69,8 @@ fn choose(snapshot: &Snapshot, subject: &str) -> Result<NodeRef, Refusal> {
     } else if let Some(record) = subject.parse().ok().and_then(|slot| cluster.record(&slot)) {
         vec![record]
     } else {
-        let refusal = refuse(RefusalKind::Invalid, format!("there is no node or group `{subject}`"));
+        let refusal =
+            refuse(RefusalKind::Invalid, format!("there is no node or group `{subject}`"));
         return Err(Refusal { hint: Some("`levelhead status` lists them".to_owned()), ..refusal });
     };
     let attempts = records.iter().flat_map(|record| record.attempts());

@@ -1,7 +1,7 @@
 //! Messages to the event loop, and the handle that sends them.
 
 pub(crate) mod agent;
+pub(crate) mod exec;
 pub(crate) mod handle;
 pub(crate) mod message;
 mod usage;
-pub(crate) mod exec;

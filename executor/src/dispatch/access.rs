@@ -36,7 +36,11 @@ impl Access {
     ///
     /// # Errors
     /// Fails if the provider or an address is missing.
-    pub async fn exec(&self, mut call: ExecCall, io: ExecIo) -> Result<BoxFuture<'static, Result<ExitStatus, AccessError>>, AccessError> {
+    pub async fn exec(
+        &self,
+        mut call: ExecCall,
+        io: ExecIo,
+    ) -> Result<BoxFuture<'static, Result<ExitStatus, AccessError>>, AccessError> {
         let provider = self.provider(&call.node.request.spec.provider)?;
         let services = self.shared()?.services.get().cloned();
         if let Some(services) = services {

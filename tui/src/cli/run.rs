@@ -17,10 +17,10 @@ use super::{
         file_option, help,
     },
     commands::{
-exec,
         daemon::agent,
         default,
         deploy::{init, node, validate},
+        exec,
         repair::journal,
         setup::{completions, config, file, import, man, version},
     },
@@ -149,7 +149,9 @@ fn on_run(verb: RunVerb, target: &Target<'_>) -> Result<ExitCode, Failure> {
         RunVerb::Change(verb) => runtime.block_on(verb.run(target)).map(print::code),
         RunVerb::Inspect(verb) => runtime.block_on(verb.run(target)).map(print::code),
         // It exits with its command's status.
-        RunVerb::Exec(args) => runtime.block_on(async { exec::run(&target.lenient()?, &args).await }).map(ExitCode::from),
+        RunVerb::Exec(args) => runtime
+            .block_on(async { exec::run(&target.lenient()?, &args).await })
+            .map(ExitCode::from),
         RunVerb::Manage(verb) => runtime.block_on(verb.run(target)).map(print::code),
     };
     // A blocking read of a terminal or pipe may never return, so do not wait for it.

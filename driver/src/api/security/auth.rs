@@ -46,12 +46,18 @@ impl Guard {
         let needed = Grant::for_path(request.uri().path());
         let Some(credentials) = credentials else {
             if let Some(hash) = peer.and_then(|peer| peer.certificate.as_ref()) {
-let caller = match needed.map(|grant| tokens.holder(hash, grant).ok_or(grant)) {
-None => "certificate".to_owned(),
-Some(Ok(holder)) => format!("certificate {}", holder.name),
-Some(Err(grant)) => return Err(not_granted("the client certificate", "NAME --cert FILE", grant)),
-};
-request.extensions_mut().insert(Caller(caller));
+                let caller = match needed.map(|grant| tokens.holder(hash, grant).ok_or(grant)) {
+                    None => "certificate".to_owned(),
+                    Some(Ok(holder)) => format!("certificate {}", holder.name),
+                    Some(Err(grant)) => {
+                        return Err(not_granted(
+                            "the client certificate",
+                            "NAME --cert FILE",
+                            grant,
+                        ));
+                    }
+                };
+                request.extensions_mut().insert(Caller(caller));
                 return Ok(());
             }
             return Err(unauthorized("a token or a client certificate is required"));
@@ -66,9 +72,9 @@ request.extensions_mut().insert(Caller(caller));
             let text = format!("the token `{}` is read-only", token.name);
             return Err(refuse(RefusalKind::Forbidden, text).into());
         }
-if let Some(grant) = needed.filter(|grant| tokens.holder(&token.hash, *grant).is_none()) {
-return Err(not_granted(&format!("the token `{}`", token.name), &token.name, grant));
-}
+        if let Some(grant) = needed.filter(|grant| tokens.holder(&token.hash, *grant).is_none()) {
+            return Err(not_granted(&format!("the token `{}`", token.name), &token.name, grant));
+        }
         request.extensions_mut().insert(Caller(format!("token {}", token.name)));
         Ok(())
     }
@@ -82,7 +88,8 @@ fn bearer(text: &str) -> Option<&str> {
 
 /// `words` name the credential to `levelhead token grant`.
 fn not_granted(credential: &str, words: &str, grant: Grant) -> Refused {
-    let hint = format!("run `levelhead token grant {words} --allow {grant}` on the driver's machine");
+    let hint =
+        format!("run `levelhead token grant {words} --allow {grant}` on the driver's machine");
     let text = format!("{credential} does not have the grant `{grant}`");
     Refusal { hint: Some(hint), ..refuse(RefusalKind::Forbidden, text) }.into()
 }

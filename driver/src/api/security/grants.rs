@@ -107,9 +107,15 @@ impl Tokens {
         check_name(name)?;
         let refused = |text| Err(TokenError::Refused(text));
         let token = self.all()?.into_iter().find(|token| token.name == name);
+        let mut all = self.grantees()?;
+        let known = all.iter().find(|it| it.certificate && it.name == name);
+        let is_certificate = token.is_none();
         let hash = match (token, certificate) {
             (Some(_), Some(_)) => return refused(format!("`{name}` is the name of a token")),
-            (None, None) => return refused(format!("there is no token named `{name}`")),
+            (None, None) => match known {
+                Some(known) => known.hash.clone(),
+                None => return refused(format!("there is no token named `{name}`")),
+            },
             (Some(token), None) if token.read_only && allow.contains(&Grant::Exec) => {
                 return refused(format!("the token `{name}` is read-only, so it cannot exec"));
             }
@@ -121,9 +127,8 @@ impl Tokens {
                 }
             },
         };
-        let mut all = self.grantees()?;
         all.retain(|it| it.name != name && it.hash != hash);
-        let (name, certificate) = (name.to_owned(), certificate.is_some());
+        let (name, certificate) = (name.to_owned(), is_certificate);
         if !allow.is_empty() {
             all.push(Grantee { name, hash, certificate, allow, created_at: now });
         }
@@ -141,7 +146,8 @@ impl Tokens {
 
     /// The credential with `hash`, if it has `grant`. The file is read each time.
     pub(super) fn holder(&self, hash: &str, grant: Grant) -> Option<Grantee> {
-        let all = self.grantees().inspect_err(|error| tracing::error!(%error, "ignoring all grants"));
+        let all =
+            self.grantees().inspect_err(|error| tracing::error!(%error, "ignoring all grants"));
         all.ok()?.into_iter().find(|it| it.hash == hash && it.allow.contains(&grant))
     }
 

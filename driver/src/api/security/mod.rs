@@ -2,8 +2,8 @@
 
 pub(crate) mod auth;
 pub(crate) mod certificates;
+pub(crate) mod grants;
 pub(crate) mod private_file;
 pub(crate) mod server_tls;
 pub(crate) mod tls_listener;
 pub(crate) mod tokens;
-pub(crate) mod grants;

@@ -83,14 +83,14 @@ impl Tokens {
         read_only: bool,
         now: Timestamp,
     ) -> Result<(), TokenError> {
-check_name(name)?;
+        check_name(name)?;
         let mut all = self.all()?;
         if all.iter().any(|token| token.name == name) {
             return Err(TokenError::Refused(format!("a token named `{name}` already exists")));
         }
-if self.grantees().is_ok_and(|all| all.iter().any(|it| it.certificate && it.name == name)) {
-return Err(TokenError::Refused(format!("`{name}` is the name of a certificate")));
-}
+        if self.grantees().is_ok_and(|all| all.iter().any(|it| it.certificate && it.name == name)) {
+            return Err(TokenError::Refused(format!("`{name}` is the name of a certificate")));
+        }
         if all.len() >= TOKENS_MAX {
             return Err(TokenError::Refused(format!(
                 "the limit of {TOKENS_MAX} tokens is reached"
@@ -111,10 +111,10 @@ return Err(TokenError::Refused(format!("`{name}` is the name of a certificate"))
         let before = all.len();
         all.retain(|token| token.name != name);
         if all.len() < before {
-self.write(&all)?;
-// Grants without their token have no effect, so this may fail.
-drop(self.revoke_grants(name));
-} else if !self.revoke_grants(name)? {
+            self.write(&all)?;
+            // Grants without their token have no effect, so this may fail.
+            drop(self.revoke_grants(name));
+        } else if !self.revoke_grants(name)? {
             return Err(TokenError::Refused(format!("there is no token named `{name}`")));
         }
         Ok(())
@@ -144,10 +144,10 @@ fn hash(secret: &str) -> String {
 }
 
 pub(super) fn check_name(name: &str) -> Result<(), TokenError> {
-        let plain = |c: char| c.is_ascii_alphanumeric() || "-_.@".contains(c);
-        if name.is_empty() || name.len() > NAME_MAX || !name.chars().all(plain) {
-            let text = format!("invalid name: use 1 to {NAME_MAX} letters, digits or `-_.@`");
-            return Err(TokenError::Refused(text));
-        }
-Ok(())
+    let plain = |c: char| c.is_ascii_alphanumeric() || "-_.@".contains(c);
+    if name.is_empty() || name.len() > NAME_MAX || !name.chars().all(plain) {
+        let text = format!("invalid name: use 1 to {NAME_MAX} letters, digits or `-_.@`");
+        return Err(TokenError::Refused(text));
+    }
+    Ok(())
 }

@@ -25,7 +25,10 @@ use super::{
     counters::ApiCounters,
     limits::{CONNECTIONS, HANDSHAKE_TIME, HEAD_BYTES, HEAD_TIME, HEADERS, STALL_TIME},
 };
-use crate::api::{client::transport::Duplex, security::{auth::Peer, grants::fingerprint, server_tls::ServerTls}};
+use crate::api::{
+    client::transport::Duplex,
+    security::{auth::Peer, grants::fingerprint, server_tls::ServerTls},
+};
 
 /// The response to a client that is rejected at the connection limit.
 const TOO_MANY_CONNECTIONS: &[u8] = b"HTTP/1.1 503 Service Unavailable\r\ncontent-type: application/json\r\n\
@@ -81,8 +84,8 @@ impl Incoming {
                 match timeout(HANDSHAKE_TIME, tls.accept(stream)).await {
                     Ok(Ok(stream)) => {
                         let leaf = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
-let certificate = leaf.map(|leaf| fingerprint(leaf));
-let router = router.layer(Extension(Peer { certificate }));
+                        let certificate = leaf.map(|leaf| fingerprint(leaf));
+                        let router = router.layer(Extension(Peer { certificate }));
                         connection(stream, router, permit, closed).await;
                     }
                     Ok(Err(error)) => tracing::debug!(%error, "TLS handshake failed"),
@@ -162,7 +165,8 @@ async fn connection<S>(
             .header_read_timeout(HEAD_TIME)
             .max_buf_size(HEAD_BYTES)
             .max_headers(HEADERS)
-            .serve_connection(io, service).with_upgrades()
+            .serve_connection(io, service)
+            .with_upgrades()
     );
     let ended = tokio::select! {
         ended = connection.as_mut() => ended,

@@ -153,7 +153,12 @@ impl Controller {
     }
 
     /// Returns a commit that holds only the event of a command in `slot`.
-    pub(crate) fn record_exec(&mut self, slot: LogicalNodeId, text: &str, now: Timestamp) -> Commit {
+    pub(crate) fn record_exec(
+        &mut self,
+        slot: LogicalNodeId,
+        text: &str,
+        now: Timestamp,
+    ) -> Commit {
         let mut commit = Commit { at: now, ..Commit::default() };
         self.recorder.record(Subject::Slot(slot), "exec", text, now, &mut commit);
         commit

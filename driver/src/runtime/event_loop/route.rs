@@ -165,12 +165,12 @@ impl EventLoop {
             Request::Output(slot, responder) => {
                 drop(responder.send(self.agents.output(&self.cx, &slot)));
             }
-Request::Exec { slot, text, answer } => {
-let commit = self.cx.controller.record_exec(slot, &text, self.cx.now());
-let ticket = self.cx.submit(commit);
-self.cx.journal.defer(ticket, (), answer);
-self.publisher.mark_stale();
-}
+            Request::Exec { slot, text, answer } => {
+                let commit = self.cx.controller.record_exec(slot, &text, self.cx.now());
+                let ticket = self.cx.submit(commit);
+                self.cx.journal.defer(ticket, (), answer);
+                self.publisher.mark_stale();
+            }
             // A hanging journal must look like a hanging driver to the watchdog.
             Request::Ping(_) if self.cx.journal.has_barrier() => self.requests.postpone(request),
             Request::Ping(responder) => drop(responder.send(Ok(()))),

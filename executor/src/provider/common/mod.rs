@@ -6,5 +6,5 @@ pub(crate) mod mutex;
 pub(crate) mod options;
 pub(crate) mod program;
 pub(crate) mod template;
-pub(crate) mod volumes;
 pub(crate) mod unique;
+pub(crate) mod volumes;

@@ -22,10 +22,11 @@ use super::{
     logs::tail::tail,
     volume, warnings,
 };
-use crate::plugin::{ExecCall, ExecIo, 
-    AccessError, BoxFuture, Capabilities, EffectContext, Exit, Fencing, ImageRequest,
-    ImageResponse, Leased, NodeRef, ProbeCall, ProviderPlugin, ProvisionPlugin, PullProgress,
-    ResourceDirectory, ResourceHandler, SessionSink, StartRequest, Stopped, UsageSample, Warning,
+use crate::plugin::{
+    AccessError, BoxFuture, Capabilities, EffectContext, ExecCall, ExecIo, Exit, Fencing,
+    ImageRequest, ImageResponse, Leased, NodeRef, ProbeCall, ProviderPlugin, ProvisionPlugin,
+    PullProgress, ResourceDirectory, ResourceHandler, SessionSink, StartRequest, Stopped,
+    UsageSample, Warning,
 };
 
 /// The interval between routine listings. Exits arrive as engine events.
@@ -250,7 +251,11 @@ impl ProvisionPlugin for DockerPlugin {
         Box::pin(super::usage::read(&self.provider, nodes))
     }
 
-    fn exec<'a>(&'a self, call: &'a ExecCall, io: ExecIo) -> BoxFuture<'a, Result<ExitStatus, AccessError>> {
+    fn exec<'a>(
+        &'a self,
+        call: &'a ExecCall,
+        io: ExecIo,
+    ) -> BoxFuture<'a, Result<ExitStatus, AccessError>> {
         Box::pin(exec::run(&self.provider, call, io))
     }
 

@@ -20,10 +20,10 @@ use super::{
     lease::{files::Process, inspect, lifecycle},
     logs::{archive, files},
 };
-use crate::plugin::{ExecCall, ExecIo, 
-    AccessError, BoxFuture, Capabilities, EffectContext, Exit, Fencing, Leased, NodeRef, ProbeCall,
-    ProviderEnv, ProviderPlugin, ProvisionPlugin, ResourceDirectory, ResourceHandler, SessionSink,
-    StartRequest, Stopped, UsageSample,
+use crate::plugin::{
+    AccessError, BoxFuture, Capabilities, EffectContext, ExecCall, ExecIo, Exit, Fencing, Leased,
+    NodeRef, ProbeCall, ProviderEnv, ProviderPlugin, ProvisionPlugin, ResourceDirectory,
+    ResourceHandler, SessionSink, StartRequest, Stopped, UsageSample,
 };
 
 /// Exits are watched, so a listing only finds changes that nothing reported.
@@ -247,7 +247,11 @@ impl ProvisionPlugin for ProcessPlugin {
         })
     }
 
-    fn exec<'a>(&'a self, call: &'a ExecCall, io: ExecIo) -> BoxFuture<'a, Result<ExitStatus, AccessError>> {
+    fn exec<'a>(
+        &'a self,
+        call: &'a ExecCall,
+        io: ExecIo,
+    ) -> BoxFuture<'a, Result<ExitStatus, AccessError>> {
         Box::pin(exec::run(&self.provider, call, io))
     }
 

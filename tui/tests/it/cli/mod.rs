@@ -5,6 +5,7 @@ pub(crate) mod backend;
 pub(crate) mod commands;
 pub(crate) mod daemon;
 pub(crate) mod data;
+pub(crate) mod exec;
 pub(crate) mod guides;
 pub(crate) mod import;
 pub(crate) mod inputs;

@@ -7,6 +7,7 @@ pub(crate) mod daemon;
 pub(crate) mod drift;
 #[path = "../../../../executor/tests/it/docker/engine.rs"]
 mod engine;
+mod exec;
 mod guide;
 mod images;
 mod import;

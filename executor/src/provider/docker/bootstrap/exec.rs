@@ -88,7 +88,8 @@ async fn execute(
                 not_started = Some(shell_code(&String::from_utf8_lossy(&bytes)));
             }
             let is_stderr = is_stderr || not_started.is_some();
-            let piece = if is_stderr { ExecOutput::Stderr(bytes) } else { ExecOutput::Stdout(bytes) };
+            let piece =
+                if is_stderr { ExecOutput::Stderr(bytes) } else { ExecOutput::Stdout(bytes) };
             drop(io.output.send(piece).await);
         }
         let status = status(provider, &id).await?;

@@ -1,9 +1,9 @@
 //! Starts and stops workloads, and runs their hooks and probes.
 
 pub(crate) mod agent;
+pub(crate) mod exec;
 pub(crate) mod health;
 pub(crate) mod helper_container;
 pub(crate) mod hook;
 pub(crate) mod probe;
 pub(crate) mod session;
-pub(crate) mod exec;

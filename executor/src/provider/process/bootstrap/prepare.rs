@@ -264,7 +264,7 @@ impl<'a> Preparation<'a> {
             open_stdin: false,
             user: self.user.clone(),
             quotas: Vec::new(),
-streams: None,
+            streams: None,
         })
     }
 

@@ -206,11 +206,11 @@ impl EnvMarkers {
             if name == ATTEMPT_VAR.as_bytes() {
                 markers.attempts.push(value.to_vec());
             } else if name == VERIFY_VAR.as_bytes() {
-markers.role = match str::from_utf8(value) {
-Ok(PROBES) => Role::ANY_PROBE,
-Ok(EXEC) => Role::EXEC,
-_ => Role::Command,
-};
+                markers.role = match str::from_utf8(value) {
+                    Ok(PROBES) => Role::ANY_PROBE,
+                    Ok(EXEC) => Role::EXEC,
+                    _ => Role::Command,
+                };
             } else if name == LEASE_VAR.as_bytes() {
                 markers.lease = Some(value.to_vec());
             }

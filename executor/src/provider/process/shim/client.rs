@@ -92,7 +92,7 @@ impl Shim {
     ) -> Result<Process, Problem> {
         let record = Record::Workload { fields, ports: owner.ports.values().copied().collect() };
         let tag = Tag::new(&dir.mark(), owner.attempt, Role::Workload);
-let spawned = self.start(dir, tag, launch, record)?;
+        let spawned = self.start(dir, tag, launch, record)?;
         self.monitor();
         Ok(spawned.process)
     }
@@ -101,24 +101,31 @@ let spawned = self.start(dir, tag, launch, record)?;
     /// lease.
     pub(crate) fn start_command(
         &self,
-(dir, attempt): (&LeaseDir, Uuid),
+        (dir, attempt): (&LeaseDir, Uuid),
         role: Role,
         launch: Launch,
         is_hook: bool,
     ) -> Result<Spawned, Problem> {
         let record = if is_hook { Record::Hook } else { Record::Nothing };
-self.start(dir, Tag::new(&dir.mark(), attempt, role), launch, record)
+        self.start(dir, Tag::new(&dir.mark(), attempt, role), launch, record)
     }
 
     /// Starts a person's command. Many may run at once, so each has its own tag and cgroup.
-    pub(crate) fn start_exec(&self, (dir, attempt): (&LeaseDir, Uuid), launch: Launch) -> Result<Spawned, Problem> {
+    pub(crate) fn start_exec(
+        &self,
+        (dir, attempt): (&LeaseDir, Uuid),
+        launch: Launch,
+    ) -> Result<Spawned, Problem> {
         let tag = Tag::new(unique_name().as_bytes(), attempt, Role::EXEC);
         self.start(dir, tag, launch, Record::Nothing)
     }
 
     fn start(
         &self,
-dir: &LeaseDir, tag: Tag, launch: Launch, record: Record,
+        dir: &LeaseDir,
+        tag: Tag,
+        launch: Launch,
+        record: Record,
     ) -> Result<Spawned, Problem> {
         let program = launch.program.to_string_lossy().into_owned();
         let workdir = launch.workdir.to_string_lossy().into_owned();

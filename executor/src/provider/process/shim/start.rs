@@ -25,7 +25,7 @@ use super::{
 use crate::{
     output::open_log,
     provider::process::{
-bootstrap::streams,
+        bootstrap::streams,
         lease::{
             files::{LeaseDir, Process, ShimFacts},
             ports,
@@ -266,8 +266,8 @@ fn execute(start: &Start, shim: Pid, stdin: &File, outputs: &[File]) -> Result<I
         outputs.first().map(stdio::dup2_stdout).transpose()?;
         outputs.last().map(stdio::dup2_stderr).transpose()?;
         if let Some(paths) = &launch.streams {
-streams::adopt(paths, launch.user.as_ref())?;
-}
+            streams::adopt(paths, launch.user.as_ref())?;
+        }
         start.limits.apply()?;
         let has_shim = process::getppid() == Some(shim);
         if has_shim { Ok(()) } else { Err(io::ErrorKind::BrokenPipe.into()) }

@@ -92,7 +92,8 @@ impl Node {
         if print::is_stdout_closed() || stop.has_changed().is_err() {
             return BROKEN_PIPE;
         }
-        let (code, error) = ended.map_or_else(|it| (it.exit as u8, Some(it.message)), |it| (it, None));
+        let (code, error) =
+            ended.map_or_else(|it| (it.exit as u8, Some(it.message)), |it| (it, None));
         if self.as_json {
             print::line(json!({ "slot": self.slot, "exit": code, "error": error }).to_string());
         } else if let Some(error) = error {
@@ -103,7 +104,11 @@ impl Node {
         code
     }
 
-    async fn relay(&self, session: ExecSession, mut stop: watch::Receiver<()>) -> Result<u8, Failure> {
+    async fn relay(
+        &self,
+        session: ExecSession,
+        mut stop: watch::Receiver<()>,
+    ) -> Result<u8, Failure> {
         let ExecSession { input, mut output, status, .. } = session;
         drop(input);
         let print = async move {

@@ -78,7 +78,8 @@ fn take_turn(context: &Context) -> Result<Option<File>, Failure> {
     match File::create(&path).and_then(|file| file.lock().map(|()| file)) {
         Ok(file) => Ok(Some(file)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            Err(Failure::new(Exit::Unavailable, "the run has not been started").hint("levelhead up"))
+            Err(Failure::new(Exit::Unavailable, "the run has not been started")
+                .hint("levelhead up"))
         }
         Err(error) => {
             Err(Failure::new(Exit::Journal, format!("cannot lock {}: {error}", path.display())))

@@ -12,7 +12,10 @@ use tokio::{
 };
 
 use super::terminal::{self, RawMode};
-use crate::cli::{output::exit::{Exit, Failure}, session::context::who};
+use crate::cli::{
+    output::exit::{Exit, Failure},
+    session::context::who,
+};
 
 /// How long an interrupted command may take to end.
 pub(super) const END_TIME: Duration = Duration::from_secs(4);

@@ -50,7 +50,8 @@ pub(super) fn read_stdin(input: mpsc::Sender<ExecInput>) -> io::Result<PipeWrite
     thread::Builder::new().name("stdin".to_owned()).spawn(move || {
         let (source, mut buffer) = (stdin(), vec![0; 64 * 1_024]);
         loop {
-            let mut fds = [PollFd::new(&stopped, PollFlags::IN), PollFd::new(&source, PollFlags::IN)];
+            let mut fds =
+                [PollFd::new(&stopped, PollFlags::IN), PollFd::new(&source, PollFlags::IN)];
             let read = poll(&mut fds, None).and_then(|_| {
                 let is_stopped = !fds[0].revents().is_empty();
                 if is_stopped { Ok(0) } else { rustix::io::read(source, &mut buffer[..]) }

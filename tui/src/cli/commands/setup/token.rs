@@ -37,7 +37,12 @@ pub(crate) enum TokenVerb {
         /// Name of the token, or a name for the certificate.
         name: String,
         /// Add `logs`, `exec` or both, separated by a comma.
-        #[arg(long, value_name = "GRANTS", value_delimiter = ',', required_unless_present = "deny")]
+        #[arg(
+            long,
+            value_name = "GRANTS",
+            value_delimiter = ',',
+            required_unless_present = "deny"
+        )]
         allow: Vec<Grant>,
         /// Remove these grants.
         #[arg(long, value_name = "GRANTS", value_delimiter = ',')]
@@ -66,19 +71,21 @@ pub(crate) fn run(context: &Context, verb: &TokenVerb) -> Outcome {
     let tokens = Tokens::of(&context.paths);
     match verb {
         TokenVerb::Add { name, read_only, allow, .. } => {
-if *read_only && allow.contains(&Grant::Exec) {
-let failure = Failure::new(Exit::Usage, "a read-only token cannot exec");
-return Err(failure.hint("leave out --read-only, or allow only `logs`"));
-}
+            if *read_only && allow.contains(&Grant::Exec) {
+                let failure = Failure::new(Exit::Usage, "a read-only token cannot exec");
+                return Err(failure.hint("leave out --read-only, or allow only `logs`"));
+            }
             let secret = secret();
             tokens
                 .add(name, &secret, *read_only, system_clock()())
                 .map_err(|error| failure(&error))?;
-if !allow.is_empty() {
-let grants = allow.iter().copied().collect();
-let granted = tokens.grant(name, None, grants, system_clock()());
-granted.inspect_err(|_| drop(tokens.revoke(name))).map_err(|error| failure(&error))?;
-}
+            if !allow.is_empty() {
+                let grants = allow.iter().copied().collect();
+                let granted = tokens.grant(name, None, grants, system_clock()());
+                granted
+                    .inspect_err(|_| drop(tokens.revoke(name)))
+                    .map_err(|error| failure(&error))?;
+            }
             if context.global.json {
                 let token =
                     serde_json::json!({"name": name, "token": secret, "read_only": read_only});
@@ -88,17 +95,17 @@ granted.inspect_err(|_| drop(tokens.revoke(name))).map_err(|error| failure(&erro
                 print::note("save this token now: it is shown once, and only its hash is stored");
             }
         }
-TokenVerb::Grant { name, allow, deny, cert, .. } => {
-let all = tokens.grantees().map_err(|error| failure(&error))?;
-let had = all.into_iter().filter(|it| it.name == *name).flat_map(|it| it.allow);
-let mut grants: BTreeSet<_> = had.chain(allow.iter().copied()).collect();
-grants.retain(|grant| !deny.contains(grant));
-let text = format!("the grants of `{name}` are: {}", words(&grants));
-let granted = tokens.grant(name, cert.as_deref(), grants, system_clock()());
-granted.map_err(|error| failure(&error))?;
-print::note(text);
-}
-TokenVerb::List { .. } => list(&tokens, context.global.json)?,
+        TokenVerb::Grant { name, allow, deny, cert, .. } => {
+            let all = tokens.grantees().map_err(|error| failure(&error))?;
+            let had = all.into_iter().filter(|it| it.name == *name).flat_map(|it| it.allow);
+            let mut grants: BTreeSet<_> = had.chain(allow.iter().copied()).collect();
+            grants.retain(|grant| !deny.contains(grant));
+            let text = format!("the grants of `{name}` are: {}", words(&grants));
+            let granted = tokens.grant(name, cert.as_deref(), grants, system_clock()());
+            granted.map_err(|error| failure(&error))?;
+            print::note(text);
+        }
+        TokenVerb::List { .. } => list(&tokens, context.global.json)?,
         TokenVerb::Revoke { name, .. } => {
             tokens.revoke(name).map_err(|error| failure(&error))?;
             print::note(format!("revoked token `{name}`"));
@@ -111,7 +118,11 @@ TokenVerb::List { .. } => list(&tokens, context.global.json)?,
 fn list(tokens: &Tokens, as_json: bool) -> Result<(), Failure> {
     let grantees = tokens.grantees().map_err(|error| failure(&error))?;
     let certificates = grantees.iter().filter(|it| it.certificate).map(|it| Token {
-        name: it.name.clone(), hash: it.hash.clone(), read_only: false, created_at: it.created_at });
+        name: it.name.clone(),
+        hash: it.hash.clone(),
+        read_only: false,
+        created_at: it.created_at,
+    });
     let mut listed = Vec::new();
     for token in tokens.all().map_err(|error| failure(&error))?.into_iter().chain(certificates) {
         let grantee = grantees.iter().find(|it| it.hash == token.hash);
@@ -123,7 +134,8 @@ fn list(tokens: &Tokens, as_json: bool) -> Result<(), Failure> {
     }
     for Listed { token, allow, certificate } in listed {
         let may = if token.read_only { "read-only" } else { "full" };
-        let grants = if allow.is_empty() { String::new() } else { format!("  grants: {}", words(&allow)) };
+        let grants =
+            if allow.is_empty() { String::new() } else { format!("  grants: {}", words(&allow)) };
         let kind = if certificate { " (certificate)" } else { "" };
         let since = style::time(token.created_at);
         print::line(format!("{:<24} {may:<10} since {since}{grants}{kind}", token.name));

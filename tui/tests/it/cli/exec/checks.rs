@@ -1,0 +1,85 @@
+//! Checks that hold for every provider. They need a group `web` of two nodes with a shell.
+
+use std::{
+    fs::{self, File},
+    io::{Read as _, Write as _},
+};
+
+use rustix::{
+    process::Signal,
+    pty::{OpenptFlags, ioctl_tiocgptpeer, openpt, unlockpt},
+    termios::{Winsize, tcgetattr, tcsetwinsize},
+};
+
+use crate::support::world::{World, code, ended, send, until_true};
+
+/// Input, output and exit codes.
+pub(crate) fn streams(world: &World) {
+    let script = "echo $LEVELHEAD_SLOT '{data}'; echo oops >&2; exit 7";
+    let done = world.expect(7, &["exec", "web-1", "--", "sh", "-c", script]);
+    assert_eq!((done.out.as_str(), done.err.as_str()), ("web-1 {data}\n", "oops\n"));
+    world.expect(137, &["exec", "web", "--", "sh", "-c", "kill -9 $$"]);
+    world.expect(126, &["exec", "web", "--", "/dev/null"]);
+    let done = world.expect(127, &["exec", "web", "--", "no-such-program"]);
+    assert!(done.out.is_empty() && done.err.contains("no-such-program"), "{done:?}");
+
+    let (path, bytes) = (world.dir().join("input"), (0..=255).cycle().take(3 << 20));
+    fs::write(&path, bytes.collect::<Vec<u8>>()).unwrap();
+    let mut cat = world.command(&["exec", "web", "cat"]);
+    let output = cat.stdin(File::open(&path).unwrap()).output().unwrap();
+    assert!(output.status.success() && output.stdout == fs::read(&path).unwrap());
+
+    let script = "printf 'hi\\033[2J'; [ $LEVELHEAD_SLOT = web-0 ] || exit 3";
+    let done = world.expect(3, &["exec", "web", "--all", "--", "sh", "-c", script]);
+    let mut lines: Vec<_> = done.out.lines().collect();
+    lines.sort_unstable();
+    assert_eq!(lines, ["web-0 | hi\\u001b[2J", "web-1 | hi\\u001b[2J"]);
+    assert_eq!(done.err, "error: the command exited with 3 in web-1\n");
+}
+
+/// A signal ends the command with its children.
+pub(crate) fn interrupt(world: &World) {
+    let script = "sleep 3600 & echo $!; wait";
+    let mut child = world.spawn("long", &["exec", "web-0", "--", "sh", "-c", script]);
+    let pid = || fs::read_to_string(world.dir().join("long.out")).unwrap();
+    until_true("the command runs", || pid().ends_with('\n'));
+    send(&child, Signal::INT);
+    assert_eq!(code(ended(&mut child)), 130);
+    let stat = format!("/proc/{}/stat", pid().trim());
+    let is_gone = || world.run(&["exec", "web-0", "--", "grep", "-q", ") S", &stat]).code != 0;
+    until_true("the command's child is gone", is_gone);
+}
+
+/// A shell gets the size and the keys of the terminal, which is restored afterwards.
+pub(crate) fn terminal(world: &World) {
+    let flags = OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC;
+    let master = File::from(openpt(flags).unwrap());
+    unlockpt(&master).unwrap();
+    rustix::io::ioctl_fionbio(&master, true).unwrap();
+    let peer = File::from(ioctl_tiocgptpeer(&master, flags).unwrap());
+    let resize = |ws_row, ws_col| {
+        tcsetwinsize(&master, Winsize { ws_row, ws_col, ws_xpixel: 0, ws_ypixel: 0 }).unwrap();
+    };
+    resize(36, 120);
+    let before = tcgetattr(&peer).unwrap().local_modes;
+    let mut command = world.command(&["exec", "web"]);
+    command.stdin(peer.try_clone().unwrap()).stdout(peer.try_clone().unwrap());
+    let mut child = command.spawn().unwrap();
+    until_true("the terminal is raw", || tcgetattr(&peer).unwrap().local_modes != before);
+    let answer = |keys: &str, wanted: &str| {
+        (&master).write_all(keys.as_bytes()).unwrap();
+        let mut screen = Vec::new();
+        until_true(wanted, || {
+            drop((&master).read_to_end(&mut screen));
+            String::from_utf8_lossy(&screen).contains(wanted)
+        });
+    };
+    answer("sh -c 'while :; do stty size; sleep 0.1; done'\r", "36 120");
+    resize(24, 80);
+    send(&child, Signal::WINCH);
+    answer("", "24 80");
+    answer("\x03", "^C");
+    answer("echo $((6 * 7))th; exit 5\r", "42th");
+    assert_eq!(code(ended(&mut child)), 5);
+    assert_eq!(tcgetattr(&peer).unwrap().local_modes, before);
+}

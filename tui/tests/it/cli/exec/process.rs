@@ -1,0 +1,61 @@
+//! Commands in process nodes.
+
+use std::{fs, os::unix::fs::PermissionsExt as _};
+
+use super::checks;
+use crate::{
+    cli::guides::shell,
+    support::world::{World, code, ended, until_true},
+};
+
+const SECRET: &str = "correct-horse-battery";
+
+fn started() -> World {
+    let world = World::new(
+        "[group.web]\ncount = 2\n[group.web.boot]\ncommand = [\"sleep\", \"3600\"]\n\
+         settle = \"50ms\"\nsecret_env = { KEY = \"file:key\" }\n",
+    );
+    let key = world.dir().join("key");
+    fs::write(&key, SECRET).unwrap();
+    fs::set_permissions(&key, fs::Permissions::from_mode(0o600)).unwrap();
+    world.expect(0, &["up", "--yes"]);
+    world
+}
+
+#[test]
+fn commands_run_through_the_driver_and_end_with_their_node() {
+    let mut world = started();
+    world.drive();
+    let before = world.pids();
+    checks::streams(&world);
+    checks::interrupt(&world);
+    checks::terminal(&world);
+    assert_eq!(world.pids(), before);
+
+    let mut child =
+        world.spawn("held", &["exec", "web-0", "--", "sh", "-c", "echo; exec sleep 3600"]);
+    until_true("it runs", || fs::metadata(world.dir().join("held.out")).unwrap().len() > 0);
+    world.expect(0, &["stop", "web-0", "--yes"]);
+    assert!(code(ended(&mut child)) > 128);
+    assert!(world.expect(69, &["exec", "web-0", "true"]).err.contains("web-0 is not running"));
+    assert_eq!(world.expect(0, &["exec", "web", "printenv", "LEVELHEAD_SLOT"]).out, "web-1\n");
+    world.expect(65, &["exec", "wbe", "true"]);
+}
+
+#[test]
+fn without_a_driver_commands_are_recorded_and_leave_the_run_unlocked() {
+    let world = started();
+    let line =
+        format!("levelhead exec web-0 printenv KEY | levelhead exec web-1 -- grep -c {SECRET}");
+    let output = shell(&world, &line).env("USER", "ada").output().unwrap();
+    assert_eq!(String::from_utf8_lossy(&output.stdout), "1\n", "{output:?}");
+    let events = world.events_of("exec", "web-1");
+    let text = events[0]["text"].as_str().unwrap();
+    assert!(text.starts_with("op:ada ran: grep -c ") && !text.contains(SECRET), "{text}");
+
+    let (program, state) = (env!("CARGO_BIN_EXE_levelhead"), world.state().to_str().unwrap());
+    let file = world.file();
+    let status = [program, "status", file.to_str().unwrap(), "--state-dir", state, "--json"];
+    let done = world.expect(0, &[&["exec", "web", "--"], &status[..]].concat());
+    assert!(done.out.contains("\"driver\":null"), "{done:?}");
+}

@@ -1,0 +1,14 @@
+//! Commands in containers.
+
+use super::support::fleet::{Fleet, sleepers};
+use crate::cli::exec::checks;
+
+#[test]
+fn commands_run_in_containers() {
+    let Some(mut fleet) = Fleet::new(&sleepers(2)) else { return };
+    fleet.world.expect(0, &["up", "--yes"]);
+    checks::interrupt(&fleet.world);
+    fleet.world.drive();
+    checks::streams(&fleet.world);
+    checks::terminal(&fleet.world);
+}
