@@ -16,6 +16,7 @@ mod inputs;
 mod load;
 pub(crate) mod parse;
 mod registry;
+mod salvage;
 pub(crate) mod sections;
 mod starter;
 pub(crate) mod validate;
@@ -41,6 +42,7 @@ pub use parse::{
     source::{FILE_BYTES_MAX, ReadError, Source, read},
 };
 pub use registry::ProviderRegistry;
+pub use salvage::providers_for;
 pub use sections::provider::ProviderDecl;
 pub use starter::starter;
 pub(crate) use validate::provider_support::ProviderSupport;

@@ -4,7 +4,7 @@ use alloc::{collections::BTreeMap, format, string::String};
 
 use crate::{
     canonical::Canon,
-    desired::{ClusterShape, RunNodeGroupSpec, UpdateMode},
+    desired::{ClusterShape, GroupKind, RunNodeGroupSpec, UpdateMode},
     id::{GroupId, LogicalNodeId},
     observed::{ClusterState, GroupState},
 };
@@ -24,7 +24,8 @@ pub struct Impact {
     pub minimum_available: u32,
     /// The highest number of attempts that exist at once during the update.
     pub peak: u32,
-    /// True if nodes are ready now, and none is at some point during the update.
+    /// True if nodes are ready now, and none is at some point during the update. Never true
+    /// for a job, which serves nothing.
     pub downtime: bool,
 }
 
@@ -141,7 +142,9 @@ impl Impacts {
             let left = state.group(&impact.group).zip(target.group(&impact.group));
             let left = left.map_or(0, |(group, spec)| outdated(group, spec));
             let replaced = impact.replaced.checked_sub(left).filter(|replaced| *replaced > 0)?;
-            let downtime = before > 0 && impact.minimum_available == 0;
+            let is_job = |spec: &RunNodeGroupSpec| spec.policy.kind == GroupKind::Job;
+            let serves = !target.group(&impact.group).is_some_and(|spec| is_job(spec));
+            let downtime = serves && before > 0 && impact.minimum_available == 0;
             Some(Impact { replaced, downtime, ..impact })
         })
     }

@@ -14,7 +14,9 @@ use reconciler_core::redact::excerpt;
 use super::{
     args::{
         commands::{Cli, RunVerb, StandaloneVerb, Verb},
-        file_option, help,
+        file_option,
+        global::OutputFormat,
+        help,
     },
     commands::{
         daemon::agent,
@@ -42,7 +44,10 @@ pub fn main(catalogue: &ProviderRegistry) -> ExitCode {
     style::set_color(cli.global.color);
     let target = Target::new(&cli.global, catalogue, &file);
     let Some(verb) = cli.verb else {
-        return ended(default::run(&cli.global, catalogue).map(print::code), cli.global.json);
+        return ended(
+            default::run(&cli.global, catalogue, &file).map(print::code),
+            cli.global.json,
+        );
     };
     let as_json = cli.global.json || logs_json(&verb);
     // On a terminal the user may be prompted, and has to see the plan even with `--json`.
@@ -56,8 +61,10 @@ pub fn main(catalogue: &ProviderRegistry) -> ExitCode {
 /// beforehand.
 fn parse(words: Vec<OsString>) -> Result<(Cli, PathBuf), clap::Error> {
     let mut command = help::command().color(style::requested(&words));
+    let words = file_option::normalize(&command, words);
     let matches = command.try_get_matches_from_mut(words)?;
-    let cli = Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut command))?;
+    let mut cli = Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut command))?;
+    cli.global.json |= cli.global.output_format == OutputFormat::Json;
     Ok((cli, file_option::chosen(&matches)))
 }
 

@@ -5,7 +5,10 @@ use std::{ffi::OsString, path::PathBuf};
 
 use clap::{Parser, Subcommand};
 
-use super::{flags::FileArg, global::Global};
+use super::{
+    flags::{FileArg, FileFlag},
+    global::Global,
+};
 use crate::cli::{
     commands::{
         repair::journal::JournalVerb,
@@ -18,6 +21,8 @@ use crate::cli::{
 #[derive(Debug, Parser)]
 #[command(name = "levelhead", version, about, long_about = None)]
 pub(crate) struct Cli {
+    #[command(flatten)]
+    file: FileFlag,
     #[command(flatten)]
     pub(crate) global: Global,
     #[command(subcommand)]

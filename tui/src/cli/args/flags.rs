@@ -10,7 +10,7 @@ use super::{hash::HashPrefix, values::duration};
 /// The cluster file as a positional argument.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct FileArg {
-    /// Path to the cluster file.
+    /// Path to the cluster file. `-f FILE` works too.
     #[arg(value_name = "FILE", default_value = "cluster.toml", env = "LEVELHEAD_FILE")]
     pub(crate) file: PathBuf,
 }

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use clap::Args;
+use clap::{Args, ValueEnum};
 
 use super::{inputs::InputFlags, values::Attach};
 use crate::{cli::output::style::When, command_hint::CommandHints};
@@ -16,6 +16,10 @@ pub(crate) struct Global {
     /// Print JSON on stdout, and errors as JSON on stderr.
     #[arg(long, global = true)]
     pub(crate) json: bool,
+    /// Output format. `json` is the same as --json, and `wide` adds columns to `status`.
+    #[arg(short = 'o', long = "output", global = true, value_name = "FORMAT")]
+    #[arg(default_value = "text")]
+    pub(crate) output_format: OutputFormat,
     /// When to use colour. `auto` honours `NO_COLOR` and `CLICOLOR_FORCE`.
     #[arg(long, global = true, value_name = "WHEN", default_value = "auto")]
     pub(crate) color: When,
@@ -23,6 +27,13 @@ pub(crate) struct Global {
     pub(crate) inputs: InputFlags,
     #[command(flatten)]
     pub(crate) driver: Attach,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum OutputFormat {
+    Text,
+    Wide,
+    Json,
 }
 
 impl Global {

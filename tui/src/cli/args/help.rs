@@ -90,6 +90,7 @@ mod tests {
     use clap::{Command, error::ErrorKind};
 
     use super::{command, groups};
+    use crate::cli::args::file_option::normalize;
 
     /// Collects the visible subcommands of `parent` at any depth, with their paths.
     fn visible(parent: &Command, prefix: &str, found: &mut Vec<(String, Command)>) {
@@ -148,6 +149,7 @@ mod tests {
             for line in entry.examples.replace("\\\n", "").lines() {
                 let words = line.split(['#', '>', '|']).next().unwrap().split_whitespace();
                 assert!(line.starts_with(&format!("  levelhead {}", entry.path)), "{line}");
+                let words = normalize(&command(), words.map(Into::into).collect());
                 if let Err(error) = command().try_get_matches_from(words) {
                     assert_eq!(
                         (entry.path, error.kind()),

@@ -8,4 +8,5 @@ pub(crate) mod hash;
 pub(crate) mod help;
 pub(crate) mod inputs;
 pub(crate) mod recovery;
+pub(crate) mod selection;
 pub(crate) mod values;

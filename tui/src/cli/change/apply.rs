@@ -56,8 +56,8 @@ pub(crate) async fn change(
             None => Deletion::default(),
         };
         let (hash, plan) = (plan.hash, deletion.bind(plan));
-        for line in deletion.lines(&plan) {
-            print::note(line);
+        if !request.is_step {
+            deletion.lines(&plan).iter().for_each(print::note);
         }
         let mut confirmation = request.flags.confirmation();
         if !request.flags.yes && !plan.empty {
@@ -260,7 +260,7 @@ async fn apply_current_plan(
         }
         Err(error) => return Err(error.into()),
     };
-    if let Some(plan) = accepted.plan {
+    if let Some(plan) = accepted.plan.filter(|_| !request.is_step) {
         print::note("the nodes have changed in the meantime; applying this plan instead:");
         let plan = request.context.hints.plan(*plan);
         plan_text::lines(&plan).iter().for_each(print::note);

@@ -16,6 +16,8 @@ pub(crate) struct ChangeRequest<'c> {
     pub(crate) deadline: Deadline,
     /// The declared volumes that the change deletes.
     pub(crate) delete_volumes: &'c DeleteVolumes,
+    /// True for a step of another command, which prints neither a plan nor a summary of success.
+    pub(crate) is_step: bool,
 }
 
 impl<'c> ChangeRequest<'c> {
@@ -26,6 +28,7 @@ impl<'c> ChangeRequest<'c> {
             flags,
             deadline: Deadline::of(flags.timeout),
             delete_volumes: &DeleteVolumes::None,
+            is_step: false,
         }
     }
 

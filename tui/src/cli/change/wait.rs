@@ -17,6 +17,7 @@ use crate::cli::{
         print,
         progress::Progress,
         resource_text,
+        setbacks::STALL,
         status_json::StatusJson,
     },
     session::{
@@ -44,12 +45,17 @@ pub(crate) async fn run(
 ) -> Outcome {
     let ChangeRequest { context, flags, deadline, .. } = request;
     let mut rolled_back = false;
-    let mut progress = Progress::new();
+    let mut progress = Progress::new(&context.hints);
     let mut seen = None;
     let mut problems: Vec<String> = Vec::new();
     loop {
         let view = tokio::select! {
             view = session.link.view(seen) => view,
+            // A node that hangs causes no pass.
+            () = tokio::time::sleep(STALL), if seen.is_some() => {
+                seen = None;
+                continue;
+            }
             failure = session.own.failed() => return Err(failure),
             reason = stops.requested() => {
                 print::note("interrupted; the change was accepted, and continues whenever a driver is running");
@@ -67,15 +73,16 @@ pub(crate) async fn run(
             }
         };
         if kills.show(context, &view) {
-            progress = Progress::new();
+            progress.keep_screen();
         }
-        progress.show(&view);
-        let manual_drift = view.drift.iter().filter(|drift| drift.needs_a_person());
-        let drift_lines = manual_drift.map(|drift| format!("drift: {}", drift.line()));
-        problems = problem_lines(context, &view).into_iter().chain(drift_lines).collect();
+        if !request.is_step {
+            progress.show(&view);
+        }
+        problems = timeout_details(context, &view);
         if view.generation > generation && is_rolled_back(&view) {
             let why = view.changed_who.as_deref().unwrap_or("the driver");
             print::note(format!("rollback started by {why}"));
+            progress.keep_screen();
             (generation, rolled_back) = (view.generation, true);
         }
         if view.generation > generation {
@@ -83,6 +90,7 @@ pub(crate) async fn run(
             return Err(Failure::new(Exit::NotConverged, text).hint("levelhead status"));
         }
         match view.state {
+            RunState::Converged if request.is_step && !rolled_back => return Ok(Exit::Done),
             RunState::Converged | RunState::Held => {
                 let view = if rolled_back { as_held(view) } else { view };
                 // The change has finished even if the driver exits before it answers.
@@ -96,6 +104,12 @@ pub(crate) async fn run(
         }
         tokio::time::sleep(poll_interval(view.nodes.len())).await;
     }
+}
+
+fn timeout_details(context: &Context, view: &RunView) -> Vec<String> {
+    let manual_drift = view.drift.iter().filter(|drift| drift.needs_a_person());
+    let drift_lines = manual_drift.map(|drift| format!("drift: {}", drift.line()));
+    problem_lines(context, view).into_iter().chain(drift_lines).collect()
 }
 
 fn poll_interval(nodes: usize) -> Duration {
@@ -219,7 +233,7 @@ fn problem_lines(context: &Context, view: &RunView) -> Vec<String> {
             hold.code.as_str(),
             context.hints.text(&hold.text)
         ));
-        lines.extend(crate::cli::commands::inspect::status::retry_line(view, &hold.subject));
+        lines.extend(crate::cli::commands::inspect::status_text::retry_line(view, &hold.subject));
         lines.push(format!("next: {}", context.command(&hold.way_out)));
     }
     let held = |one: &&OutstandingView| {

@@ -1,6 +1,6 @@
 //! `levelhead` without a verb: describes the run in this directory and suggests the next command.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use driver::{
     Offline,
@@ -21,15 +21,10 @@ use crate::cli::{
     },
 };
 
-/// The default cluster file.
-const FILE: &str = "cluster.toml";
-
 /// Suggests the next command. A missing or invalid file is reported, but is not a failure.
-pub(crate) fn run(global: &Global, catalogue: &ProviderRegistry) -> Outcome {
+pub(crate) fn run(global: &Global, catalogue: &ProviderRegistry, file: &Path) -> Outcome {
     print::line("levelhead runs processes and containers declared in one TOML file.");
-    let file =
-        std::env::var_os("LEVELHEAD_FILE").map_or_else(|| PathBuf::from(FILE), PathBuf::from);
-    let (situation, next) = describe(global, catalogue, &file)?;
+    let (situation, next) = describe(global, catalogue, file)?;
     print::line(situation);
     print::line(format!("next: {next}; `levelhead --help` lists all commands"));
     Ok(Exit::Done)

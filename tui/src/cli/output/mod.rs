@@ -7,5 +7,6 @@ pub(crate) mod plan_text;
 pub(crate) mod print;
 pub(crate) mod progress;
 pub(crate) mod resource_text;
+pub(crate) mod setbacks;
 pub(crate) mod status_json;
 pub(crate) mod style;

@@ -62,6 +62,11 @@ pub(crate) fn set_quiet() {
     QUIET.store(true, Ordering::Relaxed);
 }
 
+/// True if notes are suppressed.
+pub(crate) fn is_quiet() -> bool {
+    QUIET.load(Ordering::Relaxed)
+}
+
 /// Prints each line of `text` as a note.
 pub(crate) fn notes(text: &str) {
     for line in text.lines() {

@@ -8,29 +8,44 @@ use std::{
 use driver::view::{GroupView, NodeView, RunView};
 use reconciler_core::id::GroupId;
 
-use super::print;
-use crate::node_status::NodeStatus;
+use super::{escape, print, setbacks::Setbacks};
+use crate::{command_hint::CommandHints, node_status::NodeStatus};
 
 /// Maximum number of bars. Further groups are only counted.
 const BARS_MAX: usize = 12;
 const BAR_WIDTH: usize = 24;
+/// A longer line could wrap, and would then be redrawn in the wrong place.
+const LINE_WIDTH: usize = 79;
 
 pub(crate) struct Progress {
     terminal: bool,
     drawn: usize,
     last_printed: BTreeMap<GroupId, String>,
+    setbacks: Setbacks,
 }
 
 impl Progress {
     /// Uses bars if stderr is an interactive terminal.
-    pub(crate) fn new() -> Self {
+    pub(crate) fn new(hints: &CommandHints) -> Self {
         let dumb = std::env::var_os("TERM").is_none_or(|term| term == "dumb");
         let ci = std::env::var_os("CI").is_some();
-        let terminal = io::stderr().is_terminal() && !dumb && !ci;
-        Self { terminal, drawn: 0, last_printed: BTreeMap::new() }
+        let terminal = io::stderr().is_terminal() && !dumb && !ci && !print::is_quiet();
+        Self { terminal, drawn: 0, last_printed: BTreeMap::new(), setbacks: Setbacks::new(hints) }
+    }
+
+    /// Draws the next bars below whatever was printed since the last ones.
+    pub(crate) const fn keep_screen(&mut self) {
+        self.drawn = 0;
     }
 
     pub(crate) fn show(&mut self, view: &RunView) {
+        let notes = self.setbacks.news(view);
+        if !notes.is_empty() && self.drawn > 0 {
+            // The notes take the place of the bars, which move below them.
+            drop(write!(io::stderr().lock(), "\x1b[{}A\r\x1b[J", self.drawn));
+            self.drawn = 0;
+        }
+        notes.iter().for_each(print::note);
         if self.terminal { self.draw(view) } else { self.print_changes(view) }
     }
 
@@ -49,8 +64,12 @@ impl Progress {
         groups.sort_by_key(|group| (group.ready == running_target(group), group.group.clone()));
         let more = groups.len().saturating_sub(BARS_MAX);
         let bars = groups.iter().take(BARS_MAX);
-        let mut lines: Vec<String> =
-            bars.map(|g| format!("{} {} {}", bar(g), g.group, counts(view, g))).collect();
+        let width = bars.clone().map(|group| group.group.as_str().len()).max().unwrap_or(0);
+        let line = |group: &&GroupView| {
+            let (bar, name, counts) = (bar(group), group.group.as_str(), counts(view, group));
+            format!("{bar} {name:<width$} {counts}").chars().take(LINE_WIDTH).collect()
+        };
+        let mut lines: Vec<String> = bars.map(line).collect();
         if more > 0 {
             lines.push(format!("+{more} more groups"));
         }
@@ -72,7 +91,13 @@ fn counts(view: &RunView, group: &GroupView) -> String {
     let parts = [("deleting", group.deleting), ("failing", failing), ("held", group.held)];
     let counted = parts.into_iter().filter(|(_, n)| *n > 0);
     let more: Vec<String> = counted.map(|(word, n)| format!(", {n} {word}")).collect();
-    format!("{}/{} ready{}", group.ready, running_target(group), more.concat())
+    let stopped = (group.off > 0).then(|| format!(", {} stopped", group.off));
+    let gates = (!group.waits_for.is_empty()).then(|| group.waits_for.join(", "));
+    let gates = gates.map(|gates| format!(", waiting for {}", escape::line(&gates)));
+    let updated = group.update.as_ref().map(|update| format!(", {} updated", update.ready));
+    let more: String = more.into_iter().chain(stopped).chain(updated).chain(gates).collect();
+    let word = if group.completed.is_some() { "completed" } else { "ready" };
+    format!("{}/{} {word}{more}", group.ready, running_target(group))
 }
 
 /// The number of failing nodes, without those that are being deleted or are on their first retry.

@@ -109,6 +109,37 @@ impl Context {
         Self::with(global, catalogue, file, (config, placeholder(file, identity)))
     }
 
+    /// Opens a run whose file was refused with `failure`, using only the file's providers. Returns
+    /// `failure` if the run is unknown, or if no driver runs and a provider in use is unreadable.
+    pub(crate) fn open_salvaged(
+        global: &Global,
+        catalogue: &ProviderRegistry,
+        file: &Path,
+        failure: Failure,
+    ) -> Result<Self, Failure> {
+        let config = ConfigFile::locate(global, file, Purpose::Manage);
+        let is_known = config.applied().is_some() || global.driver.attach.is_some();
+        let (Some(source), Some(identity), true) =
+            (&config.source, config.identity.clone(), is_known && failure.exit == Exit::Invalid)
+        else {
+            return Err(failure);
+        };
+        let providers = config.applied().and_then(|live| {
+            driver::config::providers_for(live, source, &config.inputs, catalogue)
+        });
+        let is_complete = providers.is_some();
+        let loaded =
+            Loaded { providers: providers.unwrap_or_default(), ..placeholder(file, identity) };
+        let context = Self::with(global, catalogue, file, (config, loaded))?;
+        if !is_complete && !context.is_driven()? {
+            let hint = "fix the file and try again: its providers are needed to reach the nodes";
+            return Err(failure.hint(hint));
+        }
+        let shown = file.display();
+        print::note(format!("warning: {shown} is not valid; using the run as it was last applied"));
+        Ok(context)
+    }
+
     fn with(
         global: &Global,
         catalogue: &ProviderRegistry,

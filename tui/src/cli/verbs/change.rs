@@ -36,17 +36,12 @@ pub(crate) enum ChangeVerb {
         #[command(flatten)]
         reset: ResetFlags,
     },
-    /// Apply a plan that you reviewed earlier.
+    /// Apply the file, or a plan that you reviewed earlier.
     Apply {
         #[command(flatten)]
         file: FileArg,
         /// The plan's hash, or at least its first 12 digits.
-        #[arg(
-            long,
-            value_name = "HASH",
-            required_unless_present = "plan",
-            conflicts_with = "plan"
-        )]
+        #[arg(long, value_name = "HASH", conflicts_with = "plan")]
         confirm: Option<HashPrefix>,
         /// A file with the unedited output of `levelhead plan --json`.
         #[arg(long, value_name = "PLAN_FILE")]
@@ -81,17 +76,15 @@ pub(crate) enum ChangeVerb {
     },
     /// Stop nodes without removing them.
     Stop {
-        /// Groups such as `web`, or single nodes such as `web-0`.
-        #[arg(value_name = "GROUP|NODE", required = true)]
-        subjects: Vec<String>,
+        #[command(flatten)]
+        subjects: start_stop::Subjects,
         #[command(flatten)]
         change: ChangeFlags,
     },
     /// Start stopped nodes.
     Start {
-        /// Groups such as `web`, or single nodes such as `web-0`.
-        #[arg(value_name = "GROUP|NODE", required = true)]
-        subjects: Vec<String>,
+        #[command(flatten)]
+        subjects: start_stop::Subjects,
         #[command(flatten)]
         change: ChangeFlags,
     },
@@ -149,13 +142,13 @@ impl ChangeVerb {
             Self::Up { how, flags, reset, .. } => {
                 up::run(&target.applying(reset)?, &how, &flags).await
             }
-            Self::Down(args) => down::run(&target.open()?, &args).await,
+            Self::Down(args) => down::run(&target.for_down()?, &args).await,
             Self::Scale { counts, data, change } => {
                 scale::run(&target.open()?, counts, data, &change).await
             }
             Self::Stop { subjects, change } => act(Action::Stop(subjects), change).await,
             Self::Start { subjects, change } => act(Action::Start(subjects), change).await,
-            Self::Restart { what, change } => act(Action::Restart(what.subjects()), change).await,
+            Self::Restart { what, change } => act(Action::Restart(what), change).await,
             Self::Run { groups, change } => act(Action::Run(groups), change).await,
             Self::Rm { groups, data, change } => act(Action::Remove(groups, data), change).await,
             Self::Update { what, args } => update(what, args).await,

@@ -22,36 +22,10 @@ use crate::cli::{
 #[derive(Debug, Subcommand)]
 pub(crate) enum InspectVerb {
     /// Show the status of groups and nodes.
-    Status {
-        #[command(flatten)]
-        file: FileArg,
-        /// List only the nodes that have a problem.
-        #[arg(long)]
-        problems: bool,
-        /// List all runs in the default state directory, one per line.
-        #[arg(long, conflicts_with_all = ["problems", "file"])]
-        all: bool,
-        /// Print the journal's records in the test fixture format.
-        #[arg(long, hide = true, conflicts_with_all = ["problems", "json", "watch"])]
-        fixture: bool,
-        /// Refresh on every change until interrupted. Needs a running driver.
-        #[arg(long)]
-        watch: bool,
-    },
+    #[command(visible_alias = "ps")]
+    Status(status::Status),
     /// Show the run's event history.
-    Events {
-        #[command(flatten)]
-        file: FileArg,
-        /// Start after the event with this sequence number. Not available with --attach.
-        #[arg(long, value_name = "SEQ")]
-        after: Option<u64>,
-        /// Maximum number of events to show (up to 1000 with --attach).
-        #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..))]
-        limit: u32,
-        /// Keep printing new events.
-        #[arg(long)]
-        follow: bool,
-    },
+    Events(events::Events),
     /// Print node status changes as they happen.
     Watch {
         #[command(flatten)]
@@ -128,16 +102,14 @@ pub(crate) enum InspectVerb {
 impl InspectVerb {
     pub(crate) async fn run(self, target: &Target<'_>) -> Outcome {
         match self {
-            Self::Status { all: true, .. } => {
+            Self::Status(args) if args.all => {
                 status_all::run(target.local("status --all")?.global).await
             }
-            Self::Status { fixture, problems, watch, .. } => {
-                let target = target.local_if(fixture, "status --fixture")?;
-                status::run(&target.lenient()?, fixture, problems, watch).await
+            Self::Status(args) => {
+                let target = target.local_if(args.fixture, "status --fixture")?;
+                status::run(&target.lenient()?, &args).await
             }
-            Self::Events { after, limit, follow, .. } => {
-                events::run(&target.lenient()?, after, limit, follow).await
-            }
+            Self::Events(args) => events::run(&target.lenient()?, &args).await,
             Self::Watch { .. } => watch::run(&target.lenient()?).await,
             Self::Wait { what, timeout, .. } => wait::run(&target.lenient()?, &what, timeout).await,
             Self::Explain { subject, short, .. } => {

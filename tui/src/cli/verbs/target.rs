@@ -47,6 +47,13 @@ impl<'a> Target<'a> {
         Context::open_for(self.global, self.catalogue, self.file, Purpose::Apply(reset))
     }
 
+    /// Opens the run to shut it down, which needs only the providers of the file to be valid.
+    pub(crate) fn for_down(&self) -> Result<Context, Failure> {
+        self.open().or_else(|failure| {
+            Context::open_salvaged(self.global, self.catalogue, self.file, failure)
+        })
+    }
+
     /// The console opens even if the file is invalid, unless it has to be the driver.
     pub(crate) fn for_console(&self) -> Result<Context, Failure> {
         if self.global.driver.attach.is_some() {

@@ -1,4 +1,4 @@
-//! `levelhead apply`: applies a reviewed plan, unless it has become stale.
+//! `levelhead apply`: applies a reviewed plan unless it has become stale, or else plans and asks.
 
 use std::{
     fs::File,
@@ -9,8 +9,11 @@ use std::{
 use driver::view::{PlanView, VIEW_SCHEMA};
 
 use crate::cli::{
-    args::{flags::ApplyFlags, hash::HashPrefix},
-    change::{apply, request::ChangeRequest},
+    args::{
+        flags::{ApplyFlags, ConfirmFlags},
+        hash::HashPrefix,
+    },
+    change::{apply, entry, request::ChangeRequest},
     output::exit::{Exit, Failure, Outcome, chain},
     session::context::Context,
 };
@@ -18,7 +21,7 @@ use crate::cli::{
 /// Size limit for a saved plan, enough for several hundred thousand steps.
 const PLAN_BYTES_MAX: u64 = 256 << 20;
 
-/// Identifies the plan to apply: by hash, or by the path of a saved plan.
+/// Identifies the plan to apply: by hash, or by the path of a saved plan. Both are optional.
 pub(crate) struct Confirm {
     pub(crate) hash: Option<HashPrefix>,
     pub(crate) plan: Option<PathBuf>,
@@ -27,9 +30,8 @@ pub(crate) struct Confirm {
 pub(crate) async fn run(context: &Context, confirm: Confirm, flags: &ApplyFlags) -> Outcome {
     let request = ChangeRequest::new(context, flags);
     let Some(path) = confirm.plan else {
-        let missing = || Failure::new(Exit::Usage, "either --confirm or --plan is required");
-        let prefix = confirm.hash.ok_or_else(missing)?;
-        return apply::confirmed_by_prefix(&request, context.file_edit()?, prefix).await;
+        let how = ConfirmFlags { dry_run: false, confirm: confirm.hash };
+        return entry::run_request(request, context.file_edit()?, "apply", &how).await;
     };
     let saved = read_saved(&path)?;
     let (hash, edit) = (saved.hash, context.file_edit()?);

@@ -16,6 +16,7 @@ use crate::cli::{
     output::{
         exit::{Exit, Failure, Outcome},
         print,
+        progress::Progress,
     },
     session::{
         context::Context,
@@ -62,6 +63,7 @@ async fn wait_for(context: &Context, condition: &WaitCondition, deadline: Deadli
     };
     let mut watcher = link.watch();
     let mut last = None;
+    let mut progress = Progress::new(&context.hints);
     loop {
         let seen = tokio::select! {
             seen = watcher.next() => seen,
@@ -71,13 +73,20 @@ async fn wait_for(context: &Context, condition: &WaitCondition, deadline: Deadli
         };
         match seen {
             Ok(Seen::View(view)) => {
+                // Once progress is on screen, it also shows the final state.
+                if last.is_some() {
+                    progress.show(&view);
+                }
                 if let Some(outcome) = verdict(context, condition, &view) {
                     return outcome;
+                }
+                if last.is_none() {
+                    progress.show(&view);
                 }
                 last = Some(view);
             }
             // Only the latest view matters.
-            Ok(Seen::Gap(_) | Seen::Alive) => {}
+            Ok(Seen::Gap(_) | Seen::Alive) => last.iter().for_each(|view| progress.show(view)),
             // The driver may be restarting.
             Err(error) if is_gone(&error) => sleep(RETRY_PERIOD).await,
             Err(error) => return Err(error.into()),
@@ -139,10 +148,9 @@ fn report(context: &Context, view: &RunView) -> Outcome {
 fn held(view: &RunView) -> Failure {
     let person = |one: &&OutstandingView| one.waits_for == WaitsForView::Person;
     let waiting: Vec<&OutstandingView> = view.outstanding.iter().filter(person).collect();
-    let retries = view
-        .holds
-        .iter()
-        .filter_map(|hold| crate::cli::commands::inspect::status::retry_line(view, &hold.subject));
+    let retries = view.holds.iter().filter_map(|hold| {
+        crate::cli::commands::inspect::status_text::retry_line(view, &hold.subject)
+    });
     let details = waiting.iter().map(|one| one.line()).chain(retries).collect();
     let way_out = waiting.iter().find_map(|one| one.way_out.as_deref());
     let hint = way_out.unwrap_or("levelhead status").to_owned();

@@ -2,9 +2,12 @@
 
 use std::time::Duration;
 
+use clap::Args;
 use driver::{api::Client, view::EventView};
 
+use super::status;
 use crate::cli::{
+    args::{flags::FileFlag, selection::Selection},
     output::{
         exit::{Exit, Failure, Outcome},
         print, style,
@@ -20,12 +23,25 @@ const PERIOD: Duration = Duration::from_millis(250);
 /// Events read at once while following.
 const PAGE: u32 = 1_000;
 
-pub(crate) async fn run(
-    context: &Context,
+#[derive(Debug, Args)]
+pub(crate) struct Events {
+    #[command(flatten)]
+    selection: Selection,
+    #[command(flatten)]
+    file: FileFlag,
+    /// Start after the event with this sequence number. Not available with --attach.
+    #[arg(long, value_name = "SEQ")]
     after: Option<u64>,
+    /// Maximum number of events to show (up to 1000 with --attach).
+    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..))]
     limit: u32,
+    /// Keep printing new events. `-f` means the same, unless a file comes next.
+    #[arg(long)]
     follow: bool,
-) -> Outcome {
+}
+
+pub(crate) async fn run(context: &Context, args: &Events) -> Outcome {
+    let Events { after, limit, follow, ref selection, .. } = *args;
     if let Some(named) = &context.remote {
         if after.is_some() {
             let failure = Failure::new(Exit::Usage, "--after cannot be used with --attach");
@@ -33,11 +49,19 @@ pub(crate) async fn run(
                 failure.hint("leave out --after, or run the command on the driver's machine")
             );
         }
-        return run_remote(context, &named.client, limit, follow).await;
+        return run_remote(context, &named.client, args).await;
     }
     let mut stops = StopSignals::listen()?;
-    let mut page = driver::events(&context.paths, after, limit).map_err(Failure::from)?;
-    let mut seen = after.or(start_of(context, &page, limit));
+    // The journal cannot select by group, so read more until enough of it is selected.
+    let mut span = limit;
+    let mut page = driver::events(&context.paths, after, span)?;
+    while count(&page) == span && count(selected(&page, selection)) < limit && span < u32::MAX {
+        span = span.saturating_mul(4);
+        page = driver::events(&context.paths, after, span)?;
+    }
+    check_names(context, selection, &page).await?;
+    let span = trim(&mut page, args).unwrap_or(span);
+    let mut seen = after.or(start_of(context, &page, span));
     if let Some(after) = after.filter(|_| page.is_empty()) {
         let newest = driver::events(&context.paths, None, 1).map_err(Failure::from)?;
         let newest = newest.last().map_or(0, |event| event.seq);
@@ -48,7 +72,7 @@ pub(crate) async fn run(
         }
     }
     loop {
-        print_page(context, &page, &mut seen)?;
+        print_page(context, &page, selection, &mut seen)?;
         if !follow || print::is_stdout_closed() {
             return Ok(Exit::Done);
         }
@@ -61,16 +85,20 @@ pub(crate) async fn run(
 }
 
 /// Prints the events of a remote driver through its API.
-async fn run_remote(context: &Context, client: &Client, limit: u32, follow: bool) -> Outcome {
+async fn run_remote(context: &Context, client: &Client, args: &Events) -> Outcome {
+    let Events { limit, follow, ref selection, .. } = *args;
     let mut stops = StopSignals::listen()?;
-    let mut page = client.events(None, limit, false).await?;
-    let mut seen = start_of(context, &page.events, limit);
+    let span = if selection.is_all() { limit } else { limit.max(PAGE) };
+    let mut page = client.events(None, span, false).await?;
+    check_names(context, selection, &page.events).await?;
+    let span = trim(&mut page.events, args).unwrap_or(span);
+    let mut seen = start_of(context, &page.events, span);
     loop {
         if let Some(gap) = page.gap.as_ref().filter(|_| page.events.is_empty()) {
             print::note(format!("warning: {gap}"));
             seen = None;
         }
-        print_page(context, &page.events, &mut seen)?;
+        print_page(context, &page.events, selection, &mut seen)?;
         if !follow || print::is_stdout_closed() {
             return Ok(Exit::Done);
         }
@@ -80,6 +108,42 @@ async fn run_remote(context: &Context, client: &Client, limit: u32, follow: bool
             reason = stops.requested() => return Ok(exit_of(reason)),
         };
     }
+}
+
+fn count(items: impl IntoIterator) -> u32 {
+    u32::try_from(items.into_iter().count()).unwrap_or(u32::MAX)
+}
+
+/// The positions of the selected events.
+fn selected(page: &[EventView], selection: &Selection) -> Vec<usize> {
+    let events = page.iter().enumerate();
+    events.filter(|(_, event)| selection.has(&event.subject)).map(|(at, _)| at).collect()
+}
+
+/// Cuts `page` down to `--limit` selected events, and returns its new length if it had more.
+fn trim(page: &mut Vec<EventView>, args: &Events) -> Option<u32> {
+    let (selected, limit) = (selected(page, &args.selection), usize::try_from(args.limit).ok()?);
+    let first_surplus = *selected.get(limit)?;
+    if args.after.is_some() {
+        page.truncate(first_surplus);
+    } else {
+        page.drain(..*selected.get(selected.len() - limit)?);
+    }
+    Some(count(&*page))
+}
+
+/// Fails on an unknown name. A group that was removed is still known by its events.
+async fn check_names(
+    context: &Context,
+    selection: &Selection,
+    page: &[EventView],
+) -> Result<(), Failure> {
+    let subjects: Vec<&str> = page.iter().map(|event| event.subject.as_str()).collect();
+    let unseen = selection.without(&subjects);
+    if unseen.is_all() {
+        return Ok(());
+    }
+    status::check_names(context, &unseen, status::view(context).await?.as_ref())
 }
 
 /// The number before the first event that a page of the newest `limit` events should have.
@@ -96,6 +160,7 @@ fn start_of(context: &Context, page: &[EventView], limit: u32) -> Option<u64> {
 fn print_page(
     context: &Context,
     page: &[EventView],
+    selection: &Selection,
     seen: &mut Option<u64>,
 ) -> Result<(), Failure> {
     for event in page {
@@ -114,7 +179,9 @@ fn print_page(
             };
             print(context, &gap)?;
         }
-        print(context, event)?;
+        if selection.has(&event.subject) {
+            print(context, event)?;
+        }
         *seen = Some(event.seq);
     }
     Ok(())

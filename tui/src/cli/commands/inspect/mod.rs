@@ -8,5 +8,6 @@ pub(crate) mod export;
 pub(crate) mod port;
 pub(crate) mod status;
 pub(crate) mod status_all;
+pub(crate) mod status_text;
 pub(crate) mod top;
 pub(crate) mod watch;

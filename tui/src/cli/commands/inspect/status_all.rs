@@ -14,7 +14,7 @@ use crate::cli::{
         exit::{Exit, Failure, Outcome, chain},
         print,
     },
-    session::ping::is_stopped,
+    session::{known_runs::KnownRun, ping::is_stopped},
 };
 
 /// The timeout for each driver's response. Drivers are queried concurrently.
@@ -29,6 +29,8 @@ struct Line {
     counts: Option<(u32, u32, usize)>,
     /// True if the ready count comes from the journal and was not confirmed by a driver.
     stale: bool,
+    /// True after `down`. Only the table says so; JSON keeps the state `unattended`.
+    is_down: bool,
     dir: String,
     /// The error, if the run cannot be read.
     problem: Option<String>,
@@ -86,6 +88,7 @@ async fn line(paths: &StatePaths) -> Line {
             state: state.to_owned(),
             counts: None,
             stale: false,
+            is_down: false,
             problem,
             dir: dir.clone(),
         }
@@ -117,6 +120,9 @@ async fn line(paths: &StatePaths) -> Line {
         state: state.to_owned(),
         counts: Some((view.ready, view.want, view.holds.len())),
         stale: view.driver.is_none() && view.ready > 0,
+        is_down: !driven
+            && view.nodes.is_empty()
+            && KnownRun::read(paths.dir()).is_some_and(|known| known.shape.origin().down),
         dir,
         problem: None,
     }
@@ -153,7 +159,8 @@ impl Line {
             || ("-".to_owned(), "-".to_owned()),
             |(ready, want, held)| (format!("{ready}/{want}{mark}"), held.to_string()),
         );
-        let Self { run, state, dir, .. } = self;
+        let Self { run, dir, .. } = self;
+        let state = if self.is_down { "down" } else { &self.state };
         format!("{run:<20} {uuid:<10} {driver:>8} {state:<12} {ready:>11} {held:>6}  {dir}")
     }
 

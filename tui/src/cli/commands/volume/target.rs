@@ -13,7 +13,7 @@ use crate::cli::{
         flags::{ApplyFlags, ConfirmFlags, FileFlag},
         global::Global,
     },
-    change::entry,
+    change::{entry, request::ChangeRequest},
     commands::repair::provider,
     output::{
         exit::{Exit, Failure},
@@ -87,11 +87,13 @@ impl Target {
         }
         let start = format!("start {}", nodes.join(" "));
         print::note(format!("if this command is killed, run `{}`", context.command(&start)));
+        print::note(format!("stopping {}", nodes.join(", ")));
         let stopped = power(context, Edit::Stop { subjects: nodes.clone() }).await;
         let result = match stopped {
             Ok(()) => self.until_signal(job).await,
             Err(failure) => Err(failure),
         };
+        print::note(format!("starting {}", nodes.join(", ")));
         match (result, power(context, Edit::Start { subjects: nodes }).await) {
             (Ok(done), Ok(())) => Ok(done),
             (Err(failure), Ok(())) => Err(failure),
@@ -134,7 +136,8 @@ async fn power(context: &Context, edit: Edit) -> Result<(), Failure> {
     };
     let how = ConfirmFlags { dry_run: false, confirm: None };
     let verb = if matches!(edit, Edit::Stop { .. }) { "stop" } else { "start" };
-    let outcome = Box::pin(entry::run(&context, edit, verb, &how, &flags)).await?;
+    let request = ChangeRequest { is_step: true, ..ChangeRequest::new(&context, &flags) };
+    let outcome = Box::pin(entry::run_request(request, edit, verb, &how)).await?;
     // A hold has been printed, and may be that of another group.
     if matches!(outcome, Exit::Done | Exit::Partial) {
         return Ok(());

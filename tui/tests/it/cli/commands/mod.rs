@@ -2,6 +2,7 @@
 
 pub(crate) mod auto_approve;
 pub(crate) mod dry_run;
+pub(crate) mod habits;
 pub(crate) mod help;
 pub(crate) mod invalid_input;
 pub(crate) mod lifecycle;

@@ -1,0 +1,234 @@
+//! The tables and remarks that `levelhead status` prints.
+
+use driver::view::{
+    DriftView, GroupView, NodeView, OutstandingView, ResourceView, RunState, RunView, SurgeView,
+    UpdateView,
+};
+use reconciler_core::{drift::DriftKind, hold::HoldCode, observed::StageName};
+
+use crate::{
+    cli::{
+        output::{escape, print, resource_text, style},
+        session::context::Context,
+    },
+    node_status::NodeStatus,
+};
+
+/// Chooses the rows and columns.
+#[derive(Clone, Copy)]
+pub(super) struct Layout {
+    /// Hide healthy nodes and resources.
+    pub(super) problems: bool,
+    pub(super) wide: bool,
+    /// The view has only some of the run's groups or nodes.
+    pub(super) is_part: bool,
+}
+
+pub(super) fn show(context: &Context, view: &RunView, resources: &[ResourceView], layout: Layout) {
+    let driver = view.driver.as_ref().map_or_else(
+        || "no driver is running; the nodes are not supervised".to_owned(),
+        |driver| format!("driver pid {} since {}", driver.pid, style::time(driver.since)),
+    );
+    print::line(format!(
+        "{}  generation {}  pass {}  {driver}",
+        view.run, view.generation, view.pass
+    ));
+    print_groups(view, layout.wide);
+    print_nodes(view, layout);
+    resource_text::table(resources, layout.problems).into_iter().for_each(print::line);
+    print::line("");
+    remarks(view).into_iter().chain(resource_text::remarks(resources)).for_each(print::line);
+    let word = match view.state {
+        RunState::Converged => "converged",
+        RunState::Converging => "converging",
+        RunState::Held => "held",
+        RunState::Unattended => "unattended",
+    };
+    let scope = if layout.is_part { " in the whole run" } else { "" };
+    print::line(format!("{word}: {} of {} nodes ready{scope}", view.ready, view.want));
+    if view.state == RunState::Unattended {
+        // Starting a driver neither undoes `down` nor retries a rolled-back update.
+        let is_down = view.want == 0 && view.file.iter().any(|file| !file.differs.is_empty());
+        let needs_up = is_down || view.outstanding.iter().any(OutstandingView::is_rollback);
+        print::line(format!("next: {}", context.command(if needs_up { "up" } else { "driver" })));
+    }
+}
+
+/// True if the node is ready, or is stopped on request.
+fn is_healthy(node: &NodeView) -> bool {
+    let leased = [StageName::New, StageName::LeaseCreated, StageName::EndpointKnown];
+    let is_stopped = leased.contains(&node.stage) && node.hold.is_none();
+    if node.off { is_stopped || node.completed } else { node.ready }
+}
+
+/// The stopped and completed counts of a group, where they apply.
+fn group_notes(group: &GroupView) -> String {
+    let off = (group.off > 0).then(|| format!(", {} stopped", group.off));
+    let done = group.completed.map(|n| format!(", job: {n} of {} completed", group.want));
+    format!("{}{}", off.unwrap_or_default(), done.unwrap_or_default())
+}
+
+fn print_groups(view: &RunView, wide: bool) {
+    let row = |group: &GroupView| {
+        let counts = [group.want, group.ready, group.held, group.deleting];
+        let mut row = vec![group.group.to_string()];
+        row.extend(counts.map(|count| count.to_string()));
+        row.push(format!("{}{}", group.provider, group_notes(group)));
+        if wide {
+            row.extend([group.revision.clone(), escape::line(&group.command.join(" ")).into()]);
+        }
+        row
+    };
+    let more = if wide { " REVISION COMMAND" } else { "" };
+    let heading = format!("GROUP >WANT >READY >HELD >DELETING PROVIDER{more}");
+    table(&heading, view.groups.iter().map(row)).into_iter().for_each(print::line);
+}
+
+fn print_nodes(view: &RunView, layout: Layout) {
+    let nodes: Vec<&NodeView> =
+        view.nodes.iter().filter(|node| !layout.problems || !is_healthy(node)).collect();
+    if nodes.is_empty() {
+        return;
+    }
+    let or_dash = |text: &Option<String>| text.as_deref().unwrap_or("-").to_owned();
+    let row = |node: &&NodeView| {
+        let (name, status) = (node.slot.to_string(), NodeStatus::of(node).as_str().to_owned());
+        let mut row = vec![name, status, node.attempt.to_string(), or_dash(&node.endpoint)];
+        if layout.wide {
+            let since = style::length(view.at.since(node.since).get());
+            row.extend([node.failures.to_string(), since, or_dash(&node.lease)]);
+        }
+        row.push(reason(view, node));
+        row
+    };
+    let more = if layout.wide { " >FAILURES >SINCE LEASE" } else { "" };
+    let heading = format!("NODE STATUS >ATTEMPT ENDPOINT{more} REASON");
+    let mut lines = table(&heading, nodes.iter().map(row)).into_iter();
+    print::line("");
+    lines.next().into_iter().for_each(print::line);
+    for (node, line) in nodes.iter().zip(lines) {
+        print::line(line);
+        if let Some(surge) = &node.second {
+            print::line(format!("  {}", second(surge)));
+        }
+    }
+}
+
+/// Aligns `rows` under the words of `heading`. A word that starts with `>` is aligned to the right.
+fn table(heading: &str, rows: impl Iterator<Item = Vec<String>>) -> Vec<String> {
+    let names = heading.split(' ').map(|name| name.trim_start_matches('>').to_owned());
+    let rows: Vec<Vec<String>> = [names.collect()].into_iter().chain(rows).collect();
+    let column = |(index, name): (usize, &str)| {
+        let cells = rows.iter().filter_map(|row| row.get(index));
+        (cells.map(|cell| cell.chars().count()).max().unwrap_or(0), name.starts_with('>'))
+    };
+    let mut columns: Vec<_> = heading.split(' ').enumerate().map(column).collect();
+    // The last column is not padded.
+    columns.last_mut().into_iter().for_each(|(width, _)| *width = 0);
+    let padded = |(cell, &(width, is_right)): (&String, &(usize, bool))| {
+        if is_right { format!("{cell:>width$}") } else { format!("{cell:<width$}") }
+    };
+    let line = |row: &Vec<String>| row.iter().zip(&columns).map(padded).collect::<Vec<_>>();
+    rows.iter().map(|row| line(row).join("  ")).collect()
+}
+
+fn reason(view: &RunView, node: &NodeView) -> String {
+    let left = node.due.map(|at| style::length(at.since(view.at).get()));
+    if let (Some(_), Some(left), Some(error)) = (next_retry(node), &left, &node.last_error) {
+        return format!("crash loop, retry in {left}: {error}");
+    }
+    let wait = left.map(|left| format!(" ({left} left)"));
+
+    // Without a driver no event reports the failure, so show its cause here.
+    let is_dead = view.driver.is_none() && node.stage == StageName::Failed && node.hold.is_none();
+    let cause = node.last_error.as_ref().filter(|_| is_dead).map(|cause| format!(" ({cause})"));
+    format!("{}{}", node.reason, cause.or(wait).unwrap_or_default())
+}
+
+/// The time of the next retry of a node in a crash loop.
+fn next_retry(node: &NodeView) -> Option<reconciler_core::time::Timestamp> {
+    node.due.filter(|_| node.hold.is_some() && node.reason.contains(HoldCode::CrashLoop.as_str()))
+}
+
+/// Describes the next retry of a held node, if one is scheduled.
+pub(crate) fn retry_line(view: &RunView, subject: &str) -> Option<String> {
+    let mut held = view.nodes.iter().filter(|node| node.hold.is_some());
+    let at = next_retry(held.find(|node| node.slot.to_string() == subject)?)?;
+    let left = style::length(at.since(view.at).get());
+    Some(format!("{subject} is retried in {left} if a driver is running; release it to retry now"))
+}
+
+/// Describes a slot's surge attempt.
+fn second(second: &SurgeView) -> String {
+    let role = if second.deleting { "being replaced" } else { "replacement" };
+    format!("attempt {} ({role}): {}", second.attempt, second.reason)
+}
+
+/// Describes the progress of an update.
+fn update(view: &RunView, group: &GroupView, update: &UpdateView) -> String {
+    let what = match &update.prior {
+        _ if update.reverts => format!("rolling back to {}", update.target),
+        Some(prior) => format!("updating from {prior} to {}", update.target),
+        None => format!("updating to {}", update.target),
+    };
+    // The deadline does not run while there is no driver.
+    let deadline = update.deadline.filter(|_| view.driver.is_some());
+    let left = deadline.map(|at| style::length(at.since(view.at).get()));
+    let left = left.map_or_else(String::new, |left| format!(", progress deadline in {left}"));
+    let paused = if update.paused { ", paused" } else { "" };
+    format!("{}: {what}: {} of {} ready{left}{paused}", group.group, update.ready, group.want)
+}
+
+/// One line for each group that is waiting for its dependencies.
+fn gated(view: &RunView) -> impl Iterator<Item = String> {
+    let waiting = view.groups.iter().filter(|group| !group.waits_for.is_empty());
+    waiting.map(|group| format!("{} is waiting for {}", group.group, group.waits_for.join(", ")))
+}
+
+/// The lines below the tables: updates, drift, holds and differences from the file.
+fn remarks(view: &RunView) -> Vec<String> {
+    let updates = view.groups.iter().filter_map(|group| Some((group, group.update.as_ref()?)));
+    let mut lines: Vec<String> = updates.map(|(group, it)| update(view, group, it)).collect();
+    // Without a driver nothing is observed, which the header already says.
+    let supervised = view.state != RunState::Unattended;
+    let is_reported = |drift: &&DriftView| {
+        let held = view.holds.iter().any(|hold| hold.subject == drift.subject);
+        drift.needs_a_person() && !held && (supervised || drift.kind != DriftKind::Unobserved)
+    };
+    for drift in view.drift.iter().filter(is_reported) {
+        lines.push(format!("drift: {}", drift.line()));
+    }
+    // With a driver, orphans are reported as drift.
+    for orphan in view.orphans.iter().filter(|_| !supervised) {
+        let place = orphan.place.as_ref().map_or_else(String::new, |place| format!(" ({place})"));
+        lines.push(format!(
+            "orphan {}: provider {} was last seen with untracked resource {}{place}",
+            orphan.slot, orphan.provider, orphan.lease
+        ));
+    }
+    lines.extend(gated(view));
+    lines
+        .extend(view.outstanding.iter().filter(|one| one.is_rollback()).map(OutstandingView::line));
+    for hold in &view.holds {
+        lines.push(format!("hold {}: {}: {}", hold.subject, hold.code.as_str(), hold.text));
+        lines.extend(retry_line(view, &hold.subject));
+        lines.push(format!("next: {}", hold.way_out));
+    }
+    if let Some(file) = &view.file {
+        for (group, in_file, live) in &file.differs {
+            lines.push(format!("{group}: count {in_file} in {}, {live} live", file.path));
+        }
+        for (group, in_file, live) in &file.off_differs {
+            let path = &file.path;
+            lines.push(format!("{group}: {in_file} stopped in {path}, {live} stopped live"));
+        }
+        for (group, declared, live) in &file.revised {
+            let path = &file.path;
+            lines.push(format!("{group}: revision {declared} in {path}, {live} live"));
+        }
+        if let Some(problem) = &file.problem {
+            lines.push(format!("{}: {problem}", file.path));
+        }
+    }
+    lines
+}

@@ -1,0 +1,76 @@
+//! Habits from Compose and kubectl: `ps`, `-f`, group names, `--all`, `-o`, and feedback in waits.
+
+use std::fs;
+
+use rustix::process::Signal;
+use serde_json::Value;
+
+use crate::support::world::{World, ended, group, send, servers, unsettled, until_true};
+
+fn job(command: &str) -> String {
+    format!("[group.job]\ncount = 1\nkind = \"job\"\nboot.command = {command}\n")
+}
+
+#[test]
+fn files_groups_and_formats_are_named_as_in_other_tools() {
+    let groups = servers("web", 2) + &servers("db", 1);
+    let world = World::new(&(groups.clone() + &job(r#"["true"]"#)));
+    let asked = world.expect(71, &["apply", "-f", "FILE"]);
+    assert!(asked.err.contains("Plan: 4 to create"), "{asked:?}");
+    assert_eq!(world.paste(asked.next()).code, 0);
+
+    fs::copy(world.file(), world.dir().join("plain")).unwrap();
+    for words in [&["-f", "FILE", "ps", "web"][..], &["status", "web", "plain"], &["ps", "web"]] {
+        let shown = world.expect(0, words).out;
+        assert!(shown.contains("web-1") && !shown.contains("db-0"), "{words:?}: {shown}");
+        assert!(!shown.contains("LEASE"), "{shown}");
+    }
+    assert!(world.expect(0, &["ps", "-o", "wide"]).out.contains("LEASE"));
+    let one: Value =
+        serde_json::from_str(&world.expect(0, &["ps", "web-1", "-o", "json"]).out).unwrap();
+    assert_eq!(one["nodes"].as_array().unwrap().len(), 1);
+    assert_eq!((&one["nodes"][0]["slot"], &one["want"]), (&"web-1".into(), &4.into()));
+    for verb in ["ps", "events"] {
+        assert!(world.expect(65, &[verb, "wbe"]).err.contains("groups: db, job, web"));
+    }
+    assert!(world.expect(65, &["validate", "-f", "gone.toml"]).err.contains("gone.toml"));
+    world.expect(64, &["up", "-f"]);
+
+    // A restart of everything does not run the job again.
+    let restart = world.expect(0, &["restart", "--all", "--dry-run"]).out;
+    assert!(restart.contains("3 to restart") && !restart.contains("job-0"), "{restart}");
+    world.expect(0, &["stop", "--all", "--yes"]);
+    assert!(world.alive().is_empty());
+    world.expect(0, &["start", "--all", "--yes"]);
+    assert_eq!(world.pids().len(), 3);
+
+    // The limit counts the selected events, however many others are newer.
+    world.expect(0, &["restart", "web", "--yes"]);
+    let events = world.expect(0, &["events", "db-0", "--limit", "2"]).out;
+    assert_eq!(events.lines().map(|line| line.contains("db-0")).collect::<Vec<_>>(), [true; 2]);
+
+    world.write(&(groups + &job(r#"["true", "again"]"#)));
+    let plan = world.expect(0, &["plan"]).out;
+    assert!(plan.contains("replace job-0") && !plan.contains("downtime"), "{plan}");
+
+    world.write("[group.web\ncount = \"many\"\n");
+    let down = world.expect(0, &["down", "--yes"]);
+    assert!(down.err.contains("is not valid") && world.alive().is_empty(), "{down:?}");
+}
+
+#[test]
+fn a_wait_reports_the_first_failure_and_what_each_group_waits_for() {
+    let crashing = unsettled(&group("db", 1, r#"["sh", "-c", "exit 3"]"#));
+    let web = "[group.web]\ncount = 1\nafter = { db = \"ready\" }\nboot.command = [\"true\"]\n";
+    let world = World::new(&(crashing + web));
+    let mut up = world.spawn("up", &["up", "--yes"]);
+    let err = || fs::read_to_string(world.dir().join("up.err")).unwrap();
+    until_true("the failure is reported", || err().contains("1 failing"));
+    send(&up, Signal::INT);
+    ended(&mut up);
+    let err = err();
+    let (before, after) = err.split_once("db-0 failed: ").expect(&err);
+    assert!(!before.contains("1 held") && !after.contains("db-0 failed: "), "{err}");
+    assert!(after.lines().next().unwrap().contains('3'), "{err}");
+    assert!(err.contains("web: 0/1 ready, waiting for db"), "{err}");
+}
