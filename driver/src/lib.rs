@@ -88,6 +88,7 @@ pub use backend::ConfirmedBackend;
 pub use client::{
     connection::DriverClient,
     inspected::Inspected,
+    logs::LogStream,
     offline::{Offline, OfflineError, events},
     watcher::Watcher,
 };

@@ -13,6 +13,7 @@
 //! - [`agent`]: the program that runs a workload on a node and reports to the driver.
 //! - [`secret`]: reads secrets and redacts their values from all text.
 //! - [`volume`]: declared volumes, with their snapshots and backups.
+//! - [`logs`]: merges the output of many nodes into lines that are safe to show.
 //! - [`output`]: reads the log files of local workloads.
 //!
 //! The `docker` feature enables the Docker provider.
@@ -25,6 +26,7 @@ mod descendants;
 pub mod dispatch;
 #[doc(hidden)]
 pub mod host_port;
+pub mod logs;
 pub mod output;
 mod pause;
 #[doc(hidden)]

@@ -6,18 +6,19 @@
 pub(crate) mod agents;
 mod client;
 mod exec;
+mod log_wire;
 mod pulls;
 pub(crate) mod security;
 mod server;
 mod wire;
 
-pub(crate) use client::watch::Watch;
 pub use client::{
     error::CallError,
     http::Client,
     tls::{Credentials, RemoteError},
     watch::Seen,
 };
+pub(crate) use client::{logs::RemoteLogs, watch::Watch};
 pub use exec::client::ExecSession;
 pub use security::{
     grants::{Grant, Grantee},

@@ -3,9 +3,11 @@
 pub(crate) mod connection;
 mod exec;
 pub(crate) mod inspected;
+pub(crate) mod logs;
 pub(crate) mod offline;
 mod offline_backends;
 pub(crate) mod offline_inspect;
+mod offline_logs;
 pub(crate) mod offline_operations;
 mod usage;
 pub(crate) mod watcher;

@@ -3,5 +3,6 @@
 pub(crate) mod agent;
 pub(crate) mod exec;
 pub(crate) mod handle;
+pub(crate) mod logs;
 pub(crate) mod message;
 mod usage;

@@ -26,6 +26,9 @@ pub use delta::RunDelta;
 pub use diff::{Difference, diff};
 pub use drift::DriftView;
 pub use exec::ExecRequest;
+pub use executor::logs::{
+    LogBatch, LogLine, LogNotice, LogNoticeKind, LogOrigin, LogQuery, LogRun,
+};
 pub use explain::{BlockerView, ExplainView, FactValue, FactView};
 pub use health::{HealthView, ReadyView};
 pub use journal::{EventsView, OperationStepView, OperationView};

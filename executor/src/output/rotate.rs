@@ -66,6 +66,8 @@ pub(crate) fn rotate(path: &Path, cap: u64) -> io::Result<()> {
         // Copy a fixed length, or a fast writer could keep the copy from ever finishing.
         io::copy(&mut (&file).take(len.saturating_sub(from)), &mut to)?;
         file.set_len(0)?;
+        // The offsets in the indexes of times no longer apply.
+        drop([path, &older(path)].map(|log| fs::remove_file(super::times::times_file(log))));
         fs::rename(&temporary, older(path))?;
         let count = Rotation::of(path).count.saturating_add(1);
         create(&turn_file(path))?.write_all(format!("{count} {from}").as_bytes())

@@ -7,7 +7,10 @@ use std::{
     path::Path,
 };
 
-use super::rotate::{Rotation, SAFE_OPEN_FLAGS, older, suffixed, turn_file};
+use super::{
+    rotate::{Rotation, SAFE_OPEN_FLAGS, older, suffixed, turn_file},
+    times::{Stamper, times_file},
+};
 
 /// The size at which an output file is rotated, unless `log_max_bytes` is set.
 pub(crate) const LOG_BYTES_DEFAULT: u64 = 10 * 1024 * 1024;
@@ -19,10 +22,16 @@ pub(crate) fn open_log(path: &Path) -> io::Result<File> {
 
 /// Appends `bytes`. A file that would grow beyond `max_bytes` is rotated, between two lines if
 /// possible.
-pub(crate) fn append(path: &Path, mut bytes: &[u8], max_bytes: u64) -> io::Result<()> {
+pub(crate) fn append(
+    path: &Path,
+    mut bytes: &[u8],
+    max_bytes: u64,
+    times: &mut Stamper,
+) -> io::Result<()> {
     loop {
         let mut file = open_log(path)?;
         let len = file.metadata()?.len();
+        times.stamp(path, len, max_bytes);
         let room = usize::try_from(max_bytes.max(1).saturating_sub(len)).unwrap_or(usize::MAX);
         let Some(fits) = bytes.get(..room).filter(|_| bytes.len() > room) else {
             return file.write_all(bytes);
@@ -49,6 +58,7 @@ fn rotate(path: &Path) -> io::Result<()> {
     // Replacing or truncating a file makes ext4 flush it to disk, so the old ones are removed
     // instead.
     drop((fs::remove_file(&older), fs::remove_file(&turn)));
+    drop((fs::remove_file(times_file(&older)), fs::rename(times_file(path), times_file(&older))));
     fs::rename(&staged, &older)?;
     open_log(&turn)?.write_all(format!("{count} 0").as_bytes())
 }
@@ -65,11 +75,11 @@ mod tests {
         let mut reader = OutputReader::new(path.clone(), &Secrets::default());
         for round in 0..200 {
             let text = format!("line {round}\n").repeat(round % 5) + &"x".repeat(round % 17) + "\n";
-            append(&path, text.as_bytes(), 128).unwrap();
+            append(&path, text.as_bytes(), 128, &mut Stamper::default()).unwrap();
             let more = reader.more().unwrap();
             assert_eq!((more.text, more.missed), (text, false));
         }
-        append(&path, &[b'y'; 1000], 128).unwrap();
+        append(&path, &[b'y'; 1000], 128, &mut Stamper::default()).unwrap();
         assert_eq!(fs::metadata(older(&path)).unwrap().len(), 128);
         assert!(fs::metadata(&path).unwrap().len() <= 128);
     }

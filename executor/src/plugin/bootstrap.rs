@@ -171,7 +171,9 @@ pub trait ProvisionPlugin: Send + Sync {
 
     /// Sends the output of a slot to `sink`, oldest first.
     ///
-    /// With `follow`, it continues until the request's attempts have ended or `sink` is closed.
+    /// With `follow`, it continues until `sink` is closed, also with later attempts. If it returns
+    /// earlier, it is called again for the next attempt. The future is polled on a thread that may
+    /// block on local files.
     fn logs<'a>(
         &'a self,
         _request: &'a LogRequest,

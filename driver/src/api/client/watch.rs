@@ -16,7 +16,7 @@ use crate::{
 
 /// The driver sends a line at least every five seconds, so this much silence means that it is gone
 /// or stuck.
-const SILENCE_MAX: Duration = Duration::from_secs(20);
+pub(super) const SILENCE_MAX: Duration = Duration::from_secs(20);
 
 /// An item from a watch.
 #[derive(Clone, Debug)]
@@ -154,7 +154,14 @@ impl Watch {
             Some(cursor) => format!("/v1/watch?cursor={cursor}"),
             None => "/v1/watch".to_owned(),
         };
-        let stream = self.client.target().connect().await?;
+        self.client.stream(&path).await
+    }
+}
+
+impl Client {
+    /// Requests `path`, and returns the body of a successful response as it arrives.
+    pub(super) async fn stream(&self, path: &str) -> Result<Incoming, CallError> {
+        let stream = self.target().connect().await?;
         let handshake = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await;
         let (mut sender, connection) = handshake.map_err(CallError::Broken)?;
         #[expect(
@@ -163,12 +170,12 @@ impl Watch {
         )]
         tokio::spawn(async move {
             if let Err(error) = connection.await {
-                tracing::debug!(%error, "watch connection failed");
+                tracing::debug!(%error, "stream connection failed");
             }
         });
-        let request = self.client.request(Method::GET, &path, Body::empty())?;
+        let request = self.request(Method::GET, path, Body::empty())?;
         let response = timeout(SILENCE_MAX, sender.send_request(request)).await;
-        let response = response.map_err(|_late| timed_out(self.client.target()))?;
+        let response = response.map_err(|_late| timed_out(self.target()))?;
         let response = response.map_err(CallError::Broken)?;
         if response.status() == StatusCode::OK {
             return Ok(response.into_body());

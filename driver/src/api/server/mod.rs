@@ -6,6 +6,7 @@ pub(crate) mod counters;
 mod endpoints;
 pub(crate) mod history;
 pub(crate) mod limits;
+mod logs;
 pub(crate) mod metrics;
 pub(crate) mod response;
 pub(crate) mod routes;

@@ -59,6 +59,7 @@ pub(crate) fn router(api: Api, guard: Guard) -> Router {
         .route("/v1/exec", crate::api::exec::server::route())
         .route("/v1/explain", get(explain))
         .route("/v1/health", get(health))
+        .route("/v1/logs", get(super::logs::logs))
         .route("/v1/operations", get(history::operations))
         .route("/v1/operations/{id}", get(history::operation))
         .route("/v1/output", get(output))

@@ -12,6 +12,6 @@ mod usage;
 pub use error::AccessError;
 pub(super) use error::unsupported;
 pub use exec::{ExecCall, ExecInput, ExecIo, ExecOutput, TerminalSize};
-pub use logs::{LogChunk, LogRequest, LogSender};
+pub use logs::{ChunkStart, LogChunk, LogRequest, LogSender};
 pub use node::NodeRef;
 pub use usage::UsageSample;

@@ -263,6 +263,14 @@ impl ProvisionPlugin for DockerPlugin {
         Box::pin(probe::run(&self.provider, request))
     }
 
+    fn logs<'a>(
+        &'a self,
+        request: &'a crate::plugin::LogRequest,
+        sink: crate::plugin::LogSender,
+    ) -> BoxFuture<'a, Result<(), crate::plugin::AccessError>> {
+        Box::pin(async move { logs::send(&self.provider, request, &sink).await })
+    }
+
     fn log_tail<'a>(&'a self, lease: &'a LeaseFacts) -> BoxFuture<'a, Redacted> {
         Box::pin(tail(&self.provider, lease.id.as_str()))
     }

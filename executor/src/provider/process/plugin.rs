@@ -269,6 +269,16 @@ impl ProvisionPlugin for ProcessPlugin {
         }
     }
 
+    fn logs<'a>(
+        &'a self,
+        request: &'a crate::plugin::LogRequest,
+        sink: crate::plugin::LogSender,
+    ) -> BoxFuture<'a, Result<(), crate::plugin::AccessError>> {
+        let state_dir = &self.provider.env.state_dir;
+        let list = || files::log_paths(state_dir, &request.slot);
+        Box::pin(async move { crate::output::send_files(state_dir, list, request, &sink).await })
+    }
+
     fn log_tail<'a>(&'a self, lease: &'a LeaseFacts) -> BoxFuture<'a, Redacted> {
         let lease = lease.id.clone();
         let result = on_blocking_thread(&self.provider, move |provider| {

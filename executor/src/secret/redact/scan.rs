@@ -61,7 +61,11 @@ pub(crate) fn search(text: &str, forms: &Forms) -> Found {
     let used = [(Escapes::Url, text.contains('%')), (Escapes::Json, text.contains('\\'))];
     let used = used.into_iter().filter_map(|(escapes, used)| used.then_some(escapes));
     let modes: Vec<Escapes> = [Escapes::None].into_iter().chain(used).collect();
-    for (at, _) in text.char_indices().filter(|(_, c)| shows(*c)) {
+    // Most characters start neither a form nor an escape.
+    let bit = |c: char| 1_u128.checked_shl(c.into()).unwrap_or(0);
+    let starts = forms.keys().chain(&['%', '\\']).fold(0, |starts, c| starts | bit(*c));
+    let may_start = |c: char| (!c.is_ascii() || starts & bit(c) != 0) && shows(c);
+    for (at, _) in text.char_indices().filter(|(_, c)| may_start(*c)) {
         let mut matches = Matches::default();
         for escapes in &modes {
             collect_matches(text, at, forms, *escapes, &mut matches);

@@ -24,6 +24,11 @@ impl Cleaner {
         Self { needles, incomplete: Vec::new(), text: String::new(), shown: 0, is_cut: false }
     }
 
+    /// Redacts `needles` from now on.
+    pub(crate) fn set_needles(&mut self, needles: Arc<Needles>) {
+        self.needles = needles;
+    }
+
     /// Notes that text may be missing before the next chunk, which may therefore start inside a
     /// value.
     pub(crate) const fn cut(&mut self) {

@@ -14,7 +14,7 @@ use futures_util::StreamExt as _;
 use reconciler_core::{desired::HookPoint, id::LogicalNodeId};
 
 use crate::{
-    output::Archive,
+    output::{Archive, time_entry, times_file},
     plugin::EffectContext,
     provider::docker::{
         context::{DockerContext, ListedContainer},
@@ -32,8 +32,10 @@ const BYTES_PER_LINE: u64 = 32;
 /// The end of one container's output.
 struct Tail {
     bytes: VecDeque<u8>,
-    /// True if earlier output was dropped.
-    is_cut: bool,
+    /// The end of each message, counted from the start of the output, and its time.
+    messages: VecDeque<(usize, i64)>,
+    /// The number of bytes of earlier output that were dropped.
+    dropped: usize,
 }
 
 /// Archives the output of the node and the hooks among `containers`. A failure is logged and does
@@ -77,7 +79,7 @@ pub(in crate::provider::docker) fn forget(provider: &DockerContext, slot: &Logic
     }
 }
 
-fn file_name(container: &ListedContainer) -> Option<String> {
+pub(super) fn file_name(container: &ListedContainer) -> Option<String> {
     if container.is(Role::Node) {
         return Some("output.log".to_owned());
     }
@@ -90,17 +92,30 @@ fn file_name(container: &ListedContainer) -> Option<String> {
 async fn read(provider: &DockerContext, container: &ListedContainer, limit: Instant) -> Tail {
     let max = provider.log_limit.bytes();
     let tail = (max / BYTES_PER_LINE).min(i32::MAX.unsigned_abs().into()).to_string();
-    let options = LogsOptions { stdout: true, stderr: true, tail, ..LogsOptions::default() };
+    let options = LogsOptions {
+        stdout: true,
+        stderr: true,
+        timestamps: true,
+        tail,
+        ..LogsOptions::default()
+    };
     let max = usize::try_from(max).unwrap_or(usize::MAX);
-    let mut kept = Tail { bytes: VecDeque::new(), is_cut: false };
+    let mut kept = Tail { bytes: VecDeque::new(), messages: VecDeque::new(), dropped: 0 };
     let tail = &mut kept;
     let read = |client: bollard::Docker| async move {
         let mut pieces = std::pin::pin!(client.logs(&container.id, Some(options)));
         while let Some(piece) = pieces.next().await {
-            tail.bytes.extend(piece?.into_bytes().as_ref());
+            let piece = piece?;
+            let (time, text) = super::follow::timed(piece.as_ref());
+            tail.bytes.extend(text);
+            let time = time.and_then(|nanos| i64::try_from(nanos / 1_000).ok()).unwrap_or(0);
+            tail.messages.push_back((tail.dropped + tail.bytes.len(), time));
             let surplus = tail.bytes.len().saturating_sub(max);
             tail.bytes.drain(..surplus);
-            tail.is_cut |= surplus > 0;
+            tail.dropped += surplus;
+            while tail.messages.front().is_some_and(|(end, _)| *end <= tail.dropped) {
+                tail.messages.pop_front();
+            }
         }
         Ok(())
     };
@@ -113,23 +128,34 @@ async fn read(provider: &DockerContext, container: &ListedContainer, limit: Inst
     kept
 }
 
-/// Writes `tail` without the secrets that are known, readable by its owner alone.
+/// Writes `tail` without the secrets that are known, and its times.
 fn write(path: &Path, mut tail: Tail, secrets: &Secrets) -> io::Result<()> {
     let mut cleaner = secrets.cleaner();
-    let mut bytes: &[u8] = tail.bytes.make_contiguous();
-    if tail.is_cut {
+    let (bytes, mut from): (&[u8], _) = (tail.bytes.make_contiguous(), 0);
+    if tail.dropped > 0 {
         // The first line is incomplete, and may have lost the key that marks a secret. One long
         // line is kept.
-        let end = bytes.trim_ascii_end().iter().position(|byte| *byte == b'\n');
-        bytes = bytes.get(end.map_or(0, |end| end + 1)..).unwrap_or_default();
+        from = memchr::memchr(b'\n', bytes.trim_ascii_end()).map_or(0, |end| end + 1);
         cleaner.cut();
     }
-    let text = cleaner.push(bytes) + &cleaner.finish();
+    let (mut text, mut times) = (String::new(), Vec::new());
+    for (end, time) in tail.messages {
+        let Some(message) = bytes.get(from..end - tail.dropped) else { continue };
+        times.extend(time_entry(text.len() as u64, time));
+        text.push_str(&cleaner.push(message));
+        from += message.len();
+    }
+    text.push_str(&cleaner.finish());
+    write_private(&times_file(path), &times)?;
+    write_private(path, text.as_bytes())
+}
+
+fn write_private(path: &Path, bytes: &[u8]) -> io::Result<()> {
     OpenOptions::new()
         .write(true)
         .create(true)
         .truncate(true)
         .mode(0o600)
         .open(path)?
-        .write_all(text.as_bytes())
+        .write_all(bytes)
 }

@@ -2,12 +2,14 @@
 //! removal.
 
 mod archive;
+mod follow;
 mod limit;
 mod output;
 pub(crate) mod tail;
 
 pub(super) use self::{
     archive::{archive, forget},
+    follow::send,
     limit::LogLimit,
     output::output,
 };

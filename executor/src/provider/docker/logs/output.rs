@@ -1,4 +1,4 @@
-//! The output of a slot's containers, as `levelhead logs` shows it.
+//! The output of a slot's containers, for `ProviderFactory::output`.
 
 use std::{collections::BTreeSet, time::Duration};
 

@@ -6,7 +6,7 @@ use reconciler_core::id::LogicalNodeId;
 
 use super::files::log_names;
 use crate::{
-    output::{Archive, older, turn_file},
+    output::{Archive, older, times_file, turn_file},
     provider::process::{
         context::ProcessContext,
         error::Problem,
@@ -30,7 +30,9 @@ pub(crate) fn keep(
     }
     provider.rotation.apply(dir)?;
     let logs = names.iter().map(|name| dir.file(name));
-    let mut files = logs.flat_map(|log| [older(&log), turn_file(&log), log]);
+    let mut files = logs.flat_map(|log| {
+        [times_file(&older(&log)), times_file(&log), older(&log), turn_file(&log), log]
+    });
     Archive::new(&provider.env.state_dir, &owner.slot)
         .add(owner.ordinal, |to| files.try_for_each(|file| link_into(&file, to)))
         .map_err(Problem::io("archive the output in", dir.path()))

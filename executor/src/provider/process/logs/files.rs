@@ -26,8 +26,11 @@ const TAIL_READ: u64 = 4 * 1024;
 /// Every output file of a slot: the archived attempts, then its leases, each rotated file before
 /// its successor.
 pub(crate) fn log_paths(state_dir: &Path, slot: &LogicalNodeId) -> Vec<PathBuf> {
+    let prefix = format!("{slot}.");
     let lease = |entry: fs::DirEntry| {
-        let (other, ordinal) = parse_lease_name(entry.file_name().to_str()?)?;
+        let name = entry.file_name();
+        let (other, ordinal) =
+            parse_lease_name(name.to_str().filter(|it| it.starts_with(&prefix))?)?;
         (other == *slot).then(|| (ordinal, entry.path()))
     };
     let entries = fs::read_dir(state_dir).into_iter().flatten().flatten();

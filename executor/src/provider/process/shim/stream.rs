@@ -1,6 +1,7 @@
 //! The pipe between a process and its log file.
 
 use std::{
+    cell::RefCell,
     fs::{File, Permissions},
     io::{self, Read as _},
     os::{
@@ -12,13 +13,14 @@ use std::{
 
 use rustix::pipe::{PipeFlags, pipe_with};
 
-use crate::output::append;
+use crate::output::{Stamper, append};
 
 /// The read end of an output pipe.
 pub(crate) struct Stream {
     pipe: File,
     log: PathBuf,
     max_bytes: u64,
+    times: RefCell<Stamper>,
 }
 
 /// Makes a pipe. Returns its non-blocking read end, and an end for the process that is open for
@@ -38,8 +40,8 @@ pub(super) fn pipe() -> io::Result<(File, File)> {
 }
 
 impl Stream {
-    pub(super) const fn new(pipe: File, log: PathBuf, max_bytes: u64) -> Self {
-        Self { pipe, log, max_bytes }
+    pub(super) fn new(pipe: File, log: PathBuf, max_bytes: u64) -> Self {
+        Self { pipe, log, max_bytes, times: RefCell::default() }
     }
 
     /// Opens the pipe behind a `/proc/PID/fd` entry.
@@ -60,7 +62,12 @@ impl Stream {
             Ok(len) => {
                 // Output is dropped if the disk is full or the lease is gone: the node must not
                 // block on it.
-                drop(append(&self.log, buffer.get(..len)?, self.max_bytes));
+                drop(append(
+                    &self.log,
+                    buffer.get(..len)?,
+                    self.max_bytes,
+                    &mut self.times.borrow_mut(),
+                ));
                 Some(len)
             }
             Err(error) => (error.kind() == io::ErrorKind::WouldBlock).then_some(0),
