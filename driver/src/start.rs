@@ -83,6 +83,7 @@ impl Driver {
 
     /// Watches the cluster file at `path` with its overlays and env files, instead of
     /// [`Options::follow`]. It is loaded with `inputs` until a file with other inputs is confirmed.
+    /// With [`StartMode::Waiting`], the file is not read before the first confirmation.
     #[must_use]
     pub fn watching(mut self, path: PathBuf, inputs: Inputs) -> Self {
         self.event_loop.watch(path, inputs);

@@ -22,6 +22,7 @@ use crate::{
 
 /// The state of a run at one moment.
 #[derive(Clone, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "the conditions are independent")]
 pub struct Snapshot {
     pub(crate) cluster: ClusterState,
     pub(crate) shape: Arc<ClusterShape>,
@@ -46,6 +47,7 @@ pub struct Snapshot {
     pub(crate) verifying: bool,
     /// True once every provider has been observed.
     pub(crate) observed: bool,
+    pub(crate) driving: bool,
     pub(crate) totals: Totals,
     /// Without a driver, the orphans that the last driver reported.
     pub(crate) remembered: Vec<OrphanView>,
@@ -72,6 +74,7 @@ impl Snapshot {
             in_progress: false,
             verifying: false,
             observed: false,
+            driving: false,
             totals: recorder.totals().clone(),
             remembered: Vec::new(),
         }
@@ -86,11 +89,17 @@ impl Snapshot {
             due: controller.next_due(),
             shortages: Arc::new(shortages.collect()),
             in_progress: true,
+            driving: controller.is_driving(),
             verifying: controller
                 .operations()
                 .is_checking_rollback(controller.cluster(), controller.shape()),
             ..Self::unattended(controller, now)
         }
+    }
+
+    /// True if a driver reconciles the run, and false while it waits for its first confirmation.
+    pub const fn is_driving(&self) -> bool {
+        self.driving
     }
 
     /// True once the driver has listed every provider. It makes no decision before that.

@@ -24,6 +24,7 @@ use crate::{
 };
 
 /// Reloads the config file. Does nothing if the driver watches none.
+#[expect(clippy::struct_excessive_bools, reason = "the conditions are independent")]
 pub(crate) struct Reload {
     file: Option<WatchedConfig>,
     /// True if the file must be read in the next step.
@@ -36,6 +37,8 @@ pub(crate) struct Reload {
     lacks_prerequisite: bool,
     /// The number of contents that wait for their images or secrets.
     open_checks: usize,
+    /// True until a waiting driver gets its first confirmation.
+    is_waiting: bool,
 }
 
 impl Reload {
@@ -50,6 +53,8 @@ impl Reload {
             providers: (options.providers.clone(), options.catalogue.clone()),
             lacks_prerequisite: false,
             open_checks: 0,
+            is_waiting: options.begin == crate::options::StartMode::Waiting
+                && options.follow.is_none(),
         }
     }
 
@@ -97,7 +102,7 @@ impl Reload {
 
     /// Records that an operator confirmed `edit`.
     pub(crate) fn note_confirmed(&mut self, edit: &Edit) {
-        self.lacks_prerequisite = false;
+        (self.lacks_prerequisite, self.is_waiting) = (false, false);
         if let Some(file) = &mut self.file {
             self.has_new_inputs |= file.note_confirmed(edit);
         }
@@ -105,6 +110,9 @@ impl Reload {
 
     /// Reads the file if that is due, and applies new content. Returns true if it was read.
     pub(crate) fn poll(&mut self, cx: &mut Context) -> bool {
+        if self.is_waiting {
+            return false;
+        }
         let is_quiet = self.reread_at().is_some_and(|at| at <= Instant::now());
         let is_due = std::mem::take(&mut self.requested) || is_quiet;
         let is_read = std::mem::take(&mut self.has_new_inputs) || is_due;

@@ -177,7 +177,11 @@ async fn apply_and_wait(
     let ChangeRequest { context, flags, deadline, .. } = request;
     if flags.detach && session.is_own() {
         let failure = Failure::new(Exit::Usage, "--detach needs a running driver");
-        return Err(failure.hint("levelhead driver"));
+        return Err(failure.hint(if matches!(edit, Edit::File { .. }) {
+            "levelhead up -d --detach"
+        } else {
+            "levelhead driver -d"
+        }));
     }
     let kills = Kills::new();
     let accepted = apply(request, session, &edit, shown);

@@ -217,14 +217,16 @@ fn summary(
         print::note(
             "the nodes are running but not supervised; run a driver to restart them on failure",
         );
-        let drive = context.command("driver");
+        // `up` could undo the live edit that was just made.
+        let drive =
+            context.command(if matches!(edit, Edit::File { .. }) { "up -d" } else { "driver -d" });
         print::note(format!("next: {drive}   (or `console`, for a dashboard)"));
     }
     Ok(Exit::Done)
 }
 
 /// The holds and outstanding work, each with its reason and the command that resolves it.
-fn problem_lines(context: &Context, view: &RunView) -> Vec<String> {
+pub(crate) fn problem_lines(context: &Context, view: &RunView) -> Vec<String> {
     let mut lines = Vec::new();
     for hold in &view.holds {
         lines.push(format!(

@@ -80,7 +80,7 @@ fn next(context: &Context, view: &RunView) -> String {
             format!("`{}` previews the changes", command("plan"))
         }
         RunState::Unattended => {
-            format!("the nodes are not supervised; run `{}`", command("driver"))
+            format!("the nodes are not supervised; run `{}`", context.supervise_command())
         }
     }
 }

@@ -8,4 +8,5 @@ pub(crate) mod inspect;
 pub(crate) mod logs;
 pub(crate) mod repair;
 pub(crate) mod setup;
+pub(crate) mod systemd;
 pub(crate) mod volume;

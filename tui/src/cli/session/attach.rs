@@ -29,6 +29,10 @@ impl Session {
         begin: StartMode,
         pace: Duration,
     ) -> Result<Self, Failure> {
+        if let Some(launcher) = &context.launcher {
+            let link = Box::pin(launcher.connect(context, begin, pace)).await?;
+            return Ok(Self { link, own: OwnDriver(None) });
+        }
         if let Some(link) = context.attached().await? {
             return Ok(Self { link, own: OwnDriver(None) });
         }

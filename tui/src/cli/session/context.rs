@@ -28,6 +28,7 @@ use tokio::time::Instant;
 
 use super::{
     absolute_path::absolute,
+    background::launcher::Launcher,
     config_file::{ConfigFile, Purpose},
     driver_gone::{DRIVERS_TRIED, is_gone},
     logging, ping, remote,
@@ -62,6 +63,8 @@ pub(crate) struct Context {
     pub(crate) hints: CommandHints,
     /// The driver given with `--attach`.
     pub(crate) remote: Option<Remote>,
+    /// If set, it starts the driver that the verb needs, and none is embedded.
+    pub(crate) launcher: Option<Box<Launcher>>,
 }
 
 impl Context {
@@ -163,12 +166,24 @@ impl Context {
             hints: config.complete(global.hints(file)),
             config: Box::new(config),
             remote: remote::from_flags(&global.driver)?,
+            launcher: None,
         })
     }
 
     /// The complete command line for `words`, a verb with its arguments.
     pub(crate) fn command(&self, words: &str) -> String {
         self.hints.command(words)
+    }
+
+    /// The command that starts a background driver. It is `up -d`, unless that could undo live
+    /// edits or lose the variables of the last `up`.
+    pub(crate) fn supervise_command(&self) -> String {
+        let file = &self.loaded.shape;
+        let is_as_declared = self.config.applied().is_none_or(|live| {
+            let has_variables = !live.origin().inputs.variables.is_empty();
+            !has_variables && live.counts() == file.counts() && live.offs() == file.offs()
+        });
+        self.command(if is_as_declared { "up -d" } else { "driver -d" })
     }
 
     /// The edit that makes the file's content the desired shape.

@@ -2,6 +2,7 @@
 
 pub(crate) mod absolute_path;
 pub(crate) mod attach;
+pub(crate) mod background;
 pub(crate) mod config_file;
 pub(crate) mod context;
 pub(crate) mod driver_gone;

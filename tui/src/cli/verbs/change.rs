@@ -56,6 +56,8 @@ pub(crate) enum ChangeVerb {
         #[command(flatten)]
         file: FileArg,
         #[command(flatten)]
+        supervision: up::Supervision,
+        #[command(flatten)]
         how: ConfirmFlags,
         #[command(flatten)]
         reset: ResetFlags,
@@ -139,8 +141,9 @@ impl ChangeVerb {
                 let confirm = apply::Confirm { hash: confirm, plan };
                 apply::run(&target.applying(reset)?, confirm, &flags).await
             }
-            Self::Up { how, flags, reset, .. } => {
-                up::run(&target.applying(reset)?, &how, &flags).await
+            Self::Up { supervision, how, flags, reset, .. } => {
+                let context = target.local_if(supervision.background, "up -d")?.applying(reset)?;
+                up::run(context, supervision, &how, &flags).await
             }
             Self::Down(args) => down::run(&target.for_down()?, &args).await,
             Self::Scale { counts, data, change } => {

@@ -9,17 +9,19 @@ use crate::cli::{
     args::{
         flags::{FileArg, FileFlag},
         hash::HashPrefix,
+        inputs::ResetFlags,
         recovery::RecoveryCommand,
         values::{ListenFlags, LogFormat, duration},
     },
     commands::{
-        daemon::supervise,
+        daemon::{background, supervise},
         inspect::doctor,
         repair::{
             ownership::{self, OwnershipVerb},
             provider, recovery, release,
         },
         setup::token::{self, TokenVerb},
+        systemd::SystemdVerb,
         volume::{self, VolumeVerb},
     },
     output::exit::Outcome,
@@ -38,8 +40,13 @@ pub(crate) enum ManageVerb {
         #[arg(long, default_value = "text")]
         log_format: LogFormat,
         #[command(flatten)]
+        mode: background::BackgroundFlags,
+        #[command(flatten)]
         listening: ListenFlags,
     },
+    /// Run the driver as a systemd service, and upgrade it.
+    #[command(subcommand)]
+    Systemd(SystemdVerb),
     /// List, back up, restore or delete volumes.
     #[command(subcommand)]
     Volume(VolumeVerb),
@@ -92,6 +99,24 @@ impl ManageVerb {
 
     pub(crate) async fn run(self, target: &Target<'_>) -> Outcome {
         match self {
+            Self::Driver { mode, .. } if mode.stop => {
+                background::stop(&target.local("driver")?.lenient()?).await
+            }
+            Self::Driver { mode, pace, .. } if mode.background => {
+                background::start(&target.local("driver")?.open()?, pace).await
+            }
+            Self::Driver { mode, pace, .. } if mode.launched => {
+                // The plan that it waits for was made with exactly the inputs that it was given.
+                let reset = ResetFlags { reset: false, reset_inputs: true };
+                let target = target.local("driver")?;
+                let context = if mode.await_plan { target.applying(reset) } else { target.open() };
+                Box::pin(background::run(&context?, mode, pace)).await
+            }
+            Self::Systemd(verb) => {
+                let target = target.local("systemd")?;
+                let context = if verb.starts_driver() { target.open() } else { target.lenient() };
+                Box::pin(verb.run(&context?)).await
+            }
             Self::Driver { pace, log_format, listening, .. } => {
                 let context = target.local("driver")?.open()?;
                 Box::pin(supervise::run(&context, pace, log_format, &listening)).await

@@ -100,6 +100,7 @@ pub(crate) static COMMANDS: &[Command] = &[
     with("start", SUBJECT, None),
     plain("status", Show(View::Overview)),
     with("stop", SUBJECT, None),
+    shell("systemd"),
     shell("token"),
     plain("undo", Edit(Verb::Undo)),
     shell("up"),

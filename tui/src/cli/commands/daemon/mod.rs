@@ -1,5 +1,6 @@
 //! Verbs that run until they are stopped.
 
 pub(crate) mod agent;
+pub(crate) mod background;
 pub(crate) mod pid1;
 pub(crate) mod supervise;

@@ -6,8 +6,8 @@ use driver::view::Edit;
 use crate::cli::{
     args::flags::{ApplyFlags, ConfirmFlags, FileArg, Volumes},
     change::entry,
-    commands::volume,
-    output::exit::Outcome,
+    commands::{daemon::background, volume},
+    output::exit::{Exit, Outcome},
     session::context::Context,
 };
 
@@ -28,6 +28,9 @@ pub(crate) async fn run(context: &Context, args: &Down) -> Outcome {
         entry::removing(context, Edit::Down, "down", args.data, &args.how, &args.flags).await?;
     if args.data.volumes {
         volume::note_snapshots(context);
+    }
+    if matches!(exit, Exit::Done | Exit::Partial) && !args.how.dry_run {
+        background::stop_after_down(context, !args.flags.detach).await?;
     }
     Ok(exit)
 }

@@ -57,7 +57,7 @@ async fn wait_for(context: &Context, condition: &WaitCondition, deadline: Deadli
                 return Err(held(&view));
             }
             let failure = Failure::new(Exit::Unavailable, "no driver is running");
-            return Err(failure.hint("levelhead driver"));
+            return Err(failure.hint("levelhead driver -d"));
         }
         Err(failure) => return Err(failure),
     };

@@ -50,7 +50,8 @@ pub(super) fn show(context: &Context, view: &RunView, resources: &[ResourceView]
         // Starting a driver neither undoes `down` nor retries a rolled-back update.
         let is_down = view.want == 0 && view.file.iter().any(|file| !file.differs.is_empty());
         let needs_up = is_down || view.outstanding.iter().any(OutstandingView::is_rollback);
-        print::line(format!("next: {}", context.command(if needs_up { "up" } else { "driver" })));
+        let next = if needs_up { context.command("up") } else { context.supervise_command() };
+        print::line(format!("next: {next}"));
     }
 }
 

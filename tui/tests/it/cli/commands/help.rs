@@ -24,7 +24,7 @@ fn no_arguments_suggests_the_next_step() {
     let kept = next(&world);
     assert!(kept.contains("1 of 1") && kept.contains("levelhead console"), "{kept}");
     assert_eq!(world.end_driver(Signal::TERM), 143);
-    assert!(next(&world).contains("levelhead driver cluster.toml"), "{}", next(&world));
+    assert!(next(&world).contains("levelhead up -d cluster.toml"), "{}", next(&world));
 }
 
 #[test]

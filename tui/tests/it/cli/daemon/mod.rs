@@ -1,5 +1,6 @@
 //! The driver process and its control API.
 
+mod background;
 pub(crate) mod clients;
 pub(crate) mod concurrent_commands;
 pub(crate) mod curl;
@@ -7,3 +8,4 @@ mod discovery;
 pub(crate) mod headless;
 pub(crate) mod race;
 pub(crate) mod service_manager;
+mod systemd;

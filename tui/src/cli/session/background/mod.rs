@@ -1,0 +1,4 @@
+//! Starts and stops the driver that `up -d` leaves running.
+
+pub(crate) mod control;
+pub(crate) mod launcher;

@@ -1,0 +1,93 @@
+//! `up -d`, `up --logs` and the background driver.
+
+use std::fs;
+
+use rustix::process::{Pid, Signal, getsid};
+
+use crate::support::world::{World, code, ended, group, kill, send, servers, until_true};
+
+const UP: &[&str] = &["up", "-d", "FILE", "--yes"];
+
+fn driver(world: &World) -> Option<i32> {
+    world.status()["driver"]["pid"].as_i64().map(|pid| i32::try_from(pid).unwrap())
+}
+
+fn until_replaced(world: &World) {
+    let old = world.pids()["web-0"];
+    kill(old);
+    until_true("web-0 is replaced", || world.alive().get("web-0").is_some_and(|now| *now != [old]));
+    world.until_state("converged");
+}
+
+#[test]
+fn up_leaves_one_driver_that_down_stops() {
+    let mut world = World::new(&servers("web", 2));
+    let declined = world.expect(71, &["up", "-d", "FILE"]);
+    assert!(!world.state().join("journal.db").exists(), "nothing starts without confirmation");
+    let confirmed = world.paste(declined.next());
+    assert!(confirmed.err.contains("converged: 2 of 2"), "{confirmed:?}");
+    let first = Pid::from_raw(driver(&world).unwrap());
+    assert_eq!(getsid(first).ok(), first, "it has left the terminal's session");
+    until_replaced(&world);
+
+    let nodes = world.pids();
+    world.expect(0, &["down", "FILE", "--dry-run"]);
+    let stopped = world.expect(0, &["driver", "FILE", "--stop"]);
+    assert_eq!((driver(&world), world.pids()), (None, nodes.clone()));
+    assert!(stopped.next().starts_with("levelhead up -d "), "{stopped:?}");
+
+    let rivals = [1, 2, 3].map(|n| world.spawn(&format!("rival-{n}"), UP));
+    assert_eq!(rivals.map(|mut rival| code(ended(&mut rival))), [0; 3]);
+    assert_eq!(world.pids(), nodes);
+    world.write(&servers("web", 3));
+    until_true("the driver applies the edited file", || world.alive().len() == 3);
+    world.expect(0, &["down", "FILE", "--yes"]);
+    assert_eq!(driver(&world), None);
+
+    world.expect(0, &[UP, &["--detach"]].concat());
+    world.until_state("converged");
+    world.expect(0, &["down", "FILE", "--yes", "--detach"]);
+    until_true("the driver stops after the nodes", || driver(&world).is_none());
+    assert!(world.alive().is_empty());
+
+    let foreground = i32::try_from(world.drive()).ok();
+    assert!(world.expect(0, UP).err.contains("already running"));
+    world.expect(71, &["driver", "FILE", "--stop"]);
+    world.expect(0, &["down", "FILE", "--yes"]);
+    assert_eq!(driver(&world), foreground);
+}
+
+#[test]
+fn a_driver_without_a_confirmed_plan_changes_nothing() {
+    let world = World::new(&servers("web", 1));
+    // This is the driver of an `up -d` that was killed before it sent its plan.
+    let words = ["driver", "FILE", "--launched", "--await-plan"];
+    let mut child = world.command(&words).stdin(std::process::Stdio::piped()).spawn().unwrap();
+    world.expect(0, &["wait", "FILE", "--for", "driver"]);
+    world.expect(0, &["plan", "FILE"]);
+    drop(child.stdin.take());
+    assert_eq!(code(ended(&mut child)), 0);
+    assert_eq!(world.status()["generation"], 0);
+}
+
+#[test]
+fn up_with_logs_supervises_until_it_is_interrupted() {
+    let command = r#"["sh", "-c", "echo hello from $$; exec sleep 600"]"#;
+    let world = World::new(&group("web", 1, command));
+    let mut up = world.spawn("up", &["up", "FILE", "--yes", "--logs"]);
+    let read = |end: &str| fs::read_to_string(world.dir().join(format!("up.{end}"))).unwrap();
+    until_true("it reports convergence", || read("err").contains("converged: 1 of 1"));
+    until_replaced(&world);
+    until_true("both attempts are shown", || read("out").matches("hello from").count() == 2);
+    send(&up, Signal::INT);
+    assert_eq!(code(ended(&mut up)), 130);
+    assert_eq!((driver(&world), world.pids().len()), (None, 1));
+
+    let scaled = world.expect(0, &["scale", "web=2", "--file", "FILE", "--yes"]);
+    assert_eq!(world.paste(scaled.next().split("   ").next().unwrap()).code, 0);
+    assert_eq!(world.until_state("converged")["want"], 2, "the hint keeps the live edit");
+    let mut up = world.spawn("up", &["up", "FILE", "--yes", "--logs"]);
+    until_true("it reports convergence", || read("err").contains("converged: 1 of 1"));
+    world.expect(0, &["down", "FILE", "--yes"]);
+    assert_eq!(code(ended(&mut up)), 0, "{}", read("err"));
+}
