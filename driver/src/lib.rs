@@ -39,6 +39,7 @@
 //! api          the HTTP server and client, and the agent listener
 //! mailbox      messages to the event loop, and the handle that sends them
 //! usage        measures the CPU and memory of nodes while a client asks
+//! past         rebuilds earlier states of a slot from the journal
 //! snapshot     the immutable state that clients read
 //! controller   synchronous state: passes, plans and operations
 //! backend      ties each provider to the backend of its leases
@@ -75,6 +76,7 @@ pub mod config;
 mod controller;
 mod mailbox;
 mod options;
+mod past;
 mod runtime;
 #[cfg(feature = "sim")]
 pub mod sim;
@@ -95,6 +97,7 @@ pub use client::{
 pub use config::sections::agent::AgentListenConfig;
 pub use mailbox::{handle::Handle, message::StopReason};
 pub use options::{ConfigWatch, Content, Load, Options, OptionsBuilder, StartMode};
+pub use past::explain::explain_past;
 pub use runtime::event_loop::{DriveError, Ended};
 pub use snapshot::published::Snapshot;
 pub use start::{Backends, Driver, StartError, StoreWake, start, start_on};

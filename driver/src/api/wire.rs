@@ -50,6 +50,15 @@ pub(crate) struct ExplainQuery {
     pub(super) subject: String,
 }
 
+/// The query of `GET /v1/explain/past`: a slot or a group, and either a pass or a time.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct PastQuery {
+    pub(super) subject: String,
+    pub(super) pass: Option<PassNumber>,
+    pub(super) time: Option<reconciler_core::time::Timestamp>,
+}
+
 /// The query of `GET /v1/output`.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

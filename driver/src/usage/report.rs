@@ -33,7 +33,7 @@ pub(super) struct Reading {
 /// The result of asking every provider once.
 #[derive(Debug, Default)]
 pub(super) struct Round {
-    /// `None` for a workload that its provider did not find running.
+    /// `None` for a workload that its provider did not find running, or not in time.
     pub(super) readings: BTreeMap<Workload, Option<Reading>>,
     pub(super) unavailable: BTreeMap<ProviderName, String>,
 }
@@ -44,7 +44,7 @@ impl Round {
             UsageView { at: now, unavailable: self.unavailable.clone(), ..UsageView::default() };
         let mut empty: BTreeSet<_> = snapshot.shape.groups().map(|spec| &spec.group).collect();
         for (name, group) in snapshot.cluster.groups() {
-            let nodes: Vec<_> = group.records().map(|record| self.node(record, now)).collect();
+            let nodes: Vec<_> = group.records().map(|record| self.node(record, snapshot, now)).collect();
             if empty.remove(name) || !nodes.is_empty() {
                 view.groups.push(GroupUsage::of(name.clone(), &nodes));
             }
@@ -56,16 +56,17 @@ impl Round {
         view
     }
 
-    fn node(&self, record: &NodeRecord, now: Timestamp) -> NodeUsage {
+    fn node(&self, record: &NodeRecord, snapshot: &Snapshot, now: Timestamp) -> NodeUsage {
         let found = |attempt| self.readings.get(&workload(attempt)?);
         let readings: Vec<_> = record.attempts().filter_map(|it| found(it)?.as_ref()).collect();
         let recorded = || Some(now.since(started_at(&record.stage)?).get());
         let uptime_ms = match found(record) {
-            Some(None) => None,
+            // Without a driver, nothing has recorded the exit.
+            Some(None) if snapshot.driver.is_none() => None,
             Some(Some(reading)) => {
                 reading.sample.uptime.map(|uptime| millis(uptime).get()).or_else(recorded)
             }
-            None => recorded(),
+            Some(None) | None => recorded(),
         };
         // Sessions are numbered from one, and the first is not a restart.
         let in_place = u64::from(record.next_session.get()).saturating_sub(2);

@@ -1,12 +1,14 @@
 //! The output of `levelhead explain`, in serializable form.
 
 use reconciler_core::{
+    id::{LogicalNodeId, PassNumber},
+    observed::StageName,
     reconcile::{Blocker, Explanation, Known},
     time::Timestamp,
 };
 use serde::{Deserialize, Serialize};
 
-use super::{drift::DriftView, run::NodeView};
+use super::{drift::DriftView, run::{EventView, NodeView}};
 
 /// The value of a fact.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -60,6 +62,47 @@ pub struct ExplainView {
     /// True if a running driver produced this. Otherwise it comes from the journal and may be out
     /// of date.
     pub driven: bool,
+}
+
+/// A point in a run's history.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Moment {
+    /// The end of a pass.
+    Pass(PassNumber),
+    /// A time.
+    Time(Timestamp),
+}
+
+/// The state of a slot at an earlier moment, as far as the journal still has it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct PastView {
+    /// The slot.
+    pub slot: LogicalNodeId,
+    /// The time of the moment.
+    pub at: Timestamp,
+    /// The last pass until then, if it is known.
+    pub pass: Option<PassNumber>,
+    /// The slot's stage, or `None` if it had no node or its stage is not known.
+    pub stage: Option<StageName>,
+    /// When it entered that stage, if that is known.
+    pub since: Option<Timestamp>,
+    /// A one-line description of its state.
+    pub reason: String,
+    /// The events that began the holds and probe failures that were in force.
+    pub problems: Vec<EventView>,
+    /// The slot's last failure until then.
+    pub last_failure: Option<EventView>,
+    /// The last change to the run's desired state until then.
+    pub last_change: Option<EventView>,
+    /// The last events of the slot and its group until then, oldest first.
+    pub before: Vec<EventView>,
+    /// The first ones that followed.
+    pub after: Vec<EventView>,
+    /// The time of the oldest event, if earlier ones were deleted. The other fields then omit
+    /// anything older.
+    pub history_from: Option<Timestamp>,
 }
 
 impl ExplainView {

@@ -29,7 +29,7 @@ pub use exec::ExecRequest;
 pub use executor::logs::{
     LogBatch, LogLine, LogNotice, LogNoticeKind, LogOrigin, LogQuery, LogRun,
 };
-pub use explain::{BlockerView, ExplainView, FactValue, FactView};
+pub use explain::{BlockerView, ExplainView, FactValue, FactView, Moment, PastView};
 pub use health::{HealthView, ReadyView};
 pub use journal::{EventsView, OperationStepView, OperationView};
 pub use plan::inputs::Basis;

@@ -18,7 +18,7 @@ use crate::api::{pulls::timeout_unless_pulling, wire::PullsBody};
 use crate::{
     api::wire::{ApplyCall, PlanCall, ReleaseCall},
     view::{
-        AcceptedView, Change, Edit, EventsView, ExplainView, OutputView, PlanView, Refusal,
+        AcceptedView, Change, Edit, EventsView, ExplainView, Moment, OutputView, PastView, PlanView, Refusal,
         RefusalKind, ReleaseView, ResourceView, RunView, consent::Consent, refusal::refuse,
         requester::Requester, resource::ResourcesField,
     },
@@ -109,13 +109,23 @@ impl Client {
     ///
     /// Fails if the slot or group does not exist, or the driver does not respond.
     pub async fn explain(&self, subject: &str) -> Result<Vec<ExplainView>, CallError> {
-        let plain = |c: char| c.is_ascii_alphanumeric() || c == '-';
-        if !subject.chars().all(plain) {
-            // Such a name cannot exist, and would need escaping in the URL.
-            let message = format!("there is no slot or group `{subject}`");
-            return Err(refuse(RefusalKind::Invalid, message).into());
-        }
+        check_subject(subject)?;
         let path = format!("/v1/explain?subject={subject}");
+        self.call(Method::GET, &path, Body::empty()).await
+    }
+
+    /// Describes a slot, or every slot in a group, as it was at `moment`.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the history does not cover them, or the driver does not respond.
+    pub async fn explain_past(&self, subject: &str, moment: Moment) -> Result<Vec<PastView>, CallError> {
+        check_subject(subject)?;
+        let moment = match moment {
+            Moment::Pass(pass) => format!("pass={pass}"),
+            Moment::Time(time) => format!("time={}", time.as_millis()),
+        };
+        let path = format!("/v1/explain/past?subject={subject}&{moment}");
         self.call(Method::GET, &path, Body::empty()).await
     }
 
@@ -286,6 +296,16 @@ impl Client {
         }
         Err(CallError::refused(&bytes))
     }
+}
+
+fn check_subject(subject: &str) -> Result<(), CallError> {
+        let plain = |c: char| c.is_ascii_alphanumeric() || c == '-';
+        if !subject.chars().all(plain) {
+            // Such a name cannot exist, and would need escaping in the URL.
+            let message = format!("there is no slot or group `{subject}`");
+            return Err(refuse(RefusalKind::Invalid, message).into());
+        }
+Ok(())
 }
 
 /// Polls the connection until the response is complete.

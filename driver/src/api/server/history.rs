@@ -28,9 +28,10 @@ use super::{
     state::Api,
 };
 use crate::{
-    api::wire::{EventsQuery, OperationsQuery},
+    api::wire::{EventsQuery, OperationsQuery, PastQuery},
     controller::restore::event_view,
-    view::{EventsView, OperationStepView, OperationView, Refusal, RefusalKind, refusal::refuse},
+    past::explain::explain_past,
+    view::{EventsView, Moment, OperationStepView, OperationView, Refusal, RefusalKind, refusal::refuse},
 };
 
 /// The page size if the request has no `limit`.
@@ -89,6 +90,23 @@ pub(crate) async fn operation(
     let newest = steps.iter().rev().take(PAGE as usize);
     let steps = newest.map(step_view).collect();
     Ok(Json(OperationView { steps: Some(steps), ..operation_view(&row) }).into_response())
+}
+
+/// `GET /v1/explain/past`.
+pub(crate) async fn past(
+    State(api): State<Api>,
+    query: Result<Query<PastQuery>, QueryRejection>,
+) -> Result<Response, Refused> {
+    let Query(query) = query.map_err(|bad| refuse(RefusalKind::Invalid, bad.body_text()))?;
+    let moment = match (query.pass, query.time) {
+        (Some(pass), None) => Moment::Pass(pass),
+        (None, Some(time)) => Moment::Time(time),
+        _ => return Err(refuse(RefusalKind::Invalid, "give either `pass` or `time`").into()),
+    };
+    let read = move || explain_past(&api.paths, &query.subject, moment);
+    let views = tokio::task::spawn_blocking(read).await;
+    let views = views.map_err(|error| refuse(RefusalKind::Unavailable, error.to_string()))?;
+    Ok(Json(views?).into_response())
 }
 
 /// Validates the requested page size.

@@ -58,6 +58,7 @@ pub(crate) fn router(api: Api, guard: Guard) -> Router {
         .route("/v1/events", get(history::events))
         .route("/v1/exec", crate::api::exec::server::route())
         .route("/v1/explain", get(explain))
+        .route("/v1/explain/past", get(history::past))
         .route("/v1/health", get(health))
         .route("/v1/logs", get(super::logs::logs))
         .route("/v1/operations", get(history::operations))

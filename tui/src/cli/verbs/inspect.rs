@@ -12,7 +12,7 @@ use crate::cli::{
     },
     commands::{
         deploy::wait,
-        inspect::{console, events, explain, export, port, status, status_all, top, watch},
+        inspect::{console, events, explain, explain_past, export, port, status, status_all, top, watch},
         logs::command,
         setup::names,
     },
@@ -50,6 +50,9 @@ pub(crate) enum InspectVerb {
         /// Print one line per node.
         #[arg(long)]
         short: bool,
+        /// Explain an earlier moment: a pass (42), an age (10m), a local time (14:05) or a date and time.
+        #[arg(long, value_name = "PASS|TIME", value_parser = explain_past::moment)]
+        at: Option<driver::view::Moment>,
         #[command(flatten)]
         file: FileFlag,
     },
@@ -112,7 +115,10 @@ impl InspectVerb {
             Self::Events(args) => events::run(&target.lenient()?, &args).await,
             Self::Watch { .. } => watch::run(&target.lenient()?).await,
             Self::Wait { what, timeout, .. } => wait::run(&target.lenient()?, &what, timeout).await,
-            Self::Explain { subject, short, .. } => {
+            Self::Explain { subject, short, at: Some(moment), .. } => {
+                explain_past::run(&target.lenient()?, &subject, moment, short).await
+            }
+            Self::Explain { subject, short, at: None, .. } => {
                 explain::run(&target.lenient()?, &subject, short).await
             }
             Self::Top(args) => top::run(&target.lenient()?, &args).await,

@@ -56,7 +56,7 @@ pub(crate) fn usage(
 ) -> Result<Vec<Option<UsageSample>>, Problem> {
     let table: BTreeMap<_, _> = processes()?.filter_map(|pid| entry(pid.ok()?)).collect();
     let now = Duration::try_from(clock_gettime(ClockId::Boottime)).unwrap_or_default();
-    let (boot, cgroups) = (boot_id()?, Cgroup::own_dir());
+    let boot = boot_id()?;
     let (mut by_tag, mut by_pid, mut totals) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
     for (index, node) in nodes.iter().enumerate() {
         let runs = |main: &Process| {
@@ -69,7 +69,8 @@ pub(crate) fn usage(
         let tag = Tag::new(&dir.mark(), node.request.attempt.uuid, Role::Workload);
         by_tag.insert(tag, index);
         by_pid.insert(main.pid, index);
-        let cgroup = cgroups.as_ref().map(|parent| Cgroup::new(parent, dir.name(), tag));
+        let parent = dir.started().ok().and_then(|started| started?.shim?.cgroups_in);
+        let cgroup = parent.map(|parent| Cgroup::new(&parent, dir.name(), tag));
         let empty = Totals { start: main.start, cgroup, cpu: 0, private_kib: 0, shared_kib: 0 };
         totals.insert(index, empty);
     }

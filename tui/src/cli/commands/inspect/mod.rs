@@ -4,6 +4,7 @@ pub(crate) mod console;
 pub(crate) mod doctor;
 pub(crate) mod events;
 pub(crate) mod explain;
+pub(crate) mod explain_past;
 pub(crate) mod export;
 pub(crate) mod port;
 pub(crate) mod status;

@@ -18,7 +18,7 @@ _levelhead_live() {
         recovery/*/*/) ;;
         recovery/*/ | ownership/handoff/) what=operations ;;
         scale/* | run/* | rm/* | update/* | resume/* | rollback/*) what=groups ;;
-        stop/* | start/* | restart/* | explain/* | status/* | ps/* | events/*) what=subjects ;;
+        stop/* | start/* | restart/* | explain/* | status/* | ps/* | top/* | events/*) what=subjects ;;
         logs/) what=nodes ;;
         release/) what=holds ;;
     esac

@@ -35,6 +35,34 @@ impl Curl {
 }
 
 #[test]
+fn resources_and_usage_are_served() {
+    if Command::new("curl").arg("--version").output().is_err() {
+        crate::skip::missing("curl");
+        return;
+    }
+    let mut world = World::new(&(servers("web", 2) + "[service.web]\n[volume.data]\n"));
+    world.drive();
+    let status = world.until_state("converged");
+    let curl = Curl { socket: world.state().join("control.sock").display().to_string() };
+    let resources = &curl.get("/v1/resources")["resources"];
+    assert_eq!(*resources, status["resources"]);
+    let find = |id| resources.as_array().unwrap().iter().find(|it| it["id"] == id).unwrap();
+    assert_eq!(find("volume.data")["status"], "ready");
+    assert_eq!(find("service.web")["nodes"], json!({"ready": 2, "want": 2}));
+    assert_eq!(find("service.web")["location"], world.json(&["port", "web"])["listen"]);
+
+    assert_eq!(curl.get("/v1/usage")["groups"][0]["running"], 2);
+    let metrics = curl.text(&[], "/metrics");
+    let value = |name: &str| {
+        let series = format!("levelhead_group_{name}{{group=\"web\"}} ");
+        metrics.lines().find_map(|line| line.strip_prefix(&series)?.parse::<f64>().ok())
+    };
+    assert!(value("memory_bytes") > Some(0.0) && value("restarts") == Some(0.0), "{metrics}");
+    assert!(value("cpu_cores").is_some() && value("uptime_seconds").is_some(), "{metrics}");
+    assert_eq!(curl.get("/v1/explain/past?subject=web")["kind"], "invalid");
+}
+
+#[test]
 fn api_is_usable_with_curl() {
     if Command::new("curl").arg("--version").output().is_err() {
         crate::skip::missing("curl");

@@ -6,3 +6,4 @@ mod networks;
 mod registry;
 mod settings;
 mod support;
+mod usage;
