@@ -98,7 +98,9 @@ impl<'a> Attempt<'a> {
             }
             StageName::LeaseCreated | StageName::EndpointKnown => "its workload was not running",
             StageName::BootstrapRunning | StageName::SwactorJoined => "it was starting",
-            StageName::HandedOff | StageName::Dormant if self.failing.is_empty() => "it was running",
+            StageName::HandedOff | StageName::Dormant if self.failing.is_empty() => {
+                "it was running"
+            }
             StageName::HandedOff | StageName::Dormant => "it was running, and a probe was failing",
             StageName::Failed => "it had failed",
             StageName::Destroyed if self.previous == Some(StageName::Failed) => {
@@ -135,7 +137,8 @@ mod tests {
         let [first, second] = [1, 2].map(AttemptOrdinal::new);
         let stage = |from, to| EventKind::Stage { from, to };
         let said = || "refused".to_owned().into();
-        let probe = |verdict| EventKind::Probe { kind: ProbeKind::Readiness, verdict, said: said() };
+        let probe =
+            |verdict| EventKind::Probe { kind: ProbeKind::Readiness, verdict, said: said() };
         let steps = [
             (stage(None, New), "it was waiting to be created", false),
             (stage(Some(HandedOff), Dormant), "it was running", false),
@@ -163,7 +166,11 @@ mod tests {
                 count: 1,
             });
             let state = Attempt::after(&rows);
-            assert_eq!((state.describe(), state.hold.is_some()), (Some(expected), is_held), "{event}");
+            assert_eq!(
+                (state.describe(), state.hold.is_some()),
+                (Some(expected), is_held),
+                "{event}"
+            );
         }
     }
 }

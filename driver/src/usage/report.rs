@@ -44,7 +44,8 @@ impl Round {
             UsageView { at: now, unavailable: self.unavailable.clone(), ..UsageView::default() };
         let mut empty: BTreeSet<_> = snapshot.shape.groups().map(|spec| &spec.group).collect();
         for (name, group) in snapshot.cluster.groups() {
-            let nodes: Vec<_> = group.records().map(|record| self.node(record, snapshot, now)).collect();
+            let nodes: Vec<_> =
+                group.records().map(|record| self.node(record, snapshot, now)).collect();
             if empty.remove(name) || !nodes.is_empty() {
                 view.groups.push(GroupUsage::of(name.clone(), &nodes));
             }

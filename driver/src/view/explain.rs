@@ -8,7 +8,10 @@ use reconciler_core::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::{drift::DriftView, run::{EventView, NodeView}};
+use super::{
+    drift::DriftView,
+    run::{EventView, NodeView},
+};
 
 /// The value of a fact.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -18,9 +18,9 @@ use crate::api::{pulls::timeout_unless_pulling, wire::PullsBody};
 use crate::{
     api::wire::{ApplyCall, PlanCall, ReleaseCall},
     view::{
-        AcceptedView, Change, Edit, EventsView, ExplainView, Moment, OutputView, PastView, PlanView, Refusal,
-        RefusalKind, ReleaseView, ResourceView, RunView, consent::Consent, refusal::refuse,
-        requester::Requester, resource::ResourcesField,
+        AcceptedView, Change, Edit, EventsView, ExplainView, Moment, OutputView, PastView,
+        PlanView, Refusal, RefusalKind, ReleaseView, ResourceView, RunView, consent::Consent,
+        refusal::refuse, requester::Requester, resource::ResourcesField,
     },
 };
 
@@ -119,7 +119,11 @@ impl Client {
     /// # Errors
     ///
     /// Fails if the history does not cover them, or the driver does not respond.
-    pub async fn explain_past(&self, subject: &str, moment: Moment) -> Result<Vec<PastView>, CallError> {
+    pub async fn explain_past(
+        &self,
+        subject: &str,
+        moment: Moment,
+    ) -> Result<Vec<PastView>, CallError> {
         check_subject(subject)?;
         let moment = match moment {
             Moment::Pass(pass) => format!("pass={pass}"),
@@ -299,13 +303,13 @@ impl Client {
 }
 
 fn check_subject(subject: &str) -> Result<(), CallError> {
-        let plain = |c: char| c.is_ascii_alphanumeric() || c == '-';
-        if !subject.chars().all(plain) {
-            // Such a name cannot exist, and would need escaping in the URL.
-            let message = format!("there is no slot or group `{subject}`");
-            return Err(refuse(RefusalKind::Invalid, message).into());
-        }
-Ok(())
+    let plain = |c: char| c.is_ascii_alphanumeric() || c == '-';
+    if !subject.chars().all(plain) {
+        // Such a name cannot exist, and would need escaping in the URL.
+        let message = format!("there is no slot or group `{subject}`");
+        return Err(refuse(RefusalKind::Invalid, message).into());
+    }
+    Ok(())
 }
 
 /// Polls the connection until the response is complete.

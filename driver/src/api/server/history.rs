@@ -31,7 +31,9 @@ use crate::{
     api::wire::{EventsQuery, OperationsQuery, PastQuery},
     controller::restore::event_view,
     past::explain::explain_past,
-    view::{EventsView, Moment, OperationStepView, OperationView, Refusal, RefusalKind, refusal::refuse},
+    view::{
+        EventsView, Moment, OperationStepView, OperationView, Refusal, RefusalKind, refusal::refuse,
+    },
 };
 
 /// The page size if the request has no `limit`.

@@ -1,4 +1,4 @@
-//! The groups and nodes to which `status` and `events` are limited.
+//! The groups and nodes to which `status`, `top` and `events` are limited.
 
 use clap::Args;
 use driver::view::RunView;
@@ -43,12 +43,20 @@ impl Selection {
         declared: impl Iterator<Item = &'a GroupId>,
     ) -> Result<(), Failure> {
         let live = view.groups.iter().map(|it| &it.group);
-        let mut groups: Vec<&str> = live.chain(declared).map(GroupId::as_str).collect();
+        self.check_among(live.chain(declared), |slot| view.nodes.iter().any(|it| it.slot == *slot))
+    }
+
+    /// Fails on a name that is neither one of `groups` nor a node.
+    pub(crate) fn check_among<'a>(
+        &self,
+        groups: impl Iterator<Item = &'a GroupId>,
+        is_node: impl Fn(&LogicalNodeId) -> bool,
+    ) -> Result<(), Failure> {
+        let mut groups: Vec<&str> = groups.map(GroupId::as_str).collect();
         groups.sort_unstable();
         groups.dedup();
         let is_known = |name: &String| {
-            groups.contains(&name.as_str())
-                || view.nodes.iter().any(|node| node.slot.to_string() == *name)
+            groups.contains(&name.as_str()) || name.parse().is_ok_and(|slot| is_node(&slot))
         };
         let Some(name) = self.names.iter().find(|name| !is_known(name)) else { return Ok(()) };
         let text = format!("there is no group, node or file `{name}`");

@@ -12,7 +12,9 @@ use crate::cli::{
     },
     commands::{
         deploy::wait,
-        inspect::{console, events, explain, explain_past, export, port, status, status_all, top, watch},
+        inspect::{
+            console, events, explain, explain_past, export, port, status, status_all, top, watch,
+        },
         logs::command,
         setup::names,
     },

@@ -133,7 +133,8 @@ mod tests {
     #[test]
     fn passes_ages_clock_times_and_dates_are_understood() {
         let zone = TimeZone::fixed(jiff::tz::offset(2));
-        let now = "2026-03-01T12:00:00Z".parse::<jiff::Timestamp>().unwrap().to_zoned_datetime(zone);
+        let now =
+            "2026-03-01T12:00:00Z".parse::<jiff::Timestamp>().unwrap().to_zoned_datetime(zone);
         assert_eq!(moment_before("42", &now), Ok(Moment::Pass(PassNumber::new(42))));
         for (text, expected) in [
             ("10m", "2026-03-01T11:50:00Z"),

@@ -14,7 +14,7 @@ use driver::{
 
 use crate::{
     cli::{
-        args::{flags::FileFlag, values::duration},
+        args::{flags::FileFlag, selection::Selection, values::duration},
         output::{
             escape,
             exit::{Exit, Failure, Outcome},
@@ -32,9 +32,8 @@ const UNSUPERVISED: &str = "no driver is running; the nodes are not supervised";
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Top {
-    /// The groups or nodes to show. The default is all.
-    #[arg(value_name = "GROUP|NODE")]
-    names: Vec<String>,
+    #[command(flatten)]
+    selection: Selection,
     /// Print once and exit. This is the default with --json, or if stdout is not a terminal.
     #[arg(long, visible_alias = "no-stream", conflicts_with = "interval")]
     once: bool,
@@ -73,9 +72,12 @@ pub(crate) async fn run(context: &Context, args: &Top) -> Outcome {
             let (mut view, is_driven) = read(context, &sampler).await?;
             // A group that is removed later only disappears from the table.
             if is_first {
-                check_names(&view, &args.names)?;
+                let declared = context.loaded.shape.groups().map(|it| &it.group);
+                let groups = view.groups.iter().map(|it| &it.group).chain(declared);
+                args.selection.check_among(groups, |slot| view.node(slot).is_some())?;
             }
-            select(&mut view, &args.names);
+            view.groups.retain(|it| args.selection.has(it.group.as_str()));
+            view.nodes.retain(|it| args.selection.has(&it.slot.to_string()));
             let notes = notes(&view, is_driven);
             if redraws {
                 redraw(&notes, &tables(&view, args.sort), is_first);
@@ -112,29 +114,6 @@ async fn read(context: &Context, sampler: &UsageSampler) -> Result<(UsageView, b
             Ok((Offline::open(&context.paths)?.usage(&options, sampler).await, false))
         }
     }
-}
-
-fn check_names(view: &UsageView, names: &[String]) -> Result<(), Failure> {
-    let groups: Vec<_> = view.groups.iter().map(|it| it.group.as_str()).collect();
-    let is_node = |name: &str| name.parse().is_ok_and(|slot| view.node(&slot).is_some());
-    let Some(name) = names.iter().find(|it| !groups.contains(&it.as_str()) && !is_node(it)) else {
-        return Ok(());
-    };
-    let hint = if name.contains(['/', '.']) {
-        "to name a file, use `-f FILE`".to_owned()
-    } else if groups.is_empty() {
-        "levelhead up".to_owned()
-    } else {
-        format!("the groups are: {}", groups.join(", "))
-    };
-    Err(Failure::new(Exit::Invalid, format!("there is no group or node `{name}`")).hint(hint))
-}
-
-/// Keeps the named groups with their nodes, and the named nodes.
-fn select(view: &mut UsageView, names: &[String]) {
-    let has = |name: &str| names.is_empty() || names.iter().any(|it| it == name);
-    view.groups.retain(|it| has(it.group.as_str()));
-    view.nodes.retain(|it| has(it.slot.group.as_str()) || has(&it.slot.to_string()));
 }
 
 fn notes(view: &UsageView, is_driven: bool) -> Vec<String> {
@@ -174,7 +153,7 @@ fn tables(view: &UsageView, order: Order) -> Vec<String> {
     let tables: [(_, Vec<_>); 2] = [("GROUP", groups.collect()), ("NODE", nodes.collect())];
     let names = tables.iter().flat_map(|(_, rows)| rows).map(|row| row.name.len());
     let Some(width) = names.max().map(|longest| longest.max("GROUP".len())) else {
-        return vec!["the run has no nodes".to_owned()];
+        return vec!["there are no nodes".to_owned()];
     };
     let line = |[name, running, cpu, memory, restarts, uptime]: [&str; 6]| {
         format!("{name:<width$}  {running:>7}  {cpu:>6}  {memory:>7}  {restarts:>8}  {uptime:>7}")
@@ -208,8 +187,7 @@ fn redraw(notes: &[String], table: &[String], is_first: bool) {
     // The cursor takes the last row.
     if lines.len() >= height {
         let hidden = lines.split_off(usize::saturating_sub(height, 2)).len();
-        lines
-            .push(format!("{hidden} more rows; use --sort, name a group, or list all with --once"));
+        lines.push(format!("{hidden} more rows; see --sort and --once"));
     }
     // Scrolling first moves what was on the screen into the scrollback.
     let mut frame = if is_first { "\n".repeat(height) } else { String::new() } + "\x1b[H";

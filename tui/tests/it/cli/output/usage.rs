@@ -20,7 +20,8 @@ pub(crate) fn until_busy(world: &World, slot: &str, flags: &[&str]) -> Value {
     until("the work is measured", || {
         let usage = world.json(&[&["top"], flags].concat());
         let (busy, idle) = (node(&usage, slot), node(&usage, "idle-0"));
-        let is_busy = busy["cpu_percent"].as_f64()? > 0.0 && busy["memory_bytes"].as_u64()? > 30_000_000;
+        let is_busy =
+            busy["cpu_percent"].as_f64()? > 0.0 && busy["memory_bytes"].as_u64()? > 30_000_000;
         let is_small = (1..15_000_000).contains(&idle["memory_bytes"].as_u64()?);
         (is_busy && is_small && idle["cpu_percent"].as_f64()? < 1.0).then_some(usage)
     })
@@ -33,7 +34,7 @@ fn top_covers_whole_process_trees_and_counts_restarts() {
     let script = world.dir().join("work.sh");
     fs::write(&script, HIDDEN_WORK).unwrap();
     world.write(&body.replace("work.sh", script.to_str().unwrap()));
-    assert_eq!(world.expect(0, &["top"]).out, "the run has no nodes\n");
+    assert_eq!(world.expect(0, &["top"]).out, "there are no nodes\n");
     world.expect(0, &["up", "FILE", "--yes"]);
     let usage = until_busy(&world, "busy-0", &[]);
     let memory = |slot| node(&usage, slot)["memory_bytes"].as_u64().unwrap();
@@ -52,11 +53,12 @@ fn top_covers_whole_process_trees_and_counts_restarts() {
     world.expect(0, &["restart", "idle-0", "--yes"]);
     let table = world.expect(0, &["top", "idle", "busy-0", "--sort", "restarts"]).out;
     let rows: Vec<Vec<_>> = table.lines().map(|row| row.split_whitespace().collect()).collect();
-    let rows = rows.iter().filter(|row| !row.is_empty()).map(|row| [row[0], row[1], row[4]].join(" "));
+    let rows =
+        rows.iter().filter(|row| !row.is_empty()).map(|row| [row[0], row[1], row[4]].join(" "));
     let expected = "GROUP RUNNING RESTARTS, idle 2/2 2, NODE RUNNING RESTARTS, idle-0 yes 1, \
                     idle-1 yes 1, busy-0 no 0";
     assert_eq!(rows.collect::<Vec<_>>().join(", "), expected, "{table}");
-    assert_eq!(world.expect(65, &["top", "idel"]).next(), "the groups are: busy, idle");
+    assert!(world.expect(65, &["top", "idel", "FILE"]).err.contains("groups: busy, idle"));
     world.expect(64, &["top", "--interval", "1ms"]);
 
     let mut top = world.spawn("top", &["top", "--json", "--interval", "1s"]);
