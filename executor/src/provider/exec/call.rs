@@ -66,6 +66,16 @@ impl ExecPlugin {
         }
     }
 
+    /// Makes a read-only call about one node. Returns `None` if the program does not find it.
+    pub(super) async fn find(&self, request: Request<'_>) -> Result<Option<Value>, Redacted> {
+        match self.send(&request, self.timeout, RESPONSE_MAX).await {
+            Ok(Response::Ok(ok)) => Ok(Some(ok)),
+            Ok(Response::Error(failure)) if failure.class == FailureClass::NotFound => Ok(None),
+            Ok(Response::Error(failure)) => Err(failure.message),
+            Err(error) => Err(Redacted::new(&error.to_string())),
+        }
+    }
+
     /// Resolves a node's secrets. They have been read before, so this does not wait for a file.
     pub(super) fn secrets(&self, boot: &BootSpec) -> Result<SecretVars, EffectFailure> {
         let missing = |missing: Vec<Missing>| {

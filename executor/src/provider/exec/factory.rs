@@ -54,7 +54,7 @@ impl ProviderFactory for ExecFactory {
         let identity = Identity::new(options.program.words());
         let capabilities = capabilities(&options);
         let plugin = ExecPlugin::new(program, identity, fences, capabilities, options.timeout);
-        let plugin = Arc::new(plugin.with_agent(options.agent));
+        let plugin = Arc::new(plugin.with_logs(options.logs).with_agent(options.agent));
         Ok(Arc::new(CompositeProvider::new(Arc::clone(&plugin), plugin)))
     }
 }

@@ -7,6 +7,7 @@ mod call;
 mod factory;
 mod fence;
 mod fields;
+mod logs;
 mod options;
 mod pipe;
 mod plugin;

@@ -15,7 +15,7 @@ use crate::{
     provider::common::options::OptionReader,
 };
 
-const KEYS: [&str; 12] = [
+const KEYS: [&str; 13] = [
     "program",
     "timeout_ms",
     "env",
@@ -26,6 +26,7 @@ const KEYS: [&str; 12] = [
     "rate_burst",
     "hooks",
     "secrets",
+    "logs",
     "agent",
     "retry_forever",
 ];
@@ -35,6 +36,7 @@ const TIME_MS_MAX: u64 = 3_600_000;
 
 /// The parsed options, with defaults applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent options")]
 pub(crate) struct Options {
     /// The program and its first arguments.
     pub(super) program: Argv,
@@ -49,6 +51,8 @@ pub(crate) struct Options {
     /// True if the program implements `run-hook`.
     pub(super) hooks: bool,
     pub(super) secrets: bool,
+    /// True if the program implements `logs`.
+    pub(super) logs: bool,
     /// The path of the agent on the nodes.
     pub(super) agent: Option<String>,
     /// Whether a service in a crash loop is retried without limit, although each retry may rent a
@@ -111,6 +115,7 @@ pub(super) fn read(options: &ProviderOptions) -> (Options, Vec<OptionProblem>) {
         },
         hooks: reader.flag("hooks"),
         secrets: reader.flag("secrets"),
+        logs: reader.flag("logs"),
         agent: agent(&mut reader),
         retry_forever: reader.flag("retry_forever"),
     };

@@ -27,8 +27,9 @@ use super::{
 };
 use crate::{
     plugin::{
-        Backend, BoxFuture, Capabilities, EffectContext, Leased, ProviderPlugin, ProvisionPlugin,
-        SessionObservation, SessionSink, StartRequest, Stopped,
+        AccessError, Backend, BoxFuture, Capabilities, EffectContext, Leased, LogRequest,
+        LogSender, ProviderPlugin, ProvisionPlugin, SessionObservation, SessionSink, StartRequest,
+        Stopped,
     },
     provider::common::template::{TemplateError, Values},
 };
@@ -49,6 +50,8 @@ pub(crate) struct ExecPlugin {
     recent: VisibilityWindow,
     /// The path of the agent on the nodes.
     agent: Option<String>,
+    /// Limits the concurrent `logs` calls. `None` if the program has no such call.
+    pub(super) log_calls: Option<tokio::sync::Semaphore>,
 }
 
 impl ExecPlugin {
@@ -61,7 +64,23 @@ impl ExecPlugin {
         timeout: Duration,
     ) -> Self {
         let recent = VisibilityWindow::new(capabilities.visibility);
-        Self { program, identity, fences, capabilities, timeout, recent, agent: None }
+        Self {
+            program,
+            identity,
+            fences,
+            capabilities,
+            timeout,
+            recent,
+            agent: None,
+            log_calls: None,
+        }
+    }
+
+    pub(super) fn with_logs(self, has_logs: bool) -> Self {
+        Self {
+            log_calls: has_logs.then(|| tokio::sync::Semaphore::new(super::logs::CALLS_MAX)),
+            ..self
+        }
     }
 
     pub(super) fn with_agent(self, agent: Option<String>) -> Self {
@@ -159,6 +178,14 @@ impl ProviderPlugin for ExecPlugin {
 }
 
 impl ProvisionPlugin for ExecPlugin {
+    fn logs<'a>(
+        &'a self,
+        request: &'a LogRequest,
+        sink: LogSender,
+    ) -> BoxFuture<'a, Result<(), AccessError>> {
+        Box::pin(async move { self.send_logs(request, &sink).await })
+    }
+
     fn start_workload<'a>(
         &'a self,
         ctx: &'a EffectContext,

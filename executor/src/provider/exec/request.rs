@@ -41,6 +41,8 @@ pub(crate) enum Call {
     CompleteBootstrap,
     /// Runs a hook to completion.
     RunHook,
+    /// Returns a page of the workload's output.
+    Logs,
 }
 
 /// One request, without the fields that its call does not need. It may hold secrets, so it is never
@@ -76,6 +78,8 @@ pub(crate) struct Request<'a> {
     pub(super) secrets: SecretVars,
     #[serde(flatten, skip_serializing_if = "Option::is_none")]
     pub(super) hook: Option<HookCall<'a>>,
+    #[serde(flatten, skip_serializing_if = "Option::is_none")]
+    pub(super) logs: Option<super::logs::Wanted>,
 }
 
 /// The secret variables of a workload or hook. They are written only to the program's standard
@@ -170,6 +174,7 @@ impl<'a> Request<'a> {
             timeout_ms: None,
             secrets: SecretVars::default(),
             hook: None,
+            logs: None,
         }
     }
 }

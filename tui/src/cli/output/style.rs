@@ -51,13 +51,22 @@ pub(crate) fn requested(words: &[OsString]) -> ColorChoice {
 /// True if stderr should be coloured. `--color` takes precedence, then `NO_COLOR`, then
 /// `CLICOLOR_FORCE`, then whether stderr is a capable terminal.
 pub(crate) fn stderr_is_styled() -> bool {
+    is_styled(io::stderr().is_terminal())
+}
+
+/// Like [`stderr_is_styled`], for stdout.
+pub(crate) fn stdout_is_styled() -> bool {
+    is_styled(io::stdout().is_terminal())
+}
+
+fn is_styled(is_terminal: bool) -> bool {
     let set = |name| std::env::var(name).ok().filter(|value: &String| !value.is_empty());
     match COLOR.get().copied().unwrap_or(When::Auto) {
         When::Always => true,
         When::Never => false,
         When::Auto if set("NO_COLOR").is_some() => false,
         When::Auto if set("CLICOLOR_FORCE").is_some_and(|value| value != "0") => true,
-        When::Auto => io::stderr().is_terminal() && set("TERM").is_some_and(|term| term != "dumb"),
+        When::Auto => is_terminal && set("TERM").is_some_and(|term| term != "dumb"),
     }
 }
 

@@ -15,7 +15,7 @@ use crate::cli::{
         inspect::{
             console, events, explain, explain_past, export, port, status, status_all, top, watch,
         },
-        logs::command,
+        logs,
         setup::names,
     },
     output::exit::Outcome,
@@ -70,23 +70,8 @@ pub(crate) enum InspectVerb {
         #[arg(long)]
         write: bool,
     },
-    /// Show a node's output.
-    Logs {
-        /// The node, such as `web-0`.
-        #[arg(value_name = "NODE")]
-        slot: String,
-        #[command(flatten)]
-        file: FileFlag,
-        /// Keep printing new output, also after the node is replaced.
-        #[arg(long)]
-        follow: bool,
-        /// Show the output of the last three finished attempts instead, oldest first.
-        #[arg(long, conflicts_with = "follow")]
-        previous: bool,
-        /// Number of lines to show from the end of each log.
-        #[arg(long, default_value_t = 200)]
-        lines: usize,
-    },
+    /// Show the output of nodes.
+    Logs(logs::args::Logs),
     /// Open the full-screen dashboard.
     Console {
         #[command(flatten)]
@@ -126,10 +111,7 @@ impl InspectVerb {
             Self::Top(args) => top::run(&target.lenient()?, &args).await,
             Self::Port(args) => port::run(&target.lenient()?, &args).await,
             Self::Export { write, .. } => export::run(&target.open()?, write).await,
-            Self::Logs { slot, follow, previous, lines, .. } => {
-                let context = target.local("logs")?.lenient()?;
-                command::run(&context, &slot, follow, previous, lines).await
-            }
+            Self::Logs(args) => logs::command::run(&target.lenient()?, &args).await,
             Self::Console { how, .. } => match &how.replay {
                 Some(record) => console::replay(target.global, target.file, &how, record).await,
                 None => console::run(&target.for_console()?, &how).await,

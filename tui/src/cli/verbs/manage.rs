@@ -39,6 +39,9 @@ pub(crate) enum ManageVerb {
         /// Format of the log on stderr.
         #[arg(long, default_value = "text")]
         log_format: LogFormat,
+        /// Copy the output of all nodes to stdout, as JSON with `--log-format json`.
+        #[arg(long, conflicts_with_all = ["background", "stop"])]
+        logs: bool,
         #[command(flatten)]
         mode: background::BackgroundFlags,
         #[command(flatten)]
@@ -117,9 +120,9 @@ impl ManageVerb {
                 let context = if verb.starts_driver() { target.open() } else { target.lenient() };
                 Box::pin(verb.run(&context?)).await
             }
-            Self::Driver { pace, log_format, listening, .. } => {
+            Self::Driver { pace, log_format, logs, listening, .. } => {
                 let context = target.local("driver")?.open()?;
-                Box::pin(supervise::run(&context, pace, log_format, &listening)).await
+                Box::pin(supervise::run(&context, pace, log_format, logs, &listening)).await
             }
             Self::Volume(verb) => {
                 let is_plan = matches!(verb, VolumeVerb::Delete(_) | VolumeVerb::Prune(_));

@@ -54,6 +54,12 @@ if call == "inspect":
     if not os.path.isdir(at):
         answer({"present": False})
     answer(dict(told(at), present=True, endpoint={"host": "127.0.0.1", "ports": {}}))
+if call == "logs":
+    with open(os.path.join(at, "log")) as file:
+        lines = file.read().splitlines()
+    first = int(ask.get("cursor", max(0, len(lines) - ask.get("tail", len(lines)))))
+    page = [{"text": text, "time_us": 1000 * (first + n)} for n, text in enumerate(lines[first:first + 2])]
+    answer({"lines": page, "cursor": str(first + len(page))})
 if call == "start-bootstrap":
     with open(os.path.join(home, "start.json"), "w") as file:
         json.dump(ask, file)

@@ -28,6 +28,7 @@ pub(crate) async fn run(
     context: &Context,
     pace: Duration,
     log_format: LogFormat,
+    copy_logs: bool,
     listening: &ListenFlags,
 ) -> Outcome {
     let _guard = logging::start(&context.paths, Some(log_format))?;
@@ -48,6 +49,12 @@ pub(crate) async fn run(
         driver = driver.listening(listen);
     }
     let handle = driver.handle();
+    if copy_logs {
+        spawn_log_copy(
+            handle.clone(),
+            context.global.json || matches!(log_format, LogFormat::Json),
+        );
+    }
     tracing::info!(run = %context.loaded.shape.run, state = %context.paths.dir().display(), "supervising the run");
     let mut driving = std::pin::pin!(driver.run());
     let mut published = handle.published();
@@ -88,6 +95,17 @@ pub(crate) async fn run(
         );
     }
     Ok(exit_of(ended.reason))
+}
+
+/// Copies the output of nodes to stdout until the driver stops.
+fn spawn_log_copy(handle: Handle, json: bool) {
+    let copy =
+        crate::cli::commands::logs::copy_from_now(driver::DriverClient::Embedded(handle), json);
+    drop(tokio::spawn(async move {
+        if let Err(failure) = copy.await {
+            tracing::warn!(error = failure.message, "cannot copy the output of nodes");
+        }
+    }));
 }
 
 /// Pings the event loop, so that a hung loop stops feeding the watchdog.

@@ -1,20 +1,21 @@
-//! `levelhead logs`: prints a node's output from local files, or else from its provider, or else
-//! from its agent.
+//! `levelhead logs`: prints the output of nodes.
+//!
+//! It reads from the providers itself, so it needs no driver and outlives one.
 
-use std::{path::PathBuf, time::Duration};
+use std::time::Duration;
 
-use driver::Offline;
-use executor::{plugin::ProviderEnv, secret::Secrets};
-use reconciler_core::id::{GroupId, LogicalNodeId};
+use driver::{
+    LogStream, Offline, StartMode,
+    view::{LogBatch, LogNotice, LogNoticeKind, LogQuery},
+};
+use reconciler_core::id::LogicalNodeId;
 
 use super::{
-    agent,
-    files::{Files, identity},
-    print::nothing_written,
-    provider,
-    provider::LogOptions,
+    args::Logs,
+    printer::{Label, Printer},
 };
 use crate::cli::{
+    commands::repair::provider,
     output::{
         exit::{Exit, Failure, Outcome},
         print,
@@ -25,129 +26,144 @@ use crate::cli::{
     },
 };
 
-/// Poll interval for `--follow`.
-const PERIOD: Duration = Duration::from_millis(200);
-
-/// Prints the output of `slot`, without the secrets of its group.
-pub(crate) async fn run(
-    context: &Context,
-    slot: &str,
-    follow: bool,
-    previous: bool,
-    lines: usize,
-) -> Outcome {
-    let slot: LogicalNodeId = slot.parse().map_err(|error: reconciler_core::id::IdError| {
-        let group = slot.parse::<GroupId>().map(|group| format!("levelhead logs {group}-0"));
-        let hint = group.unwrap_or_else(|_| "levelhead status".to_owned());
-        Failure::new(Exit::Invalid, error.to_string()).hint(hint)
-    })?;
-    let secrets = known_secrets(context, &slot)?;
-    crate::cli::commands::repair::provider::warn(context).await;
+/// Prints the output that `args` ask for.
+pub(crate) async fn run(context: &Context, args: &Logs) -> Outcome {
     let mut stops = StopSignals::listen()?;
-    let mut files = Files::new(context, &secrets);
-    let found = Paths::find(context, &slot);
-    if previous {
-        if !files.print(&found.previous, lines, true)? {
-            let text = format!("{slot} has no output of a previous attempt");
-            let hint = if found.current.is_empty() {
-                "levelhead status".to_owned()
-            } else {
-                format!("levelhead logs {slot}")
-            };
-            return Err(Failure::new(Exit::Invalid, text).hint(hint));
-        }
-        return Ok(Exit::Done);
-    }
-    let printed = async {
-        if found.current.is_empty() {
-            let options = LogOptions { follow, lines };
-            let printed = provider::run(context, &slot, options, &secrets).await?
-                || agent::run(context, &slot, options).await?
-                || files.print(found.last_attempt(), lines, true)?;
-            if !printed && !follow {
-                let failure = Failure::new(Exit::Invalid, format!("{slot} has no output"));
-                return Err(failure.hint("levelhead status"));
-            }
-        } else if !files.print(&found.current, lines, !follow)? && !follow {
-            nothing_written(&slot);
-        }
-        if follow {
-            // Attempts that had ended before are skipped.
-            files.print(&found.previous, 0, true)?;
-            follow_files(context, &slot, &mut files).await?;
-        } else if !found.previous.is_empty() && !context.global.json {
-            let command = context.command(&format!("logs {slot} --previous"));
-            print::note(format!("output of previous attempts: {command}"));
-        }
-        Ok(Exit::Done)
-    };
     tokio::select! {
         reason = stops.requested() => Ok(exit_of(reason)),
-        outcome = printed => outcome,
+        outcome = Box::pin(show(context, args)) => outcome,
     }
 }
 
-/// Prints new output until stdout is closed. The last lines of a replaced attempt are read from the
-/// archive.
-async fn follow_files(
+async fn show(context: &Context, args: &Logs) -> Outcome {
+    let single = single_slot(context, &args.subjects);
+    let label = match (&single, args.no_prefix) {
+        (Some(_), _) => Label::Heading,
+        (None, true) => Label::None,
+        (None, false) => Label::Prefix,
+    };
+    let mut printer = Printer::new(label, context.global.json, args.timestamps);
+    let query = args.query(single.is_some());
+    if context.remote.is_none() {
+        provider::warn(context).await;
+    }
+    let mut stream = open(context, query.clone(), |slot| printer.make_room(slot)).await?;
+    let (mut has_lines, mut problem) = (false, None);
+    while !print::is_stdout_closed()
+        && let Some(batch) = stream.next().await
+    {
+        let mut batch = batch?;
+        has_lines |= !batch.runs().is_empty();
+        if !batch.notices().is_empty() {
+            let (mut notes, mut is_over) = (Vec::new(), false);
+            for notice in batch.notices() {
+                let is_missing = notice.kind == LogNoticeKind::Missing;
+                let is_fatal =
+                    single.is_some() && (!query.follow || notice.kind == LogNoticeKind::Withheld);
+                match failure(notice).filter(|_| single.is_some() || !is_missing) {
+                    Some(failure) if is_fatal => (problem, is_over) = (Some(failure), true),
+                    Some(failure) => {
+                        notes.push(notice.clone());
+                        problem = Some(Failure {
+                            message: "some output is not shown".to_owned(),
+                            ..failure
+                        });
+                    }
+                    None => notes.extend((!is_missing).then(|| notice.clone())),
+                }
+            }
+            batch = LogBatch::new(batch.runs().to_vec(), notes);
+            if is_over {
+                printer.print(batch).await?;
+                break;
+            }
+        }
+        printer = printer.print(batch).await?;
+    }
+    if let Some(failure) = problem.filter(|_| !print::is_stdout_closed()) {
+        return Err(failure);
+    }
+    if !query.follow {
+        conclude(context, single.as_ref(), query, has_lines).await;
+    }
+    Ok(Exit::Done)
+}
+
+/// The slot, if `subjects` name exactly one.
+fn single_slot(context: &Context, subjects: &[String]) -> Option<LogicalNodeId> {
+    let [subject] = subjects else { return None };
+    let is_group = context.loaded.shape.groups().any(|it| it.group.as_str() == subject);
+    subject.parse().ok().filter(|_| !is_group)
+}
+
+/// Starts reading, and calls `found` with each slot that `query` names now.
+///
+/// The driver is asked only if it is remote, or may know a secret that cannot be read here.
+async fn open(
     context: &Context,
-    slot: &LogicalNodeId,
-    files: &mut Files<'_>,
-) -> Result<(), Failure> {
-    let mut before = Vec::new();
-    while !print::is_stdout_closed() {
-        tokio::time::sleep(PERIOD).await;
-        let Paths { previous, current } = Paths::find(context, slot);
-        files.print(&previous, usize::MAX, true)?;
-        files.print(&current, usize::MAX, false)?;
-        let now = [previous, current].concat();
-        // One listing can miss a file that is being rotated.
-        files.retain(&[before.as_slice(), &now].concat());
-        before = now;
+    query: LogQuery,
+    mut found: impl FnMut(&LogicalNodeId),
+) -> Result<LogStream, Failure> {
+    let is_named = |slot: &&LogicalNodeId| {
+        let names = |it: &String| it == slot.group.as_str() || *it == slot.to_string();
+        query.subjects.is_empty() || query.subjects.iter().any(names)
+    };
+    if context.remote.is_some()
+        && let Some(link) = context.attached().await?
+    {
+        link.view(None).await?.nodes.iter().map(|it| &it.slot).filter(is_named).for_each(found);
+        return Ok(link.logs(query).await?);
     }
-    Ok(())
+    let (offline, options) =
+        (Offline::open(&context.paths)?, context.options(StartMode::Waiting, Duration::ZERO));
+    offline.expect_secrets(&options.secrets);
+    let mut is_withheld = false;
+    for slot in offline.records().iter().map(|it| &it.slot).filter(is_named) {
+        found(slot);
+        is_withheld |= options.secrets.withheld(&slot.group).is_some();
+    }
+    if is_withheld
+        && let Ok(Some(link)) = context.attached().await
+        && let Ok(stream) = link.logs(query.clone()).await
+    {
+        return Ok(stream);
+    }
+    Ok(offline.logs(options, query).map_err(driver::api::CallError::from)?)
 }
 
-/// The secrets to redact from the output of `slot`. Fails if one of them cannot be resolved here.
-fn known_secrets(context: &Context, slot: &LogicalNodeId) -> Result<Secrets, Failure> {
-    let secrets = Secrets::new(context.base_dir());
-    Offline::open(&context.paths)?.expect_secrets(&secrets);
-    match secrets.withheld(&slot.group) {
-        None => Ok(secrets),
-        Some(why) => {
-            let text = format!(
-                "the output of {slot} may contain a secret that cannot be read here, so it cannot be redacted"
-            );
-            let failure = Failure { details: vec![why], ..Failure::new(Exit::Refused, text) };
-            Err(failure.hint("run this command where the secret is available"))
+fn failure(notice: &LogNotice) -> Option<Failure> {
+    let (exit, hint) = match notice.kind {
+        LogNoticeKind::Skipped => return None,
+        LogNoticeKind::Missing => (Exit::Invalid, "levelhead status"),
+        LogNoticeKind::Withheld => {
+            (Exit::Refused, "run this command where the secret is available")
         }
-    }
+        LogNoticeKind::Failed => (Exit::Unavailable, "levelhead doctor"),
+    };
+    Some(Failure::new(exit, notice.text.clone()).hint(hint))
 }
 
-/// The output files of a slot on this machine.
-struct Paths {
-    previous: Vec<PathBuf>,
-    current: Vec<PathBuf>,
-}
-
-impl Paths {
-    fn find(context: &Context, slot: &LogicalNodeId) -> Self {
-        let (mut previous, mut current) = (Vec::new(), Vec::new());
-        for (name, decl) in &context.loaded.providers {
-            let Some(factory) = context.catalogue.get(&decl.kind) else { continue };
-            let (state_dir, base_dir) = (context.paths.provider(name), context.base_dir());
-            let env = ProviderEnv { state_dir, base_dir, secrets: Secrets::default() };
-            current.extend(factory.log_paths(&env, slot));
-            previous.extend(factory.previous_log_paths(&env, slot));
-        }
-        current.retain(|path| !previous.contains(path));
-        // While an attempt is being archived, its files are in both places.
-        previous.retain(|old| current.iter().all(|path| identity(path) != identity(old)));
-        Self { previous, current }
+/// Explains silence, so that it does not seem like an error, and points to earlier attempts.
+async fn conclude(
+    context: &Context,
+    single: Option<&LogicalNodeId>,
+    mut query: LogQuery,
+    has_lines: bool,
+) {
+    if !has_lines && query.tail != Some(0) {
+        print::note(match single {
+            _ if query.grep.is_some() || query.since.is_some() => "no line matches".to_owned(),
+            _ if query.previous => "there is no output of a previous attempt".to_owned(),
+            Some(slot) => format!("{slot} has written nothing"),
+            None => "no node has written anything".to_owned(),
+        });
     }
-
-    /// The files of the newest previous attempt.
-    fn last_attempt(&self) -> &[PathBuf] {
-        self.previous.chunk_by(|a, b| a.parent() == b.parent()).last().unwrap_or_default()
+    let Some(slot) = single.filter(|_| !query.previous && !context.global.json) else { return };
+    (query.previous, query.tail, query.since, query.grep) = (true, Some(1), None, None);
+    if let Ok(mut stream) = open(context, query, |_| ()).await
+        && stream.next().await.is_some_and(|batch| batch.is_ok_and(|it| !it.runs().is_empty()))
+    {
+        let command = context.command(&format!("logs {slot} --previous"));
+        print::note(format!("output of previous attempts: {command}"));
     }
 }

@@ -1,7 +1,8 @@
-//! `levelhead logs`.
+//! `levelhead logs`, and the `--logs` of other verbs.
 
-pub(crate) mod agent;
+pub(crate) mod args;
 pub(crate) mod command;
-pub(crate) mod files;
-pub(crate) mod print;
-pub(crate) mod provider;
+mod follow;
+mod printer;
+
+pub(crate) use follow::{copy_from_now, follow_all};

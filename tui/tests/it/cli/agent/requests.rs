@@ -88,6 +88,13 @@ fn agent_serves_probes_and_logs_when_the_provider_cannot() {
     });
     send(&follows, Signal::INT);
     assert_eq!(code(ended(&mut follows)), 130);
+    // With `logs = true` the program is asked instead, two lines at a time.
+    world.stop_drivers();
+    let file = fs::read_to_string(world.file()).unwrap();
+    world.write_raw(&file.replace("secrets = true", "secrets = true\nlogs = true"));
+    assert_eq!(world.expect(0, &["logs", "--no-prefix"]).out, followed());
+    let last = world.expect(0, &["logs", "web", "--tail", "1", "--timestamps"]).out;
+    assert_eq!(last, "web-0 | 1970-01-01T00:00:00.002Z and another\n");
     world.expect(0, &["down", "FILE", "--yes"]);
     until_true("nothing is left", || world.alive().is_empty());
 }

@@ -158,8 +158,9 @@ fn attach_by_socket_works_from_any_directory() {
     assert!(scaled.err.contains("2/2 ready") || scaled.out.contains("2 of 2"), "{scaled:?}");
     assert_eq!(world.status()["ready"], 2);
     assert!(!away.state().exists(), "nothing is written where the caller is");
-    let logs = away.expect(64, &["logs", "web-0", "--attach", &socket]);
-    assert!(logs.err.contains("without --attach"), "{}", logs.err);
+    away.expect(0, &["logs", "web-0", "--attach", &socket]);
+    let local = away.expect(64, &["doctor", "--attach", &socket]);
+    assert!(local.err.contains("without --attach"), "{}", local.err);
     // A missing local file cannot be planned, and suggested commands work from this directory.
     let unread = away.expect(65, &["plan", "FILE", "--attach", &socket]);
     assert!(unread.err.contains("to apply"), "{}", unread.err);

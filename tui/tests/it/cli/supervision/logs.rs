@@ -43,6 +43,8 @@ fn size_limit_holds_without_a_driver() {
         world.run(&["logs", "web-0", "--lines", "1"]).out == "200000\n"
     });
     let files = fs::read_dir(world.state().join("providers/process/web-0.1")).unwrap();
-    let bytes: u64 = files.map(|file| file.unwrap().metadata().unwrap().len()).sum();
+    let files =
+        files.flatten().filter(|file| file.path().extension().unwrap_or_default() != "times");
+    let bytes: u64 = files.map(|file| file.metadata().unwrap().len()).sum();
     assert!((50_000..=102_000).contains(&bytes), "{bytes}");
 }

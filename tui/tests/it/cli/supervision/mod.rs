@@ -4,6 +4,7 @@ mod host;
 mod lifetime;
 mod limits;
 mod logs;
+mod merged_logs;
 mod ports;
 mod servers;
 mod trees;

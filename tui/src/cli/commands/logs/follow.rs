@@ -1,0 +1,39 @@
+//! Follows the output of all nodes, for `up --logs` and `driver --logs`.
+
+use driver::{DriverClient, view::LogQuery};
+
+use super::printer::{Label, Printer};
+use crate::cli::output::{exit::Failure, print};
+
+/// The number of earlier lines that [`follow_all`] shows of each log.
+const EARLIER_LINES: usize = 200;
+
+/// Prints recent and new output until the driver stops or stdout is closed.
+pub(crate) async fn follow_all(link: &DriverClient, json: bool) -> Result<(), Failure> {
+    let mut query = LogQuery::default();
+    query.tail = Some(EARLIER_LINES);
+    follow(link, query, json).await
+}
+
+/// Like [`follow_all`], but without earlier output, so that a restarted driver repeats none.
+pub(crate) fn copy_from_now(
+    link: DriverClient,
+    json: bool,
+) -> impl Future<Output = Result<(), Failure>> {
+    let mut query = LogQuery::default();
+    query.since = Some(jiff::Timestamp::now().as_microsecond());
+    async move { follow(&link, query, json).await }
+}
+
+async fn follow(link: &DriverClient, mut query: LogQuery, json: bool) -> Result<(), Failure> {
+    query.follow = true;
+    let mut printer = Printer::new(Label::Prefix, json, false);
+    link.view(None).await?.nodes.iter().for_each(|node| printer.make_room(&node.slot));
+    let mut stream = link.logs(query).await?;
+    while !print::is_stdout_closed()
+        && let Some(batch) = stream.next().await
+    {
+        printer = printer.print(batch?).await?;
+    }
+    Ok(())
+}
