@@ -5,10 +5,11 @@
 //! measures the load that consoles put on a driver.
 //!
 //! Run with `cargo bench -p tui --bench console`. Results go to stdout as JSON lines and to stderr
-//! as a table.
+//! as a table. With `-- flood`, only the case of 100 real nodes that flood their logs runs.
 
 mod fake_driver;
 mod fleet;
+mod flood;
 mod frames;
 mod pty;
 mod report;
@@ -17,8 +18,14 @@ mod screen;
 use std::io;
 
 fn main() -> io::Result<()> {
+    match std::env::args().nth(1).as_deref() {
+        Some(flood::NODE) => return flood::node(),
+        Some("flood") => return flood::measure(),
+        _ => {}
+    }
     frames::measure(10_000)?;
     frames::measure(100_000)?;
     frames::one_changed_node()?;
-    screen::measure(10_000)
+    screen::measure(10_000)?;
+    flood::measure()
 }

@@ -19,10 +19,7 @@ pub mod view;
 pub(crate) use model::confirm::Confirmation;
 pub use model::{confirm::Confirmed, release::ConfirmedRelease};
 pub(crate) use runtime::{backoff::Backoff, run::run_with_resources};
-pub use runtime::{
-    replay::replay,
-    run::{ConsoleError, run},
-};
+pub use runtime::{error::ConsoleError, replay::replay, run::run};
 
 #[doc(hidden)]
 pub use crate::compat::console::*;

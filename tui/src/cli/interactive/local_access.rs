@@ -9,6 +9,7 @@ use driver::{
 };
 use reconciler_core::id::GroupId;
 
+use super::file_copy::FileCopy;
 use crate::cli::{
     commands::inspect::export,
     output::exit::{Failure, chain},
@@ -36,6 +37,10 @@ impl LocalAccess {
             moved: Vec::new(),
             hint: Some("open the console there, without --attach".to_owned()),
         })
+    }
+
+    pub(crate) fn file_copy(&self) -> Result<FileCopy, Refusal> {
+        self.here().map(|(file, paths)| FileCopy::new(file, paths.dir()))
     }
 
     /// Reads the open operations from the journal.

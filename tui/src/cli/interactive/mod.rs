@@ -2,4 +2,8 @@
 
 pub(crate) mod accessible;
 pub(crate) mod feed;
+pub(crate) mod file_copy;
+mod line_diff;
 pub(crate) mod local_access;
+pub(crate) mod log_feed;
+pub(crate) mod programs;

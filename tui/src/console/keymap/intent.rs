@@ -81,8 +81,25 @@ pub(crate) enum View {
     Raw,
     /// Toggles frame statistics.
     Perf,
+    Log(Log),
     Help,
     Quit,
+}
+
+/// An action of the log pane.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Log {
+    /// Gives the pane focus, or leaves it.
+    Focus,
+    FullScreen,
+    /// Toggles between the current attempt and earlier ones.
+    Previous,
+    Times,
+    /// Selects the next node or group.
+    Below,
+    Above,
+    Left,
+    Right,
 }
 
 /// An action that edits the draft or leads to a change of the run.
@@ -104,6 +121,14 @@ pub(crate) enum Verb {
     WriteBack,
     /// Shows the plan that removes all nodes.
     Down,
+    /// Shows the plan that restarts the selection.
+    Restart,
+    Stop,
+    Start,
+    /// Opens a shell in the selection.
+    Shell,
+    /// Opens the cluster file in an editor.
+    File,
 }
 
 /// A response to a prompt.
@@ -143,6 +168,12 @@ pub(crate) enum App {
 /// A set of bindings that are active together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Scope {
+    /// The logs and the editor, which can be opened from all panes and from details.
+    Tools,
+    /// The panes in which a node or group is selected.
+    Nodes,
+    /// The log pane.
+    Logs,
     /// The panes in which a group can be scaled.
     Counts,
     /// The Holds pane.
@@ -173,7 +204,10 @@ pub(crate) enum Scope {
 }
 
 impl Scope {
-    pub(crate) const ALL: [Self; 14] = [
+    pub(crate) const ALL: [Self; 17] = [
+        Self::Tools,
+        Self::Nodes,
+        Self::Logs,
         Self::Counts,
         Self::Holds,
         Self::Browse,
@@ -193,6 +227,9 @@ impl Scope {
     /// The scope's name in the key binding settings.
     pub(crate) const fn name(self) -> &'static str {
         match self {
+            Self::Tools => "tools",
+            Self::Nodes => "nodes",
+            Self::Logs => "logs",
             Self::Counts => "counts",
             Self::Holds => "holds",
             Self::Browse => "panes",
@@ -213,6 +250,8 @@ impl Scope {
     /// The scope's heading in the help screen.
     pub(crate) const fn title(self) -> &'static str {
         match self {
+            Self::Tools | Self::Nodes => "Nodes and the file",
+            Self::Logs => "Logs",
             Self::Counts => "Scaling (panes 1 and 2)",
             Self::Holds => "Holds (pane 5)",
             Self::Browse => "Panes",
@@ -234,6 +273,7 @@ impl Scope {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Context {
     Browse(Pane),
+    Logs,
     Entry,
     Prompt,
     Typed,
@@ -245,7 +285,8 @@ pub(crate) enum Context {
 }
 
 impl Context {
-    pub(crate) const ALL: [Self; 13] = [
+    pub(crate) const ALL: [Self; 14] = [
+        Self::Logs,
         Self::Browse(Pane::Groups),
         Self::Browse(Pane::Fleet),
         Self::Browse(Pane::Passes),
@@ -264,7 +305,12 @@ impl Context {
     /// Returns the context that currently has focus.
     pub(crate) fn of(model: &Model) -> Self {
         match &model.popup {
-            Some(Popup::Help { .. } | Popup::Detail { .. } | Popup::Pass { .. }) => Self::Reading,
+            Some(
+                Popup::Help { .. }
+                | Popup::Detail { .. }
+                | Popup::Pass { .. }
+                | Popup::Invalid { .. },
+            ) => Self::Reading,
             Some(Popup::Operations(_)) => Self::Choice,
             Some(Popup::WriteBack) => Self::Asked,
             Some(Popup::Release { stage, .. }) => match stage.as_ref() {
@@ -286,25 +332,33 @@ impl Context {
                 | PlanStage::Unknown { .. } => Self::Answer,
             },
             None if model.entry.is_some() => Self::Entry,
-            None => Self::Browse(model.pane),
+            None => Self::of_pane(model),
         }
+    }
+
+    /// Returns the context of the focused pane, whether or not a popup covers it.
+    pub(crate) const fn of_pane(model: &Model) -> Self {
+        if model.logs.focused { Self::Logs } else { Self::Browse(model.pane) }
     }
 
     /// The scopes that are active in this context, most specific first.
     pub(crate) const fn scopes(self) -> &'static [Scope] {
         use Scope::{
-            Always, Answer, Asked, Browse, Choice, Counts, Entry, Holds, Letters, Prompt, Quit,
-            Reading, Scroll, Typed,
+            Always, Answer, Asked, Browse, Choice, Counts, Entry, Holds, Letters, Logs, Nodes,
+            Prompt, Quit, Reading, Scroll, Tools, Typed,
         };
         match self {
-            Self::Browse(Pane::Groups | Pane::Fleet) => &[Counts, Browse, Letters, Scroll, Always],
-            Self::Browse(Pane::Passes | Pane::Events) => &[Browse, Letters, Scroll, Always],
-            Self::Browse(Pane::Holds) => &[Holds, Browse, Letters, Scroll, Always],
+            Self::Browse(Pane::Groups | Pane::Fleet) => {
+                &[Tools, Nodes, Counts, Browse, Letters, Scroll, Always]
+            }
+            Self::Logs => &[Logs, Tools, Nodes, Browse, Letters, Scroll, Always],
+            Self::Browse(Pane::Passes | Pane::Events) => &[Tools, Browse, Letters, Scroll, Always],
+            Self::Browse(Pane::Holds) => &[Holds, Tools, Browse, Letters, Scroll, Always],
             Self::Entry => &[Entry, Always],
             Self::Prompt => &[Prompt, Letters, Scroll, Always],
             Self::Typed => &[Typed, Scroll, Always],
             Self::Answer => &[Answer, Letters, Scroll, Always],
-            Self::Reading => &[Reading, Letters, Scroll, Always],
+            Self::Reading => &[Reading, Tools, Letters, Scroll, Always],
             Self::Choice => &[Choice, Letters, Scroll, Always],
             Self::Asked => &[Asked, Always],
             Self::Quit => &[Quit, Always],

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
-
 use super::{
     intent::{Context, Intent, Scope, Typing},
     names,
+    remap::{Remap, RemapError, check, named},
     table::{Binding, TABLE},
+    tools::TOOLS,
 };
 use crate::console::message::Key;
 
@@ -21,15 +21,11 @@ pub(crate) struct Bound {
     pub(crate) shown: String,
 }
 
-/// An override of the keys for one action.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Remap {
-    /// The name of the scope.
-    pub scope: String,
-    /// The name of the action.
-    pub action: String,
-    /// The keys that replace the default ones.
-    pub keys: Vec<Key>,
+impl Bound {
+    /// The first key, or the `:` command if the binding has lost its keys.
+    fn label(&self) -> String {
+        self.keys.first().map_or_else(|| format!(":{}", names::of(self.of.intent)), Key::to_string)
+    }
 }
 
 /// Maps keys to actions in each context. Cheap to clone.
@@ -37,74 +33,13 @@ pub struct Remap {
 pub struct Keymap {
     bound: Arc<[Bound]>,
     remaps: Arc<[Remap]>,
+    has_tools: bool,
 }
 
 impl Default for Keymap {
     fn default() -> Self {
-        Self::build(&[])
+        Self::build(&[], true)
     }
-}
-
-/// The reason an override is invalid.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum RemapError {
-    /// The scope does not exist.
-    #[error("unknown key scope `{scope}`; expected one of: {known}")]
-    Scope {
-        /// The name that was given.
-        scope: String,
-        /// The valid names, separated by commas.
-        known: String,
-    },
-    /// The scope has no such action.
-    #[error("unknown action `{action}` in scope `{scope}`; expected one of: {known}")]
-    Action {
-        /// The scope.
-        scope: String,
-        /// The name that was given.
-        action: String,
-        /// The valid names, separated by commas.
-        known: String,
-    },
-    /// The action cannot be rebound.
-    #[error("`{action}` cannot be rebound, so that the console can always be quit")]
-    Fixed {
-        /// The action.
-        action: String,
-    },
-    /// The list of keys is empty.
-    #[error("`{action}` needs at least one key")]
-    Keyless {
-        /// The action.
-        action: String,
-    },
-    /// The terminal intercepts the key.
-    #[error("{key} is reserved by the terminal and cannot be bound")]
-    Reserved {
-        /// The key.
-        key: String,
-    },
-    /// Backspace was bound to something other than erasing.
-    #[error("Backspace can only be bound to `erase`")]
-    Erases,
-    /// The key is a printable character, and the action is active in a text field.
-    #[error("{key} cannot be bound to `{action}`, which is active while typing text")]
-    Text {
-        /// The key.
-        key: String,
-        /// The action.
-        action: String,
-    },
-    /// The key is already bound to another action.
-    #[error("{key} is already bound to `{other}` in scope `{scope}`")]
-    Conflict {
-        /// The key.
-        key: String,
-        /// The other action.
-        other: String,
-        /// The scope of the other action.
-        scope: String,
-    },
 }
 
 impl Keymap {
@@ -124,7 +59,7 @@ impl Keymap {
         }
         // Check the valid overrides for conflicts too, so that all errors are reported at once.
         let (indices, valid): (Vec<usize>, Vec<Remap>) = valid.into_iter().unzip();
-        let build = Self::build(&valid);
+        let build = Self::build(&valid, true);
         let conflicts = build.conflicts().into_iter();
         errors.extend(conflicts.filter_map(|(at, error)| Some((*indices.get(at)?, error))));
         if errors.is_empty() {
@@ -135,7 +70,16 @@ impl Keymap {
         Err(errors)
     }
 
-    fn build(remaps: &[Remap]) -> Self {
+    /// The same keymap without the keys for logs, shells and the editor, for a console that has none.
+    pub(crate) fn without_tools(&self) -> Self {
+        Self::build(&self.remaps, false)
+    }
+
+    pub(crate) const fn has_tools(&self) -> bool {
+        self.has_tools
+    }
+
+    fn build(remaps: &[Remap], has_tools: bool) -> Self {
         let change = |binding: &Binding| {
             let named = |remap: &&Remap| {
                 remap.scope == binding.scope.name() && remap.action == names::of(binding.intent)
@@ -144,16 +88,17 @@ impl Keymap {
         };
         let keys = |binding: &'static Binding| match change(binding) {
             Some(remap) => remap.keys.clone(),
-            None => binding.keys.to_vec(),
+            None => free_keys(binding, remaps),
         };
         let mut bound: Vec<Bound> = Vec::new();
-        let mut rest = TABLE;
-        while let Some((head, following)) = rest.split_first() {
+        let table: Vec<_> = TABLE.iter().chain(TOOLS.iter().filter(|_| has_tools)).collect();
+        let mut rest = table.as_slice();
+        while let Some((&head, following)) = rest.split_first() {
             // A binding without a label shares the help line of the one before it.
             let own = following.iter().take_while(|it| it.shown.is_empty()).count();
             let (tail, next) = following.split_at_checked(own).unwrap_or((following, &[]));
-            let together = || std::iter::once(head).chain(tail);
-            let shown = if together().any(|it| change(it).is_some()) {
+            let together = || std::iter::once(head).chain(tail.iter().copied());
+            let shown = if together().any(|it| change(it).is_some() || keys(it) != it.keys) {
                 let words = together().map(|it| keys(it).iter().map(Key::to_string).collect());
                 words.collect::<Vec<Vec<String>>>().concat().join(" ")
             } else {
@@ -161,10 +106,10 @@ impl Keymap {
             };
             bound.push(Bound { of: head, keys: keys(head), shown });
             let rest_of = |of| Bound { of, keys: keys(of), shown: String::new() };
-            bound.extend(tail.iter().map(rest_of));
+            bound.extend(tail.iter().copied().map(rest_of));
             rest = next;
         }
-        Self { bound: bound.into(), remaps: remaps.into() }
+        Self { bound: bound.into(), remaps: remaps.into(), has_tools }
     }
 
     /// Checks that `action` exists in `scope`.
@@ -198,6 +143,11 @@ impl Keymap {
         self.of_scope(scope).filter(move |bound| !(read_only && bound.of.edits))
     }
 
+    /// Like [`Self::label`], for the keys of the log pane.
+    pub(crate) fn label_of_tool(&self, usual: &str) -> String {
+        self.label(Context::Logs, usual)
+    }
+
     /// Translates default key names such as `j k` to the keys that are bound in `context`.
     pub(crate) fn label(&self, context: Context, usual: &str) -> String {
         if self.remaps.is_empty() {
@@ -205,14 +155,12 @@ impl Keymap {
         }
         let words = usual.split(' ').map(|word| {
             let key = word.parse::<Key>().ok();
-            let scopes = context.scopes().iter().flat_map(|scope| self.of_scope(*scope));
+            let scopes = self.bound.iter().filter(|it| context.scopes().contains(&it.of.scope));
             let mut bound =
                 scopes.filter(|bound| key.is_some_and(|key| bound.of.keys.contains(&key)));
             let bound =
                 bound.next().filter(|bound| key.is_some_and(|key| !bound.keys.contains(&key)));
-            bound
-                .and_then(|bound| bound.keys.first())
-                .map_or_else(|| word.to_owned(), Key::to_string)
+            bound.map_or_else(|| word.to_owned(), Bound::label)
         });
         words.collect::<Vec<_>>().join(" ")
     }
@@ -228,7 +176,7 @@ impl Keymap {
     }
 
     fn of_scope(&self, scope: Scope) -> impl Iterator<Item = &Bound> {
-        self.bound.iter().filter(move |bound| bound.of.scope == scope)
+        self.bound.iter().filter(move |bound| bound.of.scope == scope && !bound.keys.is_empty())
     }
 
     /// Finds keys bound twice in one context, each with the index of an override that is involved.
@@ -264,48 +212,17 @@ impl Keymap {
     }
 }
 
-/// Finds a default binding by scope and action name.
-fn named(scope: &str, action: &str) -> Result<(Scope, &'static Binding), RemapError> {
-    let listed = |names: Vec<&str>| names.join(", ");
-    let Some(of) = Scope::ALL.into_iter().find(|it| it.name() == scope) else {
-        let known = listed(Scope::ALL.map(Scope::name).to_vec());
-        return Err(RemapError::Scope { scope: scope.to_owned(), known });
+/// The default keys of `binding`. A tool loses those that the user has bound in one of its contexts.
+fn free_keys(binding: &Binding, remaps: &[Remap]) -> Vec<Key> {
+    let is_tool = matches!(binding.scope, Scope::Tools | Scope::Nodes | Scope::Logs);
+    let meets = |remap: &Remap| {
+        let mut contexts = Context::ALL.into_iter().map(Context::scopes);
+        contexts
+            .any(|it| it.contains(&binding.scope) && it.iter().any(|it| it.name() == remap.scope))
     };
-    let own = || TABLE.iter().filter(|binding| binding.scope == of);
-    let Some(binding) = own().find(|binding| names::of(binding.intent) == action) else {
-        let known = listed(own().map(|binding| names::of(binding.intent)).collect());
-        let (scope, action) = (scope.to_owned(), action.to_owned());
-        return Err(RemapError::Action { scope, action, known });
-    };
-    Ok((of, binding))
-}
-
-/// Validates one override on its own.
-fn check(remap: &Remap) -> Vec<RemapError> {
-    let Remap { scope, action, keys } = remap;
-    let (of, binding) = match named(scope, action) {
-        Ok(found) => found,
-        Err(error) => return vec![error],
-    };
-    if names::is_fixed(binding.intent) && keys != binding.keys {
-        return vec![RemapError::Fixed { action: action.clone() }];
-    }
-    if keys.is_empty() {
-        return vec![RemapError::Keyless { action: action.clone() }];
-    }
-    let in_text = Context::ALL.into_iter().any(|it| it.takes_text() && it.scopes().contains(&of));
-    let erases = binding.intent == Intent::Text(Typing::Erase);
-    let invalid = |key: &Key| {
-        if key.is_reserved() {
-            return Some(RemapError::Reserved { key: key.to_string() });
-        }
-        if *key == Key::Backspace && !erases {
-            return Some(RemapError::Erases);
-        }
-        (in_text && matches!(key, Key::Char(_)))
-            .then(|| RemapError::Text { key: key.to_string(), action: action.clone() })
-    };
-    keys.iter().filter_map(invalid).collect()
+    let is_taken =
+        |key: &Key| is_tool && remaps.iter().any(|it| it.keys.contains(key) && meets(it));
+    binding.keys.iter().copied().filter(|key| !is_taken(key)).collect()
 }
 
 #[cfg(test)]

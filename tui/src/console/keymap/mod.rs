@@ -4,8 +4,11 @@ mod command;
 mod intent;
 mod map;
 mod names;
+mod remap;
 mod table;
+mod tools;
 
 pub(crate) use command::{COMMANDS, COUNT, GROUP, SUBJECT, UPDATE, named};
-pub(crate) use intent::{App, Context, Intent, Move, Response, Scope, Typing, Verb, View};
-pub use map::{Keymap, Remap, RemapError};
+pub(crate) use intent::{App, Context, Intent, Log, Move, Response, Scope, Typing, Verb, View};
+pub use map::Keymap;
+pub use remap::{Remap, RemapError};

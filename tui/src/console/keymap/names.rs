@@ -1,7 +1,7 @@
 //! Action names, as used in the key binding settings. A `:` command for the same action has the
 //! same name.
 
-use super::intent::{App, Intent, Move, Response, Typing, Verb, View};
+use super::intent::{App, Intent, Log, Move, Response, Typing, Verb, View};
 use crate::console::style::layout::Pane;
 
 /// The action's name within its scope.
@@ -71,6 +71,14 @@ const fn of_view(action: View) -> &'static str {
         View::Quit => "quit",
         View::Raw => "raw",
         View::Perf => "perf",
+        View::Log(Log::Focus) => "logs",
+        View::Log(Log::FullScreen) => "fullscreen",
+        View::Log(Log::Previous) => "attempts",
+        View::Log(Log::Times) => "timestamps",
+        View::Log(Log::Below) => "next-node",
+        View::Log(Log::Above) => "prior-node",
+        View::Log(Log::Left) => "left",
+        View::Log(Log::Right) => "right",
     }
 }
 
@@ -88,6 +96,11 @@ const fn of_verb(verb: Verb) -> &'static str {
         Verb::Recover => "recovery",
         Verb::WriteBack => "write",
         Verb::Down => "down",
+        Verb::Restart => "restart",
+        Verb::Stop => "stop",
+        Verb::Start => "start",
+        Verb::Shell => "shell",
+        Verb::File => "edit",
     }
 }
 

@@ -18,7 +18,7 @@ pub(crate) struct Binding {
     pub(crate) edits: bool,
 }
 
-const fn bind(
+pub(super) const fn bind(
     scope: Scope,
     keys: &'static [Key],
     shown: &'static str,
@@ -75,7 +75,7 @@ pub(super) static TABLE: &[Binding] = &[
         &[Char('/')],
         "/",
         I::View(View::Filter),
-        "filter nodes (see Filters below)",
+        "filter nodes (see Filters), or search logs",
         "filter",
     ),
     bind(
@@ -142,10 +142,10 @@ pub(super) static TABLE: &[Binding] = &[
         &[Char('f')],
         "f",
         I::View(View::Follow),
-        "toggle following new events or passes",
+        "toggle following new logs, events or passes",
         "",
     ),
-    bind(S::Browse, &[Char('w')], "w", I::View(View::Wrap), "wrap the selected event", ""),
+    bind(S::Browse, &[Char('w')], "w", I::View(View::Wrap), "wrap logs, or the selected event", ""),
     bind(S::Browse, &[Char('e')], "e", I::View(View::Save), "export the view to files", ""),
     bind(S::Browse, &[Char('t')], "t", I::View(View::Zone), "toggle local time / UTC", ""),
     bind(
@@ -345,7 +345,8 @@ mod tests {
         for context in Context::ALL {
             let mut seen: Vec<Key> = Vec::new();
             for scope in context.scopes() {
-                for key in TABLE.iter().filter(|it| it.scope == *scope).flat_map(|it| it.keys) {
+                let all = TABLE.iter().chain(crate::console::keymap::tools::TOOLS);
+                for key in all.filter(|it| it.scope == *scope).flat_map(|it| it.keys) {
                     assert!(!seen.contains(key), "{key:?} twice in {context:?}");
                     seen.push(*key);
                 }

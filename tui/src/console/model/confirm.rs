@@ -126,7 +126,10 @@ pub(crate) struct Prompt {
 impl Prompt {
     /// Creates the prompt for `plan`, which was made for `edit`.
     pub(crate) fn new(plan: Box<PlanView>, edit: Edit, run: &RunName) -> Self {
-        let confirmation = Confirmation::of(&plan, run);
+        // An edited file must be saved even if it changes no node.
+        let only_saves = plan.empty && matches!(edit, Edit::File { .. });
+        let confirmation =
+            if only_saves { Confirmation::Press } else { Confirmation::of(&plan, run) };
         Self {
             plan,
             confirmation,

@@ -39,6 +39,11 @@ pub(crate) enum Popup {
         pass: PassNumber,
         top: usize,
     },
+    /// The errors in the edited cluster file.
+    Invalid {
+        errors: Vec<String>,
+        top: usize,
+    },
     /// The prompt to write live counts to the cluster file.
     WriteBack,
     /// The prompt to quit.
@@ -123,6 +128,8 @@ pub(crate) enum Entry {
         /// The previous filter, restored on Esc.
         before: String,
     },
+    /// A search in the logs.
+    Search { text: String, before: String },
     /// A `:` command.
     Command { text: String },
     /// A new count for a group.
@@ -137,6 +144,7 @@ impl Popup {
             | Self::Detail { top, .. }
             | Self::Plan { top, .. }
             | Self::Release { top, .. }
+            | Self::Invalid { top, .. }
             | Self::Pass { top, .. } => Some(top),
             Self::Operations(_) | Self::WriteBack | Self::Quit => None,
         }

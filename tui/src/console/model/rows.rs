@@ -33,6 +33,14 @@ pub enum RowId {
 }
 
 impl RowId {
+    /// The name of the node or group.
+    pub(crate) fn name(&self) -> String {
+        match self {
+            Self::Group(group) => group.to_string(),
+            Self::Node(slot) => slot.to_string(),
+        }
+    }
+
     /// The group that the row belongs to.
     pub const fn group(&self) -> &GroupId {
         match self {

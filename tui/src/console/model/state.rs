@@ -14,7 +14,9 @@ pub use super::rows::RowId;
 use super::{
     cursor::Cursor,
     draft::Draft,
+    external::Program,
     filter::Filter,
+    logs::pane::LogPane,
     node_counts::NodeCounts,
     popup::{Entry, Pending, PlanStage, Popup},
     rows::{Criteria, Rows},
@@ -27,7 +29,12 @@ use crate::console::{
     message::{Moment, Perf},
     options::Options,
     runtime::connection::Lost,
-    style::{clock::Zone, glyphs::Glyphs, layout::Layout, palette::Palette},
+    style::{
+        clock::Zone,
+        glyphs::Glyphs,
+        layout::{Layout, Logs},
+        palette::Palette,
+    },
 };
 
 /// State of the connection to the driver.
@@ -96,6 +103,11 @@ pub struct Model {
     pub(crate) draft: Draft,
     /// The edit of the last plan request.
     pub(crate) last_edit: Option<Edit>,
+    /// The changed lines of the cluster file, while an edit of it has not been applied.
+    pub(crate) file_diff: Option<Vec<String>>,
+    /// A program for the event loop to run.
+    pub(crate) program: Option<Program>,
+    pub(crate) logs: LogPane,
     pub(crate) popup: Option<Popup>,
     pub(crate) pending: Vec<Pending>,
     pub(crate) flash: Option<Flash>,
@@ -142,6 +154,9 @@ impl Model {
             entry: None,
             draft: Draft::default(),
             last_edit: None,
+            file_diff: None,
+            program: None,
+            logs: LogPane::default(),
             popup: None,
             pending: Vec::new(),
             flash: None,
@@ -209,14 +224,24 @@ impl Model {
         if self.utc { Zone(0) } else { Zone(self.options.offset) }
     }
 
-    /// True if the mouse should be captured. Popups and events leave it to the terminal, so that
-    /// their text can be selected.
+    /// True if the mouse should be captured. Popups, events and full-screen logs leave it to the
+    /// terminal, so that their text can be selected.
     pub(crate) fn takes_mouse(&self) -> bool {
-        self.mouse && self.popup.is_none() && self.pane != Pane::Events
+        self.mouse && self.popup.is_none() && self.pane != Pane::Events && !self.logs.full_screen
     }
 
     pub(crate) fn layout(&self) -> Layout {
-        Layout::of(self.screen).with_resources(self.resource_rows())
+        self.layout_of(self.screen)
+    }
+
+    pub(crate) fn layout_of(&self, screen: Rect) -> Layout {
+        let logs = match (self.logs.focused, self.logs.full_screen) {
+            (true, true) => Logs::FullScreen,
+            (true, false) => Logs::Focused,
+            (false, _) if self.options.keys.has_tools() => Logs::Unfocused,
+            (false, _) => Logs::Absent,
+        };
+        Layout::of(screen).with_resources(self.resource_rows()).with_logs(logs)
     }
 
     /// Displays the run's resources, unless the view is paused or in history mode. Returns true if
@@ -294,6 +319,7 @@ impl Model {
                 | Popup::Release { .. }
                 | Popup::Operations(_)
                 | Popup::Pass { .. }
+                | Popup::Invalid { .. }
                 | Popup::WriteBack
                 | Popup::Quit,
             )

@@ -1,10 +1,13 @@
 //! The console's event loop, and record and replay.
 
 pub(crate) mod backoff;
+mod clock;
 pub mod connection;
+pub(crate) mod error;
 pub(crate) mod files;
 pub mod recording;
 pub(crate) mod redraw_timer;
 pub(crate) mod replay;
 pub(crate) mod run;
+pub(crate) mod tools;
 pub(crate) mod usage;

@@ -1,7 +1,7 @@
 //! Recording and playback of console sessions.
 //!
 //! The screen is a function of the messages received, so replaying them reproduces it. A recording
-//! holds no secrets, because the driver never sends any to a console.
+//! holds no secrets, because it leaves out logs and the text of the cluster file.
 
 use std::{
     fs::File,
@@ -15,9 +15,9 @@ use serde::{Deserialize, Serialize};
 use crate::console::{
     keymap::{Keymap, Remap},
     message::Msg,
-    model::Model,
+    model::{Model, external::Finished},
     options::Options,
-    update::update,
+    update::{change::tools, update},
 };
 
 /// The version of the recording format. Other versions are rejected.
@@ -39,6 +39,13 @@ enum Line {
         /// The key binding overrides.
         #[serde(default)]
         keys: Vec<Remap>,
+        /// True if the console had a log pane and the keys of the tools.
+        #[serde(default)]
+        tools: bool,
+    },
+    /// The end of a shell or an editor.
+    Finished {
+        result: Finished,
     },
     Msg {
         msg: Msg,
@@ -92,7 +99,16 @@ impl Recorder {
         let mut recorder = Self { file: BufWriter::new(file), last: None };
         let Options { embedded, read_only, .. } = *options;
         let (version, keys) = (TAPE_VERSION, options.keys.remaps().to_vec());
-        recorder.write(&Line::Begin { version, width, height, embedded, read_only, keys })?;
+        let tools = options.keys.has_tools();
+        recorder.write(&Line::Begin {
+            version,
+            width,
+            height,
+            embedded,
+            read_only,
+            keys,
+            tools,
+        })?;
         Ok(recorder)
     }
 
@@ -117,6 +133,10 @@ impl Recorder {
 
     pub(super) fn note_usage(&mut self, usage: Option<UsageView>) -> io::Result<()> {
         self.write(&Line::Usage { usage })
+    }
+
+    pub(super) fn note_finished(&mut self, result: Finished) -> io::Result<()> {
+        self.write(&Line::Finished { result })
     }
 
     fn difference(&mut self, view: &Arc<RunView>) -> Option<Line> {
@@ -175,15 +195,16 @@ impl Player {
             }
             text.clear();
         }
-        let Some(Line::Begin { version: TAPE_VERSION, embedded, read_only, keys, .. }) =
+        let Some(Line::Begin { version: TAPE_VERSION, embedded, read_only, keys, tools, .. }) =
             lines.first()
         else {
             return Err(TapeError::Unknown);
         };
         let keys = Keymap::with(keys).map_err(|_foreign| TapeError::Unknown)?;
+        let keys = if *tools { keys } else { keys.without_tools() };
         // These options affect how keys are handled, so they must match the recording.
         let options = Options { embedded: *embedded, read_only: *read_only, keys, ..options };
-        let model = Model::new(options.clone(), screen.0, screen.1);
+        let model = first_model(&options, screen);
         Ok(Self { lines, options, screen, at: 1, cut, last: None, model })
     }
 
@@ -225,6 +246,7 @@ impl Player {
                 self.fold(Msg::Snapshot(view));
             }
             Line::Msg { msg } => self.fold(msg),
+            Line::Finished { result } => drop(tools::finished(&mut self.model, result)),
             Line::Resources { resources } => {
                 self.model.show_resources(&resources);
             }
@@ -263,7 +285,7 @@ impl Player {
         if to < self.at {
             self.at = 1;
             self.last = None;
-            self.model = Model::new(self.options.clone(), self.screen.0, self.screen.1);
+            self.model = first_model(&self.options, self.screen);
         }
         while self.at < to && self.forward() {}
     }
@@ -280,6 +302,7 @@ impl Player {
             Some(
                 Line::Msg { msg: Msg::Snapshot(_) } | Line::Delta { .. } | Line::Resources { .. },
             ) => "snapshot".to_owned(),
+            Some(Line::Finished { .. }) => "program ended".to_owned(),
             Some(Line::Msg { msg: Msg::Reply(_) }) => "reply".to_owned(),
             Some(Line::Msg { msg: Msg::LinkLost(_) }) => "disconnected".to_owned(),
             Some(Line::Msg { msg: Msg::Lagging(_) }) => "lagging".to_owned(),
@@ -290,10 +313,16 @@ impl Player {
     }
 }
 
+fn first_model(options: &Options, (width, height): (u16, u16)) -> Model {
+    let mut model = Model::new(options.clone(), width, height);
+    model.logs.replays = true;
+    model
+}
+
 const fn is_event(line: &Line) -> bool {
     match line {
         Line::Begin { .. } | Line::Usage { .. } => false,
-        Line::Delta { .. } | Line::Resources { .. } => true,
+        Line::Finished { .. } | Line::Delta { .. } | Line::Resources { .. } => true,
         Line::Msg { msg } => !matches!(
             msg,
             Msg::Tick(_) | Msg::Painted(_) | Msg::Perf(_) | Msg::Resize { .. } | Msg::Connecting

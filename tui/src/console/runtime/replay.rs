@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
-use super::{recording::Player, run::ConsoleError};
+use super::{error::ConsoleError, recording::Player};
 use crate::console::{
     message::{Key, Msg},
     terminal::{Caught, Input, KeyEvent, Screen, Signals, guarded},

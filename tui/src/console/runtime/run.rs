@@ -3,58 +3,37 @@
 use std::{
     fs::File,
     io,
-    time::{Duration, Instant, SystemTime, UNIX_EPOCH},
+    time::{Duration, Instant},
 };
 
 use driver::view::{ResourceView, UsageView};
-use reconciler_core::time::{Millis, Timestamp};
-use rustix::process::{Signal, getpid, kill_process};
 use tokio::{sync::watch, time::sleep};
 
 use super::{
+    clock::Clock,
     connection::{Ask, ConsoleLink, LinkState, Lost, Reply, Request},
+    error::ConsoleError,
     files,
     recording::Recorder,
     redraw_timer,
+    tools::{Received, Tools},
     usage::UsageFeed,
 };
 use crate::console::{
-    message::{Cmd, Farewell, Moment, Msg, Perf},
-    model::Model,
+    message::{Cmd, Farewell, Msg, Perf},
+    model::{
+        Model,
+        external::{Finished, Program},
+        logs::source::Status,
+    },
     options::Options,
     terminal::{Caught, Input, KeyEvent, Screen, Signals, guarded},
-    update::update,
+    update::{change::tools, update},
     view,
 };
 
 /// The minimum interval between frames that are not a response to the user.
 const FRAME: Duration = Duration::from_millis(16);
-
-/// The reason the console exited, other than the user quitting.
-#[derive(Debug, thiserror::Error)]
-pub enum ConsoleError {
-    /// Standard output is not a usable terminal.
-    #[error("standard output is not a terminal that can show the console")]
-    NotATerminal,
-    /// Terminal I/O failed.
-    #[error("cannot use the terminal")]
-    Terminal(#[source] io::Error),
-    /// The terminal was closed.
-    #[error("the terminal was closed")]
-    HungUp,
-    /// This termination signal was received.
-    #[error("terminated by signal {0}")]
-    Signalled(i32),
-}
-
-impl From<io::Error> for ConsoleError {
-    fn from(error: io::Error) -> Self {
-        if error.kind() == io::ErrorKind::Unsupported {
-            return Self::NotATerminal;
-        }
-        Self::Terminal(error)
-    }
-}
 
 /// Runs the console until the user quits, and records the session to `record` if given. The
 /// terminal is always restored before this returns.
@@ -67,14 +46,24 @@ pub async fn run(
     options: Options,
     record: Option<File>,
 ) -> Result<(), ConsoleError> {
-    run_with_resources(link, watch::channel(Vec::new()).1, UsageFeed::new(None), options, record)
-        .await
+    let options = Options { keys: options.keys.without_tools(), ..options };
+    run_with_resources(
+        link,
+        watch::channel(Vec::new()).1,
+        Tools::new().0,
+        UsageFeed::new(None),
+        options,
+        record,
+    )
+    .await
 }
 
-/// Like [`run`], and also shows `resources`. They are read whenever a snapshot arrives.
+/// Like [`run`], and also has `tools` and shows `resources`, which are read whenever a snapshot
+/// arrives.
 pub(crate) async fn run_with_resources(
     link: ConsoleLink,
     resources: watch::Receiver<Vec<ResourceView>>,
+    tools: Tools,
     usage: UsageFeed,
     options: Options,
     record: Option<File>,
@@ -90,6 +79,7 @@ pub(crate) async fn run_with_resources(
         clock: Clock::start(),
         link,
         resources,
+        tools,
         usage,
         link_open: true,
         replies_open: true,
@@ -114,6 +104,7 @@ struct Console {
     clock: Clock,
     link: ConsoleLink,
     resources: watch::Receiver<Vec<ResourceView>>,
+    tools: Tools,
     usage: UsageFeed,
     link_open: bool,
     replies_open: bool,
@@ -133,6 +124,7 @@ enum Woken {
     Link(bool),
     Reply(Option<Reply>),
     Signal(Caught),
+    Tool(Received),
     Usage(Option<UsageView>),
     Time,
 }
@@ -144,16 +136,45 @@ impl Console {
         let mut exit = self.fold(first)?;
         while exit.is_none() {
             self.show_resources();
+            self.tools.want(self.model.logs.request.as_ref());
             self.paint()?;
             let woken = self.wait().await;
             exit = self.handle(woken)?;
+            if let Some(program) = self.model.program.take().filter(|_| exit.is_none()) {
+                exit = self.run_program(program).await?;
+            }
         }
         Ok(exit.unwrap_or(Farewell::Asked))
+    }
+
+    /// Lends the terminal to `program`. An embedded driver keeps running meanwhile.
+    async fn run_program(&mut self, program: Program) -> Result<Option<Farewell>, ConsoleError> {
+        self.tools.want(None);
+        self.input.stop();
+        Screen::leave()?;
+        let finished = tokio::select! {
+            biased;
+            signal = self.signals.in_background() => return Ok(Some(Farewell::Signal(signal?))),
+            finished = self.tools.run(program) => finished,
+        };
+        self.screen.enter()?;
+        self.input = Input::start()?;
+        for msg in [Msg::Tick(self.clock.now()), self.resize_message()?] {
+            self.fold(msg)?;
+        }
+        self.finish(finished)
+    }
+
+    fn finish(&mut self, finished: Finished) -> Result<Option<Farewell>, ConsoleError> {
+        self.record(|recorder| recorder.note_finished(finished.clone()));
+        let cmds = guarded(|| tools::finished(&mut self.model, finished));
+        self.execute_all(cmds)
     }
 
     /// Waits for an event, or until the screen needs a redraw.
     async fn wait(&mut self) -> Woken {
         let timeout = self.timeout();
+        let takes_logs = !self.model.paused || self.model.logs.status == Status::Loading;
         tokio::select! {
             biased;
             caught = self.signals.next() => Woken::Signal(caught),
@@ -162,6 +183,7 @@ impl Console {
             changed = self.link.snapshots.changed(), if self.link_open => Woken::Link(changed.is_ok()),
             usage = self.usage.next(&self.model) => Woken::Usage(usage),
             () = async { sleep(timeout.unwrap_or_default()).await }, if timeout.is_some() => Woken::Time,
+            received = self.tools.next(takes_logs) => Woken::Tool(received),
         }
     }
 
@@ -178,6 +200,8 @@ impl Console {
         let mut batch = vec![Msg::Tick(self.clock.now())];
         match woken {
             Woken::Time => {}
+            Woken::Tool(Received::Logs(delivery)) => self.model.show_logs(delivery),
+            Woken::Tool(Received::Message(text)) => return self.finish(Finished::Message(text)),
             Woken::Usage(usage) => {
                 self.model.show_usage(usage.as_ref());
                 self.record(|recorder| recorder.note_usage(usage));
@@ -265,6 +289,10 @@ impl Console {
     fn fold(&mut self, msg: Msg) -> Result<Option<Farewell>, ConsoleError> {
         self.record(|recorder| recorder.note(&msg));
         let cmds = guarded(|| update(&mut self.model, msg));
+        self.execute_all(cmds)
+    }
+
+    fn execute_all(&mut self, cmds: Vec<Cmd>) -> Result<Option<Farewell>, ConsoleError> {
         for cmd in cmds {
             if let Some(exit) = self.execute(cmd)? {
                 return Ok(Some(exit));
@@ -301,7 +329,7 @@ impl Console {
             }
             Cmd::Suspend => {
                 Screen::leave()?;
-                kill_process(getpid(), Signal::STOP).map_err(io::Error::from)?;
+                Signals::suspend()?;
             }
             Cmd::Quit(exit) => return Ok(Some(exit)),
         }
@@ -345,30 +373,4 @@ impl Console {
         }
         Ok(())
     }
-}
-
-/// Reads the wall clock and the monotonic clock together.
-struct Clock {
-    start: Instant,
-}
-
-impl Clock {
-    fn start() -> Self {
-        Self { start: Instant::now() }
-    }
-
-    fn now(&self) -> Moment {
-        self.at(Instant::now())
-    }
-
-    fn at(&self, instant: Instant) -> Moment {
-        let wall = SystemTime::now().checked_sub(instant.elapsed()).unwrap_or(UNIX_EPOCH);
-        let wall = wall.duration_since(UNIX_EPOCH).unwrap_or_default();
-        let mono = instant.saturating_duration_since(self.start);
-        Moment { wall: Timestamp::from_millis(millis(wall)), mono: Millis::new(millis(mono)) }
-    }
-}
-
-fn millis(length: Duration) -> u64 {
-    u64::try_from(length.as_millis()).unwrap_or(u64::MAX)
 }

@@ -63,6 +63,17 @@ pub(crate) enum Tier {
     TooSmall,
 }
 
+/// How much of the screen the logs claim.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Logs {
+    /// The console has no log pane.
+    Absent,
+    /// The place of the Passes pane, if the tier has room for several panes.
+    Unfocused,
+    Focused,
+    FullScreen,
+}
+
 /// The areas of a screen.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Layout {
@@ -74,9 +85,11 @@ pub(crate) struct Layout {
     /// Empty if the run has no resources.
     pub(crate) resources: Rect,
     pub(crate) footer: Rect,
+    logs: Logs,
 }
 
-const SIDE_WIDTH: u16 = 38;
+const GROUPS_WIDTH: u16 = 28;
+const PASSES_WIDTH: u16 = 38;
 const FULL: (u16, u16) = (110, 30);
 const COMPACT: (u16, u16) = (60, 16);
 /// The smallest screen that shows a pane.
@@ -98,7 +111,41 @@ impl Layout {
         let (header, rest) = split(screen, head);
         let (tabs, rest) = split(rest, tab);
         let (body, footer) = split(rest, rest.height.saturating_sub(foot));
-        Self { tier, header, tabs, body, resources: Rect::default(), footer }
+        Self { tier, header, tabs, body, resources: Rect::default(), footer, logs: Logs::Absent }
+    }
+
+    /// The same layout with a log pane. On the full screen, only the header and footer remain.
+    pub(crate) fn with_logs(self, logs: Logs) -> Self {
+        if logs != Logs::FullScreen {
+            return Self { logs, ..self };
+        }
+        let top = self.header.bottom();
+        let body = Rect { y: top, height: self.footer.y.saturating_sub(top), ..self.body };
+        Self { logs, body, tabs: Rect::default(), resources: Rect::default(), ..self }
+    }
+
+    /// True if the logs hide every other pane.
+    fn logs_fill_body(&self) -> bool {
+        self.logs == Logs::FullScreen || (self.logs == Logs::Focused && self.tier != Tier::Full)
+    }
+
+    /// The area of the log pane, or `None` if it is hidden while `focus` has focus.
+    pub(crate) fn logs(&self, focus: Pane) -> Option<Rect> {
+        if self.logs_fill_body() {
+            return (self.tier != Tier::TooSmall).then_some(self.body);
+        }
+        (self.tier == Tier::Full && self.tiles_logs(focus)).then(|| self.tiles(focus)[2])
+    }
+
+    /// The area for text in the log pane. On the full screen it has a title but no border, so that
+    /// lines can be selected with the mouse.
+    pub(crate) fn log_text(&self, frame: Rect) -> Rect {
+        let is_bare = self.logs == Logs::FullScreen || self.tier == Tier::Minimal;
+        if is_bare { split(frame, 1).1 } else { self.inside(frame) }
+    }
+
+    fn tiles_logs(&self, focus: Pane) -> bool {
+        self.logs != Logs::Absent && matches!(focus, Pane::Groups | Pane::Fleet)
     }
 
     /// The same layout with `rows` of the body given to resources, if the tier has room for them.
@@ -110,6 +157,11 @@ impl Layout {
 
     /// The area of a pane, or `None` if it is hidden while `focus` has focus.
     pub(crate) fn pane(&self, pane: Pane, focus: Pane) -> Option<Rect> {
+        self.place(pane, focus).filter(|_| !self.logs_fill_body())
+    }
+
+    /// The area of a pane, even if the logs cover it.
+    fn place(&self, pane: Pane, focus: Pane) -> Option<Rect> {
         match self.tier {
             Tier::Full => self.tile(pane, focus),
             Tier::Compact | Tier::Minimal => (pane == focus).then_some(self.body),
@@ -117,23 +169,32 @@ impl Layout {
         }
     }
 
-    /// Events and Holds share a tile, which shows Holds only while that pane has focus.
+    /// Passes shares a tile with the logs, and Holds shares one with Events.
     fn tile(&self, pane: Pane, focus: Pane) -> Option<Rect> {
-        let low = (self.body.height / 3).clamp(8, 14);
-        let (top, bottom) = split(self.body, self.body.height.saturating_sub(low));
-        let left = |area: Rect| Rect { width: SIDE_WIDTH.min(area.width), ..area };
-        let right = |area: Rect| Rect {
-            x: area.x.saturating_add(SIDE_WIDTH),
-            width: area.width.saturating_sub(SIDE_WIDTH),
-            ..area
-        };
+        let [groups, fleet, left, right] = self.tiles(focus);
         match pane {
-            Pane::Groups => Some(left(top)),
-            Pane::Fleet => Some(right(top)),
-            Pane::Passes => Some(left(bottom)),
-            Pane::Events => (focus != Pane::Holds).then(|| right(bottom)),
-            Pane::Holds => (focus == Pane::Holds).then(|| right(bottom)),
+            Pane::Groups => Some(groups),
+            Pane::Fleet => Some(fleet),
+            Pane::Passes => (!self.tiles_logs(focus)).then_some(left),
+            Pane::Events => (focus != Pane::Holds).then_some(right),
+            Pane::Holds => (focus == Pane::Holds).then_some(right),
         }
+    }
+
+    /// The four tiles in reading order. The logs are wider than Passes, and grow with focus.
+    fn tiles(&self, focus: Pane) -> [Rect; 4] {
+        let Rect { width, height, .. } = self.body;
+        let low = if self.logs == Logs::Focused { height / 5 * 3 } else { (height / 5 * 2).max(8) };
+        let (top, bottom) = split(self.body, height.saturating_sub(low));
+        let across = |area: Rect, left: u16| {
+            let left = left.min(area.width);
+            let right = Rect { x: area.x.saturating_add(left), width: area.width - left, ..area };
+            (Rect { width: left, ..area }, right)
+        };
+        let (groups, fleet) = across(top, GROUPS_WIDTH);
+        let (left, right) =
+            across(bottom, if self.tiles_logs(focus) { width / 3 * 2 } else { PASSES_WIDTH });
+        [groups, fleet, left, right]
     }
 
     /// The area inside a pane's border. The minimal tier has no borders.
@@ -151,7 +212,7 @@ impl Layout {
 
     /// The number of visible rows in a pane's list, excluding the column headings.
     pub(crate) fn list_height(&self, pane: Pane, focus: Pane) -> usize {
-        let inside = self.pane(pane, focus).map(|frame| self.inside(frame)).unwrap_or_default();
+        let inside = self.place(pane, focus).map(|frame| self.inside(frame)).unwrap_or_default();
         usize::from(list_part(pane, inside).0.height.saturating_sub(1))
     }
 }

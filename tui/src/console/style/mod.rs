@@ -1,5 +1,6 @@
 //! Layout, colours and text.
 
+pub(crate) mod ansi;
 pub(crate) mod badge;
 pub(crate) mod chart;
 pub(crate) mod clock;

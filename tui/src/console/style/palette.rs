@@ -1,4 +1,4 @@
-//! Maps text roles to terminal styles. No other module names a colour.
+//! Maps text roles to terminal styles. Only node output brings its own colours.
 //!
 //! Colour never carries information that the text does not. The monochrome palette emits no colours
 //! at all, because crossterm also resets reverse video when it drops them under `NO_COLOR`.
@@ -33,6 +33,22 @@ pub(crate) enum Role {
 pub(crate) struct Palette(pub(crate) Color);
 
 impl Palette {
+    /// The style of a node's name before its log lines.
+    pub(crate) const fn of_node(self, index: u32) -> Style {
+        self.of_output(Style::new().fg(match index % 5 {
+            0 => Ansi::Cyan,
+            1 => Ansi::Yellow,
+            2 => Ansi::Magenta,
+            3 => Ansi::Green,
+            _ => Ansi::LightBlue,
+        }))
+    }
+
+    /// The style that a node has chosen for its output, as far as the palette allows it.
+    pub(crate) const fn of_output(self, style: Style) -> Style {
+        if matches!(self.0, Color::Mono) { Style { fg: None, bg: None, ..style } } else { style }
+    }
+
     pub(crate) const fn of(self, role: Role) -> Style {
         let plain = Style::new();
         let colored = matches!(self.0, Color::Sixteen | Color::Blind);

@@ -9,7 +9,8 @@ pub(crate) fn clean(text: &str, ascii: bool) -> String {
     text.chars().filter_map(|c| plain(c, ascii)).collect()
 }
 
-fn plain(c: char, ascii: bool) -> Option<char> {
+/// The character to show for `c`, if any.
+pub(super) fn plain(c: char, ascii: bool) -> Option<char> {
     if matches!(c, '\n' | '\t' | '\r') {
         return Some(' ');
     }

@@ -77,14 +77,20 @@ impl Input {
     pub(crate) fn waiting(&mut self) -> Option<KeyEvent> {
         self.events.try_recv().ok()
     }
-}
 
-impl Drop for Input {
-    fn drop(&mut self) {
+    /// Stops reading the terminal, and waits until the thread has exited.
+    pub(crate) fn stop(&mut self) {
+        self.events.close();
         drop(self.stop.take());
         if let Some(Err(_panic)) = self.thread.take().map(JoinHandle::join) {
             tracing::error!("the input thread panicked");
         }
+    }
+}
+
+impl Drop for Input {
+    fn drop(&mut self) {
+        self.stop();
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::io;
 
+use rustix::process::{Signal as Number, getpid, kill_process};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::console::message::Msg;
@@ -31,6 +32,27 @@ impl Signals {
             cont: signal(SignalKind::from_raw(CONT))?,
             size: signal(SignalKind::window_change())?,
         })
+    }
+
+    /// Stops this process until it receives SIGCONT.
+    pub(crate) fn suspend() -> io::Result<()> {
+        Ok(kill_process(getpid(), Number::STOP)?)
+    }
+
+    /// Waits for SIGTERM or SIGHUP while another program has the terminal. Ctrl-C is meant for that
+    /// program, and Ctrl-Z suspends both.
+    pub(crate) async fn in_background(&mut self) -> io::Result<i32> {
+        loop {
+            match self.next().await {
+                Caught::Message(Msg::Stop) => Self::suspend()?,
+                Caught::Message(Msg::Terminate(number))
+                    if [Number::TERM.as_raw(), Number::HUP.as_raw()].contains(&number) =>
+                {
+                    return Ok(number);
+                }
+                Caught::Message(_) | Caught::Continued | Caught::Resized => {}
+            }
+        }
     }
 
     /// Waits for the next signal.

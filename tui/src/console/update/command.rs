@@ -3,15 +3,18 @@
 use reconciler_core::id::{GroupId, LogicalNodeId, PassNumber};
 
 use super::{
-    change::{count::bounded, guards::may_edit, plan, release},
+    change::{count::bounded, guards::may_edit, plan, release, tools},
     focus::{detail, filter_by, focus, resort},
     history,
-    input::{browse, copy},
+    input::{browse, copy, logs},
 };
 use crate::console::{
     keymap::{COMMANDS, COUNT, GROUP, SUBJECT, UPDATE, named},
     message::Cmd,
-    model::{Model, RowId, action, action::UPDATE_ACTIONS, filter::Filter, sort::SortKey},
+    model::{
+        Model, RowId, action, action::UPDATE_ACTIONS, external::Program, filter::Filter,
+        sort::SortKey,
+    },
     style::layout::Pane,
 };
 
@@ -30,10 +33,11 @@ pub(super) fn run(model: &mut Model, text: &str) -> Vec<Cmd> {
         model.flash(format!("unknown command {name}; press {help} for help, or Tab to complete"));
         return Vec::new();
     };
-    if command.in_shell {
+    if command.in_shell || (command.name == "logs" && !model.options.keys.has_tools()) {
         return in_shell(model, command.name, rest);
     }
     match (rest.is_empty(), command.bare, command.takes) {
+        (true, Some(intent), _) if model.logs.focused => return logs::act(model, intent),
         (true, Some(intent), _) => return browse::act(model, intent),
         (true, None, takes) => model.flash(format!("usage: {} {takes}", command.name)),
         (false, _, "") => model.flash(format!("{} takes no arguments", command.name)),
@@ -68,6 +72,14 @@ fn run_with_args(model: &mut Model, name: &str, rest: &str) -> Vec<Cmd> {
             Err(_) => model.flash("usage: pass N"),
         },
         "go" => go(model, rest),
+        "logs" => {
+            go(model, rest);
+            if model.subject().is_some_and(|subject| subject.name() == rest) {
+                logs::open(model);
+            }
+        }
+        "shell" => tools::launch(model, Program::Shell(rest.to_owned())),
+        "edit" if rest == "fresh" => tools::launch(model, Program::Editor { fresh: true }),
         "release" => return release::inspect(model, rest.to_owned()),
         "explain" => explain(model, rest),
         verb => return request(model, verb, rest),

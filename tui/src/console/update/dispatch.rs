@@ -23,6 +23,7 @@ use crate::console::{
 pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
     let mut cmds = dispatch(model, msg);
     cmds.extend(explain::due(model));
+    model.sync_logs();
     cmds
 }
 

@@ -19,6 +19,7 @@ pub(super) fn resort(model: &mut Model) {
 
 pub(super) fn focus(model: &mut Model, pane: Pane) {
     model.pane = pane;
+    (model.logs.focused, model.logs.full_screen) = (false, false);
     model.sync_cursors();
 }
 

@@ -2,10 +2,10 @@
 
 use super::{
     history,
-    input::{copy, scroll::scroll},
+    input::{browse, copy, logs, scroll::scroll},
 };
 use crate::console::{
-    keymap::{Intent, Response, View},
+    keymap::{Intent, Response, Verb, View},
     message::{Cmd, Farewell},
     model::{Model, popup::Popup},
 };
@@ -25,6 +25,16 @@ pub(super) fn act(model: &mut Model, intent: Intent) -> Vec<Cmd> {
             history::step(model, history::Direction::Forward);
         }
         (Some(Popup::Detail { .. }), Intent::View(View::Raw)) => toggle_raw(model),
+        (_, Intent::View(View::Log(_))) => {
+            if let Some(Popup::Detail { slot, .. }) = model.popup.take() {
+                super::command::go(model, &slot.to_string());
+            }
+            logs::open(model);
+        }
+        (_, Intent::Edit(Verb::File)) => {
+            model.popup = None;
+            return browse::act(model, intent);
+        }
         (_, _) => scroll(model, intent),
     }
     Vec::new()

@@ -1,4 +1,5 @@
-//! The help popup, generated from the key bindings. Those of the focused pane come first.
+//! The help popup, with a page of everyday keys and then all bindings, those of the focused pane
+//! first.
 
 use super::{
     content::{Content, keys},
@@ -7,13 +8,13 @@ use super::{
 use crate::console::{
     keymap::{Context, Scope},
     model::Model,
-    style::{palette::Role, text},
+    style::{layout::Pane, palette::Role, text},
 };
 
-pub(super) fn content(model: &Model) -> Content {
-    let here = Context::Browse(model.pane).scopes();
+pub(super) fn content(model: &Model, width: usize) -> Content {
+    let here = Context::of_pane(model).scopes();
     let rest = Scope::ALL.iter().filter(|scope| !here.contains(scope));
-    let mut body = Vec::new();
+    let mut body = everyday(model, width);
     let mut before = "";
     for (index, scope) in here.iter().chain(rest).enumerate() {
         if index == here.len() {
@@ -33,10 +34,90 @@ pub(super) fn content(model: &Model) -> Content {
         }
     }
     Content {
-        title: format!("Help: {}", model.pane.title()),
+        title: format!("Help: {}", if model.logs.focused { "Logs" } else { model.pane.title() }),
         body,
-        foot: keys(model, &[("?", "close"), ("j k", "scroll")]),
+        foot: keys(
+            model,
+            &[("?", "close"), ("j k", "scroll for all keys, filters and the legend")],
+        ),
     }
+}
+
+/// A heading with default keys and their descriptions.
+type Section = (&'static str, &'static [(&'static str, &'static str)]);
+
+const LOOK: Section = (
+    "Look around",
+    &[
+        ("j k", "select a node or group"),
+        ("Enter", "details"),
+        ("/", "filter nodes"),
+        ("x", "only problems"),
+        ("1 2", "groups, fleet"),
+        ("3 4 5", "passes, events, holds"),
+        (":", "run a command"),
+        ("q", "quit"),
+    ],
+);
+const CHANGE: Section = (
+    "Act (changes show a plan first)",
+    &[
+        ("r", "restart"),
+        ("X A", "stop, start"),
+        ("+ -", "scale the draft"),
+        ("p", "plan and apply the draft"),
+        ("E", "edit the file in $EDITOR"),
+        ("!", "shell in the node"),
+    ],
+);
+const LOGS: Section = (
+    "Logs",
+    &[("L", "go to the logs, and back"), ("F", "full screen"), ("P", "previous attempts")],
+);
+const IN_LOGS: Section = (
+    "In the logs",
+    &[
+        ("j k", "scroll; also PgUp, PgDn"),
+        ("g G", "oldest line, newest line"),
+        ("f", "pause or follow"),
+        ("/", "search"),
+        ("n N", "older, newer match"),
+        ("x", "only matching lines"),
+        ("w T", "wrap, timestamps"),
+        ("< >", "scroll sideways"),
+        ("J K", "next, previous node"),
+        ("c e", "copy, export"),
+    ],
+);
+const COLUMN_WIDTH: usize = 38;
+
+/// The first page, which fits a screen of 80 by 24. It has two columns if there is room.
+fn everyday(model: &Model, width: usize) -> Vec<Line> {
+    let keys = &model.options.keys;
+    let column = |context, sections: &[Section]| {
+        let mut lines = Vec::new();
+        for (title, rows) in sections {
+            lines.push(Line::of(Role::Strong, text::cell(title, COLUMN_WIDTH)));
+            lines.extend(rows.iter().map(|(usual, what)| {
+                let key = format!("  {} ", text::cell(&keys.label(context, usual), 7));
+                Line::of(Role::Strong, key).and(Role::Plain, text::cell(what, COLUMN_WIDTH - 10))
+            }));
+            lines.push(Line::of(Role::Plain, text::cell("", COLUMN_WIDTH)));
+        }
+        lines
+    };
+    if !keys.has_tools() {
+        return Vec::new();
+    }
+    let left: &[Section] = if model.options.read_only { &[LOOK] } else { &[LOOK, CHANGE] };
+    let mut lines = column(Context::Browse(Pane::Fleet), left);
+    let right = column(Context::Logs, &[LOGS, IN_LOGS]);
+    if width < 2 * COLUMN_WIDTH {
+        return [lines, right].concat();
+    }
+    lines.resize(lines.len().max(right.len()), Line::of(Role::Plain, text::cell("", COLUMN_WIDTH)));
+    lines.iter_mut().zip(right).for_each(|(line, more)| line.0.extend(more.0));
+    lines
 }
 
 const STATUSES: &[(&str, &str)] = &[

@@ -87,7 +87,7 @@ impl<'a> Pen<'a> {
         self.styled(self.theme.style(role).add_modifier(Modifier::UNDERLINED), content);
     }
 
-    fn styled(&mut self, style: Style, content: &str) {
+    pub(super) fn styled(&mut self, style: Style, content: &str) {
         let shown = text::fit(&self.theme.clean(content), self.room());
         let (x, _) = self.buf.set_stringn(self.x, self.row.y, shown, self.room(), style);
         self.x = x;

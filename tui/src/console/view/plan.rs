@@ -1,6 +1,6 @@
 //! The plan popup: the changes, the hash, and the confirmation required.
 
-use driver::view::{ChangeKind, ChangeView, PlanGroupView, PlanView, ResourceChangeView};
+use driver::view::{ChangeKind, ChangeView, Edit, PlanGroupView, PlanView, ResourceChangeView};
 use reconciler_core::plan::ResourceChangeKind;
 
 use super::{
@@ -13,7 +13,7 @@ use crate::console::{
         Model, action,
         confirm::{Button, Confirmation, Prompt},
     },
-    style::{layout::Tier, palette::Role, text},
+    style::{ansi::Styled, layout::Tier, palette::Role, text},
 };
 
 /// The maximum number of changes listed. The rest are only counted.
@@ -26,6 +26,9 @@ pub(super) fn content(model: &Model, prompt: &Prompt, width: usize) -> Content {
     body.extend(identity(model, plan, width));
     body.extend(guardrails(theme, plan, width));
     body.extend(plan.resources().iter().flat_map(|it| resource(theme, it, width)));
+    if matches!(prompt.edit(), Edit::File { .. }) {
+        body.extend(file_diff(model, width));
+    }
     let mut room = CHANGES_MAX;
     body.extend(changed_keys(theme, &plan.config_changes(None), width));
     for group in &plan.groups {
@@ -48,6 +51,22 @@ pub(super) fn content(model: &Model, prompt: &Prompt, width: usize) -> Content {
         room = room.saturating_sub(group.changes.len());
     }
     Content { title: title(prompt), body, foot: foot(model, prompt, width) }
+}
+
+/// The lines that the user changed in the editor.
+fn file_diff(model: &Model, width: usize) -> Vec<Line> {
+    let rows = model.file_diff.iter().flatten().flat_map(|line| {
+        let (sign, rest) = line.split_at_checked(1).unwrap_or_default();
+        let role = match sign {
+            "+" => Role::Good,
+            "-" => Role::Bad,
+            _ => Role::Faint,
+        };
+        let rest = Styled::parse(rest);
+        let rows = rest.rows(width.saturating_sub(2)).into_iter();
+        rows.map(move |row| Line::of(role, format!("{sign} {}", &rest.text()[row])))
+    });
+    std::iter::once(Line::default()).chain(rows).collect()
 }
 
 fn title(prompt: &Prompt) -> String {
@@ -207,6 +226,9 @@ fn demand(model: &Model, prompt: &Prompt) -> String {
     match &prompt.confirmation {
         Confirmation::Nothing => {
             "No changes. The run already matches the desired state.".to_owned()
+        }
+        Confirmation::Press if plan.empty => {
+            format!("Changes no node. Press {apply} to save the file.")
         }
         Confirmation::Press => format!("Destroys nothing. Press {apply} to apply."),
         Confirmation::Yes if plan.destroy == 0 => {

@@ -53,6 +53,7 @@ fn scrolled(model: &Model, width: usize, height: usize) -> usize {
             | Popup::Detail { top, .. }
             | Popup::Plan { top, .. }
             | Popup::Release { top, .. }
+            | Popup::Invalid { top, .. }
             | Popup::Pass { top, .. },
         ) => *top,
         Some(Popup::Operations(list)) => {
@@ -105,13 +106,14 @@ fn parts(area: Rect, content: &Content) -> (Rect, Rect) {
 
 fn content(model: &Model, popup: &Popup, width: usize) -> Content {
     match popup {
-        Popup::Help { .. } => help::content(model),
+        Popup::Help { .. } => help::content(model, width),
         Popup::Detail { slot, explanation, raw, .. } => {
             detail::content(model, slot, explanation, *raw, width)
         }
         Popup::Pass { pass, .. } => pass::content(model, *pass, width),
         Popup::Release { subject, stage, .. } => release::content(model, subject, stage, width),
         Popup::Operations(list) => operations::content(model, list, width),
+        Popup::Invalid { errors, .. } => invalid(model, errors, width),
         Popup::WriteBack => write_back(model, width),
         Popup::Quit => quit(model, width),
         Popup::Plan { stage, .. } => match stage.as_ref() {
@@ -123,6 +125,22 @@ fn content(model: &Model, popup: &Popup, width: usize) -> Content {
             PlanStage::Failed(refusal) => outcome::refused(model, "Failed", refusal, width),
             PlanStage::Unknown { why, .. } => outcome::unknown(model, why, width),
         },
+    }
+}
+
+fn invalid(model: &Model, errors: &[String], width: usize) -> Content {
+    let rows = errors.iter().flat_map(|line| {
+        let role = if line.starts_with("error") { Role::Bad } else { Role::Plain };
+        let line = Theme::of(model).clean(line);
+        // Wrapping would drop the indentation of an excerpt.
+        let fits = words::columns(&line) <= width;
+        let rows = if fits { vec![line] } else { words::wrap(&line, width) };
+        rows.into_iter().map(move |row| Line::of(role, row))
+    });
+    Content {
+        title: "The edited file is not valid; nothing was changed".to_owned(),
+        body: rows.collect(),
+        foot: keys(model, &[("E", "continue editing"), ("Esc", "close and keep the edit")]),
     }
 }
 

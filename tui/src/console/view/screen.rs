@@ -5,7 +5,7 @@ use ratatui::{Frame, buffer::Buffer, layout::Rect};
 use super::{
     holds,
     paint::{Line, Theme, blank, frame, lines},
-    panes::{events, fleet, footer, groups, header, passes, resources},
+    panes::{events, fleet, footer, groups, header, logs, passes, resources},
     popup,
 };
 use crate::console::{
@@ -24,7 +24,7 @@ pub fn draw(model: &Model, target: &mut Frame<'_>) {
 
 fn paint(model: &Model, buf: &mut Buffer, screen: Rect) {
     let theme = Theme::of(model);
-    let layout = Layout::of(screen).with_resources(model.resource_rows());
+    let layout = model.layout_of(screen);
     if layout.tier == Tier::TooSmall {
         return too_small(model, buf, theme, screen);
     }
@@ -34,6 +34,9 @@ fn paint(model: &Model, buf: &mut Buffer, screen: Rect) {
         if let Some(area) = layout.pane(pane, model.pane) {
             draw_pane(model, buf, &layout, pane, area);
         }
+    }
+    if let Some(area) = layout.logs(model.pane) {
+        logs::draw(model, buf, &layout, area);
     }
     resources::draw(model, buf, layout.resources);
     if !model.is_connected() {
@@ -50,7 +53,7 @@ fn draw_pane(model: &Model, buf: &mut Buffer, layout: &Layout, pane: Pane, area:
     let inside = layout.inside(area);
     if layout.tier != Tier::Minimal {
         let title = title(model, pane);
-        frame(buf, theme, area, &title, pane == model.pane);
+        frame(buf, theme, area, &title, pane == model.pane && !model.logs.focused);
     }
     let Some(view) = model.shown.as_deref() else {
         let text = if pane == Pane::Fleet { " waiting for the first snapshot" } else { "" };
@@ -78,15 +81,21 @@ fn title(model: &Model, pane: Pane) -> String {
 }
 
 fn tabs(model: &Model, buf: &mut Buffer, theme: Theme, layout: &Layout) {
-    let mut line = Line::default();
-    for pane in Pane::ALL {
-        let held = model.shown.as_deref().is_some_and(|view| !view.holds.is_empty());
+    let held = model.shown.as_deref().is_some_and(|view| !view.holds.is_empty());
+    let panes = Pane::ALL.into_iter().map(|pane| {
         let mark = if pane == Pane::Holds && held { "!" } else { "" };
         let name = format!("{} {}{mark}", pane.number(), pane.title());
-        line = if pane == model.pane {
-            line.and(Role::Strong, format!(" [{name}]"))
+        (name, pane == model.pane && !model.logs.focused)
+    });
+    let keys = &model.options.keys;
+    let logs = keys.has_tools().then(|| (keys.label_of_tool("L") + " Logs", model.logs.focused));
+    let gap = if layout.tabs.width >= 66 { " " } else { "" };
+    let mut line = Line::default();
+    for (name, is_focused) in panes.chain(logs) {
+        line = if is_focused {
+            line.and(Role::Strong, format!("{gap}[{name}]"))
         } else {
-            line.and(Role::Plain, format!("  {name} "))
+            line.and(Role::Plain, format!("{gap} {name} "))
         };
     }
     lines(buf, theme, layout.tabs, &[line]);

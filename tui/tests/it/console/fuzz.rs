@@ -26,7 +26,7 @@ fn consoles() -> Vec<Console> {
     let mut all = Vec::new();
     for keys in [
         "1", "2j+", "3", "4", "5", "?", "jjjj\n", "/gpu", "=1", "x", "o", "s", "S", "[[", "3\n",
-        ":sc",
+        ":sc", "L", "FwT", "L/a",
     ] {
         let mut console = Console::new(120, 36);
         for c in keys.chars() {

@@ -70,17 +70,47 @@ fn count_over_the_limit_is_refused() {
 fn footer_help_and_popups_show_the_current_bindings() {
     let mut console = remapped();
     let footer = shown(&console);
-    assert!(footer.contains("Ctrl-P plan") && footer.contains("z problems"), "{footer}");
+    assert!(footer.contains("Ctrl-P plan"), "{footer}");
     console.key(Key::Char('+'));
     assert!(shown(&console).contains("Press Ctrl-P to preview"), "{}", shown(&console));
     console.key(Key::Char('?'));
     let help = shown(&console);
-    assert!(help.contains("z              show only problems"), "{help}");
+    assert!(help.contains("z       only problems"), "{help}");
     assert!(help.contains(". close"), "the popup footer shows it too: {help}");
     console.key(Key::Esc);
     assert!(console.model.has_popup(), "Esc no longer closes it");
     console.key(Key::Char('.'));
     assert!(!console.model.has_popup());
+}
+
+/// Settings that use one of the keys of the tools stay valid, and the tool keeps its command.
+#[test]
+fn users_binding_wins_over_the_default_of_a_tool() {
+    let keys = vec![Key::Char('L'), Key::Char('r')];
+    let remap = Remap { scope: "panes".to_owned(), action: "problems".to_owned(), keys };
+    let holds = Remap {
+        scope: "holds".to_owned(),
+        action: "release".to_owned(),
+        keys: vec![Key::Char('X')],
+    };
+    let options = Options { keys: Keymap::with(&[remap, holds]).unwrap(), ..options() };
+    let mut console = Console::with(options, 120, 36, run_view());
+    assert!(console.key(Key::Char('r')).is_empty());
+    assert!(shown(&console).contains("problems  2/9"), "{}", shown(&console));
+    assert!(shown(&console).contains("[:logs] Logs"), "{}", shown(&console));
+    assert!(matches!(console.key(Key::Char('X')).as_slice(), [Cmd::Plan { .. }]));
+}
+
+/// In a recording from before the tools, their keys did nothing.
+#[test]
+fn released_recording_replays_without_the_tools() {
+    let begin = r#"{"line":"begin","version":1,"width":120,"height":36,"embedded":false,"read_only":false}"#;
+    let msgs = [Msg::Snapshot(run_view().into()), Msg::Key(Key::Char('r'), remapped().now())];
+    let lines = msgs.map(|msg| serde_json::json!({ "line": "msg", "msg": msg }).to_string());
+    let text = format!("{begin}\n{}\n", lines.join("\n"));
+    let mut player = Player::read(text.as_bytes(), options(), (120, 36)).unwrap();
+    while player.forward() {}
+    assert!(player.model().selected().is_some() && !player.model().has_popup());
 }
 
 /// A recording replays with the bindings that it was made with.

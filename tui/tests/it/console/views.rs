@@ -93,9 +93,8 @@ fn every_subcommand_is_known_to_the_command_line() {
 #[test]
 fn shell_only_command_is_shown_for_pasting() {
     let mut console = Console::new(120, 36);
-    command(&mut console, "go gpu-workers-9");
-    let line = "levelhead logs gpu-workers-9 --file cluster.toml";
-    assert_eq!(command(&mut console, "logs"), [Cmd::Copy(line.to_owned())]);
+    let line = "levelhead port web --file cluster.toml";
+    assert_eq!(command(&mut console, "port web"), [Cmd::Copy(line.to_owned())]);
     assert!(text(&console).contains(line));
 }
 

@@ -11,9 +11,9 @@ use std::{
 use driver::{
     Driver, DriverClient, Frontend, Requester, StopReason,
     api::CallError,
-    view::{ExplainView, Refusal, RefusalKind},
+    view::{Edit, ExplainView, Refusal, RefusalKind},
 };
-use reconciler_core::id::LogicalNodeId;
+use reconciler_core::id::{Generation, LogicalNodeId, PlanHash};
 use rustix::process::Signal;
 use tokio::sync::{Notify, mpsc, watch};
 
@@ -24,7 +24,7 @@ use crate::{
             global::Global,
             values::{ConsoleFlags, Palette},
         },
-        interactive::{accessible, feed, local_access::LocalAccess},
+        interactive::{accessible, feed, local_access::LocalAccess, log_feed, programs},
         output::exit::{Exit, Failure, Outcome, chain},
         session::{
             context::{Context, who},
@@ -40,6 +40,7 @@ use crate::{
         runtime::{
             connection::{Ask, ConsoleLink, LinkState, Reply, Request},
             recording::{Player, TapeError},
+            tools::{ToolServer, Tools},
             usage::UsageFeed,
         },
     },
@@ -56,7 +57,6 @@ pub(crate) async fn run(context: &Context, flags: &ConsoleFlags) -> Outcome {
     }
     let keys = settings::read(&flags.settings.origin())?.keys;
     let record = flags.record.as_deref().map(create_recording).transpose()?;
-    let local = LocalAccess::of(context);
     let _guard = context.log()?;
     let options = |embedded| Options {
         ascii: ascii(flags),
@@ -70,7 +70,7 @@ pub(crate) async fn run(context: &Context, flags: &ConsoleFlags) -> Outcome {
         sync: !flags.no_sync,
     };
     if let Some(link) = context.attached().await? {
-        return shown(link, local, options(false), record).await;
+        return shown(context, link, options(false), record).await;
     }
     crate::cli::commands::repair::provider::check(context).await?;
     let driver = own_driver(context, flags, read_only)?;
@@ -78,7 +78,7 @@ pub(crate) async fn run(context: &Context, flags: &ConsoleFlags) -> Outcome {
     let link = DriverClient::Embedded(handle.clone());
     let mut task = tokio::spawn(driver.run());
     let outcome = tokio::select! {
-        outcome = shown(link, local, options(true), record) => outcome,
+        outcome = shown(context, link, options(true), record) => outcome,
         ended = &mut task => {
             let ended = ended.map_err(|error| Failure::internal("the driver crashed", &error))?;
             ended?;
@@ -210,8 +210,8 @@ fn when(global: &Global) -> Color {
 }
 
 async fn shown(
+    context: &Context,
     link: DriverClient,
-    local: LocalAccess,
     options: Options,
     record: Option<File>,
 ) -> Outcome {
@@ -224,13 +224,25 @@ async fn shown(
     let mut feed =
         tokio::spawn(feed::feed(link.clone(), shown, shown_resources, Arc::clone(&reconnect_now)));
     let usage = UsageFeed::new(Some(link.clone()));
-    let mut serve = tokio::spawn(serve(link, local, source, requests_rx, answers));
+    let (tools, ToolServer { request, delivery, launches, messages }) = Tools::new();
+    let mut logs = tokio::spawn(log_feed::feed(link.clone(), request, delivery));
+    let local = LocalAccess::of(context);
+    let mut serve =
+        tokio::spawn(serve(link.clone(), local, source, requests_rx, answers, messages));
     let console_link = ConsoleLink { snapshots, requests, replies, again: reconnect_now };
-    let ended = console::run_with_resources(console_link, resources, usage, options, record).await;
+    let console =
+        console::run_with_resources(console_link, resources, tools, usage, options, record);
+    let ended = tokio::select! {
+        biased;
+        ended = Box::pin(console) => ended,
+        // It ends only after the console has.
+        () = Box::pin(programs::serve(context, &link, launches)) => Ok(()),
+    };
+    logs.abort();
     feed.abort();
     serve.abort();
-    // Both tasks were aborted, so their results do not matter.
-    drop(((&mut feed).await, (&mut serve).await));
+    // The tasks were aborted, so their results do not matter.
+    drop(((&mut feed).await, (&mut serve).await, (&mut logs).await));
     self::ended(ended)
 }
 
@@ -254,6 +266,7 @@ async fn serve(
     source: Requester,
     mut requests_rx: mpsc::UnboundedReceiver<Request>,
     answers: mpsc::UnboundedSender<Reply>,
+    messages: mpsc::UnboundedSender<String>,
 ) {
     while let Some(Request { id, ask }) = requests_rx.recv().await {
         let reply = match ask {
@@ -262,7 +275,7 @@ async fn serve(
             }
             Ask::Apply { edit, hash, typed } => {
                 let source = Requester { typed, ..source.clone() };
-                Reply::Applied(id, link.apply(edit, hash, source).await.map_err(refusal))
+                Reply::Applied(id, apply(&link, &local, (edit, hash, source), &messages).await)
             }
             Ask::Release { subject, confirm } => {
                 let released = link.release(subject, confirm).await;
@@ -276,6 +289,32 @@ async fn serve(
             return;
         }
     }
+}
+
+/// Applies a confirmed plan. An edited file is written afterwards, when the driver's reload has
+/// nothing left to do.
+async fn apply(
+    link: &DriverClient,
+    local: &LocalAccess,
+    (edit, hash, source): (Edit, PlanHash, Requester),
+    messages: &mpsc::UnboundedSender<String>,
+) -> Result<Generation, Refusal> {
+    let Edit::File { digest, .. } = &edit else {
+        return link.apply(edit, hash, source).await.map_err(refusal);
+    };
+    let copy = local.file_copy()?;
+    let text = copy.to_save(digest).map_err(|message| Refusal {
+        kind: RefusalKind::Invalid,
+        message,
+        moved: Vec::new(),
+        hint: Some(copy.kept()),
+    })?;
+    let generation = link.apply(edit, hash, source).await.map_err(refusal)?;
+    if let Err(message) = copy.save(&text) {
+        tracing::warn!("{message}");
+        drop(messages.send(message));
+    }
+    Ok(generation)
 }
 
 async fn explain(link: &DriverClient, slot: &LogicalNodeId) -> Result<Box<ExplainView>, Refusal> {

@@ -6,4 +6,5 @@ pub(crate) mod plan;
 pub(crate) mod recover;
 pub(crate) mod release;
 pub(crate) mod save;
+pub(crate) mod tools;
 pub(crate) mod write_back;

@@ -62,6 +62,7 @@ pub(crate) fn applied(model: &mut Model, id: u64, answer: Result<Generation, Ref
     let pending = model.pending.remove(at);
     if answer.is_ok() {
         model.draft.applied(&pending.edit);
+        model.file_diff.take_if(|_| matches!(pending.edit, Edit::File { .. }));
     }
     let awaited = match model.plan_stage() {
         Some(PlanStage::Waiting { id: own, .. } | PlanStage::Unknown { id: own, .. }) => *own == id,

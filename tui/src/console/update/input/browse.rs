@@ -1,23 +1,25 @@
 //! Handles keys while a pane has focus.
 
+use driver::view::Edit;
 use reconciler_core::{
     id::{GroupId, LogicalNodeId},
     limits::GROUP_COUNT_MAX,
 };
 
-use super::{copy, scroll::moved};
+use super::{copy, logs, scroll::moved};
 use crate::console::{
     keymap::{Intent, Response, Verb, View},
     message::{Cmd, Perf},
     model::{
         Model, RowId,
+        external::Program,
         filter::Filter,
         popup::{Entry, Popup},
         rows::Row,
     },
     style::layout::Pane,
     update::{
-        change::{guards::may_edit, plan, recover, release, save, write_back},
+        change::{guards::may_edit, plan, recover, release, save, tools, write_back},
         focus::{detail, focus, resort, show},
         history, popup,
     },
@@ -37,8 +39,19 @@ pub(crate) fn act(model: &mut Model, intent: Intent) -> Vec<Cmd> {
         Intent::Edit(Verb::Recover) => return recover::begin(model),
         Intent::Edit(Verb::WriteBack) => write_back::begin(model),
         Intent::Edit(Verb::Down) if may_edit(model) => {
-            return plan::request_for(model, driver::view::Edit::Down);
+            return plan::request_for(model, Edit::Down);
         }
+        Intent::Edit(Verb::Restart) => {
+            return tools::plan_for_selection(model, |subjects| Edit::Restart { subjects });
+        }
+        Intent::Edit(Verb::Stop) => {
+            return tools::plan_for_selection(model, |subjects| Edit::Stop { subjects });
+        }
+        Intent::Edit(Verb::Start) => {
+            return tools::plan_for_selection(model, |subjects| Edit::Start { subjects });
+        }
+        Intent::Edit(Verb::Shell) => tools::shell(model),
+        Intent::Edit(Verb::File) => tools::launch(model, Program::Editor { fresh: false }),
         Intent::Edit(verb) => edit(model, verb),
         Intent::Response(Response::Back) => back(model),
         Intent::Response(
@@ -81,14 +94,7 @@ fn change_view(model: &mut Model, action: View) -> Vec<Cmd> {
             model.utc = !model.utc;
             model.flash(format!("showing times in {}", model.zone().name()));
         }
-        View::Mouse => {
-            model.mouse = !model.mouse;
-            model.flash(if model.mouse {
-                "mouse on; Shift-drag selects text"
-            } else {
-                "mouse off"
-            });
-        }
+        View::Mouse => toggle_mouse(model),
         View::Sort => {
             model.order.key = model.order.key.next();
             resort(model);
@@ -110,10 +116,16 @@ fn change_view(model: &mut Model, action: View) -> Vec<Cmd> {
         // Applies only to the detail popup.
         View::Raw => {}
         View::Perf => model.perf = if model.perf.is_some() { None } else { Some(Perf::default()) },
+        View::Log(action) => logs::perform(model, action),
         View::Help => model.popup = Some(Popup::Help { top: 0 }),
         View::Quit => return popup::quit(model),
     }
     Vec::new()
+}
+
+fn toggle_mouse(model: &mut Model) {
+    model.mouse = !model.mouse;
+    model.flash(if model.mouse { "mouse on; Shift-drag selects text" } else { "mouse off" });
 }
 
 /// Toggles between following the newest entry and keeping the current selection.
@@ -132,7 +144,7 @@ fn follow(model: &mut Model) {
         }
         Pane::Passes | Pane::Events => model.move_cursor(model.pane, Some(0)),
         Pane::Groups | Pane::Fleet | Pane::Holds => {
-            model.flash("follow works only in the Passes and Events panes");
+            model.flash("follow works only in the Logs, Passes and Events panes");
         }
     }
 }
@@ -244,7 +256,16 @@ fn edit(model: &mut Model, verb: Verb) {
                 model.open_entry(Entry::Count { group, text: String::new() });
             }
         }
-        Verb::Preview | Verb::Release | Verb::Recover | Verb::WriteBack | Verb::Down => {}
+        Verb::Preview
+        | Verb::Release
+        | Verb::Recover
+        | Verb::WriteBack
+        | Verb::Down
+        | Verb::Restart
+        | Verb::Stop
+        | Verb::Start
+        | Verb::Shell
+        | Verb::File => {}
     }
 }
 

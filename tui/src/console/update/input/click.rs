@@ -14,6 +14,10 @@ pub(crate) fn on(model: &mut Model, column: u16, row: u16) {
         return;
     }
     let (layout, at) = (model.layout(), Position { x: column, y: row });
+    if layout.logs(model.pane).is_some_and(|frame| frame.contains(at)) {
+        model.logs.focused = true;
+        return model.sync_cursors();
+    }
     let hit = Pane::ALL.into_iter().find_map(|pane| {
         let frame = layout.pane(pane, model.pane)?;
         frame.contains(at).then(|| (pane, layout.inside(frame)))

@@ -18,10 +18,7 @@ pub(crate) fn selected(model: &mut Model) -> Vec<Cmd> {
     let view = shown.as_deref();
     let text = match model.pane {
         Pane::Groups => model.groups.selected().map(ToString::to_string),
-        Pane::Fleet => model.fleet.selected().map(|row| match row {
-            RowId::Group(group) => group.to_string(),
-            RowId::Node(slot) => slot.to_string(),
-        }),
+        Pane::Fleet => model.fleet.selected().map(RowId::name),
         Pane::Passes => view
             .and_then(|view| view.passes.get(model.passes.at()))
             .map(|pass| format!("pass {} {}", pass.pass, pass.trigger)),

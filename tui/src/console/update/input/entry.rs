@@ -1,5 +1,6 @@
 //! Handles keys while the footer's text field has focus.
 
+use super::logs;
 use crate::console::{
     keymap::{Intent, Response, Typing},
     message::Cmd,
@@ -41,6 +42,13 @@ pub(crate) fn act(model: &mut Model, intent: Intent) -> Vec<Cmd> {
         (Entry::Filter { before, .. }, Intent::Response(Response::Back)) => {
             filter_by(model, Filter::new(&before));
         }
+        (Entry::Search { text, .. }, Intent::Response(Response::Accept)) if text.is_empty() => {
+            model.logs.set_search("");
+        }
+        (Entry::Search { .. }, Intent::Response(Response::Accept)) => logs::seek(model, true),
+        (Entry::Search { before, .. }, Intent::Response(Response::Back)) => {
+            model.logs.set_search(&before);
+        }
         (Entry::Count { group, text }, Intent::Response(Response::Accept)) => {
             let live = model.live_group(&group).map(|view| view.want);
             match (text.parse::<u64>().map(bounded), live) {
@@ -60,12 +68,15 @@ pub(crate) fn act(model: &mut Model, intent: Intent) -> Vec<Cmd> {
         let filter = Filter::new(text);
         filter_by(model, filter);
     }
+    if let Some(Entry::Search { text, .. }) = &model.entry {
+        model.logs.set_search(text);
+    }
     Vec::new()
 }
 
 fn typed(mut entry: Entry, c: char) -> Entry {
     match &mut entry {
-        Entry::Filter { text, .. } | Entry::Command { text }
+        Entry::Filter { text, .. } | Entry::Search { text, .. } | Entry::Command { text }
             if text.len() < FILTER_LEN_MAX && !c.is_control() =>
         {
             text.push(c);
@@ -73,7 +84,10 @@ fn typed(mut entry: Entry, c: char) -> Entry {
         Entry::Count { text, .. } if text.len() < COUNT_LEN_MAX && c.is_ascii_digit() => {
             text.push(c);
         }
-        Entry::Filter { .. } | Entry::Command { .. } | Entry::Count { .. } => {}
+        Entry::Filter { .. }
+        | Entry::Search { .. }
+        | Entry::Command { .. }
+        | Entry::Count { .. } => {}
     }
     entry
 }
@@ -83,8 +97,10 @@ fn shorten(text: &mut String) {
 }
 
 fn edited(mut entry: Entry, edit: impl FnOnce(&mut String)) -> Entry {
-    let (Entry::Filter { text, .. } | Entry::Command { text } | Entry::Count { text, .. }) =
-        &mut entry;
+    let (Entry::Filter { text, .. }
+    | Entry::Search { text, .. }
+    | Entry::Command { text }
+    | Entry::Count { text, .. }) = &mut entry;
     edit(text);
     entry
 }

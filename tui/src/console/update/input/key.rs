@@ -2,7 +2,7 @@
 
 use reconciler_core::time::Millis;
 
-use super::{browse, entry};
+use super::{browse, entry, logs};
 use crate::console::{
     keymap::{App, Context, Intent, Response},
     message::{Cmd, Farewell, Key, Moment},
@@ -39,6 +39,7 @@ pub(crate) fn press(model: &mut Model, key: Key, at: Moment) -> Vec<Cmd> {
     let releases = matches!(model.popup, Some(Popup::Release { .. }));
     match context {
         Context::Browse(_) => browse::act(model, intent),
+        Context::Logs => logs::act(model, intent),
         Context::Entry => entry::act(model, intent),
         Context::Typed if releases => release::prompted(model, intent, at),
         Context::Answer if releases => release::answered(model, intent),
@@ -52,7 +53,7 @@ pub(crate) fn press(model: &mut Model, key: Key, at: Moment) -> Vec<Cmd> {
 
 /// True if the action confirms a prompt.
 const fn confirms(context: Context, intent: Intent) -> bool {
-    let typing = matches!(context, Context::Browse(_) | Context::Entry);
+    let typing = matches!(context, Context::Browse(_) | Context::Logs | Context::Entry);
     !typing
         && matches!(intent, Intent::Response(Response::Apply | Response::Yes | Response::Accept))
 }

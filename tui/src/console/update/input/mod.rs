@@ -5,4 +5,5 @@ pub(crate) mod click;
 pub(crate) mod copy;
 pub(crate) mod entry;
 pub(crate) mod key;
+pub(crate) mod logs;
 pub(crate) mod scroll;

@@ -7,16 +7,21 @@ use crate::{
     console::{
         model::Model,
         style::{clock::Zone, layout::Pane, palette::Role, text},
-        view::paint::{Pen, Theme},
+        view::paint::{Line, Pen, Theme, lines},
     },
     node_status::event_text,
 };
 
 /// The indentation of an event's wrapped text.
 const INDENT: usize = 4;
+/// Beside the logs, a pane of less than this width has no columns.
+const NARROW: u16 = 70;
 
 pub(crate) fn draw(model: &Model, view: &RunView, buf: &mut Buffer, area: Rect) {
     let theme = Theme::of(model);
+    if area.width < NARROW && model.pane != Pane::Events {
+        return brief(model, view, buf, area);
+    }
     if let Some(mut pen) = Pen::new(buf, theme, area, 0) {
         pen.put(Role::Strong, " ");
         let zone = model.zone();
@@ -61,18 +66,35 @@ fn full_text(model: &Model, view: &RunView, width: usize) -> Vec<String> {
     })
 }
 
-fn row(pen: &mut Pen<'_>, event: &EventView, zone: Zone) {
-    let role = match event.kind.as_str() {
+/// Shows the newest events as wrapped text.
+fn brief(model: &Model, view: &RunView, buf: &mut Buffer, area: Rect) {
+    let (theme, width) = (Theme::of(model), usize::from(area.width).saturating_sub(10));
+    let rows = view.events.iter().flat_map(|event| {
+        let text = theme.clean(&format!("{} {}", event.subject, event_text(event)));
+        let rows = text::wrap(text.trim(), width).into_iter().take(3).enumerate();
+        rows.map(move |(nth, text)| {
+            let time = if nth == 0 { model.zone().of_day(event.at) } else { String::new() };
+            Line::of(Role::Faint, format!(" {time:8} ")).and(role(event), text)
+        })
+    });
+    lines(buf, theme, area, &rows.take(area.height.into()).collect::<Vec<_>>());
+}
+
+fn role(event: &EventView) -> Role {
+    match event.kind.as_str() {
         "failure" => Role::Bad,
         "hold" => Role::Draft,
         _ => Role::Plain,
-    };
+    }
+}
+
+fn row(pen: &mut Pen<'_>, event: &EventView, zone: Zone) {
     let subject = if event.subject.is_empty() { "-" } else { &event.subject };
     pen.put(Role::Plain, " ");
     pen.cell(Role::Faint, &zone.of_day(event.at), 8);
     pen.number(Role::Faint, &event.pass.to_string(), 6);
     pen.cell(Role::Plain, subject, 14);
-    pen.cell(role, &event.kind, 8);
+    pen.cell(role(event), &event.kind, 8);
     pen.put(Role::Plain, &event_text(event));
     if event.count > 1 {
         pen.put(Role::Faint, &format!(" (x{})", event.count));

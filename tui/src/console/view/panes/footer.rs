@@ -37,6 +37,14 @@ fn message(model: &Model) -> Option<Line> {
             let problem = model.filter.problem().map(|it| format!("  {it}")).unwrap_or_default();
             return Some(line.and(Role::Bad, problem));
         }
+        Some(Entry::Search { text, .. }) => {
+            let is_invalid =
+                model.logs.pattern().is_none() && !["", "re:"].contains(&text.as_str());
+            let problem = if is_invalid { "  not a valid regular expression" } else { "" };
+            return Some(
+                Line::of(Role::Strong, format!(" search: {text}_")).and(Role::Bad, problem),
+            );
+        }
         Some(Entry::Command { text }) => return Some(command(model, text)),
         Some(Entry::Count { group, text }) => {
             let line = Line::of(Role::Strong, format!(" scale {group} to: {text}_"));
@@ -48,7 +56,18 @@ fn message(model: &Model) -> Option<Line> {
     }
     let flash = model.flash.as_ref();
     let flash_line = flash.map(|flash| Line::of(Role::Draft, format!(" {}", flash.text)));
-    flash_line.or_else(|| perf(model)).or_else(|| draft(model)).or_else(|| file(model))
+    flash_line
+        .or_else(|| perf(model))
+        .or_else(|| draft(model))
+        .or_else(|| kept_edit(model))
+        .or_else(|| file(model))
+}
+
+fn kept_edit(model: &Model) -> Option<Line> {
+    model.file_diff.as_ref().filter(|_| model.popup.is_none())?;
+    let key = model.options.keys.label_of_tool("E");
+    let text = format!(" Your edit is not applied. {key} continues it; :edit fresh starts over.");
+    Some(Line::of(Role::Draft, text))
 }
 
 /// The command line and its completions.
@@ -121,20 +140,55 @@ fn file(model: &Model) -> Option<Line> {
     Some(Line::of(Role::Faint, text))
 }
 
-/// The key hints for the current context. Hints that do not fit in `width` are left out.
-fn keys(model: &Model, width: usize) -> Line {
-    let mut line = Line::default();
-    let mut room = width;
-    let read_only = model.options.read_only || model.past.is_some();
-    let scopes = Context::of(model).scopes().iter();
-    let bindings = scopes.flat_map(|scope| model.options.keys.bindings(*scope, read_only));
-    for bound in bindings.filter(|bound| !bound.of.hint.is_empty()) {
-        let gap = if line.0.is_empty() { " " } else { "  " };
-        let (key, hint) = (format!("{gap}{}", bound.shown), format!(" {}", bound.of.hint));
-        let needed = text::columns(&key).saturating_add(hint.len());
-        let Some(left) = room.checked_sub(needed) else { break };
-        room = left;
-        line = line.and(Role::Strong, key).and(Role::Plain, hint);
+/// The hints of the log pane, where several keys have their own meaning.
+const LOG_HINTS: &[(&str, &str)] = &[
+    ("Esc", "back"),
+    ("/", "search"),
+    ("f", "follow"),
+    ("w", "wrap"),
+    ("F", "full"),
+    ("P", "previous"),
+    ("T", "times"),
+    ("J K", "node"),
+    ("c", "copy"),
+    ("e", "export"),
+    ("?", "help"),
+    ("q", "quit"),
+];
+const SEARCH_HINTS: &[(&str, &str)] = &[
+    ("n N", "older, newer"),
+    ("x", "only matches"),
+    ("Esc", "clear"),
+    ("f", "follow"),
+    ("w", "wrap"),
+    ("?", "help"),
+    ("q", "quit"),
+];
+
+/// The keys and their hints in the current context, the most useful first.
+fn hints(model: &Model) -> Vec<(String, &'static str)> {
+    let (keys, context) = (&model.options.keys, Context::of(model));
+    if context == Context::Logs {
+        let hints = if model.logs.search().is_empty() { LOG_HINTS } else { SEARCH_HINTS };
+        return hints.iter().map(|(key, hint)| (keys.label(context, key), *hint)).collect();
     }
-    line
+    let read_only = model.options.read_only || model.past.is_some();
+    let bindings = context.scopes().iter().flat_map(|scope| keys.bindings(*scope, read_only));
+    let hinted = bindings.filter(|bound| !bound.of.hint.is_empty());
+    hinted.map(|bound| (bound.shown.clone(), bound.of.hint)).collect()
+}
+
+/// The line of key hints. Those that do not fit in `width` are left out, but help and quit stay.
+fn keys(model: &Model, width: usize) -> Line {
+    let is_pane = matches!(Context::of(model), Context::Browse(_) | Context::Logs);
+    let (last, mut first): (Vec<_>, Vec<_>) =
+        hints(model).into_iter().partition(|(_, hint)| is_pane && ["help", "quit"].contains(hint));
+    let columns = |(key, hint): &(String, &str)| text::columns(key) + hint.len() + 3;
+    while first.iter().chain(&last).map(columns).sum::<usize>() > width + 1 && first.pop().is_some()
+    {
+    }
+    first.into_iter().chain(last).fold(Line::default(), |line, (key, hint)| {
+        let gap = if line.0.is_empty() { " " } else { "  " };
+        line.and(Role::Strong, format!("{gap}{key}")).and(Role::Plain, format!(" {hint}"))
+    })
 }

@@ -7,6 +7,7 @@ pub(crate) mod footer;
 pub(crate) mod groups;
 pub(crate) mod header;
 mod legend;
+pub(crate) mod logs;
 pub(crate) mod overview;
 pub(crate) mod passes;
 pub(crate) mod resources;

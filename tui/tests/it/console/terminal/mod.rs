@@ -3,3 +3,4 @@
 pub(crate) mod disruptions;
 pub(crate) mod session;
 pub(crate) mod tmux;
+pub(crate) mod tools;

@@ -1,0 +1,100 @@
+//! The channels that bring logs to the console and run programs on its terminal.
+
+use std::time::Duration;
+
+use tokio::{
+    sync::{mpsc, oneshot, watch},
+    time::{Instant, sleep_until},
+};
+
+use crate::console::model::{
+    external::{Finished, Program},
+    logs::source::{Delivery, Request},
+};
+
+/// The minimum interval between frames for new log lines.
+const LOG_PERIOD: Duration = Duration::from_millis(50);
+
+/// A program to run, and where to send its result.
+pub(crate) type Launch = (Program, oneshot::Sender<Finished>);
+
+/// The console's ends of the channels.
+pub(crate) struct Tools {
+    request: watch::Sender<Option<Request>>,
+    /// A shared, bounded buffer: its writer never waits, and the console takes all of it at once.
+    delivery: watch::Sender<Delivery>,
+    delivered: watch::Receiver<Delivery>,
+    next_delivery: Instant,
+    launches: mpsc::UnboundedSender<Launch>,
+    messages: mpsc::UnboundedReceiver<String>,
+}
+
+/// The other ends.
+pub(crate) struct ToolServer {
+    pub(crate) request: watch::Receiver<Option<Request>>,
+    pub(crate) delivery: watch::Sender<Delivery>,
+    pub(crate) launches: mpsc::UnboundedReceiver<Launch>,
+    /// Messages for the footer.
+    pub(crate) messages: mpsc::UnboundedSender<String>,
+}
+
+pub(super) enum Received {
+    Logs(Delivery),
+    Message(String),
+}
+
+impl Tools {
+    pub(crate) fn new() -> (Self, ToolServer) {
+        let (request, requested) = watch::channel(None);
+        let (delivery, delivered) = watch::channel(Delivery::default());
+        let (launches, launched) = mpsc::unbounded_channel();
+        let (sender, messages) = mpsc::unbounded_channel();
+        let server = ToolServer {
+            request: requested,
+            delivery: delivery.clone(),
+            launches: launched,
+            messages: sender,
+        };
+        let next_delivery = Instant::now();
+        (Self { request, delivery, delivered, next_delivery, launches, messages }, server)
+    }
+
+    /// Asks for these logs, or for none.
+    pub(super) fn want(&self, request: Option<&Request>) {
+        if self.request.borrow().as_ref() != request {
+            self.request.send_replace(request.cloned());
+        }
+    }
+
+    /// Waits for a message or, if `logs` is set, for log lines. Cancel safe.
+    pub(super) async fn next(&mut self, logs: bool) -> Received {
+        let arrived = async {
+            if self.next_delivery > Instant::now() {
+                sleep_until(self.next_delivery).await;
+            }
+            self.delivered.changed().await
+        };
+        tokio::select! {
+            Some(message) = self.messages.recv() => return Received::Message(message),
+            Ok(()) = arrived, if logs => {}
+            else => std::future::pending().await,
+        }
+        self.next_delivery = Instant::now() + LOG_PERIOD;
+        let mut taken = Delivery::default();
+        self.delivery.send_if_modified(|delivery| {
+            taken.request = delivery.request;
+            std::mem::swap(delivery, &mut taken);
+            false
+        });
+        Received::Logs(taken)
+    }
+
+    /// Runs `program` to its end.
+    pub(super) async fn run(&self, program: Program) -> Finished {
+        let (sender, result) = oneshot::channel();
+        // If nobody receives the request, the wait below fails too.
+        drop(self.launches.send((program, sender)));
+        let unavailable = |_| Finished::Message("this console cannot run programs".to_owned());
+        result.await.unwrap_or_else(unavailable)
+    }
+}

@@ -1,0 +1,110 @@
+//! The log pane, the node keys, the shell and the editor, on real nodes under tmux.
+
+use std::fs;
+
+use super::tmux::Terminal;
+use crate::support::world::{World, group, until_true};
+
+/// Writes 80 numbered lines, one in colour, then repeats what is appended to `say`.
+const TALKER: &str = r#"["sh", "talk.sh"]"#;
+const SCRIPT: &str = "seq -f 'line %g.' 80; printf '\\033[31mred\\033[0m\\033[2J end\\n'\n\
+    touch say; exec tail -n 0 -f say\n";
+
+/// Types `name` into a plan's prompt and confirms it.
+fn confirm(terminal: &Terminal, name: &str) {
+    terminal.shows(&[&format!("Type {name}")]);
+    until_true("the name is typed", || {
+        terminal.press(&["C-w"]);
+        terminal.type_in(name);
+        terminal.press(&["Down"]);
+        terminal.screen().contains("[ Apply Enter ]*")
+    });
+    until_true("the plan is applied", || {
+        terminal.press(&["Down", "Enter"]);
+        terminal.press(&["C-l"]);
+        !terminal.screen().contains("Apply plan?")
+    });
+}
+
+#[test]
+fn logs_are_followed_and_searched_and_a_node_is_entered_and_stopped() {
+    let world = World::new(&group("web", 1, TALKER));
+    fs::write(world.dir().join("talk.sh"), SCRIPT.replace("say", &say(&world))).unwrap();
+    let Some(terminal) = Terminal::open(&world, 120, 36) else { return };
+    terminal.console(&world, "--ascii");
+    terminal.shows(&["ready 1/1", "Logs web [follow]", "web-0 | line 80.", "red end"]);
+    let coloured = terminal.output(&["capture-pane", "-p", "-e"]).stdout;
+    let coloured = String::from_utf8_lossy(&coloured);
+    assert!(["[31mred", "[38;5;1mred"].iter().any(|it| coloured.contains(it)), "{coloured}");
+
+    terminal.press(&["j", "L", "/"]);
+    terminal.enter("LINE 7.");
+    terminal.shows(&["Logs web-0 [paused", "|line 7."]);
+    fs::write(say(&world), "news\n").unwrap();
+    terminal.press(&["x"]);
+    assert!(!terminal.shows(&["[only /LINE 7.]", "line 7."]).contains("line 8."));
+    terminal.press(&["Escape", "G", "F"]);
+    assert!(!terminal.shows(&["\nnews", "[follow]"]).contains("Fleet"));
+
+    terminal.press(&["!"]);
+    terminal.shows(&["Shell in web-0"]);
+    terminal.enter("exit 7");
+    terminal.shows(&["the shell in web-0 exited with 7", "news"]);
+    terminal.press(&["Escape", "X"]);
+    confirm(&terminal, "web");
+    terminal.shows(&["Stopped"]);
+    terminal.press(&["3"]);
+    terminal.shows(&["[3] Passes"]);
+    terminal.leave();
+}
+
+fn say(world: &World) -> String {
+    world.dir().join("say").display().to_string()
+}
+
+/// The driver reloads its file by itself, so the file must not change before the plan is confirmed.
+#[test]
+fn edit_is_planned_before_it_reaches_the_file_and_is_never_lost() {
+    let world = World::new(&crate::support::world::servers("web", 1));
+    let original = fs::read_to_string(world.file()).unwrap();
+    let file = || fs::read_to_string(world.file()).unwrap();
+    let script = world.dir().join("edit.sed");
+    let Some(terminal) = Terminal::open(&world, 120, 36) else { return };
+    terminal.enter(&format!("export VISUAL='sed -i -f {}'", script.display()));
+    terminal.console(&world, "--ascii");
+    terminal.shows(&["ready 1/1"]);
+    let edit = |change: &str| {
+        fs::write(&script, change).unwrap();
+        terminal.press(&["E"]);
+    };
+    let apply = |until: &str| {
+        until_true("the plan is confirmed", || {
+            terminal.press(&["a"]);
+            terminal.screen().contains(until)
+        });
+    };
+    edit("s/count = 1/count = two/");
+    terminal.shows(&["is not valid", "count = two"]);
+    edit("s/count = two/count = 2/");
+    terminal.shows(&["Apply plan?", "- count = 1", "+ count = 2", "create   web-1"]);
+    terminal.press(&["Escape"]);
+    terminal.shows(&["Your edit is not applied"]);
+    assert_eq!((file(), world.status()["want"].as_u64()), (original.clone(), Some(1)));
+    edit("");
+    terminal.shows(&["+ count = 2"]);
+    apply("ready 2/2");
+    assert_eq!(file(), original.replace("count = 1", "count = 2"));
+
+    // Someone else changes the file during an edit.
+    edit("$a # mine");
+    terminal.shows(&["+ # mine", "Changes no node"]);
+    fs::write(world.file(), file() + "# theirs\n").unwrap();
+    apply("has changed since you began");
+    terminal.press(&["Escape"]);
+    edit("$a # again");
+    terminal.shows(&["+ # again", "earlier edit is kept"]);
+    apply("accepted");
+    assert!(file().ends_with("# theirs\n# again\n"), "{}", file());
+    assert!(fs::read_to_string(world.state().join("edit.1.toml")).unwrap().ends_with("# mine\n"));
+    terminal.leave();
+}
