@@ -4,7 +4,7 @@ use std::path::Path;
 
 use anyhow::{Result, ensure};
 
-use super::service;
+use super::{logs, service};
 use crate::shell::{Cmd, Shell};
 
 /// Short name, package and bench target.
@@ -17,10 +17,13 @@ const BENCHES: [(&str, &str, &str); 6] = [
     ("loop", "driver", "loop"),
 ];
 
-/// Runs the benchmark called `name`, or all of them. `binary` is for `service`.
+/// Runs the benchmark called `name`, or all of them. `binary` is for `service` and `logs`.
 pub(crate) fn run(shell: &Shell, name: Option<&str>, binary: Option<&Path>) -> Result<()> {
-    ensure!(binary.is_none() || name == Some("service"), "--binary applies only to `service`");
-    let names: Vec<_> = BENCHES.iter().map(|(name, ..)| *name).chain(["service"]).collect();
+    ensure!(
+        binary.is_none() || matches!(name, Some("service" | "logs")),
+        "--binary applies only to `service` and `logs`"
+    );
+    let names: Vec<_> = BENCHES.iter().map(|(name, ..)| *name).chain(["service", "logs"]).collect();
     if let Some(name) = name {
         ensure!(names.contains(&name), "no benchmark `{name}`; choose from {}", names.join(", "));
     }
@@ -29,6 +32,9 @@ pub(crate) fn run(shell: &Shell, name: Option<&str>, binary: Option<&Path>) -> R
     }
     if name.is_none_or(|name| name == "service") {
         service::run(shell, binary)?;
+    }
+    if name.is_none_or(|name| name == "logs") {
+        logs::run(shell, binary)?;
     }
     Ok(())
 }
