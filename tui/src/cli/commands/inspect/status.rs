@@ -147,7 +147,7 @@ async fn watch(context: &Context, args: &Status) -> Outcome {
 /// The error for commands that need a running driver to watch.
 pub(crate) fn no_driver_to_watch() -> Failure {
     Failure::new(Exit::Unavailable, "cannot watch the run: no driver is running")
-        .hint("levelhead driver")
+        .hint("levelhead driver -d")
 }
 
 /// Prints the journal's records in the test fixture format, for debugging the reconciler.
