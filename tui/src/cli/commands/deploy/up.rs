@@ -10,7 +10,7 @@ use driver::{
 use crate::cli::{
     args::flags::{ApplyFlags, ConfirmFlags},
     change::{deadline::Deadline, entry, wait},
-    commands::daemon::background::announce,
+    commands::{daemon::background::announce, logs},
     output::{
         exit::{Exit, Failure, Outcome},
         print, resource_text,
@@ -96,7 +96,7 @@ async fn apply(
 /// Prints the logs and the summaries until the driver exits or stdout is closed.
 async fn follow(context: &Context, link: &DriverClient, edit: &Edit) -> Outcome {
     let printing = async {
-        match std::future::pending::<Result<(), Failure>>().await {
+        match logs::follow_all(link, false).await {
             Err(failure) if failure.exit != Exit::Unavailable => Err(failure),
             _ if print::is_stdout_closed() => Ok(Exit::Done),
             // The driver is exiting, and the run's last state decides the exit code.
