@@ -48,7 +48,7 @@ fn saved_plan_applies_unless_it_was_edited() {
         assert!(refused.err.contains("plan.json"), "{refused:?}");
     }
     world.expect(65, &["apply", "FILE", "--plan", "gone.json"]);
-    world.expect(64, &["apply", "FILE"]);
+    world.expect(71, &["apply", "FILE"]);
     assert!(!world.state().join("journal.db").exists(), "a refusal leaves no trace");
     std::fs::write(&file, kept).expect("written");
     world.expect(0, &["apply", "FILE", "--plan", path]);

@@ -50,7 +50,7 @@ fn wait_exit_code_reflects_the_outcome() {
     world.drive();
     let held = world.expect(72, &["wait", "FILE", "--timeout", "60s"]);
     assert_eq!(
-        held.err.matches("--file").count(),
+        held.next().matches("--file").count(),
         1,
         "the suggested command can be pasted: {held:?}"
     );
