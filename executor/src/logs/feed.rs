@@ -37,7 +37,7 @@ pub(super) struct Feed {
     call: Option<BoxFuture<'static, Result<(), AccessError>>>,
     chunks: Option<mpsc::Receiver<LogChunk>>,
     filters: Vec<Filter>,
-    /// When the provider last sent output. `None` once it has caught up.
+    /// When the provider last sent a line. `None` once it has caught up.
     busy_since: Option<Instant>,
     /// The time of the latest line, if the provider has sent anything.
     latest: Option<i64>,
@@ -180,7 +180,7 @@ impl Feed {
             self.latest.get_or_insert_with(|| micros(SystemTime::now()));
             return;
         }
-        self.busy_since = Some(Instant::now());
+        self.busy_since.get_or_insert_with(Instant::now);
         let time = chunk.later.last().map_or(chunk.time, |(_, time)| *time);
         self.latest = self.latest.max(Some(time));
         let slot = &self.wanted.slot;
@@ -203,6 +203,10 @@ impl Feed {
             filter.origin = Arc::new(origin());
         }
         filter.push(chunk, rules, &mut self.ready);
+        // Output that yields no lines must not hold up other slots for ever.
+        if !self.ready.is_empty() {
+            self.busy_since = Some(Instant::now());
+        }
         if !is_last {
             self.filters.push(filter);
         }

@@ -130,6 +130,20 @@ impl Filter {
     }
 }
 
+/// Filters a whole log that is in one chunk.
+#[cfg(feature = "docker")]
+pub(crate) fn filter_once(
+    slot: reconciler_core::id::LogicalNodeId,
+    chunk: LogChunk,
+    secrets: Secrets,
+) -> VecDeque<LogRun> {
+    let origin = LogOrigin { slot, attempt: 0, stream: String::new(), place: String::new() };
+    let (mut rules, mut out) =
+        (Rules { secrets, grep: None, scratch: Vec::new() }, VecDeque::new());
+    Filter::new(origin).push(LogChunk { is_last: true, ..chunk }, &mut rules, &mut out);
+    out
+}
+
 impl Rules {
     /// The text to show for whole lines. Moves the ends in `writes` along.
     fn text(&mut self, bytes: Vec<u8>, writes: &mut [(usize, i64)]) -> String {

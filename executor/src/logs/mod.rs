@@ -17,5 +17,7 @@ mod suspects;
 pub use batch::{LogBatch, LogLine, LogNotice, LogNoticeKind, LogOrigin, LogRun};
 pub use escape::without_colours;
 pub use fallback::{from_factory, from_tail};
+#[cfg(feature = "docker")]
+pub(crate) use filter::filter_once;
 pub use reader::LogReader;
 pub use source::{LogQuery, LogSlot, LogSource};

@@ -41,6 +41,10 @@ struct Part {
 #[derive(Debug)]
 pub(super) struct Cursor {
     pub(super) path: PathBuf,
+    /// True to stop at the present end, even if the log keeps growing.
+    pub(super) is_final: bool,
+    /// The turn and offset of that end.
+    end: Option<(i128, u64)>,
     tail: Option<usize>,
     since: Option<i64>,
     /// `None` before the first read.
@@ -51,7 +55,7 @@ pub(super) struct Cursor {
 
 impl Cursor {
     pub(super) const fn new(path: PathBuf, tail: Option<usize>, since: Option<i64>) -> Self {
-        Self { path, tail, since, position: None, at_end: None }
+        Self { path, is_final: false, end: None, tail, since, position: None, at_end: None }
     }
 
     /// Returns the next chunk, without its labels, or `None` at the end of the log.
@@ -60,7 +64,7 @@ impl Cursor {
         if self.at_end.is_some_and(|seen| self.facts().is_some_and(|now| state(&now) == seen)) {
             return Ok(None);
         }
-        let position = self.position;
+        let before = (self.position, self.end);
         for _ in 0..TRIES_MAX {
             if let Some(part) = Part::open(self.path.clone())? {
                 let chunk = locked(&part.file, || self.read_from(&part))?;
@@ -68,7 +72,7 @@ impl Cursor {
                     self.at_end = chunk.is_none().then(|| state(&part.facts));
                     return Ok(chunk);
                 }
-                self.position = position;
+                (self.position, self.end) = before;
             } else if !older(&self.path).exists() {
                 break;
             }
@@ -88,6 +92,11 @@ impl Cursor {
             Some(position) => position,
             None => self.first_position(current, rotation)?,
         };
+        if self.is_final
+            && (at.turn, at.offset) >= *self.end.get_or_insert((turn, current.facts.len()))
+        {
+            return Ok(None);
+        }
         let mut chunk = None;
         if at.turn < turn {
             // The rotated part starts at `rotation.from` of the file that it was.
@@ -267,7 +276,10 @@ mod tests {
             let since = times.get(30 - back).copied().or(Some(i64::MAX));
             assert_eq!(rest(&mut Cursor::new(path.clone(), None, since)).0, want.concat());
         }
+        let mut once = Cursor { is_final: true, ..Cursor::new(path.clone(), Some(1), None) };
+        assert!(once.read().unwrap().is_some());
         write(&"flood\n".repeat(100));
+        assert_eq!(rest(&mut once).0, "", "a flood cannot keep a reader from finishing");
         assert!(rest(&mut follower).1, "the loss is reported");
     }
 

@@ -24,8 +24,6 @@ struct Source {
     attempt: u32,
     stream: String,
     cursor: Cursor,
-    /// True if nothing more will be written to it.
-    is_finished: bool,
     is_ended: bool,
     /// A chunk that was read, with the numbers of its bytes and later writes that were sent.
     head: Option<(LogChunk, usize, usize)>,
@@ -120,10 +118,11 @@ impl SlotFiles {
             let ((attempt, stream), path) = (identity(path), unrotated(path));
             let known = self.0.iter_mut().find(|it| it.attempt == attempt && it.stream == stream);
             if let Some(source) = known {
-                (source.cursor.path, source.is_finished) = (path, is_finished);
+                (source.cursor.path, source.cursor.is_final) = (path, is_finished);
             } else {
-                let (cursor, is_ended) = (Cursor::new(path, tail, since), false);
-                self.0.push(Source { attempt, stream, cursor, is_finished, is_ended, head: None });
+                let mut cursor = Cursor::new(path, tail, since);
+                cursor.is_final = is_finished;
+                self.0.push(Source { attempt, stream, cursor, is_ended: false, head: None });
             }
         }
     }
@@ -173,7 +172,7 @@ impl Source {
         let read = self.cursor.read().map_err(|error| {
             AccessError::failed(format_args!("cannot read {}: {error}", self.cursor.path.display()))
         })?;
-        self.is_ended = read.is_none() && self.is_finished;
+        self.is_ended = read.is_none() && self.cursor.is_final;
         let end = || LogChunk { is_last: true, time: i64::MIN, ..LogChunk::default() };
         self.head = read.or_else(|| self.is_ended.then(end)).map(|chunk| {
             let (stream, place) = (self.stream.clone(), self.cursor.path.display().to_string());

@@ -14,8 +14,9 @@ use futures_util::StreamExt as _;
 use reconciler_core::{desired::HookPoint, id::LogicalNodeId};
 
 use crate::{
+    logs::filter_once,
     output::{Archive, time_entry, times_file},
-    plugin::EffectContext,
+    plugin::{ChunkStart, EffectContext, LogChunk},
     provider::docker::{
         context::{DockerContext, ListedContainer},
         lease::{labels, labels::Role},
@@ -61,9 +62,12 @@ pub(in crate::provider::docker) async fn archive(
     }
     let archive = Archive::new(&provider.env.state_dir, &ctx.slot);
     let (ordinal, secrets) = (ctx.attempt.ordinal, provider.env.secrets.clone());
+    let slot = ctx.slot.clone();
     let written = tokio::task::spawn_blocking(move || {
         let fill = |dir: &Path| {
-            files.into_iter().try_for_each(|(name, tail)| write(&dir.join(name), tail, &secrets))
+            files
+                .into_iter()
+                .try_for_each(|(name, tail)| write(&dir.join(name), tail, &slot, &secrets))
         };
         archive.add(ordinal, fill)
     });
@@ -129,23 +133,25 @@ async fn read(provider: &DockerContext, container: &ListedContainer, limit: Inst
 }
 
 /// Writes `tail` without the secrets that are known, and its times.
-fn write(path: &Path, mut tail: Tail, secrets: &Secrets) -> io::Result<()> {
-    let mut cleaner = secrets.cleaner();
-    let (bytes, mut from): (&[u8], _) = (tail.bytes.make_contiguous(), 0);
+fn write(path: &Path, tail: Tail, slot: &LogicalNodeId, secrets: &Secrets) -> io::Result<()> {
+    let (mut chunk, mut cut) = (LogChunk::new(0, "", 0, tail.bytes.into()), 0);
     if tail.dropped > 0 {
         // The first line is incomplete, and may have lost the key that marks a secret. One long
         // line is kept.
-        from = memchr::memchr(b'\n', bytes.trim_ascii_end()).map_or(0, |end| end + 1);
-        cleaner.cut();
+        cut = memchr::memchr(b'\n', chunk.bytes.trim_ascii_end()).map_or(0, |end| end + 1);
+        chunk.bytes.drain(..cut);
+        chunk.start = ChunkStart::Cut;
+    }
+    let mut from = 0;
+    for (end, time) in tail.messages {
+        chunk.later.push((from, time));
+        from = end.saturating_sub(tail.dropped + cut);
     }
     let (mut text, mut times) = (String::new(), Vec::new());
-    for (end, time) in tail.messages {
-        let Some(message) = bytes.get(from..end - tail.dropped) else { continue };
-        times.extend(time_entry(text.len() as u64, time));
-        text.push_str(&cleaner.push(message));
-        from += message.len();
+    for run in filter_once(slot.clone(), chunk, secrets.clone()) {
+        times.extend(time_entry(text.len() as u64, run.time()));
+        text.push_str(run.text());
     }
-    text.push_str(&cleaner.finish());
     write_private(&times_file(path), &times)?;
     write_private(path, text.as_bytes())
 }

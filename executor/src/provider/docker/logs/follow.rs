@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use bollard::{container::LogOutput, query_parameters::LogsOptions};
+use bollard::{container::LogOutput, errors::Error, query_parameters::LogsOptions};
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 
 use super::archive::file_name;
@@ -62,9 +62,10 @@ pub(in crate::provider::docker) async fn send(
                 followed
                     .push(async move { (stream(provider, &one, start, true, sink).await, one.id) });
             } else {
-                let next = stream(provider, &one, start, false, sink).await?;
+                let read = stream(provider, &one, start, false, sink);
+                let next = beside(read, &mut followed, &mut starts).await?;
                 seen.extend((next.since != start.since).then(|| ordinal(&one)));
-                *place = Some(next);
+                starts.insert(one.id, Some(next));
             }
         }
         if !request.follow
@@ -88,15 +89,23 @@ pub(in crate::provider::docker) async fn send(
         if !missed.is_empty() {
             files = SlotFiles::default();
             files.add(&missed, true, None, request.since);
-            // A stream that is not polled may hold the place in `sink`.
-            let mut sent = std::pin::pin!(files.send(false, sink));
-            loop {
-                tokio::select! {
-                    sent = &mut sent => break sent?,
-                    Some((next, id)) = followed.next() => starts.insert(id, Some(next?)),
-                };
-            }
+            beside(files.send(false, sink), &mut followed, &mut starts).await?;
         }
+    }
+}
+
+/// Runs `work` without pausing the followed containers, one of which may hold the place in the sink.
+async fn beside<T>(
+    work: impl Future<Output = Result<T, AccessError>>,
+    followed: &mut FuturesUnordered<impl Future<Output = (Result<Start, AccessError>, String)>>,
+    starts: &mut BTreeMap<String, Option<Start>>,
+) -> Result<T, AccessError> {
+    let mut work = Box::pin(work);
+    loop {
+        tokio::select! {
+            done = &mut work => return done,
+            Some((next, id)) = followed.next() => starts.insert(id, Some(next?)),
+        };
     }
 }
 
@@ -125,6 +134,21 @@ pub(super) fn timed(message: &[u8]) -> (Option<i128>, &[u8]) {
     split().unwrap_or((None, message))
 }
 
+impl Start {
+    fn options(self, follow: bool) -> LogsOptions {
+        let seconds = |nanos: i128| (nanos.max(0) / 1_000_000_000).try_into().unwrap_or(i32::MAX);
+        LogsOptions {
+            stdout: true,
+            stderr: true,
+            timestamps: true,
+            follow,
+            tail: self.tail.map_or_else(|| "all".to_owned(), |lines| lines.to_string()),
+            since: self.since.map_or(0, seconds),
+            ..LogsOptions::default()
+        }
+    }
+}
+
 /// Sends the log of one container, and returns where it continues.
 async fn stream(
     provider: &DockerContext,
@@ -133,73 +157,57 @@ async fn stream(
     follow: bool,
     sink: &LogSender,
 ) -> Result<Start, AccessError> {
-    let options = LogsOptions {
-        stdout: true,
-        stderr: true,
-        timestamps: true,
-        follow,
-        tail: start.tail.map_or_else(|| "all".to_owned(), |lines| lines.to_string()),
-        since: start
-            .since
-            .map_or(0, |at| (at.max(0) / 1_000_000_000).try_into().unwrap_or(i32::MAX)),
-        ..LogsOptions::default()
-    };
     let hook = file_name(one).filter(|name| name != "output.log");
-    let names = ["stdout", "stderr"]
-        .map(|name| hook.as_deref().map_or(name, |it| it.trim_end_matches(".log")));
-    let chunk = |name, time: i128, bytes: &[u8]| {
-        let time = i64::try_from(time / 1_000).unwrap_or(0);
-        LogChunk {
-            place: one.name.clone(),
-            ..LogChunk::new(ordinal(one), name, time, bytes.to_vec())
-        }
+    let chunk = |stream, time: i128, bytes: &[u8]| {
+        let stream = hook.as_deref().map_or(stream, |it| it.trim_end_matches(".log"));
+        let chunk = LogChunk::new(
+            ordinal(one),
+            stream,
+            (time / 1_000).try_into().unwrap_or(0),
+            bytes.to_vec(),
+        );
+        LogChunk { place: one.name.clone(), ..chunk }
     };
     let client = provider.engine.client().await.map_err(AccessError::failed)?;
-    let mut messages = std::pin::pin!(client.logs(&one.id, Some(options)));
-    let (mut next, mut latest, mut is_quiet) = (start, 0, !follow);
-    let mut starts = [if start.tail.is_some() || start.since.is_some() {
-        ChunkStart::Cut
-    } else {
-        ChunkStart::Continues
-    }; 2];
+    let mut messages = std::pin::pin!(client.logs(&one.id, Some(start.options(follow))));
+    let (mut next, mut latest) = (start, 0);
+    if start.tail == Some(0) {
+        next = Start { tail: None, since: Some(jiff::Timestamp::now().as_nanosecond()) };
+    }
+    let is_cut = start.tail.is_some() || start.since.is_some();
+    let mut begins = [if is_cut { ChunkStart::Cut } else { ChunkStart::Continues }; 2];
     loop {
         // The engine may take a while to send the first message.
         let patience = if latest == 0 { PERIODS.0 } else { QUIET };
-        let message = if is_quiet {
-            Ok(messages.next().await)
+        let message = if let Ok(message) = tokio::time::timeout(patience, messages.next()).await {
+            message
         } else {
-            tokio::time::timeout(patience, messages.next()).await
+            drop(sink.send(LogChunk::caught_up()).await);
+            messages.next().await
         };
-        is_quiet = !follow || message.is_err();
-        let message = match message {
-            Err(_quiet) => {
-                next.tail = None;
-                drop(sink.send(LogChunk::caught_up()).await);
-                continue;
+        let message = match message.transpose() {
+            Ok(Some(message)) => message,
+            // A container that is being removed must not fail the others.
+            Ok(None) | Err(Error::DockerResponseServerError { status_code: 404 | 409, .. }) => {
+                break;
             }
-            Ok(None) => break,
-            Ok(Some(message)) => match message.map_err(EngineError::from) {
-                Ok(message) => message,
-                // A container that was removed meanwhile must not fail the others.
-                Err(gone) if gone.is_absence() => break,
-                Err(error) => return Err(AccessError::failed(error)),
-            },
+            Err(error) => return Err(AccessError::failed(EngineError::from(error))),
         };
-        let ([out, err], [out_start, err_start]) = (names, &mut starts);
         let is_error = matches!(message, LogOutput::StdErr { .. });
-        let (name, begins) = if is_error { (err, err_start) } else { (out, out_start) };
+        let [out, err] = &mut begins;
+        let (stream, begins) = if is_error { ("stderr", err) } else { ("stdout", out) };
         let (time, text) = timed(message.as_ref());
         latest = time.unwrap_or(latest);
         if start.since.is_none_or(|since| latest >= since) {
             next = Start { tail: None, since: next.since.max(Some(latest + 1)) };
-            let chunk = LogChunk { start: std::mem::take(begins), ..chunk(name, latest, text) };
+            let chunk = LogChunk { start: std::mem::take(begins), ..chunk(stream, latest, text) };
             if sink.send(chunk).await.is_err() {
                 break;
             }
         }
     }
-    for name in names {
-        drop(sink.send(LogChunk { is_last: true, ..chunk(name, latest, &[]) }).await);
+    for stream in ["stdout", "stderr"] {
+        drop(sink.send(LogChunk { is_last: true, ..chunk(stream, latest, &[]) }).await);
     }
     Ok(next)
 }
