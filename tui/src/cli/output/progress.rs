@@ -94,7 +94,8 @@ fn counts(view: &RunView, group: &GroupView) -> String {
     let stopped = (group.off > 0).then(|| format!(", {} stopped", group.off));
     let gates = (!group.waits_for.is_empty()).then(|| group.waits_for.join(", "));
     let gates = gates.map(|gates| format!(", waiting for {}", escape::line(&gates)));
-    let updated = group.update.as_ref().map(|update| format!(", {} updated", update.ready));
+    let update = group.update.as_ref().filter(|update| !update.reverts);
+    let updated = update.map(|update| format!(", {} updated", update.ready));
     let more: String = more.into_iter().chain(stopped).chain(updated).chain(gates).collect();
     let word = if group.completed.is_some() { "completed" } else { "ready" };
     format!("{}/{} {word}{more}", group.ready, running_target(group))

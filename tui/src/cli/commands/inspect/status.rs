@@ -95,7 +95,10 @@ fn show(
 ) -> Result<(), Failure> {
     let selection = &args.selection;
     selection.narrow(&mut view);
-    resources.retain(|it| selection.is_all() || it.used_by.iter().any(|by| selection.touches(by)));
+    resources.retain(|it| {
+        let served = it.spec.as_service().map(|service| &service.group);
+        selection.is_all() || it.used_by.iter().chain(served).any(|group| selection.touches(group))
+    });
     stale.retain(|slot| selection.has(&slot.to_string()));
     if context.global.json {
         let mut json = StatusJson::new(&view, &resources);
