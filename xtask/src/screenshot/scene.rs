@@ -81,10 +81,12 @@ impl Shop<'_> {
         terminal.enter(":go web")?;
         // A request fails only if the console has exited, which the wait reports.
         let visit = || drop(self.visit());
-        terminal.until("stable nodes", |text| text.matches("Hd").count() >= 4, visit)?;
+        terminal.until("the usage", |text| text.matches('%').count() >= 6, visit)?;
+        // A fourth node starts with the update, so that its ribbon shows every stage.
+        let file = self.dir.join("shop.toml");
+        fs::write(&file, fs::read_to_string(&file)?.replace("count = 3", "count = 4"))?;
         self.levelhead("Hello", "up shop.toml --yes --detach")?;
-        let is_midway = |text: &str| text.contains("░ 1/3") && text.contains("◉─○");
-        terminal.until("an update", is_midway, visit)
+        terminal.until("an update", |text| text.contains("█░"), visit)
     }
 
     fn visit(&self) -> io::Result<u64> {

@@ -2,7 +2,7 @@
 //!
 //! Only visible rows are read, so the cost of a frame does not depend on the size of the fleet.
 
-use driver::view::{GroupView, NodeView, RunView};
+use driver::view::{GroupView, NodeView, RunView, SurgeView};
 use ratatui::{buffer::Buffer, layout::Rect};
 
 use super::{legend, overview, rollout};
@@ -189,7 +189,13 @@ fn node_row(pen: &mut Pen<'_>, model: &Model, node: &NodeView, columns: Columns)
     let slot = text::fit_slot(node.slot.group.as_str(), node.slot.index, room);
     pen.cell(name, &format!(" {slot}"), columns.name);
     pen.cell(role, if past { stage::word_of(node) } else { status }, STATUS);
-    pen.cell(role, &model.glyphs().track(stage::track(node)), TRACK);
+    let (role, track) = match replacement(node) {
+        Some(&SurgeView { stage, .. }) if !past => {
+            (Role::Busy, stage::track(&NodeView { stage, reached: stage, ..node.clone() }))
+        }
+        Some(_) | None => (role, stage::track(node)),
+    };
+    pen.cell(role, &model.glyphs().track(track), TRACK);
     if columns.ribbon > 0 {
         ribbon(pen, node, columns.ribbon);
     }
@@ -200,7 +206,8 @@ fn node_row(pen: &mut Pen<'_>, model: &Model, node: &NodeView, columns: Columns)
         let (role, count) = match model.usage.restarts(&node.slot) {
             None => (Role::Faint, "-".to_owned()),
             Some(0) => (Role::Faint, "0".to_owned()),
-            Some(count) => (Role::Draft, count.to_string()),
+            Some(count) if node.failures > 0 => (Role::Draft, count.to_string()),
+            Some(count) => (Role::Plain, count.to_string()),
         };
         pen.number(role, &count, columns.restarts);
     }
@@ -220,7 +227,9 @@ fn address_and_usage(
     role: Role,
 ) {
     let reading = model.usage.of(node);
-    let serves = NodeStatus::of(node) == NodeStatus::Running && node.hold.is_none();
+    let serves = NodeStatus::of(node) == NodeStatus::Running
+        && node.hold.is_none()
+        && replacement(node).is_none();
     let address = node.endpoint.as_deref().and_then(first_address);
     match address {
         Some(address) if serves || columns.info > 0 => {
@@ -236,6 +245,11 @@ fn address_and_usage(
     if columns.info > 0 {
         pen.put(role, &info(model, node));
     }
+}
+
+/// The attempt that an update is starting beside the node's own, which keeps serving meanwhile.
+fn replacement(node: &NodeView) -> Option<&SurgeView> {
+    node.second.as_ref().filter(|second| !second.deleting)
 }
 
 /// The first address in a list such as `http=10.0.0.1:80 admin=10.0.0.1:81`.
@@ -270,6 +284,9 @@ fn moved(node: &NodeView) -> bool {
 
 /// The INFO column: the step in flight, the retry countdown, the hold or the reason.
 fn info(model: &Model, node: &NodeView) -> String {
+    if let Some(second) = replacement(node).filter(|_| node.hold.is_none()) {
+        return format!("replacement {}", stage::word(second.stage));
+    }
     if let Some(command) = node.pending {
         return format!("* {}", command.as_str());
     }

@@ -26,14 +26,7 @@ pub(crate) fn draw(model: &Model, view: &RunView, buf: &mut Buffer, area: Rect) 
     // The narrow side pane leaves statuses to the Fleet pane next to it.
     let wide = list.width >= WIDE;
     let totals = usize::from(list.width) >= USAGE_FROM && model.past.is_none();
-    // Wide enough for a draft such as `12>15*`, and for `12/15`.
-    let most = view
-        .groups
-        .iter()
-        .map(|it| model.draft.get(&it.group).map_or(0, |it| it.want).max(it.want))
-        .max();
-    let digits = most.unwrap_or(0).to_string().len().max(2);
-    let widths = (digits * 2 + 2, digits * 2 + 1);
+    let widths = count_widths(model, view);
     let width = usize::from(list.width);
     let name = if wide { width / 4 } else { width.saturating_sub(widths.0 + widths.1 + 3) };
     let name = name.clamp(8, 30);
@@ -70,6 +63,14 @@ pub(crate) fn draw(model: &Model, view: &RunView, buf: &mut Buffer, area: Rect) 
     }
     let selected = view.groups.get(model.groups.at());
     lines(buf, theme, below, &explain(model, selected, usize::from(below.width)));
+}
+
+/// The widths of WANT and READY: at least enough for `12>15*` and `12/15`.
+fn count_widths(model: &Model, view: &RunView) -> (usize, usize) {
+    let digits = view.groups.iter().map(|it| it.want).max().unwrap_or(0).to_string().len();
+    let drafted = view.groups.iter().filter(|it| model.draft.get(&it.group).is_some());
+    let draft = drafted.map(|it| want(model, it).1.len()).max().unwrap_or(0);
+    (draft.max(digits).max(6), (digits * 2 + 1).max(5))
 }
 
 fn counts(pen: &mut Pen<'_>, model: &Model, group: &GroupView, widths: (usize, usize)) {
@@ -117,7 +118,9 @@ fn explain(model: &Model, group: Option<&GroupView>, width: usize) -> Vec<Line> 
         Line::of(Role::Faint, format!(" {}", text::cell(name, 9))).and(Role::Plain, value)
     };
     out.push(Line::of(Role::Strong, format!(" group    {}", group.group)));
-    out.push(fact("role", group.role.clone()));
+    if group.role != group.group.as_str() {
+        out.push(fact("role", group.role.clone()));
+    }
     out.push(fact("provider", group.provider.to_string()));
     out.push(fact("revision", group.revision.clone()));
     if group.update.is_some() {
@@ -128,13 +131,11 @@ fn explain(model: &Model, group: Option<&GroupView>, width: usize) -> Vec<Line> 
     }
     let after = group.after.iter().map(|(on, condition)| format!("{on} {}", condition.as_str()));
     let after: Vec<String> = after.collect();
-    if !after.is_empty() {
-        out.push(fact("after", after.join(", ")));
-    }
-    let room = width.saturating_sub(10);
-    let first = out.len();
-    for line in text::wrap(&group.command.join(" "), room).into_iter().take(2) {
-        out.push(fact(if out.len() == first { "command" } else { "" }, line));
+    for (name, value) in [("after", after.join(", ")), ("command", group.command.join(" "))] {
+        let rows = text::wrap(&value, width.saturating_sub(10));
+        for (at, row) in rows.into_iter().filter(|row| !row.is_empty()).enumerate() {
+            out.push(fact(if at == 0 { name } else { "" }, row));
+        }
     }
     out
 }

@@ -18,7 +18,7 @@ const LETTERS: [(char, &str); 9] = [
     ('d', "stable"),
     ('F', "failed"),
     ('?', "held"),
-    ('X', "deleting"),
+    ('X', "delete"),
 ];
 
 /// The colour of a ribbon letter. Steady passes are faint, so that changes stand out.
