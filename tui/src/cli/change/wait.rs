@@ -17,7 +17,6 @@ use crate::cli::{
         print,
         progress::Progress,
         resource_text,
-        setbacks::STALL,
         status_json::StatusJson,
     },
     session::{
@@ -33,6 +32,8 @@ use crate::cli::{
 const POLL_INTERVAL_RANGE: (Duration, Duration) =
     (Duration::from_millis(10), Duration::from_millis(100));
 const POLL_INTERVAL_PER_NODE: Duration = Duration::from_micros(10);
+/// The longest wait for a pass before progress is shown again. A node that hangs causes no pass.
+const REFRESH: Duration = Duration::from_secs(1);
 
 /// Shows progress until the run converges, is held, or the deadline passes.
 pub(crate) async fn run(
@@ -51,8 +52,7 @@ pub(crate) async fn run(
     loop {
         let view = tokio::select! {
             view = session.link.view(seen) => view,
-            // A node that hangs causes no pass.
-            () = tokio::time::sleep(STALL), if seen.is_some() => {
+            () = tokio::time::sleep(REFRESH), if seen.is_some() => {
                 seen = None;
                 continue;
             }

@@ -11,7 +11,7 @@ use reconciler_core::id::{GroupId, LogicalNodeId};
 use crate::{command_hint::CommandHints, node_status::NodeStatus};
 
 /// The time after which a node that is not ready is reported with its reason.
-pub(crate) const STALL: Duration = Duration::from_secs(5);
+const STALL: Duration = Duration::from_secs(5);
 /// The age in milliseconds up to which a failure in the first view belongs to this wait.
 const RECENT_MS: u64 = 1_000;
 /// The most lines of each kind for one group.
