@@ -306,6 +306,9 @@ impl World {
 impl Drop for World {
     fn drop(&mut self) {
         self.stop_drivers();
+        if self.state.join("background.fifo").exists() {
+            drop(self.command(&["driver", "--stop", "FILE"]).output());
+        }
         if !self.alive().is_empty() {
             let down = self.command(&["down", "--yes", "--timeout", "30s", "FILE"]).output();
             if !self.alive().is_empty() {

@@ -140,7 +140,9 @@ pub(super) async fn remove(context: &Context) -> Outcome {
         print::json(&serde_json::json!({ "removed": unit }))?;
     }
     print::note(format!("removed {}", unit.display()));
-    if !context.is_driven()? {
+    let has_nodes =
+        context.config.applied().is_some_and(|live| live.counts().values().any(|n| *n > 0));
+    if has_nodes && !context.is_driven()? {
         print::note("the nodes keep running but are not supervised");
         print::note(format!("next: {}", context.supervise_command()));
     }
