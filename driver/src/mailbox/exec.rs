@@ -1,5 +1,7 @@
 //! Prepares a command for a node: chooses the node, and journals the event.
 
+use std::sync::Arc;
+
 use executor::{
     plugin::{AccessError, BoxFuture, ExecCall, ExecIo, NodeRef},
     secret::Secrets,
@@ -53,7 +55,8 @@ impl Handle {
             let hint = Some(format!("levelhead explain {name}"));
             Refusal { hint, ..refuse(kind, format!("cannot run a command in {name}: {why}")) }
         };
-        let running = self.reach().access.exec(call, io).await.map_err(&failed)?;
+        let state = (snapshot.cluster().snapshot(), Arc::clone(snapshot.shape()));
+        let running = self.reach().access.exec(call, io, state).await.map_err(&failed)?;
         self.request(|answer| Request::Exec { slot: slot.clone(), text, answer }).await?;
         Ok((slot, Box::pin(async move { running.await.map_err(failed) })))
     }

@@ -7,7 +7,6 @@ pub(crate) mod consent;
 mod delta;
 pub(crate) mod diff;
 mod drift;
-mod exec;
 mod explain;
 mod health;
 mod journal;
@@ -25,7 +24,6 @@ pub use change::Change;
 pub use delta::RunDelta;
 pub use diff::{Difference, diff};
 pub use drift::DriftView;
-pub use exec::ExecRequest;
 pub use executor::logs::{
     LogBatch, LogLine, LogNotice, LogNoticeKind, LogOrigin, LogQuery, LogRun,
 };
@@ -42,7 +40,7 @@ pub use recovery::{
     ShownOperationView, UnreadOperationView,
 };
 pub use request::{
-    AcceptedView, Edit, OutputView, RecoveryVerb, Refusal, RefusalKind, ReleaseView,
+    AcceptedView, Edit, ExecRequest, OutputView, RecoveryVerb, Refusal, RefusalKind, ReleaseView,
 };
 pub use resource::{ResourceView, ServiceNodesView};
 pub use run::{

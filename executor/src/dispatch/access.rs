@@ -4,8 +4,10 @@
 use std::sync::{Arc, Weak};
 
 use reconciler_core::{
+    desired::ClusterShape,
     effect::ExitStatus,
     id::{ProviderName, Uuid},
+    observed::ClusterState,
 };
 
 use super::{dispatcher::Dispatcher, shared::Shared};
@@ -31,7 +33,7 @@ impl Access {
         Ok(Arc::clone(&shared.providers.get(name).ok_or_else(missing)?.provider))
     }
 
-    /// Prepares a command for a node, whose environment gets the current addresses of services.
+    /// Prepares a command for a node, whose environment gets the addresses in `state`.
     /// The command starts when the result is polled, and does not need the dispatcher.
     ///
     /// # Errors
@@ -40,11 +42,12 @@ impl Access {
         &self,
         mut call: ExecCall,
         io: ExecIo,
+        state: (ClusterState, Arc<ClusterShape>),
     ) -> Result<BoxFuture<'static, Result<ExitStatus, AccessError>>, AccessError> {
         let provider = self.provider(&call.node.request.spec.provider)?;
         let services = self.shared()?.services.get().cloned();
         if let Some(services) = services {
-            let filled = services.fill(&mut call.node.request, &mut []).await;
+            let filled = services.fill_at(state, &mut call.node.request).await;
             filled.map_err(|failure| AccessError::Failed(failure.message))?;
         }
         Ok(Box::pin(async move { provider.exec(&call, io).await }))

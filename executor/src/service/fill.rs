@@ -4,9 +4,9 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use reconciler_core::{
-    desired::BootSpec,
+    desired::{BootSpec, ClusterShape},
     effect::{Action, EffectFailure, FailureClass, Intent, NodeManagerCommand, NodeRequest},
-    observed::Endpoint,
+    observed::{ClusterState, Endpoint},
 };
 
 use super::{
@@ -101,8 +101,28 @@ impl Services {
         request: &mut NodeRequest,
         argv: &mut [String],
     ) -> Result<(), EffectFailure> {
+        self.fill_from(self.view(), request, argv).await
+    }
+
+    /// Fills the addresses in the spec of `request` from a given state, which also works while the
+    /// driver only observes.
+    pub(crate) async fn fill_at(
+        &self,
+        (observed, desired): (ClusterState, Arc<ClusterShape>),
+        request: &mut NodeRequest,
+    ) -> Result<(), EffectFailure> {
+        let view = View { version: Default::default(), observed, desired };
+        self.fill_from(Some(Arc::new(view)), request, &mut []).await
+    }
+
+    async fn fill_from(
+        &self,
+        view: Option<Arc<View>>,
+        request: &mut NodeRequest,
+        argv: &mut [String],
+    ) -> Result<(), EffectFailure> {
         let has_any = used(&request.spec.boot, argv).next().is_some();
-        let Some(view) = self.view().filter(|_| has_any) else { return Ok(()) };
+        let Some(view) = view.filter(|_| has_any) else { return Ok(()) };
         let (host, original) = (self.host(request).await, request.clone());
         let addresses = Addresses { view: &view, request: &original, host: &host };
         let boot = &mut Arc::make_mut(&mut request.spec).boot;

@@ -10,11 +10,11 @@ use crate::{
 
 const SECRET: &str = "correct-horse-battery";
 
-fn started() -> World {
-    let world = World::new(
+fn started(more: &str) -> World {
+    let world = World::new(&format!(
         "[group.web]\ncount = 2\n[group.web.boot]\ncommand = [\"sleep\", \"3600\"]\n\
-         settle = \"50ms\"\nsecret_env = { KEY = \"file:key\" }\n",
-    );
+         settle = \"50ms\"\nsecret_env = {{ KEY = \"file:key\" }}\n{more}"
+    ));
     let key = world.dir().join("key");
     fs::write(&key, SECRET).unwrap();
     fs::set_permissions(&key, fs::Permissions::from_mode(0o600)).unwrap();
@@ -24,7 +24,7 @@ fn started() -> World {
 
 #[test]
 fn commands_run_through_the_driver_and_end_with_their_node() {
-    let mut world = started();
+    let mut world = started("");
     world.drive();
     let before = world.pids();
     checks::streams(&world);
@@ -44,7 +44,10 @@ fn commands_run_through_the_driver_and_end_with_their_node() {
 
 #[test]
 fn without_a_driver_commands_are_recorded_and_leave_the_run_unlocked() {
-    let world = started();
+    let world = started(
+        "ports = [\"http\"]\n[service.web]\n[group.app]\ncount = 1\n[group.app.boot]\n\
+         command = [\"sleep\", \"3600\"]\nsettle = \"50ms\"\nenv = { WEB = \"{service:web}\" }\n",
+    );
     let line =
         format!("levelhead exec web-0 printenv KEY | levelhead exec web-1 -- grep -c {SECRET}");
     let output = shell(&world, &line).env("USER", "ada").output().unwrap();
@@ -52,6 +55,9 @@ fn without_a_driver_commands_are_recorded_and_leave_the_run_unlocked() {
     let events = world.events_of("exec", "web-1");
     let text = events[0]["text"].as_str().unwrap();
     assert!(text.starts_with("op:ada ran: grep -c ") && !text.contains(SECRET), "{text}");
+
+    let address = world.expect(0, &["port", "web"]).out;
+    assert_eq!(world.expect(0, &["exec", "app", "printenv", "WEB"]).out, address);
 
     let (program, state) = (env!("CARGO_BIN_EXE_levelhead"), world.state().to_str().unwrap());
     let file = world.file();
