@@ -44,7 +44,7 @@ pub(crate) fn run(shell: &Shell, args: &Args) -> Result<()> {
     let address = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?.local_addr()?;
     let shop = Shop { dir: dir.path(), binary: &binary, address };
     let screen = shop.capture(args);
-    let removed = shop.levelhead("Welcome", "down shop.toml --yes");
+    let removed = shop.levelhead("down shop.toml --yes");
     let screen = screen?;
     removed?;
     check_private(&screen.contents(), dir.path())?;
@@ -75,18 +75,19 @@ struct Shop<'a> {
 
 impl Shop<'_> {
     fn capture(&self, args: &Args) -> Result<vt100::Screen> {
-        let console = self.words("Welcome", "console shop.toml --pace 150ms --color always");
+        let console = self.words("console shop.toml --pace 150ms --color always");
         let terminal = Terminal::open(self.dir, (args.columns, args.rows), &console)?;
         terminal.until("a converged run", |text| text.contains("CONVERGED"), || ())?;
         terminal.enter(":go web")?;
         // A request fails only if the console has exited, which the wait reports.
         let visit = || drop(self.visit());
         terminal.until("the usage", |text| text.matches('%').count() >= 6, visit)?;
-        // A fourth node starts with the update, so that its ribbon shows every stage.
-        let file = self.dir.join("shop.toml");
-        fs::write(&file, fs::read_to_string(&file)?.replace("count = 3", "count = 4"))?;
-        self.levelhead("Hello", "up shop.toml --yes --detach")?;
-        terminal.until("an update", |text| text.contains("█░"), visit)
+        // The driver reloads the file. The ribbon of the fourth node shows every stage.
+        let (file, edited) = (self.dir.join("shop.toml"), self.dir.join("edited"));
+        let text = fs::read_to_string(&file)?;
+        fs::write(&edited, text.replace("count = 3", "count = 4").replace("Welcome", "Hello"))?;
+        fs::rename(edited, file)?;
+        terminal.until("an update", |text| text.contains("█░") && text.contains("◉─○"), visit)
     }
 
     fn visit(&self) -> io::Result<u64> {
@@ -96,16 +97,16 @@ impl Shop<'_> {
         io::copy(&mut stream, &mut io::sink())
     }
 
-    fn levelhead(&self, greeting: &str, line: &str) -> Result<()> {
-        Shell::at(self.dir).read(&Cmd::new("").args(self.words(greeting, line))).map(drop)
+    fn levelhead(&self, line: &str) -> Result<()> {
+        Shell::at(self.dir).read(&Cmd::new("").args(self.words(line))).map(drop)
     }
 
     /// A command line for `levelhead` that keeps the user's name, settings and runs out of the image.
-    fn words(&self, greeting: &str, line: &str) -> Vec<String> {
+    fn words(&self, line: &str) -> Vec<String> {
         let home = self.dir.display();
         let mut words = vec![
             "env".to_owned(),
-            format!("GREETING={greeting}"),
+            "GREETING=".to_owned(),
             format!("SHOP_PORT={}", self.address.port()),
             format!("XDG_CONFIG_HOME={home}"),
             format!("XDG_STATE_HOME={home}"),

@@ -3,7 +3,7 @@
 use ratatui::{
     buffer::Buffer,
     layout::Rect,
-    style::{Modifier, Style},
+    style::{Color, Modifier, Style},
     widgets::{Block, Widget},
 };
 
@@ -123,9 +123,9 @@ impl<'a> Pen<'a> {
         }
     }
 
-    /// Applies a style to the whole row.
+    /// Applies a style to the whole row, in place of its colours.
     pub(super) fn cover(&mut self, role: Role) {
-        self.buf.set_style(self.row, self.theme.style(role));
+        self.buf.set_style(self.row, Style::new().fg(Color::Reset).patch(self.theme.style(role)));
     }
 }
 

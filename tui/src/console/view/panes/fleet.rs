@@ -156,7 +156,7 @@ fn group_row(
         }
     }
     if let Some((role, state)) = rollout::state(group) {
-        pen.line(&rollout::bar(Line::of(role, format!("  {state} ")), model, group, 12));
+        pen.line(&rollout::bar(Line::of(role, format!("  {state} ")), model, group, 8));
     }
     if group.orphans > 0 {
         pen.put(Role::Bad, &format!("  orphans {}", group.orphans));

@@ -1,6 +1,6 @@
 //! The legend of the stage track and the ribbon.
 
-use ratatui::{buffer::Buffer, layout::Rect};
+use ratatui::{buffer::Buffer, layout::Rect, style::Style};
 
 use crate::console::{
     model::Model,
@@ -37,6 +37,8 @@ pub(super) const fn role(letter: char) -> Role {
 pub(super) fn draw(model: &Model, buf: &mut Buffer, inside: Rect, used: usize) {
     let (theme, width) = (Theme::of(model), usize::from(inside.width));
     let border = Rect { y: inside.bottom(), height: 1, ..inside };
+    // The border of the focused pane is bold, but the legend should not be.
+    buf.set_style(border.intersection(buf.area), Style::reset());
     lines(buf, theme, border, &[ribbon(width)]);
     if used < usize::from(inside.height) {
         let (_, last) = split(inside, inside.height.saturating_sub(1));
