@@ -128,7 +128,9 @@ async fn open(
     {
         return Ok(stream);
     }
-    Ok(offline.logs(options, query).map_err(driver::api::CallError::from)?)
+    offline.logs(options, query).map_err(|refusal| {
+        Failure::new(Exit::Invalid, refusal.message).hint(refusal.hint.unwrap_or_default())
+    })
 }
 
 fn failure(notice: &LogNotice) -> Option<Failure> {
