@@ -41,16 +41,13 @@ impl FileCopy {
             return Ok(None);
         }
         let has_edit = copy.as_ref().is_some_and(|copy| *copy != text) && copy != base;
-        let names = (1..u32::MAX).map(|nth| self.path.with_extension(format!("{nth}.toml")));
-        let aside = names.into_iter().find(|path| !path.exists()).filter(|_| has_edit);
+        let mut names = (1..u32::MAX).map(|nth| self.path.with_extension(format!("{nth}.toml")));
+        let aside = names.find(|path| !path.exists()).filter(|_| has_edit);
         if let Some(aside) = &aside {
             fs::rename(&self.path, aside)?;
         }
-        for path in [&self.path, &self.base] {
-            let mut options = File::options();
-            options.write(true).create(true).truncate(true).mode(0o600);
-            options.open(path)?.write_all(&text)?;
-        }
+        write_private(&self.path, &text)?;
+        write_private(&self.base, &text)?;
         Ok(aside)
     }
 
@@ -59,12 +56,21 @@ impl FileCopy {
         Ok((fs::read_to_string(&self.base)?, fs::read_to_string(&self.path)?))
     }
 
-    /// Returns the copy's text if it has `digest` and can replace the file without undoing another
-    /// change. Otherwise returns the reason.
+    /// Records that `text` is planned as `digest`, which also covers overlays and variables.
+    pub(super) fn note_planned(&self, digest: &str, text: &str) -> io::Result<()> {
+        write_private(&self.planned(), fingerprint(digest, text).as_bytes())
+    }
+
+    fn planned(&self) -> PathBuf {
+        self.path.with_extension("planned")
+    }
+
+    /// Returns the copy's text if it was planned as `digest` and can replace the file without
+    /// undoing another change. Otherwise returns the reason.
     pub(crate) fn to_save(&self, digest: &str) -> Result<String, String> {
         let (file, copy) = (self.file.display(), self.path.display());
         let (base, text) = self.texts().map_err(|error| format!("cannot read {copy}: {error}"))?;
-        if Source::new(&self.file, text.as_str()).digest != digest {
+        if !fs::read_to_string(self.planned()).is_ok_and(|it| it == fingerprint(digest, &text)) {
             return Err(format!("{copy} has changed since the plan was made"));
         }
         let now = fs::read(&self.file).map_err(|error| format!("cannot read {file}: {error}"))?;
@@ -91,11 +97,13 @@ impl FileCopy {
 
     /// Removes the copy if it holds exactly `text`.
     pub(super) fn remove_if(&self, text: &str) {
-        if fs::read(&self.path).is_ok_and(|copy| copy == text.as_bytes())
-            && let Err(error) =
-                fs::remove_file(&self.path).and_then(|()| fs::remove_file(&self.base))
-        {
-            tracing::warn!(%error, "cannot remove the edited copy of the file");
+        if !fs::read(&self.path).is_ok_and(|copy| copy == text.as_bytes()) {
+            return;
+        }
+        for path in [&self.path, &self.base, &self.planned()].into_iter().filter(|it| it.exists()) {
+            if let Err(error) = fs::remove_file(path) {
+                tracing::warn!(%error, "cannot remove {}", path.display());
+            }
         }
     }
 
@@ -110,4 +118,12 @@ fn read_if_present(path: &Path) -> io::Result<Option<Vec<u8>>> {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         read => read.map(Some),
     }
+}
+
+fn fingerprint(digest: &str, text: &str) -> String {
+    format!("{digest} {}\n", Source::new("", text).digest)
+}
+
+fn write_private(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    File::options().write(true).create(true).truncate(true).mode(0o600).open(path)?.write_all(bytes)
 }

@@ -62,8 +62,8 @@ async fn edit(context: &Context, fresh: bool) -> Result<Finished, String> {
     let file = context.file.display();
     let aside = copy.prepare(fresh).map_err(|error| format!("cannot copy {file}: {error}"))?;
     let aside = aside.map(|path| format!("your earlier edit is kept in {}", path.display()));
-    let named = ["VISUAL", "EDITOR"].into_iter().filter_map(|name| std::env::var(name).ok());
-    let editor = named.into_iter().find(|it| !it.trim().is_empty()).unwrap_or("vi".to_owned());
+    let mut named = ["VISUAL", "EDITOR"].into_iter().filter_map(|name| std::env::var(name).ok());
+    let editor = named.find(|it| !it.trim().is_empty()).unwrap_or("vi".to_owned());
     let status = run_editor(&editor, copy.path()).await;
     let status = status.map_err(|error| format!("cannot run {editor}: {error}"))?;
     let (before, after) =
@@ -81,17 +81,19 @@ async fn edit(context: &Context, fresh: bool) -> Result<Finished, String> {
     }
     let notes = aside.map(|note| format!("@{note}")).into_iter();
     let diff = notes.chain(line_diff::unified(&before, &after)).collect();
-    Ok(match load(context, after) {
+    Ok(match load(context, &copy, &after) {
         Ok(edit) => Finished::Edited { edit: edit.map(Box::new), diff },
         Err(failure) => invalid(failure, &copy),
     })
 }
 
 /// Loads `text` as the driver would load the file: with the inputs of the last `up`.
-fn load(context: &Context, text: String) -> Result<Option<Edit>, Failure> {
+fn load(context: &Context, copy: &FileCopy, text: &str) -> Result<Option<Edit>, Failure> {
     let mut config = ConfigFile::locate(&context.global, &context.file, Purpose::Manage);
     config.source = Some(Source::new(&context.file, text));
     let digest = config.load(&context.file, &context.catalogue)?.loaded.digest.clone();
+    let noted = copy.note_planned(&digest, text);
+    noted.map_err(|error| Failure::internal("cannot write to the state directory", &error))?;
     Ok(config.shape_to_apply().map(|shape| Edit::File { shape: Box::new(shape), digest }))
 }
 

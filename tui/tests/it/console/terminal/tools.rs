@@ -3,7 +3,7 @@
 use std::fs;
 
 use super::tmux::Terminal;
-use crate::support::world::{World, group, until_true};
+use crate::support::world::{World, group, servers, until_true};
 
 /// Writes 80 numbered lines, one in colour, then repeats what is appended to `say`.
 const TALKER: &str = r#"["sh", "talk.sh"]"#;
@@ -65,7 +65,7 @@ fn say(world: &World) -> String {
 /// The driver reloads its file by itself, so the file must not change before the plan is confirmed.
 #[test]
 fn edit_is_planned_before_it_reaches_the_file_and_is_never_lost() {
-    let world = World::new(&crate::support::world::servers("web", 1));
+    let world = World::new(&servers("web", 1).replace("30m", "${STABLE_FOR:-30m}"));
     let original = fs::read_to_string(world.file()).unwrap();
     let file = || fs::read_to_string(world.file()).unwrap();
     let script = world.dir().join("edit.sed");
@@ -103,8 +103,10 @@ fn edit_is_planned_before_it_reaches_the_file_and_is_never_lost() {
     terminal.press(&["Escape"]);
     edit("$a # again");
     terminal.shows(&["+ # again", "earlier edit is kept"]);
-    apply("accepted");
-    assert!(file().ends_with("# theirs\n# again\n"), "{}", file());
+    until_true("the file is saved", || {
+        terminal.press(&["a"]);
+        file().ends_with("# theirs\n# again\n")
+    });
     assert!(fs::read_to_string(world.state().join("edit.1.toml")).unwrap().ends_with("# mine\n"));
     terminal.leave();
 }
