@@ -6,6 +6,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use reconciler_core::{
     desired::{BootSpec, ClusterShape},
     effect::{Action, EffectFailure, FailureClass, Intent, NodeManagerCommand, NodeRequest},
+    id::Fence,
     observed::{ClusterState, Endpoint},
 };
 
@@ -111,7 +112,7 @@ impl Services {
         (observed, desired): (ClusterState, Arc<ClusterShape>),
         request: &mut NodeRequest,
     ) -> Result<(), EffectFailure> {
-        let view = View { version: Default::default(), observed, desired };
+        let view = View { version: (Fence::default(), 0), observed, desired };
         self.fill_from(Some(Arc::new(view)), request, &mut []).await
     }
 

@@ -113,7 +113,7 @@ async fn send(
             drop(Frame::Input(item).write(&mut writer).await);
         }
         drop(Frame::Input(ExecInput::CloseStdin).write(&mut writer).await);
-        std::future::pending().await
+        std::future::pending::<()>().await;
     };
     tokio::select! {
         () = sending => {}

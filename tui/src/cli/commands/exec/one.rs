@@ -46,7 +46,7 @@ pub(super) async fn attend(session: ExecSession, has_terminal: bool) -> Result<u
         while resized.recv().await.is_some() && has_terminal {
             drop(input.send(ExecInput::Resize(terminal::size())).await);
         }
-        std::future::pending().await
+        std::future::pending::<()>().await;
     };
     let mut ended = None;
     let finish = async {
@@ -57,9 +57,10 @@ pub(super) async fn attend(session: ExecSession, has_terminal: bool) -> Result<u
         tokio::try_join!(run, write_output(output))
     };
     let early = tokio::select! {
-        finished = finish => finished.err().map(|error| match error.kind() {
-            io::ErrorKind::BrokenPipe => Ok(BROKEN_PIPE),
-            _ => Err(Failure::internal("cannot write the command's output", &error)),
+        finished = finish => finished.err().map(|error| if error.kind() == io::ErrorKind::BrokenPipe {
+            Ok(BROKEN_PIPE)
+        } else {
+            Err(Failure::internal("cannot write the command's output", &error))
         }),
         code = interrupted => Some(Ok(code)),
         () = resize => None,
