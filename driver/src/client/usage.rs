@@ -1,6 +1,7 @@
 //! Reads the usage of nodes, with or without a driver.
 
 use executor::plugin::AccessError;
+use reconciler_core::observed::NodeRecord;
 
 use super::{connection::DriverClient, offline::Offline};
 use crate::{
@@ -28,7 +29,7 @@ impl DriverClient {
 impl Offline {
     /// Measures the nodes of providers that are cheap to ask. Takes no lock and writes nothing.
     pub async fn usage(&self, options: &Options, sampler: &UsageSampler) -> UsageView {
-        let attempts = self.records().iter().flat_map(|record| record.attempts());
+        let attempts = self.records().iter().flat_map(NodeRecord::attempts);
         let (providers, state) = self.with_cheap(options, attempts.map(|it| &it.spec.provider));
         let snapshot = self.publish(state, (options.clock)());
         let missing = || AccessError::failed("the provider is not queried without a driver");

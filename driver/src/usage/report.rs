@@ -70,7 +70,7 @@ impl Round {
             Some(None) | None => recorded(),
         };
         // Sessions are numbered from one, and the first is not a restart.
-        let in_place = u64::from(record.next_session.get()).saturating_sub(2);
+        let in_place = record.next_session.get().saturating_sub(2);
         NodeUsage {
             slot: record.slot.clone(),
             cpu_percent: total_percent(readings.iter().filter_map(|it| it.cpu_percent)),

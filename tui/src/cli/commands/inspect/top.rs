@@ -163,7 +163,7 @@ fn tables(view: &UsageView, order: Order) -> Vec<String> {
         match order {
             Order::Name => {}
             Order::Cpu => {
-                rows.sort_by(|a, b| b.cpu.unwrap_or(-1.0).total_cmp(&a.cpu.unwrap_or(-1.0)))
+                rows.sort_by(|a, b| b.cpu.unwrap_or(-1.0).total_cmp(&a.cpu.unwrap_or(-1.0)));
             }
             Order::Memory => rows.sort_by_key(|row| Reverse(row.memory)),
             Order::Restarts => rows.sort_by_key(|row| Reverse(row.restarts)),
