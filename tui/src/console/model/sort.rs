@@ -100,7 +100,7 @@ impl Order {
             SortKey::Cpu => nodes.sort_by_cached_key(|(_, it)| Reverse(usage.of(it).cpu)),
             SortKey::Memory => nodes.sort_by_cached_key(|(_, it)| Reverse(usage.of(it).memory)),
             SortKey::Restarts => {
-                nodes.sort_by_cached_key(|(_, it)| Reverse(usage.restarts(&it.slot)))
+                nodes.sort_by_cached_key(|(_, it)| Reverse(usage.restarts(&it.slot)));
             }
             SortKey::Status => nodes.sort_by_cached_key(|(_, it)| Badge::of(it, false).rank),
             SortKey::Address => nodes.sort_by_key(|&(_, it)| (it.endpoint.is_none(), &it.endpoint)),

@@ -13,7 +13,7 @@ const INTERVAL: Duration = Duration::from_secs(2);
 const INTERVAL_PER_NODE: Duration = Duration::from_millis(2);
 /// The shortest interval after a failure. A driver of release 0.1 refuses every request.
 const RETRY: Duration = Duration::from_secs(10);
-const TIMEOUT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_mins(1);
 
 type Request = Pin<Box<dyn Future<Output = Option<UsageView>> + Send>>;
 

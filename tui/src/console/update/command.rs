@@ -64,7 +64,7 @@ fn run_with_args(model: &mut Model, name: &str, rest: &str) -> Vec<Cmd> {
                 resort(model);
             }
             None => {
-                model.flash(format!("usage: sort {}", SortKey::ALL.map(SortKey::name).join("|")))
+                model.flash(format!("usage: sort {}", SortKey::ALL.map(SortKey::name).join("|")));
             }
         },
         "pass" => match rest.parse() {
