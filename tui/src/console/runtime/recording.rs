@@ -204,7 +204,7 @@ impl Player {
         let keys = if *tools { keys } else { keys.without_tools() };
         // These options affect how keys are handled, so they must match the recording.
         let options = Options { embedded: *embedded, read_only: *read_only, keys, ..options };
-        let model = first_model(&options, screen);
+        let model = Model::new(options.clone(), screen.0, screen.1);
         Ok(Self { lines, options, screen, at: 1, cut, last: None, model })
     }
 
@@ -285,7 +285,7 @@ impl Player {
         if to < self.at {
             self.at = 1;
             self.last = None;
-            self.model = first_model(&self.options, self.screen);
+            self.model = Model::new(self.options.clone(), self.screen.0, self.screen.1);
         }
         while self.at < to && self.forward() {}
     }
@@ -311,12 +311,6 @@ impl Player {
             }
         }
     }
-}
-
-fn first_model(options: &Options, (width, height): (u16, u16)) -> Model {
-    let mut model = Model::new(options.clone(), width, height);
-    model.logs.replays = true;
-    model
 }
 
 const fn is_event(line: &Line) -> bool {

@@ -38,8 +38,6 @@ pub(crate) struct LogPane {
     pub(crate) previous: bool,
     /// Hide the lines that do not match the search.
     pub(crate) only_matches: bool,
-    /// True while a recording plays, which has no logs.
-    pub(crate) replays: bool,
     /// The number of columns scrolled off to the left.
     pub(crate) left: usize,
     pub(crate) subject: Option<RowId>,

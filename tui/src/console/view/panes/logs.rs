@@ -75,9 +75,7 @@ fn why_empty(model: &Model) -> String {
     let logs = &model.logs;
     let key = |usual| model.options.keys.label_of_tool(usual);
     let nodes = logs.subject.as_ref().map_or(0, |subject| model.nodes_in(subject));
-    if logs.replays {
-        "logs are not recorded".to_owned()
-    } else if logs.subject.is_none() {
+    if logs.subject.is_none() {
         "no node or group is selected".to_owned()
     } else if nodes > UNFOCUSED_NODES_MAX && !logs.focused {
         format!("press {} to follow these {nodes} nodes", key("L"))

@@ -6,7 +6,6 @@ use super::tmux::Terminal;
 use crate::support::world::{World, group, servers, until_true};
 
 /// Writes 80 numbered lines, one in colour, then repeats what is appended to `say`.
-const TALKER: &str = r#"["sh", "talk.sh"]"#;
 const SCRIPT: &str = "seq -f 'line %g.' 80; printf '\\033[31mred\\033[0m\\033[2J end\\n'\n\
     touch say; exec tail -n 0 -f say\n";
 
@@ -28,8 +27,10 @@ fn confirm(terminal: &Terminal, name: &str) {
 
 #[test]
 fn logs_are_followed_and_searched_and_a_node_is_entered_and_stopped() {
-    let world = World::new(&group("web", 1, TALKER));
-    fs::write(world.dir().join("talk.sh"), SCRIPT.replace("say", &say(&world))).unwrap();
+    let world = World::new(&servers("web", 1));
+    let script = world.dir().join("talk.sh");
+    world.write(&group("web", 1, &format!("['sh', '{}']", script.display())));
+    fs::write(script, SCRIPT.replace("say", &say(&world))).unwrap();
     let Some(terminal) = Terminal::open(&world, 120, 36) else { return };
     terminal.console(&world, "--ascii");
     terminal.shows(&["ready 1/1", "Logs web [follow]", "web-0 | line 80.", "red end"]);
