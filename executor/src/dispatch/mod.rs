@@ -1,10 +1,8 @@
 //! Sends durable intents to providers, and reports the results to the driver. See [`Dispatcher`].
 
-mod access;
 mod dedup;
 mod dispatcher;
 mod gate;
-mod images;
 mod inspect;
 mod job;
 mod notice;
@@ -12,18 +10,18 @@ mod observe;
 mod perform;
 mod preflights;
 mod probe;
+mod queries;
 mod redact;
 mod report;
 mod shared;
 pub(crate) mod throttle;
-mod warnings;
 
-pub use access::Access;
 pub use dispatcher::{Dispatcher, Settings};
-pub use images::Pulls;
 pub use notice::Notice;
 pub use preflights::Now;
 pub use probe::Probing;
+pub use queries::access::Access;
+pub use queries::images::Pulls;
 pub use report::{Report, ReportSink};
 pub use shared::FenceReader;
 pub use throttle::available::AvailablePermits;

@@ -6,8 +6,9 @@ use std::{
     time::{Duration, SystemTime},
 };
 
+use super::send_files;
 use crate::{
-    output::{micros, next_check, send_files},
+    output::{micros, next_check},
     plugin::{
         AccessError, ChunkStart, LogChunk, LogRequest, LogSender, OutputRequest, ProviderEnv,
         ProviderFactory, ProviderOptions,
@@ -71,7 +72,10 @@ where
     F: Future<Output = Option<(u32, Vec<String>)>>,
 {
     let (mut known, mut most) = ((0, Vec::new()), request.tail);
-    while !request.previous {
+    if request.previous {
+        return;
+    }
+    loop {
         if let Some((attempt, lines)) = fetch().await {
             let seen = if attempt == known.0 { overlap(&known.1, &lines) } else { 0 };
             let unwanted = lines.len().saturating_sub(most.unwrap_or(usize::MAX));

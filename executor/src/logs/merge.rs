@@ -89,7 +89,9 @@ impl Merge {
     /// Returns the next lines, or `None` after the last.
     pub(super) fn poll_batch(&mut self, cx: &mut Context<'_>) -> Poll<Option<LogBatch>> {
         let Self { feeds, rules, notices, .. } = self;
-        feeds.iter_mut().for_each(|feed| feed.fill(cx, rules, notices));
+        for feed in &mut *feeds {
+            feed.fill(cx, rules, notices);
+        }
         let mut heads = BinaryHeap::new();
         if !feeds.iter().any(Feed::is_awaited) {
             let head = |(at, feed): (usize, &Feed)| Some(Reverse((feed.ready.front()?.time, at)));

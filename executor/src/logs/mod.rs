@@ -8,6 +8,7 @@ mod batch;
 mod escape;
 mod fallback;
 mod feed;
+mod files;
 mod filter;
 mod merge;
 mod reader;
@@ -17,6 +18,9 @@ mod suspects;
 pub use batch::{LogBatch, LogLine, LogNotice, LogNoticeKind, LogOrigin, LogRun};
 pub use escape::without_colours;
 pub use fallback::{from_factory, from_tail};
+pub(crate) use files::slot::send_files;
+#[cfg(feature = "docker")]
+pub(crate) use files::slot::{SlotFiles, identity};
 #[cfg(feature = "docker")]
 pub(crate) use filter::filter_once;
 pub use reader::LogReader;

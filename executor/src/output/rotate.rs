@@ -18,15 +18,15 @@ const LOCK_TRIES: (u32, Duration) = (100, Duration::from_millis(5));
 
 /// The last rotation of a file.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Rotation {
+pub(crate) struct Rotation {
     /// The number of rotations so far.
-    pub(super) count: u64,
+    pub(crate) count: u64,
     /// The offset in the original file at which the rotated part began.
-    pub(super) from: u64,
+    pub(crate) from: u64,
 }
 
 impl Rotation {
-    pub(super) fn of(path: &Path) -> Self {
+    pub(crate) fn of(path: &Path) -> Self {
         let read = || {
             let bytes = read_range(&open(&turn_file(path)).ok()?, 0, 64).ok()?;
             let (count, from) = std::str::from_utf8(&bytes).ok()?.split_once(' ')?;
@@ -76,7 +76,7 @@ pub(crate) fn rotate(path: &Path, cap: u64) -> io::Result<()> {
 
 /// The first offset from `cut` that does not separate a secret from its key: the start of a line
 /// or, within a long line, after two words.
-pub(super) fn line_from(file: &File, cut: u64, len: u64) -> io::Result<u64> {
+pub(crate) fn line_from(file: &File, cut: u64, len: u64) -> io::Result<u64> {
     let Some(before) = cut.checked_sub(1) else { return Ok(0) };
     let bytes =
         read_range(file, before, len.saturating_sub(1).min(cut.saturating_add(LINE_REACH)))?;
@@ -89,7 +89,7 @@ pub(super) fn line_from(file: &File, cut: u64, len: u64) -> io::Result<u64> {
 /// If the lock stays taken, as by a suspended reader, `work` runs anyway: a duplicated line is
 /// better than a full disk.
 #[expect(clippy::disallowed_methods, reason = "part of blocking work on files, and bounded")]
-pub(super) fn locked<T>(file: &File, work: impl FnOnce() -> T) -> T {
+pub(crate) fn locked<T>(file: &File, work: impl FnOnce() -> T) -> T {
     let (tries, pause) = LOCK_TRIES;
     for _ in 0..tries {
         if !matches!(file.try_lock(), Err(fs::TryLockError::WouldBlock)) {
@@ -105,7 +105,7 @@ pub(super) fn locked<T>(file: &File, work: impl FnOnce() -> T) -> T {
 }
 
 /// Reads the bytes from `start` to `end`.
-pub(super) fn read_range(mut file: &File, start: u64, end: u64) -> io::Result<Vec<u8>> {
+pub(crate) fn read_range(mut file: &File, start: u64, end: u64) -> io::Result<Vec<u8>> {
     file.seek(SeekFrom::Start(start))?;
     let mut bytes = Vec::new();
     file.take(end.saturating_sub(start)).read_to_end(&mut bytes)?;
@@ -113,9 +113,9 @@ pub(super) fn read_range(mut file: &File, start: u64, end: u64) -> io::Result<Ve
 }
 
 /// The workload can write to this directory, so any name may be a symlink or a FIFO.
-pub(super) const SAFE_OPEN_FLAGS: i32 = libc::O_NOFOLLOW | libc::O_NONBLOCK;
+pub(crate) const SAFE_OPEN_FLAGS: i32 = libc::O_NOFOLLOW | libc::O_NONBLOCK;
 
-pub(super) fn open(path: &Path) -> io::Result<File> {
+pub(crate) fn open(path: &Path) -> io::Result<File> {
     OpenOptions::new().read(true).custom_flags(SAFE_OPEN_FLAGS).open(path)
 }
 
@@ -129,7 +129,7 @@ fn create(path: &Path) -> io::Result<File> {
         .open(path)
 }
 
-pub(super) fn suffixed(path: &Path, suffix: &str) -> PathBuf {
+pub(crate) fn suffixed(path: &Path, suffix: &str) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(suffix);
     name.into()

@@ -62,7 +62,7 @@ pub(crate) struct Stamper {
 impl Stamper {
     /// Records that the log at `path` is about to be written at `offset`. A failure costs only the
     /// time.
-    pub(super) fn stamp(&mut self, path: &Path, offset: u64, max_bytes: u64) {
+    pub(crate) fn stamp(&mut self, path: &Path, offset: u64, max_bytes: u64) {
         let time = micros(SystemTime::now());
         if offset == 0 {
             // An index may be left from a log that was removed or emptied.
@@ -80,28 +80,28 @@ impl Stamper {
 }
 
 /// An index, open for reading. A node can write to it, so its entries may be anything.
-pub(super) struct Index {
+pub(crate) struct Index {
     file: File,
     entries: u64,
 }
 
 impl Index {
     /// Returns `None` if the log at `path` has no index.
-    pub(super) fn of(path: &Path) -> Option<Self> {
+    pub(crate) fn of(path: &Path) -> Option<Self> {
         let file = open(&times_file(path)).ok()?;
         let entries = file.metadata().ok()?.len() / ENTRY;
         (entries > 0).then_some(Self { file, entries })
     }
 
     /// The offset of the first write at or after `time`, if there is one.
-    pub(super) fn offset_since(&self, time: i64) -> io::Result<Option<u64>> {
+    pub(crate) fn offset_since(&self, time: i64) -> io::Result<Option<u64>> {
         let first = self.count_while(|(_, at)| at < time)?;
         let offset = self.read(first, 1)?.first().map(|(offset, _)| *offset);
         Ok(if first == 0 { Some(0) } else { offset })
     }
 
     /// The write that covers `offset`, and the next ones. The flag is set if there are more.
-    pub(super) fn page(&self, offset: u64) -> io::Result<(Vec<(u64, i64)>, bool)> {
+    pub(crate) fn page(&self, offset: u64) -> io::Result<(Vec<(u64, i64)>, bool)> {
         let first = self.count_while(|(at, _)| at <= offset)?.saturating_sub(1);
         Ok((self.read(first, PAGE)?, first + PAGE < self.entries))
     }

@@ -276,7 +276,7 @@ impl ProvisionPlugin for ProcessPlugin {
     ) -> BoxFuture<'a, Result<(), crate::plugin::AccessError>> {
         let state_dir = &self.provider.env.state_dir;
         let list = || files::log_paths(state_dir, &request.slot);
-        Box::pin(async move { crate::output::send_files(state_dir, list, request, &sink).await })
+        Box::pin(async move { crate::logs::send_files(state_dir, list, request, &sink).await })
     }
 
     fn log_tail<'a>(&'a self, lease: &'a LeaseFacts) -> BoxFuture<'a, Redacted> {

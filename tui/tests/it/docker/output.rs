@@ -21,13 +21,13 @@ fn output_of_the_last_three_attempts_outlives_their_containers() {
     fleet.world.drive();
     until_true("attempt 5 runs", || fleet.world.run(&["logs", "web-0"]).out == "attempt 5\n");
     assert_eq!(fleet.world.expect(0, &PREVIOUS).out, "attempt 2\nattempt 3\nattempt 4\n");
-    let timed = |more: &[&str]| fleet.world.expect(0, &[&["logs", "-t"], more].concat()).out;
-    let (old, new) = (timed(&["--previous"]), timed(&[]));
+    let with_times = |more: &[&str]| fleet.world.expect(0, &[&["logs", "-t"], more].concat()).out;
+    let (old, new) = (with_times(&["--previous"]), with_times(&[]));
     let times: Vec<_> =
         old.lines().chain(new.lines()).map(|it| it.split(' ').nth(2).unwrap()).collect();
     assert!(times.len() == 4 && times.is_sorted_by(|a, b| a < b), "{old}{new}");
-    assert_eq!(timed(&["--previous", "--since", times[2]]).lines().count(), 1);
-    assert_eq!(timed(&["--since", times[3]]), new);
+    assert_eq!(with_times(&["--previous", "--since", times[2]]).lines().count(), 1);
+    assert_eq!(with_times(&["--since", times[3]]), new);
     fleet.world.expect(0, &["down", "FILE", "--yes"]);
     until_true("the output goes with its slot", || fleet.world.run(&PREVIOUS).code == 65);
 }

@@ -10,7 +10,8 @@ use futures_util::{StreamExt as _, stream::FuturesUnordered};
 
 use super::archive::file_name;
 use crate::{
-    output::{Archive, SlotFiles, identity},
+    logs::{SlotFiles, identity},
+    output::Archive,
     plugin::{AccessError, ChunkStart, LogChunk, LogRequest, LogSender},
     provider::docker::{
         context::{DockerContext, ListedContainer},
@@ -149,6 +150,19 @@ impl Start {
     }
 }
 
+/// Waits for the next message. If it takes longer than `patience`, tells `sink` that it has all.
+async fn next_message<S: futures_util::Stream + Unpin>(
+    messages: &mut S,
+    patience: Duration,
+    sink: &LogSender,
+) -> Option<S::Item> {
+    if let Ok(message) = tokio::time::timeout(patience, messages.next()).await {
+        return message;
+    }
+    drop(sink.send(LogChunk::caught_up()).await);
+    messages.next().await
+}
+
 /// Sends the log of one container, and returns where it continues.
 async fn stream(
     provider: &DockerContext,
@@ -160,12 +174,8 @@ async fn stream(
     let hook = file_name(one).filter(|name| name != "output.log");
     let chunk = |stream, time: i128, bytes: &[u8]| {
         let stream = hook.as_deref().map_or(stream, |it| it.trim_end_matches(".log"));
-        let chunk = LogChunk::new(
-            ordinal(one),
-            stream,
-            (time / 1_000).try_into().unwrap_or(0),
-            bytes.to_vec(),
-        );
+        let micros = (time / 1_000).try_into().unwrap_or(0);
+        let chunk = LogChunk::new(ordinal(one), stream, micros, bytes.to_vec());
         LogChunk { place: one.name.clone(), ..chunk }
     };
     let client = provider.engine.client().await.map_err(AccessError::failed)?;
@@ -179,12 +189,7 @@ async fn stream(
     loop {
         // The engine may take a while to send the first message.
         let patience = if latest == 0 { PERIODS.0 } else { QUIET };
-        let message = if let Ok(message) = tokio::time::timeout(patience, messages.next()).await {
-            message
-        } else {
-            drop(sink.send(LogChunk::caught_up()).await);
-            messages.next().await
-        };
+        let message = next_message(&mut messages, patience, sink).await;
         let message = match message.transpose() {
             Ok(Some(message)) => message,
             // A container that is being removed must not fail the others.

@@ -43,17 +43,13 @@ pub(crate) async fn run(
     crate::cli::commands::repair::provider::check(context).await?;
     let mut driver = context.supervisor(pace)?;
     if let Some(listen) = listen {
-        let address = listen.address();
-        let address = address.map_or_else(|error| error.to_string(), |at| at.to_string());
+        let address = listen.address().map_or_else(|why| why.to_string(), |at| at.to_string());
         tracing::info!(%address, "serving the control API over TLS");
         driver = driver.listening(listen);
     }
     let handle = driver.handle();
     if copy_logs {
-        spawn_log_copy(
-            handle.clone(),
-            context.global.json || matches!(log_format, LogFormat::Json),
-        );
+        spawn_log_copy(handle.clone(), context, log_format);
     }
     tracing::info!(run = %context.loaded.shape.run, state = %context.paths.dir().display(), "supervising the run");
     let mut driving = std::pin::pin!(driver.run());
@@ -98,7 +94,8 @@ pub(crate) async fn run(
 }
 
 /// Copies the output of nodes to stdout until the driver stops.
-fn spawn_log_copy(handle: Handle, json: bool) {
+fn spawn_log_copy(handle: Handle, context: &Context, format: LogFormat) {
+    let json = context.global.json || matches!(format, LogFormat::Json);
     let copy =
         crate::cli::commands::logs::copy_from_now(driver::DriverClient::Embedded(handle), json);
     drop(tokio::spawn(async move {

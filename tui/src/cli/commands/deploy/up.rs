@@ -68,9 +68,9 @@ async fn apply(
     // The logs matter most while nodes start, so they are shown in place of the progress.
     let flags = &ApplyFlags { detach: flags.detach || logs, ..flags.clone() };
     let edit = context.file_edit()?;
-    let exit = entry::run(context, edit.clone(), &words.concat(), how, flags).await?;
-    if !(background || logs) || how.dry_run || !matches!(exit, Exit::Done | Exit::Partial) {
-        return Ok(exit);
+    let applied = entry::run(context, edit.clone(), &words.concat(), how, flags).await?;
+    if !(background || logs) || how.dry_run || !matches!(applied, Exit::Done | Exit::Partial) {
+        return Ok(applied);
     }
     let mut stops = StopSignals::listen()?;
     let rest = async {
@@ -85,7 +85,7 @@ async fn apply(
         if background {
             announce(context, pid);
         }
-        if logs { follow(context, &link, &edit).await } else { Ok(exit) }
+        if logs { follow(context, &link, &edit).await } else { Ok(applied) }
     };
     tokio::select! {
         outcome = Box::pin(rest) => outcome,

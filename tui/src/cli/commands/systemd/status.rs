@@ -51,7 +51,9 @@ pub(super) async fn run(context: &Context) -> Outcome {
     row("state", format!("{state}{pid}"));
     row("file", format!("{} ({file})", record.unit.display()));
     row("binary", format!("{} ({})", binary.display(), version.as_deref().unwrap_or("broken")));
-    previous.into_iter().for_each(|version| row("previous", version));
+    if let Some(version) = previous {
+        row("previous", version);
+    }
     record.backup.iter().for_each(|backup| row("backup", backup.display().to_string()));
     row("log", manager.log_command());
     let next = match pending {

@@ -7,11 +7,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use super::{
-    archive::Archive,
-    cursor::{Cursor, unrotated},
-    times::next_check,
-};
+use super::cursor::{Cursor, unrotated};
+use crate::output::{Archive, next_check};
 use crate::plugin::{AccessError, LogChunk, LogRequest, LogSender};
 
 /// Files are listed at every check for this long after their directory has changed.

@@ -10,7 +10,7 @@ use reconciler_core::{
     observed::ClusterState,
 };
 
-use super::{dispatcher::Dispatcher, shared::Shared};
+use crate::dispatch::{dispatcher::Dispatcher, shared::Shared};
 use crate::plugin::{AccessError, BoxFuture, ExecCall, ExecIo, Provider};
 
 /// Reaches a dispatcher's providers from any task.

@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use super::{
+use crate::output::{
     rotate::{Rotation, locked, older, open},
     times::{Index, micros},
 };
@@ -171,15 +171,9 @@ impl Part {
     fn first_offset(&self, lines: &mut Option<usize>, since: Option<i64>) -> io::Result<u64> {
         let len = self.facts.len();
         let by_time = match since.map(|since| (since, Index::of(&self.path))) {
-            None => 0,
             Some((since, Some(index))) => index.offset_since(since)?.unwrap_or(len).min(len),
-            Some((since, None)) => {
-                if self.modified() < since {
-                    len
-                } else {
-                    0
-                }
-            }
+            Some((since, None)) if self.modified() < since => len,
+            None | Some((_, None)) => 0,
         };
         // A line is never entered in the middle, which could separate a secret from its key.
         let by_time = self.line_start(by_time, &mut 1)?;

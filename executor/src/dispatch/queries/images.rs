@@ -7,7 +7,7 @@ use std::{
 
 use reconciler_core::id::RevisionDigest;
 
-use super::{dispatcher::Dispatcher, shared::Shared};
+use crate::dispatch::{dispatcher::Dispatcher, shared::Shared};
 use crate::plugin::{ImageRequest, ImageResponse, PullProgress};
 
 /// Reads the progress of a dispatcher's pulls from any task.

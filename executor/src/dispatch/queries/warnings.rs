@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use reconciler_core::id::ProviderName;
 
-use super::dispatcher::Dispatcher;
+use crate::dispatch::dispatcher::Dispatcher;
 use crate::plugin::{BoxFuture, ImageRequest, ImageResponse, Warning};
 
 /// The shortest time between two refreshes, so that a burst of changes causes one request.

@@ -1,0 +1,5 @@
+//! Calls to providers that are not effects, and so take no permit.
+
+pub(super) mod access;
+pub(super) mod images;
+mod warnings;

@@ -1,0 +1,4 @@
+//! Reads the log files on this machine.
+
+mod cursor;
+pub(super) mod slot;
