@@ -60,6 +60,7 @@ extern crate std;
 pub mod canonical;
 pub mod checkpoint;
 mod compat;
+pub mod cost;
 pub mod desired;
 pub mod drift;
 pub mod durable;

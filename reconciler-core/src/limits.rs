@@ -27,6 +27,8 @@ pub const ADMISSION_LENGTH: Millis = Millis::from_secs(300);
 pub const PATH_LEN_MAX: usize = 4_096;
 /// Most metadata entries that a provider may store with a lease or session.
 pub const HANDLE_FACTS_MAX: usize = 32;
+/// The highest `parallelism` that a file may give a provider or the whole run.
+pub const PROVIDER_PARALLELISM_MAX: u32 = 1_024;
 /// Most effects in flight at once: the specification's limit for a wave.
 pub const PARALLELISM_MAX: u32 = 32;
 /// The default number of effects in flight at once.

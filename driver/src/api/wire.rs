@@ -15,6 +15,8 @@ pub(crate) struct PlanCall {
     pub(super) edit: Edit,
     #[serde(default, skip_serializing_if = "deletes_nothing")]
     pub(super) delete_volumes: DeleteVolumes,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) fleet: Option<crate::view::FleetEdit>,
 }
 
 /// `POST /v1/apply`.
@@ -24,6 +26,8 @@ pub(crate) struct ApplyCall {
     pub(super) edit: Edit,
     #[serde(default, skip_serializing_if = "deletes_nothing")]
     pub(super) delete_volumes: DeleteVolumes,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) fleet: Option<crate::view::FleetEdit>,
     pub(super) hash: PlanHash,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) since: Option<Generation>,

@@ -3,9 +3,10 @@
 use super::{
     diagnostics::diagnostic::{Diagnostic, Report},
     parse::{reader::Section, version::FileVersion},
+    registry::ProviderRegistry,
     sections::{
         parsed_group::ParsedGroup,
-        provider::{BUILT_IN, Providers},
+        provider::{BUILT_IN, ProviderDecl, Providers},
     },
 };
 
@@ -30,8 +31,16 @@ pub(super) fn workdirs(
 
 /// Refuses a provider that may cost money in a file without `uuid`. If the file moved or the state
 /// were lost, nothing would lead back to the machines that it rented.
-pub(super) fn require_uuid(root: &Section<'_>, providers: &Providers, out: &mut Report) {
-    let Some((name, _)) = providers.valid.iter().find(|(_, decl)| decl.kind == "exec") else {
+pub(super) fn require_uuid(
+    root: &Section<'_>,
+    providers: &Providers,
+    registry: &ProviderRegistry,
+    out: &mut Report,
+) {
+    let rents = |decl: &ProviderDecl| {
+        registry.get(&decl.kind).is_some_and(|factory| factory.rents_machines(&decl.options))
+    };
+    let Some((name, _)) = providers.valid.iter().find(|(_, decl)| rents(decl)) else {
         return;
     };
     let declared = root.sub_free("provider", "", &mut Report::default());

@@ -191,12 +191,12 @@ fn root_settings(
     let is_moot = run.is_none() && version == FileVersion::V2 && root.raw("uuid").is_none();
     let uuid = if is_moot { None } else { supplied.or_else(|| uuid(root, out)) };
     let confirm = confirm(root, out);
-    let parallelism = root.whole("parallelism", 1..=limits::PARALLELISM_MAX, out);
+    let parallelism = super::sections::limits::parallelism(root, out);
     let agents = agent::read(root, out);
     let providers = provider::read(root, version, registry, out);
     let mut parsed = group::read(root, version, &providers, out);
     if supplied.is_some() {
-        defaults::require_uuid(root, &providers, out);
+        defaults::require_uuid(root, &providers, registry, out);
     }
     defaults::workdirs(version, &providers, &mut parsed);
     let resources =
@@ -209,7 +209,9 @@ fn root_settings(
     capacity::check(root, declared, &groups, out);
     provider_errors::check(root, &groups, &providers, registry, &agents, out);
     let guardrails = guardrail::read(root, &groups, out);
+    let run_settings = super::run_settings::read(root, parallelism, (&providers, registry), out);
     let shape = ClusterShape::new(run?, uuid?, Generation::new(1), groups);
+    let shape = shape.map(|shape| shape.with_run_settings(run_settings));
     let set = |shape: ClusterShape, (group, settings)| shape.with_settings(&group, settings);
     let declare = |shape: ClusterShape, (name, spec)| shape.with_resource(name, spec);
     let shape = shape.map(|shape| resources.into_iter().fold(shape.with_origin(origin), declare));
@@ -225,7 +227,7 @@ fn root_settings(
             shape,
             agents,
             confirm,
-            parallelism: parallelism.map_or(limits::PARALLELISM_DEFAULT, |given| given.value),
+            parallelism: parallelism.unwrap_or(limits::PARALLELISM_DEFAULT),
         }),
         Err(error) => {
             // Every known cause has already been reported at its own location. This is a fallback

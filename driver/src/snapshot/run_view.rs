@@ -42,7 +42,11 @@ impl Snapshot {
         let groups = self.cluster.groups().filter(|(_, group)| group.busy() > 0);
         let records = groups.flat_map(|(_, group)| group.records());
         let in_flight = records.filter(|record| record.pending.is_some()).count();
-        let places = usize::try_from(self.parallelism).unwrap_or(usize::MAX);
+        let limits = &self.shape.run_settings().limits;
+        let all = || {
+            limits.providers.values().fold(self.parallelism, |sum, own| sum.saturating_add(*own))
+        };
+        let places = usize::try_from(limits.total.unwrap_or_else(all)).unwrap_or(usize::MAX);
         plan.admit(places.saturating_sub(in_flight));
         plan
     }

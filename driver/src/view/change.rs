@@ -2,7 +2,7 @@
 
 use reconciler_core::plan::DeleteVolumes;
 
-use super::request::Edit;
+use super::{fleet_edit::FleetEdit, request::Edit};
 
 /// A requested change to a run: an edit and its options. The plan's hash covers all of it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -12,6 +12,8 @@ pub struct Change {
     pub edit: Edit,
     /// The volumes to delete with it.
     pub delete_volumes: DeleteVolumes,
+    /// A change to the machines. `edit` must then be [`Edit::None`].
+    pub fleet: Option<FleetEdit>,
 }
 
 impl Change {
@@ -24,6 +26,12 @@ impl Change {
 
 impl From<Edit> for Change {
     fn from(edit: Edit) -> Self {
-        Self { edit, delete_volumes: DeleteVolumes::None }
+        Self { edit, delete_volumes: DeleteVolumes::None, fleet: None }
+    }
+}
+
+impl From<FleetEdit> for Change {
+    fn from(edit: FleetEdit) -> Self {
+        Self { fleet: Some(edit), ..Edit::None.into() }
     }
 }

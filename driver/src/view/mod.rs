@@ -21,6 +21,7 @@ mod run;
 pub(crate) mod usage;
 mod watch;
 
+mod fleet_edit;
 pub use change::Change;
 pub use delta::RunDelta;
 pub use diff::{Difference, diff};
@@ -30,6 +31,7 @@ pub use executor::logs::{
     LogBatch, LogLine, LogNotice, LogNoticeKind, LogOrigin, LogQuery, LogRun,
 };
 pub use explain::{BlockerView, ExplainView, FactValue, FactView, Moment, PastView};
+pub use fleet_edit::FleetEdit;
 pub use health::{HealthView, ReadyView};
 pub use journal::{EventsView, OperationStepView, OperationView};
 pub use plan::inputs::Basis;

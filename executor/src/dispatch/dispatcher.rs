@@ -13,6 +13,7 @@ use std::{
 };
 
 use reconciler_core::{
+    desired::EffectLimits,
     durable::Durable,
     effect::{EffectFailure, EffectReport, EffectResult, FailureClass, Inspection, Intent},
     id::{ProviderName, Uuid},
@@ -42,7 +43,7 @@ use crate::{plugin::Provider, secret::Secrets};
 pub struct Settings {
     /// The run.
     pub run: Uuid,
-    /// Maximum concurrent effects, clamped between 1 and `limits::PARALLELISM_MAX`. Each provider
+    /// Maximum concurrent effects, clamped between 1 and 1,024. Each provider
     /// can run one effect even if there are more providers than this; see [`AvailablePermits`].
     pub parallelism: usize,
     /// The nodes' secrets. They are checked before an effect that needs them, and redacted from
@@ -81,7 +82,7 @@ impl Dispatcher {
     ) -> Self {
         // Cached now, before an upgrade can move the binary.
         drop(crate::program::path());
-        let most = usize::try_from(limits::PARALLELISM_MAX).unwrap_or(usize::MAX);
+        let most = usize::try_from(limits::PROVIDER_PARALLELISM_MAX).unwrap_or(usize::MAX);
         let parallelism = settings.parallelism.clamp(1, most);
         let permits = Permits::new(parallelism, providers.len());
         let providers = providers
@@ -156,9 +157,16 @@ impl Dispatcher {
 
     /// A snapshot of how many more effects may start now.
     pub fn available_permits(&self) -> AvailablePermits {
+        self.available_permits_under(&EffectLimits::default())
+    }
+
+    /// Like [`available_permits`](Self::available_permits), and puts `limits` in force.
+    pub fn available_permits_under(&self, limits: &EffectLimits) -> AvailablePermits {
+        let own = |name| limits.providers.get(name).map(|limit| *limit as usize);
+        self.shared.permits.set_own(self.shared.providers.keys().map(own).collect());
         let providers = self.shared.providers.iter();
         let busy = providers.map(|(name, at)| (name.clone(), at.in_flight.load(Ordering::SeqCst)));
-        AvailablePermits::new(self.shared.parallelism, busy.collect())
+        AvailablePermits::with_limits(self.shared.parallelism, busy.collect(), limits)
     }
 
     /// Stops accepting work, fails the queued effects, and waits up to `bound` for the running

@@ -1,6 +1,8 @@
 //! The features and limits that a provider declares.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
+
+use reconciler_core::ownership::Capacity;
 
 /// Whether a provider rejects the effects of a driver that has been superseded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -97,4 +99,17 @@ impl Capabilities {
             if self.secrets { " secrets=true" } else { "" },
         )
     }
+}
+
+/// A place that a provider's options declare, such as an SSH host. The driver chooses one for each
+/// attempt, and the provider reads it from [`NodeSpec::site`](reconciler_core::desired::NodeSpec::site).
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct SiteDecl {
+    /// Its name, which is unique within the provider.
+    pub name: String,
+    /// The labels that placement rules match.
+    pub labels: BTreeMap<String, String>,
+    /// The most that may run there, if that is limited.
+    pub capacity: Option<Capacity>,
 }

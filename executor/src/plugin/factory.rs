@@ -3,7 +3,8 @@
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
 
 use reconciler_core::{
-    desired::RunNodeGroupSpec,
+    cost::Money,
+    desired::{NodeSpec, RunNodeGroupSpec},
     id::{LogicalNodeId, Uuid},
     redact::Redacted,
 };
@@ -91,6 +92,27 @@ pub trait ProviderFactory: Send + Sync {
     /// The options whose default is different in a version 2 file.
     fn version_2_defaults(&self) -> ProviderOptions {
         ProviderOptions::new()
+    }
+
+    /// The limit on concurrent effects unless the file sets one. With `None`, the provider shares
+    /// the run's pool.
+    fn default_parallelism(&self, _options: &ProviderOptions) -> Option<u32> {
+        None
+    }
+
+    /// The sites that nodes are placed on. Empty if the provider chooses a machine itself.
+    fn sites(&self, _options: &ProviderOptions) -> Vec<super::SiteDecl> {
+        Vec::new()
+    }
+
+    /// True if leases may cost money. A file with such a provider must declare its `uuid`.
+    fn rents_machines(&self, _options: &ProviderOptions) -> bool {
+        false
+    }
+
+    /// The highest hourly price that a lease for `spec` can have, if that is known in advance.
+    fn max_price(&self, _options: &ProviderOptions, _spec: &NodeSpec) -> Option<Money> {
+        None
     }
 
     /// True if nodes are containers, which have container settings and join networks.

@@ -31,7 +31,7 @@ pub use access::{
 };
 pub use backend::Backend;
 pub use bootstrap::{ProvisionPlugin, WorkloadInspection, WorkloadQuery};
-pub use capabilities::{Capabilities, Fencing, Rate};
+pub use capabilities::{Capabilities, Fencing, Rate, SiteDecl};
 pub use composite::CompositeProvider;
 pub use context::EffectContext;
 pub use data::{DataStore, SlotData};

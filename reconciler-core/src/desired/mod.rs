@@ -15,6 +15,7 @@ mod run_state;
 mod secret;
 mod settings;
 mod shape;
+mod shape_error;
 mod update;
 
 pub use dependency::{GateCondition, GateError, Gates, find_cycle};
@@ -50,9 +51,11 @@ pub use settings::{
     node::{NodeSettings, StopTarget},
     origin::{AppliedInputs, ApplyOptions, DeclaredGroup, Origin},
     ports::{PortSpec, PortSpecError},
+    run::{EffectLimits, RunSettings},
     signal::StopSignal,
 };
-pub use shape::{ClusterShape, ShapeError};
+pub use shape::ClusterShape;
+pub use shape_error::ShapeError;
 pub use update::{Amount, OnFailure, UpdateMode, UpdatePolicy};
 
 #[doc(hidden)]

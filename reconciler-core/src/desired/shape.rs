@@ -9,8 +9,8 @@ use alloc::{
 use serde::{Deserialize, Serialize};
 
 use super::{
-    DesiredRunState, GateError, GroupSummary, Guardrail, Hooks, LogicalNodeSpec, NodeSpec, Origin,
-    Probes, Resources, RunNodeGroupSpec, compact_serde, dependency, expand_node_group,
+    DesiredRunState, GroupSummary, Guardrail, Hooks, LogicalNodeSpec, NodeSpec, Origin, Probes,
+    Resources, RunNodeGroupSpec, ShapeError, compact_serde, dependency, expand_node_group,
     groups::Groups, settings::group::SettingsTable,
 };
 use crate::{
@@ -18,50 +18,6 @@ use crate::{
     limits,
     redact::Redacted,
 };
-
-/// A shape is invalid, or may not follow the current one.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum ShapeError {
-    /// Two groups have the same name.
-    #[error("group `{0}` is declared twice")]
-    DuplicateGroup(GroupId),
-    /// The run has too many groups.
-    #[error("{0} groups are declared; at most {max} are allowed", max = limits::GROUPS_MAX)]
-    TooManyGroups(usize),
-    /// A group has too many nodes.
-    #[error("group `{group}` declares {count} nodes; at most {max} are allowed", max = limits::GROUP_COUNT_MAX)]
-    CountTooLarge {
-        /// The group.
-        group: GroupId,
-        /// The requested count.
-        count: u32,
-    },
-    /// The run has too many nodes.
-    #[error("{0} nodes are declared in total; at most {max} are allowed", max = limits::NODES_MAX)]
-    TooManyNodes(u64),
-    /// The dependencies between groups are invalid.
-    #[error(transparent)]
-    Gate(#[from] GateError),
-    /// The shape belongs to another run.
-    #[error("the shape is for run {found}, but this is run {expected}")]
-    WrongRun {
-        /// The current run.
-        expected: Uuid,
-        /// The run that the shape names.
-        found: Uuid,
-    },
-    /// The generation is lower than the current one.
-    #[error("generation {found} is older than the current generation {present}")]
-    GenerationRegressed {
-        /// The current generation.
-        present: Generation,
-        /// The generation that was given.
-        found: Generation,
-    },
-    /// The content changed, but the generation did not.
-    #[error("the shape has changed, but its generation is still {0}")]
-    SilentChange(Generation),
-}
 
 /// The desired state of a run at one generation. It is immutable: every edit returns a new shape.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -84,6 +40,8 @@ pub struct ClusterShape {
     pub(super) failed_updates: BTreeMap<GroupId, Redacted>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) resources: Resources,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) run_settings: Option<Arc<super::RunSettings>>,
 }
 
 impl ClusterShape {
@@ -149,8 +107,8 @@ impl ClusterShape {
     ) -> Result<Self, ShapeError> {
         let next = Self::new(self.run.clone(), self.uuid, self.generation.next(), groups)?;
         let settings = self.settings.edited(&self.groups, &next.groups);
-        let resources = self.resources.clone();
-        Ok(Self { settings, resources, ..next.guarded(self.guardrails.clone()) })
+        let (resources, run_settings) = (self.resources.clone(), self.run_settings.clone());
+        Ok(Self { settings, resources, run_settings, ..next.guarded(self.guardrails.clone()) })
     }
 
     /// Validates a deserialised shape.
@@ -176,6 +134,7 @@ impl ClusterShape {
             settings: SettingsTable::new(),
             failed_updates: BTreeMap::new(),
             resources: Resources::new(),
+            run_settings: None,
         }
     }
 
@@ -339,7 +298,8 @@ impl ClusterShape {
             && self.groups.values().zip(other.groups.values()).all(|(a, b)| a.same_content(b));
         let settings = self.guardrails == other.guardrails
             && self.settings.declared == other.settings.declared
-            && self.resources == other.resources;
+            && self.resources == other.resources
+            && self.run_settings == other.run_settings;
         groups && settings && self.uuid == other.uuid && self.run == other.run
     }
 

@@ -147,6 +147,9 @@ fn spec_digest(shape: &ClusterShape) -> PlanHash {
         let down = Canon::Bool(shape.origin().down);
         text.push_str(&Canon::list([Canon::show(id), Canon::object(keys), down]).write());
     }
+    for (key, value) in shape.run_settings().keys() {
+        text.push_str(&Canon::list([Canon::text(&key), Canon::text(&value)]).write());
+    }
     PlanHash::of(text.as_bytes())
 }
 

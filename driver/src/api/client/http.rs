@@ -169,8 +169,8 @@ impl Client {
     }
 
     pub(crate) async fn plan_change(&self, change: Change) -> Result<PlanView, CallError> {
-        let Change { edit, delete_volumes } = change;
-        self.post("/v1/plan", &PlanCall { edit, delete_volumes }).await
+        let Change { edit, delete_volumes, fleet } = change;
+        self.post("/v1/plan", &PlanCall { edit, delete_volumes, fleet }).await
     }
 
     /// Applies `edit` if its plan still has the given `hash`.
@@ -203,11 +203,11 @@ impl Client {
 
     pub(crate) async fn accept_change(
         &self,
-        Change { edit, delete_volumes }: Change,
+        Change { edit, delete_volumes, fleet }: Change,
         Consent { hash, since }: Consent,
         source: Requester,
     ) -> Result<AcceptedView, CallError> {
-        let call = ApplyCall { edit, delete_volumes, hash, since, source };
+        let call = ApplyCall { edit, delete_volumes, fleet, hash, since, source };
         let body = Body::from(serde_json::to_vec(&call).map_err(CallError::Answer)?);
         let request = self.exchange(Method::POST, "/v1/apply", body);
         let is_pulling = || async { self.pulls().await.is_ok_and(|all| !all.is_empty()) };

@@ -223,8 +223,8 @@ async fn output(
 }
 
 async fn plan(State(api): State<Api>, call: Body<PlanCall>) -> Result<Response, Refused> {
-    let PlanCall { edit, delete_volumes } = body(call)?;
-    Ok(Json(api.handle.plan_change(Change { edit, delete_volumes }).await?).into_response())
+    let PlanCall { edit, delete_volumes, fleet } = body(call)?;
+    Ok(Json(api.handle.plan_change(Change { edit, delete_volumes, fleet }).await?).into_response())
 }
 
 async fn apply(
@@ -232,12 +232,12 @@ async fn apply(
     caller: Option<Extension<Caller>>,
     call: Body<ApplyCall>,
 ) -> Result<Response, Refused> {
-    let ApplyCall { edit, delete_volumes, hash, since, mut source } = body(call)?;
+    let ApplyCall { edit, delete_volumes, fleet, hash, since, mut source } = body(call)?;
     if let Some(Extension(Caller(caller))) = caller {
         // The client chooses `who` freely, so prefix it with the authenticated identity.
         source.who = format!("{caller}: {}", source.who);
     }
-    let (change, consent) = (Change { edit, delete_volumes }, Consent { hash, since });
+    let (change, consent) = (Change { edit, delete_volumes, fleet }, Consent { hash, since });
     Ok(Json(api.handle.accept_change(change, consent, source).await?).into_response())
 }
 

@@ -111,6 +111,7 @@ fn read_group<'d>(
     let power = power(&section, out);
     let spec = NodeSpec { role, provider: provider?, shape, boot: boot.spec, join };
     let spec = spec.with_settings(&boot.settings).with_ports(&boot.port_specs);
+    let spec = super::provider_settings::read(&section, spec, out);
     let group = RunNodeGroupSpec::new(parsed.ok()?, count?, spec, policy);
     Some(ParsedGroup {
         section,

@@ -49,7 +49,18 @@ pub(crate) const GROUP: TableSchema = TableSchema {
     what: "a group",
     header: "[group.NAME]",
     keys: &[
-        "count", "role", "provider", "kind", "after", "power", "shape", "boot", "join", "policy",
+        "count",
+        "role",
+        "provider",
+        "kind",
+        "after",
+        "power",
+        "shape",
+        "boot",
+        "join",
+        "policy",
+        "kubernetes",
+        "vast",
     ],
 };
 pub(crate) const SHAPE: TableSchema = TableSchema {

@@ -33,7 +33,7 @@ pub(crate) const CONTAINERS: &str = "docker";
 const LIST_INTERVAL: &str = "list_interval";
 
 /// The keys that are not passed to the factory as options.
-const OWN_KEYS: [&str; 2] = ["kind", "capacity"];
+const OWN_KEYS: [&str; 3] = ["kind", "capacity", super::limits::KEY];
 
 /// The maximum number of providers. Each one is listed and rate-limited separately.
 const PROVIDERS_MAX: usize = 64;
@@ -270,7 +270,7 @@ fn flatten(
 }
 
 /// Converts a TOML value to the JSON value that factories take.
-fn to_json(value: &DeValue<'_>) -> Value {
+pub(super) fn to_json(value: &DeValue<'_>) -> Value {
     match value {
         DeValue::String(text) => Value::from(text.as_ref()),
         DeValue::Integer(number) => i64::from_str_radix(number.as_str(), number.radix())

@@ -61,7 +61,7 @@ impl Controller {
         let inputs = (self.state(), self.recorder.history());
         let approval =
             self.planner.review(inputs, change, (consent, source), (used, checks), now)?;
-        self.accept(approval, &change.edit, source, now)
+        self.accept(approval, change, source, now)
     }
 
     /// Plans and confirms `edit` in one step, for a config file that is applied automatically.
@@ -73,48 +73,48 @@ impl Controller {
         now: Timestamp,
     ) -> Result<Confirming, Refusal> {
         let approval = self.planner.review_file(self.state(), edit, source, checks, now)?;
-        self.accept(approval, edit, source, now)
+        self.accept(approval, &edit.clone().into(), source, now)
     }
 
     /// Plans and confirms an edit that the driver makes itself. Secrets are not checked in advance,
     /// only before each effect.
     pub(super) fn confirm_own(
         &mut self,
-        edit: &Edit,
+        change: &Change,
         who: String,
         now: Timestamp,
     ) -> Result<Commit, Refusal> {
         let source = Requester { face: Frontend::Driver, who, typed: None };
-        let job = self.planner.prepare(self.state(), (&edit.clone().into(), source.face), now)?;
-        self.commit_plan(edit, (&job.plan()?, job.resources()), &source, now)
+        let job = self.planner.prepare(self.state(), (change, source.face), now)?;
+        self.commit_plan(change, (&job.plan()?, job.resources()), &source, now)
     }
 
     fn accept(
         &mut self,
         approval: Approval,
-        edit: &Edit,
+        change: &Change,
         source: &Requester,
         now: Timestamp,
     ) -> Result<Confirming, Refusal> {
         match approval {
             Approval::Needs(missing) => Ok(Confirming::Needs(missing)),
             Approval::Approved { plan, resources, instead } => {
-                let commit = self.commit_plan(edit, (&plan, &resources), source, now)?;
+                let commit = self.commit_plan(change, (&plan, &resources), source, now)?;
                 let generation = self.shape().generation;
                 Ok(Confirming::Done(Box::new(Confirmed { generation, commit, instead })))
             }
         }
     }
 
-    /// Makes the target of `edit` the live shape, and opens the operations of `plan`.
+    /// Makes the target of `change` the live shape, and opens the operations of `plan`.
     fn commit_plan(
         &mut self,
-        edit: &Edit,
+        change: &Change,
         (plan, resources): (&LifecyclePlan, &ResourcePlan),
         source: &Requester,
         now: Timestamp,
     ) -> Result<Commit, Refusal> {
-        let target = self.state().target(edit)?;
+        let (edit, target) = (&change.edit, self.state().target(change)?);
         let mut commit = Commit { at: now, ..Commit::default() };
         let was_driving = self.is_driving();
         if !closes_only(edit) {

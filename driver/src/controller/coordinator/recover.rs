@@ -41,7 +41,7 @@ impl Controller {
         );
         let groups = || failed.iter().map(|(group, _)| group.clone());
         let edit = Edit::Rollback { groups: groups().collect() };
-        let mut commit = self.confirm_own(&edit, who, now).map_err(|refusal| {
+        let mut commit = self.confirm_own(&edit.into(), who, now).map_err(|refusal| {
             let text = format!("the update failed and cannot be rolled back: {}", refusal.message);
             let (code, text) = (HoldCode::UpdateStalled, Redacted::new(&text));
             let hold = |group| Fact::Rollout {
@@ -80,7 +80,7 @@ impl Controller {
         let Some(operation) = self.operations.of(group) else { return Ok(Commit::default()) };
         let who = format!("the driver (handoff of operation {operation})");
         let edit = Edit::Recover { operation, verb: RecoveryVerb::Rollback };
-        self.confirm_own(&edit, who, now).map_err(|refusal| {
+        self.confirm_own(&edit.into(), who, now).map_err(|refusal| {
             match ambiguous_slot(&self.cluster, group) {
                 Some(_) => HandoffBlocker::Ambiguous(refusal.message),
                 None => HandoffBlocker::NeedsOperator(HoldCode::HandedOver, refusal.message),

@@ -13,7 +13,7 @@ use reconciler_core::{
 use crate::{
     config::validate::claims,
     controller::{desired::is_down_after, state::StateRef},
-    view::{Edit, Refusal, RefusalKind, refusal::refuse},
+    view::{Change, Edit, Refusal, RefusalKind, refusal::refuse},
 };
 
 /// A group or slot that an edit names.
@@ -31,11 +31,17 @@ enum RunStateChange {
 }
 
 impl StateRef<'_> {
-    /// The shape that `edit` leads to. This is the live shape itself if nothing changes.
-    pub(crate) fn target(&self, edit: &Edit) -> Result<Arc<ClusterShape>, Refusal> {
-        let live = self.shape;
+    /// The shape that `change` leads to. This is the live shape itself if nothing changes.
+    pub(crate) fn target(&self, change: &Change) -> Result<Arc<ClusterShape>, Refusal> {
+        let (live, edit) = (self.shape, &change.edit);
+        if change.fleet.is_some() && *edit != Edit::None {
+            return Err(refuse(RefusalKind::Invalid, "`fleet` needs the edit `none`"));
+        }
         let target = match edit {
-            Edit::None => return Ok(Arc::clone(live)),
+            Edit::None => match &change.fleet {
+                Some(edit) => self.with_fleet_edit(edit)?,
+                None => return Ok(Arc::clone(live)),
+            },
             Edit::Pause { groups } => return self.may_pause(groups, true),
             Edit::Resume { groups } => return self.may_pause(groups, false),
             Edit::Rollback { groups } => self.rolled_back(groups)?,
@@ -76,6 +82,11 @@ impl StateRef<'_> {
         let is_same = live.same_content(&target)
             && (origin.down == live.origin().down || target.resources().is_empty());
         Ok(if is_same { Arc::clone(live) } else { Arc::new(target.with_origin(origin)) })
+    }
+
+    /// The next generation after a change to the machines.
+    fn with_fleet_edit(&self, edit: &crate::view::FleetEdit) -> Result<ClusterShape, Refusal> {
+        match *edit {}
     }
 
     /// True if nodes of `group` run `revision`, or a rollback may restore it.

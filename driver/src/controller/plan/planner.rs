@@ -243,7 +243,7 @@ impl Planner {
         now: Timestamp,
     ) -> Result<PlanJob, Refusal> {
         let edit = &change.edit;
-        let target = state.target(edit)?;
+        let target = state.target(change)?;
         state.refuse_during_rollback(edit, &target)?;
         let mut cluster = state.cluster.clone();
         for fact in pauses(edit).chain(state.recovery_facts(edit)) {

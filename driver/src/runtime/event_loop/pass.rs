@@ -19,7 +19,9 @@ impl EventLoop {
     /// Runs a full pass: applies the queued facts, decides, and submits the commit.
     pub(super) fn run_pass(&mut self) {
         let mut pass = self.begin_pass();
-        self.cx.controller.decide(&mut pass, self.cx.dispatcher.available_permits());
+        let limits = &self.cx.controller.shape().run_settings().limits;
+        let permits = self.cx.dispatcher.available_permits_under(limits);
+        self.cx.controller.decide(&mut pass, permits);
         self.end_pass(pass);
     }
 

@@ -77,7 +77,7 @@ fn run_settings_are_validated() {
         &[
             ("confirm = \"perhaps\"\n", "unknown value `perhaps` for `confirm`", 1, 11),
             ("parallelism = 0\n", "`parallelism` is too small: 0", 1, 15),
-            ("parallelism = 33\n", "`parallelism` is too large: 33", 1, 15),
+            ("parallelism = 1025\n", "`parallelism` is too large: 1025", 1, 15),
             ("paralelism = 3\n", "unknown key `paralelism`", 1, 1),
             ("confirm = true\n", "expected a string, found a boolean", 1, 11),
         ]
@@ -317,7 +317,7 @@ fn resources_need_valid_units() {
 /// Syntax and validation errors are reported in one run, ordered by position.
 #[test]
 fn all_errors_of_a_file_are_reported_together() {
-    let text = "version = 1\nrun = \"a b\"\nuuid = \"x\"\nparallelism = 99\n\
+    let text = "version = 1\nrun = \"a b\"\nuuid = \"x\"\nparallelism = 9999\n\
                 [group.web]\ncount = -1\nprovider = \"nowhere\"\n\
                 [group.web.boot]\ncommand = []\nsettle = []\n\
                 [group.db]\ncuont = 2\nboot = { command = [\"{who}\"] }\n";
@@ -327,7 +327,7 @@ fn all_errors_of_a_file_are_reported_together() {
     assert_eq!(positions, expected);
 
     let broken =
-        format!("{HEAD}parallelism = 99\nconfirm = maybe\n{WEB}settle = \"1s\nworkdir = \"\"\n");
+        format!("{HEAD}parallelism = 9999\nconfirm = maybe\n{WEB}settle = \"1s\nworkdir = \"\"\n");
     let found = problems(&broken);
     let positions: Vec<_> = found.iter().map(|p| (p.line, p.column)).collect();
     assert_eq!(positions, [(4, 15), (5, 11), (11, 13), (12, 11)], "{found:#?}");

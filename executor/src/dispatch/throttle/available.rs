@@ -2,11 +2,11 @@
 //!
 //! Each provider has one permit of its own. The rest of `parallelism` is a pool that all providers
 //! draw from. With more providers than permits there is no pool, and only a repair may exceed
-//! `parallelism`.
+//! `parallelism`. A provider with a limit of its own does not use the pool.
 
 use std::collections::BTreeMap;
 
-use reconciler_core::id::ProviderName;
+use reconciler_core::{desired::EffectLimits, id::ProviderName};
 
 /// A snapshot of the free effect permits.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -17,6 +17,10 @@ pub struct AvailablePermits {
     pool: usize,
     /// Effects in flight at each provider.
     busy: BTreeMap<ProviderName, usize>,
+    /// The limit and the effects in flight of each provider that has its own limit.
+    own: BTreeMap<ProviderName, (usize, usize)>,
+    /// Free permits under the limit on all providers together, if there is one.
+    total: Option<usize>,
 }
 
 impl AvailablePermits {
@@ -27,18 +31,38 @@ impl AvailablePermits {
             free: parallelism.saturating_sub(busy.values().sum()),
             pool: parallelism.saturating_sub(busy.len()).saturating_sub(pooled),
             busy,
+            ..Self::default()
         }
+    }
+
+    /// Like [`Self::new`], with some providers outside the pool.
+    pub(crate) fn with_limits(
+        parallelism: usize,
+        mut busy: BTreeMap<ProviderName, usize>,
+        limits: &EffectLimits,
+    ) -> Self {
+        let total = limits.total.map(|total| (total as usize).saturating_sub(busy.values().sum()));
+        let own = limits.providers.iter();
+        let own = own.filter_map(|(name, limit)| {
+            Some((name.clone(), (*limit as usize, busy.remove(name)?)))
+        });
+        Self { own: own.collect(), total, ..Self::new(parallelism, busy) }
     }
 
     /// How many more effects `provider` may start.
     pub fn left(&self, provider: &ProviderName) -> usize {
         let own = |busy: &usize| self.free.min(self.pool + usize::from(*busy == 0));
-        self.busy.get(provider).map_or(self.free, own)
+        let left = match self.own.get(provider) {
+            Some((limit, busy)) => limit.saturating_sub(*busy),
+            None => self.busy.get(provider).map_or(self.free, own),
+        };
+        self.total.map_or(left, |total| total.min(left))
     }
 
     /// How many more repairs `provider` may start. An idle provider can always start one.
     pub fn left_for_repairs(&self, provider: &ProviderName) -> usize {
-        self.left(provider).max(usize::from(self.busy.get(provider) == Some(&0)))
+        let busy = self.busy.get(provider).or_else(|| Some(&self.own.get(provider)?.1));
+        self.left(provider).max(usize::from(busy == Some(&0)))
     }
 
     /// Takes a permit for `provider`, if one is left. An unknown provider gets one too: its effects
@@ -51,6 +75,11 @@ impl AvailablePermits {
     pub fn take_for_repair(&mut self, provider: &ProviderName) -> bool {
         if self.left_for_repairs(provider) == 0 {
             return false;
+        }
+        self.total = self.total.map(|total| total.saturating_sub(1));
+        if let Some((_, busy)) = self.own.get_mut(provider) {
+            *busy += 1;
+            return true;
         }
         self.free = self.free.saturating_sub(1);
         if let Some(busy) = self.busy.get_mut(provider) {
@@ -82,6 +111,17 @@ mod tests {
         let mut permits = idle(16, &["a", "b", "c", "local"]);
         let taken = ["a", "b", "c", "local", "unknown"].map(|name| take_all(&mut permits, name));
         assert_eq!(taken, [13, 1, 1, 1, 0]);
+    }
+
+    #[test]
+    fn a_limit_of_its_own_takes_a_provider_out_of_the_pool_but_not_out_of_the_total() {
+        for (total, expected) in [(None, [90, 16]), (Some(95), [90, 5]), (Some(4), [4, 0])] {
+            let mut limits = EffectLimits::default();
+            (limits.providers, limits.total) = ([("cloud".parse().unwrap(), 90)].into(), total);
+            let busy = ["cloud", "local"].map(|name| (name.parse().unwrap(), 0)).into();
+            let mut permits = AvailablePermits::with_limits(16, busy, &limits);
+            assert_eq!(["cloud", "local"].map(|name| take_all(&mut permits, name)), expected);
+        }
     }
 
     #[test]

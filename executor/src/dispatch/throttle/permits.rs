@@ -11,10 +11,11 @@ pub(crate) struct Permits {
 }
 
 struct Usage {
-    /// Free permits in the pool.
-    pool: usize,
+    parallelism: usize,
     /// Running effects, by the provider's index.
     running: Vec<usize>,
+    /// The limits of the providers that do not use the pool, by index.
+    own: Vec<Option<usize>>,
 }
 
 /// The right to run one effect. Dropping it frees the permit.
@@ -25,9 +26,15 @@ pub(crate) struct Permit {
 
 impl Permits {
     pub(crate) fn new(parallelism: usize, providers: usize) -> Arc<Self> {
-        let usage =
-            Usage { pool: parallelism.saturating_sub(providers), running: vec![0; providers] };
+        let usage = Usage { parallelism, running: vec![0; providers], own: vec![None; providers] };
         Arc::new(Self { usage: Mutex::new(usage), released: Notify::new() })
+    }
+
+    /// Takes the providers that have a limit in `own` out of the pool.
+    pub(crate) fn set_own(&self, own: Vec<Option<usize>>) {
+        if std::mem::replace(&mut self.usage().own, own.clone()) != own {
+            self.released.notify_waiters();
+        }
     }
 
     /// Waits for a permit for the provider with this index.
@@ -43,11 +50,17 @@ impl Permits {
 
     fn try_take(&self, provider: usize) -> bool {
         let mut usage = self.usage();
-        let from_pool = usize::from(usage.running[provider] > 0);
-        let Some(pool) = usage.pool.checked_sub(from_pool) else { return false };
-        usage.pool = pool;
-        usage.running[provider] += 1;
-        true
+        let running = usage.running[provider];
+        let is_free = usage.own[provider].map_or_else(
+            || {
+                let pooled = usage.running.iter().zip(&usage.own).filter(|(_, own)| own.is_none());
+                let taken: usize = pooled.map(|(running, _)| *running.max(&1)).sum();
+                running == 0 || taken < usage.parallelism
+            },
+            |limit| running < limit,
+        );
+        usage.running[provider] += usize::from(is_free);
+        is_free
     }
 
     fn usage(&self) -> MutexGuard<'_, Usage> {
@@ -57,10 +70,7 @@ impl Permits {
 
 impl Drop for Permit {
     fn drop(&mut self) {
-        let mut usage = self.permits.usage();
-        usage.running[self.provider] -= 1;
-        usage.pool += usize::from(usage.running[self.provider] > 0);
-        drop(usage);
+        self.permits.usage().running[self.provider] -= 1;
         self.permits.released.notify_waiters();
     }
 }

@@ -23,6 +23,10 @@ impl ProviderFactory for ExecFactory {
         "exec"
     }
 
+    fn rents_machines(&self, _options: &ProviderOptions) -> bool {
+        true
+    }
+
     fn capabilities(&self, options: &ProviderOptions) -> Capabilities {
         capabilities(&options::read(options).0)
     }

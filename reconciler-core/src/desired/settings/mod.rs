@@ -8,6 +8,8 @@ mod live_edits;
 pub(crate) mod node;
 pub(crate) mod origin;
 pub(crate) mod ports;
+mod provider;
+pub(crate) mod run;
 pub(crate) mod shape;
 pub(crate) mod signal;
 mod stored;

@@ -1,6 +1,6 @@
 //! The state that planning, applying and waiting share.
 
-use driver::view::{Change, Edit, PlanView};
+use driver::view::{Change, Edit, FleetEdit, PlanView};
 use reconciler_core::plan::DeleteVolumes;
 
 use super::deadline::Deadline;
@@ -18,6 +18,8 @@ pub(crate) struct ChangeRequest<'c> {
     pub(crate) delete_volumes: &'c DeleteVolumes,
     /// True for a step of another command, which prints neither a plan nor a summary of success.
     pub(crate) is_step: bool,
+    /// The change to the machines, which goes with [`Edit::None`].
+    pub(crate) fleet: Option<&'c FleetEdit>,
 }
 
 impl<'c> ChangeRequest<'c> {
@@ -29,12 +31,15 @@ impl<'c> ChangeRequest<'c> {
             deadline: Deadline::of(flags.timeout),
             delete_volumes: &DeleteVolumes::None,
             is_step: false,
+            fleet: None,
         }
     }
 
     /// `edit` with the options of this request.
     pub(crate) fn change(&self, edit: &Edit) -> Change {
-        Change::from(edit.clone()).deleting(self.delete_volumes.clone())
+        let mut change = Change::from(edit.clone()).deleting(self.delete_volumes.clone());
+        change.fleet = self.fleet.cloned();
+        change
     }
 
     /// Plans `edit` within the deadline.

@@ -1,5 +1,6 @@
 //! Helpers shared by the tests that run the binary.
 
+pub(crate) mod driver_kills;
 pub(crate) mod processes;
 pub(crate) mod sweep;
 pub(crate) mod watchdog;

@@ -1,6 +1,6 @@
 //! Compares the live configuration with the target of a plan, key by key.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use reconciler_core::{
     desired::{ClusterShape, Guardrail, RunNodeGroupSpec},
@@ -55,6 +55,7 @@ pub(crate) fn config_changes(
         }
     }
     changes.extend(guardrails(base.guardrails(), target.guardrails()));
+    changes.extend(run_settings(base, target));
     changes.extend(deploy::input_changes(base.origin(), target.origin()));
     changes
 }
@@ -73,6 +74,20 @@ fn compare(group: &GroupId, replaces: bool, old: &Keys, new: &Keys) -> Vec<Confi
         })
     };
     keys.into_iter().filter_map(change).collect()
+}
+
+/// The settings of a new run are not listed, like the keys of a new group.
+fn run_settings(base: &ClusterShape, target: &ClusterShape) -> Vec<ConfigChange> {
+    let [old, new] = [base, target].map(|shape| {
+        let keys = shape.run_settings().keys().into_iter();
+        keys.map(|(key, value)| (key, Value::Literal(value))).collect::<BTreeMap<_, _>>()
+    });
+    let keys: BTreeSet<&String> = old.keys().chain(new.keys()).collect();
+    let changed =
+        keys.into_iter().filter(|key| base.groups().len() > 0 && old.get(*key) != new.get(*key));
+    changed
+        .map(|key| ConfigChange::new(None, key, format_pair(old.get(key), new.get(key)), false))
+        .collect()
 }
 
 /// Guardrails have no name, so an edited one is listed as removed and added.

@@ -46,6 +46,10 @@ impl Keys {
         keys.table("shape.labels", spec.declared_labels());
         keys.boot(boot);
         for (key, value) in spec.stored_settings() {
+            if let Some(key) = key.strip_prefix("for.") {
+                keys.set(key, Value::Literal(value.to_owned()));
+                continue;
+            }
             let table = if key == "platform" { "shape" } else { "boot" };
             let is_secret = key.starts_with("secret_files.");
             let value = if is_secret { Value::Reference(value.to_owned()) } else { text(value) };

@@ -1,0 +1,22 @@
+//! Collects the settings of the whole run from their tables.
+
+use reconciler_core::desired::RunSettings;
+
+use super::{
+    diagnostics::diagnostic::Report,
+    parse::reader::Section,
+    registry::ProviderRegistry,
+    sections::{limits, provider::Providers},
+};
+
+/// `parallelism` is the value of the top-level key.
+pub(super) fn read(
+    root: &Section<'_>,
+    parallelism: Option<u32>,
+    providers: (&Providers, &ProviderRegistry),
+    out: &mut Report,
+) -> RunSettings {
+    let mut settings = RunSettings::default();
+    settings.limits = limits::read(root, parallelism, providers, out);
+    settings
+}

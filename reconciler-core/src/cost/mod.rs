@@ -1,0 +1,5 @@
+//! The prices of leases.
+
+mod money;
+
+pub use money::Money;

@@ -1,0 +1,66 @@
+//! Settings of a whole run. They never replace a node.
+
+use alloc::{
+    collections::BTreeMap,
+    format,
+    string::{String, ToString},
+    vec::Vec,
+};
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    desired::{ClusterShape, compact_serde::is_default},
+    id::ProviderName,
+};
+
+/// Settings of a whole run. The defaults change no digest and no plan hash.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct RunSettings {
+    /// The limits on concurrent effects.
+    #[serde(skip_serializing_if = "is_default")]
+    pub limits: EffectLimits,
+}
+
+/// Limits on concurrent effects for providers that do not draw from the run's shared pool.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct EffectLimits {
+    /// The limit of each provider that has its own.
+    pub providers: BTreeMap<ProviderName, u32>,
+    /// The limit on all providers together, if the file sets one.
+    pub total: Option<u32>,
+}
+
+impl RunSettings {
+    /// Every setting that is not at its default, as a key and its value. Plans hash and show these.
+    pub fn keys(&self) -> Vec<(String, String)> {
+        let Self { limits } = self;
+        let mut keys = Vec::new();
+        for (name, limit) in &limits.providers {
+            keys.push((format!("provider.{name}.parallelism"), limit.to_string()));
+        }
+        keys.extend(limits.total.map(|total| ("parallelism".to_string(), total.to_string())));
+        keys
+    }
+}
+
+const DEFAULT: &RunSettings =
+    &RunSettings { limits: EffectLimits { providers: BTreeMap::new(), total: None } };
+
+impl ClusterShape {
+    /// The settings of the whole run.
+    pub fn run_settings(&self) -> &RunSettings {
+        self.run_settings.as_deref().unwrap_or(DEFAULT)
+    }
+
+    /// The same generation with other settings.
+    #[must_use]
+    pub fn with_run_settings(mut self, settings: RunSettings) -> Self {
+        self.run_settings = (!is_default(&settings)).then(|| settings.into());
+        self
+    }
+}
