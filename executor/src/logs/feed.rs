@@ -166,10 +166,18 @@ impl Feed {
         for mut filter in self.filters.drain(..) {
             filter.finish(rules, &mut self.ready);
         }
+        self.drop_earlier_lines();
         if self.latest.is_none() && self.problem.is_none() && !self.request.follow {
             let of = if self.request.previous { " of a previous attempt" } else { "" };
             let text = format!("{} has no output{of}", self.wanted.slot);
             self.report(LogNoticeKind::Missing, text, notices);
+        }
+    }
+
+    /// A log is read from the start of a line, so an old one without a line end is read again.
+    fn drop_earlier_lines(&mut self) {
+        if let Some(since) = self.request.since {
+            self.ready.retain(|run| run.time >= since);
         }
     }
 
@@ -203,6 +211,7 @@ impl Feed {
             filter.origin = Arc::new(origin());
         }
         filter.push(chunk, rules, &mut self.ready);
+        self.drop_earlier_lines();
         // Output that yields no lines must not hold up other slots for ever.
         if !self.ready.is_empty() {
             self.busy_since = Some(Instant::now());

@@ -9,4 +9,5 @@ pub(crate) mod help;
 pub(crate) mod inputs;
 pub(crate) mod recovery;
 pub(crate) mod selection;
+pub(crate) mod time;
 pub(crate) mod values;

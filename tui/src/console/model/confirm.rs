@@ -22,7 +22,7 @@ pub(crate) enum Confirmation {
     Nothing,
     /// The plan destroys nothing: `a`, or Enter on the Apply button.
     Press,
-    /// The plan destroys only nodes that are not ready: `y`.
+    /// The plan destroys only nodes that are not ready, or stops or restarts one node: `y`.
     Yes,
     /// The plan disrupts nodes or empties a group: this name must be typed.
     Name(String),
@@ -42,6 +42,9 @@ impl Confirmation {
         if plan.deletes_volumes() {
             return Self::Name(run.as_str().to_owned());
         }
+        if stops_one_node(plan) {
+            return Self::Yes;
+        }
         let mut disruptive = plan.groups.iter().filter(|group| is_disruptive(group));
         match (disruptive.next(), disruptive.next()) {
             (Some(only), None) => Self::Name(only.group.as_str().to_owned()),
@@ -54,6 +57,15 @@ impl Confirmation {
             (None, _) => Self::Press,
         }
     }
+}
+
+/// True if the plan only stops or restarts a single node, which keeps its lease and its data.
+fn stops_one_node(plan: &PlanView) -> bool {
+    let mut changes = plan.groups.iter().flat_map(|group| &group.changes);
+    let first = changes.next().map(|change| change.kind);
+    matches!(first, Some(ChangeKind::Stop | ChangeKind::Restart))
+        && changes.next().is_none()
+        && plan.resources().is_empty()
 }
 
 const fn is_removal(change: &ResourceChangeView) -> bool {

@@ -4,7 +4,7 @@ use driver::{
     api::CallError,
     view::{EventView, Moment, PastView, Refusal, RefusalKind},
 };
-use jiff::{ZonedDateTime, civil, tz::TimeZone};
+use jiff::ZonedDateTime;
 use reconciler_core::{
     id::{PassNumber, ResourceId},
     time::Timestamp,
@@ -12,6 +12,7 @@ use reconciler_core::{
 
 use crate::{
     cli::{
+        args::time::time,
         output::{
             exit::{Exit, Failure, Outcome},
             print, style,
@@ -38,26 +39,6 @@ fn moment_before(text: &str, now: &ZonedDateTime) -> Result<Moment, String> {
         return Err(format!("{time} is in the future"));
     }
     Ok(Moment::Time(Timestamp::from_millis(u64::try_from(time.as_millisecond()).unwrap_or(0))))
-}
-
-fn time(text: &str, now: &ZonedDateTime) -> Option<jiff::Timestamp> {
-    if let Some(age) = driver::config::parse_duration(text.strip_suffix(" ago").unwrap_or(text)) {
-        return now.timestamp().checked_sub(age).ok();
-    }
-    if let Ok(time) = text.parse() {
-        return Some(time);
-    }
-    if let Ok(local) = text.parse::<civil::DateTime>() {
-        return now.time_zone().to_timestamp(local).ok();
-    }
-    let (clock, now) = match text.strip_suffix('Z') {
-        Some(clock) => (clock, now.with_time_zone(TimeZone::UTC)),
-        None => (text, now.clone()),
-    };
-    // The parser would ignore an offset, and needs two digits for the hour.
-    let (hour, rest) = clock.split_once(':').filter(|_| !clock.contains(['+', '-']))?;
-    let today = now.with().time(format!("{hour:0>2}:{rest}").parse().ok()?).build().ok()?;
-    Some(if today > now { today.yesterday().ok()? } else { today }.timestamp())
 }
 
 /// Explains a node or every node of a group as it was at `moment`.
@@ -132,7 +113,7 @@ mod tests {
 
     #[test]
     fn passes_ages_clock_times_and_dates_are_understood() {
-        let zone = TimeZone::fixed(jiff::tz::offset(2));
+        let zone = jiff::tz::TimeZone::fixed(jiff::tz::offset(2));
         let now =
             "2026-03-01T12:00:00Z".parse::<jiff::Timestamp>().unwrap().to_zoned_datetime(zone);
         assert_eq!(moment_before("42", &now), Ok(Moment::Pass(PassNumber::new(42))));

@@ -1,9 +1,9 @@
 //! The arguments of `levelhead logs`. Doc comments on them are help text.
 
 use driver::view::LogQuery;
-use jiff::{Timestamp, civil::DateTime, tz::TimeZone};
+use jiff::{Timestamp, ZonedDateTime};
 
-use crate::cli::args::flags::FileFlag;
+use crate::cli::args::{flags::FileFlag, time::time};
 
 /// The default of `--tail` for a single node.
 const LINES_OF_ONE: usize = 200;
@@ -67,22 +67,7 @@ fn pattern(text: &str) -> Result<String, String> {
     })
 }
 
-/// Parses a duration before now, a time with an offset, or a local date or time.
 fn since(text: &str) -> Result<Timestamp, &'static str> {
-    let (now, zone) = (Timestamp::now(), TimeZone::system());
-    let ago = || {
-        Some(
-            now.checked_sub(driver::config::parse_duration(text)?).unwrap_or(Timestamp::UNIX_EPOCH),
-        )
-    };
-    let local = |at: DateTime| zone.to_timestamp(at).ok();
-    let last_time_of_day = || {
-        let (time, today) =
-            (text.contains(':').then(|| text.parse().ok())??, zone.to_datetime(now).date());
-        let at = local(today.to_datetime(time)).filter(|at| *at <= now);
-        at.or_else(|| local(today.yesterday().ok()?.to_datetime(time)))
-    };
-    let at = ago().or_else(|| text.parse().ok()).or_else(|| local(text.parse().ok()?));
-    at.or_else(last_time_of_day)
+    time(text.trim(), &ZonedDateTime::now())
         .ok_or("expected a duration such as 10m, or a time such as 09:30 or 2026-01-31T09:30:00Z")
 }

@@ -160,12 +160,15 @@ async fn conclude(
             None => "no node has written anything".to_owned(),
         });
     }
-    let Some(slot) = single.filter(|_| !query.previous && !context.global.json) else { return };
+    if query.previous || context.global.json || (single.is_none() && has_lines) {
+        return;
+    }
+    let words: Vec<_> = query.subjects.iter().map(|subject| format!(" {subject}")).collect();
     (query.previous, query.tail, query.since, query.grep) = (true, Some(1), None, None);
     if let Ok(mut stream) = open(context, query, |_| ()).await
         && stream.next().await.is_some_and(|batch| batch.is_ok_and(|it| !it.runs().is_empty()))
     {
-        let command = context.command(&format!("logs {slot} --previous"));
+        let command = context.command(&format!("logs{} --previous", words.concat()));
         print::note(format!("output of previous attempts: {command}"));
     }
 }

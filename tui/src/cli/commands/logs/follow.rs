@@ -1,6 +1,7 @@
 //! Follows the output of all nodes, for `up --logs` and `driver --logs`.
 
 use driver::{DriverClient, view::LogQuery};
+use reconciler_core::id::LogicalNodeId;
 
 use super::printer::{Label, Printer};
 use crate::cli::output::{exit::Failure, print};
@@ -28,7 +29,11 @@ pub(crate) fn copy_from_now(
 async fn follow(link: &DriverClient, mut query: LogQuery, json: bool) -> Result<(), Failure> {
     query.follow = true;
     let mut printer = Printer::new(Label::Prefix, json, false);
-    link.view(None).await?.nodes.iter().for_each(|node| printer.make_room(&node.slot));
+    let view = link.view(None).await?;
+    view.nodes.iter().for_each(|node| printer.make_room(&node.slot));
+    for group in &view.groups {
+        printer.make_room(&LogicalNodeId::new(group.group.clone(), group.want.saturating_sub(1)));
+    }
     let mut stream = link.logs(query).await?;
     while !print::is_stdout_closed()
         && let Some(batch) = stream.next().await

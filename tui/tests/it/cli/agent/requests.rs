@@ -92,12 +92,12 @@ fn agent_serves_probes_and_logs_when_the_provider_cannot() {
     world.stop_drivers();
     let file = fs::read_to_string(world.file()).unwrap();
     world.write_raw(&file.replace("secrets = true", "secrets = true\nlogs = true"));
-    assert_eq!(
-        world.expect(0, &["logs", "--no-prefix"]).out,
-        "begun by web-0\none more\nand another\n"
-    );
-    let last = world.expect(0, &["logs", "web", "--tail", "1", "--timestamps"]).out;
-    assert_eq!(last, "web-0 | 1970-01-01T00:00:00.002Z and another\n");
+    // The program's log also has the lines of the agent itself.
+    let all = world.expect(0, &["logs", "--no-prefix"]).out;
+    assert!(all.contains("\nbegun by web-0\none more\nand another\n"), "{all}");
+    assert_eq!(world.expect(0, &["logs", "web", "--tail", "1"]).out.lines().count(), 1);
+    let last = world.expect(0, &["logs", "web", "--grep", "another", "--timestamps"]).out;
+    assert_eq!(last, "web-0 | 1970-01-01T00:00:00.003Z and another\n");
     world.expect(0, &["down", "FILE", "--yes"]);
     until_true("nothing is left", || world.alive().is_empty());
 }

@@ -9,22 +9,6 @@ use crate::support::world::{World, group, servers, until_true};
 const SCRIPT: &str = "seq -f 'line %g.' 80; printf '\\033[31mred\\033[0m\\033[2J end\\n'\n\
     touch say; exec tail -n 0 -f say\n";
 
-/// Types `name` into a plan's prompt and confirms it.
-fn confirm(terminal: &Terminal, name: &str) {
-    terminal.shows(&[&format!("Type {name}")]);
-    until_true("the name is typed", || {
-        terminal.press(&["C-w"]);
-        terminal.type_in(name);
-        terminal.press(&["Down"]);
-        terminal.screen().contains("[ Apply Enter ]*")
-    });
-    until_true("the plan is applied", || {
-        terminal.press(&["Down", "Enter"]);
-        terminal.press(&["C-l"]);
-        !terminal.screen().contains("Apply plan?")
-    });
-}
-
 #[test]
 fn logs_are_followed_and_searched_and_a_node_is_entered_and_stopped() {
     let world = World::new(&servers("web", 1));
@@ -52,7 +36,11 @@ fn logs_are_followed_and_searched_and_a_node_is_entered_and_stopped() {
     terminal.enter("exit 7");
     terminal.shows(&["the shell in web-0 exited with 7", "news"]);
     terminal.press(&["Escape", "X"]);
-    confirm(&terminal, "web");
+    terminal.shows(&["Apply plan?"]);
+    until_true("the plan is applied", || {
+        terminal.press(&["y"]);
+        !terminal.screen().contains("Apply plan?")
+    });
     terminal.shows(&["Stopped"]);
     terminal.press(&["3"]);
     terminal.shows(&["[3] Passes"]);
@@ -67,6 +55,9 @@ fn say(world: &World) -> String {
 #[test]
 fn edit_is_planned_before_it_reaches_the_file_and_is_never_lost() {
     let world = World::new(&servers("web", 1).replace("30m", "${STABLE_FOR:-30m}"));
+    world.write_raw(
+        &fs::read_to_string(world.file()).unwrap().replace("version = 1", "version = 2"),
+    );
     let original = fs::read_to_string(world.file()).unwrap();
     let file = || fs::read_to_string(world.file()).unwrap();
     let script = world.dir().join("edit.sed");
