@@ -149,14 +149,14 @@ fn styles_are_added_only_on_request() {
 
 #[test]
 fn problems_serialize_to_json() {
-    let error = checked(&format!("{HEAD}parallelism = 99\n{WEB}")).expect_err("99 is too many");
+    let error = checked(&format!("{HEAD}parallelism = 9999\n{WEB}")).expect_err("it is too many");
     let expected = serde_json::json!([{
         "file": "cluster.toml",
         "line": 4,
         "column": 15,
-        "end": { "line": 4, "column": 17 },
-        "message": "`parallelism` is too large: 99",
-        "hint": "use an integer from 1 to 32",
+        "end": { "line": 4, "column": 19 },
+        "message": "`parallelism` is too large: 9999",
+        "hint": "use an integer from 1 to 1024",
     }]);
     assert_eq!(error.to_json(), expected);
 }

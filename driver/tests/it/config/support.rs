@@ -20,6 +20,10 @@ impl ProviderFactory for Factory {
         self.kind
     }
 
+    fn rents_machines(&self, _options: &ProviderOptions) -> bool {
+        self.kind == "exec"
+    }
+
     fn capabilities(&self, _options: &ProviderOptions) -> Capabilities {
         Capabilities {
             kind: self.kind,
