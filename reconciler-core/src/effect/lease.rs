@@ -49,6 +49,14 @@ impl ProviderMetadata {
     /// An entry that is present if the node has slot data that its spec may not show,
     /// such as the volumes of its image.
     pub const SLOT_DATA: &str = "slot-data";
+    /// An entry that says how often in a row a workload that exits is restarted on this lease,
+    /// before the lease is replaced. Without it, every exit replaces the lease.
+    pub const RESTARTS_IN_PLACE: &str = "restarts-in-place";
+    /// An entry with the reason why the machine still exists but cannot run a workload.
+    ///
+    /// It counts in an inspection or listing that shows the workload as exited. The attempt then
+    /// fails in any stage, and its lease is destroyed.
+    pub const LOST: &str = "machine-lost";
 
     /// Stores the entries of `facts`.
     pub fn new(facts: HandleFacts) -> Self {

@@ -6,7 +6,7 @@ use super::{
     EventKind, StepEnd, Verdict,
     apply::fold_dispatched,
     exit,
-    failure::{classify, crash_loop},
+    failure::{classify, crash_loop, in_place},
     hooks,
     node_update::{NodeUpdate, ambiguity},
     observation::{inspection, verify},
@@ -225,7 +225,7 @@ fn fold_definite(
             NodeStage::SwactorJoined { lease, session, .. },
         ) if gone || error.class == FailureClass::Workload => {
             if !exit::awaits_end(f, &error.message) {
-                classify::fail(f, facts, Remains::Session { lease, session });
+                in_place::restart_or_fail(f, facts, Remains::Session { lease, session });
             }
         }
         (CommandKind::CancelBootstrap, stage) if gone => stages::stopped(f, stage),

@@ -1,9 +1,9 @@
 //! Folds the exit of a workload. A job that succeeds is complete, and a job with an unknown exit
-//! status is held. Any other exit ends the attempt.
+//! status is held. Any other exit is a failure.
 
 use super::{
     EventKind, Verdict,
-    failure::{classify, crash_loop},
+    failure::{classify, crash_loop, in_place},
     node_update::NodeUpdate,
     stages,
     stages::without_workload,
@@ -55,7 +55,7 @@ pub(super) fn ended(
             if *status == ExitStatus::Code(0) && crash_loop::forgives_clean_exit(f) {
                 classify::restart(f, facts, Remains::Lease { lease });
             } else {
-                classify::fail(f, facts, Remains::Lease { lease });
+                in_place::restart_or_fail(f, facts, Remains::Lease { lease });
             }
         }
     }
@@ -68,7 +68,8 @@ pub(super) fn ended_at_start(
     status: &ExitStatus,
     message: Redacted,
 ) {
-    if f.record.policy.kind == GroupKind::Job {
+    // A restart on the lease needs a new session, or it would repeat the request that has ended.
+    if f.record.policy.kind == GroupKind::Job || in_place::limit(f.record) > 0 {
         stages::started(f, ProviderMetadata::default());
     }
     ended(f, lease, status, message);

@@ -36,7 +36,7 @@ pub(crate) fn restart(f: &mut NodeUpdate<'_>, failure: FailureFacts, remains: Re
 
 /// Reports the end of the attempt and clears what applied only to it. Returns true if the node was
 /// stable.
-fn end_attempt(f: &mut NodeUpdate<'_>, failure: &FailureFacts) -> bool {
+pub(super) fn end_attempt(f: &mut NodeUpdate<'_>, failure: &FailureFacts) -> bool {
     f.emit(EventKind::Failure { command: None, message: failure.message.clone() });
     let was_dormant = matches!(f.record.stage, NodeStage::Dormant { .. });
     let verified = was_dormant || (f.record.is_ready() && !f.record.never_passed_liveness());
@@ -55,7 +55,7 @@ pub(crate) fn charge(f: &mut NodeUpdate<'_>, failure: &FailureFacts, was_dormant
 }
 
 /// Counts a failure, schedules the next attempt, and holds the slot if no attempt is left.
-fn count(f: &mut NodeUpdate<'_>, failure: &FailureFacts, was_dormant: bool) {
+pub(super) fn count(f: &mut NodeUpdate<'_>, failure: &FailureFacts, was_dormant: bool) {
     let policy = f.record.policy.restart.clone();
     let backoff = &mut f.record.backoff;
     backoff.failures = backoff.failures.saturating_add(1);

@@ -3,5 +3,6 @@
 pub(crate) mod circuit_breaker;
 pub(crate) mod classify;
 pub(crate) mod crash_loop;
+pub(crate) mod in_place;
 pub(crate) mod provider_recovered;
 pub(crate) mod stalled;

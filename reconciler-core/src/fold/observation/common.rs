@@ -4,9 +4,9 @@ use alloc::boxed::Box;
 
 use super::adopt_workload;
 use crate::{
-    effect::{CommandKind, ExitStatus, WorkloadState},
+    effect::{CommandKind, ExitStatus, FailureClass, WorkloadState},
     fold::{EventKind, Verdict, exit, failure::classify, node_update::NodeUpdate},
-    observed::{Ambiguity, Endpoint, LeaseFacts, NodeStage, Remains, delay},
+    observed::{Ambiguity, Endpoint, FailureFacts, LeaseFacts, NodeStage, ProviderMetadata, Remains, delay},
     redact::Redacted,
 };
 
@@ -29,6 +29,9 @@ pub(crate) fn present(
 ) -> Verdict {
     if f.record.stage.lease().is_none() {
         return found(f, lease, endpoint, workload);
+    }
+    if matches!(workload, WorkloadState::Exited { .. }) && fails_if_lost(f, &lease) {
+        return Verdict::Applied;
     }
     let mut was_suspected = f.record.missing_since.take().is_some();
     if !matches!(workload, WorkloadState::Unknown) {
@@ -58,6 +61,17 @@ pub(crate) fn present(
     };
     exit::ended(f, lease, &status, message);
     Verdict::Applied
+}
+
+/// Fails the attempt if the provider reports in `seen` that its machine can run no workload.
+fn fails_if_lost(f: &mut NodeUpdate<'_>, seen: &LeaseFacts) -> bool {
+    let is_needed = f.record.is_live() && !f.record.is_completed();
+    let own = f.record.stage.lease().filter(|known| is_needed && known.id == seen.id);
+    let Some((why, lease)) = seen.handle.get(ProviderMetadata::LOST).zip(own) else { return false };
+    let (class, message) = (FailureClass::Unavailable, Redacted::new(why));
+    let remains = Remains::Lease { lease: lease.clone() };
+    classify::fail(f, FailureFacts { at: f.now, class, message }, remains);
+    true
 }
 
 /// Adopts a lease that was thought to be gone or never created, so that it cannot leak.
