@@ -27,6 +27,7 @@ pub mod dispatch;
 #[doc(hidden)]
 pub mod host_port;
 pub mod logs;
+pub mod offer;
 pub mod output;
 mod pause;
 #[doc(hidden)]

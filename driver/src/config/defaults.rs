@@ -1,4 +1,6 @@
-//! The defaults of version 2 that depend on the kind of a provider.
+//! The defaults that depend on the kind of a provider.
+
+use reconciler_core::time::Millis;
 
 use super::{
     diagnostics::diagnostic::{Diagnostic, Report},
@@ -25,6 +27,28 @@ pub(super) fn workdirs(
                 spec.boot.workdir = Some(".".to_owned());
                 spec
             });
+        }
+    }
+}
+
+/// Adds the boot time of a provider's machines to the time limits that a group does not set.
+pub(super) fn boot_times(
+    providers: &Providers,
+    registry: &ProviderRegistry,
+    groups: &mut [ParsedGroup<'_>],
+) {
+    for parsed in groups {
+        let decl = providers.valid.get(&parsed.group.spec.provider);
+        let boot = decl.and_then(|decl| registry.get(&decl.kind)?.boot_time(&decl.options));
+        let Some(boot) = boot.and_then(|boot| u64::try_from(boot.as_millis()).ok()) else {
+            continue;
+        };
+        let extend = |limit: &mut Millis| *limit = Millis::new(limit.get().saturating_add(boot));
+        if parsed.table(&["policy", "timeouts"]).raw("endpoint").is_none() {
+            extend(&mut parsed.policy_mut().timeouts.endpoint);
+        }
+        if parsed.table(&["policy", "update"]).raw("progress_deadline").is_none() {
+            extend(&mut parsed.policy_mut().update.progress_deadline);
         }
     }
 }

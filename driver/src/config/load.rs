@@ -199,6 +199,7 @@ fn root_settings(
         defaults::require_uuid(root, &providers, registry, out);
     }
     defaults::workdirs(version, &providers, &mut parsed);
+    defaults::boot_times(&providers, registry, &mut parsed);
     let resources =
         resources::read(&Declarations { root, version, providers: &providers }, &mut parsed, out);
     let origin = super::declared::origin(root, version, &parsed, out);

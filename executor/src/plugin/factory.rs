@@ -1,6 +1,6 @@
 //! Builds providers from their sections of the config file.
 
-use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
+use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 
 use reconciler_core::{
     cost::Money,
@@ -14,7 +14,7 @@ use super::{
     data::DataStore,
     provider::{BoxFuture, Provider},
 };
-use crate::secret::Secrets;
+use crate::{offer::Offer, secret::Secrets};
 
 /// The options of a provider, by key. The members of nested tables have dotted keys.
 pub type ProviderOptions = BTreeMap<String, serde_json::Value>;
@@ -94,6 +94,11 @@ pub trait ProviderFactory: Send + Sync {
         ProviderOptions::new()
     }
 
+    /// The options that a file writes as durations, such as `"5m"`. They arrive as `"300000ms"`.
+    fn duration_options(&self) -> &'static [&'static str] {
+        &[]
+    }
+
     /// The limit on concurrent effects unless the file sets one. With `None`, the provider shares
     /// the run's pool.
     fn default_parallelism(&self, _options: &ProviderOptions) -> Option<u32> {
@@ -113,6 +118,28 @@ pub trait ProviderFactory: Send + Sync {
     /// The highest hourly price that a lease for `spec` can have, if that is known in advance.
     fn max_price(&self, _options: &ProviderOptions, _spec: &NodeSpec) -> Option<Money> {
         None
+    }
+
+    /// The machines for rent that match `spec`, in the order in which they would be tried. `None`
+    /// if providers of this kind have no offers.
+    fn offers<'a>(
+        &'a self,
+        _options: &'a ProviderOptions,
+        _env: &'a ProviderEnv,
+        _spec: &'a NodeSpec,
+    ) -> Option<BoxFuture<'a, Result<Vec<Offer>, Redacted>>> {
+        None
+    }
+
+    /// The longest that a machine may take to boot, if that is long. The default time limits of
+    /// groups on the provider then allow for it.
+    fn boot_time(&self, _options: &ProviderOptions) -> Option<Duration> {
+        None
+    }
+
+    /// True if slot data is destroyed with the lease. Plans then say so.
+    fn loses_data_with_lease(&self, _options: &ProviderOptions) -> bool {
+        false
     }
 
     /// True if nodes are containers, which have container settings and join networks.

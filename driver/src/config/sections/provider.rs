@@ -179,12 +179,12 @@ fn declaration(
     for (key, value) in section.entries().filter(|(key, _)| !OWN_KEYS.contains(&key.value)) {
         flatten(key.value, &key.span, value, &mut options, &mut spans);
     }
-    // Factories get this duration in one spelling.
-    if factory.version_2_defaults().contains_key(LIST_INTERVAL)
-        && section.raw(LIST_INTERVAL).is_some()
-    {
-        let length = section.duration(LIST_INTERVAL, out)?.value;
-        options.insert(LIST_INTERVAL.to_owned(), format!("{}ms", length.get()).into());
+    // Factories get durations in one spelling.
+    let lists = factory.version_2_defaults().contains_key(LIST_INTERVAL).then_some(LIST_INTERVAL);
+    let durations = factory.duration_options().iter().copied().chain(lists);
+    for key in durations.filter(|key| section.raw(key).is_some()) {
+        let length = section.duration(key, out)?.value;
+        options.insert(key.to_owned(), format!("{}ms", length.get()).into());
     }
     for problem in factory.validate(&options) {
         out.push(located(problem, &spans, &section.span));

@@ -73,6 +73,15 @@ impl ProviderSupport {
         factory.is_some_and(|factory| factory.keeps_data(group))
     }
 
+    /// The providers at which slot data is destroyed with the lease.
+    pub(crate) fn losing_data(&self) -> Vec<ProviderName> {
+        let loses = |decl: &ProviderDecl| {
+            let factory = self.registry.get(&decl.kind);
+            factory.is_some_and(|factory| factory.loses_data_with_lease(&decl.options))
+        };
+        self.providers.iter().filter(|(_, decl)| loses(decl)).map(|it| it.0.clone()).collect()
+    }
+
     /// Returns the problems of each group, including conflicts with earlier groups. `loopback` is
     /// true if agents connect to a loopback address.
     pub(crate) fn problems<'g>(

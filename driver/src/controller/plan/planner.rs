@@ -32,7 +32,7 @@ use super::{
     recovery::RecoveryBinding,
     resources::ResourcePlan,
     secrets::SecretNeeds,
-    to_view::{downtime_notes, note_surge_data, plan_view},
+    to_view::{downtime_notes, note_lease_data, note_surge_data, plan_view},
     update_control::pauses,
 };
 use crate::{
@@ -67,6 +67,8 @@ pub(crate) struct PlanJob {
     goes_back: bool,
     /// The groups whose nodes may have slot data.
     with_data: BTreeSet<GroupId>,
+    /// The providers at which slot data is destroyed with the lease.
+    losing_data: Vec<ProviderName>,
     /// The images that the plan needs. Their ids are part of its hash.
     images: Images,
     /// The warnings of the providers. They are shown as drift, and are not part of the hash.
@@ -172,10 +174,12 @@ impl PlanJob {
         let mut view = PlanView { drift, images: self.images.view(), ..plan_view(plan) };
         note_surge_data(&mut view, plan, &self.with_data, self.goes_back);
         view.bound.observed = observation_text(&self.cluster);
+        let mut notes = downtime_notes(plan, &self.target);
+        note_lease_data(&mut notes, plan, (&self.cluster, &self.target), &self.losing_data);
         let extras = PlanExtras {
             config_changes: config_changes(plan, &self.cluster, &self.base, &self.target),
             resources: self.resources.views().to_vec(),
-            notes: downtime_notes(plan, &self.target),
+            notes,
         };
         view.bound.set_extras(&extras);
         // A recovery changes its operation even if no step follows.
@@ -265,6 +269,7 @@ impl Planner {
             new_ports: if adds_ports { NewPorts::of(state, &target) } else { NewPorts::default() },
             resources: ResourcePlan::new(&cluster, (state.shape, &target), (change, face), now)?,
             with_data: with_data.map(|group| group.group.clone()).collect(),
+            losing_data: state.providers.fit().losing_data(),
             goes_back: matches!(
                 edit,
                 Edit::Rollback { .. } | Edit::Recover { verb: RecoveryVerb::Rollback, .. }

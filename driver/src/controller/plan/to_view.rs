@@ -7,6 +7,8 @@ use reconciler_core::{
     desired::{Claim, ClusterShape},
     effect::CommandKind,
     id::GroupId,
+    id::ProviderName,
+    observed::ClusterState,
     plan::{Change, ChangeKind as CoreKind, Impact, LifecyclePlan, PlanStep},
 };
 
@@ -132,6 +134,31 @@ pub(crate) fn downtime_notes(
         notes.entry(impact.group.clone()).or_default().push(note.to_owned());
     }
     notes
+}
+
+/// Warns each group that gets or gives up a lease at one of the providers that are `losing` data.
+pub(crate) fn note_lease_data(
+    notes: &mut BTreeMap<GroupId, Vec<String>>,
+    plan: &LifecyclePlan,
+    (cluster, target): (&ClusterState, &ClusterShape),
+    losing: &[ProviderName],
+) {
+    let at_risk = plan.steps.iter().filter_map(|step| {
+        let record = || cluster.record(&step.slot)?.of_attempt(step.attempt);
+        let spec = if step.action == CommandKind::DestroyLease {
+            &record()?.spec
+        } else if step.action == CommandKind::CreateLease {
+            &target.group(&step.slot.group)?.spec
+        } else {
+            return None;
+        };
+        losing.contains(&spec.provider).then_some((&step.slot.group, &spec.provider))
+    });
+    for (group, provider) in at_risk.collect::<BTreeSet<_>>() {
+        notes.entry(group.clone()).or_default().push(format!(
+            "on provider `{provider}`, slot data goes with the lease: a node that is replaced or removed loses its files"
+        ));
+    }
 }
 
 /// Replaces the change of a blocked slot with the reason that it waits or is held.

@@ -27,7 +27,8 @@ pub(crate) fn restart_or_fail(f: &mut NodeUpdate<'_>, failure: FailureFacts, rem
 
 /// The number of restarts in a row that the record's lease allows.
 pub(crate) fn limit(record: &NodeRecord) -> u64 {
-    let entry = record.stage.lease().and_then(|it| it.handle.get(ProviderMetadata::RESTARTS_IN_PLACE));
+    let entry =
+        record.stage.lease().and_then(|it| it.handle.get(ProviderMetadata::RESTARTS_IN_PLACE));
     entry.and_then(|limit| limit.parse().ok()).unwrap_or(0)
 }
 

@@ -6,7 +6,9 @@ use super::adopt_workload;
 use crate::{
     effect::{CommandKind, ExitStatus, FailureClass, WorkloadState},
     fold::{EventKind, Verdict, exit, failure::classify, node_update::NodeUpdate},
-    observed::{Ambiguity, Endpoint, FailureFacts, LeaseFacts, NodeStage, ProviderMetadata, Remains, delay},
+    observed::{
+        Ambiguity, Endpoint, FailureFacts, LeaseFacts, NodeStage, ProviderMetadata, Remains, delay,
+    },
     redact::Redacted,
 };
 

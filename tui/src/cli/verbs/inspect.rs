@@ -13,7 +13,8 @@ use crate::cli::{
     commands::{
         deploy::wait,
         inspect::{
-            console, events, explain, explain_past, export, port, status, status_all, top, watch,
+            console, events, explain, explain_past, export, offers, port, status, status_all, top,
+            watch,
         },
         logs,
         setup::names,
@@ -62,6 +63,8 @@ pub(crate) enum InspectVerb {
     Top(top::Top),
     /// Print the address of a service.
     Port(port::Port),
+    /// List the machines for rent that match a group.
+    Offers(offers::Offers),
     /// Print the file with the current node counts, or save them to it.
     Export {
         #[command(flatten)]
@@ -110,6 +113,7 @@ impl InspectVerb {
             }
             Self::Top(args) => top::run(&target.lenient()?, &args).await,
             Self::Port(args) => port::run(&target.lenient()?, &args).await,
+            Self::Offers(args) => offers::run(&target.local("offers")?.open()?, &args).await,
             Self::Export { write, .. } => export::run(&target.open()?, write).await,
             Self::Logs(args) => logs::command::run(&target.lenient()?, &args).await,
             Self::Console { how, .. } => match &how.replay {

@@ -72,6 +72,7 @@ pub(crate) static COMMANDS: &[Command] = &[
     plain("match", Show(View::NextMatch)),
     plain("mouse", Show(View::Mouse)),
     plain("overview", Show(View::Overview)),
+    shell("offers"),
     shell("ownership"),
     shell("provider"),
     with("pass", "N", Some(Show(View::Pane(Pane::Passes)))),

@@ -122,15 +122,22 @@ async fn run_conformance(context: &Context, name: &str) -> Outcome {
     })?;
     // Use a separate directory, so that the suite cannot touch the run's fence or leases.
     let scratch = context.paths.dir().join("doctor").join(name.as_str());
-    let (base_dir, secrets) = (context.base_dir(), Secrets::default());
+    let (base_dir, secrets) = (context.base_dir(), Secrets::new(context.base_dir()));
     let place = ProviderEnv { state_dir: scratch, base_dir, secrets };
     let run = Uuid::from_bytes(*uuid::Uuid::new_v4().as_bytes());
     let group: GroupId = "doctor".parse().map_err(|error: reconciler_core::id::IdError| {
         Failure::new(Exit::Internal, error.to_string())
     })?;
-    let mut groups = context.loaded.shape.groups().filter(|group| group.spec.provider == name);
-    let image = groups.find_map(|group| group.spec.shape.image.clone());
+    let groups = || context.loaded.shape.groups().filter(|group| group.spec.provider == name);
+    let image = groups().find_map(|group| group.spec.shape.image.clone());
+    // A group's table for this kind of provider says which machines may be rented.
+    let example = groups().find(|group| group.spec.provider_settings(&decl.kind).next().is_some());
     let (mut options, mut declared) = (SuiteOptions::new(name, group, run), decl.options.clone());
+    options.bound += factory.boot_time(&declared).unwrap_or_default();
+    if let Some(example) = example.filter(|_| factory.rents_machines(&declared)) {
+        options.shape = example.spec.shape.clone();
+        options.shape.labels.retain(|name, _| name.contains(&format!(".for.{}.", decl.kind)));
+    }
     if image.is_some() {
         // Use a new revision each time, so that an earlier run of the suite has not locked the
         // image.
