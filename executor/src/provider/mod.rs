@@ -5,3 +5,4 @@ pub(crate) mod common;
 pub mod docker;
 pub mod exec;
 pub mod process;
+pub mod ssh;

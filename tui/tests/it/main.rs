@@ -10,4 +10,5 @@ mod docker;
 mod released;
 #[path = "../../../executor/tests/it/skip.rs"]
 mod skip;
+mod ssh;
 mod support;

@@ -47,6 +47,8 @@ pub(crate) struct World {
     state: PathBuf,
     /// The config file that is passed to commands.
     named: PathBuf,
+    /// The words before the binary in every command, such as those that enter a namespace.
+    prefix: Vec<String>,
     dir: TempDir,
 }
 
@@ -101,7 +103,7 @@ impl World {
         let uuid = uuid::Uuid::new_v4().to_string();
         let named = dir.path().join("cluster.toml");
         watchdog::register(&uuid, &state);
-        let world = Self { drivers: Vec::new(), uuid, state, named, dir };
+        let world = Self { drivers: Vec::new(), uuid, state, named, prefix: Vec::new(), dir };
         world.write(body);
         world
     }
@@ -143,10 +145,22 @@ impl World {
         fs::copy(self.file(), &self.named).unwrap();
     }
 
+    /// Runs later commands under `prefix`, a program that replaces itself with its arguments.
+    pub(crate) fn run_under(&mut self, prefix: Vec<String>) {
+        self.prefix = prefix;
+    }
+
+    fn program(&self, program: &str) -> Command {
+        let mut words = self.prefix.iter().map(String::as_str).chain([program]);
+        let mut command = Command::new(words.next().unwrap());
+        command.args(words);
+        command
+    }
+
     /// A `levelhead` command with `words` as arguments. `FILE` is replaced by the config file's
     /// path.
     pub(crate) fn command(&self, words: &[&str]) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_levelhead"));
+        let mut command = self.program(env!("CARGO_BIN_EXE_levelhead"));
         for variable in ["LEVELHEAD_STATE_DIR", "LEVELHEAD_FILE", "LEVELHEAD_CONFIG", "RUST_LOG"] {
             command.env_remove(variable);
         }
@@ -184,7 +198,7 @@ impl World {
     /// Runs a suggested command verbatim, in a shell without the run's variables.
     pub(crate) fn paste(&self, command: &str) -> Done {
         let words = command.strip_prefix("levelhead ").expect("a levelhead command");
-        let mut shell = Command::new("sh");
+        let mut shell = self.program("sh");
         for variable in ["LEVELHEAD_STATE_DIR", "LEVELHEAD_FILE", "RUST_LOG"] {
             shell.env_remove(variable);
         }

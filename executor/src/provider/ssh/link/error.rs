@@ -1,0 +1,102 @@
+//! Classifies the failures of `ssh`, whose exit code is 255 for all of them.
+
+use reconciler_core::{
+    effect::{Certainty, EffectFailure, FailureClass},
+    redact::Redacted,
+};
+
+use super::target::Target;
+
+/// Why a host could not be used. None of these says anything about the nodes on it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum LinkErrorKind {
+    /// There is no connection.
+    Unreachable,
+    /// The host refused the login.
+    Denied,
+    /// The host's key is unknown or has changed.
+    HostKey,
+    /// The options, this machine or the host must be changed first.
+    Unusable,
+}
+
+/// A failure to reach or prepare a host. The message names the host and gives advice.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{message}")]
+pub(crate) struct LinkError {
+    pub(crate) kind: LinkErrorKind,
+    pub(crate) message: String,
+}
+
+impl LinkError {
+    pub(crate) fn unreachable(message: String) -> Self {
+        Self { kind: LinkErrorKind::Unreachable, message }
+    }
+
+    pub(crate) fn unusable(message: String) -> Self {
+        Self { kind: LinkErrorKind::Unusable, message }
+    }
+
+    /// The message, for an inspection or a listing.
+    pub(crate) fn why(&self) -> Redacted {
+        Redacted::new(&self.message)
+    }
+
+    /// The failure of an effect that was therefore not sent.
+    pub(crate) fn failure(&self) -> EffectFailure {
+        let class = match self.kind {
+            LinkErrorKind::Unreachable => FailureClass::Unavailable,
+            LinkErrorKind::Denied | LinkErrorKind::HostKey => FailureClass::Auth,
+            LinkErrorKind::Unusable => FailureClass::Invalid,
+        };
+        EffectFailure { certainty: Certainty::Definite, class, message: self.why() }
+    }
+
+    /// Classifies a failed login by what `ssh` wrote. `pin` is the file of a rented machine's key.
+    pub(super) fn of_login(target: &Target, stderr: &str, pin: Option<&str>) -> Self {
+        let has = |text: &str| stderr.contains(text);
+        let (kind, message) = if has("IDENTIFICATION HAS CHANGED") || has("REVOKED HOST KEY") {
+            (LinkErrorKind::HostKey, changed_key(target, stderr, pin))
+        } else if has("Host key verification failed") {
+            let message = format!(
+                "the host key of {target} is not known; connect once with ssh and check its \
+                 fingerprint, or set trust_on_first_use = true"
+            );
+            (LinkErrorKind::HostKey, message)
+        } else if has("Permission denied (") || has("Too many authentication failures") {
+            let advice = if has("UNPROTECTED PRIVATE KEY") {
+                "others can read your key file, so run chmod 600 on it"
+            } else {
+                "check the user name, and load your key with ssh-add or set `identity_file`"
+            };
+            (LinkErrorKind::Denied, format!("{target} refused the login; {advice}"))
+        } else if has("command-line") || has("bad configuration") || has("config file") {
+            let first = stderr.lines().next().unwrap_or_default().trim();
+            let advice = "check `ssh_options` and your SSH config";
+            (LinkErrorKind::Unusable, format!("ssh rejected its settings ({first}); {advice}"))
+        } else {
+            (LinkErrorKind::Unreachable, format!("cannot reach {target}: {}", reason(stderr)))
+        };
+        Self { kind, message }
+    }
+}
+
+fn changed_key(target: &Target, stderr: &str, pin: Option<&str>) -> String {
+    let place = stderr.lines().find_map(|line| line.strip_prefix("Offending ")?.split_once(" in "));
+    let place = place.and_then(|(_, place)| place.trim().rsplit_once(':'));
+    let fix = match (pin, place) {
+        (Some(pin), _) => format!("delete {pin}"),
+        (None, Some((file, line))) => format!("replace line {line} of {file}"),
+        (None, None) => "replace it in your known_hosts file".to_owned(),
+    };
+    format!("the host key of {target} has changed, so it is not trusted; if you expect that, {fix}")
+}
+
+/// The last line that a program wrote, without the prefixes of `ssh`.
+pub(super) fn reason(stderr: &str) -> &str {
+    let last = stderr.lines().map(str::trim).rfind(|line| !line.is_empty());
+    let last = last.unwrap_or("the connection was closed");
+    let last = last.strip_prefix("ssh: ").unwrap_or(last);
+    let cause = last.strip_prefix("connect to host ").and_then(|rest| rest.split_once(": "));
+    cause.map_or(last, |(_, cause)| cause)
+}

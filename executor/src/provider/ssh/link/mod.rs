@@ -1,0 +1,15 @@
+//! The connection to one host, through the system's `ssh` and therefore with the user's config,
+//! agent and jump hosts.
+
+mod binary;
+mod connection;
+mod error;
+mod install;
+mod options;
+mod quote;
+mod target;
+
+pub(crate) use connection::Link;
+pub(crate) use error::{LinkError, LinkErrorKind};
+pub(crate) use options::SshOptions;
+pub(crate) use target::Target;

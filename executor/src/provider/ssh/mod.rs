@@ -1,0 +1,3 @@
+//! Runs nodes on other machines, through SSH.
+
+pub(crate) mod link;

@@ -1,0 +1,6 @@
+//! The hosts that the SSH tests use.
+
+mod namespace;
+mod rig;
+
+pub(crate) use rig::Rig;

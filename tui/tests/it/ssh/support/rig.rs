@@ -1,0 +1,226 @@
+//! Real sshd hosts on a private bridge, with no route to anything else.
+//!
+//! Levelhead runs in the *hub*, which has the bridge. Hosts are numbered from 1. They share this
+//! machine's files and process table, but each has its own network, host name and home directory.
+
+use std::{
+    fmt::Write as _,
+    fs,
+    os::unix::fs::symlink,
+    path::{Path, PathBuf},
+    process::Command,
+};
+
+use tempfile::TempDir;
+
+use super::namespace::Namespace;
+use crate::{
+    skip,
+    support::world::{World, until_true},
+};
+
+const SSHD: &str = "/usr/sbin/sshd";
+const BINARY: &str = env!("CARGO_BIN_EXE_levelhead");
+
+/// Declare it before the [`World`] that uses it, so that it is dropped later.
+pub(crate) struct Rig {
+    hub: Namespace,
+    hosts: Vec<Namespace>,
+    dir: TempDir,
+}
+
+impl Rig {
+    /// Starts `count` hosts that already have the binary. `None` if the test must be skipped.
+    pub(crate) fn start(count: usize) -> Option<Self> {
+        if !Path::new(SSHD).exists() {
+            skip::missing("sshd");
+            return None;
+        }
+        let Some(hub) = Namespace::new("hub") else {
+            skip::because("needs the privilege to create network namespaces");
+            return None;
+        };
+        let hosts = (1..=count).map(|host| Namespace::new(&format!("h{host}")).unwrap()).collect();
+        let rig = Self { hub, hosts, dir: tempfile::tempdir().unwrap() };
+        rig.hub.sh(&format!(
+            "ip link add br0 type bridge; ip addr add 10.77.0.1/24 dev br0; ip link set br0 up
+             mkdir -p /run/sshd; ssh-keygen -q -t ed25519 -N '' -f {}",
+            rig.identity_file().display()
+        ));
+        let config = format!(
+            "IdentityFile {}\nIdentitiesOnly yes\nIdentityAgent none\nUserKnownHostsFile {}\n\
+             GlobalKnownHostsFile /dev/null\nKexAlgorithms curve25519-sha256\n",
+            rig.identity_file().display(),
+            rig.known_hosts().display()
+        );
+        fs::write(rig.dir().join("ssh_config"), config).unwrap();
+        let digest = binary_digest();
+        for host in 1..=count {
+            let (pid, address) = (rig.host(host).pid(), Self::address(host));
+            rig.hub.sh(&format!(
+                "ip link add v{host} type veth peer name eth0 netns {pid}
+                 ip link set v{host} master br0 up"
+            ));
+            rig.host(host).sh(&format!("ip addr add {address}/24 dev eth0; ip link set eth0 up"));
+            let bin = rig.home(host).join(".levelhead/bin").join(&digest);
+            fs::create_dir_all(&bin).unwrap();
+            symlink(BINARY, bin.join("levelhead")).unwrap();
+            rig.new_key(host);
+            rig.start_sshd(host);
+        }
+        rig.trust_keys();
+        Some(rig)
+    }
+
+    fn host(&self, host: usize) -> &Namespace {
+        &self.hosts[host - 1]
+    }
+
+    pub(crate) fn dir(&self) -> &Path {
+        self.dir.path()
+    }
+
+    pub(crate) fn address(host: usize) -> String {
+        format!("10.77.0.{}", 10 + host)
+    }
+
+    /// `root@ADDRESS`.
+    pub(crate) fn target(host: usize) -> String {
+        format!("root@{}", Self::address(host))
+    }
+
+    pub(crate) fn home(&self, host: usize) -> PathBuf {
+        self.dir().join(format!("home{host}"))
+    }
+
+    /// The private key that every host accepts. The public one has `.pub` appended.
+    pub(crate) fn identity_file(&self) -> PathBuf {
+        self.dir().join("id")
+    }
+
+    pub(crate) fn known_hosts(&self) -> PathBuf {
+        self.dir().join("known_hosts")
+    }
+
+    /// The lines of a provider's table that use the rig's keys and notice a cut link in seconds.
+    pub(crate) fn options(&self) -> String {
+        format!(
+            "ssh_config = \"{}/ssh_config\"\n\
+             ssh_options = [\"ConnectTimeout=3\", \"ServerAliveInterval=1\"]\n",
+            self.dir().display()
+        )
+    }
+
+    /// The table of a provider `name` of kind `ssh` with all hosts.
+    pub(crate) fn provider(&self, name: &str) -> String {
+        let hosts: Vec<_> = (1..=self.hosts.len()).map(Self::target).collect();
+        format!("[provider.{name}]\nkind = \"ssh\"\nhosts = {hosts:?}\n{}", self.options())
+    }
+
+    /// A run whose commands and drivers run in the hub.
+    pub(crate) fn world(&self, body: &str) -> World {
+        let mut world = World::new(body);
+        world.run_under(self.hub.prefix());
+        world
+    }
+
+    /// A command in the hub, such as a client of a service or a mock that Levelhead must reach.
+    pub(crate) fn in_hub(&self, program: &str) -> Command {
+        self.hub.command(program)
+    }
+
+    /// Runs a script that must succeed on a host, without SSH, and returns its output.
+    pub(crate) fn on_host(&self, host: usize, script: &str) -> String {
+        self.host(host).sh(script)
+    }
+
+    /// The host on which a process runs.
+    pub(crate) fn host_of(&self, pid: i32) -> Option<usize> {
+        let net = |pid: String| fs::read_link(format!("/proc/{pid}/ns/net")).ok();
+        let found = net(pid.to_string())?;
+        (1..=self.hosts.len()).find(|host| net(self.host(*host).pid().to_string()) == Some(found.clone()))
+    }
+
+    /// Drops all packets to and from a host.
+    pub(crate) fn cut(&self, host: usize) {
+        self.hub.sh(&format!("ip link set v{host} down"));
+    }
+
+    /// Undoes [`Self::cut`].
+    pub(crate) fn reconnect(&self, host: usize) {
+        self.hub.sh(&format!("ip link set v{host} up; ip neigh flush dev br0"));
+    }
+
+    /// Kills every process of a host. Its files stay.
+    pub(crate) fn power_off(&mut self, host: usize) {
+        self.hosts[host - 1].clear();
+    }
+
+    /// Kills every process of a host, and starts sshd again.
+    pub(crate) fn reboot(&mut self, host: usize) {
+        self.power_off(host);
+        self.start_sshd(host);
+    }
+
+    /// Restarts sshd with a key that is not in `known_hosts`. Connections end, and nodes stay.
+    pub(crate) fn change_key(&self, host: usize) {
+        self.stop_sshd(host);
+        self.new_key(host);
+        self.start_sshd(host);
+    }
+
+    /// Writes the current keys of all hosts to `known_hosts`.
+    pub(crate) fn trust_keys(&self) {
+        let mut lines = String::new();
+        for host in 1..=self.hosts.len() {
+            let key = fs::read_to_string(self.dir().join(format!("key{host}.pub"))).unwrap();
+            write!(lines, "{} {key}", Self::address(host)).unwrap();
+        }
+        fs::write(self.known_hosts(), lines).unwrap();
+    }
+
+    /// Removes the binary from a host, so that it has to be uploaded.
+    pub(crate) fn remove_binary(&self, host: usize) {
+        fs::remove_dir_all(self.home(host).join(".levelhead/bin")).unwrap();
+    }
+
+    fn new_key(&self, host: usize) {
+        let key = format!("{}/key{host}", self.dir().display());
+        self.hub.sh(&format!("rm -f {key} {key}.pub; ssh-keygen -q -t ed25519 -N '' -f {key}"));
+    }
+
+    /// Ends the sshd of a host and its connections.
+    pub(crate) fn stop_sshd(&self, host: usize) {
+        self.host(host).sh(r#"for p in /proc/[0-9]*; do
+            [ "$p/ns/net" -ef /proc/$$/ns/net ] && read -r name <"$p/comm" || continue
+            case $name in sshd*) kill -9 "${p#/proc/}" || true; esac
+        done 2>/dev/null"#);
+    }
+
+    pub(crate) fn start_sshd(&self, host: usize) {
+        let (dir, address) = (self.dir().display(), Self::address(host));
+        let listeners = || self.host(host).sh("ss -Hltn sport = :22");
+        until_true("the previous sshd is gone", || listeners().is_empty());
+        self.host(host).sh(&format!(
+            "{SSHD} -f /dev/null -h {dir}/key{host} -E {dir}/sshd{host}.log -o PidFile=none \
+             -o ListenAddress={address} -o AuthorizedKeysFile={dir}/id.pub -o StrictModes=no \
+             -o UsePAM=no -o PasswordAuthentication=no -o KbdInteractiveAuthentication=no \
+             -o SetEnv=HOME={dir}/home{host}"
+        ));
+        until_true("sshd listens", || !listeners().is_empty());
+    }
+}
+
+/// The name of the binary's directory on a host. Tests share it, since a debug build is large.
+fn binary_digest() -> String {
+    let stamp = format!("{:?} ", fs::metadata(BINARY).unwrap().modified().unwrap());
+    let cache = Path::new(BINARY).with_extension("digest");
+    let cached = fs::read_to_string(&cache).unwrap_or_default();
+    if let Some(digest) = cached.strip_prefix(&stamp).filter(|digest| digest.len() == 16) {
+        return digest.to_owned();
+    }
+    let output = Command::new("sha256sum").arg(BINARY).output().unwrap();
+    let digest = String::from_utf8(output.stdout[..16].to_vec()).unwrap();
+    fs::write(cache, stamp + &digest).unwrap();
+    digest
+}
