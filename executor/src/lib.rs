@@ -37,6 +37,8 @@ mod probe;
 mod program;
 pub mod provider;
 mod proxy;
+#[doc(hidden)]
+pub mod relay;
 pub mod secret;
 pub mod service;
 #[doc(hidden)]

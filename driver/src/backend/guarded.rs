@@ -204,6 +204,10 @@ impl Provider for Guarded {
         self.0.provider.host_address(spec)
     }
 
+    fn tunnels(&self) -> Option<&dyn executor::plugin::Tunnels> {
+        self.0.provider.tunnels()
+    }
+
     fn relay(&self) -> Option<Duration> {
         self.0.provider.relay()
     }

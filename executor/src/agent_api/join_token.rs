@@ -58,6 +58,11 @@ impl Grants {
         ])
     }
 
+    /// The address that agents connect to.
+    pub(crate) fn address(&self) -> &str {
+        &self.address
+    }
+
     /// True if `hello` carries the valid token of its attempt in this run.
     pub fn knows(&self, hello: &Hello) -> bool {
         let Ok(token) = hex::decode(&hello.token) else { return false };

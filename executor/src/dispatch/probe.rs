@@ -2,7 +2,10 @@
 //!
 //! An error on our side gives an unknown result and never fails the probe.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use reconciler_core::{
     desired::{BootSpec, Probe, ProbeCheck, ProbeKind, ProbeOptions},
@@ -22,7 +25,7 @@ use super::{
     },
 };
 use crate::{
-    plugin::ProbeCall,
+    plugin::{FailedProbe, ProbeCall},
     probe::{Route, over_network, port_number, secret_names, with_secrets},
     secret::{Missing, Secrets},
 };
@@ -150,11 +153,21 @@ async fn network_probe(
     let work = async move {
         over_network(&check, &options, Route { endpoint: &endpoint, translated, relay }).await
     };
-    let Some(answer) = finished(within(timeout, work).await) else {
-        let text = format!("timed out after {} ms", timeout.as_millis());
-        return Ok(ProbeAnswer::Failed(Redacted::new(&text)));
+    let began = Instant::now();
+    let answer = finished(within(timeout, work).await);
+    let timed_out = answer.is_none();
+    let answer = match answer {
+        Some(answer) => answer?.ok_or_else(|| Redacted::new("the probe has no network check"))?,
+        None => {
+            let text = format!("timed out after {} ms", timeout.as_millis());
+            ProbeAnswer::Failed(Redacted::new(&text))
+        }
     };
-    answer?.ok_or_else(|| Redacted::new("the probe has no network check"))
+    if let (ProbeAnswer::Failed(_), Some(tunnels)) = (&answer, throttled.provider.tunnels()) {
+        let (request, lease) = (&probing.request, &probing.lease);
+        tunnels.check(FailedProbe { request, lease, began, timed_out }).await?;
+    }
+    Ok(answer)
 }
 
 /// Reads the secrets that the headers of a probe refer to, and fills them in.

@@ -164,6 +164,11 @@ pub trait ProvisionPlugin: Send + Sync {
         None
     }
 
+    /// The tunnels to nodes, if those cannot reach the ports of this machine directly.
+    fn tunnels(&self) -> Option<&dyn super::Tunnels> {
+        None
+    }
+
     /// The last lines of the workload's output, redacted. Empty if the plugin keeps no output.
     fn log_tail<'a>(&'a self, _lease: &'a LeaseFacts) -> BoxFuture<'a, Redacted> {
         Box::pin(ready(Redacted::default()))

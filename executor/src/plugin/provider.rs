@@ -255,6 +255,11 @@ pub trait Provider: Send + Sync {
         Box::pin(std::future::ready(Ok(Ipv4Addr::LOCALHOST.into())))
     }
 
+    /// The tunnels to nodes, if those cannot reach the ports of this machine directly.
+    fn tunnels(&self) -> Option<&dyn super::Tunnels> {
+        None
+    }
+
     /// The last lines of a lease's output, redacted. Empty if the provider keeps no output.
     fn last_lines<'a>(&'a self, _lease: &'a LeaseFacts) -> BoxFuture<'a, Redacted> {
         Box::pin(std::future::ready(Redacted::default()))

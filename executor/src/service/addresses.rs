@@ -26,6 +26,8 @@ pub(super) struct Addresses<'a> {
     pub(super) view: &'a View,
     pub(super) request: &'a NodeRequest,
     pub(super) host: &'a Host,
+    /// For a node behind tunnels: the address that leads to an address of this machine.
+    pub(super) tunnel: Option<&'a dyn Fn(SocketAddr) -> SocketAddr>,
 }
 
 /// The placeholders for addresses in `text`.
@@ -45,10 +47,17 @@ impl View {
     }
 
     /// True if `{nodes:NAME}` would lack a node that is about to get its address.
-    pub(super) fn awaits_nodes(&self, from: &NodeRequest, name: &str, port: Option<&str>) -> bool {
+    /// `is_container` is true if the addresses are needed before the node has its own.
+    pub(super) fn awaits_nodes(
+        &self,
+        from: &NodeRequest,
+        is_container: bool,
+        name: &str,
+        port: Option<&str>,
+    ) -> bool {
         let Some(group) = self.group(name) else { return false };
         let waits_for_us = group.policy.after.contains_key(&from.slot.group);
-        let is_own_container = from.spec.shape.image.is_some() && group.group == from.slot.group;
+        let is_own_container = is_container && group.group == from.slot.group;
         let is_static = shares_network(&from.spec, &group.spec) && inside(group, port).is_some();
         let is_coming = |slot: LogicalNodeId| {
             self.observed.record(&slot).is_none_or(|record| {
@@ -101,6 +110,12 @@ impl Addresses<'_> {
                 failure(FailureClass::Unavailable, &format!("service {name} has no address"));
             return if is_used { Err(missing) } else { Ok(None) };
         };
+        if let Some(tunnel) = self.tunnel {
+            if address.ip().is_unspecified() {
+                address.set_ip(Ipv4Addr::LOCALHOST.into());
+            }
+            address = tunnel(address);
+        }
         if part == Some("port") {
             return Ok(Some(address.port().to_string()));
         }
@@ -122,10 +137,12 @@ impl Addresses<'_> {
         for slot in slots(group) {
             let node = self.attempt_of(&slot);
             let published = node.and_then(|node| port_of(node, port));
-            if is_neighbour {
+            // Networks of the same name on two hosts are not connected.
+            let is_apart = node.is_some_and(|node| node.spec.site() != self.request.spec.site());
+            if is_neighbour && !is_apart {
                 all.extend(inside(group, port).or(published).map(|port| format!("{slot}:{port}")));
             } else if let Some((node, port)) = node.zip(published) {
-                all.push(authority(&self.host_of(node)?, port));
+                all.push(self.address_of(node, port)?);
             }
         }
         Ok(Some(all.join(",")))
@@ -136,6 +153,15 @@ impl Addresses<'_> {
         let attempts = self.view.observed.record(slot)?.attempts();
         let reachable = attempts.filter(|node| node.stage.endpoint().is_some());
         reachable.min_by_key(|node| (node.attempt != self.request.attempt, !node.is_live()))
+    }
+
+    /// The address at which this node reaches a port of `peer`, with which it shares no network.
+    fn address_of(&self, peer: &NodeRecord, port: u16) -> Result<String, EffectFailure> {
+        let is_here = peer.stage.endpoint().is_some_and(|it| is_loopback(&it.host));
+        match self.tunnel.filter(|_| is_here) {
+            Some(tunnel) => Ok(tunnel((Ipv4Addr::LOCALHOST, port).into()).to_string()),
+            None => Ok(authority(&self.host_of(peer)?, port)),
+        }
     }
 
     /// The host at which this node reaches `peer`, with which it shares no network.

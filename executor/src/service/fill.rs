@@ -1,7 +1,7 @@
 //! Fills the placeholders for addresses in a copy of what a provider or an agent is sent. The
 //! stored spec and its revision keep the placeholders.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{cell::Cell, collections::BTreeSet, net::Ipv4Addr, sync::Arc, time::Duration};
 
 use reconciler_core::{
     desired::{BootSpec, ClusterShape},
@@ -59,16 +59,20 @@ impl Services {
             return None;
         }
         used(&request.spec.boot, argv).find(|it| matches!(it, Address::Nodes(..)))?;
+        // On a rented machine the image is the machine's, and the others may take minutes to boot.
+        let is_remote = !is_create && self.tunnels(request).is_some();
+        let is_container = request.spec.shape.image.is_some() && !is_remote;
         let (request, argv) = (request.clone(), argv.to_vec());
         let is_complete = move |view: &Option<Arc<View>>| {
             let Some(view) = view else { return true };
             !used(&request.spec.boot, &argv).any(|address| match address {
-                Address::Nodes(name, port) => view.awaits_nodes(&request, name, port),
+                Address::Nodes(name, port) => view.awaits_nodes(&request, is_container, name, port),
                 Address::Service(..) => false,
             })
         };
         let mut views = self.0.view.subscribe();
-        let limit = Duration::from_millis(intent.timeout.get() / 2).min(PEERS_WAIT_MAX);
+        let limit = Duration::from_millis(intent.timeout.get() / 2);
+        let limit = if is_remote { limit } else { limit.min(PEERS_WAIT_MAX) };
         (!is_complete(&self.view())).then(|| -> BoxFuture<'static, ()> {
             Box::pin(
                 async move { drop(tokio::time::timeout(limit, views.wait_for(is_complete)).await) },
@@ -125,7 +129,11 @@ impl Services {
         let has_any = used(&request.spec.boot, argv).next().is_some();
         let Some(view) = view.filter(|_| has_any) else { return Ok(()) };
         let (host, original) = (self.host(request).await, request.clone());
-        let addresses = Addresses { view: &view, request: &original, host: &host };
+        let routes = self.open_routes(&view, request, argv).await?;
+        let route =
+            |target| routes.as_ref().and_then(|it| it.get(&target)).map_or(target, |it| *it);
+        let tunnel = routes.as_ref().map(|_| &route as _);
+        let addresses = Addresses { view: &view, request: &original, host: &host, tunnel };
         let boot = &mut Arc::make_mut(&mut request.spec).boot;
         let verify = boot.verify.iter_mut().flat_map(|command| &mut command.argv);
         let mut all =
@@ -144,8 +152,23 @@ impl Services {
             tokio::spawn(async move { services.host(&request).await });
             return false;
         };
-        let addresses = Addresses { view: &view, request, host: &host };
-        argv.iter_mut().all(|text| addresses.fill(text).is_ok())
+        let (original, is_missing) = (argv.to_vec(), Cell::new(false));
+        let route = |target| {
+            let known = locked(&self.0.routes).get(&(request.attempt.uuid, target)).copied();
+            is_missing.set(is_missing.get() || known.is_none());
+            known.unwrap_or(target)
+        };
+        let tunnel = self.tunnels(request).map(|_| &route as _);
+        let addresses = Addresses { view: &view, request, host: &host, tunnel };
+        let is_filled = argv.iter_mut().all(|text| addresses.fill(text).is_ok());
+        if is_missing.get() {
+            tokio::spawn(self.clone().remember_routes(
+                Arc::clone(&view),
+                request.clone(),
+                original,
+            ));
+        }
+        is_filled && !is_missing.get()
     }
 
     /// Makes the services that a node uses listen on the address at which it sees this machine.
@@ -197,6 +220,9 @@ impl Services {
         let provider = self.0.providers.get(&request.spec.provider);
         let provider =
             provider.ok_or_else(|| failure(FailureClass::Invalid, "it has no provider"))?;
+        if provider.tunnels().is_some() {
+            return Ok(Ipv4Addr::LOCALHOST.into());
+        }
         let host = provider.host_address(&request.spec).await?;
         let may_be_remote = host.is_loopback() && !provider.capabilities().images;
         match endpoint.filter(|it| may_be_remote && !it.host.is_empty() && !is_loopback(&it.host)) {

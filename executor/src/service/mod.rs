@@ -12,6 +12,7 @@ mod dns;
 mod fill;
 mod handler;
 mod routes;
+mod tunnels;
 
 pub(crate) use fill::has_addresses;
 pub use routes::Services;

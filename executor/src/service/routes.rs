@@ -52,6 +52,8 @@ pub(super) struct Inner {
     routed: Mutex<BTreeMap<ResourceName, BTreeSet<GroupId>>>,
     /// The address of this machine as an attempt sees it.
     pub(super) hosts: Mutex<BTreeMap<Uuid, Host>>,
+    /// For the probes of agents behind tunnels: the address that leads an attempt to a local one.
+    pub(super) routes: Mutex<BTreeMap<(Uuid, std::net::SocketAddr), std::net::SocketAddr>>,
 }
 
 /// The state of the run at one moment.
@@ -92,7 +94,8 @@ impl Services {
         let (view, routed, hosts) = (watch::Sender::new(None), Mutex::default(), Mutex::default());
         // No service has a name with a dot.
         let dns = DnsServer::new(Proxy { dir: dir.join("dns.server") }, view.subscribe());
-        Self(Arc::new(Inner { dir, dns, follow_dns: Once::new(), providers, view, routed, hosts }))
+        let (follow_dns, routes) = (Once::new(), Mutex::default());
+        Self(Arc::new(Inner { dir, dns, follow_dns, providers, view, routed, hosts, routes }))
     }
 
     /// The handler of the run's DNS server.

@@ -144,6 +144,7 @@ fn standalone(verb: StandaloneVerb, target: &Target<'_>) -> Outcome {
             Ok(Exit::Done)
         }
         StandaloneVerb::Man { dir } => man::run(dir.as_deref()),
+        StandaloneVerb::Relay(args) => super::commands::daemon::relay::run(args),
         StandaloneVerb::Version => version::run(global.json),
         StandaloneVerb::Node { port } => node::run(port),
     }

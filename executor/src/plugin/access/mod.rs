@@ -7,6 +7,7 @@ mod error;
 mod exec;
 mod logs;
 mod node;
+mod tunnels;
 mod usage;
 
 pub use error::AccessError;
@@ -14,4 +15,5 @@ pub(super) use error::unsupported;
 pub use exec::{ExecCall, ExecInput, ExecIo, ExecOutput, TerminalSize};
 pub use logs::{ChunkStart, LogChunk, LogRequest, LogSender};
 pub use node::NodeRef;
+pub use tunnels::{FailedProbe, Tunnels};
 pub use usage::UsageSample;

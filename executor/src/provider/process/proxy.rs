@@ -13,7 +13,7 @@ use std::{
 
 use rustix::process::{Pid, Signal, pidfd_send_signal};
 
-pub(crate) use super::lease::ports::free_ports;
+pub(crate) use super::lease::ports::{free_ports, hold_for_node};
 use super::{error::Problem, lease::files::Process, os::identity, sys};
 use crate::proxy::protocol::NAME;
 

@@ -89,6 +89,9 @@ pub(crate) enum StandaloneVerb {
     },
     /// Print the version.
     Version,
+    /// Pass connections on to an SSH tunnel.
+    #[command(hide = true)]
+    Relay(crate::cli::commands::daemon::relay::Relay),
     /// Serve a tiny HTTP page, as an example workload.
     #[command(hide = true)]
     Node {

@@ -10,7 +10,7 @@ use std::{
 
 use ring::digest::{Context, SHA256};
 
-use super::connection::short_name;
+use super::files::short_name;
 use crate::provider::common::mutex::locked;
 
 /// The machine numbers of ELF, with their names in `uname -m`.

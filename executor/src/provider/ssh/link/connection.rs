@@ -4,16 +4,15 @@
 //! outlives the program that opened it, so the next command or driver needs no new login.
 
 use std::{
-    fs::{self, DirBuilder, File},
+    fs::{self, File},
     io,
-    os::{fd::AsRawFd as _, unix::fs::DirBuilderExt as _},
+    os::fd::AsRawFd as _,
     path::{Path, PathBuf},
     process::{Output, Stdio},
     sync::{Arc, OnceLock},
     time::{Duration, Instant},
 };
 
-use sha2::{Digest as _, Sha256};
 use tokio::{
     io::AsyncReadExt as _,
     net::UnixStream,
@@ -24,6 +23,7 @@ use tokio::{
 
 use super::{
     error::{LinkError, reason},
+    files::{create_private, short_name},
     options::{SshOptions, resolve},
     quote::command_line,
     target::Target,
@@ -62,7 +62,6 @@ pub(super) struct Shared {
     /// The file in `dir` with the key of a rented machine.
     pin: Option<String>,
     pub(super) commands: Master,
-    pub(super) tunnels: Master,
     pub(super) root: OnceLock<String>,
     pub(super) installing: Mutex<()>,
 }
@@ -77,9 +76,10 @@ pub(super) struct Master {
     login: Mutex<Option<(Instant, LinkError)>>,
 }
 
-/// A file name that stands for `text`.
-pub(crate) fn short_name(text: &str) -> String {
-    hex::encode(Sha256::digest(text)).chars().take(16).collect()
+impl Master {
+    pub(super) fn new(socket: String, persist: &'static str) -> Self {
+        Self { socket, persist, login: Mutex::default() }
+    }
 }
 
 impl Link {
@@ -104,15 +104,10 @@ impl Link {
         env: &ProviderEnv,
         pin: Option<String>,
     ) -> Self {
-        // New options apply to commands at once. Tunnels stay up, because they carry traffic.
-        let place = format!("{target} {pin:?}");
-        let master = |name: &str, kind: &str, persist| {
-            let socket = format!("{}.{kind}", short_name(name));
-            Master { socket, persist, login: Mutex::default() }
-        };
+        // Changed options need a new login.
+        let name = short_name(&format!("{target} {pin:?} {options:?}"));
         Self(Arc::new(Shared {
-            commands: master(&format!("{place} {options:?}"), "commands", "15"),
-            tunnels: master(&place, "tunnels", "yes"),
+            commands: Master::new(format!("{name}.commands"), "15"),
             target,
             options: options.clone(),
             base_dir: env.base_dir.clone(),
@@ -125,6 +120,27 @@ impl Link {
 
     pub(crate) fn target(&self) -> &Target {
         &self.0.target
+    }
+
+    /// The local directory for everything about the provider's hosts.
+    pub(crate) fn dir(&self) -> &Path {
+        &self.0.dir
+    }
+
+    /// True if nodes are reached at the host's address, without tunnels.
+    pub(crate) fn is_direct(&self) -> bool {
+        self.0.options.direct
+    }
+
+    /// The name or address that the host has after the user's SSH config is applied.
+    pub(crate) async fn host_name(&self) -> String {
+        let mut ssh = self.ssh();
+        let login = self.login_command(&self.0.commands, "no");
+        ssh.current_dir("/").arg("-G").args(login.as_std().get_args());
+        let settings = ssh.output().await.map(|output| output.stdout).unwrap_or_default();
+        let settings = String::from_utf8_lossy(&settings);
+        let name = settings.lines().find_map(|line| line.strip_prefix("hostname "));
+        name.unwrap_or(self.target().host()).to_owned()
     }
 
     /// Starts `argv` on the host, with all three streams piped. Dropping the child closes them, but
@@ -145,10 +161,9 @@ impl Link {
         Err(LinkError::unreachable(format!("lost the connection to {target}: {}", reason(&stderr))))
     }
 
-    /// Closes the connections to a machine that is gone, and forgets its pinned key.
+    /// Closes the connection to a rented machine, and forgets its pinned key.
     pub(crate) async fn discard(&self) {
         self.disconnect(&self.0.commands).await;
-        self.disconnect(&self.0.tunnels).await;
         if let Some(pin) = &self.0.pin {
             drop(fs::remove_file(self.0.dir.join(pin)));
         }
@@ -167,7 +182,7 @@ impl Link {
         if let Some((_, error)) = last.as_ref().filter(|(at, _)| *at > asked) {
             return Err(error.clone());
         }
-        if self.master_pid(master).await.is_some() {
+        if self.control_socket(master).await.is_some() {
             return Ok(());
         }
         let result = self.log_in(master).await;
@@ -175,16 +190,16 @@ impl Link {
         result
     }
 
-    /// The process that holds a connection, if it is open.
-    pub(super) async fn master_pid(&self, master: &Master) -> Option<i32> {
+    /// Connects to the master process, which is there as long as its connection is open.
+    pub(super) async fn control_socket(&self, master: &Master) -> Option<UnixStream> {
         let dir = File::open(&self.0.dir).ok()?;
         let path = format!("/proc/self/fd/{}/{}", dir.as_raw_fd(), master.socket);
-        UnixStream::connect(path).await.ok()?.peer_cred().ok()?.pid()
+        UnixStream::connect(path).await.ok()
     }
 
     async fn log_in(&self, master: &Master) -> Result<(), LinkError> {
         let (dir, target) = (&self.0.dir, self.target());
-        let made = DirBuilder::new().recursive(true).mode(0o700).create(dir);
+        let made = create_private(dir);
         made.map_err(|e| LinkError::unusable(format!("cannot create {}: {e}", dir.display())))?;
         let turn = LOGINS.acquire().await;
         let mut ssh = self.login_command(master, "auto");
@@ -209,7 +224,7 @@ impl Link {
     }
 
     pub(super) async fn disconnect(&self, master: &Master) {
-        if self.master_pid(master).await.is_some() {
+        if self.control_socket(master).await.is_some() {
             drop(self.control(master, &["exit"]).await);
         }
     }
@@ -230,7 +245,7 @@ impl Link {
     }
 
     /// A session has the settings of a login too, because `ssh` logs in if the master refuses it.
-    fn login_command(&self, master: &Master, role: &str) -> Command {
+    pub(super) fn login_command(&self, master: &Master, role: &str) -> Command {
         let Shared { options, base_dir, target, .. } = &*self.0;
         let mut ssh = self.ssh();
         ssh.args(["-T", "-x", "-a", "-S", &master.socket]);
@@ -258,7 +273,8 @@ impl Link {
         if let Some(pin) = pin {
             // The key belongs to the lease: its address may change, and others had it before.
             settings.push(format!("UserKnownHostsFile={pin}"));
-            let alone = ["HostKeyAlias=machine", "GlobalKnownHostsFile=/dev/null", "CheckHostIP=no"];
+            let alone =
+                ["HostKeyAlias=machine", "GlobalKnownHostsFile=/dev/null", "CheckHostIP=no"];
             settings.extend(alone.map(str::to_owned));
         } else if let Some(file) = &options.known_hosts {
             settings.push(path_setting("UserKnownHostsFile", &resolve(file, base_dir)));

@@ -143,7 +143,8 @@ impl Link {
     }
 }
 
-fn complaint(output: &Output) -> String {
+/// The last line of a command's error output.
+pub(crate) fn complaint(output: &Output) -> String {
     let stderr = String::from_utf8_lossy(&output.stderr);
     if stderr.trim().is_empty() { "no message" } else { reason(&stderr) }.to_owned()
 }

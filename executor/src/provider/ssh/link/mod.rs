@@ -4,6 +4,8 @@
 mod binary;
 mod connection;
 mod error;
+mod files;
+mod forwarder;
 mod install;
 mod options;
 mod quote;
@@ -11,5 +13,8 @@ mod target;
 
 pub(crate) use connection::Link;
 pub(crate) use error::{LinkError, LinkErrorKind};
+pub(crate) use files::{short_name, write_json};
+pub(crate) use forwarder::{Forwarder, Forwarding};
+pub(crate) use install::complaint;
 pub(crate) use options::SshOptions;
 pub(crate) use target::Target;

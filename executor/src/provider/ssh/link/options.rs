@@ -32,7 +32,7 @@ pub(crate) struct SshOptions {
     pub(super) binaries: Vec<String>,
     /// Levelhead's directory on the host.
     pub(super) remote_dir: Option<String>,
-    direct: bool,
+    pub(super) direct: bool,
 }
 
 impl SshOptions {
@@ -77,9 +77,11 @@ impl SshOptions {
         }
     }
 
-    /// True if nodes are reached at their host's address, without tunnels.
-    pub(crate) fn is_direct(&self) -> bool {
-        self.direct
+    /// Uses the private key `path` unless the options name one.
+    #[cfg(feature = "vast")]
+    pub(crate) fn with_default_identity(mut self, path: &Path) -> Self {
+        self.identity_file.get_or_insert_with(|| path.to_string_lossy().into_owned());
+        self
     }
 
     /// The private key that `identity_file` names, if any.

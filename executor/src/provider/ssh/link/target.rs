@@ -2,8 +2,10 @@
 
 use std::{fmt, net::Ipv6Addr, str::FromStr};
 
+use serde::{Deserialize, Serialize};
+
 /// `[USER@]HOST[:PORT]`. The user's SSH config supplies the parts that are left out.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(crate) struct Target {
     user: Option<String>,
     host: String,

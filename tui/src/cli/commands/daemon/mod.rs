@@ -3,4 +3,5 @@
 pub(crate) mod agent;
 pub(crate) mod background;
 pub(crate) mod pid1;
+pub(crate) mod relay;
 pub(crate) mod supervise;

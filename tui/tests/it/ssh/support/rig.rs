@@ -138,7 +138,8 @@ impl Rig {
     pub(crate) fn host_of(&self, pid: i32) -> Option<usize> {
         let net = |pid: String| fs::read_link(format!("/proc/{pid}/ns/net")).ok();
         let found = net(pid.to_string())?;
-        (1..=self.hosts.len()).find(|host| net(self.host(*host).pid().to_string()) == Some(found.clone()))
+        (1..=self.hosts.len())
+            .find(|host| net(self.host(*host).pid().to_string()) == Some(found.clone()))
     }
 
     /// Drops all packets to and from a host.

@@ -1,0 +1,43 @@
+//! Tunnels between the driver's machine and nodes that cannot reach its ports.
+
+use std::{net::SocketAddr, time::Instant};
+
+use reconciler_core::{
+    effect::{EffectFailure, NodeRequest},
+    observed::LeaseFacts,
+    redact::Redacted,
+};
+
+use crate::plugin::BoxFuture;
+
+/// An HTTP or TCP probe that failed.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct FailedProbe<'a> {
+    /// The attempt and its spec.
+    pub request: &'a NodeRequest,
+    /// Its lease.
+    pub lease: &'a LeaseFacts,
+    /// When the probe began.
+    pub began: Instant,
+    /// True if it got no answer of any kind.
+    pub timed_out: bool,
+}
+
+/// The tunnels of a provider. For traffic to a node, its endpoint names the local end of a tunnel.
+pub trait Tunnels: Send + Sync {
+    /// Returns the address at which a node reaches `target`, an address of this machine.
+    ///
+    /// The same arguments give the same address, which works until the lease is destroyed. `lease`
+    /// is `None` before it is created.
+    fn route<'a>(
+        &'a self,
+        request: &'a NodeRequest,
+        lease: Option<&'a LeaseFacts>,
+        target: SocketAddr,
+    ) -> BoxFuture<'a, Result<SocketAddr, EffectFailure>>;
+
+    /// Checks that the way to the node was open during a probe. An error makes the probe's result
+    /// unknown, so that a broken connection never restarts a node.
+    fn check<'a>(&'a self, probe: FailedProbe<'a>) -> BoxFuture<'a, Result<(), Redacted>>;
+}
