@@ -14,6 +14,7 @@ use executor::{
     plugin::{BuildError, Provider, ProviderEnv, ResourceDirectory},
 };
 use reconciler_core::{
+    cost::Ledger,
     id::{Fence, ProviderName},
     resource::ResourceRecord,
 };
@@ -230,8 +231,9 @@ fn assemble(
     let Backends { mut store, recovered, fence, providers } = backends;
     secrets::expect(&recovered, &options.secrets);
     let resources = store.resources().map(|store| store.recovered_resources()).unwrap_or_default();
+    let ledger = store.resources().map(|store| store.recovered_ledger()).unwrap_or_default();
     let info = ProviderInfo::new(&options, &providers, guards);
-    let controller = controller(&options, (recovered, resources), info);
+    let controller = controller(&options, (recovered, resources, ledger), info);
     let directory = ResourceDirectory::default();
     directory.replace(controller.cluster().resources().cloned());
     directory.set_shape(Arc::clone(controller.shape()));
@@ -279,7 +281,7 @@ fn dispatcher(
 
 fn controller(
     options: &Options,
-    (recovered, resources): (Recovered, Vec<ResourceRecord>),
+    (recovered, resources, ledger): (Recovered, Vec<ResourceRecord>, Ledger),
     providers: ProviderInfo,
 ) -> Controller {
     // A driver that waits for a confirmation gets a plan that was made before it started, under the
@@ -290,7 +292,7 @@ fn controller(
         StartMode::Waiting => (Mode::ObserveOnly, before),
     };
     let setup = Setup { run: options.run.clone(), uuid: options.uuid, providers, plan_fence, mode };
-    Controller::restore(setup, (recovered, resources), true, (options.clock)())
+    Controller::restore(setup, (recovered, resources, ledger), true, (options.clock)())
 }
 
 fn host() -> String {

@@ -71,6 +71,7 @@ pub mod fold;
 pub mod hold;
 pub mod id;
 pub mod limits;
+mod money;
 pub mod node_manager;
 pub mod observed;
 pub mod ownership;

@@ -2,6 +2,8 @@
 //!
 //! All arithmetic saturates, so that a clock jump or a huge setting can neither panic nor wrap.
 
+use core::fmt;
+
 use serde::{Deserialize, Serialize};
 
 /// A point in time, in milliseconds since the Unix epoch.
@@ -63,5 +65,20 @@ impl Millis {
     /// The duration in milliseconds.
     pub const fn get(self) -> u64 {
         self.0
+    }
+}
+
+/// Shows the duration as it is written in a config file, such as `1h 30m`.
+impl fmt::Display for Millis {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let units = [("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1_000), ("ms", 1)];
+        let (mut rest, mut gap) = (self.0, "");
+        for (unit, scale) in units {
+            if let Some(whole @ 1..) = rest.checked_div(scale) {
+                write!(f, "{gap}{whole}{unit}")?;
+                (rest, gap) = (rest.checked_rem(scale).unwrap_or(0), " ");
+            }
+        }
+        if self.0 == 0 { f.write_str("0s") } else { Ok(()) }
     }
 }

@@ -11,6 +11,7 @@ use std::{
 
 use reconciler_core::{
     checkpoint::Direction,
+    cost::Ledger,
     durable::Durable,
     effect::Intent,
     hold::Hold,
@@ -62,6 +63,7 @@ pub(crate) struct State {
     pub(crate) holds: BTreeMap<GroupId, Hold>,
     pub(crate) rollouts: BTreeMap<GroupId, Rollout>,
     pub(crate) resources: BTreeMap<ResourceId, Arc<ResourceRecord>>,
+    pub(crate) ledger: Arc<Ledger>,
     pub(crate) leases: BTreeMap<OperationId, OperationLease>,
     pub(crate) ownership: OwnershipTable,
     pub(crate) events: Vec<Arc<EventRow>>,
@@ -180,10 +182,13 @@ impl MemoryStore {
         let mut next = self.state.clone();
         next.apply(&commit, mine)?;
         for write in writes {
-            match write.record() {
-                Some(record) => next.resources.insert(record.id.clone(), Arc::clone(record)),
-                None => next.resources.remove(write.id()),
-            };
+            match write {
+                ResourceWrite::Put(record) | ResourceWrite::Begin(record) => {
+                    next.resources.insert(record.id.clone(), Arc::clone(record));
+                }
+                ResourceWrite::Remove(id) => drop(next.resources.remove(id)),
+                ResourceWrite::Ledger(ledger) => next.ledger = Arc::clone(ledger),
+            }
         }
         self.state = next;
         Ok(commit.intents)
@@ -214,6 +219,10 @@ impl Store for MemoryStore {
 impl ResourceStore for MemoryStore {
     fn recovered_resources(&self) -> Vec<ResourceRecord> {
         self.state.resources.values().map(|record| ResourceRecord::clone(record)).collect()
+    }
+
+    fn recovered_ledger(&self) -> Ledger {
+        Ledger::clone(&self.state.ledger)
     }
 
     fn submit_with(&mut self, commit: Commit, writes: Vec<ResourceWrite>) -> Ticket {

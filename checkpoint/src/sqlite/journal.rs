@@ -14,6 +14,7 @@ use std::{
 };
 
 use reconciler_core::{
+    cost::Ledger,
     durable::Durable,
     id::{Fence, PlanHash},
     resource::ResourceRecord,
@@ -26,7 +27,9 @@ use super::{
     open,
     open::Sidecars,
     open_read_only,
-    rows::{operation_lease, operation_lease::Holder, owner, ownership, recovered, resource},
+    rows::{
+        ledger, operation_lease, operation_lease::Holder, owner, ownership, recovered, resource,
+    },
     schema,
     schema::SchemaError,
     write::{
@@ -72,6 +75,7 @@ pub struct Journal {
     outstanding: VecDeque<Ticket>,
     /// The resource records at the time of opening.
     resources: Vec<ResourceRecord>,
+    ledger: Ledger,
     intents: ResourceIntents,
     last: Ticket,
     fence: Fence,
@@ -154,6 +158,7 @@ impl Journal {
             answers,
             outstanding: VecDeque::new(),
             resources: taken.resources,
+            ledger: taken.ledger,
             intents: ResourceIntents::default(),
             last: Ticket(0),
             fence: recovered.fence,
@@ -197,6 +202,10 @@ impl Journal {
 impl ResourceStore for Journal {
     fn recovered_resources(&self) -> Vec<ResourceRecord> {
         self.resources.clone()
+    }
+
+    fn recovered_ledger(&self) -> Ledger {
+        self.ledger.clone()
     }
 
     fn submit_with(&mut self, commit: Commit, writes: Vec<ResourceWrite>) -> Ticket {
@@ -288,6 +297,7 @@ struct Taken {
     /// The journal's state, with the new owner's fence.
     recovered: Recovered,
     resources: Vec<ResourceRecord>,
+    ledger: Ledger,
     /// The confirmed plans.
     used: Vec<PlanHash>,
     event_dedup: EventDedup,
@@ -324,9 +334,9 @@ fn take(conn: &mut Connection, paths: &StatePaths, claim: &OwnerClaim) -> Result
         }
         recovered.unreadable.extend(ownership::clear(&tx, &recovered.records)?);
         ownership::fill(&tx, &recovered.records, &holder.controller, fence)?;
-        let resources = resource::all(&tx)?;
+        let (resources, ledger) = (resource::all(&tx)?, ledger::find(&tx)?);
         tx.commit()?;
-        Ok(Ok(Taken { recovered, resources, used, event_dedup, holder }))
+        Ok(Ok(Taken { recovered, resources, ledger, used, event_dedup, holder }))
     };
     claim_it().map_err(sql)?.map_err(|held| {
         let dir = paths.dir().to_owned();

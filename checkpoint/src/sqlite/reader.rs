@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use reconciler_core::{
+    cost::Ledger,
     id::{OperationId, PlanHash},
     redact::Redacted,
     resource::ResourceRecord,
@@ -12,7 +13,7 @@ use rusqlite::{Connection, Params, Row};
 use super::{
     open::Sidecars,
     open_read_only::open_reading,
-    rows::{operation_lease, ownership, recovered, resource},
+    rows::{ledger, operation_lease, ownership, recovered, resource},
     scan_operations, schema,
 };
 use crate::{
@@ -86,6 +87,15 @@ impl Reader {
             Ok((recovered::scan(&tx)?, resource::all(&tx)?))
         };
         read().map_err(|error| self.to_error(error))
+    }
+
+    /// The spend of the run.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the file is damaged or cannot be read.
+    pub fn ledger(&self) -> Result<Ledger, OpenError> {
+        ledger::find(&self.conn).map_err(|error| self.to_error(error))
     }
 
     /// The live shape, or `None` if none was ever journaled.

@@ -1,12 +1,12 @@
-//! The part of a store that keeps the records of volumes, networks and services.
+//! The part of a store that keeps the records of volumes, networks and services, and the spend.
 
 use std::sync::Arc;
 
-use reconciler_core::{durable::Durable, id::ResourceId, resource::ResourceRecord};
+use reconciler_core::{cost::Ledger, durable::Durable, id::ResourceId, resource::ResourceRecord};
 
 use super::{backend::Ticket, commit::Commit};
 
-/// A change to the record of one resource.
+/// A change to the record of one resource, or to the spend.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ResourceWrite {
@@ -16,30 +16,17 @@ pub enum ResourceWrite {
     Begin(Arc<ResourceRecord>),
     /// Drops the record.
     Remove(ResourceId),
-}
-
-impl ResourceWrite {
-    /// The resource.
-    pub fn id(&self) -> &ResourceId {
-        match self {
-            Self::Put(record) | Self::Begin(record) => &record.id,
-            Self::Remove(id) => id,
-        }
-    }
-
-    /// The record to store, or `None` if it is dropped.
-    pub const fn record(&self) -> Option<&Arc<ResourceRecord>> {
-        match self {
-            Self::Put(record) | Self::Begin(record) => Some(record),
-            Self::Remove(_) => None,
-        }
-    }
+    /// Replaces the ledger.
+    Ledger(Arc<Ledger>),
 }
 
 /// Stores resource records together with commits; see [`Store::resources`](super::Store::resources).
 pub trait ResourceStore {
     /// The records that a driver starts from. Call it before the first commit.
     fn recovered_resources(&self) -> Vec<ResourceRecord>;
+
+    /// The spend that a driver starts from. Call it before the first commit.
+    fn recovered_ledger(&self) -> Ledger;
 
     /// Like [`Store::submit`](super::Store::submit), and applies `writes` atomically with `commit`.
     fn submit_with(&mut self, commit: Commit, writes: Vec<ResourceWrite>) -> Ticket;

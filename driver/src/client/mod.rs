@@ -1,6 +1,7 @@
 //! How a front end reaches a driver: in process, over the API, or from the journal alone.
 
 pub(crate) mod connection;
+mod cost;
 mod exec;
 pub(crate) mod inspected;
 pub(crate) mod logs;

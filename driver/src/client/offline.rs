@@ -8,6 +8,7 @@ use checkpoint::{
 };
 use executor::secret::Secrets;
 use reconciler_core::{
+    cost::Ledger,
     fixture,
     fixture::Catalogue,
     id::{OperationId, PlanHash, RunName, Uuid},
@@ -56,6 +57,7 @@ pub enum OfflineError {
 pub struct Offline {
     recovered: Recovered,
     resources: Vec<ResourceRecord>,
+    ledger: Ledger,
 }
 
 impl Offline {
@@ -64,12 +66,12 @@ impl Offline {
     /// # Errors
     /// Fails if the journal exists and cannot be read.
     pub fn open(paths: &StatePaths) -> Result<Self, OfflineError> {
-        let (recovered, resources) = match Reader::open(paths.dir()) {
-            Ok(mut reader) => reader.recovered_with_resources()?,
-            Err(OpenError::Missing { .. }) => (Recovered::default(), Vec::new()),
+        let ((recovered, resources), ledger) = match Reader::open(paths.dir()) {
+            Ok(mut reader) => (reader.recovered_with_resources()?, reader.ledger()?),
+            Err(OpenError::Missing { .. }) => Default::default(),
             Err(error) => return Err(error.into()),
         };
-        Ok(Self { recovered, resources })
+        Ok(Self { recovered, resources, ledger })
     }
 
     /// True if a driver holds the run lock.
@@ -319,7 +321,8 @@ impl Offline {
     }
 
     fn state(&self, setup: Setup, take_over: bool, now: Timestamp) -> Controller {
-        Controller::restore(setup, (self.recovered.clone(), self.resources.clone()), take_over, now)
+        let journaled = (self.recovered.clone(), self.resources.clone(), self.ledger.clone());
+        Controller::restore(setup, journaled, take_over, now)
     }
 }
 

@@ -6,7 +6,7 @@ use super::{
     diagnostics::diagnostic::Report,
     parse::reader::Section,
     registry::ProviderRegistry,
-    sections::{limits, provider::Providers},
+    sections::{budget, limits, provider::Providers},
 };
 
 /// `parallelism` is the value of the top-level key.
@@ -18,5 +18,6 @@ pub(super) fn read(
 ) -> RunSettings {
     let mut settings = RunSettings::default();
     settings.limits = limits::read(root, parallelism, providers, out);
+    settings.budget = budget::read(root, out);
     settings
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use reconciler_core::{
+    cost::Ledger,
     desired::ClusterShape,
     fold::{Fact, Verdict},
     hold::HoldCode,
@@ -30,6 +31,7 @@ pub(crate) struct StateRef<'a> {
     pub(crate) shape: &'a Arc<ClusterShape>,
     pub(crate) operations: &'a Operations,
     pub(crate) providers: &'a ProviderInfo,
+    pub(crate) ledger: &'a Ledger,
     pub(crate) mode: Mode,
 }
 
@@ -38,7 +40,10 @@ impl StateRef<'_> {
     pub(crate) fn converged(&self) -> Option<ConvergenceStatus> {
         let rolled_back = self.operations.rolling_back().next().is_some()
             || self.shape.failed_updates().next().is_some();
-        (!rolled_back).then(|| standing(self.cluster, self.shape)).filter(|it| it.converged)
+        let is_expired = self.shape.budget().expiry.withheld().next().is_some();
+        (!rolled_back && !is_expired)
+            .then(|| standing(self.cluster, self.shape))
+            .filter(|it| it.converged)
     }
 }
 

@@ -35,7 +35,7 @@ impl Context {
 
     /// Submits a commit that the controller has just built, with the resources that have changed.
     pub(crate) fn submit(&mut self, mut commit: Commit) -> Ticket {
-        let resources = self.controller.take_resource_writes(&mut commit);
+        let mut resources = self.controller.take_resource_writes(&mut commit);
         if !resources.is_empty() {
             self.directory.replace(self.controller.cluster().resources().cloned());
         }
@@ -43,16 +43,18 @@ impl Context {
         if !self.journal.keeps_resources() {
             self.refuse_intents(&resources);
         }
+        resources.extend(self.controller.take_ledger_write(self.now()));
         self.journal.submit(commit, resources, self.controller.take_log_events())
     }
 
     /// Fails the effects among `writes`, which can never become durable.
     fn refuse_intents(&mut self, writes: &[ResourceWrite]) {
-        for write in writes.iter().filter(|write| matches!(write, ResourceWrite::Begin(_))) {
+        for write in writes {
+            let ResourceWrite::Begin(record) = write else { continue };
             let message = Redacted::new("this driver's store cannot record resources");
             let (certainty, class) = (Certainty::Definite, FailureClass::Invalid);
             let fact = ResourceFact::Finished(Err(EffectFailure { certainty, class, message }));
-            self.facts.push_resource(write.id().clone(), fact);
+            self.facts.push_resource(record.id.clone(), fact);
         }
     }
 }

@@ -1,7 +1,7 @@
 //! The immutable snapshot that the event loop publishes, and the views built from it.
 
+pub(crate) mod cost;
 pub(crate) mod explain;
-
 pub(crate) mod node_view;
 pub(crate) mod orphans;
 pub(crate) mod published;

@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use checkpoint::model::record::ShapeSource;
 use reconciler_core::{
+    cost::Ledger,
     desired::ClusterShape,
     id::{Fence, LogicalNodeId, PassNumber},
     observed::{ClusterState, NodeRecord, Shared},
@@ -49,6 +50,7 @@ pub struct Snapshot {
     pub(crate) observed: bool,
     pub(crate) driving: bool,
     pub(crate) totals: Totals,
+    pub(crate) ledger: Ledger,
     /// Without a driver, the orphans that the last driver reported.
     pub(crate) remembered: Vec<OrphanView>,
 }
@@ -76,6 +78,7 @@ impl Snapshot {
             observed: false,
             driving: false,
             totals: recorder.totals().clone(),
+            ledger: controller.ledger().clone(),
             remembered: Vec::new(),
         }
     }
@@ -120,11 +123,13 @@ impl Snapshot {
     /// groups.
     pub fn standing(&self) -> ConvergenceStatus {
         let standing = standing(&self.cluster, &self.shape);
-        ConvergenceStatus { converged: standing.converged && !self.is_rolled_back(), ..standing }
+        ConvergenceStatus { converged: standing.converged && !self.is_overruled(), ..standing }
     }
 
-    fn is_rolled_back(&self) -> bool {
+    /// True if the driver rolled an update back or emptied an expired group.
+    fn is_overruled(&self) -> bool {
         self.shape.failed_updates().next().is_some()
+            || self.shape.budget().expiry.withheld().next().is_some()
     }
 
     /// The live generation.
@@ -170,7 +175,7 @@ impl Snapshot {
         if self.driver.is_none() {
             RunState::Unattended
         } else if outlook.outstanding.is_empty() && resources.is_empty() && self.is_settled() {
-            if self.is_rolled_back() { RunState::Held } else { RunState::Converged }
+            if self.is_overruled() { RunState::Held } else { RunState::Converged }
         } else if is_stuck && !self.in_progress && !self.verifying {
             RunState::Held
         } else {

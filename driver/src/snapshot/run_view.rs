@@ -79,7 +79,7 @@ fn run_view(snapshot: &Snapshot) -> RunView {
         groups: groups(snapshot),
         nodes: nodes(snapshot, &plan, &ribbons),
         holds: holds(snapshot),
-        outstanding: items.chain(rollback::rows(shape)).collect(),
+        outstanding: items.chain(rollback::rows(shape)).chain(snapshot.expired()).collect(),
         passes: history.passes().cloned().collect(),
         events: history.events().collect(),
         orphans: snapshot.orphans(),

@@ -7,4 +7,14 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "edit", rename_all = "kebab-case", deny_unknown_fields)]
 #[non_exhaustive]
-pub enum FleetEdit {}
+pub enum FleetEdit {
+    /// Ends the expiry of groups, which get their counts back.
+    ClearExpiry {
+        /// The groups. If empty, all of them and the run's `max_total`.
+        #[serde(default)]
+        groups: Vec<reconciler_core::id::GroupId>,
+        /// Also counts the spend from zero again.
+        #[serde(default)]
+        reset: bool,
+    },
+}

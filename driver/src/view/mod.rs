@@ -4,6 +4,7 @@
 
 mod change;
 pub(crate) mod consent;
+pub(crate) mod cost;
 mod delta;
 pub(crate) mod diff;
 mod drift;
@@ -22,6 +23,11 @@ mod watch;
 
 mod fleet_edit;
 pub use change::Change;
+pub use cost::{
+    dollars::Dollars,
+    plan::PlanCostView,
+    run::{CostView, GroupCostView},
+};
 pub use delta::RunDelta;
 pub use diff::{Difference, diff};
 pub use drift::DriftView;

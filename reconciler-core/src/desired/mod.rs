@@ -42,6 +42,7 @@ pub use run_state::DesiredRunState;
 pub use secret::{SecretRef, SecretRefError, is_variable_name};
 pub use settings::{
     attachments::{NetworkAttachment, VolumeMount},
+    budget::{Budget, ExpiredGroup, Expiry, ExpiryCause},
     container::{
         health::HealthCheck,
         mount::{ContainerMount, MountSource},

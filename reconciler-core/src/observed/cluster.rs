@@ -64,6 +64,7 @@ pub struct ClusterState {
     pub(crate) mounts: Arc<BTreeMap<ProviderName, Vec<String>>>,
     /// The providers on which crash loops are retried, each with whether it allows unlimited retries.
     pub(super) retry_providers: Arc<RetryProviders>,
+    pub(super) prices: Arc<super::Prices>,
     /// When the driver took over the run.
     pub(crate) resumed_at: Timestamp,
     pub(crate) rollouts: BTreeMap<GroupId, Rollout>,
@@ -146,6 +147,7 @@ impl ClusterState {
             providers: self.providers.clone(),
             mounts: Arc::clone(&self.mounts),
             retry_providers: Arc::clone(&self.retry_providers),
+            prices: Arc::clone(&self.prices),
             resumed_at: self.resumed_at,
             rollouts: self.rollouts.clone(),
             resources: self.resources.snapshot(),

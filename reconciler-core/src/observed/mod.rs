@@ -7,6 +7,7 @@ mod event;
 mod group;
 pub(crate) mod index;
 pub(crate) mod node;
+mod prices;
 mod resources;
 mod retries;
 mod rollout;
@@ -28,6 +29,7 @@ pub use node::{
     record::{AttemptSide, NodeRecord, SurgeAttempt},
     stage::{FailureFacts, NodeStage, Remains, StageName},
 };
+pub use prices::Prices;
 pub(crate) use retries::{Retries, RetryProviders, delay, is_outage};
 pub use rollout::{DeadlinePause, Failing, Freeze, Hooked, Prior, RollbackUnavailable, Rollout};
 

@@ -26,7 +26,10 @@ pub use images::{ImageNeed, image_needs, revisions_in_use};
 pub use impact::Impact;
 pub use key::StepKey;
 pub use lifecycle::LifecyclePlan;
-pub use predict::dry_run::{ProjectError, project};
+pub use predict::{
+    dry_run::{project, project_with_cost},
+    error::ProjectError,
+};
 pub use resources::{
     change::{ResourceChange, ResourceChangeKind, ResourceRefusal, project_resources},
     deletion::{DeleteVolumes, Deletions},

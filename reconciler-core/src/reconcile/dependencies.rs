@@ -230,9 +230,12 @@ pub(super) fn dependents(
     let gates =
         observed.groups().filter_map(|(name, seen)| Some((name, gates_of(desired, name, seen)?)));
     let waiters = Dependents::of(gates);
+    // An expired group does not wait for a dependent that may never stop.
+    let is_expired = desired.budget().expiry.groups.contains_key(group);
     let runs = |name: &GroupId| {
         let spec = desired.group(name);
-        observed.group(name).is_some_and(|seen| {
+        let is_stuck = |seen: &GroupState| seen.held() > 0 || seen.hold().is_some();
+        observed.group(name).filter(|seen| !is_expired || !is_stuck(seen)).is_some_and(|seen| {
             seen.runs_beyond(spec.map_or(0, |spec| spec.count))
                 || spec.is_some_and(|spec| seen.runs_though_off(spec))
         })

@@ -5,6 +5,7 @@
 //! slots, and a property test checks that the two agree.
 
 mod blocked;
+mod budget;
 mod dependencies;
 mod explain;
 pub(crate) mod node;

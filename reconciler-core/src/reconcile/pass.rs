@@ -290,7 +290,7 @@ pub fn reconcile(observed: &ClusterState, desired: &ClusterShape, now: Timestamp
             (Some((name, _)), Some((other, _))) => name.cmp(other),
             (Some(_), None) => Ordering::Less,
             (None, Some(_)) => Ordering::Greater,
-            (None, None) => return plan,
+            (None, None) => return plan.within_budget(observed, desired),
         };
         let spec = if order.is_le() { wanted.next() } else { None };
         let seen = if order.is_ge() { known.next() } else { None };
@@ -350,7 +350,7 @@ pub fn reconcile_some(
         }
         turns.for_each(decide);
     }
-    plan
+    plan.within_budget(observed, desired)
 }
 
 /// The slots to decide whenever their group is: the next ones to update, and those with a

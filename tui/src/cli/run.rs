@@ -153,6 +153,12 @@ fn standalone(verb: StandaloneVerb, target: &Target<'_>) -> Outcome {
 fn on_run(verb: RunVerb, target: &Target<'_>) -> Result<ExitCode, Failure> {
     let runtime =
         runtime(&verb).map_err(|error| Failure::internal("cannot start the runtime", &error))?;
+    let may_leave_run = match &verb {
+        RunVerb::Change(_) => true,
+        RunVerb::Inspect(verb) => matches!(verb, InspectVerb::Console { .. }),
+        RunVerb::Manage(verb) => !verb.logs_json() && !verb.shows_cost(),
+        RunVerb::Exec(_) => false,
+    };
     let outcome = match verb {
         RunVerb::Change(verb) => runtime.block_on(verb.run(target)).map(print::code),
         RunVerb::Inspect(verb) => runtime.block_on(verb.run(target)).map(print::code),
@@ -164,6 +170,9 @@ fn on_run(verb: RunVerb, target: &Target<'_>) -> Result<ExitCode, Failure> {
     };
     // A blocking read of a terminal or pipe may never return, so do not wait for it.
     runtime.shutdown_background();
+    if may_leave_run {
+        target.warn_if_unenforced();
+    }
     outcome.map_err(|failure| target.with_hints(failure))
 }
 

@@ -4,7 +4,7 @@ use rusqlite::{Connection, types::ValueRef};
 use sha2::{Digest as _, Sha256};
 
 /// The tables of a journal and the order of their rows.
-pub(crate) const TABLES: [(&str, &str); 14] = [
+pub(crate) const TABLES: [(&str, &str); 15] = [
     ("migration", "version"),
     ("owner", "only_row"),
     ("shape", "generation"),
@@ -17,6 +17,7 @@ pub(crate) const TABLES: [(&str, &str); 14] = [
     ("group_hold", "node_group"),
     ("rollout", "node_group"),
     ("resource", "id"),
+    ("ledger", "id"),
     ("event", "seq"),
     ("pass", "number"),
 ];

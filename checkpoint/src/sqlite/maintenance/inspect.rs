@@ -149,7 +149,7 @@ fn each(
     take: &mut impl FnMut(Value) -> bool,
 ) -> rusqlite::Result<bool> {
     // Release 0.1 has no such table.
-    if table == "resource" && !conn.table_exists(None, table)? {
+    if matches!(table, "resource" | "ledger") && !conn.table_exists(None, table)? {
         return Ok(true);
     }
     let mut statement = conn.prepare(&format!("SELECT * FROM {table} {rest}"))?;

@@ -14,7 +14,7 @@ use crate::{
     },
     sqlite::{
         codec::{decode_error, is_row_error, why},
-        rows::{operation_lease, ownership, recovered, resource, unreadable},
+        rows::{ledger, operation_lease, ownership, recovered, resource, unreadable},
     },
 };
 
@@ -29,7 +29,7 @@ struct Table {
 
 const HISTORY: (Integrity, &str) = (Integrity::Degraded, "only history is affected");
 
-const TABLES: [Table; 12] = [
+const TABLES: [Table; 13] = [
     Table {
         name: "used_plan",
         key: "hash",
@@ -87,6 +87,12 @@ const TABLES: [Table; 12] = [
         read: |row| resource::read(row).map(drop),
         bad: (Integrity::Degraded, "the next driver adopts the resource if it is declared"),
     },
+    Table {
+        name: "ledger",
+        key: "id",
+        read: |row| ledger::read(row).map(drop),
+        bad: (Integrity::Degraded, "the spend and each ttl count from zero again"),
+    },
     Table { name: "event", key: "seq", read: |row| EventRow::read(row).map(drop), bad: HISTORY },
     Table { name: "pass", key: "number", read: |row| PassRow::read(row).map(drop), bad: HISTORY },
     Table {
@@ -115,7 +121,7 @@ pub(crate) fn check(conn: &Connection, findings: &mut Vec<Finding>) -> rusqlite:
         conn.query_row("SELECT max(generation) FROM shape", [], |row| row.get(0))?;
     for table in &TABLES {
         // Release 0.1 has no such table. The check of the schema reports any other missing one.
-        if table.name == "resource" && !conn.table_exists(None, table.name)? {
+        if matches!(table.name, "resource" | "ledger") && !conn.table_exists(None, table.name)? {
             continue;
         }
         let mut statement = conn.prepare(&format!("SELECT * FROM {}", table.name))?;

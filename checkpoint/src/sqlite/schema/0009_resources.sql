@@ -4,3 +4,10 @@ CREATE TABLE resource (
     record BLOB NOT NULL,
     sum INTEGER NOT NULL
 ) STRICT, WITHOUT ROWID;
+
+-- The spend of the run, in one row named 'spend'. A run without prices or a ttl has none.
+CREATE TABLE ledger (
+    id TEXT PRIMARY KEY,
+    record BLOB NOT NULL,
+    sum INTEGER NOT NULL
+) STRICT, WITHOUT ROWID;

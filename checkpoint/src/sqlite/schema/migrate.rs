@@ -26,7 +26,7 @@ const MIGRATIONS: [&str; 9] = [
 ];
 
 /// The oldest schema that is usable without migrating: that of release 0.1. It lacks only the
-/// `resource` table.
+/// `resource` and `ledger` tables.
 const OLDEST_READABLE: u32 = 8;
 
 const MIGRATION_TABLE: &str = "CREATE TABLE migration (

@@ -24,7 +24,7 @@ use crate::{
     sqlite::{
         checksum::sum,
         codec::{num, time},
-        rows::{operation_lease::Holder, ownership, recovered},
+        rows::{ledger, operation_lease::Holder, ownership, recovered},
     },
     store::{Commit, ResourceWrite, StoreError, rules, rules::ownership::OwnershipRows},
 };
@@ -133,15 +133,21 @@ impl<'a> Apply<'a> {
         Ok(())
     }
 
-    /// Writes the row of a volume, network or service.
+    /// Writes the row of a volume, network or service, or that of the ledger.
     pub(crate) fn resource(&mut self, write: &ResourceWrite) -> Applied {
-        let id = write.id().to_string();
-        let Some(record) = write.record() else {
-            return self.run("DELETE FROM resource WHERE id = ?1", [id]).map(drop);
+        let (table, id, json) = match write {
+            ResourceWrite::Put(record) | ResourceWrite::Begin(record) => {
+                ("resource", record.id.to_string(), encode("a resource", record)?)
+            }
+            ResourceWrite::Ledger(spend) => {
+                ("ledger", ledger::ID.to_owned(), encode("the spend", spend)?)
+            }
+            ResourceWrite::Remove(id) => {
+                return self.run("DELETE FROM resource WHERE id = ?1", [id.to_string()]).map(drop);
+            }
         };
-        let json = encode("a resource", record)?;
         let values = params![id, json, sum(&[id.as_bytes(), &json])];
-        self.run("INSERT OR REPLACE INTO resource VALUES (?1, ?2, ?3)", values).map(drop)
+        self.run(&format!("INSERT OR REPLACE INTO {table} VALUES (?1, ?2, ?3)"), values).map(drop)
     }
 
     pub(crate) fn prepare(&self, sql: &str) -> Result<CachedStatement<'_>, Fault> {

@@ -18,6 +18,7 @@ use checkpoint::{
     store::{Commit, ResourceStore, ResourceWrite, Store, StoreError},
 };
 use reconciler_core::{
+    cost::Ledger,
     desired::{ResourceSpec, VolumeSpec},
     durable::Durable,
     id::Fence,
@@ -95,6 +96,34 @@ fn fenced_driver_writes_no_resource_and_gets_no_intent() {
 }
 
 #[test]
+fn the_ledger_is_kept_by_both_stores_backed_up_and_verified() {
+    let json = r#"{"at": 5, "groups": {"web": {"per_hour": 7, "spent": 9, "carry": 1}}}"#;
+    let ledger: Ledger = serde_json::from_str(json).unwrap();
+    let write = || vec![ResourceWrite::Ledger(Arc::new(ledger.clone()))];
+    let mut memory = MemoryStore::new();
+    memory.submit_with(Commit::default(), write());
+    memory.poll().unwrap().result.unwrap();
+    assert_eq!(memory.restart().0.recovered_ledger(), ledger);
+
+    let home = home();
+    let (dir, copy) = (home.path().join("run"), home.path().join("copy.db"));
+    open(&dir).0.submit_with(Commit::default(), write());
+    assert_eq!(open(&dir).0.recovered_ledger(), ledger);
+    assert_eq!(backup::make(&dir, &copy, Timestamp::ZERO).unwrap().rows["ledger"], 1);
+    let db = Connection::open(dir.join("journal.db")).unwrap();
+    db.execute("UPDATE ledger SET sum = sum + 1", []).unwrap();
+    drop(db);
+    let report = verify::journal(&dir).unwrap();
+    assert_eq!((report.integrity, report.findings[0].place), (Integrity::Degraded, "ledger"));
+    assert_eq!(open(&dir).0.recovered_ledger(), Ledger::default());
+
+    let (source, seen, now) = (Source::Backup(copy), Fence::new(0), Timestamp::ZERO);
+    let restore = Replacement { dir: &dir, source, run: Some(RUN), seen, now };
+    restore.confirm(restore.preview().unwrap().hash, &mut |_step| {}).unwrap();
+    assert_eq!(Reader::open(&dir).unwrap().ledger().unwrap(), ledger);
+}
+
+#[test]
 fn resources_are_backed_up_exported_verified_and_restored() {
     let home = home();
     let (dir, copy) = (home.path().join("run"), home.path().join("copy.db"));
@@ -127,8 +156,8 @@ fn journal_of_schema_8_is_read_as_it_is_and_migrated_by_a_driver() {
     let home = home();
     let dir = home.path().join("run");
     let before = populate_journal(&dir);
-    let sql =
-        "DROP TABLE resource; DELETE FROM migration WHERE version = 9; PRAGMA user_version = 8";
+    let sql = "DROP TABLE resource; DROP TABLE ledger; \
+         DELETE FROM migration WHERE version = 9; PRAGMA user_version = 8";
     Connection::open(dir.join("journal.db")).unwrap().execute_batch(sql).unwrap();
     let schema = || {
         let report = verify::journal(&dir).unwrap();

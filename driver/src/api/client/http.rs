@@ -18,9 +18,10 @@ use crate::api::{pulls::timeout_unless_pulling, wire::PullsBody};
 use crate::{
     api::wire::{ApplyCall, PlanCall, ReleaseCall},
     view::{
-        AcceptedView, Change, Edit, EventsView, ExplainView, Moment, OutputView, PastView,
-        PlanView, Refusal, RefusalKind, ReleaseView, ResourceView, RunView, consent::Consent,
-        refusal::refuse, requester::Requester, resource::ResourcesField,
+        AcceptedView, Change, CostView, Edit, EventsView, ExplainView, Moment, OutputView,
+        PastView, PlanView, Refusal, RefusalKind, ReleaseView, ResourceView, RunView,
+        consent::Consent, cost::run::CostBody, refusal::refuse, requester::Requester,
+        resource::ResourcesField,
     },
 };
 
@@ -100,6 +101,19 @@ impl Client {
                 Ok(Vec::new())
             }
             Err(error) => Err(error),
+        }
+    }
+
+    /// Returns the hourly price, the spend and the limits, or `None` for a run that has none.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the driver does not respond.
+    pub async fn cost(&self) -> Result<Option<CostView>, CallError> {
+        match self.call::<CostBody>(Method::GET, "/v1/cost", Body::empty()).await {
+            // A driver of release 0.1 has neither the route nor prices.
+            Err(CallError::Refused(refusal)) if refusal.kind == RefusalKind::Invalid => Ok(None),
+            body => Ok(body?.cost),
         }
     }
 

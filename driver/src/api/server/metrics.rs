@@ -19,7 +19,7 @@ use super::counters::ApiCounters;
 use crate::{
     controller::metrics::{PASS_BOUNDS, Totals},
     snapshot::published::Snapshot,
-    view::{GroupUsage, RunState},
+    view::{CostView, GroupUsage, RunState},
 };
 
 pub(crate) const CONTENT_TYPE: &str = prometheus_text::CONTENT_TYPE;
@@ -73,6 +73,7 @@ impl Collector for Scrape {
         groups(out, &self.snapshot)?;
         usage(out, &self.usage)?;
         resources(out, &self.snapshot)?;
+        self.snapshot.cost(self.now).map_or(Ok(()), |view| cost(out, &view))?;
         providers(out, &self.snapshot, self.now)?;
         passes(out, &self.snapshot.totals)?;
         api(out, &self.api)
@@ -231,6 +232,27 @@ fn passes(out: &mut Encoder<'_>, totals: &Totals) -> fmt::Result {
     }
     let effects = totals.effects.iter().map(|(action, n)| (*action, *n));
     out.counters("levelhead_effects", "Effects sent to providers.", "action", effects)
+}
+
+fn cost(out: &mut Encoder<'_>, cost: &CostView) -> fmt::Result {
+    if cost.has_prices() {
+        let help = "Hourly price of all leases that are not confirmed gone.";
+        out.gauge("levelhead_cost_dollars_per_hour", help, &f64::from(cost.per_hour))?;
+        let help = "Spend since the run began or was last reset.";
+        out.gauge("levelhead_cost_spent_dollars", help, &f64::from(cost.spent))?;
+        let help = "Rented leases whose price is not known.";
+        out.gauge("levelhead_cost_unpriced_leases", help, &cost.unpriced)?;
+    }
+    let limits = [("max_per_hour", cost.max_per_hour), ("max_total", cost.max_total)];
+    let limits = limits.into_iter().filter_map(|(key, limit)| Some((key, f64::from(limit?))));
+    out.gauges("levelhead_budget_dollars", "Limits of the budget.", "limit", limits)?;
+    let expired = cost.groups.iter().filter(|group| group.expired.is_some()).count();
+    let help = "Groups that reached their ttl or max_total, and were not cleared.";
+    out.gauge("levelhead_groups_expired", help, &(expired as u64))?;
+    let Some(at) = cost.next_expiry() else { return Ok(()) };
+    let help = "Unix time at which the next ttl or max_total destroys nodes.";
+    let at = Duration::from_millis(at.as_millis()).as_secs_f64();
+    out.gauge("levelhead_next_expiry_time_seconds", help, &at)
 }
 
 fn api(out: &mut Encoder<'_>, api: &ApiCounters) -> fmt::Result {

@@ -54,6 +54,7 @@ pub(crate) fn router(api: Api, guard: Guard) -> Router {
     Router::new()
         .route("/metrics", get(metrics))
         .route("/v1/apply", post(apply))
+        .route("/v1/cost", get(cost))
         .route("/v1/endpoints", get(endpoints))
         .route("/v1/events", get(history::events))
         .route("/v1/exec", crate::api::exec::server::route())
@@ -182,6 +183,11 @@ async fn snapshot(
         Json(WithResources { released: latest.view(), resources }).into_response()
     })
     .await
+}
+
+async fn cost(State(api): State<Api>) -> Response {
+    let cost = api.handle.published().borrow().cost((api.clock)());
+    Json(crate::view::cost::run::CostBody { cost }).into_response()
 }
 
 async fn pulls(State(api): State<Api>) -> Response {

@@ -2,7 +2,7 @@
 //!
 //! Fractions are parsed as digits, never as floats, so there is no rounding.
 
-use reconciler_core::time::Millis;
+use reconciler_core::{cost::Money, time::Millis};
 
 use super::duration::parse_duration;
 
@@ -13,8 +13,6 @@ pub(crate) struct BadQuantity {
     pub(crate) hint: String,
 }
 
-const DURATION_UNITS: [(&str, u64); 5] =
-    [("ms", 1), ("s", 1_000), ("m", 60_000), ("h", 3_600_000), ("d", 86_400_000)];
 const DURATION_HINT: &str =
     "use a number and a unit, such as \"250ms\", \"10s\", \"1m 30s\", \"2h\"";
 const SIZE_HINT: &str = "use a number and a unit, such as \"512M\", \"1.5G\" or \"10 GiB\"";
@@ -71,15 +69,14 @@ pub(crate) fn duration(text: &str) -> Result<Millis, BadQuantity> {
 
 /// Formats a duration in the syntax that [`duration`] parses.
 pub(crate) fn show(length: Millis) -> String {
-    let mut rest = length.get();
-    let mut parts = Vec::new();
-    for (unit, scale) in DURATION_UNITS.iter().rev() {
-        if rest >= *scale {
-            parts.push(format!("{}{unit}", rest / scale));
-            rest %= scale;
-        }
-    }
-    if parts.is_empty() { "0s".to_owned() } else { parts.join(" ") }
+    length.to_string()
+}
+
+/// Parses an amount in dollars.
+pub(crate) fn money(text: &str) -> Result<Money, BadQuantity> {
+    let hint = "use dollars, such as 2, 0.35 or \"$0.35\"";
+    no_comma(text, hint)?;
+    Money::parse(text).ok_or_else(|| bad(format!("`{text}` is not an amount of money"), hint))
 }
 
 /// Parses a size into bytes, rounding up. As in Docker, every unit is binary: `1g`, `1GB`, `1Gi`

@@ -2,6 +2,7 @@
 
 pub(crate) mod agent;
 pub(crate) mod boot;
+pub(crate) mod budget;
 pub(crate) mod capacity;
 pub(crate) mod container;
 pub(crate) mod dependencies;

@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 
 use executor::plugin::OptionProblem;
 use reconciler_core::{
-    desired::RunNodeGroupSpec,
+    desired::{ClusterShape, RunNodeGroupSpec},
     id::{GroupId, PlanHash, ProviderName},
+    observed::{ClusterState, Prices},
 };
 
 use crate::config::{
@@ -58,6 +59,28 @@ impl ProviderSupport {
             factory.is_some_and(|factory| factory.allows_unlimited_retries(&decl.options))
         };
         self.providers.iter().map(|(name, decl)| (name.clone(), allows(decl))).collect()
+    }
+
+    /// The providers that rent machines, and their highest price for each revision that `shape`
+    /// declares or a node of `cluster` has.
+    pub(crate) fn prices(&self, cluster: &ClusterState, shape: &ClusterShape) -> Prices {
+        let mut prices = cluster.prices().clone();
+        for (name, decl) in &self.providers {
+            let factory = self.registry.get(&decl.kind);
+            let Some(factory) = factory.filter(|it| it.rents_machines(&decl.options)) else {
+                continue;
+            };
+            let records = cluster.groups().flat_map(|(_, group)| group.records());
+            let attempts = records.flat_map(|record| record.attempts());
+            let declared = shape.groups().map(|group| (group.revision, &group.spec));
+            let specs: BTreeMap<_, _> =
+                attempts.map(|one| (one.revision, &one.spec)).chain(declared).collect();
+            let highest = specs.into_iter().filter_map(|(revision, spec)| {
+                Some((revision, factory.max_price(&decl.options, spec)?))
+            });
+            prices.providers.insert(name.clone(), highest.collect());
+        }
+        prices
     }
 
     /// The address of a provider's backend if that is not on this machine.

@@ -2,6 +2,7 @@
 
 use checkpoint::model::recovered::Recovered;
 use reconciler_core::{
+    cost::Ledger,
     fold::Fact,
     id::{Fence, RunName, Uuid},
     observed::ClusterState,
@@ -9,7 +10,7 @@ use reconciler_core::{
     time::Timestamp,
 };
 
-use super::{resources::ResourceWork, state::Controller};
+use super::{budget::Spend, resources::ResourceWork, state::Controller};
 use crate::controller::{
     desired::Desired,
     operation::table::Operations,
@@ -36,7 +37,7 @@ impl Controller {
     /// because the previous driver may or may not have carried it out.
     pub(crate) fn restore(
         setup: Setup,
-        (recovered, resources): (Recovered, Vec<ResourceRecord>),
+        (recovered, resources, ledger): (Recovered, Vec<ResourceRecord>, Ledger),
         take_over: bool,
         now: Timestamp,
     ) -> Self {
@@ -59,12 +60,14 @@ impl Controller {
         }
         let (worklist, planner) = (Worklist::default(), Planner::new(plan_fence, recovered.serial));
         let resources = ResourceWork::default();
+        let spend = Spend::restore(ledger, &mut cluster);
         let mut controller = Self {
             cluster,
             desired,
             providers,
             worklist,
             resources,
+            spend,
             planner,
             operations,
             recorder,
@@ -78,6 +81,7 @@ impl Controller {
         if controller.state().converged().is_some() {
             controller.recorder.assume_converged(controller.desired.shape().generation);
         }
+        controller.update_prices();
         controller.mark_all();
         controller
     }

@@ -101,6 +101,7 @@ impl Controller {
             shape: self.desired.shape(),
             operations: &self.operations,
             providers: &self.providers,
+            ledger: &self.spend.ledger,
             mode: self.mode,
         };
         if let Some((plan, admissions)) =
@@ -196,8 +197,8 @@ impl Controller {
         if slots.is_empty() {
             return;
         }
-        let hash = match self.planner.repair_hash(self.state(), &slots, commit.at) {
-            Ok(hash) => hash,
+        let hash = match self.planner.plan_slots(self.state(), (&slots, self.shape()), commit.at) {
+            Ok(plan) => plan.hash,
             // This is a bug in the decider. Without an operation, the commands are not sent.
             Err(error) => return tracing::error!(%error, "cannot plan a repair"),
         };

@@ -13,7 +13,7 @@ use reconciler_core::{
     time::{Millis, Timestamp},
 };
 
-use super::resources::ResourceWork;
+use super::{budget::Spend, resources::ResourceWork};
 use crate::controller::{
     desired::{Desired, FileChange},
     log_event::LogEvent,
@@ -33,6 +33,7 @@ pub(crate) struct Controller {
     pub(super) providers: ProviderInfo,
     pub(super) worklist: Worklist,
     pub(super) resources: ResourceWork,
+    pub(super) spend: Spend,
     pub(super) planner: Planner,
     pub(super) operations: Operations,
     pub(super) recorder: Recorder,
@@ -86,6 +87,7 @@ impl Controller {
             shape: self.desired.shape(),
             operations: &self.operations,
             providers: &self.providers,
+            ledger: &self.spend.ledger,
             mode: self.mode,
         }
     }

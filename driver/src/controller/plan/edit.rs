@@ -31,8 +31,8 @@ enum RunStateChange {
 }
 
 impl StateRef<'_> {
-    /// The shape that `change` leads to. This is the live shape itself if nothing changes.
-    pub(crate) fn target(&self, change: &Change) -> Result<Arc<ClusterShape>, Refusal> {
+    /// Like [`Self::target`], for a live shape in which nothing is expired.
+    pub(super) fn edited(&self, change: &Change) -> Result<Arc<ClusterShape>, Refusal> {
         let (live, edit) = (self.shape, &change.edit);
         if change.fleet.is_some() && *edit != Edit::None {
             return Err(refuse(RefusalKind::Invalid, "`fleet` needs the edit `none`"));
@@ -86,7 +86,9 @@ impl StateRef<'_> {
 
     /// The next generation after a change to the machines.
     fn with_fleet_edit(&self, edit: &crate::view::FleetEdit) -> Result<ClusterShape, Refusal> {
-        match *edit {}
+        match edit {
+            crate::view::FleetEdit::ClearExpiry { .. } => Ok(ClusterShape::clone(self.shape)),
+        }
     }
 
     /// True if nodes of `group` run `revision`, or a rollback may restore it.

@@ -1,5 +1,6 @@
 //! Turns an edit into a plan, and confirms it.
 
+pub(crate) mod budget;
 pub(crate) mod deploy;
 pub(crate) mod diff;
 pub(crate) mod edit;

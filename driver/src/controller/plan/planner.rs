@@ -2,7 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::Arc,
+    sync::{Arc, OnceLock},
 };
 
 use checkpoint::model::record::UsedPlan;
@@ -11,18 +11,20 @@ use executor::{
     secret::Secrets,
 };
 use reconciler_core::{
+    cost::{Forecast, Money},
     desired::ClusterShape,
     drift::{Drift, classify},
     id::{Fence, GroupId, LogicalNodeId, PlanHash, PlanSerial, ProviderName},
     observed::ClusterState,
     plan::{
         Demanded, LifecyclePlan, PlanInput, ProjectError, Scope, image_needs, observation_text,
-        project,
+        project, project_with_cost,
     },
     time::Timestamp,
 };
 
 use super::{
+    budget::cost,
     diff::compare::config_changes,
     fixed_ports::NewPorts,
     guardrails,
@@ -63,6 +65,12 @@ pub(crate) struct PlanJob {
     recovers: Option<RecoveryBinding>,
     /// True if guardrails apply.
     is_judged: bool,
+    /// True if `max_per_hour` applies.
+    is_budgeted: bool,
+    /// The spend so far.
+    spent: Money,
+    /// The cost of the plan, once that is made.
+    forecast: OnceLock<Forecast>,
     /// True for a rollback.
     goes_back: bool,
     /// The groups whose nodes may have slot data.
@@ -124,7 +132,9 @@ impl PlanJob {
             serial: self.serial,
             parallelism: self.parallelism,
         };
-        let mut plan = project(&self.cluster, &input, Scope::All, self.now).map_err(|error| {
+        let run =
+            |input: &PlanInput<'_>| project_with_cost(&self.cluster, input, Scope::All, self.now);
+        let (mut plan, forecast) = run(&input).map_err(|error| {
             let hint = match &error {
                 ProjectError::Refused { drifts } => drifts.first().and_then(Drift::way_out),
                 ProjectError::NeverSettles { .. } | ProjectError::Graph(_) => None,
@@ -133,6 +143,12 @@ impl PlanJob {
         })?;
         self.new_ports.check()?;
         capacity::check_capacity(&plan, &self.target, &self.declared)?;
+        let forecast = self.forecast.get_or_init(|| forecast);
+        if self.is_budgeted {
+            let unchanged = || Some(run(&PlanInput { target: &self.base, ..input }).ok()?.1);
+            let fits = forecast.check((&self.base, &self.target), unchanged);
+            fits.map_err(|over| cost::refusal(&over))?;
+        }
         plan.hash = self.recovers.as_ref().map_or(plan.hash, |recovers| recovers.hash(plan.hash));
         Ok(plan)
     }
@@ -176,14 +192,17 @@ impl PlanJob {
         view.bound.observed = observation_text(&self.cluster);
         let mut notes = downtime_notes(plan, &self.target);
         note_lease_data(&mut notes, plan, (&self.cluster, &self.target), &self.losing_data);
+        cost::note_ttls(&mut notes, [&self.base, &self.target]);
         let extras = PlanExtras {
             config_changes: config_changes(plan, &self.cluster, &self.base, &self.target),
             resources: self.resources.views().to_vec(),
             notes,
+            cost: self.forecast.get().and_then(|it| cost::view(it, self.spent, &self.target)),
         };
         view.bound.set_extras(&extras);
         // A recovery changes its operation even if no step follows.
         view.empty &= self.recovers.is_none() && self.resources.is_empty();
+        view.empty &= self.base.budget() == self.target.budget();
         view
     }
 }
@@ -221,22 +240,22 @@ impl Planner {
         used
     }
 
-    /// The hash of the plan that brings `slots` back to the live shape.
-    pub(crate) fn repair_hash(
+    /// The plan that brings `slots` to `target`. No drift, guardrail or limit refuses it.
+    pub(crate) fn plan_slots(
         &self,
         state: StateRef<'_>,
-        slots: &BTreeSet<LogicalNodeId>,
+        (slots, target): (&BTreeSet<LogicalNodeId>, &ClusterShape),
         now: Timestamp,
-    ) -> Result<PlanHash, ProjectError> {
+    ) -> Result<LifecyclePlan, ProjectError> {
         let input = PlanInput {
             base: state.shape,
-            target: state.shape,
+            target,
             capabilities: &state.providers.provider_texts(),
             fence: state.operations.fence(),
             serial: self.serial,
             parallelism: state.providers.parallelism(),
         };
-        project(state.cluster, &input, Scope::Slots(slots), now).map(|plan| plan.hash)
+        project(state.cluster, &input, Scope::Slots(slots), now)
     }
 
     /// Captures the inputs for a plan of `change`, which comes from `face`.
@@ -249,7 +268,9 @@ impl Planner {
         let edit = &change.edit;
         let target = state.target(change)?;
         state.refuse_during_rollback(edit, &target)?;
+        state.refuse_while_expired(change, now)?;
         let mut cluster = state.cluster.clone();
+        cluster.set_prices(state.providers.fit().prices(&cluster, &target));
         for fact in pauses(edit).chain(state.recovery_facts(edit)) {
             let _as_it_would_be = cluster.fold(fact, now);
         }
@@ -287,6 +308,9 @@ impl Planner {
             parallelism: state.providers.parallelism(),
             now,
             recovers: state.recovers(edit),
+            is_budgeted: cost::is_budgeted(edit, face),
+            spent: state.ledger.total(now).spent,
+            forecast: OnceLock::new(),
             is_judged: guardrails::is_judged(edit),
         })
     }

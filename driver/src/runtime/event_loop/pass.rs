@@ -18,6 +18,10 @@ use crate::{
 impl EventLoop {
     /// Runs a full pass: applies the queued facts, decides, and submits the commit.
     pub(super) fn run_pass(&mut self) {
+        if let Some(commit) = self.cx.controller.enforce_budget(self.cx.now()) {
+            self.cx.submit(commit);
+            self.cx.facts.set_trigger("budget");
+        }
         let mut pass = self.begin_pass();
         let limits = &self.cx.controller.shape().run_settings().limits;
         let permits = self.cx.dispatcher.available_permits_under(limits);
@@ -111,6 +115,10 @@ impl EventLoop {
     fn end_pass(&mut self, pass: Pass) {
         let output = self.cx.controller.finish_pass(pass);
         let ticket = output.commit.map(|commit| self.submit_pass(commit));
+        // A listing can change the price of orphans and nothing else.
+        if ticket.is_none() && self.cx.controller.update_ledger(output.now) {
+            self.cx.submit(Commit { at: output.now, ..Commit::default() });
+        }
         self.agents.note_pass(&mut self.cx, ticket);
         if !output.failed_updates.is_empty() {
             match self.cx.controller.roll_back_updates(&output.failed_updates, self.cx.now()) {

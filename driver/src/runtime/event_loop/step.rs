@@ -151,7 +151,9 @@ impl EventLoop {
 
     /// The controller's next deadline. A driver that only observes acts on none.
     fn next_deadline(&self) -> Option<Timestamp> {
-        self.cx.controller.next_due().filter(|_| self.cx.controller.is_driving())
+        let controller = &self.cx.controller;
+        let due = controller.next_due().into_iter().chain(controller.budget_due());
+        due.min().filter(|_| controller.is_driving())
     }
 
     /// When to run the pass for queued facts, changed slots or a request for a pass.

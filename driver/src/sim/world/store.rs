@@ -121,6 +121,10 @@ impl ResourceStore for SimStore {
         serde_json::from_str(&text).expect("a written record can be read back")
     }
 
+    fn recovered_ledger(&self) -> reconciler_core::cost::Ledger {
+        self.shared.with(|sim| sim.disk.recovered_ledger())
+    }
+
     fn take_durable(&mut self) -> Vec<Durable<Arc<ResourceRecord>>> {
         std::mem::take(&mut locked(&self.durable))
     }

@@ -15,6 +15,7 @@ use super::{
     model::{BoundView, PlanView},
     resource_change::ResourceChangeView,
 };
+use crate::view::cost::plan::PlanCostView;
 
 /// The start of the header line. Every other line of the observed state starts with `{`.
 const HEADER: &str = "# extras: ";
@@ -31,6 +32,8 @@ pub(crate) struct PlanExtras {
     /// Sentences to show with a group.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) notes: BTreeMap<GroupId, Vec<String>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) cost: Option<PlanCostView>,
 }
 
 impl PlanView {
@@ -48,6 +51,11 @@ impl PlanView {
     /// The changes to volumes, networks and services. Unchanged ones are left out.
     pub fn resources(&self) -> Vec<ResourceChangeView> {
         self.bound.extras().resources
+    }
+
+    /// The hourly price and the spend, if the run has prices or a budget.
+    pub fn cost(&self) -> Option<PlanCostView> {
+        self.bound.extras().cost
     }
 
     /// True if the plan deletes a volume.

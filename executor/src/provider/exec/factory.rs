@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use reconciler_core::{cost::Money, desired::NodeSpec};
+
 use super::{
     backend::Identity, fence::FenceLock, options, options::Options, plugin::ExecPlugin,
     program::Program,
@@ -25,6 +27,10 @@ impl ProviderFactory for ExecFactory {
 
     fn rents_machines(&self, _options: &ProviderOptions) -> bool {
         true
+    }
+
+    fn max_price(&self, options: &ProviderOptions, _spec: &NodeSpec) -> Option<Money> {
+        options::read(options).0.max_price
     }
 
     fn capabilities(&self, options: &ProviderOptions) -> Capabilities {

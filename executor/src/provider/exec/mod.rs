@@ -11,6 +11,7 @@ mod logs;
 mod options;
 mod pipe;
 mod plugin;
+mod price;
 mod program;
 
 mod request;

@@ -7,15 +7,16 @@ use std::{
     time::Duration,
 };
 
-use reconciler_core::redact::is_secret_key;
+use reconciler_core::{cost::Money, redact::is_secret_key};
 use serde_json::Value;
 
+use super::price;
 use crate::{
     plugin::{OptionProblem, ProviderOptions, Rate},
     provider::common::options::OptionReader,
 };
 
-const KEYS: [&str; 13] = [
+const KEYS: [&str; 14] = [
     "program",
     "timeout_ms",
     "env",
@@ -29,6 +30,7 @@ const KEYS: [&str; 13] = [
     "logs",
     "agent",
     "retry_forever",
+    "max_price",
 ];
 
 /// The upper limit for durations: one hour. A larger value is probably a typo.
@@ -58,6 +60,8 @@ pub(crate) struct Options {
     /// Whether a service in a crash loop is retried without limit, although each retry may rent a
     /// machine.
     pub(super) retry_forever: bool,
+    /// The highest hourly price of a lease.
+    pub(super) max_price: Option<Money>,
 }
 
 /// The value of the option `program`.
@@ -118,6 +122,12 @@ pub(super) fn read(options: &ProviderOptions) -> (Options, Vec<OptionProblem>) {
         logs: reader.flag("logs"),
         agent: agent(&mut reader),
         retry_forever: reader.flag("retry_forever"),
+        max_price: reader.value(
+            "max_price",
+            price::AMOUNT,
+            "give the price of one hour",
+            price::amount,
+        ),
     };
     if found.agent.is_some() && !found.secrets {
         let hint = "add secrets = true; the agent's join token is passed as a secret";

@@ -62,7 +62,10 @@ pub(crate) struct Request<'a> {
     pub(super) spec: Option<Value>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) revision: Option<LeaseRevision>,
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(
+        skip_serializing_if = "Option::is_none",
+        serialize_with = "super::price::without_price"
+    )]
     pub(super) lease: Option<&'a LeaseFacts>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) endpoint: Option<&'a Endpoint>,

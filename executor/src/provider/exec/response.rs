@@ -21,6 +21,7 @@ use serde_json::Value;
 
 use super::{
     fields::{FieldError, Fields},
+    price,
     program::Program,
 };
 use crate::plugin::{Leased, Stopped};
@@ -199,13 +200,14 @@ fn lease(of: &Fields<'_>, fence: Fence) -> Result<LeaseFacts, FieldError> {
     let beside = of.number("fence")?;
     let of = of.object("lease")?.ok_or_else(|| FieldError::Missing(of.at("lease")))?;
     let within = of.number("fence")?;
-    Ok(LeaseFacts {
+    let lease = LeaseFacts {
         id: LeaseId::new(need_text(&of, "id")?),
         fence: within.or(beside).map_or(fence, Fence::new),
         handle: of
             .object("handle")?
             .map_or_else(|| Ok(ProviderMetadata::default()), |at| handle(&at))?,
-    })
+    };
+    Ok(lease.with_price(of.read("price_per_hour", price::AMOUNT, price::amount)?))
 }
 
 fn handle(facts: &Fields<'_>) -> Result<ProviderMetadata, FieldError> {

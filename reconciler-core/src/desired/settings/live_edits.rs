@@ -96,7 +96,7 @@ impl ClusterShape {
     }
 
     /// The same generation with `edit` applied to those of `names` that exist.
-    fn with_each<'a>(
+    pub(super) fn with_each<'a>(
         &self,
         names: impl IntoIterator<Item = &'a GroupId>,
         edit: impl Fn(&mut RunNodeGroupSpec),

@@ -10,7 +10,7 @@ use alloc::{
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    desired::{ClusterShape, compact_serde::is_default},
+    desired::{Budget, ClusterShape, compact_serde::is_default},
     id::ProviderName,
 };
 
@@ -22,6 +22,9 @@ pub struct RunSettings {
     /// The limits on concurrent effects.
     #[serde(skip_serializing_if = "is_default")]
     pub limits: EffectLimits,
+    /// The limits on cost and lifetime.
+    #[serde(skip_serializing_if = "is_default")]
+    pub budget: Budget,
 }
 
 /// Limits on concurrent effects for providers that do not draw from the run's shared pool.
@@ -38,8 +41,8 @@ pub struct EffectLimits {
 impl RunSettings {
     /// Every setting that is not at its default, as a key and its value. Plans hash and show these.
     pub fn keys(&self) -> Vec<(String, String)> {
-        let Self { limits } = self;
-        let mut keys = Vec::new();
+        let Self { limits, budget } = self;
+        let mut keys = budget.keys();
         for (name, limit) in &limits.providers {
             keys.push((format!("provider.{name}.parallelism"), limit.to_string()));
         }
@@ -48,8 +51,10 @@ impl RunSettings {
     }
 }
 
-const DEFAULT: &RunSettings =
-    &RunSettings { limits: EffectLimits { providers: BTreeMap::new(), total: None } };
+const DEFAULT: &RunSettings = &RunSettings {
+    limits: EffectLimits { providers: BTreeMap::new(), total: None },
+    budget: Budget::NONE,
+};
 
 impl ClusterShape {
     /// The settings of the whole run.

@@ -1,18 +1,15 @@
 //! The dry run behind a plan. It reconciles a predicted state in which every effect succeeds and
 //! time jumps to the next deadline, until nothing is left to do.
 
-use alloc::{
-    collections::BTreeMap,
-    format,
-    string::{String, ToString},
-    vec::Vec,
-};
+use alloc::{collections::BTreeMap, string::ToString, vec::Vec};
 
 use super::{
     assumptions::Predicted,
+    error::ProjectError,
     probes::{any_awaits, awaits_agent_or_probe, success_facts},
 };
 use crate::{
+    cost::Forecast,
     desired::{GroupKind, Policy},
     drift::{Drift, refusals},
     effect::{Action, CommandKind, EffectReport, ExitStatus, HookSight, Inspection, WorkloadState},
@@ -24,7 +21,7 @@ use crate::{
         blocked::{finished_at_old_revision, is_blocking},
         change,
         change::Change,
-        graph::{dependency_edges::DependencyEdges, order::in_order, steps::GraphError},
+        graph::{dependency_edges::DependencyEdges, order::in_order},
         header::{PlanHeader, PlanInput, Scope, counts, slots},
         impact::{Impact, Impacts},
         lifecycle::LifecyclePlan,
@@ -35,36 +32,6 @@ use crate::{
     redact::Redacted,
     time::{Millis, Timestamp},
 };
-
-/// A plan could not be made.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum ProjectError {
-    /// The predicted state never converges.
-    #[error("planning did not converge in {rounds} rounds ({slot} kept changing); this is a bug")]
-    NeverSettles {
-        /// The number of rounds that were run.
-        rounds: u64,
-        /// A slot that was still changing.
-        slot: String,
-    },
-    /// The steps do not form an acyclic graph.
-    #[error("the plan's steps have inconsistent dependencies")]
-    Graph(#[source] GraphError),
-    /// The plan would change a group with drift that an operator must resolve first.
-    #[error("{}", first_drift(drifts))]
-    Refused {
-        /// The blocking drift, sorted. Never empty.
-        drifts: Vec<Drift>,
-    },
-}
-
-fn first_drift(drifts: &[Drift]) -> String {
-    let first = drifts.first().map(ToString::to_string).unwrap_or_default();
-    match drifts.len().saturating_sub(1) {
-        0 => first,
-        more => format!("{first}; and {more} more"),
-    }
-}
 
 /// Plans the change from `observed` to the target shape.
 ///
@@ -79,6 +46,20 @@ pub fn project(
     scope: Scope<'_>,
     now: Timestamp,
 ) -> Result<LifecyclePlan, ProjectError> {
+    project_with_cost(observed, input, scope, now).map(|(plan, _)| plan)
+}
+
+/// Like [`project`], with the hourly price during the plan.
+///
+/// # Errors
+///
+/// Fails where [`project`] would.
+pub fn project_with_cost(
+    observed: &ClusterState,
+    input: &PlanInput<'_>,
+    scope: Scope<'_>,
+    now: Timestamp,
+) -> Result<(LifecyclePlan, Forecast), ProjectError> {
     let slots = slots(observed, input, scope);
     let implied = slots.iter().filter_map(|slot| change::of_slot(&slot, observed, input.target));
     let mut changes: Vec<Change> = implied.collect();
@@ -96,7 +77,8 @@ pub fn project(
     let hash = hash_plan(&header, &specs, &steps, &impacts);
     let blocked = dry_run.blocked.into_iter().collect();
     let counts = counts(input);
-    Ok(LifecyclePlan { header, specs, steps, changes, blocked, impacts, counts, hash })
+    let cost = dry_run.cost.finish(observed, &dry_run.state);
+    Ok((LifecyclePlan { header, specs, steps, changes, blocked, impacts, counts, hash }, cost))
 }
 
 fn refuse_blocking_drift(
@@ -140,6 +122,7 @@ struct DryRun<'a> {
     blocked: BTreeMap<LogicalNodeId, Reason>,
     predicted: Predicted,
     impacts: Impacts,
+    cost: Forecast,
 }
 
 impl<'a> DryRun<'a> {
@@ -161,6 +144,7 @@ impl<'a> DryRun<'a> {
             blocked: BTreeMap::new(),
             predicted: Predicted::new(input.fence),
             impacts: Impacts::new(observed, input.target),
+            cost: Forecast::default(),
         }
     }
 
@@ -238,6 +222,7 @@ impl<'a> DryRun<'a> {
             self.succeed(slot, side, command, now);
         }
         self.impacts.observe(&self.state);
+        self.cost.observe(&self.state);
         let inspected = !plan.second_looks.is_empty();
         plan.second_looks.iter().for_each(|slot| self.inspect_surge(slot, now));
         self.state.forget_deadlines();
@@ -320,6 +305,9 @@ impl<'a> DryRun<'a> {
             self.specs.entry(revision).or_insert_with(|| record.spec.canon().redacted());
         }
         let action = command.kind();
+        if action == CommandKind::CreateLease {
+            self.cost.note_create(record, &self.state);
+        }
         let step = StepId::new(u64::try_from(self.steps.len()).unwrap_or(u64::MAX));
         let pending = Pending {
             operation: OperationId::new(0),

@@ -2,4 +2,5 @@
 
 pub(crate) mod assumptions;
 pub(crate) mod dry_run;
+pub(super) mod error;
 pub(crate) mod probes;

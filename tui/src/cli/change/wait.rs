@@ -81,7 +81,11 @@ pub(crate) async fn run(
         problems = timeout_details(context, &view);
         if view.generation > generation && is_rolled_back(&view) {
             let why = view.changed_who.as_deref().unwrap_or("the driver");
-            print::note(format!("rollback started by {why}"));
+            let is_expiry = view.outstanding.iter().any(OutstandingView::is_expiry);
+            print::note(format!(
+                "{} started by {why}",
+                if is_expiry { "teardown" } else { "rollback" }
+            ));
             progress.keep_screen();
             (generation, rolled_back) = (view.generation, true);
         }
@@ -142,14 +146,14 @@ fn is_blocked(view: &RunView) -> bool {
     view.outstanding.iter().all(|one| one.waits_for != WaitsForView::Itself)
 }
 
-/// True if the driver made the last change, which it does only to roll back a failed update.
+/// True if the driver made the last change, to roll back a failed update or for an expiry.
 fn is_rolled_back(view: &RunView) -> bool {
     view.changed_by.as_deref() == Some("driver")
 }
 
 /// The run as seen by a command whose change the driver rolled back: it has not converged.
 fn as_held(view: Arc<RunView>) -> Arc<RunView> {
-    if view.outstanding.iter().any(OutstandingView::is_rollback) {
+    if view.outstanding.iter().any(|one| one.is_rollback() || one.is_expiry()) {
         return view;
     }
     let mut view = Arc::unwrap_or_clone(view);

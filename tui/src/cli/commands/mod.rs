@@ -1,5 +1,6 @@
 //! One file per verb, grouped by purpose.
 
+pub(crate) mod budget;
 pub(crate) mod daemon;
 pub(crate) mod default;
 pub(crate) mod deploy;

@@ -1,5 +1,6 @@
 //! Printing.
 
+pub(crate) mod cost_text;
 pub(crate) mod escape;
 pub(crate) mod exit;
 pub(crate) mod journal_error;

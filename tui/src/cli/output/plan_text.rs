@@ -26,7 +26,8 @@ pub(crate) fn lines(plan: &PlanView) -> Vec<String> {
     let drift = plan.drift.iter().filter(|drift| drift.needs_a_person());
     let drift = drift.map(|drift| format!("drift: {}", drift.line()));
     paragraphs.push(drift.chain(guardrails(plan)).collect());
-    let totals = [Some(summary(plan)), resource_totals(&resources), Some(footer(plan))];
+    let cost = plan.cost().map(|cost| cost.to_string());
+    let totals = [Some(summary(plan)), resource_totals(&resources), cost, Some(footer(plan))];
     paragraphs.push(totals.into_iter().flatten().collect());
     paragraphs.retain(|paragraph| !paragraph.is_empty());
     paragraphs.join(&String::new())

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use driver::view::{ResourceView, RunView};
+use driver::view::{CostView, ResourceView, RunView};
 use reconciler_core::id::LogicalNodeId;
 use serde::Serialize;
 
@@ -13,6 +13,8 @@ pub(crate) struct StatusJson<'a> {
     view: &'a RunView,
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     resources: &'a [ResourceView],
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) cost: Option<CostView>,
     /// The slots that could not be inspected.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) stale: BTreeSet<LogicalNodeId>,
@@ -20,6 +22,6 @@ pub(crate) struct StatusJson<'a> {
 
 impl<'a> StatusJson<'a> {
     pub(crate) const fn new(view: &'a RunView, resources: &'a [ResourceView]) -> Self {
-        Self { view, resources, stale: BTreeSet::new() }
+        Self { view, resources, cost: None, stale: BTreeSet::new() }
     }
 }

@@ -14,6 +14,7 @@ use crate::cli::{
         values::{ListenFlags, LogFormat, duration},
     },
     commands::{
+        budget::BudgetVerb,
         daemon::{background, supervise},
         inspect::doctor,
         repair::{
@@ -53,6 +54,9 @@ pub(crate) enum ManageVerb {
     /// List, back up, restore or delete volumes.
     #[command(subcommand)]
     Volume(VolumeVerb),
+    /// Show what the run costs, or clear an expired budget or ttl.
+    #[command(subcommand)]
+    Budget(BudgetVerb),
     /// Retry a node or group that is on hold.
     Release {
         /// Groups such as `web`, or single nodes such as `web-0`.
@@ -100,19 +104,25 @@ impl ManageVerb {
         matches!(self, Self::Driver { log_format: LogFormat::Json, .. })
     }
 
+    /// True if the verb itself says whether the limits are enforced.
+    pub(crate) const fn shows_cost(&self) -> bool {
+        matches!(self, Self::Budget(BudgetVerb::Status { .. }))
+    }
+
     pub(crate) async fn run(self, target: &Target<'_>) -> Outcome {
         match self {
             Self::Driver { mode, .. } if mode.stop => {
                 background::stop(&target.local("driver")?.lenient()?).await
             }
             Self::Driver { mode, pace, .. } if mode.background => {
-                background::start(&target.local("driver")?.open()?, pace).await
+                background::start(&target.local("driver")?.for_driver()?, pace).await
             }
             Self::Driver { mode, pace, .. } if mode.launched => {
                 // The plan that it waits for was made with exactly the inputs that it was given.
                 let reset = ResetFlags { reset: false, reset_inputs: true };
                 let target = target.local("driver")?;
-                let context = if mode.await_plan { target.applying(reset) } else { target.open() };
+                let context =
+                    if mode.await_plan { target.applying(reset) } else { target.for_driver() };
                 Box::pin(background::run(&context?, mode, pace)).await
             }
             Self::Systemd(verb) => {
@@ -121,13 +131,15 @@ impl ManageVerb {
                 Box::pin(verb.run(&context?)).await
             }
             Self::Driver { pace, log_format, logs, listening, .. } => {
-                let context = target.local("driver")?.open()?;
+                let context = target.local("driver")?.for_driver()?;
                 Box::pin(supervise::run(&context, pace, log_format, logs, &listening)).await
             }
             Self::Volume(verb) => {
                 let is_plan = matches!(verb, VolumeVerb::Delete(_) | VolumeVerb::Prune(_));
                 volume::run(&target.local_if(!is_plan, "volume")?.open()?, verb).await
             }
+            Self::Budget(verb @ BudgetVerb::Status { .. }) => verb.run(&target.lenient()?).await,
+            Self::Budget(verb) => verb.run(&target.open()?).await,
             Self::Release { subjects, confirm, yes, .. } => {
                 release::run(&target.open()?, &subjects, confirm, yes).await
             }

@@ -2,11 +2,17 @@
 
 use std::{cell::Cell, path::Path};
 
-use driver::config::ProviderRegistry;
+use checkpoint::local::paths::StatePaths;
+use driver::{Offline, config::ProviderRegistry};
+use reconciler_core::desired::JoinMode;
 
 use crate::cli::{
     args::{global::Global, inputs::ResetFlags},
-    output::exit::{Exit, Failure},
+    output::{
+        cost_text,
+        exit::{Exit, Failure},
+        print,
+    },
     session::{
         config_file::{ConfigFile, Purpose},
         context::Context,
@@ -20,6 +26,8 @@ pub(crate) struct Target<'a> {
     pub(crate) file: &'a Path,
     /// Set once the run was opened to apply the file.
     reset: Cell<Option<ResetFlags>>,
+    /// The state of the run that was opened, and the command that starts its driver.
+    opened: Cell<Option<(StatePaths, String)>>,
 }
 
 impl<'a> Target<'a> {
@@ -28,30 +36,60 @@ impl<'a> Target<'a> {
         catalogue: &'a ProviderRegistry,
         file: &'a Path,
     ) -> Self {
-        Self { global, catalogue, file, reset: Cell::new(None) }
+        Self { global, catalogue, file, reset: Cell::new(None), opened: Cell::new(None) }
     }
 
     /// Opens the run. The file must be valid.
     pub(crate) fn open(&self) -> Result<Context, Failure> {
-        Context::open(self.global, self.catalogue, self.file)
+        Context::open(self.global, self.catalogue, self.file).inspect(|it| self.note(it))
     }
 
     /// Opens the run even if the file is invalid.
     pub(crate) fn lenient(&self) -> Result<Context, Failure> {
-        Context::open_lenient(self.global, self.catalogue, self.file)
+        Context::open_lenient(self.global, self.catalogue, self.file).inspect(|it| self.note(it))
     }
 
     /// Opens the run to plan or apply the file.
     pub(crate) fn applying(&self, reset: ResetFlags) -> Result<Context, Failure> {
         self.reset.set(Some(reset));
         Context::open_for(self.global, self.catalogue, self.file, Purpose::Apply(reset))
+            .inspect(|it| self.note(it))
     }
 
     /// Opens the run to shut it down, which needs only the providers of the file to be valid.
     pub(crate) fn for_down(&self) -> Result<Context, Failure> {
         self.open().or_else(|failure| {
             Context::open_salvaged(self.global, self.catalogue, self.file, failure)
+                .inspect(|it| self.note(it))
         })
+    }
+
+    /// Opens the run to supervise it. An invalid file does not keep a driver from enforcing a `ttl` or
+    /// `max_total`, unless the run has agents, which need the file's `[agent]` table.
+    pub(crate) fn for_driver(&self) -> Result<Context, Failure> {
+        self.open().or_else(|failure| {
+            let located = ConfigFile::locate(self.global, self.file, Purpose::Manage);
+            let may_go_on = located.applied().is_some_and(|live| {
+                let has_agents = live.groups().any(|group| group.spec.join == JoinMode::Agent);
+                let budget = live.budget();
+                (budget.has_deadline() || !budget.expiry.groups.is_empty()) && !has_agents
+            });
+            if may_go_on { self.for_down() } else { Err(failure) }
+        })
+    }
+
+    fn note(&self, context: &Context) {
+        let local = context.remote.is_none().then(|| context.paths.clone());
+        self.opened.set(local.map(|paths| (paths, context.command("driver -d"))));
+    }
+
+    /// Warns if the run that was opened has a budget or a `ttl`, and no driver to enforce it.
+    pub(crate) fn warn_if_unenforced(&self) {
+        let warning = self.opened.take().and_then(|(paths, command)| {
+            Offline::is_driven(&paths).ok().filter(|is_driven| !is_driven)?;
+            cost_text::unenforced(&Offline::cost(&paths).ok()??, &command)
+        });
+        warning.into_iter().for_each(print::note);
     }
 
     /// The console opens even if the file is invalid, unless it has to be the driver.
@@ -81,7 +119,7 @@ impl<'a> Target<'a> {
 
     /// Completes the commands that `failure` suggests with the flags that select this run.
     pub(crate) fn with_hints(&self, failure: Failure) -> Failure {
-        let Self { global, catalogue, file, reset } = self;
+        let Self { global, catalogue, file, reset, .. } = self;
         let hints = ConfigFile::hints_after_failure(global, catalogue, file, reset.get());
         failure.with_run_flags(&hints)
     }

@@ -41,6 +41,7 @@ pub(crate) static COMMANDS: &[Command] = &[
     shell("apply"),
     plain("attempts", Show(View::Log(Log::Previous))),
     plain("back", Show(View::Backward)),
+    shell("budget"),
     shell("completions"),
     shell("config"),
     shell("console"),

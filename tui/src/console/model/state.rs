@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use driver::view::{Edit, GroupView, NodeView, ResourceView, RunView};
+use driver::view::{CostView, Edit, GroupView, NodeView, ResourceView, RunView};
 use ratatui::layout::Rect;
 use reconciler_core::{
     hold::HoldCode,
@@ -71,6 +71,8 @@ pub struct Model {
     /// The displayed volumes, networks and services.
     pub(crate) resources: Vec<ResourceView>,
     pub(crate) usage: Usage,
+    /// `None` for a run without prices or limits.
+    pub(crate) cost: Option<CostView>,
     pub(crate) paused: bool,
     /// The pass being shown in history mode.
     pub(crate) past: Option<PassNumber>,
@@ -130,6 +132,7 @@ impl Model {
             shown: None,
             resources: Vec::new(),
             usage: Usage::default(),
+            cost: None,
             paused: false,
             past: None,
             order: Order::default(),
@@ -242,6 +245,13 @@ impl Model {
             (false, _) => Logs::Absent,
         };
         Layout::of(screen).with_resources(self.resource_rows()).with_logs(logs)
+    }
+
+    /// Displays the run's cost. Returns true if the screen changes.
+    pub(crate) fn show_cost(&mut self, cost: Option<CostView>) -> bool {
+        let changes = self.cost != cost;
+        (self.cost, self.dirty) = (cost, self.dirty || changes);
+        changes
     }
 
     /// Displays the run's resources, unless the view is paused or in history mode. Returns true if

@@ -3,6 +3,7 @@
 pub(crate) mod backoff;
 mod clock;
 pub mod connection;
+pub(crate) mod cost;
 pub(crate) mod error;
 pub(crate) mod files;
 pub mod recording;

@@ -9,7 +9,7 @@ use std::{
     sync::Arc,
 };
 
-use driver::view::{Difference, ResourceView, RunDelta, RunView, UsageView, diff};
+use driver::view::{CostView, Difference, ResourceView, RunDelta, RunView, UsageView, diff};
 use serde::{Deserialize, Serialize};
 
 use crate::console::{
@@ -59,6 +59,9 @@ enum Line {
     },
     Usage {
         usage: Option<UsageView>,
+    },
+    Cost {
+        cost: Option<CostView>,
     },
 }
 
@@ -133,6 +136,10 @@ impl Recorder {
 
     pub(super) fn note_usage(&mut self, usage: Option<UsageView>) -> io::Result<()> {
         self.write(&Line::Usage { usage })
+    }
+
+    pub(super) fn note_cost(&mut self, cost: Option<CostView>) -> io::Result<()> {
+        self.write(&Line::Cost { cost })
     }
 
     pub(super) fn note_finished(&mut self, result: Finished) -> io::Result<()> {
@@ -251,6 +258,9 @@ impl Player {
                 self.model.show_resources(&resources);
             }
             Line::Usage { usage } => self.model.show_usage(usage.as_ref()),
+            Line::Cost { cost } => {
+                self.model.show_cost(cost);
+            }
             Line::Delta { delta } => {
                 if let Some(mut view) = self.last.take() {
                     delta.apply(&mut view);
@@ -306,16 +316,17 @@ impl Player {
             Some(Line::Msg { msg: Msg::Reply(_) }) => "reply".to_owned(),
             Some(Line::Msg { msg: Msg::LinkLost(_) }) => "disconnected".to_owned(),
             Some(Line::Msg { msg: Msg::Lagging(_) }) => "lagging".to_owned(),
-            Some(Line::Msg { .. } | Line::Begin { .. } | Line::Usage { .. }) | None => {
-                String::new()
-            }
+            Some(
+                Line::Msg { .. } | Line::Begin { .. } | Line::Usage { .. } | Line::Cost { .. },
+            )
+            | None => String::new(),
         }
     }
 }
 
 const fn is_event(line: &Line) -> bool {
     match line {
-        Line::Begin { .. } | Line::Usage { .. } => false,
+        Line::Begin { .. } | Line::Usage { .. } | Line::Cost { .. } => false,
         Line::Finished { .. } | Line::Delta { .. } | Line::Resources { .. } => true,
         Line::Msg { msg } => !matches!(
             msg,

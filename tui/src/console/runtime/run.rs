@@ -80,6 +80,7 @@ pub(crate) async fn run_with_resources(
         link,
         resources,
         tools,
+        cost: usage.cost_feed(),
         usage,
         link_open: true,
         replies_open: true,
@@ -106,6 +107,7 @@ struct Console {
     resources: watch::Receiver<Vec<ResourceView>>,
     tools: Tools,
     usage: UsageFeed,
+    cost: super::cost::CostFeed,
     link_open: bool,
     replies_open: bool,
     signals: Signals,
@@ -126,6 +128,7 @@ enum Woken {
     Signal(Caught),
     Tool(Received),
     Usage(Option<UsageView>),
+    Cost(Option<driver::view::CostView>),
     Time,
 }
 
@@ -182,6 +185,7 @@ impl Console {
             reply = self.link.replies.recv(), if self.replies_open => Woken::Reply(reply),
             changed = self.link.snapshots.changed(), if self.link_open => Woken::Link(changed.is_ok()),
             usage = self.usage.next(&self.model) => Woken::Usage(usage),
+            cost = self.cost.next(&self.model) => Woken::Cost(cost),
             () = async { sleep(timeout.unwrap_or_default()).await }, if timeout.is_some() => Woken::Time,
             received = self.tools.next(takes_logs) => Woken::Tool(received),
         }
@@ -205,6 +209,11 @@ impl Console {
             Woken::Usage(usage) => {
                 self.model.show_usage(usage.as_ref());
                 self.record(|recorder| recorder.note_usage(usage));
+            }
+            Woken::Cost(cost) => {
+                if self.model.show_cost(cost.clone()) {
+                    self.record(|recorder| recorder.note_cost(cost));
+                }
             }
             Woken::Key(key) => self.keys(key, &mut batch),
             Woken::Reply(Some(reply)) => {

@@ -30,6 +30,11 @@ impl UsageFeed {
         Self { client, due: Instant::now(), request: None }
     }
 
+    /// A feed of the same driver's cost.
+    pub(crate) fn cost_feed(&self) -> super::cost::CostFeed {
+        super::cost::CostFeed::new(self.client.clone())
+    }
+
     /// Waits for the next reading, which is `None` if the request failed. It waits forever if the
     /// screen has no place for one. Cancelling this keeps the request in flight.
     pub(crate) async fn next(&mut self, model: &Model) -> Option<UsageView> {

@@ -23,6 +23,8 @@ pub(super) fn content(model: &Model, prompt: &Prompt, width: usize) -> Content {
     let theme = Theme::of(model);
     let plan = &prompt.plan;
     let mut body = summary(plan, width);
+    let cost = plan.cost().map(|cost| text::wrap(&cost.to_string(), width)).unwrap_or_default();
+    body.extend(cost.into_iter().map(|line| Line::of(Role::Strong, line)));
     body.extend(identity(model, plan, width));
     body.extend(guardrails(theme, plan, width));
     body.extend(plan.resources().iter().flat_map(|it| resource(theme, it, width)));

@@ -15,7 +15,7 @@ use driver::{
     Offline, StartMode,
     api::Seen,
     config, system_clock,
-    view::{FileView, GroupView, NodeView, ResourceView, RunView},
+    view::{CostView, FileView, GroupView, NodeView, ResourceView, RunView},
 };
 use reconciler_core::{
     desired::ClusterShape,
@@ -25,6 +25,7 @@ use reconciler_core::{
 use super::status_text::{self, Layout};
 use crate::cli::{
     args::{flags::FileFlag, global::OutputFormat, selection::Selection},
+    commands::budget,
     output::{
         exit::{Exit, Failure, Outcome},
         print,
@@ -73,7 +74,12 @@ pub(crate) async fn run(context: &Context, args: &Status) -> Outcome {
         crate::cli::commands::repair::provider::warn(context).await;
     }
     check_names(context, &args.selection, &view)?;
-    show(context, args, (view, resources::list(context).await?), stale)?;
+    show(
+        context,
+        args,
+        (view, resources::list(context).await?, budget::read(context).await?),
+        stale,
+    )?;
     Ok(Exit::Done)
 }
 
@@ -90,7 +96,7 @@ pub(super) fn check_names(
 fn show(
     context: &Context,
     args: &Status,
-    (mut view, mut resources): (RunView, Vec<ResourceView>),
+    (mut view, mut resources, cost): (RunView, Vec<ResourceView>, Option<CostView>),
     mut stale: BTreeSet<LogicalNodeId>,
 ) -> Result<(), Failure> {
     let selection = &args.selection;
@@ -102,12 +108,12 @@ fn show(
     stale.retain(|slot| selection.has(&slot.to_string()));
     if context.global.json {
         let mut json = StatusJson::new(&view, &resources);
-        json.stale = stale;
+        (json.cost, json.stale) = (cost, stale);
         return print::json(&json);
     }
     let wide = context.global.output_format == OutputFormat::Wide;
     let layout = Layout { problems: args.problems, wide, is_part: !selection.is_all() };
-    status_text::show(context, &view, &resources, layout);
+    status_text::show(context, &view, (&resources, cost.as_ref()), layout);
     Ok(())
 }
 
@@ -130,13 +136,14 @@ async fn watch(context: &Context, args: &Status) -> Outcome {
         if is_first {
             check_names(context, &args.selection, &view)?;
         }
+        let cost = budget::read(context).await?;
         if on_screen {
             print::raw(b"\x1b[H\x1b[2J");
         } else if !is_first && !context.global.json {
             print::line("");
         }
         is_first = false;
-        show(context, args, (view, resources), BTreeSet::new())?;
+        show(context, args, (view, resources, cost), BTreeSet::new())?;
         if print::is_stdout_closed() {
             return Ok(Exit::Done);
         }

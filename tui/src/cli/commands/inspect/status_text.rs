@@ -1,14 +1,14 @@
 //! The tables and remarks that `levelhead status` prints.
 
 use driver::view::{
-    DriftView, GroupView, NodeView, OutstandingView, ResourceView, RunState, RunView, SurgeView,
-    UpdateView,
+    CostView, DriftView, GroupView, NodeView, OutstandingView, ResourceView, RunState, RunView,
+    SurgeView, UpdateView,
 };
 use reconciler_core::{drift::DriftKind, hold::HoldCode, observed::StageName};
 
 use crate::{
     cli::{
-        output::{escape, print, resource_text, style},
+        output::{cost_text, escape, print, resource_text, style},
         session::context::Context,
     },
     node_status::NodeStatus,
@@ -24,7 +24,12 @@ pub(super) struct Layout {
     pub(super) is_part: bool,
 }
 
-pub(super) fn show(context: &Context, view: &RunView, resources: &[ResourceView], layout: Layout) {
+pub(super) fn show(
+    context: &Context,
+    view: &RunView,
+    (resources, cost): (&[ResourceView], Option<&CostView>),
+    layout: Layout,
+) {
     let driver = view.driver.as_ref().map_or_else(
         || "no driver is running; the nodes are not supervised".to_owned(),
         |driver| format!("driver pid {} since {}", driver.pid, style::time(driver.since)),
@@ -38,6 +43,7 @@ pub(super) fn show(context: &Context, view: &RunView, resources: &[ResourceView]
     resource_text::table(resources, layout.problems).into_iter().for_each(print::line);
     print::line("");
     remarks(view).into_iter().chain(resource_text::remarks(resources)).for_each(print::line);
+    cost.into_iter().flat_map(cost_text::remarks).for_each(print::line);
     let word = match view.state {
         RunState::Converged => "converged",
         RunState::Converging => "converging",
@@ -46,9 +52,12 @@ pub(super) fn show(context: &Context, view: &RunView, resources: &[ResourceView]
     };
     let scope = if layout.is_part { " in the whole run" } else { "" };
     print::line(format!("{word}: {} of {} nodes ready{scope}", view.ready, view.want));
-    if view.state == RunState::Unattended {
+    // An expired run without nodes needs no driver, and its next step is shown above.
+    let is_expired = view.outstanding.iter().any(OutstandingView::is_expiry);
+    if view.state == RunState::Unattended && !(is_expired && view.nodes.is_empty()) {
         // Starting a driver neither undoes `down` nor retries a rolled-back update.
-        let is_down = view.want == 0 && view.file.iter().any(|file| !file.differs.is_empty());
+        let is_down =
+            view.want == 0 && !is_expired && view.file.iter().any(|file| !file.differs.is_empty());
         let needs_up = is_down || view.outstanding.iter().any(OutstandingView::is_rollback);
         let next = if needs_up { context.command("up") } else { context.supervise_command() };
         print::line(format!("next: {next}"));
@@ -116,7 +125,7 @@ fn print_nodes(view: &RunView, layout: Layout) {
 }
 
 /// Aligns `rows` under the words of `heading`. A word that starts with `>` is aligned to the right.
-fn table(heading: &str, rows: impl Iterator<Item = Vec<String>>) -> Vec<String> {
+pub(crate) fn table(heading: &str, rows: impl Iterator<Item = Vec<String>>) -> Vec<String> {
     let names = heading.split(' ').map(|name| name.trim_start_matches('>').to_owned());
     let rows: Vec<Vec<String>> = [names.collect()].into_iter().chain(rows).collect();
     let column = |(index, name): (usize, &str)| {
@@ -216,7 +225,9 @@ fn remarks(view: &RunView) -> Vec<String> {
         lines.push(format!("next: {}", hold.way_out));
     }
     if let Some(file) = &view.file {
-        for (group, in_file, live) in &file.differs {
+        let expired = view.outstanding.iter().filter(|one| one.is_expiry());
+        let is_expired = |group: &str| expired.clone().any(|one| one.subject == group);
+        for (group, in_file, live) in file.differs.iter().filter(|it| !is_expired(it.0.as_str())) {
             lines.push(format!("{group}: count {in_file} in {}, {live} live", file.path));
         }
         for (group, in_file, live) in &file.off_differs {

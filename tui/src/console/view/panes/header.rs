@@ -1,6 +1,6 @@
 //! The header: the run, its driver, its overall state and the connection state.
 
-use driver::view::{RunState, RunView};
+use driver::view::{CostView, RunState, RunView};
 use ratatui::buffer::Buffer;
 use reconciler_core::time::Timestamp;
 
@@ -100,6 +100,9 @@ fn run_state(model: &Model, gap: &str) -> Line {
             line = line.and(Role::Plain, gap).and(role, format!("{name} {count}"));
         }
     }
+    if let Some(cost) = &model.cost {
+        line = budget(line, cost, gap);
+    }
     let mut updates = view.groups.iter().filter_map(|it| Some((it, rollout::state(it)?)));
     if let Some((group, (role, state))) = updates.next() {
         line = line.and(role, format!("{gap}{}: {state} ", group.group));
@@ -119,6 +122,24 @@ fn run_state(model: &Model, gap: &str) -> Line {
         line = line.and(Role::Bad, format!("{gap}{} unreachable", provider.name));
     }
     line
+}
+
+/// Adds the hourly price, the spend, and the next or last expiry.
+fn budget(mut line: Line, cost: &CostView, gap: &str) -> Line {
+    if cost.has_prices() {
+        let limit = cost.max_total.map(|limit| format!(" of {limit}")).unwrap_or_default();
+        line = line
+            .and(Role::Plain, format!("{gap}{}/h{gap}spent {}{limit}", cost.per_hour, cost.spent));
+    }
+    if cost.next.is_some() {
+        return line.and(Role::Plain, gap).and(Role::Hold, "EXPIRED (budget clear)");
+    }
+    match cost.next_expiry() {
+        Some(at) => {
+            line.and(Role::Plain, format!("{gap}expires in {}", clock::length(at.since(cost.at))))
+        }
+        None => line,
+    }
 }
 
 /// Replaces the run's state in history mode.

@@ -1,7 +1,8 @@
 """An exec provider whose account is the directory in its first argument. Each machine is a JSON file there.
 
 Optional files in the account change its behaviour: `id` is reported as `backend_id`, `prefix` starts each lease id,
-and the JSON list in `extra` is added to listings. Each request is appended to `requests`.
+`price` is the hourly price of new leases, `refuse` names a call that fails, and the JSON list in `extra` is added to
+listings. Each request is appended to `requests`.
 """
 import json
 import pathlib
@@ -42,11 +43,11 @@ def answer(call):
         name = f"{setting('prefix') or ''}{request['slot']}-{request['attempt'][:8]}"
         return machine or save(
             {key: request[key] for key in ("slot", "attempt", "fence")}
-            | {"lease": {"id": name, "handle": {"ssh_key": request["group"]}}}
+            | {"lease": {"id": name, "handle": {"ssh_key": request["group"]}, "price_per_hour": setting("price")}}
             | {"endpoint": {"host": "127.0.0.1"}, "workload": {"state": "absent"}}
         )
     lease = request.get("lease")
-    if machine and lease and {"id": lease["id"], "handle": lease["handle"]} != machine["lease"]:
+    if machine and lease and any(lease[key] != machine["lease"][key] for key in ("id", "handle")):
         sys.exit("the lease was rewritten")
     if call in ("inspect", "lookup-endpoint"):
         return machine | {"present": True} if machine else {"present": False}
@@ -64,6 +65,9 @@ def answer(call):
     return {}
 
 
+if setting("refuse") == request["call"]:
+    print(json.dumps({"error": {"class": "auth", "definite": True}}))
+    sys.exit()
 result = answer(request["call"])
 kind, body = ("error", {"class": "not-found", "definite": True}) if result is None else ("ok", result)
 print(json.dumps({kind: body | {"backend_id": setting("id")}}))

@@ -1,5 +1,6 @@
-//! Policies in the config file: capacity, gates, guardrails, hooks and updates.
+//! Policies in the config file: budgets, capacity, gates, guardrails, hooks and updates.
 
+mod budget;
 pub(crate) mod capacity;
 pub(crate) mod gates;
 pub(crate) mod guardrails;

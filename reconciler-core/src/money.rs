@@ -1,15 +1,11 @@
 //! An amount of money.
 
-use alloc::{format, string::ToString};
+use alloc::format;
 use core::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::effect::lease::{HandleFacts, LeaseFacts};
-
 const MICROS: u64 = 1_000_000;
-/// The entry of a lease's metadata that holds its hourly price.
-const PRICE: &str = "price-per-hour";
 
 /// An amount in millionths of a dollar. A price is the amount for one hour.
 #[derive(
@@ -44,9 +40,10 @@ impl Money {
         format!("{whole}{part:0<6.6}").parse().ok().map(Self)
     }
 
-    /// Stores this amount as the hourly price in the metadata of a new lease.
-    pub fn store_as_price(self, facts: &mut HandleFacts) {
-        facts.insert(PRICE.to_string(), self.0.to_string());
+    /// The sum of both amounts.
+    #[must_use]
+    pub const fn plus(self, other: Self) -> Self {
+        Self(self.0.saturating_add(other.0))
     }
 }
 
@@ -59,15 +56,16 @@ impl fmt::Display for Money {
     }
 }
 
-impl LeaseFacts {
-    /// The hourly price, if the provider reported one.
-    pub fn price(&self) -> Option<Money> {
-        self.handle.get(PRICE)?.parse().ok().map(Money)
+impl core::iter::Sum for Money {
+    fn sum<I: Iterator<Item = Self>>(amounts: I) -> Self {
+        amounts.fold(Self::ZERO, Self::plus)
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use alloc::string::ToString;
+
     use super::*;
 
     #[test]

@@ -1,0 +1,35 @@
+//! Turns the creates that the budget has no room for into waits.
+
+use super::{explain::reason::Rule, pass::ReconcilePlan};
+use crate::{
+    cost::Gate,
+    desired::ClusterShape,
+    effect::CommandKind,
+    observed::{AttemptSide, ClusterState},
+    redact::Redacted,
+};
+
+impl ReconcilePlan {
+    /// Moves those creates to `waiting`. Repairs get the room before surge attempts do.
+    pub(super) fn within_budget(mut self, observed: &ClusterState, desired: &ClusterShape) -> Self {
+        let Some(mut gate) = Gate::of(observed, desired) else { return self };
+        for (steps, reasons, side) in [
+            (&mut self.per_node, &mut self.reasons, AttemptSide::Present),
+            (&mut self.per_second, &mut self.second_reasons, AttemptSide::Second),
+        ] {
+            // Both lists are in slot order.
+            let mut reasons = reasons.iter_mut();
+            steps.retain(|(slot, action)| {
+                let record = observed.record(slot).and_then(|record| record.side(side));
+                let create = record.filter(|_| action.kind() == CommandKind::CreateLease);
+                let Some(why) = create.and_then(|record| gate.refusal(record)) else { return true };
+                if let Some((_, reason)) = reasons.find(|(of, _)| of == slot) {
+                    reason.rung = Rule::awaiting(Redacted::new(&why));
+                }
+                self.waiting.push(slot.clone());
+                false
+            });
+        }
+        self
+    }
+}

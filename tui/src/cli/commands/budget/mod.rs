@@ -1,0 +1,7 @@
+//! `levelhead budget`: shows the cost of a run, and clears an expiry.
+
+mod status;
+mod verb;
+
+pub(crate) use status::read;
+pub(crate) use verb::BudgetVerb;
