@@ -6,7 +6,7 @@
 //! result back as a [`Report`](dispatch::Report). Nothing here makes decisions.
 //!
 //! - [`plugin`]: the traits that a provider implements. Start here to add one.
-//! - [`provider`]: the built-in providers (`process`, `docker` and `exec`).
+//! - [`provider`]: the built-in providers (`process`, `docker`, `exec` and `ssh`).
 //! - [`conformance`]: the test suite that every provider must pass.
 //! - [`dispatch`]: queues, limits and runs provider calls and health probes.
 //! - [`service`]: runs a proxy for each service, and drains nodes before they are stopped.
@@ -20,6 +20,8 @@
 
 pub mod agent;
 mod agent_api;
+#[doc(hidden)]
+pub mod boot_files;
 mod compat;
 pub mod conformance;
 mod descendants;
@@ -48,4 +50,4 @@ pub mod variables;
 pub mod volume;
 
 #[doc(hidden)]
-pub use crate::compat::root::*;
+pub use crate::{compat::root::*, provider::ssh::remote::serve as serve_host};

@@ -9,6 +9,7 @@ fn main() -> ExitCode {
     let catalogue = ProviderRegistry::new([
         Arc::new(ProcessFactory) as Arc<dyn executor::plugin::ProviderFactory>,
         Arc::new(ExecFactory),
+        Arc::new(executor::provider::ssh::SshFactory),
         #[cfg(feature = "docker")]
         Arc::new(executor::provider::docker::DockerFactory),
     ]);

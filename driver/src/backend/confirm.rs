@@ -40,6 +40,28 @@ async fn count_leases(guard: &Guard, options: &Options) -> Result<usize, Redacte
     Ok(count)
 }
 
+/// Accepts the hosts that have become other machines, and describes them if there are any.
+async fn confirm_sites(
+    guard: &Guard,
+    options: &Options,
+    force: bool,
+) -> Result<Option<String>, Refusal> {
+    if guard.provider.backend().is_some() {
+        return Ok(None);
+    }
+    guard.provider.list_owned(options.uuid).await;
+    let changed = guard.provider.confirm_sites(force).map_err(|error| {
+        refuse(RefusalKind::Journal, format!("cannot record the hosts: {error}"))
+    })?;
+    let (name, hosts) = (&guard.name, changed.join(", "));
+    if changed.is_empty() || force {
+        return Ok((!changed.is_empty()).then(|| format!("the new {hosts}")));
+    }
+    let message =
+        format!("provider `{name}` had nodes on {hosts}, which has no record of them now");
+    Err(Refusal { hint: Some(force_hint(name)), ..refuse(RefusalKind::Forbidden, message) })
+}
+
 /// Records that `provider` now points to the backend of its leases and resources.
 pub(crate) async fn confirm_provider(
     options: &Options,
@@ -55,6 +77,11 @@ pub(crate) async fn confirm_provider(
         return Err(Refusal { hint, ..refuse(RefusalKind::Invalid, message) });
     };
     let guard = guard_of(options, found, holdings, true);
+    if let Some(backend) = confirm_sites(&guard, options, force).await? {
+        let generation = guard.binding().wanted_record().generation;
+        let provider = provider.clone();
+        return Ok(ConfirmedBackend { provider, backend, generation, changed: true });
+    }
     let count = count_leases(&guard, options).await.map_err(|why| {
         let why = options.secrets.cleaned(why.as_str());
         refuse(RefusalKind::Unavailable, format!("cannot reach provider `{provider}`: {why}"))

@@ -56,6 +56,10 @@ impl Provider for Guarded {
         self.0.provider.image(request)
     }
 
+    fn confirm_sites(&self, force: bool) -> std::io::Result<Vec<String>> {
+        self.0.provider.confirm_sites(force)
+    }
+
     fn pulls(&self) -> Vec<executor::plugin::PullProgress> {
         self.0.provider.pulls()
     }

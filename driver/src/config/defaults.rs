@@ -19,8 +19,9 @@ pub(super) fn workdirs(
     groups: &mut [ParsedGroup<'_>],
 ) {
     for parsed in groups.iter_mut().filter(|_| version == FileVersion::V2) {
-        let provider = providers.valid.get(&parsed.group.spec.provider);
-        if provider.is_some_and(|provider| provider.kind == BUILT_IN)
+        let spec = &parsed.group.spec;
+        let is_local = providers.valid.get(&spec.provider).is_some_and(|it| it.kind == BUILT_IN);
+        if (is_local || providers.is_remote_process(&spec.provider, spec.shape.image.is_some()))
             && parsed.table(&["boot"]).raw("workdir").is_none()
         {
             parsed.edit_spec(|mut spec| {

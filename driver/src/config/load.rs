@@ -202,6 +202,8 @@ fn root_settings(
     defaults::boot_times(&providers, registry, &mut parsed);
     let resources =
         resources::read(&Declarations { root, version, providers: &providers }, &mut parsed, out);
+    let base_dir = source.path.parent().unwrap_or(Path::new(""));
+    super::sections::boot::files::apply(base_dir, &mut parsed, out);
     let origin = super::declared::origin(root, version, &parsed, out);
     let (settings, groups): (Vec<_>, Vec<_>) =
         parsed.into_iter().map(|p| ((p.group.group.clone(), p.settings), p.group)).unzip();

@@ -2,13 +2,18 @@
 //!
 //! Each attempt's token is derived from the run's key, so no token has to be stored.
 
-use std::{collections::BTreeMap, fmt};
+use std::{
+    collections::BTreeMap,
+    fmt,
+    sync::{Mutex, PoisonError},
+};
 
 use reconciler_core::{
     desired::BootSpec,
     id::{AgentSeal, Fence, LogicalNodeId, Uuid},
 };
 use ring::hmac;
+use serde::{Deserialize, Serialize};
 
 use super::protocol::{
     ATTEMPT_VAR, CERT_VAR, DRIVER_VAR, FENCE_VAR, Hello, PORTS_VAR, RUN_VAR, SLOT_VAR, TOKEN_VAR,
@@ -17,9 +22,21 @@ use super::protocol::{
 /// Issues and verifies the join tokens of a run. Its `Debug` output omits the key.
 pub struct Grants {
     run: Uuid,
-    key: hmac::Key,
+    /// A host has no key, so it cannot make tokens for the nodes of other hosts.
+    key: Option<hmac::Key>,
     address: String,
     certificate: String,
+    /// On a host: the tickets that the driver has sent.
+    tickets: Mutex<BTreeMap<Uuid, Ticket>>,
+}
+
+/// Everything that the agent of one attempt needs to join. It includes the token.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Ticket {
+    attempt: Uuid,
+    address: String,
+    certificate: String,
+    token: String,
 }
 
 impl Grants {
@@ -27,8 +44,29 @@ impl Grants {
     ///
     /// Agents connect to `address` and expect the DER-encoded `certificate` there.
     pub fn new(run: Uuid, secret: &[u8; 32], address: String, certificate: &[u8]) -> Self {
-        let key = hmac::Key::new(hmac::HMAC_SHA256, secret);
-        Self { run, key, address, certificate: hex::encode(certificate) }
+        let key = Some(hmac::Key::new(hmac::HMAC_SHA256, secret));
+        Self { run, key, address, certificate: hex::encode(certificate), tickets: Mutex::default() }
+    }
+
+    /// Creates the issuer of a host, which only passes on the tickets that it accepts.
+    pub(crate) fn delegated(run: Uuid) -> Self {
+        Self { key: None, ..Self::new(run, &[0; 32], String::new(), &[]) }
+    }
+
+    /// The ticket of `attempt`, whose agent may have to use another `address`.
+    pub(crate) fn ticket(&self, attempt: Uuid, address: Option<String>) -> Ticket {
+        let tickets = self.tickets.lock().unwrap_or_else(PoisonError::into_inner);
+        let sign = |key| hex::encode(hmac::sign(key, &claim(self.run, attempt)).as_ref());
+        tickets.get(&attempt).cloned().unwrap_or_else(|| Ticket {
+            attempt,
+            address: address.unwrap_or_else(|| self.address.clone()),
+            certificate: self.certificate.clone(),
+            token: self.key.as_ref().map(sign).unwrap_or_default(),
+        })
+    }
+
+    pub(crate) fn accept(&self, ticket: Ticket) {
+        self.tickets.lock().unwrap_or_else(PoisonError::into_inner).insert(ticket.attempt, ticket);
     }
 
     /// The environment variables that configure the agent of an attempt.
@@ -46,13 +84,14 @@ impl Grants {
         let (head, rest): (Vec<_>, Vec<_>) =
             ports.iter().partition(|(name, _)| Some(*name) == first);
         let ports = head.into_iter().chain(rest).map(|(name, port)| format!("{name}={port}"));
+        let ticket = self.ticket(attempt, None);
         BTreeMap::from([
             (RUN_VAR, self.run.to_string()),
             (SLOT_VAR, slot.to_string()),
             (ATTEMPT_VAR, attempt.to_string()),
-            (DRIVER_VAR, self.address.clone()),
-            (CERT_VAR, self.certificate.clone()),
-            (TOKEN_VAR, hex::encode(hmac::sign(&self.key, &claim(self.run, attempt)).as_ref())),
+            (DRIVER_VAR, ticket.address),
+            (CERT_VAR, ticket.certificate),
+            (TOKEN_VAR, ticket.token),
             (FENCE_VAR, fence.to_string()),
             (PORTS_VAR, ports.collect::<Vec<_>>().join(",")),
         ])
@@ -67,7 +106,8 @@ impl Grants {
     pub fn knows(&self, hello: &Hello) -> bool {
         let Ok(token) = hex::decode(&hello.token) else { return false };
         let claim = claim(self.run, hello.attempt);
-        hello.run == self.run && hmac::verify(&self.key, &claim, &token).is_ok()
+        let is_signed = |key| hmac::verify(key, &claim, &token).is_ok();
+        hello.run == self.run && self.key.as_ref().is_some_and(is_signed)
     }
 }
 

@@ -3,11 +3,12 @@
 use std::io;
 
 use reconciler_core::id::LogicalNodeId;
+use serde::{Deserialize, Serialize};
 
 use super::provider::BoxFuture;
 
 /// One directory or volume of a slot.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct SlotData {
     /// The slot that it belongs to.

@@ -147,6 +147,12 @@ pub trait ProviderFactory: Send + Sync {
         false
     }
 
+    /// True if Levelhead itself runs the workloads on other machines. A node is then like a local
+    /// process, unless it has an image and the provider [runs containers](Self::runs_containers).
+    fn runs_on_hosts(&self, _options: &ProviderOptions) -> bool {
+        false
+    }
+
     /// True if a service in a crash loop may be retried without limit.
     ///
     /// The default is false, which suits a provider that rents a machine for each attempt.

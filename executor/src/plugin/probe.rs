@@ -7,9 +7,10 @@ use reconciler_core::{
     effect::NodeRequest,
     observed::{LeaseFacts, ProviderMetadata},
 };
+use serde::{Deserialize, Serialize};
 
 /// A probe command to run on a node's machine. It must be safe to repeat.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ProbeCall {
     /// The attempt and its spec.
     pub request: NodeRequest,

@@ -19,6 +19,7 @@ use reconciler_core::{
     observed::{Endpoint, LeaseFacts, ProbeAnswer, ProviderMetadata},
     redact::Redacted,
 };
+use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 
 use super::{
@@ -39,7 +40,7 @@ use super::{
 pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// The result of creating a lease.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Leased {
     /// The lease.
     pub lease: LeaseFacts,
@@ -48,7 +49,7 @@ pub struct Leased {
 }
 
 /// The exit of a watched workload.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Exit {
     /// The exit status.
     pub status: ExitStatus,
@@ -57,7 +58,7 @@ pub struct Exit {
 }
 
 /// How a workload was stopped.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Stopped {
     /// It exited within the grace period or was not running, or the provider cannot tell.
@@ -102,6 +103,15 @@ pub trait Provider: Send + Sync {
     /// backend.
     fn recognizes(&self, _lease: &LeaseFacts) -> bool {
         true
+    }
+
+    /// The sites that the last listing found replaced by another machine. With `force`, their
+    /// responses count from now on, so the leases that they lack are gone.
+    ///
+    /// # Errors
+    /// Fails if the confirmation cannot be recorded.
+    fn confirm_sites(&self, _force: bool) -> std::io::Result<Vec<String>> {
+        Ok(Vec::new())
     }
 
     /// Resolves, pulls or locks the image of a revision, under its own timeout. The default knows

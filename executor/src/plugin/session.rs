@@ -8,9 +8,10 @@ use reconciler_core::{
     observed::{Endpoint, LeaseFacts, SessionStage},
     redact::Redacted,
 };
+use serde::{Deserialize, Serialize};
 
 /// A request to start a workload on a lease.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct StartRequest {
     /// The attempt and its spec.
     pub request: NodeRequest,
@@ -25,7 +26,7 @@ pub struct StartRequest {
 }
 
 /// A progress report of a bootstrap session.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SessionObservation {
     /// The number of the report within its session, counting from 1.
     pub seq: u64,

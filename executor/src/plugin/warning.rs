@@ -1,12 +1,13 @@
 //! A condition that a provider reports for the user to see.
 
 use reconciler_core::{drift::DriftKind, id::LogicalNodeId, observed::LeaseId};
+use serde::{Deserialize, Serialize};
 
 /// A condition of one node that changes no decision, such as a failing container health check.
 ///
 /// `status`, `explain` and `plan` show it as drift. Its texts must be free of secrets and control
 /// characters.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Warning {
     /// The slot of the node.

@@ -3,10 +3,12 @@
 #[doc(hidden)]
 pub mod credential;
 pub(crate) mod redact;
+mod shipped;
 mod source;
 mod vault;
 
 pub use redact::lines::Lines;
 pub(crate) use redact::matcher::Needles;
+pub(crate) use shipped::Shipped;
 pub use source::Secret;
 pub use vault::{Missing, SecretEnv, Secrets};

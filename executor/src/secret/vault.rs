@@ -9,13 +9,14 @@ use std::{
 };
 
 use reconciler_core::{
-    desired::{BootSpec, SecretRef},
+    desired::{BootSpec, NodeSpec, SecretRef},
     id::GroupId,
 };
 
 use super::{
     credential,
     redact::{lines::Lines, matcher::Needles, stream::Cleaner},
+    shipped::Shipped,
     source,
     source::Secret,
 };
@@ -66,6 +67,8 @@ pub struct Secrets(Arc<Shared>);
 struct Shared {
     base_dir: PathBuf,
     known: RwLock<Known>,
+    /// On a host: the secrets that the driver has sent, which are the only ones.
+    shipped: Option<RwLock<BTreeMap<SecretRef, Shipped>>>,
     /// The issuer of join tokens, once the driver is listening for agents.
     grants: RwLock<Option<Arc<Grants>>>,
 }
@@ -101,16 +104,16 @@ impl Secrets {
         let mut env = SecretEnv::new();
         let mut missing = Vec::new();
         for (variable, reference) in &boot.secret_env {
-            match source::read(reference, &self.0.base_dir) {
+            match self.value(reference) {
                 Ok(secret) => {
                     self.write().resolved.insert(reference.clone());
                     self.remember(&secret);
                     env.insert(variable.clone(), secret);
                 }
-                Err(error) => missing.push(Missing {
+                Err(why) => missing.push(Missing {
                     variable: variable.clone(),
                     reference: reference.clone(),
-                    why: error.to_string(),
+                    why,
                 }),
             }
         }
@@ -127,14 +130,66 @@ impl Secrets {
         let boot = BootSpec { secret_env, ..BootSpec::default() };
         let mut files = self.resolve(&boot)?;
         for (content, reference) in files.values_mut().zip(boot.secret_env.values()) {
-            if let SecretRef::File(path) = reference
-                && let Ok(whole) = source::whole_content(&self.0.base_dir.join(path))
+            if let Some(whole) = self.whole(reference)
                 && whole.starts_with(content.expose())
             {
                 *content = Secret::new(whole);
             }
         }
         Ok(files)
+    }
+
+    /// Creates an empty set for a host, which knows only what it [receives](Self::receive).
+    pub(crate) fn on_host() -> Self {
+        Self(Arc::new(Shared { shipped: Some(RwLock::default()), ..Shared::default() }))
+    }
+
+    /// Reads the secrets of a node for its host. Their values are redacted from now on.
+    pub(crate) fn ship(&self, spec: &NodeSpec) -> Vec<Shipped> {
+        let files = spec.container().secret_files;
+        let ship = |reference: &SecretRef| {
+            let value = self.value(reference).inspect(|secret| self.remember(secret));
+            let is_file = value.is_ok() && files.values().any(|other| other == reference);
+            let value = value.map(|secret| secret.expose().to_owned());
+            let whole = is_file.then(|| self.whole(reference)).flatten();
+            Shipped { reference: reference.clone(), value, whole }
+        };
+        spec.boot.secret_env.values().chain(files.values()).map(ship).collect()
+    }
+
+    /// Takes the secrets that the driver has sent. Their values are redacted from now on.
+    pub(crate) fn receive(&self, secrets: Vec<Shipped>) {
+        let Some(shipped) = &self.0.shipped else { return };
+        for mut one in secrets {
+            one.value.iter().for_each(|value| self.remember(&Secret::new(value.clone())));
+            let mut all = shipped.write().unwrap_or_else(PoisonError::into_inner);
+            // Another node may use the same secret as a file.
+            one.whole = one.whole.or_else(|| all.remove(&one.reference)?.whole);
+            all.insert(one.reference.clone(), one);
+        }
+    }
+
+    fn received(&self, reference: &SecretRef) -> Option<Shipped> {
+        let all = self.0.shipped.as_ref()?.read().unwrap_or_else(PoisonError::into_inner);
+        all.get(reference).cloned()
+    }
+
+    fn value(&self, reference: &SecretRef) -> Result<Secret, String> {
+        if self.0.shipped.is_none() {
+            return source::read(reference, &self.0.base_dir).map_err(|error| error.to_string());
+        }
+        self.received(reference).ok_or("the driver did not send it")?.value.map(Secret::new)
+    }
+
+    /// The content of a secret's file with its last line ending.
+    fn whole(&self, reference: &SecretRef) -> Option<String> {
+        match (reference, &self.0.shipped) {
+            (_, Some(_)) => self.received(reference)?.whole,
+            (SecretRef::File(path), None) => {
+                source::whole_content(&self.0.base_dir.join(path)).ok()
+            }
+            (SecretRef::Env(_), None) => None,
+        }
     }
 
     /// Sets the issuer of join tokens, so that providers can start nodes that have an agent.

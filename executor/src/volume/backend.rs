@@ -7,12 +7,12 @@ use reconciler_core::{
     effect::EffectFailure,
     id::{Fence, LogicalNodeId, ResourceName, Uuid},
 };
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::archive::item::{Sink, Source};
 
 /// A volume of a run.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Volume {
     /// The run.
@@ -67,7 +67,7 @@ pub(crate) enum Found {
 }
 
 /// A node or container that mounts a volume.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct VolumeUser {
     /// The node's slot, or the name of a container that is not part of the run.

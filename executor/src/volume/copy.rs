@@ -46,6 +46,9 @@ impl VolumeStore {
         slot: Option<&LogicalNodeId>,
         target: &Path,
     ) -> Result<SavedCopy, VolumeError> {
+        if let Some(remote) = &self.remote {
+            return super::remote::save(remote.as_ref(), (volume, slot), target, &self.cancelled);
+        }
         let _command = self.state(volume).command(volume)?;
         let slots = self.selected(volume, slot)?;
         let parts = parts(volume, &slots);

@@ -69,6 +69,11 @@ impl VolumeStore {
     ) -> Result<Restored, VolumeError> {
         let archive = Archive::open(source, &self.cancelled)?;
         let slots = slots_to_restore(volume, slot, &archive)?;
+        if let Some(remote) = &self.remote {
+            let from = SavedCopy::new(source.to_owned(), Some(archive.manifest));
+            let local = (&self.snapshots(), &*self.cancelled);
+            return super::remote::restore(remote.as_ref(), (volume, slot), from, local);
+        }
         let parts = parts(volume, &slots);
         let _command = self.state(volume).command(volume)?;
         let _gates = self.exclude_users(&parts)?;

@@ -10,11 +10,12 @@ use std::{
 };
 
 use reconciler_core::id::LogicalNodeId;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::{
     backend::{Found, Part, Volume, VolumeBackend, VolumeUser},
     error::VolumeError,
+    remote::{Elsewhere, RemoteVolumes},
     snapshots::Snapshots,
     state::{Gate, Lock, Marker, State},
 };
@@ -26,12 +27,14 @@ const MIN_FREE_MIB: u32 = 64;
 #[derive(Clone, Debug)]
 pub struct VolumeStore {
     pub(crate) backend: Arc<dyn VolumeBackend>,
+    /// Takes the place of the backend for volumes on another machine.
+    pub(super) remote: Option<Arc<dyn RemoteVolumes>>,
     dir: PathBuf,
     pub(super) cancelled: Arc<AtomicBool>,
 }
 
 /// The result of inspecting a volume.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct VolumeReport {
     /// False if it was never created, or is gone.
@@ -53,7 +56,12 @@ pub struct VolumeReport {
 impl VolumeStore {
     /// `dir` is the provider's directory.
     pub(crate) fn new(backend: Arc<dyn VolumeBackend>, dir: &Path) -> Self {
-        Self { backend, dir: dir.to_owned(), cancelled: Arc::default() }
+        Self { backend, remote: None, dir: dir.to_owned(), cancelled: Arc::default() }
+    }
+
+    /// A store that passes its commands to another machine.
+    pub(crate) fn remote(remote: Arc<dyn RemoteVolumes>, dir: &Path) -> Self {
+        Self { remote: Some(remote), ..Self::new(Arc::new(Elsewhere), dir) }
     }
 
     /// Makes the copy or restore in progress fail soon, and undo what it has done.
@@ -66,6 +74,9 @@ impl VolumeStore {
     /// # Errors
     /// Fails if the backend or the provider's directory cannot be read.
     pub fn report(&self, volume: &Volume) -> Result<VolumeReport, VolumeError> {
+        if let Some(remote) = &self.remote {
+            return remote.report(volume);
+        }
         let (state, exists, slots) =
             (self.state(volume), self.exists(volume)?, self.slots(volume)?);
         let parts = if exists { parts(volume, &slots) } else { Vec::new() };
@@ -97,6 +108,9 @@ impl VolumeStore {
         volume: &Volume,
         slot: Option<&LogicalNodeId>,
     ) -> Result<Vec<VolumeUser>, VolumeError> {
+        if let Some(remote) = &self.remote {
+            return remote.users((volume, slot));
+        }
         let slots = self.selected(volume, slot)?;
         Ok(self.users_of(&parts(volume, &slots))?)
     }

@@ -1,6 +1,7 @@
 //! Applies facts to the record of a resource.
 
 use alloc::sync::Arc;
+use serde::{Deserialize, Serialize};
 
 use super::record::{
     ResourceAction, ResourceFailure, ResourceIntent, ResourceRecord, ResourceState,
@@ -19,7 +20,7 @@ const RETRY_FIRST: Millis = Millis::new(500);
 pub(super) const RETRY_MAX: Millis = Millis::from_secs(15);
 
 /// The result of inspecting a resource.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum ResourceInspection {
     /// It exists.

@@ -177,7 +177,10 @@ impl ResourceRecord {
     pub(crate) fn serves_until_replaced_by(&self, wanted: &ResourceSpec) -> bool {
         let rules = super::kind::of(&self.spec);
         let is_replaced = !rules.holds_data() && !rules.can_update_to(wanted);
-        is_replaced && self.is_usable() && self.spec.provider() == wanted.provider()
+        let site = |spec: &ResourceSpec| spec.as_volume().and_then(|volume| volume.site.clone());
+        is_replaced
+            && self.is_usable()
+            && (self.spec.provider(), site(&self.spec)) == (wanted.provider(), site(wanted))
     }
 
     /// True if it was never created, was removed, or is lost.

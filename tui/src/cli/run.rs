@@ -146,6 +146,9 @@ fn standalone(verb: StandaloneVerb, target: &Target<'_>) -> Outcome {
         StandaloneVerb::Man { dir } => man::run(dir.as_deref()),
         StandaloneVerb::Relay(args) => super::commands::daemon::relay::run(args),
         StandaloneVerb::Version => version::run(global.json),
+        StandaloneVerb::ServeHost => executor::serve_host()
+            .map(|()| Exit::Done)
+            .map_err(|error| Failure::internal("cannot serve the driver", &error)),
         StandaloneVerb::Node { port } => node::run(port),
     }
 }

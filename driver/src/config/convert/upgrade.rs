@@ -119,13 +119,17 @@ fn group_keys(
 ) -> Vec<(&'static str, &'static str, Value)> {
     let (spec, mut keys) = (&group.spec, Vec::new());
     let Some(provider) = old.providers.get(&spec.provider) else { return keys };
-    if provider.kind == BUILT_IN {
+    let factory = registry.get(&provider.kind);
+    let on_hosts = factory.is_some_and(|factory| factory.runs_on_hosts(&provider.options));
+    let is_container = factory.is_some_and(|factory| factory.runs_containers())
+        && (spec.shape.image.is_some() || !on_hosts);
+    if provider.kind == BUILT_IN || (on_hosts && !is_container) {
         keys.push(("boot", "workdir", "{data}".into()));
     }
     if spec.shape.image.is_some() {
         keys.push(("shape", "on_new_image", "report".into()));
     }
-    if registry.get(&provider.kind).is_some_and(|factory| factory.runs_containers()) {
+    if is_container {
         let has_own_command = !spec.boot.command.is_empty() && spec.join != JoinMode::Agent;
         if has_own_command && !provider.options.contains_key("entrypoint") {
             keys.push(("boot", "entrypoint", false.into()));

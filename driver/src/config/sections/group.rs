@@ -92,7 +92,9 @@ fn read_group<'d>(
     let provider = provider::of_group(&section, version, providers, out);
     let capabilities = provider.as_ref().and_then(|name| providers.capabilities(name));
     let shape = shape::read(&section, capabilities, out);
-    let boot = boot::read(&section, shape.image.is_some(), capabilities, out);
+    let has_image = shape.image.is_some();
+    let is_remote = provider.as_ref().is_some_and(|it| providers.is_remote_process(it, has_image));
+    let boot = boot::read(&section, (has_image && !is_remote, is_remote), capabilities, out);
     super::container::health::check_placeholders(&section, &boot, out);
     let (join, join_span) = join(&section, capabilities, out);
     let declared = Declared::read(name, &section, out);

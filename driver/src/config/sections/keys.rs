@@ -78,6 +78,7 @@ pub(crate) const BOOT: TableSchema = TableSchema {
         "env",
         "env_file",
         "secret_env",
+        "files",
         "workdir",
         "ports",
         "verify",

@@ -3,7 +3,11 @@
 use std::{collections::BTreeMap, ops::Range};
 
 use executor::plugin::{Capabilities, OptionProblem, ProviderFactory, ProviderOptions};
-use reconciler_core::{desired::ClusterShape, id::ProviderName, ownership::Capacity};
+use reconciler_core::{
+    desired::{ClusterShape, NodeSpec},
+    id::ProviderName,
+    ownership::Capacity,
+};
 use serde_json::Value;
 use toml::{
     Spanned,
@@ -59,6 +63,8 @@ pub(crate) struct Providers {
     pub(crate) names: Vec<String>,
     /// The valid providers that run containers.
     with_containers: Vec<ProviderName>,
+    /// The valid providers whose workloads Levelhead runs on other machines, with their sites.
+    on_hosts: BTreeMap<ProviderName, Vec<String>>,
     /// The built-in provider for containers, unless the file has a table of that name.
     implicit: Option<ProviderName>,
     /// The valid providers that can hold volumes.
@@ -73,6 +79,26 @@ impl Providers {
 
     pub(crate) fn runs_containers(&self, name: &ProviderName) -> bool {
         self.with_containers.contains(name)
+    }
+
+    pub(crate) fn runs_on_hosts(&self, name: &ProviderName) -> bool {
+        self.on_hosts.contains_key(name)
+    }
+
+    /// The names of the hosts that a provider declares.
+    pub(crate) fn hosts(&self, name: &ProviderName) -> &[String] {
+        self.on_hosts.get(name).map_or(&[], Vec::as_slice)
+    }
+
+    /// True if such a node is a process on another machine.
+    pub(crate) fn is_remote_process(&self, name: &ProviderName, has_image: bool) -> bool {
+        self.runs_on_hosts(name) && !(has_image && self.runs_containers(name))
+    }
+
+    /// True if a node with `spec` is a container.
+    pub(crate) fn is_container(&self, spec: &NodeSpec) -> bool {
+        self.runs_containers(&spec.provider)
+            && !self.is_remote_process(&spec.provider, spec.shape.image.is_some())
     }
 
     /// The providers of the run. The built-in one for containers is among them only if it is used.
@@ -91,6 +117,10 @@ impl Providers {
             self.with_containers.extend(factory.runs_containers().then(|| name.clone()));
             self.capabilities.insert(name.clone(), factory.capabilities(&decl.options));
             self.with_volumes.extend(factory.has_volumes().then(|| name.clone()));
+            if factory.runs_on_hosts(&decl.options) {
+                let sites = factory.sites(&decl.options).into_iter().map(|site| site.name);
+                self.on_hosts.insert(name.clone(), sites.collect());
+            }
             self.valid.insert(name, decl);
         }
     }

@@ -22,7 +22,7 @@ const QUOTED_MAX: usize = 40;
 /// Where a group's nodes run, as far as placeholders depend on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Host {
-    /// On this machine. Every node has a data directory.
+    /// As a process, here or on a host. Every node has a data directory.
     Local,
     /// In an image. A node has a data directory if its `boot` uses one.
     Image,

@@ -6,7 +6,7 @@ use std::{
 };
 
 use reconciler_core::{
-    desired::ClusterShape,
+    desired::{ClusterShape, NodeSpec},
     id::{GroupId, ResourceId},
     resource::ResourceRecord,
     time::Millis,
@@ -20,6 +20,8 @@ use reconciler_core::{
 pub struct ResourceDirectory {
     records: Arc<RwLock<BTreeMap<ResourceId, Arc<ResourceRecord>>>>,
     shape: Arc<RwLock<Option<Arc<ClusterShape>>>>,
+    /// On a host, which has no shape: the grace periods that came with its nodes.
+    graces: Arc<RwLock<BTreeMap<GroupId, Millis>>>,
 }
 
 impl ResourceDirectory {
@@ -42,6 +44,22 @@ impl ResourceDirectory {
     /// The current `stop_grace` of a group. A node's spec lacks it, because a change replaces no node.
     pub fn stop_grace(&self, group: &GroupId) -> Option<Millis> {
         let shape = self.shape.read().unwrap_or_else(PoisonError::into_inner);
-        Some(shape.as_ref()?.group(group)?.policy.stop_grace)
+        let declared = shape.as_ref().and_then(|shape| Some(shape.group(group)?.policy.stop_grace));
+        declared.or_else(|| self.graces.read().ok()?.get(group).copied())
+    }
+
+    /// The current spec of a group.
+    pub(crate) fn spec(&self, group: &GroupId) -> Option<Arc<NodeSpec>> {
+        let shape = self.shape.read().unwrap_or_else(PoisonError::into_inner);
+        Some(Arc::clone(&shape.as_ref()?.group(group)?.spec))
+    }
+
+    pub(crate) fn insert(&self, record: ResourceRecord) {
+        let mut records = self.records.write().unwrap_or_else(PoisonError::into_inner);
+        records.insert(record.id.clone(), Arc::new(record));
+    }
+
+    pub(crate) fn set_stop_grace(&self, group: GroupId, grace: Millis) {
+        self.graces.write().unwrap_or_else(PoisonError::into_inner).insert(group, grace);
     }
 }

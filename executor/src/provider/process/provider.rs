@@ -62,6 +62,7 @@ impl Provider for ProcessProvider {
         fn backend(&self) -> Option<&dyn Backend>;
         fn recognizes(&self, lease: &LeaseFacts) -> bool;
         fn image<'a>(&'a self, request: &'a ImageRequest) -> BoxFuture<'a, ImageResponse>;
+        fn confirm_sites(&self, force: bool) -> std::io::Result<Vec<String>>;
         fn pulls(&self) -> Vec<crate::plugin::PullProgress>;
         fn retain_images(&self, run: Uuid, in_use: &BTreeSet<RevisionDigest>);
         fn warnings(&self, run: Uuid) -> BoxFuture<'_, Option<Vec<Warning>>>;

@@ -7,7 +7,7 @@
 mod digest;
 pub(crate) mod item;
 pub(super) mod manifest;
-mod new_file;
+pub(super) mod new_file;
 pub(super) mod read;
 pub(crate) mod tar_stream;
 pub(super) mod write;

@@ -9,15 +9,15 @@ use std::{
 
 use rustix::fs::{AtFlags, CWD, RenameFlags, linkat, renameat_with};
 
-pub(super) struct NewFile {
-    pub(super) file: File,
+pub(in crate::volume) struct NewFile {
+    pub(in crate::volume) file: File,
     /// Its name until then, on a file system that has no unnamed files.
     hidden: Option<PathBuf>,
 }
 
 impl NewFile {
     /// Creates a file beside `target`. An unnamed file leaves nothing behind, even after a kill.
-    pub(super) fn beside(target: &Path) -> io::Result<Self> {
+    pub(in crate::volume) fn beside(target: &Path) -> io::Result<Self> {
         let mut options = File::options();
         options.read(true).write(true).mode(0o600);
         if let Ok(file) = options.clone().custom_flags(libc::O_TMPFILE).open(parent(target)) {
@@ -28,7 +28,7 @@ impl NewFile {
     }
 
     /// Gives the file the name `target`, and fails if that is taken.
-    pub(super) fn publish(self, target: &Path) -> io::Result<()> {
+    pub(in crate::volume) fn publish(self, target: &Path) -> io::Result<()> {
         if let Some(hidden) = &self.hidden {
             // Some file systems have no such rename, and others no links.
             renameat_with(CWD, hidden, CWD, target, RenameFlags::NOREPLACE)

@@ -38,8 +38,12 @@ impl ResourceSpec {
                 min_free_mib,
                 external,
                 name,
+                site,
+                for_containers,
             }) => &[
                 ("provider", text(provider)),
+                ("host", optional(site)),
+                ("for_containers", flag(for_containers)),
                 ("access", text(&access.as_str())),
                 ("reclaim", text(&reclaim.as_str())),
                 ("min_free", min_free_mib.map(|mib| format!("\"{mib} MiB\""))),

@@ -27,6 +27,12 @@ pub struct VolumeSpec {
     /// Its name at the backend. By default that derives from the run and the resource's name.
     #[serde(default, skip_serializing_if = "is_default")]
     pub name: Option<String>,
+    /// The site that holds it, if its provider has sites. Its nodes have to run there.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub site: Option<String>,
+    /// True if a site has to create it for containers instead of processes.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub for_containers: bool,
 }
 
 impl VolumeSpec {
@@ -39,6 +45,8 @@ impl VolumeSpec {
             min_free_mib: None,
             external: false,
             name: None,
+            site: None,
+            for_containers: false,
         }
     }
 }

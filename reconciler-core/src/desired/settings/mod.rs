@@ -4,6 +4,7 @@ pub(crate) mod attachments;
 pub(super) mod budget;
 pub(crate) mod container;
 pub(crate) mod failed_updates;
+mod files;
 pub(crate) mod group;
 mod live_edits;
 pub(crate) mod node;

@@ -39,7 +39,7 @@ impl ProbeVerdict {
 }
 
 /// The result of running a probe once.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ProbeAnswer {
     /// It passed.
     Passed,

@@ -92,6 +92,9 @@ pub(crate) enum StandaloneVerb {
     /// Pass connections on to an SSH tunnel.
     #[command(hide = true)]
     Relay(crate::cli::commands::daemon::relay::Relay),
+    /// Run a driver's nodes on this machine. The driver starts this over SSH.
+    #[command(hide = true)]
+    ServeHost,
     /// Serve a tiny HTTP page, as an example workload.
     #[command(hide = true)]
     Node {

@@ -1,6 +1,7 @@
 //! The `boot` table of a group.
 
 mod env;
+pub(crate) mod files;
 mod node_settings;
 mod ports;
 mod table;

@@ -79,7 +79,7 @@ impl Boot {
 /// Reads `boot`. `capabilities` is `None` if the group's provider is unknown or invalid.
 pub(crate) fn read(
     group: &Section<'_>,
-    has_image: bool,
+    (has_image, is_remote_process): (bool, bool),
     capabilities: Option<&Capabilities>,
     out: &mut Report,
 ) -> Boot {
@@ -94,7 +94,8 @@ pub(crate) fn read(
     } else if !has_image {
         group.require("boot", "add [group.NAME.boot] with a `command`", out);
     }
-    let (host, errors_before) = (Host::of(capabilities), out.len());
+    let host = if is_remote_process { Host::Local } else { Host::of(capabilities) };
+    let errors_before = out.len();
     let port_specs = ports::read(&boot, host, out);
     let ports_valid = out.len() == errors_before;
     let ports = port_specs.iter().map(|(name, _)| name.clone()).collect();

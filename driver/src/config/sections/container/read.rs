@@ -83,8 +83,8 @@ pub(crate) fn apply(
 ) {
     for group in groups {
         let Some(decl) = providers.valid.get(&group.group.spec.provider) else { continue };
-        if !providers.runs_containers(&group.group.spec.provider) {
-            refuse(group, &decl.kind, out);
+        if !providers.is_container(&group.group.spec) {
+            refuse(group, &decl.kind, providers.runs_containers(&group.group.spec.provider), out);
             continue;
         }
         let settings = read(group, version, &decl.options, out);
@@ -98,11 +98,16 @@ pub(crate) fn apply(
 }
 
 /// Reports the container keys of a group whose provider runs no containers.
-fn refuse(group: &ParsedGroup<'_>, kind: &str, out: &mut Report) {
+fn refuse(group: &ParsedGroup<'_>, kind: &str, has_containers: bool, out: &mut Report) {
     let (boot, shape) = (group.table(&["boot"]), group.table(&["shape"]));
     let keys = BOOT_KEYS.iter().map(|key| (*key, boot.raw(key)));
     for (key, value) in keys.chain([("platform", shape.raw("platform"))]) {
         let Some(value) = value else { continue };
+        if has_containers {
+            let message = format!("`{key}` needs a container, and this group has no image");
+            report(value.span(), &message, &format!("remove `{key}`, or set `shape.image`"), out);
+            continue;
+        }
         let message = format!("`{key}` needs a container, and this `{kind}` provider runs none");
         let hint = format!("remove `{key}`, or set `provider = \"docker\"` and `shape.image`");
         report(value.span(), &message, &hint, out);

@@ -62,8 +62,7 @@ pub(super) fn read<'d>(
     out: &mut Report,
 ) -> Vec<(ResourceName, ResourceSpec)> {
     let mut networks = Networks { file, all: declared(file, out) };
-    let has_containers =
-        |it: &&mut ParsedGroup<'d>| file.providers.runs_containers(&it.group.spec.provider);
+    let has_containers = |it: &&mut ParsedGroup<'d>| file.providers.is_container(&it.group.spec);
     for group in groups.iter_mut().filter(has_containers) {
         let joined = networks.attach(group, out);
         let is_internal = |name| networks.all.get(name).is_some_and(|it| it.spec.internal);
@@ -77,7 +76,7 @@ pub(super) fn read<'d>(
         joined.any(|one| one.name == *name)
     };
     let mut providers = groups.iter().map(|it| &it.group.spec.provider);
-    let first = providers.find(|name| file.providers.runs_containers(name));
+    let first = providers.find(|name| has_networks(file, name));
     let all =
         networks.all.into_iter().filter(|(name, _)| name.as_str() != DEFAULT || is_used(name));
     let declare = |(name, mut network): (ResourceName, Network)| {
@@ -88,6 +87,11 @@ pub(super) fn read<'d>(
         (name, ResourceSpec::Network(network.spec))
     };
     all.map(declare).collect()
+}
+
+/// A network belongs to one engine, so a provider with hosts has none.
+fn has_networks(file: &Declarations<'_, '_>, provider: &ProviderName) -> bool {
+    file.providers.runs_containers(provider) && !file.providers.runs_on_hosts(provider)
 }
 
 fn declared(file: &Declarations<'_, '_>, out: &mut Report) -> BTreeMap<ResourceName, Network> {
@@ -130,7 +134,7 @@ fn table(file: &Declarations<'_, '_>, table: &Section<'_>, out: &mut Report) -> 
     };
     if let Some(value) = table.raw("provider")
         && file.providers.valid.contains_key(&provider)
-        && !file.providers.runs_containers(&provider)
+        && !has_networks(file, &provider)
     {
         let message = format!("provider `{provider}` has no networks");
         report(value.span(), &message, "choose a provider of kind `docker`", out);
@@ -161,7 +165,8 @@ impl Networks<'_, '_> {
         let decl = self.file.providers.valid.get(&provider);
         let has_option = decl.is_some_and(|decl| decl.options.contains_key("networks"));
         let items = values::items(&group.table(&["boot"]), "networks", out);
-        if items.is_empty() && self.file.version == FileVersion::V2 && !has_option {
+        let has_networks = has_networks(self.file, &provider);
+        if items.is_empty() && self.file.version == FileVersion::V2 && !has_option && has_networks {
             return self.default_of(&provider).map(NetworkAttachment::new).into_iter().collect();
         }
         let mut joined: Vec<NetworkAttachment> = Vec::new();
@@ -178,6 +183,10 @@ impl Networks<'_, '_> {
                 if mode == "host" {
                     group.edit_spec(fix_ports);
                 }
+            } else if !has_networks {
+                let message = format!("provider `{provider}` has no networks that span its hosts");
+                let hint = "remove `networks`, and reach other groups through `{service:NAME}`";
+                report(item.span(), &message, hint, out);
             } else if let Some(one) = self.attachment(item, group, out) {
                 if joined.iter().any(|other| other.name == one.name) {
                     report(item.span(), "this network is listed twice", "remove one entry", out);

@@ -218,7 +218,7 @@ impl ContainerSpec<'_> {
             log_config: self.provider.log_limit.config(),
             ..resources(&request.spec.shape, options.gpu_driver.as_deref())
         };
-        settings::apply_shared(self.provider, &own, &mut host)?;
+        settings::apply_shared(self.provider, &own, request.spec.base_dir(), &mut host)?;
         Ok(ContainerCreateBody {
             image: Some(self.image.to_owned()),
             entrypoint,

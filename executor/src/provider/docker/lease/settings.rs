@@ -20,9 +20,10 @@ use crate::provider::docker::{context::DockerContext, data::normalized, error::P
 pub(super) fn apply_shared(
     provider: &DockerContext,
     settings: &ContainerSettings,
+    base: Option<&str>,
     host: &mut HostConfig,
 ) -> Result<(), Problem> {
-    let base = &provider.env.base_dir;
+    let base = base.map_or(provider.env.base_dir.as_path(), Path::new);
     let limit = |(name, (soft, hard)): (&String, &(i64, i64))| ResourcesUlimits {
         name: Some(name.clone()),
         soft: Some(*soft),

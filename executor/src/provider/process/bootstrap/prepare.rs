@@ -135,7 +135,8 @@ impl<'a> Preparation<'a> {
         env.insert(LEASE_VAR.to_owned(), dir.mark());
         env.extend(identity.map(|(name, value)| (name.to_owned(), value.into_bytes())));
         env.insert(DATA_VAR.to_owned(), data.as_os_str().as_bytes().to_vec());
-        let (workdir, program_dirs) = directories(&provider_env.base_dir, &data, boot, &values)?;
+        let base_dir = spec.base_dir().map_or(provider_env.base_dir.as_path(), Path::new);
+        let (workdir, program_dirs) = directories(base_dir, &data, boot, &values)?;
         let user = user.and_then(|user| user.credentials);
         for dir in volumes.owned.iter().chain([&data]) {
             user.iter().try_for_each(|user| user.take_over(dir, &workdir))?;

@@ -4,6 +4,7 @@
 //! the two fit together.
 
 mod mounts;
+mod site;
 mod table;
 mod users;
 

@@ -26,7 +26,7 @@ use crate::config::{
 const VOLUME: TableSchema = TableSchema {
     what: "a volume",
     header: "[volume.NAME]",
-    keys: &["provider", "access", "reclaim", "min_free", "external", "name"],
+    keys: &["provider", "access", "reclaim", "min_free", "external", "name", "host"],
 };
 
 /// The maximum number of volumes. Each one is inspected separately.
@@ -58,12 +58,13 @@ pub(in crate::config::sections::resources) fn read<'d>(
         let users: Vec<_> = users.collect();
         let Some(provider) = provider(file, (&key, &table), &users, groups, out) else { continue };
         let before = out.len();
-        let spec = spec(file, &table, provider, out);
+        let spec = spec(file, (&table, &users), provider, out);
         if out.len() == before {
             users::check(file.version, &name, &spec, &users, out);
         }
-        let is_same =
-            |other: &VolumeSpec| (&other.provider, &other.name) == (&spec.provider, &spec.name);
+        let is_same = |it: &VolumeSpec| {
+            (&it.provider, &it.site, &it.name) == (&spec.provider, &spec.site, &spec.name)
+        };
         if let Some((other, _)) = all.iter().find(|(_, it)| it.name.is_some() && is_same(it)) {
             let message = format!("volumes `{other}` and `{name}` have the same `name`");
             out.push(Diagnostic::new(key.span, message).hint("give one of them another `name`"));
@@ -115,12 +116,14 @@ fn provider(
 
 fn spec(
     file: &Declarations<'_, '_>,
-    table: &Section<'_>,
+    (table, users): (&Section<'_>, &[User<'_, '_>]),
     provider: ProviderName,
     out: &mut Report,
 ) -> VolumeSpec {
     let is_directory = file.providers.capabilities(&provider).is_some_and(|it| !it.images);
-    let mut spec = VolumeSpec::new(provider);
+    let (hosts, mut spec) = (file.providers.hosts(&provider), VolumeSpec::new(provider));
+    super::site::read(table, (&mut spec, users), hosts, out);
+    let is_directory = is_directory || (!hosts.is_empty() && !spec.for_containers);
     spec.access = choice(table, "access", VolumeAccess::ALL, VolumeAccess::as_str, out);
     spec.reclaim = choice(table, "reclaim", Reclaim::ALL, Reclaim::as_str, out);
     spec.min_free_mib = min_free(table, out);

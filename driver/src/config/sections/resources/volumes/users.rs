@@ -37,6 +37,10 @@ impl<'g, 'd> User<'g, 'd> {
         &self.group.group.spec.provider
     }
 
+    pub(super) fn has_image(&self) -> bool {
+        self.group.group.spec.shape.image.is_some()
+    }
+
     const fn name(&self) -> &GroupId {
         &self.group.group.group
     }

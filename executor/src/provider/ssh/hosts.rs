@@ -1,0 +1,109 @@
+//! The hosts of an `ssh` provider, and the choice of the one that a call goes to.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex},
+};
+
+use reconciler_core::{
+    desired::NodeSpec,
+    effect::{Certainty, EffectFailure, FailureClass},
+    id::Uuid,
+    observed::LeaseFacts,
+};
+
+use super::{
+    link::Link,
+    options::Options,
+    remote::{RemoteProvider, host_of},
+};
+use crate::{
+    plugin::{Provider, ProviderEnv},
+    provider::common::mutex::locked,
+};
+
+#[derive(Clone)]
+pub(super) struct Host {
+    pub(super) name: Arc<str>,
+    pub(super) remote: RemoteProvider,
+    /// The same host, with addresses that this machine can reach.
+    pub(super) provider: Arc<dyn Provider>,
+}
+
+/// The hosts, in the order of the file. Clones share them.
+#[derive(Clone)]
+pub(super) struct Hosts {
+    all: Arc<[Host]>,
+    /// The host of each attempt that may have a lease which the driver does not know yet.
+    located: Arc<Mutex<BTreeMap<Uuid, String>>>,
+}
+
+impl Hosts {
+    pub(super) fn new(options: &Options, env: &ProviderEnv) -> Self {
+        let hosts = options.hosts.iter().map(|decl| {
+            let (name, link) = (&decl.site.name, Link::new(decl.target.clone(), &options.ssh, env));
+            let remote = RemoteProvider::new(link, name, env, options.remote.clone());
+            Host { name: name.as_str().into(), provider: Arc::new(remote.clone()), remote }
+        });
+        Self { all: hosts.collect(), located: Arc::default() }
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = &Host> {
+        self.all.iter()
+    }
+
+    /// The host `name`. Without a name it is the first, as for the nodes of the conformance suite.
+    pub(super) fn named(&self, name: Option<&str>) -> Result<&Host, EffectFailure> {
+        self.iter().find(|host| name.is_none_or(|name| *host.name == *name)).ok_or_else(|| {
+            let name = name.unwrap_or_default();
+            EffectFailure {
+                certainty: Certainty::Definite,
+                class: FailureClass::Unavailable,
+                message: format!("host {name} is no longer in `hosts`; add it again").into(),
+            }
+        })
+    }
+
+    pub(super) fn of_spec(&self, spec: &NodeSpec) -> Result<&Host, EffectFailure> {
+        self.named(spec.site())
+    }
+
+    pub(super) fn of_lease(&self, lease: &LeaseFacts) -> Result<&Host, EffectFailure> {
+        self.named(host_of(lease))
+    }
+
+    /// Records the host of an attempt, or forgets it.
+    pub(super) fn locate(&self, attempt: Uuid, host: Option<&str>) {
+        let mut located = locked(&self.located);
+        match host {
+            Some(host) => located.insert(attempt, host.to_owned()),
+            None => located.remove(&attempt),
+        };
+    }
+
+    pub(super) fn located(&self, attempt: Uuid) -> Option<String> {
+        locked(&self.located).get(&attempt).cloned()
+    }
+
+    /// Calls every host at once. A result is `None` if its call crashed.
+    pub(super) async fn each<T, F>(&self, call: impl Fn(Host) -> F) -> Vec<(&Host, Option<T>)>
+    where
+        T: Send + 'static,
+        F: Future<Output = T> + Send + 'static,
+    {
+        let mut results: Vec<_> = self.iter().map(|host| (host, None)).collect();
+        let mut calls = tokio::task::JoinSet::new();
+        for (nth, host) in self.iter().enumerate() {
+            let call = call(host.clone());
+            calls.spawn(async move { (nth, call.await) });
+        }
+        while let Some(done) = calls.join_next().await {
+            if let Ok((nth, result)) = done
+                && let Some((_, place)) = results.get_mut(nth)
+            {
+                *place = Some(result);
+            }
+        }
+        results
+    }
+}
