@@ -75,6 +75,7 @@ mod money;
 pub mod node_manager;
 pub mod observed;
 pub mod ownership;
+pub mod placement;
 pub mod plan;
 pub mod reconcile;
 pub mod redact;

@@ -25,7 +25,7 @@ use super::{
     parse::{reader::Section, source, source::Source, version::FileVersion},
     registry::ProviderRegistry,
     sections::{
-        agent, capacity, group, guardrail, provider,
+        agent, capacity, group, guardrail, placement, provider,
         provider::ProviderDecl,
         resources::{read as resources, read::Declarations},
     },
@@ -205,14 +205,16 @@ fn root_settings(
     let base_dir = source.path.parent().unwrap_or(Path::new(""));
     super::sections::boot::files::apply(base_dir, &mut parsed, out);
     let origin = super::declared::origin(root, version, &parsed, out);
+    let placement = placement::pools::read(root, &parsed, (&providers, registry), out);
     let (settings, groups): (Vec<_>, Vec<_>) =
         parsed.into_iter().map(|p| ((p.group.group.clone(), p.settings), p.group)).unzip();
     let declared = providers.valid.iter();
     let declared = declared.filter_map(|(name, decl)| Some((name.clone(), decl.capacity?)));
-    capacity::check(root, declared, &groups, out);
+    capacity::check(root, declared, (&groups, &placement), out);
     provider_errors::check(root, &groups, &providers, registry, &agents, out);
     let guardrails = guardrail::read(root, &groups, out);
-    let run_settings = super::run_settings::read(root, parallelism, (&providers, registry), out);
+    let mut run_settings = super::run_settings::read(root, parallelism, (&providers, registry), out);
+    run_settings.placement = placement;
     let shape = ClusterShape::new(run?, uuid?, Generation::new(1), groups);
     let shape = shape.map(|shape| shape.with_run_settings(run_settings));
     let set = |shape: ClusterShape, (group, settings)| shape.with_settings(&group, settings);
@@ -221,6 +223,7 @@ fn root_settings(
     if let Ok(shape) = &shape {
         let support = ProviderSupport::new(&providers.valid, registry);
         provider_errors::report(root, claims::conflicts(shape, &support), out);
+        provider_errors::report(root, support.overflow_problems(shape, agents.is_loopback()), out);
     }
     match shape.map(|shape| settings.into_iter().fold(shape.guarded(guardrails), set)) {
         Ok(shape) => Some(Loaded {

@@ -29,7 +29,7 @@ pub fn providers_for(
         is_intact.then(|| provider::read(&root, document.version, registry, out))
     });
     let providers = providers?.into_used(live);
-    let of_groups = live.groups().map(|group| &group.spec.provider);
+    let of_groups = live.groups().flat_map(|it| live.placement().providers_of(&it.group, &it.spec));
     let mut used = of_groups.chain(live.resources().values().filter_map(|spec| spec.provider()));
     used.all(|name| providers.contains_key(name)).then_some(providers)
 }

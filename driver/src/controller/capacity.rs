@@ -11,6 +11,7 @@ use reconciler_core::{
     id::{GroupId, LogicalNodeId, ProviderName},
     observed::{AttemptSide, ClusterState, NodeRecord},
     ownership::{Admission, Capacity, Demand, Ledger, Shortage, holds},
+    placement::Forecast,
     plan::LifecyclePlan,
     reconcile::ReconcilePlan,
     time::Timestamp,
@@ -45,7 +46,7 @@ fn held(declared: &Declared, cluster: &ClusterState) -> Ledger {
 /// Refuses a plan that exceeds a provider's capacity, even after everything that it removes is
 /// gone.
 pub(crate) fn check_capacity(
-    plan: &LifecyclePlan,
+    (plan, forecast): (&LifecyclePlan, &Forecast),
     target: &ClusterShape,
     declared: &Declared,
 ) -> Result<(), Refusal> {
@@ -61,10 +62,19 @@ pub(crate) fn check_capacity(
         peak.map_or(group.count, |impact| impact.peak.max(group.count))
     };
     let demand = |group: &RunNodeGroupSpec| Demand::of(&group.spec.shape).times(peak(group).into());
-    for group in target.groups().filter(|group| !creating.contains(&group.group)) {
+    // Placement has fitted its groups into the capacity already.
+    let (placed, fixed): (Vec<_>, Vec<_>) =
+        target.groups().partition(|group| target.placement().places(&group.group, &group.spec));
+    for group in placed {
+        for (location, nodes) in forecast.nodes.get(&group.group).into_iter().flatten() {
+            let demand = Demand::of(&group.spec.shape).times((*nodes).into());
+            ledger.hold(&location.provider, &group.group, demand);
+        }
+    }
+    for group in fixed.iter().filter(|group| !creating.contains(&group.group)) {
         ledger.hold(&group.spec.provider, &group.group, demand(group));
     }
-    for group in target.groups().filter(|group| creating.contains(&group.group)) {
+    for group in fixed.iter().filter(|group| creating.contains(&group.group)) {
         let fits = ledger.admit(&group.spec.provider, &group.group, demand(group), Timestamp::ZERO);
         fits.map_err(|shortage| capacity_refusal(group, peak(group), &shortage))?;
     }

@@ -20,6 +20,7 @@ pub(crate) mod log_event;
 pub(crate) mod metrics;
 pub(crate) mod operation;
 pub(crate) mod permit_queue;
+pub(crate) mod placement;
 pub(crate) mod plan;
 pub(crate) mod providers;
 pub(crate) mod recorder;

@@ -116,9 +116,11 @@ impl Worklist {
 pub(crate) fn mark_changed(cluster: &mut ClusterState, shape: &ClusterShape, old: &ClusterShape) {
     let names: BTreeSet<GroupId> =
         old.groups().chain(shape.groups()).map(|group| group.group.clone()).collect();
+    let has_new_placement = old.placement() != shape.placement();
     for name in names {
         let (before, after) = (old.group(&name), shape.group(&name));
-        if before != after {
+        let is_placed = |it: &ClusterShape| it.group(&name).is_some_and(|group| it.placement().places(&name, &group.spec));
+        if before != after || (has_new_placement && (is_placed(old) || is_placed(shape))) {
             cluster.mark_group(&name, after.map_or(0, |group| group.count));
         }
     }

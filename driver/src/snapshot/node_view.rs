@@ -137,7 +137,13 @@ fn why(snapshot: &Snapshot, record: &NodeRecord, reason: Option<&Reason>) -> Str
             describe_rule(snapshot, reason.map_or(&Rule::at_rest(record), |reason| &reason.rung))
         }
     };
-    if record.misses_agent() { format!("suspect: its agent is not responding; {why}") } else { why }
+    let doubt = if record.misses_agent() { "suspect: its agent is not responding; " } else { "" };
+    let is_there = record.spec.is_placed() && !record.spec.awaits_place();
+    match is_there.then(|| record.spec.location()).flatten() {
+        Some(location) => format!("on {location}: {doubt}{why}"),
+        None if doubt.is_empty() => why,
+        None => format!("{doubt}{why}"),
+    }
 }
 
 /// Describes `rule`. Without a driver no step is taken, and the next driver inspects the node

@@ -187,6 +187,15 @@ pub struct NodeView {
     pub ribbon: String,
 }
 
+impl NodeView {
+    /// Splits the reason of a placed node, which starts with `on LOCATION: `, into the location and
+    /// the rest. A location is `PROVIDER` or `PROVIDER/HOST`.
+    pub fn location_and_reason(&self) -> (Option<&str>, &str) {
+        let parts = self.reason.strip_prefix("on ").and_then(|rest| rest.split_once(": "));
+        parts.map_or((None, &self.reason), |(location, reason)| (Some(location), reason))
+    }
+}
+
 /// A hold on a slot or group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HoldView {

@@ -7,6 +7,7 @@ mod group;
 mod groups;
 mod guardrail;
 mod hooks;
+pub(crate) mod placement;
 mod policy;
 mod probe;
 mod resources;
@@ -27,6 +28,10 @@ pub use group::{
 pub(crate) use groups::GroupSummary;
 pub use guardrail::{Demand, GuardedAction, Guardrail};
 pub use hooks::{Hook, HookPoint, Hooks};
+pub use placement::{
+    location::Location,
+    settings::{Labels, Placement, PlacementRules, Pool, Site, SiteMark},
+};
 pub use policy::{GroupKind, Policy, RestartPolicy, Timeouts};
 pub use probe::{LivenessBudget, Probe, ProbeCheck, ProbeKind, Probes};
 pub use resources::{

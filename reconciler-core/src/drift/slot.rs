@@ -119,7 +119,7 @@ fn mark_held(subject: &DriftSubject, hold: &Hold, start: usize, out: &mut Vec<Dr
 fn of_wanted(record: &NodeRecord, wanted: &RunNodeGroupSpec, out: &mut Vec<Drift>) {
     let subject = || DriftSubject::Slot(record.slot.clone());
     if record.revision != wanted.revision {
-        spec::differences(&record.slot, &wanted.spec, &record.spec, out);
+        spec::differences(&record.slot, &wanted.spec, &record.spec.declared(), out);
     }
     if record.policy != wanted.policy {
         policy::differences(&record.slot, &wanted.policy, &record.policy, out);

@@ -57,6 +57,8 @@ impl ProviderMetadata {
     /// It counts in an inspection or listing that shows the workload as exited. The attempt then
     /// fails in any stage, and its lease is destroyed.
     pub const LOST: &str = "machine-lost";
+    /// The name of the site that the lease is on, for a provider that has sites.
+    pub const SITE: &str = "site";
 
     /// Stores the entries of `facts`.
     pub fn new(facts: HandleFacts) -> Self {

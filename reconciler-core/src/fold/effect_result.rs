@@ -212,7 +212,7 @@ fn fold_definite(
         ActionKind::Command(command) => command,
     };
     match (command, f.record.stage.clone()) {
-        (CommandKind::CreateLease, _) => classify::fail(f, facts, leftover(seen)),
+        (CommandKind::CreateLease, _) => classify::fail_create(f, facts, leftover(seen)),
         (CommandKind::LookupEndpoint, _) if gone => classify::fail(f, facts, Remains::Nothing),
         (CommandKind::StartBootstrap, stage) => {
             let remains = stage

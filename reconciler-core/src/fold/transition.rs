@@ -196,6 +196,7 @@ fn successor(record: &NodeRecord, spec: LogicalNodeSpec, now: Timestamp) -> Node
     backoff.not_before = None;
     let mut next = NodeRecord::fresh(spec, backoff, now);
     (next.second, next.spent, next.begun) = (record.second.clone(), record.spent, record.begun);
+    next.follow(record);
     next.served = record.served && record.revision == next.revision;
     if same {
         next.revived.clone_from(&record.revived);
@@ -205,6 +206,13 @@ fn successor(record: &NodeRecord, spec: LogicalNodeSpec, now: Timestamp) -> Node
 }
 
 fn retune(f: &mut NodeUpdate<'_>, spec: LogicalNodeSpec, side: AttemptSide) -> Verdict {
+    if f.record.spec.awaits_place() && spec.spec.is_placed() {
+        // The attempt has never been sent to a provider, so its spec may still change.
+        let before = f.record.clone();
+        f.record.spec = spec.spec;
+        f.record.follow(&before);
+        return Verdict::Applied;
+    }
     probe::retuned(f, &spec.policy.probes, side);
     f.record.policy = spec.policy;
     if !f.record.may_run() {

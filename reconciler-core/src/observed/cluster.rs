@@ -27,7 +27,7 @@ use super::{
     rollout::Rollout,
 };
 use crate::{
-    desired::GroupSummary,
+    desired::{GroupSummary, Location},
     hold::Hold,
     id::{GroupId, LogicalNodeId, ProviderName, RevisionDigest},
     redact::Redacted,
@@ -65,6 +65,8 @@ pub struct ClusterState {
     /// The providers on which crash loops are retried, each with whether it allows unlimited retries.
     pub(super) retry_providers: Arc<RetryProviders>,
     pub(super) prices: Arc<super::Prices>,
+    /// The sites that cannot be reached. No node is placed on them.
+    pub(crate) unreachable: Arc<BTreeSet<Location>>,
     /// When the driver took over the run.
     pub(crate) resumed_at: Timestamp,
     pub(crate) rollouts: BTreeMap<GroupId, Rollout>,
@@ -139,6 +141,13 @@ impl ClusterState {
         Self { mounts: Arc::new(mounts), ..self }
     }
 
+    /// Sets the sites of `provider` that cannot be reached. No node is placed on them.
+    pub fn set_unreachable(&mut self, provider: &ProviderName, sites: BTreeSet<String>) {
+        let all = Arc::make_mut(&mut self.unreachable);
+        all.retain(|location| location.provider != *provider);
+        all.extend(sites.into_iter().map(|site| Location::new(provider.clone(), Some(site))));
+    }
+
     /// A cheap copy of the observed facts for publishing, without timers or change marks.
     #[must_use]
     pub fn snapshot(&self) -> Self {
@@ -148,6 +157,7 @@ impl ClusterState {
             mounts: Arc::clone(&self.mounts),
             retry_providers: Arc::clone(&self.retry_providers),
             prices: Arc::clone(&self.prices),
+            unreachable: Arc::clone(&self.unreachable),
             resumed_at: self.resumed_at,
             rollouts: self.rollouts.clone(),
             resources: self.resources.snapshot(),
@@ -287,7 +297,9 @@ impl ClusterState {
             let old_due = old.and_then(|old| old.due);
             if let Some(old) = old {
                 group.counters.take(old);
+                group.occupancy.take(old);
             }
+            group.occupancy.add(&record);
             group.counters.add(&mut record);
             group.fleet.put(slot.index, record.shareable());
             old_due
@@ -312,12 +324,14 @@ impl ClusterState {
             &RetryProviders,
         ) -> bool,
     ) -> bool {
-        let done = self.groups.change(&slot.group, |GroupState { fleet, counters, .. }| {
+        let done = self.groups.change(&slot.group, |GroupState { fleet, counters, occupancy, .. }| {
             fleet.change(slot.index, |record| {
                 let (due, before) = (record.due, counters.counted(record));
+                let placed = occupancy.counted(record);
                 let changed =
                     change(record, (&mut self.events, &mut self.settled), &self.retry_providers);
                 counters.change(before, record);
+                occupancy.change(placed, record);
                 record.settled = record.is_settled();
                 if changed {
                     record.due = next_due(record, now);
@@ -336,6 +350,7 @@ impl ClusterState {
         let taken = self.groups.change(&slot.group, |group| {
             let record = group.fleet.take(slot.index)?;
             group.counters.take(&record);
+            group.occupancy.take(&record);
             Some(record)
         });
         let Some(record) = taken.flatten() else { return false };

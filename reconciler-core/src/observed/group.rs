@@ -13,6 +13,7 @@ use super::{
         counts::{Count, Counters, RevisionCounters},
         node_block::NodeBlock,
         node_map::Fleet,
+        occupancy::Occupancy,
         shared::Shared,
     },
     node::{
@@ -40,6 +41,7 @@ pub struct GroupState {
     /// When, and how many, unproven failures were acted on within [`limits::MASS_WINDOW`].
     pub(crate) doubts: Vec<(Timestamp, u32)>,
     pub(crate) counters: Counters,
+    pub(crate) occupancy: Occupancy,
 }
 
 impl GroupState {
@@ -90,7 +92,7 @@ impl GroupState {
 
     /// The group's summary, if that alone is enough to decide it.
     pub(super) fn summary(&self) -> Option<GroupSummary> {
-        if self.orphans.is_empty() { self.fleet.summary() } else { None }
+        if self.orphans.is_empty() && self.occupancy.is_empty() { self.fleet.summary() } else { None }
     }
 
     /// Whether all records are settled as `wanted` declares, and there are no orphans.

@@ -1,7 +1,5 @@
 //! Looks up, restores and times the updates in progress.
 
-use alloc::sync::Arc;
-
 use super::{
     cluster::ClusterState,
     group::GroupState,
@@ -142,6 +140,6 @@ impl Prior {
     /// The revision of `record`.
     pub(crate) fn of(record: &NodeRecord) -> Self {
         let (probes, hooks) = (record.policy.probes.clone(), record.policy.hooks.clone());
-        Self { revision: record.revision, spec: Arc::clone(&record.spec), probes, hooks }
+        Self { revision: record.revision, spec: record.spec.declared(), probes, hooks }
     }
 }

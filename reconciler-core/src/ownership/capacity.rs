@@ -4,7 +4,8 @@ use alloc::{collections::BTreeMap, format, vec::Vec};
 use core::fmt;
 
 use crate::{
-    effect::admission::{Admission, Capacity, Demand, Resource},
+    desired::placement::capacity::{Capacity, Demand, Resource},
+    effect::admission::Admission,
     id::{GroupId, IdempotencyKey, ProviderName},
     limits,
     time::Timestamp,

@@ -15,4 +15,7 @@ pub use row::{Identity, Ownership, OwnershipError, OwnershipState, is_unremarkab
 
 #[doc(hidden)]
 pub use crate::compat::ownership::*;
-pub use crate::effect::admission::{Admission, Capacity, Demand, Resource};
+pub use crate::{
+    desired::placement::capacity::{Capacity, Demand, Resource},
+    effect::admission::Admission,
+};

@@ -5,6 +5,7 @@ use crate::{
     effect::WorkloadState,
     id::{AttemptOrdinal, LogicalNodeId},
     observed::{AttemptSide, ClusterState, Freeze, NodeRecord, NodeStage},
+    placement::is_misplaced,
 };
 
 /// The kind of change that a plan makes to a slot.
@@ -93,6 +94,8 @@ pub(super) fn of_slot(
                 at_old_revision(same_revision(record, wanted)?)
             } else if record.revision != wanted.revision && ends_pause(observed, wanted) {
                 (ChangeKind::Replace, "configuration changed, which ends the pause")
+            } else if record.revision == wanted.revision && is_misplaced(target, wanted, record) {
+                (ChangeKind::Replace, "moves to another host or provider")
             } else {
                 existing(record, wanted)?
             }
@@ -113,7 +116,8 @@ fn unrecorded(
     let group = observed.group(&slot.group).filter(|group| group.orphans().next().is_some());
     let own = group.and_then(|group| {
         let first = target.stamp(wanted, slot.clone(), target.generation, AttemptOrdinal::new(1));
-        group.adoptable_orphan(&first.spec.provider, first.attempt.uuid)
+        let mut providers = target.placement().providers_of(&slot.group, &first.spec).iter();
+        providers.find_map(|provider| group.adoptable_orphan(provider, first.attempt.uuid))
     });
     match own.filter(|own| !own.is_other_than(wanted.revision)).map(|own| &own.workload) {
         None => (ChangeKind::Create, "does not exist yet"),

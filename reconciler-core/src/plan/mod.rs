@@ -12,6 +12,7 @@ mod images;
 mod impact;
 mod key;
 mod lifecycle;
+mod placed;
 pub(crate) mod predict;
 mod resources;
 mod step;
@@ -26,8 +27,9 @@ pub use images::{ImageNeed, image_needs, revisions_in_use};
 pub use impact::Impact;
 pub use key::StepKey;
 pub use lifecycle::LifecyclePlan;
+pub use placed::project_placed;
 pub use predict::{
-    dry_run::{project, project_with_cost},
+    dry_run::project,
     error::ProjectError,
 };
 pub use resources::{

@@ -14,7 +14,7 @@ use super::{
         decision::{Decision, GroupContext},
         rules,
     },
-    rollout::{budget::Budget, deadline, progress, surge},
+    rollout::{deadline, moves, progress, surge},
 };
 use crate::{
     desired::{ClusterShape, LogicalNodeSpec, RunNodeGroupSpec},
@@ -25,6 +25,7 @@ use crate::{
         AttemptSide, ClusterState, DeleteReason, Fleet, GroupState, NodeRecord, Shared, Slots,
         StageName,
     },
+    placement::{Placer, misplaced},
     time::Timestamp,
     util::list::emplace,
 };
@@ -154,7 +155,8 @@ impl ReconcilePlan {
         }
         let decision = match group.returned.remove(&index) {
             Some(returned) => Decision::Move(Transition::ComeBack(returned)),
-            None => rules::decide(index, record, group, now),
+            None if group.moves.is_empty() => rules::decide(index, record, group, now),
+            None => moves::or_rules(index, record, group, now),
         };
         if !matches!(decision, Decision::Steady) {
             self.add(slot(), decision, shape, now);
@@ -281,7 +283,7 @@ fn append<T, R>(list: &mut Vec<T>, reasons: &Vec<R>, make: impl FnOnce() -> T) {
 
 /// Decides every slot that is desired or has a record.
 pub fn reconcile(observed: &ClusterState, desired: &ClusterShape, now: Timestamp) -> ReconcilePlan {
-    let mut plan = ReconcilePlan::default();
+    let (mut plan, placer) = (ReconcilePlan::default(), Placer::new(observed, desired));
     let mut wanted = desired.summaries().iter().peekable();
     let mut known = observed.summaries().peekable();
     let mut reserved = false;
@@ -302,12 +304,14 @@ pub fn reconcile(observed: &ClusterState, desired: &ClusterShape, now: Timestamp
             continue;
         }
         let (spec, state) = (desired.group(group), observed.group(group));
-        let whole = spec.zip(state).is_some_and(|(spec, state)| state.is_settled_as(spec));
+        let whole = spec.zip(state).is_some_and(|(spec, state)| {
+            state.is_settled_as(spec) && misplaced(desired, spec, state).next().is_none()
+        });
         // Skip a group that is fully converged and has no update.
         if whole && observed.rollout(group).is_none() {
             continue;
         }
-        let mut context = GroupContext::of(observed, desired, group, now);
+        let mut context = GroupContext::of(&placer, group, now);
         plan.add_rollout(&context, now);
         if !whole {
             if !core::mem::replace(&mut reserved, true) {
@@ -325,13 +329,13 @@ pub fn reconcile_some(
     now: Timestamp,
     slots: &Slots,
 ) -> ReconcilePlan {
-    let mut plan = ReconcilePlan::default();
+    let (mut plan, placer) = (ReconcilePlan::default(), Placer::new(observed, desired));
     plan.reasons.reserve(slots.len());
     let mut rows = slots.rows().peekable();
     while let Some(&(name, _)) = rows.peek() {
-        let mut group = GroupContext::of(observed, desired, name, now);
+        let mut group = GroupContext::of(&placer, name, now);
         plan.add_rollout(&group, now);
-        let mut turns = extra_slots(&group).into_iter().peekable();
+        let mut turns = group.extra_slots(true).into_iter().peekable();
         let state = observed.group(name);
         let mut decide = |index: u32| {
             let record = state.and_then(|state| state.record(index)).map(Shared::as_ref);
@@ -353,16 +357,6 @@ pub fn reconcile_some(
     plan.within_budget(observed, desired)
 }
 
-/// The slots to decide whenever their group is: the next ones to update, and those with a
-/// reappeared resource.
-fn extra_slots(group: &GroupContext<'_>) -> Vec<u32> {
-    let turns = group.budget.iter().flat_map(Budget::turns);
-    let mut extra_slots: Vec<u32> = turns.chain(group.returned.keys().copied()).collect();
-    extra_slots.sort_unstable();
-    extra_slots.dedup();
-    extra_slots
-}
-
 fn whole_group(
     plan: &mut ReconcilePlan,
     group: &GroupId,
@@ -371,7 +365,7 @@ fn whole_group(
     context: &mut GroupContext<'_>,
     now: Timestamp,
 ) {
-    let extra_slots: Vec<u32> = context.returned.keys().copied().collect();
+    let extra_slots = context.extra_slots(false);
     let is_extra = |index: u32| extra_slots.binary_search(&index).is_ok();
     let mut decide = |index: u32, record: Option<&NodeRecord>| {
         plan.decide(group, index, record, context, now);

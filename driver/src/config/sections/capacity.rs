@@ -1,7 +1,7 @@
 //! The `capacity` table of a provider, and the check that the groups fit into it.
 
 use reconciler_core::{
-    desired::RunNodeGroupSpec,
+    desired::{Placement, RunNodeGroupSpec},
     id::ProviderName,
     ownership::{Capacity, Demand, Ledger},
     time::Timestamp,
@@ -29,11 +29,12 @@ pub(crate) fn read(provider: &Section<'_>, out: &mut Report) -> Option<Capacity>
 pub(crate) fn check(
     root: &Section<'_>,
     declared: impl Iterator<Item = (ProviderName, Capacity)>,
-    groups: &[RunNodeGroupSpec],
+    (groups, placement): (&[RunNodeGroupSpec], &Placement),
     out: &mut Report,
 ) {
     let mut ledger = Ledger::new(declared);
-    for spec in groups {
+    // A group with several providers is checked when its nodes are placed.
+    for spec in groups.iter().filter(|it| placement.providers_of(&it.group, &it.spec).len() == 1) {
         let (provider, count) = (&spec.spec.provider, u64::from(spec.count));
         let demand = Demand::of(&spec.spec.shape).times(count);
         let Err(short) = ledger.admit(provider, &spec.group, demand, Timestamp::ZERO) else {

@@ -11,8 +11,8 @@ use reconciler_core::{
 use toml::{Spanned, de::DeValue};
 
 use super::{
-    boot, dependencies, dependencies::Declared, keys, parsed_group::ParsedGroup, policy,
-    probes::table, provider, provider::Providers, shape,
+    boot, dependencies, dependencies::Declared, keys, parsed_group::ParsedGroup, placement, policy,
+    probes::table, provider::Providers, shape,
 };
 use crate::config::{
     diagnostics::diagnostic::{Diagnostic, Report},
@@ -89,7 +89,8 @@ fn read_group<'d>(
     }
     let count = count(&section, version, out);
     let role = role(&section, out).unwrap_or_else(|| name.value.to_owned());
-    let provider = provider::of_group(&section, version, providers, out);
+    let (before, rules) = (out.len(), placement::rules::read(&section, version, providers, out));
+    let provider = rules.providers.first().cloned();
     let capabilities = provider.as_ref().and_then(|name| providers.capabilities(name));
     let shape = shape::read(&section, capabilities, out);
     let has_image = shape.image.is_some();
@@ -110,6 +111,10 @@ fn read_group<'d>(
     table::check_join(join_span, join, &policy.probes, out);
     let policy = Policy { kind: declared.kind(), after: declared.gates(), ..policy };
     gates.push(declared);
+    if out.len() == before {
+        let others = rules.providers.iter().skip(1).filter_map(|name| providers.capabilities(name));
+        others.for_each(|capabilities| check_support(&section, capabilities, out));
+    }
     let power = power(&section, out);
     let spec = NodeSpec { role, provider: provider?, shape, boot: boot.spec, join };
     let spec = spec.with_settings(&boot.settings).with_ports(&boot.port_specs);
@@ -119,8 +124,17 @@ fn read_group<'d>(
         section,
         group: RunNodeGroupSpec { power, ..group },
         settings,
+        rules,
         may_surge: false,
     })
+}
+
+/// Reports the keys of a group that a provider with `capabilities` does not support.
+fn check_support(section: &Section<'_>, capabilities: &Capabilities, out: &mut Report) {
+    let shape = shape::read(section, Some(capabilities), out);
+    let boot = boot::read(section, shape.image.is_some(), Some(capabilities), out);
+    let probes = join(section, Some(capabilities), out).0 == JoinMode::Agent || capabilities.probes;
+    policy::read(section, &boot, Some(&Capabilities { probes, ..capabilities.clone() }), out);
 }
 
 fn count(section: &Section<'_>, version: FileVersion, out: &mut Report) -> Option<u32> {

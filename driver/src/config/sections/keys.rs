@@ -53,6 +53,8 @@ pub(crate) const GROUP: TableSchema = TableSchema {
         "count",
         "role",
         "provider",
+        "providers",
+        "placement",
         "kind",
         "after",
         "power",

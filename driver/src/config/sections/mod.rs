@@ -12,6 +12,7 @@ pub(crate) mod hooks;
 pub(crate) mod keys;
 pub(crate) mod limits;
 pub(crate) mod parsed_group;
+pub(crate) mod placement;
 pub(crate) mod policy;
 pub(crate) mod probes;
 pub(crate) mod provider;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use reconciler_core::desired::{GroupSettings, NodeSpec, Policy, RunNodeGroupSpec};
+use reconciler_core::desired::{GroupSettings, NodeSpec, PlacementRules, Policy, RunNodeGroupSpec};
 
 use crate::config::{diagnostics::diagnostic::Report, parse::reader::Section};
 
@@ -12,6 +12,8 @@ pub(crate) struct ParsedGroup<'d> {
     pub(crate) section: Section<'d>,
     pub(crate) group: RunNodeGroupSpec,
     pub(crate) settings: GroupSettings,
+    /// The group's providers and placement keys, as written.
+    pub(crate) rules: PlacementRules,
     /// True if the group has no surge, but a rolling restart may give it one.
     pub(crate) may_surge: bool,
 }

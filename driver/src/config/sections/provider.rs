@@ -128,7 +128,7 @@ impl Providers {
 
 /// True if a group or a resource of `shape` is on the provider `name`.
 pub(crate) fn is_used(name: &ProviderName, shape: &ClusterShape) -> bool {
-    shape.groups().any(|group| group.spec.provider == *name)
+    shape.groups().any(|it| shape.placement().providers_of(&it.group, &it.spec).contains(name))
         || shape.resources().values().any(|spec| spec.provider() == Some(name))
 }
 
@@ -206,7 +206,9 @@ fn declaration(
     let factory = registry.get(kind)?;
     let mut options = default_options(factory.as_ref(), version);
     let mut spans = BTreeMap::new();
-    for (key, value) in section.entries().filter(|(key, _)| !OWN_KEYS.contains(&key.value)) {
+    let labels = super::placement::pools::own_key(&section, factory.as_ref(), out);
+    let is_own = |key: &str| OWN_KEYS.contains(&key) || labels == Some(key);
+    for (key, value) in section.entries().filter(|(key, _)| !is_own(key.value)) {
         flatten(key.value, &key.span, value, &mut options, &mut spans);
     }
     // Factories get durations in one spelling.
@@ -370,7 +372,11 @@ pub(crate) fn chosen(
     out: &mut Report,
 ) -> Option<ProviderName> {
     let Some(raw) = group.raw("provider") else { return BUILT_IN.parse().ok() };
-    let name = reader::text(raw, "the name of a provider", out)?;
+    named(reader::text(raw, "the name of a provider", out)?, providers, out)
+}
+
+/// The provider that `name` refers to.
+pub(crate) fn named(name: At<&str>, providers: &Providers, out: &mut Report) -> Option<ProviderName> {
     if !providers.names.iter().any(|known| known == name.value) {
         let known = || providers.names.iter().map(String::as_str);
         let hint = nearest(name.value, known()).map_or_else(

@@ -11,6 +11,13 @@ use crate::config::{
     sections::{agent::AgentListenConfig, provider::Providers},
 };
 
+impl AgentListenConfig {
+    /// True if agents connect to a loopback address.
+    pub(crate) fn is_loopback(&self) -> bool {
+        self.address.is_none() && self.listen.ip().is_loopback()
+    }
+}
+
 /// Validates each group with the factory of its provider.
 pub(crate) fn check(
     root: &Section<'_>,
@@ -20,7 +27,7 @@ pub(crate) fn check(
     agents: &AgentListenConfig,
     out: &mut Report,
 ) {
-    let loopback = agents.address.is_none() && agents.listen.ip().is_loopback();
+    let loopback = agents.is_loopback();
     report(root, ProviderSupport::new(&providers.valid, registry).problems(groups, loopback), out);
 }
 

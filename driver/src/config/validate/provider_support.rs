@@ -1,11 +1,11 @@
 //! Checks that providers support their groups as declared. Config files and live edits use the same
 //! checks.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use executor::plugin::OptionProblem;
 use reconciler_core::{
-    desired::{ClusterShape, RunNodeGroupSpec},
+    desired::{ClusterShape, Location, RunNodeGroupSpec},
     id::{GroupId, PlanHash, ProviderName},
     observed::{ClusterState, Prices},
 };
@@ -103,6 +103,27 @@ impl ProviderSupport {
             factory.is_some_and(|factory| factory.loses_data_with_lease(&decl.options))
         };
         self.providers.iter().filter(|(_, decl)| loses(decl)).map(|it| it.0.clone()).collect()
+    }
+
+    /// Returns the problems that groups have on the other providers in their lists.
+    pub(crate) fn overflow_problems<'s>(
+        &self,
+        shape: &'s ClusterShape,
+        loopback: bool,
+    ) -> Vec<(&'s RunNodeGroupSpec, OptionProblem)> {
+        let mut found = Vec::new();
+        for group in shape.groups().map(Arc::as_ref) {
+            let listed = shape.placement().providers_of(&group.group, &group.spec);
+            for name in listed.iter().filter(|name| **name != group.spec.provider) {
+                let spec = Arc::new(group.spec.at(&Location::new(name.clone(), None)));
+                let there = RunNodeGroupSpec { spec, ..group.clone() };
+                found.extend(self.problems([&there], loopback).into_iter().map(|(_, problem)| {
+                    let message = format!("on provider `{name}`, {}", problem.message);
+                    (group, OptionProblem { message, ..problem })
+                }));
+            }
+        }
+        found
     }
 
     /// Returns the problems of each group, including conflicts with earlier groups. `loopback` is

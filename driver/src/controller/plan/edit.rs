@@ -71,6 +71,7 @@ impl StateRef<'_> {
         let target =
             target.with_settings_history(live, |group, revision| self.may_run(group, revision));
         self.refuse_stranding(&target)?;
+        let target = self.with_placement_checked(target, edit)?;
         // Other edits, and rollbacks in particular, must never be blocked by this check.
         if matches!(edit, Edit::Counts { .. } | Edit::File { .. }) {
             self.refuse_unsupported(&target)?;
@@ -117,7 +118,8 @@ impl StateRef<'_> {
             .providers
             .fit()
             .problems(others.into_iter().chain(growing).map(Arc::as_ref), false);
-        let mut found = found.into_iter().filter(|(group, _)| grows_or_changes(group));
+        let found = found.into_iter().chain(self.providers.fit().overflow_problems(target, false));
+        let mut found = found.filter(|(group, _)| grows_or_changes(group));
         let conflict = || claims::conflicts(target, self.providers.fit()).into_iter().next();
         let Some((group, problem)) = found.next().or_else(conflict) else {
             return Ok(());

@@ -18,7 +18,7 @@ use reconciler_core::{
     observed::ClusterState,
     plan::{
         Demanded, LifecyclePlan, PlanInput, ProjectError, Scope, image_needs, observation_text,
-        project, project_with_cost,
+        project, project_placed,
     },
     time::Timestamp,
 };
@@ -38,7 +38,7 @@ use super::{
     update_control::pauses,
 };
 use crate::{
-    controller::{capacity, capacity::Declared, history::History, state::StateRef, warnings},
+    controller::{capacity, capacity::Declared, history::History, placement, state::StateRef, warnings},
     view::{
         Change, DriftView, Edit, PlanView, RecoveryVerb, Refusal, RefusalKind,
         consent::Consent,
@@ -83,6 +83,8 @@ pub(crate) struct PlanJob {
     warnings: Vec<Warning>,
     /// The changes to resources. The deletions among them are part of the hash.
     resources: ResourcePlan,
+    /// Where the nodes are after the plan, once that has been made.
+    placed: OnceLock<reconciler_core::placement::Forecast>,
 }
 
 impl PlanJob {
@@ -132,9 +134,8 @@ impl PlanJob {
             serial: self.serial,
             parallelism: self.parallelism,
         };
-        let run =
-            |input: &PlanInput<'_>| project_with_cost(&self.cluster, input, Scope::All, self.now);
-        let (mut plan, forecast) = run(&input).map_err(|error| {
+        let run = |input: &PlanInput<'_>| project_placed(&self.cluster, input, self.now);
+        let (mut plan, forecast, placed) = run(&input).map_err(|error| {
             let hint = match &error {
                 ProjectError::Refused { drifts } => drifts.first().and_then(Drift::way_out),
                 ProjectError::NeverSettles { .. } | ProjectError::Graph(_) => None,
@@ -142,7 +143,8 @@ impl PlanJob {
             Refusal { hint, ..refuse(RefusalKind::Forbidden, error.to_string()) }
         })?;
         self.new_ports.check()?;
-        capacity::check_capacity(&plan, &self.target, &self.declared)?;
+        placement::check(&placed)?;
+        capacity::check_capacity((&plan, self.placed.get_or_init(|| placed)), &self.target, &self.declared)?;
         let forecast = self.forecast.get_or_init(|| forecast);
         if self.is_budgeted {
             let unchanged = || Some(run(&PlanInput { target: &self.base, ..input }).ok()?.1);
@@ -196,7 +198,7 @@ impl PlanJob {
         let extras = PlanExtras {
             config_changes: config_changes(plan, &self.cluster, &self.base, &self.target),
             resources: self.resources.views().to_vec(),
-            notes,
+            notes: placement::with_notes(notes, self.placed.get()),
             cost: self.forecast.get().and_then(|it| cost::view(it, self.spent, &self.target)),
         };
         view.bound.set_extras(&extras);
@@ -297,6 +299,7 @@ impl Planner {
             ),
             images: Images::new(needs),
             warnings: Vec::new(),
+            placed: OnceLock::new(),
             target,
             base: Arc::clone(state.shape),
             cluster,

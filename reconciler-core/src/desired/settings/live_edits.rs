@@ -43,12 +43,13 @@ impl ClusterShape {
         next.with_surge(&surging.collect::<Vec<_>>())
     }
 
-    /// The shape of a file with the redeploys of `live`, so that applying it does not undo them.
+    /// The shape of a file with the redeploys and the placement state of `live`, so that applying it
+    /// does not undo them.
     #[must_use]
     pub fn with_redeploys_of(&self, live: &Self) -> Self {
         let mark = |name: &GroupId| live.group(name)?.spec.setting(NodeSpec::REDEPLOY);
         let marked = live.groups().filter(|group| mark(&group.group).is_some());
-        let next = self.with_each(marked.map(|group| &group.group), |group| {
+        let next = self.with_placement_of(live).with_each(marked.map(|group| &group.group), |group| {
             group.mark_redeploy(mark(&group.group).unwrap_or_default());
         });
         // The surge of a rolling restart lasts until the file changes the revision.
@@ -96,7 +97,7 @@ impl ClusterShape {
     }
 
     /// The same generation with `edit` applied to those of `names` that exist.
-    pub(super) fn with_each<'a>(
+    pub(in crate::desired) fn with_each<'a>(
         &self,
         names: impl IntoIterator<Item = &'a GroupId>,
         edit: impl Fn(&mut RunNodeGroupSpec),

@@ -10,7 +10,7 @@ use alloc::{
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    desired::{Budget, ClusterShape, compact_serde::is_default},
+    desired::{Budget, ClusterShape, Placement, compact_serde::is_default},
     id::ProviderName,
 };
 
@@ -25,6 +25,9 @@ pub struct RunSettings {
     /// The limits on cost and lifetime.
     #[serde(skip_serializing_if = "is_default")]
     pub budget: Budget,
+    /// The providers and hosts that nodes are placed on, and the rules of each group.
+    #[serde(skip_serializing_if = "is_default")]
+    pub placement: Placement,
 }
 
 /// Limits on concurrent effects for providers that do not draw from the run's shared pool.
@@ -41,12 +44,13 @@ pub struct EffectLimits {
 impl RunSettings {
     /// Every setting that is not at its default, as a key and its value. Plans hash and show these.
     pub fn keys(&self) -> Vec<(String, String)> {
-        let Self { limits, budget } = self;
+        let Self { limits, budget, placement } = self;
         let mut keys = budget.keys();
         for (name, limit) in &limits.providers {
             keys.push((format!("provider.{name}.parallelism"), limit.to_string()));
         }
         keys.extend(limits.total.map(|total| ("parallelism".to_string(), total.to_string())));
+        keys.extend(placement.keys());
         keys
     }
 }
@@ -54,6 +58,7 @@ impl RunSettings {
 const DEFAULT: &RunSettings = &RunSettings {
     limits: EffectLimits { providers: BTreeMap::new(), total: None },
     budget: Budget::NONE,
+    placement: Placement::NONE,
 };
 
 impl ClusterShape {

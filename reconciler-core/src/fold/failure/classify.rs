@@ -24,6 +24,17 @@ pub(crate) fn fail(f: &mut NodeUpdate<'_>, failure: FailureFacts, remains: Remai
     f.enter(NodeStage::Failed { failure, remains });
 }
 
+/// Fails an attempt that got no lease. A placed node that finds a location full for the first time
+/// goes on to the next one at once, and no failure is counted.
+pub(crate) fn fail_create(f: &mut NodeUpdate<'_>, failure: FailureFacts, remains: Remains) {
+    let is_full = matches!(failure.class, FailureClass::Capacity | FailureClass::Quota);
+    if !(is_full && f.record.note_refusal()) {
+        return fail(f, failure, remains);
+    }
+    end_attempt(f, &failure);
+    f.enter(NodeStage::Failed { failure, remains });
+}
+
 /// Ends the attempt of a service that exited cleanly. It is replaced, and no failure is counted.
 pub(crate) fn restart(f: &mut NodeUpdate<'_>, failure: FailureFacts, remains: Remains) {
     let was_dormant = end_attempt(f, &failure);

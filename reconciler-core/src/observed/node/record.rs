@@ -10,6 +10,7 @@ use super::{
     effects::{Ambiguity, Backoff, Pending, Retry},
     health::Health,
     hooks::{HookFacts, HookMark},
+    placing::Placing,
     stage::NodeStage,
 };
 use crate::{
@@ -150,6 +151,8 @@ pub struct NodeRecord {
     pub revived: Vec<Timestamp>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) retries: Option<Box<Retries>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) placing: Option<Box<Placing>>,
 }
 
 impl NodeRecord {
@@ -184,6 +187,7 @@ impl NodeRecord {
             said: None,
             revived: Vec::new(),
             retries: None,
+            placing: None,
             due: None,
             settled: false,
             counted: 0,

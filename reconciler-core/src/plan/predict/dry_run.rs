@@ -46,20 +46,16 @@ pub fn project(
     scope: Scope<'_>,
     now: Timestamp,
 ) -> Result<LifecyclePlan, ProjectError> {
-    project_with_cost(observed, input, scope, now).map(|(plan, _)| plan)
+    predict(observed, input, scope, now).map(|(plan, ..)| plan)
 }
 
-/// Like [`project`], with the hourly price during the plan.
-///
-/// # Errors
-///
-/// Fails where [`project`] would.
-pub fn project_with_cost(
+/// Makes a plan, and returns it with its cost and the state that it leads to.
+pub(in crate::plan) fn predict(
     observed: &ClusterState,
     input: &PlanInput<'_>,
     scope: Scope<'_>,
     now: Timestamp,
-) -> Result<(LifecyclePlan, Forecast), ProjectError> {
+) -> Result<(LifecyclePlan, Forecast, ClusterState), ProjectError> {
     let slots = slots(observed, input, scope);
     let implied = slots.iter().filter_map(|slot| change::of_slot(&slot, observed, input.target));
     let mut changes: Vec<Change> = implied.collect();
@@ -78,7 +74,8 @@ pub fn project_with_cost(
     let blocked = dry_run.blocked.into_iter().collect();
     let counts = counts(input);
     let cost = dry_run.cost.finish(observed, &dry_run.state);
-    Ok((LifecyclePlan { header, specs, steps, changes, blocked, impacts, counts, hash }, cost))
+    let plan = LifecyclePlan { header, specs, steps, changes, blocked, impacts, counts, hash };
+    Ok((plan, cost, dry_run.state))
 }
 
 fn refuse_blocking_drift(
@@ -302,7 +299,7 @@ impl<'a> DryRun<'a> {
         let (attempt, revision) = (record.attempt, record.revision);
         let (requires, timeout) = (Condition::of(record), command.timeout(&record.policy));
         if self.steps.last().is_none_or(|last| last.revision != revision) {
-            self.specs.entry(revision).or_insert_with(|| record.spec.canon().redacted());
+            self.specs.entry(revision).or_insert_with(|| record.spec.declared().canon().redacted());
         }
         let action = command.kind();
         if action == CommandKind::CreateLease {

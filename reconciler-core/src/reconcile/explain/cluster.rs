@@ -12,11 +12,12 @@ use super::{
     reason::{Reason, Rule},
 };
 use crate::{
+    placement::misplaced,
     desired::{ClusterShape, ProbeKind, RunNodeGroupSpec},
     hold::Hold,
     id::{GroupId, LogicalNodeId, ProviderName},
     limits,
-    observed::{ClusterState, Freeze, GroupState, NodeRecord, ProviderState},
+    observed::{ClusterState, Freeze, GroupState, NodeRecord},
     reconcile::{
         dependencies::lacks, node::probes, pass::ReconcilePlan, rollout::budget::unproven,
     },
@@ -126,7 +127,9 @@ impl Group<'_> {
     fn outstanding(&self, plan: &ReconcilePlan) -> Vec<Outstanding> {
         let mut rows: Vec<Outstanding> = self.unobserved().into_iter().collect();
         let on_trial = self.wanted.is_some() && self.observed.is_on_trial(self.name);
-        if group_converged(self.seen, self.wanted) && !on_trial {
+        let both = self.wanted.zip(self.seen);
+        let moves = both.is_some_and(|(it, seen)| misplaced(self.desired, it, seen).next().is_some());
+        if group_converged(self.seen, self.wanted) && !on_trial && !moves {
             return rows;
         }
         let hold = self.seen.and_then(GroupState::hold);
@@ -229,9 +232,8 @@ impl Group<'_> {
 
     fn unobserved(&self) -> Option<Outstanding> {
         let spec = self.wanted.filter(|spec| spec.count > 0)?;
-        let provider = &spec.spec.provider;
-        let blind = self.observed.providers().get(provider).is_some_and(ProviderState::is_blind);
-        blind.then(|| self.about(Why::Unobserved(provider.clone()), WaitsFor::Itself, 1))
+        let provider = super::converged::blind_provider(self.observed, spec, self.seen)?;
+        Some(self.about(Why::Unobserved(provider.clone()), WaitsFor::Itself, 1))
     }
 
     fn about(&self, why: Why, waits_for: WaitsFor, count: u32) -> Outstanding {

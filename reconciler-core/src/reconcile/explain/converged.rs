@@ -1,6 +1,8 @@
 //! Checks convergence from the counts that the fold maintains, in time linear in the groups.
 
 use crate::{
+    id::ProviderName,
+    placement::misplaced,
     desired::{ClusterShape, GroupKind, RunNodeGroupSpec},
     observed::{ClusterState, GroupState, NodeRecord, NodeStage, ProviderState, StageName},
     reconcile::{dependencies::held_back, resources::demand::resource_steps},
@@ -88,6 +90,20 @@ pub fn ready_on(seen: &GroupState, spec: &RunNodeGroupSpec) -> u32 {
     seen.ready_within(spec.count).saturating_sub(u32::try_from(off).unwrap_or(u32::MAX))
 }
 
+/// A provider that cannot be listed: one that has placed nodes of the group, or else its own.
+pub(super) fn blind_provider<'a>(
+    observed: &ClusterState,
+    spec: &'a RunNodeGroupSpec,
+    seen: Option<&'a GroupState>,
+) -> Option<&'a ProviderName> {
+    let is_blind =
+        |name: &&ProviderName| observed.providers().get(*name).is_some_and(ProviderState::is_blind);
+    match seen.filter(|seen| !seen.occupancy.is_empty()) {
+        Some(seen) => seen.occupancy.iter().map(|(at, _)| &at.provider).find(is_blind),
+        None => Some(&spec.spec.provider).filter(is_blind),
+    }
+}
+
 /// Compares the observed counts with the desired shape.
 pub fn standing(observed: &ClusterState, desired: &ClusterShape) -> ConvergenceStatus {
     let mut status = ConvergenceStatus { converged: true, ..ConvergenceStatus::default() };
@@ -100,8 +116,8 @@ pub fn standing(observed: &ClusterState, desired: &ClusterShape) -> ConvergenceS
         status.ready = status.ready.saturating_add(ready);
         status.converged &= group_converged(seen, Some(spec)) && !observed.is_on_trial(&spec.group);
         // Convergence is not claimed for nodes whose provider cannot be listed.
-        let provider = observed.providers().get(&spec.spec.provider);
-        status.converged &= spec.count == 0 || !provider.is_some_and(ProviderState::is_blind);
+        status.converged &= spec.count == 0 || blind_provider(observed, spec, seen).is_none();
+        status.converged &= seen.is_none_or(|seen| misplaced(desired, spec, seen).next().is_none());
     }
     for (name, group) in observed.groups() {
         status.failing = status.failing.saturating_add(group.failing());

@@ -1,6 +1,6 @@
 //! The decision for one slot, and the context that the slots of a group share during a pass.
 
-use alloc::{boxed::Box, collections::BTreeMap, sync::Arc};
+use alloc::{boxed::Box, collections::BTreeMap, sync::Arc, vec::Vec};
 
 use super::{reappeared, serving_count};
 use crate::{
@@ -10,12 +10,13 @@ use crate::{
     hold::{Hold, HoldCode},
     id::GroupId,
     observed::{ClusterState, Freeze, NodeRecord},
+    placement::Placer,
     reconcile::{
         dependencies,
         dependencies::{DependencyStatus, Lack},
         explain::reason::{Reason, Rule, rule_of},
         resources::gate::ResourceGate,
-        rollout::budget::Budget,
+        rollout::{budget::Budget, moves},
     },
     time::Timestamp,
 };
@@ -73,11 +74,30 @@ pub(crate) struct GroupContext<'a> {
     pub(crate) returned: BTreeMap<u32, Box<Returned>>,
     /// The update's budget, if the group has outdated nodes.
     pub(crate) budget: Option<Budget>,
+    /// The placer of this pass, if the group has or needs placed nodes.
+    pub(crate) placer: Option<&'a Placer<'a>>,
+    /// The decisions for nodes that must leave their location, by slot index.
+    pub(crate) moves: BTreeMap<u32, Decision>,
 }
 
 impl<'a> GroupContext<'a> {
     /// Builds the context of `group`, before any of its slots is decided.
     pub(crate) fn of(
+        placer: &'a Placer<'a>,
+        group: &GroupId,
+        now: Timestamp,
+    ) -> Self {
+        let mut context = Self::without_placement(placer.observed, placer.shape, group, now);
+        if placer.concerns(group) {
+            let mut providers = placer.observed.providers().keys();
+            context.calm &= providers.all(|name| placer.observed.pause_of(name, now).is_none());
+            context.placer = Some(placer);
+            context.moves = moves::decide(&mut context);
+        }
+        context
+    }
+
+    fn without_placement(
         observed: &'a ClusterState,
         desired: &'a ClusterShape,
         group: &GroupId,
@@ -123,6 +143,8 @@ impl<'a> GroupContext<'a> {
                 .min(count.saturating_add(surge).saturating_sub(owning).saturating_sub(orphans)),
             returned: BTreeMap::new(),
             budget: None,
+            placer: None,
+            moves: BTreeMap::new(),
         };
         let updating = state.zip(spec).filter(|(state, spec)| state.outdated(spec.revision).0 > 0);
         if let Some((state, spec)) = updating {
@@ -144,6 +166,17 @@ impl<'a> GroupContext<'a> {
             context.returned = reappeared::of(state, desired.uuid);
         }
         context
+    }
+
+    /// The sorted slots to decide whenever their group is: those that move or have a reappeared
+    /// resource and, `with_turns`, the next ones to update.
+    pub(crate) fn extra_slots(&self, with_turns: bool) -> Vec<u32> {
+        let turns = self.budget.iter().filter(|_| with_turns).flat_map(Budget::turns);
+        let others = self.returned.keys().chain(self.moves.keys()).copied();
+        let mut slots: Vec<u32> = turns.chain(others).collect();
+        slots.sort_unstable();
+        slots.dedup();
+        slots
     }
 
     pub(crate) fn wanted(&self, index: u32) -> Option<&'a Arc<RunNodeGroupSpec>> {

@@ -5,6 +5,7 @@ pub(crate) mod decision;
 mod exclusive;
 pub(crate) mod hooks;
 pub(crate) mod next_step;
+pub(crate) mod place;
 pub(crate) mod probes;
 pub(crate) mod reappeared;
 pub(crate) mod rules;

@@ -8,12 +8,12 @@
 use alloc::{boxed::Box, collections::BTreeMap, sync::Arc};
 
 use crate::{
-    desired::LogicalNodeSpec,
+    desired::{Location, LogicalNodeSpec},
     effect::OwnedLease,
     fold::Returned,
     id::{AttemptId, AttemptOrdinal, ProviderName, Uuid},
     limits,
-    observed::{GroupState, NodeRecord},
+    observed::{GroupState, NodeRecord, ProviderMetadata},
 };
 
 /// The resources to destroy in a group, by slot index. At most one per slot and pass.
@@ -55,7 +55,10 @@ fn former(
         before.map(|n| AttemptId::derive(run, &record.slot, record.born, AttemptOrdinal::new(n)));
     let attempt = ids.into_iter().find(|id| id.uuid == owned.attempt)?;
     let (mut spec, mut revision) = (Arc::clone(&record.spec), record.revision);
-    if spec.provider != *provider {
+    if spec.is_placed() {
+        let site = owned.lease.handle.get(ProviderMetadata::SITE).map(Into::into);
+        spec = Arc::new(spec.declared().at(&Location::new(provider.clone(), site)));
+    } else if spec.provider != *provider {
         Arc::make_mut(&mut spec).provider = provider.clone();
         revision = spec.revision();
     }

@@ -10,7 +10,7 @@ use super::{
     decision::{Decision, GroupContext, wait},
     hooks,
     next_step::by_stage,
-    probes,
+    place, probes,
     run_state::{finishes_stop, is_behind, powered, runs_again},
 };
 use crate::{
@@ -55,7 +55,7 @@ pub(crate) fn decide(
 ) -> Decision {
     let wanted = group.wanted(index);
     let Some(record) = record else {
-        return wanted.map_or(Decision::Steady, |wanted| Decision::Start(Arc::clone(wanted)));
+        return wanted.map_or(Decision::Steady, |wanted| Decision::Start(place::first(index, wanted, group)));
     };
     let wanted = wanted.map(Arc::as_ref);
     debug_assert_eq!(record.settled, record.is_settled());
@@ -134,6 +134,11 @@ pub(crate) fn next_step(
     group: &mut GroupContext<'_>,
     now: Timestamp,
 ) -> Decision {
+    if group.placer.is_some()
+        && let Some(decision) = place::before_create(attempt.0, group)
+    {
+        return decision;
+    }
     let mut step = by_stage(attempt.0, group.shape.uuid, now);
     if let Some(rule) = obstacle(&step, attempt, group) {
         step = wait(rule, None);

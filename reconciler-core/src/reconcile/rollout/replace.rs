@@ -14,6 +14,7 @@ use crate::{
         node::{
             admission::occupied,
             decision::{Decision, GroupContext, wait},
+            place,
         },
     },
 };
@@ -33,7 +34,7 @@ pub(crate) fn begin(
         Turn::Surge => {
             let spec =
                 group.shape.stamp(wanted, record.slot.clone(), record.born, record.next_ordinal());
-            Some(Decision::Move(Transition::Candidate(Box::new(spec))))
+            Some(Decision::Move(Transition::Candidate(Box::new(place::attempt(spec, None, group)))))
         }
         Turn::Wait => None,
     }
@@ -58,10 +59,11 @@ pub(crate) fn next(
 ) -> LogicalNodeSpec {
     let spec = group.shape.stamp(wanted, record.slot.clone(), record.born, record.next_ordinal());
     if !group.keeps_revisions() {
-        return spec;
+        return place::attempt(spec, Some(record), group);
     }
     let policy = policy_for(record, wanted);
-    LogicalNodeSpec { spec: Arc::clone(&record.spec), revision: record.revision, policy, ..spec }
+    let old = LogicalNodeSpec { spec: record.spec.declared(), revision: record.revision, policy, ..spec };
+    place::attempt(old, Some(record), group)
 }
 
 /// The policy for a node: its group's, except that an outdated node keeps its own probes and hooks.

@@ -8,11 +8,12 @@ use crate::{
     fold::Transition,
     limits,
     observed::{AttemptSide, DeleteReason, Freeze, NodeRecord, NodeStage, SurgeAttempt},
+    placement::is_misplaced,
     reconcile::{
         explain::reason::Rule,
         node::{
             decision::{Decision, GroupContext, wait},
-            probes, rules,
+            place, probes, rules,
         },
     },
     time::Timestamp,
@@ -47,7 +48,8 @@ fn candidate_of<'a>(
 ) -> Option<&'a RunNodeGroupSpec> {
     let wanted = group.wanted(present.slot.index).map(AsRef::as_ref);
     wanted.filter(|wanted| {
-        present.revision != wanted.revision && !wanted.power.is_off(present.slot.index)
+        let goes = present.revision != wanted.revision || is_misplaced(group.shape, wanted, present);
+        goes && !wanted.power.is_off(present.slot.index)
     })
 }
 
@@ -81,7 +83,7 @@ fn destroyed(
         return Some(rules::backing_off(record, until));
     }
     let spec = group.shape.stamp(wanted, record.slot.clone(), present.born, present.next_ordinal());
-    Some(Decision::Move(Transition::Restart(Box::new(spec))))
+    Some(Decision::Move(Transition::Restart(Box::new(place::attempt(spec, Some(record), group)))))
 }
 
 /// Promotes the candidate without further checks if the current attempt is destroyed.

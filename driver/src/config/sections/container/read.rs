@@ -87,6 +87,8 @@ pub(crate) fn apply(
             refuse(group, &decl.kind, providers.runs_containers(&group.group.spec.provider), out);
             continue;
         }
+        let others = group.rules.providers.iter().filter(|name| !providers.runs_containers(name));
+        others.filter_map(|name| providers.valid.get(name)).for_each(|it| refuse(group, &it.kind, out));
         let settings = read(group, version, &decl.options, out);
         group.edit_spec(|spec| spec.with_container(&settings));
         let policy = &group.group.policy;

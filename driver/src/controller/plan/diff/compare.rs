@@ -35,13 +35,13 @@ pub(crate) fn config_changes(
                 .changes
                 .iter()
                 .find(|change| change.kind == ChangeKind::Replace && change.slot.group == *name);
-            replaced.and_then(|change| cluster.record(&change.slot)).map(|record| &record.spec)
+            replaced.and_then(|change| cluster.record(&change.slot)).map(|it| it.spec.declared())
         } else {
-            Some(&old.spec)
+            Some(std::sync::Arc::clone(&old.spec))
         };
         if let Some(spec) = spec {
             let has_nodes = old.count > 0 && new.count > 0;
-            let (mut old, mut new) = (Keys::of_spec(spec), Keys::of_spec(&new.spec));
+            let (mut old, mut new) = (Keys::of_spec(&spec), Keys::of_spec(&new.spec));
             deploy::describe_redeploy(&mut old, &mut new, target.origin(), name);
             changes.extend(compare(name, has_nodes, &old, &new));
         }

@@ -189,7 +189,8 @@ async fn inspected(context: &Context) -> Result<(RunView, BTreeSet<LogicalNodeId
 /// Notes in the node's reason that it was not inspected, if its slot is in `stale`.
 pub(crate) fn mark_stale(node: &mut NodeView, stale: &BTreeSet<LogicalNodeId>) {
     if stale.contains(&node.slot) {
-        node.reason = format!("stale, not inspected: {}", node.reason);
+        let start = node.reason.len() - node.location_and_reason().1.len();
+        node.reason.insert_str(start, "stale, not inspected: ");
     }
 }
 

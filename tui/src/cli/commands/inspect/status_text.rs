@@ -78,12 +78,25 @@ fn group_notes(group: &GroupView) -> String {
     format!("{}{}", off.unwrap_or_default(), done.unwrap_or_default())
 }
 
+/// The providers that the nodes of a group are placed on, or else the group's own.
+fn providers(view: &RunView, group: &GroupView) -> String {
+    let first = view.nodes.partition_point(|node| node.slot.group < group.group);
+    let nodes = view.nodes.iter().skip(first).take_while(|node| node.slot.group == group.group);
+    let mut names = Vec::new();
+    for name in nodes.filter_map(|node| node.location_and_reason().0?.split('/').next()) {
+        if !names.contains(&name) {
+            names.push(name);
+        }
+    }
+    if names.is_empty() { group.provider.to_string() } else { names.join("+") }
+}
+
 fn print_groups(view: &RunView, wide: bool) {
     let row = |group: &GroupView| {
         let counts = [group.want, group.ready, group.held, group.deleting];
         let mut row = vec![group.group.to_string()];
         row.extend(counts.map(|count| count.to_string()));
-        row.push(format!("{}{}", group.provider, group_notes(group)));
+        row.push(format!("{}{}", providers(view, group), group_notes(group)));
         if wide {
             row.extend([group.revision.clone(), escape::line(&group.command.join(" ")).into()]);
         }
@@ -101,9 +114,11 @@ fn print_nodes(view: &RunView, layout: Layout) {
         return;
     }
     let or_dash = |text: &Option<String>| text.as_deref().unwrap_or("-").to_owned();
+    let is_placed = nodes.iter().any(|node| node.location_and_reason().0.is_some());
     let row = |node: &&NodeView| {
         let (name, status) = (node.slot.to_string(), NodeStatus::of(node).as_str().to_owned());
         let mut row = vec![name, status, node.attempt.to_string(), or_dash(&node.endpoint)];
+        row.extend(is_placed.then(|| node.location_and_reason().0.unwrap_or("-").to_owned()));
         if layout.wide {
             let since = style::length(view.at.since(node.since).get());
             row.extend([node.failures.to_string(), since, or_dash(&node.lease)]);
@@ -112,7 +127,8 @@ fn print_nodes(view: &RunView, layout: Layout) {
         row
     };
     let more = if layout.wide { " >FAILURES >SINCE LEASE" } else { "" };
-    let heading = format!("NODE STATUS >ATTEMPT ENDPOINT{more} REASON");
+    let location = if is_placed { " LOCATION" } else { "" };
+    let heading = format!("NODE STATUS >ATTEMPT ENDPOINT{location}{more} REASON");
     let mut lines = table(&heading, nodes.iter().map(row)).into_iter();
     print::line("");
     lines.next().into_iter().for_each(print::line);
@@ -152,7 +168,7 @@ fn reason(view: &RunView, node: &NodeView) -> String {
     // Without a driver no event reports the failure, so show its cause here.
     let is_dead = view.driver.is_none() && node.stage == StageName::Failed && node.hold.is_none();
     let cause = node.last_error.as_ref().filter(|_| is_dead).map(|cause| format!(" ({cause})"));
-    format!("{}{}", node.reason, cause.or(wait).unwrap_or_default())
+    format!("{}{}", node.location_and_reason().1, cause.or(wait).unwrap_or_default())
 }
 
 /// The time of the next retry of a node in a crash loop.

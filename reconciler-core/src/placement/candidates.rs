@@ -1,0 +1,251 @@
+//! The candidate locations of one group: which of them a node fits, and which is best.
+
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    vec::Vec,
+};
+
+use super::{
+    data,
+    eligibility::{Rejection, barred, unmet},
+    usage::{Account, Usage, unplaced},
+};
+use crate::{
+    desired::{ClusterShape, Location, NodeSpec, SiteMark},
+    id::{GroupId, LogicalNodeId, ResourceName},
+    observed::{ClusterState, NodeRecord},
+    ownership::Demand,
+};
+
+/// One location of a group.
+pub(super) struct Candidate<'a> {
+    pub(super) location: Location,
+    account: Account,
+    /// The position of its provider in the group's list.
+    rank: usize,
+    /// Why a node may not start here, and why it may not even if its data is here.
+    barred: [Option<Rejection<'a>>; 2],
+    /// For each label to spread over, the position of its value here in [`Candidates::domains`].
+    domains: Vec<Option<usize>>,
+    /// The number of the group's nodes here.
+    nodes: u64,
+    /// The spec that the attempts placed here in this pass share.
+    spec: Option<Arc<NodeSpec>>,
+}
+
+/// What is known about the slot that needs a location.
+#[derive(Default)]
+pub(super) struct Need<'r> {
+    /// The locations of its data. With more than one, it cannot run.
+    pub(super) homes: Vec<Location>,
+    /// The room that the new attempt takes over from the one that it follows.
+    freed: Option<(Account, Demand)>,
+    refused: &'r [Location],
+    /// The candidates that the slot's own attempts are on. They do not count against spreading.
+    own: Vec<usize>,
+}
+
+impl Need<'_> {
+    /// True if any new slot of the group would get the same answer.
+    pub(super) const fn is_plain(&self) -> bool {
+        self.homes.is_empty() && self.freed.is_none()
+    }
+}
+
+/// The locations of one revision of a group, with the number of its nodes at each.
+pub(super) struct Candidates<'a> {
+    shape: &'a ClusterShape,
+    spec: Arc<NodeSpec>,
+    pub(super) all: Vec<Candidate<'a>>,
+    /// The number of the group's nodes for each value of each label to spread over.
+    domains: Vec<u64>,
+    /// The volumes that the nodes share, and those of the groups that they share them with.
+    volumes: (Vec<ResourceName>, BTreeSet<ResourceName>),
+    /// What a node needs if it is the first to mount those volumes: room for all their users.
+    first_demand: Demand,
+}
+
+impl<'a> Candidates<'a> {
+    pub(super) fn new(
+        (observed, shape): (&ClusterState, &'a ClusterShape),
+        (group, spec): (&GroupId, &Arc<NodeSpec>),
+        usage: &mut Usage<'_>,
+    ) -> Self {
+        let placement = shape.placement();
+        let own = data::common_volumes(shape, spec);
+        let (sharing, linked) = data::sharing(shape, &own);
+        let demands = sharing.iter().map(|it| Demand::of(&it.spec.shape).times(it.count.into()));
+        let first_demand = demands.reduce(Demand::and).unwrap_or_else(|| Demand::of(&spec.shape));
+        let spread = placement.groups.get(group).map_or(&[][..], |rules| &rules.spread);
+        let ranked = placement.providers_of(group, spec).iter().enumerate();
+        let locations: Vec<_> = ranked
+            .flat_map(|(rank, name)| placement.locations(name).into_iter().map(move |it| (rank, it)))
+            .collect();
+        let mut values = BTreeMap::new();
+        let mut all = Vec::with_capacity(locations.len());
+        for (rank, location) in &locations {
+            let [new, at_home] = [false, true].map(|it| barred((observed, placement), group, location, it));
+            let new = new.or_else(|| sharing.iter().find_map(|it| unmet(placement, &it.group, location)));
+            let domain = |key| {
+                let next = values.len();
+                Some(*values.entry((key, placement.label(location, key)?)).or_insert(next))
+            };
+            all.push(Candidate {
+                domains: spread.iter().map(AsRef::<str>::as_ref).map(domain).collect(),
+                account: usage.account(location),
+                location: location.clone(),
+                rank: *rank,
+                barred: [new, at_home],
+                nodes: 0,
+                spec: None,
+            });
+        }
+        let (spec, domains) = (Arc::clone(spec), alloc::vec![0; values.len()]);
+        let mut candidates = Self { shape, spec, all, domains, volumes: (own, linked), first_demand };
+        if let Some(state) = observed.group(group) {
+            let home = Location::new(candidates.spec.provider.clone(), None);
+            let mut nodes: BTreeMap<_, _> = state.occupancy.iter().map(|(at, it)| (at, it.used.nodes)).collect();
+            let earlier = nodes.entry(&home).or_default();
+            *earlier = earlier.saturating_add(unplaced(state));
+            for (n, (_, location)) in locations.iter().enumerate() {
+                let present = nodes.get(location).copied().unwrap_or(0);
+                candidates.count(n, |nodes| nodes.saturating_add(present));
+            }
+        }
+        candidates
+    }
+
+    fn count(&mut self, n: usize, change: impl Fn(u64) -> u64) {
+        let Some(candidate) = self.all.get_mut(n) else { return };
+        candidate.nodes = change(candidate.nodes);
+        for domain in candidate.domains.iter().flatten() {
+            self.domains.get_mut(*domain).into_iter().for_each(|nodes| *nodes = change(*nodes));
+        }
+    }
+
+    pub(super) fn find(&self, location: &Location) -> Option<usize> {
+        self.all.iter().position(|candidate| candidate.location == *location)
+    }
+
+    /// The number of locations that the rules leave.
+    pub(super) fn choices(&self) -> usize {
+        self.all.iter().filter(|it| matches!(it.barred, [None, _])).count()
+    }
+
+    /// The need of `slot`, whose record is `present`, for an attempt that `follows` another one.
+    pub(super) fn need<'r>(
+        &self,
+        (slot, present): (&LogicalNodeId, Option<&NodeRecord>),
+        follows: Option<&'r NodeRecord>,
+        usage: &mut Usage<'_>,
+    ) -> Need<'r> {
+        let mut homes: Vec<_> = data::of_slot(self.shape, slot, present).into_iter().collect();
+        homes.retain(|home| self.may_stay(home));
+        let (own, linked) = &self.volumes;
+        let home = |volume| self.home_of(volume, follows, usage);
+        homes.extend(own.iter().filter_map(home));
+        if homes.is_empty() {
+            homes.extend(linked.iter().find_map(home));
+        }
+        homes.sort();
+        homes.dedup();
+        let attempts = present.into_iter().flat_map(NodeRecord::attempts);
+        let attempts = attempts.filter(|one| !one.spec.awaits_place());
+        Need {
+            homes,
+            freed: follows.and_then(|record| usage.share(&record.spec)),
+            refused: follows.map_or(&[], NodeRecord::refusals),
+            own: attempts.filter_map(|one| self.find(&one.spec.location()?)).collect(),
+        }
+    }
+
+    /// True if data at `location` keeps its node there. An operator has given it up otherwise.
+    fn may_stay(&self, location: &Location) -> bool {
+        self.find(location).is_some()
+            && self.shape.placement().mark(location) != Some(SiteMark::Abandoned)
+    }
+
+    /// Where a volume is. An attempt that never had a lease does not tie it down for its successor.
+    fn home_of(
+        &self,
+        volume: &ResourceName,
+        follows: Option<&NodeRecord>,
+        usage: &Usage<'_>,
+    ) -> Option<Location> {
+        let untried = follows.filter(|it| !it.has_been_there()).and_then(|it| it.spec.location());
+        let users = usage.volumes.get(volume).into_iter().flatten();
+        let used = users.filter(|(at, users)| **users > 1 || untried.as_ref() != Some(*at));
+        let mut known = used.map(|(at, _)| at).chain(data::of_volume(self.shape, volume));
+        known.find(|at| self.may_stay(at)).cloned()
+    }
+
+    /// The reason that a node with `need` does not go to `candidate`, if there is one.
+    pub(super) fn rejection(
+        &self,
+        candidate: &Candidate<'a>,
+        need: &Need<'_>,
+        usage: &Usage<'_>,
+    ) -> Option<Rejection<'a>> {
+        if need.homes.iter().any(|home| *home != candidate.location) {
+            return Some(Rejection::Data);
+        }
+        let ([new, at_home], is_home) = (candidate.barred, !need.homes.is_empty());
+        let (barred, demand) =
+            if is_home { (at_home, Demand::of(&self.spec.shape)) } else { (new, self.first_demand) };
+        barred
+            .or_else(|| usage.shortage(candidate.account, demand, need.freed))
+            .or_else(|| need.refused.contains(&candidate.location).then_some(Rejection::Refused))
+    }
+
+    /// The best candidate. One that reported no capacity is tried again only if no other is left.
+    pub(super) fn best(&self, need: &Need<'_>, usage: &Usage<'_>) -> Option<usize> {
+        let open = self.all.iter().enumerate().filter_map(|(n, candidate)| {
+            let rejection = self.rejection(candidate, need, usage);
+            let is_refused = rejection == Some(Rejection::Refused);
+            (is_refused || rejection.is_none()).then_some((is_refused, n, candidate))
+        });
+        let load = |n: usize, candidate: &Candidate<'_>| {
+            let own = need.own.iter().filter(|own| **own == n).fold(0_u64, |sum, _| sum.saturating_add(1));
+            let all = usage.nodes(candidate.account).saturating_sub(own);
+            (candidate.rank, candidate.nodes.saturating_sub(own), all, own == 0)
+        };
+        let best = open.min_by(|(a_refused, a, one), (b_refused, b, other)| {
+            a_refused
+                .cmp(b_refused)
+                .then_with(|| self.crowding(one, need).cmp(self.crowding(other, need)))
+                .then_with(|| load(*a, one).cmp(&load(*b, other)))
+        });
+        best.map(|(_, n, _)| n)
+    }
+
+    /// For each label to spread over, the other nodes that have the candidate's value. A candidate
+    /// without the label comes last.
+    fn crowding(&self, candidate: &Candidate<'_>, need: &Need<'_>) -> impl Iterator<Item = u64> {
+        candidate.domains.iter().map(move |domain| {
+            let Some(nodes) = domain.and_then(|it| self.domains.get(it)) else { return u64::MAX };
+            let own = need.own.iter().filter_map(|n| self.all.get(*n));
+            own.filter(|it| it.domains.contains(domain)).fold(*nodes, |n, _| n.saturating_sub(1))
+        })
+    }
+
+    /// Reserves candidate `n` for the rest of the pass, and returns the spec of an attempt there.
+    pub(super) fn reserve(
+        &mut self,
+        n: usize,
+        need: &Need<'_>,
+        usage: &mut Usage<'_>,
+    ) -> Option<Arc<NodeSpec>> {
+        if let Some((account, demand)) = need.freed {
+            usage.take(account, demand);
+            if let Some(left) = self.all.iter().position(|it| it.account == account) {
+                self.count(left, |nodes| nodes.saturating_sub(1));
+            }
+        }
+        self.count(n, |nodes| nodes.saturating_add(1));
+        let Candidate { location, account, spec, .. } = self.all.get_mut(n)?;
+        usage.add(*account, Demand::of(&self.spec.shape));
+        self.volumes.0.iter().for_each(|volume| usage.mount(volume, location, 1));
+        Some(Arc::clone(spec.get_or_insert_with(|| Arc::new(self.spec.at(location)))))
+    }
+}

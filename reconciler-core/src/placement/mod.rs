@@ -1,0 +1,26 @@
+//! Chooses the provider and the site of each new attempt.
+//!
+//! The choice is a pure function of the shape and the observed state. It is stored in the attempt's
+//! spec, so it is in the journal before the pass that creates the lease. The dry run of a plan makes
+//! the same choices, and [`Forecast`] reports them.
+//!
+//! A location is a candidate if its provider is in the group's list. Candidates are rejected for
+//! their labels, their state and their capacity, or because the slot's data is elsewhere. The best
+//! of the others is the one that spreads the group most evenly, then the one of the earliest
+//! provider, then the emptiest.
+
+mod candidates;
+mod data;
+mod eligibility;
+mod forecast;
+mod placer;
+mod report;
+mod usage;
+
+pub use data::{has_data, remember_data};
+pub(crate) use eligibility::is_misplaced;
+pub use eligibility::misplaced;
+pub use forecast::{Forecast, Unplaced};
+pub use placer::can_place;
+pub(crate) use placer::{Placer, Request};
+pub(crate) use report::facts;

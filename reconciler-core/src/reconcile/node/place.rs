@@ -1,0 +1,66 @@
+//! Gives each new attempt its location, and checks that location again before the lease is created.
+
+use alloc::{boxed::Box, format, sync::Arc};
+
+use super::decision::{Decision, GroupContext, wait};
+use crate::{
+    desired::{LogicalNodeSpec, RunNodeGroupSpec},
+    fold::Transition,
+    id::LogicalNodeId,
+    observed::{DeleteReason, NodeRecord, NodeStage},
+    placement::Request,
+    reconcile::explain::reason::Rule,
+    redact::Redacted,
+};
+
+/// The group to stamp the first attempt of a slot from.
+#[inline]
+pub(super) fn first(
+    index: u32,
+    wanted: &Arc<RunNodeGroupSpec>,
+    group: &GroupContext<'_>,
+) -> Arc<RunNodeGroupSpec> {
+    let placed = group.placer.and_then(|it| it.start(&LogicalNodeId::new(group.name.clone(), index)));
+    placed.unwrap_or_else(|| Arc::clone(wanted))
+}
+
+/// Places a later attempt of a slot. It takes over the room of the destroyed one that it `follows`.
+pub(crate) fn attempt(
+    new: LogicalNodeSpec,
+    follows: Option<&NodeRecord>,
+    group: &GroupContext<'_>,
+) -> LogicalNodeSpec {
+    let is_placed = |_: &_| group.shape.placement().places(&group.name, &new.spec);
+    let Some(placer) = group.placer.filter(is_placed) else { return new };
+    let request = Request { slot: &new.slot, spec: &new.spec, revision: new.revision, follows };
+    let spec = placer.place(request).unwrap_or_else(|answer| answer.spec);
+    LogicalNodeSpec { spec, ..new }
+}
+
+/// Decides a new attempt that has no location, or cannot use the one that it has.
+pub(super) fn before_create(record: &NodeRecord, group: &GroupContext<'_>) -> Option<Decision> {
+    let is_new = matches!(record.stage, NodeStage::New) && record.deletion.is_none();
+    let placer = group.placer.filter(|_| is_new)?;
+    let current = group.desired.filter(|wanted| wanted.revision == record.revision);
+    let declared = current.map_or_else(|| record.spec.declared(), |it| Arc::clone(&it.spec));
+    let (slot, revision, here) = (&record.slot, record.revision, record.spec.location());
+    if record.spec.awaits_place() || !placer.is_open(record, &declared) {
+        let request = Request { slot, spec: &declared, revision, follows: Some(record) };
+        let spec = match placer.place(request) {
+            Ok(spec) => spec,
+            Err(answer) => return Some(wait(Rule::awaiting(answer.what), None)),
+        };
+        if record.spec.awaits_place() {
+            let (attempt, born, round) = (record.attempt, record.born, record.round);
+            let (slot, policy) = (slot.clone(), Arc::clone(&record.policy));
+            let placed = LogicalNodeSpec { slot, attempt, born, spec, policy, revision, round };
+            return Some(Decision::Move(Transition::Retune(Box::new(placed))));
+        }
+        // Its provider may know this attempt already, so another location needs another attempt.
+        if spec.location() != here {
+            return Some(Decision::Move(Transition::BeginDelete(DeleteReason::Replaced)));
+        }
+    }
+    let here = here.filter(|here| placer.is_crowded(here))?;
+    Some(wait(Rule::awaiting(Redacted::new(&format!("other nodes to leave {here}"))), None))
+}

@@ -1,0 +1,89 @@
+//! Replaces nodes that must leave their location, within the limits of the group's update policy.
+//!
+//! A node is given up only when its successor has a place. An update goes first, because it places
+//! every node again anyway.
+
+use alloc::{boxed::Box, collections::BTreeMap};
+
+use crate::{
+    desired::LogicalNodeSpec,
+    fold::Transition,
+    observed::{DeleteReason, NodeRecord},
+    placement::{Request, has_data, misplaced},
+    reconcile::{
+        explain::reason::Rule,
+        node::{
+            decision::{Decision, GroupContext, wait},
+            rules,
+        },
+    },
+    time::Timestamp,
+};
+
+/// The decisions for the nodes that move in this pass, and for those that cannot.
+pub(crate) fn decide(group: &mut GroupContext<'_>) -> BTreeMap<u32, Decision> {
+    let mut moves = BTreeMap::new();
+    let (shape, is_free) = (group.shape, group.budget.is_none() && group.hold.is_none());
+    let known = group.placer.zip(group.desired).zip(group.observed.group(&group.name));
+    let Some(((placer, wanted), state)) = known.filter(|_| is_free) else { return moves };
+    let (count, update) = (wanted.count, &wanted.policy.update);
+    let unavailable = wanted.count_on().saturating_sub(state.ready_within(count));
+    let may_surge = update.surge(count) > 0;
+    let mut may_add = update.surge(count).saturating_sub(state.seconds());
+    let mut may_take = update.unavailable(count).max(1).saturating_sub(unavailable);
+    for record in misplaced(shape, wanted, state).filter(|record| is_idle(record)) {
+        let (slot, serves) = (&record.slot, record.is_ready());
+        let surges = serves && may_surge && !has_data(shape, record);
+        let budget = if surges { &mut may_add } else { &mut may_take };
+        if serves && *budget == 0 {
+            continue;
+        }
+        let request = Request { slot, spec: &wanted.spec, revision: wanted.revision, follows: None };
+        let placed = match group.successor_blocked() {
+            Some(rule) => Err(rule),
+            None => placer.place(request).map_err(|answer| Rule::awaiting(answer.what)),
+        };
+        let transition = match placed {
+            Err(rule) => {
+                moves.insert(slot.index, wait(rule, None));
+                continue;
+            }
+            Ok(spec) if surges => {
+                let new = shape.stamp(wanted, slot.clone(), record.born, record.next_ordinal());
+                Transition::Candidate(Box::new(LogicalNodeSpec { spec, ..new }))
+            }
+            Ok(_) => Transition::BeginDelete(DeleteReason::Replaced),
+        };
+        *budget = budget.saturating_sub(serves.into());
+        // A move and a restart would each use the one node that may be unavailable.
+        group.turns = 0;
+        moves.insert(slot.index, Decision::Move(transition));
+    }
+    moves
+}
+
+/// True for a node with a lease and nothing else to wait for.
+fn is_idle(record: &NodeRecord) -> bool {
+    let is_free = record.hold.is_none() && record.second.is_none() && !record.is_open();
+    is_free && record.is_live() && record.stage.lease().is_some()
+}
+
+/// Decides a slot of a group that has moves. A node that cannot move follows the usual rules.
+pub(crate) fn or_rules(
+    index: u32,
+    record: Option<&NodeRecord>,
+    group: &mut GroupContext<'_>,
+    now: Timestamp,
+) -> Decision {
+    match group.moves.remove(&index) {
+        Some(decision @ Decision::Move(_)) => decision,
+        waits => match rules::decide(index, record, group, now) {
+            Decision::Steady => waits.unwrap_or(Decision::Steady),
+            decision @ (Decision::Wait(_)
+            | Decision::Command(_)
+            | Decision::Hook(_)
+            | Decision::Start(_)
+            | Decision::Move(_)) => decision,
+        },
+    }
+}
