@@ -138,7 +138,8 @@ fn why(snapshot: &Snapshot, record: &NodeRecord, reason: Option<&Reason>) -> Str
         }
     };
     let doubt = if record.misses_agent() { "suspect: its agent is not responding; " } else { "" };
-    let is_there = record.spec.is_placed() && !record.spec.awaits_place();
+    let is_placed = || snapshot.shape.placement().groups.contains_key(&record.slot.group);
+    let is_there = (record.spec.is_placed() || is_placed()) && !record.spec.awaits_place();
     match is_there.then(|| record.spec.location()).flatten() {
         Some(location) => format!("on {location}: {doubt}{why}"),
         None if doubt.is_empty() => why,

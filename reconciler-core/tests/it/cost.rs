@@ -10,7 +10,7 @@ use reconciler_core::{
     hold::{Hold, HoldCode},
     id::PlanSerial,
     observed::{ClusterState, NodeRecord, NodeStage, Prices, StageName},
-    plan::{PlanInput, Scope, project_with_cost},
+    plan::{PlanInput, project_placed},
     reconcile::reconcile,
     redact::Redacted,
     time::{Millis, Timestamp},
@@ -76,7 +76,7 @@ fn list(state: &mut ClusterState, prices: &[&str]) {
 fn forecast(state: &ClusterState, base: &ClusterShape, target: &ClusterShape) -> Forecast {
     let (capabilities, serial) = (&BTreeMap::new(), PlanSerial::default());
     let input = PlanInput { base, target, capabilities, fence: FENCE, serial, parallelism: 8 };
-    project_with_cost(state, &input, Scope::All, T0).unwrap().1
+    project_placed(state, &input, T0).unwrap().1
 }
 
 fn check(

@@ -10,6 +10,7 @@ mod inventory;
 mod lifecycle;
 mod model;
 mod ownership;
+mod placement;
 mod plan;
 mod probes;
 mod properties;

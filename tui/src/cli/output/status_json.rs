@@ -1,6 +1,6 @@
 //! The state of a run as `--json` prints it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use driver::view::{CostView, ResourceView, RunView};
 use reconciler_core::id::LogicalNodeId;
@@ -15,13 +15,18 @@ pub(crate) struct StatusJson<'a> {
     resources: &'a [ResourceView],
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) cost: Option<CostView>,
+    /// The location of each placed node.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    locations: BTreeMap<String, &'a str>,
     /// The slots that could not be inspected.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) stale: BTreeSet<LogicalNodeId>,
 }
 
 impl<'a> StatusJson<'a> {
-    pub(crate) const fn new(view: &'a RunView, resources: &'a [ResourceView]) -> Self {
-        Self { view, resources, cost: None, stale: BTreeSet::new() }
+    pub(crate) fn new(view: &'a RunView, resources: &'a [ResourceView]) -> Self {
+        let placed = view.nodes.iter().filter_map(|it| Some((it.location_and_reason().0?, &it.slot)));
+        let locations = placed.map(|(location, slot)| (slot.to_string(), location)).collect();
+        Self { view, resources, cost: None, locations, stale: BTreeSet::new() }
     }
 }

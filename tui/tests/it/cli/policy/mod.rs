@@ -1,8 +1,9 @@
-//! Policies in the config file: budgets, capacity, gates, guardrails, hooks and updates.
+//! Policies in the config file: budgets, capacity, gates, guardrails, hooks, placement and updates.
 
 mod budget;
 pub(crate) mod capacity;
 pub(crate) mod gates;
 pub(crate) mod guardrails;
 pub(crate) mod hooks;
+mod placement;
 pub(crate) mod rollout;
