@@ -213,7 +213,8 @@ fn root_settings(
     capacity::check(root, declared, (&groups, &placement), out);
     provider_errors::check(root, &groups, &providers, registry, &agents, out);
     let guardrails = guardrail::read(root, &groups, out);
-    let mut run_settings = super::run_settings::read(root, parallelism, (&providers, registry), out);
+    let mut run_settings =
+        super::run_settings::read(root, parallelism, (&providers, registry), out);
     run_settings.placement = placement;
     let shape = ClusterShape::new(run?, uuid?, Generation::new(1), groups);
     let shape = shape.map(|shape| shape.with_run_settings(run_settings));

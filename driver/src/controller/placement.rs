@@ -29,14 +29,22 @@ impl StateRef<'_> {
         for one in attempts.filter(|one| one.spec.is_placed() && one.may_own()) {
             let (slot, provider) = (&one.slot, &one.spec.provider);
             let (message, hint) = if !self.providers.capabilities().contains_key(provider) {
-                let hint = format!("keep [provider.{provider}] in the file until its nodes are gone");
+                let hint =
+                    format!("keep [provider.{provider}] in the file until its nodes are gone");
                 (format!("{slot} runs on provider `{provider}`, which is not declared"), hint)
             } else if let Some(host) = one.spec.site()
                 && one.spec.location().is_some_and(|at| !new.declares(&at))
                 && target.wanted(slot).is_some_and(|group| group.revision == one.revision)
             {
-                let hint = format!("keep the host in the file until `levelhead host drain {host}` has moved its nodes");
-                (format!("{slot} runs on host `{host}`, which provider `{provider}` no longer lists"), hint)
+                let hint = format!(
+                    "keep the host in the file until `levelhead host drain {host}` has moved its nodes"
+                );
+                (
+                    format!(
+                        "{slot} runs on host `{host}`, which provider `{provider}` no longer lists"
+                    ),
+                    hint,
+                )
             } else {
                 continue;
             };
@@ -51,7 +59,12 @@ impl StateRef<'_> {
 /// Refuses a plan that adds or moves nodes which can never fit.
 pub(super) fn check(forecast: &Forecast) -> Result<(), Refusal> {
     let Some(first) = forecast.unplaced.iter().find(|it| it.is_hopeless) else { return Ok(()) };
-    let message = format!("group {}: {} would wait for ever for {}", first.slot.group, subject(first), first.what);
+    let message = format!(
+        "group {}: {} would wait for ever for {}",
+        first.slot.group,
+        subject(first),
+        first.what
+    );
     let more_room = "add a host or another entry of `providers`, raise a `capacity`, or relax \
                      `placement.require`; then plan again";
     let hint = if first.is_surge {
@@ -78,7 +91,10 @@ pub(super) fn with_notes(
         add(group, format!("Placement: {places}"));
     }
     for (group, places) in by_group(&forecast.left_behind) {
-        add(group, format!("These nodes move and start without their data, which stays behind: {places}"));
+        add(
+            group,
+            format!("These nodes move and start without their data, which stays behind: {places}"),
+        );
     }
     for one in &forecast.unplaced {
         add(&one.slot.group, format!("{} will wait for {}", subject(one), one.what));

@@ -119,7 +119,9 @@ pub(crate) fn mark_changed(cluster: &mut ClusterState, shape: &ClusterShape, old
     let has_new_placement = old.placement() != shape.placement();
     for name in names {
         let (before, after) = (old.group(&name), shape.group(&name));
-        let is_placed = |it: &ClusterShape| it.group(&name).is_some_and(|group| it.placement().places(&name, &group.spec));
+        let is_placed = |it: &ClusterShape| {
+            it.group(&name).is_some_and(|group| it.placement().places(&name, &group.spec))
+        };
         if before != after || (has_new_placement && (is_placed(old) || is_placed(shape))) {
             cluster.mark_group(&name, after.map_or(0, |group| group.count));
         }

@@ -324,21 +324,25 @@ impl ClusterState {
             &RetryProviders,
         ) -> bool,
     ) -> bool {
-        let done = self.groups.change(&slot.group, |GroupState { fleet, counters, occupancy, .. }| {
-            fleet.change(slot.index, |record| {
-                let (due, before) = (record.due, counters.counted(record));
-                let placed = occupancy.counted(record);
-                let changed =
-                    change(record, (&mut self.events, &mut self.settled), &self.retry_providers);
-                counters.change(before, record);
-                occupancy.change(placed, record);
-                record.settled = record.is_settled();
-                if changed {
-                    record.due = next_due(record, now);
-                }
-                (changed, due, record.due)
-            })
-        });
+        let done =
+            self.groups.change(&slot.group, |GroupState { fleet, counters, occupancy, .. }| {
+                fleet.change(slot.index, |record| {
+                    let (due, before) = (record.due, counters.counted(record));
+                    let placed = occupancy.counted(record);
+                    let changed = change(
+                        record,
+                        (&mut self.events, &mut self.settled),
+                        &self.retry_providers,
+                    );
+                    counters.change(before, record);
+                    occupancy.change(placed, record);
+                    record.settled = record.is_settled();
+                    if changed {
+                        record.due = next_due(record, now);
+                    }
+                    (changed, due, record.due)
+                })
+            });
         let Some((true, due, next)) = done.flatten() else { return false };
         self.due.shift(slot, due, next);
         self.mark(slot);

@@ -92,7 +92,11 @@ impl GroupState {
 
     /// The group's summary, if that alone is enough to decide it.
     pub(super) fn summary(&self) -> Option<GroupSummary> {
-        if self.orphans.is_empty() && self.occupancy.is_empty() { self.fleet.summary() } else { None }
+        if self.orphans.is_empty() && self.occupancy.is_empty() {
+            self.fleet.summary()
+        } else {
+            None
+        }
     }
 
     /// Whether all records are settled as `wanted` declares, and there are no orphans.

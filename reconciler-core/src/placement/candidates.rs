@@ -80,13 +80,17 @@ impl<'a> Candidates<'a> {
         let spread = placement.groups.get(group).map_or(&[][..], |rules| &rules.spread);
         let ranked = placement.providers_of(group, spec).iter().enumerate();
         let locations: Vec<_> = ranked
-            .flat_map(|(rank, name)| placement.locations(name).into_iter().map(move |it| (rank, it)))
+            .flat_map(|(rank, name)| {
+                placement.locations(name).into_iter().map(move |it| (rank, it))
+            })
             .collect();
         let mut values = BTreeMap::new();
         let mut all = Vec::with_capacity(locations.len());
         for (rank, location) in &locations {
-            let [new, at_home] = [false, true].map(|it| barred((observed, placement), group, location, it));
-            let new = new.or_else(|| sharing.iter().find_map(|it| unmet(placement, &it.group, location)));
+            let [new, at_home] =
+                [false, true].map(|it| barred((observed, placement), group, location, it));
+            let new =
+                new.or_else(|| sharing.iter().find_map(|it| unmet(placement, &it.group, location)));
             let domain = |key| {
                 let next = values.len();
                 Some(*values.entry((key, placement.label(location, key)?)).or_insert(next))
@@ -102,10 +106,12 @@ impl<'a> Candidates<'a> {
             });
         }
         let (spec, domains) = (Arc::clone(spec), alloc::vec![0; values.len()]);
-        let mut candidates = Self { shape, spec, all, domains, volumes: (own, linked), first_demand };
+        let mut candidates =
+            Self { shape, spec, all, domains, volumes: (own, linked), first_demand };
         if let Some(state) = observed.group(group) {
             let home = Location::new(candidates.spec.provider.clone(), None);
-            let mut nodes: BTreeMap<_, _> = state.occupancy.iter().map(|(at, it)| (at, it.used.nodes)).collect();
+            let mut nodes: BTreeMap<_, _> =
+                state.occupancy.iter().map(|(at, it)| (at, it.used.nodes)).collect();
             let earlier = nodes.entry(&home).or_default();
             *earlier = earlier.saturating_add(unplaced(state));
             for (n, (_, location)) in locations.iter().enumerate() {
@@ -191,8 +197,11 @@ impl<'a> Candidates<'a> {
             return Some(Rejection::Data);
         }
         let ([new, at_home], is_home) = (candidate.barred, !need.homes.is_empty());
-        let (barred, demand) =
-            if is_home { (at_home, Demand::of(&self.spec.shape)) } else { (new, self.first_demand) };
+        let (barred, demand) = if is_home {
+            (at_home, Demand::of(&self.spec.shape))
+        } else {
+            (new, self.first_demand)
+        };
         barred
             .or_else(|| usage.shortage(candidate.account, demand, need.freed))
             .or_else(|| need.refused.contains(&candidate.location).then_some(Rejection::Refused))
@@ -206,7 +215,11 @@ impl<'a> Candidates<'a> {
             (is_refused || rejection.is_none()).then_some((is_refused, n, candidate))
         });
         let load = |n: usize, candidate: &Candidate<'_>| {
-            let own = need.own.iter().filter(|own| **own == n).fold(0_u64, |sum, _| sum.saturating_add(1));
+            let own = need
+                .own
+                .iter()
+                .filter(|own| **own == n)
+                .fold(0_u64, |sum, _| sum.saturating_add(1));
             let all = usage.nodes(candidate.account).saturating_sub(own);
             (candidate.rank, candidate.nodes.saturating_sub(own), all, own == 0)
         };

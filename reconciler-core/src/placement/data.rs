@@ -34,7 +34,10 @@ pub(super) fn of_slot(
 }
 
 /// Where `volume` was when a node last mounted it.
-pub(super) fn of_volume<'a>(shape: &'a ClusterShape, volume: &ResourceName) -> Option<&'a Location> {
+pub(super) fn of_volume<'a>(
+    shape: &'a ClusterShape,
+    volume: &ResourceName,
+) -> Option<&'a Location> {
     shape.placement().homes.get(&volume_key(volume))
 }
 
@@ -45,7 +48,8 @@ fn volume_key(volume: &ResourceName) -> String {
 /// The volumes of `spec` of which all nodes see the same copy.
 pub(super) fn common_volumes(shape: &ClusterShape, spec: &NodeSpec) -> Vec<ResourceName> {
     let names = spec.volume_mounts().into_iter().map(|mount| mount.name);
-    let is_per_slot = |name: &_| shape.volume(name).is_some_and(|it| it.access == VolumeAccess::PerSlot);
+    let is_per_slot =
+        |name: &_| shape.volume(name).is_some_and(|it| it.access == VolumeAccess::PerSlot);
     names.filter(|name| !is_per_slot(name)).collect()
 }
 
@@ -58,7 +62,8 @@ pub(super) fn sharing<'a>(
     if volumes.is_empty() {
         return (groups, all);
     }
-    let mut others: Vec<_> = shape.groups().map(|it| (it, common_volumes(shape, &it.spec))).collect();
+    let mut others: Vec<_> =
+        shape.groups().map(|it| (it, common_volumes(shape, &it.spec))).collect();
     while let Some(n) = others.iter().position(|(_, own)| own.iter().any(|it| all.contains(it))) {
         let (group, own) = others.swap_remove(n);
         groups.push(group.as_ref());
@@ -76,7 +81,9 @@ pub fn remember_data(
     observed: &ClusterState,
 ) -> ClusterShape {
     let mut homes: BTreeMap<String, Location> = target.placement().homes.clone();
-    let placed = observed.groups().filter(|(_, state)| !state.occupancy.is_empty());
+    let placed = observed.groups().filter(|(name, state)| {
+        !state.occupancy.is_empty() || live.placement().groups.contains_key(*name)
+    });
     let records = placed.flat_map(|(_, state)| state.records());
     for record in records.filter(|record| record.has_been_there()) {
         let Some(location) = record.spec.location() else { continue };

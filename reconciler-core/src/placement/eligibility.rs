@@ -3,7 +3,7 @@
 use alloc::{string::String, vec::Vec};
 use core::fmt;
 
-use super::data::has_data;
+use super::{data::has_data, usage::unplaced};
 use crate::{
     desired::{ClusterShape, GroupKind, Location, Placement, RunNodeGroupSpec, SiteMark},
     id::GroupId,
@@ -17,7 +17,10 @@ pub(super) enum Rejection<'a> {
     /// It is not in the file, or its provider is not in the group's list.
     Unlisted,
     /// It lacks a required label.
-    Label { key: &'a str, values: &'a [String] },
+    Label {
+        key: &'a str,
+        values: &'a [String],
+    },
     Marked(SiteMark),
     Unreachable,
     /// The slot's data is at another location.
@@ -25,7 +28,13 @@ pub(super) enum Rejection<'a> {
     /// The provider answered a create with "no capacity".
     Refused,
     /// The site, or else its provider as a whole, is short of a resource.
-    Full { resource: Resource, needed: u64, free: u64, total: u64, is_shared: bool },
+    Full {
+        resource: Resource,
+        needed: u64,
+        free: u64,
+        total: u64,
+        is_shared: bool,
+    },
 }
 
 impl fmt::Display for Rejection<'_> {
@@ -105,7 +114,8 @@ pub(crate) fn is_misplaced(
     record: &NodeRecord,
 ) -> bool {
     let spec = &record.spec;
-    if !spec.is_placed() || spec.awaits_place() || record.revision != group.revision {
+    let counts = spec.is_placed() || shape.placement().groups.contains_key(&group.group);
+    if !counts || spec.awaits_place() || record.revision != group.revision {
         return false;
     }
     let eviction = spec.location().and_then(|at| eviction(shape, group, &at));
@@ -119,10 +129,15 @@ pub fn misplaced<'a>(
     group: &'a RunNodeGroupSpec,
     state: &'a GroupState,
 ) -> impl Iterator<Item = &'a NodeRecord> {
+    let is_closed = |at: &&Location| eviction(shape, group, at).is_some();
     let used = state.occupancy.iter().map(|(at, _)| at);
-    let closed: Vec<_> = used.filter(|at| eviction(shape, group, at).is_some()).collect();
+    // Nodes that are older than the group's rules are on its own provider.
+    let has_older = shape.placement().groups.contains_key(&group.group) && unplaced(state) > 0;
+    let own = has_older.then(|| Location::new(group.spec.provider.clone(), None));
+    let closed: Vec<_> = used.chain(&own).filter(is_closed).cloned().collect();
     let records = (!closed.is_empty()).then(|| state.records()).into_iter().flatten();
-    let wanted = records.map(AsRef::as_ref).take_while(|it: &&NodeRecord| it.slot.index < group.count);
+    let wanted =
+        records.map(AsRef::as_ref).take_while(|it: &&NodeRecord| it.slot.index < group.count);
     wanted.filter(move |record| {
         let here = (&record.spec.provider, record.spec.site());
         closed.iter().any(|at| (&at.provider, at.site.as_deref()) == here)

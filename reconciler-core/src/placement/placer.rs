@@ -65,7 +65,8 @@ impl<'a> Placer<'a> {
     }
 
     fn with_books<T>(&self, read: impl FnOnce(&mut Books<'a>) -> T) -> T {
-        let open = || Books { usage: Usage::of(self.observed, self.shape), groups: BTreeMap::new() };
+        let open =
+            || Books { usage: Usage::of(self.observed, self.shape), groups: BTreeMap::new() };
         read(self.books.borrow_mut().get_or_insert_with(open))
     }
 
@@ -137,10 +138,12 @@ impl<'a> Placer<'a> {
         let mut starts = BTreeMap::new();
         for (_, group, new) in groups {
             let mut placed = BTreeMap::new();
-            for slot in new.into_iter().map(|index| LogicalNodeId::new(group.group.clone(), index)) {
+            for slot in new.into_iter().map(|index| LogicalNodeId::new(group.group.clone(), index))
+            {
                 let (spec, revision) = (&group.spec, group.revision);
                 let request = Request { slot: &slot, spec, revision, follows: None };
-                let spec = self.place_at(request, self.orphan_of(&slot)).unwrap_or_else(|it| it.spec);
+                let spec =
+                    self.place_at(request, self.orphan_of(&slot)).unwrap_or_else(|it| it.spec);
                 let shared = placed.entry(Arc::as_ptr(&spec)).or_insert_with(|| {
                     Arc::new(RunNodeGroupSpec { spec, ..RunNodeGroupSpec::clone(group) })
                 });
@@ -155,7 +158,8 @@ impl<'a> Placer<'a> {
         let (run, born) = (self.shape.uuid, self.shape.generation);
         let first = || AttemptId::derive(run, slot, born, AttemptOrdinal::new(1)).uuid;
         let mut orphans = self.observed.group(&slot.group)?.orphans();
-        let (provider, owned) = orphans.find(|(_, it)| it.slot == *slot && it.attempt == first())?;
+        let (provider, owned) =
+            orphans.find(|(_, it)| it.slot == *slot && it.attempt == first())?;
         let site = owned.lease.handle.get(ProviderMetadata::SITE).map(Into::into);
         Some(Location::new(provider.clone(), site))
     }

@@ -28,10 +28,7 @@ pub use impact::Impact;
 pub use key::StepKey;
 pub use lifecycle::LifecyclePlan;
 pub use placed::project_placed;
-pub use predict::{
-    dry_run::project,
-    error::ProjectError,
-};
+pub use predict::{dry_run::project, error::ProjectError};
 pub use resources::{
     change::{ResourceChange, ResourceChangeKind, ResourceRefusal, project_resources},
     deletion::{DeleteVolumes, Deletions},

@@ -286,7 +286,7 @@ pub fn reconcile(observed: &ClusterState, desired: &ClusterShape, now: Timestamp
     let (mut plan, placer) = (ReconcilePlan::default(), Placer::new(observed, desired));
     let mut wanted = desired.summaries().iter().peekable();
     let mut known = observed.summaries().peekable();
-    let mut reserved = false;
+    let (mut reserved, with_rules) = (false, &desired.placement().groups);
     loop {
         let order = match (wanted.peek(), known.peek()) {
             (Some((name, _)), Some((other, _))) => name.cmp(other),
@@ -300,7 +300,7 @@ pub fn reconcile(observed: &ClusterState, desired: &ClusterShape, now: Timestamp
         let Some(group) = name else { continue };
         let summary = spec.and_then(|(_, wanted)| wanted.as_ref());
         let same = summary.is_some() && summary == seen.and_then(|(_, known)| known.as_ref());
-        if same && observed.rollout(group).is_none() {
+        if same && observed.rollout(group).is_none() && !with_rules.contains_key(group) {
             continue;
         }
         let (spec, state) = (desired.group(group), observed.group(group));

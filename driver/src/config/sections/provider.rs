@@ -376,7 +376,11 @@ pub(crate) fn chosen(
 }
 
 /// The provider that `name` refers to.
-pub(crate) fn named(name: At<&str>, providers: &Providers, out: &mut Report) -> Option<ProviderName> {
+pub(crate) fn named(
+    name: At<&str>,
+    providers: &Providers,
+    out: &mut Report,
+) -> Option<ProviderName> {
     if !providers.names.iter().any(|known| known == name.value) {
         let known = || providers.names.iter().map(String::as_str);
         let hint = nearest(name.value, known()).map_or_else(

@@ -38,7 +38,9 @@ use super::{
     update_control::pauses,
 };
 use crate::{
-    controller::{capacity, capacity::Declared, history::History, placement, state::StateRef, warnings},
+    controller::{
+        capacity, capacity::Declared, history::History, placement, state::StateRef, warnings,
+    },
     view::{
         Change, DriftView, Edit, PlanView, RecoveryVerb, Refusal, RefusalKind,
         consent::Consent,
@@ -144,7 +146,11 @@ impl PlanJob {
         })?;
         self.new_ports.check()?;
         placement::check(&placed)?;
-        capacity::check_capacity((&plan, self.placed.get_or_init(|| placed)), &self.target, &self.declared)?;
+        capacity::check_capacity(
+            (&plan, self.placed.get_or_init(|| placed)),
+            &self.target,
+            &self.declared,
+        )?;
         let forecast = self.forecast.get_or_init(|| forecast);
         if self.is_budgeted {
             let unchanged = || Some(run(&PlanInput { target: &self.base, ..input }).ok()?.1);

@@ -49,9 +49,10 @@ impl ClusterShape {
     pub fn with_redeploys_of(&self, live: &Self) -> Self {
         let mark = |name: &GroupId| live.group(name)?.spec.setting(NodeSpec::REDEPLOY);
         let marked = live.groups().filter(|group| mark(&group.group).is_some());
-        let next = self.with_placement_of(live).with_each(marked.map(|group| &group.group), |group| {
-            group.mark_redeploy(mark(&group.group).unwrap_or_default());
-        });
+        let next =
+            self.with_placement_of(live).with_each(marked.map(|group| &group.group), |group| {
+                group.mark_redeploy(mark(&group.group).unwrap_or_default());
+            });
         // The surge of a rolling restart lasts until the file changes the revision.
         let surging = live.groups().filter(|group| {
             let name = &group.group;

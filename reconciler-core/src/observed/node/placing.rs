@@ -30,7 +30,9 @@ impl NodeRecord {
     pub(crate) fn has_been_there(&self) -> bool {
         match &self.placing {
             Some(placing) => placing.leased,
-            None => self.stage.lease().is_some() || (!self.spec.is_placed() && self.begun.is_some()),
+            None => {
+                self.stage.lease().is_some() || (!self.spec.is_placed() && self.begun.is_some())
+            }
         }
     }
 

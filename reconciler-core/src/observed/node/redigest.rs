@@ -25,7 +25,8 @@ impl Redigest {
             return second_changed;
         }
         let known = self.last.as_ref().filter(|(spec, _)| *spec == record.spec);
-        let revision = known.map_or_else(|| record.spec.declared().revision(), |(_, revision)| *revision);
+        let revision =
+            known.map_or_else(|| record.spec.declared().revision(), |(_, revision)| *revision);
         self.last = Some((Arc::clone(&record.spec), revision));
         self.renamed.insert(record.revision, revision);
         record.revision = revision;

@@ -12,12 +12,12 @@ use super::{
     reason::{Reason, Rule},
 };
 use crate::{
-    placement::misplaced,
     desired::{ClusterShape, ProbeKind, RunNodeGroupSpec},
     hold::Hold,
     id::{GroupId, LogicalNodeId, ProviderName},
     limits,
     observed::{ClusterState, Freeze, GroupState, NodeRecord},
+    placement::misplaced,
     reconcile::{
         dependencies::lacks, node::probes, pass::ReconcilePlan, rollout::budget::unproven,
     },
@@ -128,7 +128,8 @@ impl Group<'_> {
         let mut rows: Vec<Outstanding> = self.unobserved().into_iter().collect();
         let on_trial = self.wanted.is_some() && self.observed.is_on_trial(self.name);
         let both = self.wanted.zip(self.seen);
-        let moves = both.is_some_and(|(it, seen)| misplaced(self.desired, it, seen).next().is_some());
+        let moves =
+            both.is_some_and(|(it, seen)| misplaced(self.desired, it, seen).next().is_some());
         if group_converged(self.seen, self.wanted) && !on_trial && !moves {
             return rows;
         }

@@ -1,10 +1,10 @@
 //! Checks convergence from the counts that the fold maintains, in time linear in the groups.
 
 use crate::{
-    id::ProviderName,
-    placement::misplaced,
     desired::{ClusterShape, GroupKind, RunNodeGroupSpec},
+    id::ProviderName,
     observed::{ClusterState, GroupState, NodeRecord, NodeStage, ProviderState, StageName},
+    placement::misplaced,
     reconcile::{dependencies::held_back, resources::demand::resource_steps},
     time::Timestamp,
 };

@@ -61,7 +61,9 @@ pub fn explain(
     let inputs = ExplainInputs::of(slot, AttemptSide::Present, observed, desired);
     let mut facts = inputs.common();
     inputs.rule_facts(&reason.rung, &mut facts);
-    facts.extend(crate::placement::facts(observed, desired, slot).map(|(name, it)| (name, Known::Text(it))));
+    facts.extend(
+        crate::placement::facts(observed, desired, slot).map(|(name, it)| (name, Known::Text(it))),
+    );
     let next_timer = record.and_then(|record| next_due(record, now));
     Explanation {
         slot: slot.clone(),

@@ -82,11 +82,7 @@ pub(crate) struct GroupContext<'a> {
 
 impl<'a> GroupContext<'a> {
     /// Builds the context of `group`, before any of its slots is decided.
-    pub(crate) fn of(
-        placer: &'a Placer<'a>,
-        group: &GroupId,
-        now: Timestamp,
-    ) -> Self {
+    pub(crate) fn of(placer: &'a Placer<'a>, group: &GroupId, now: Timestamp) -> Self {
         let mut context = Self::without_placement(placer.observed, placer.shape, group, now);
         if placer.concerns(group) {
             let mut providers = placer.observed.providers().keys();

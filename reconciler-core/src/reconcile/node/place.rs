@@ -20,7 +20,8 @@ pub(super) fn first(
     wanted: &Arc<RunNodeGroupSpec>,
     group: &GroupContext<'_>,
 ) -> Arc<RunNodeGroupSpec> {
-    let placed = group.placer.and_then(|it| it.start(&LogicalNodeId::new(group.name.clone(), index)));
+    let placed =
+        group.placer.and_then(|it| it.start(&LogicalNodeId::new(group.name.clone(), index)));
     placed.unwrap_or_else(|| Arc::clone(wanted))
 }
 

@@ -55,7 +55,9 @@ pub(crate) fn decide(
 ) -> Decision {
     let wanted = group.wanted(index);
     let Some(record) = record else {
-        return wanted.map_or(Decision::Steady, |wanted| Decision::Start(place::first(index, wanted, group)));
+        return wanted.map_or(Decision::Steady, |wanted| {
+            Decision::Start(place::first(index, wanted, group))
+        });
     };
     let wanted = wanted.map(Arc::as_ref);
     debug_assert_eq!(record.settled, record.is_settled());

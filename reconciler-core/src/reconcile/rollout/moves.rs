@@ -38,7 +38,8 @@ pub(crate) fn decide(group: &mut GroupContext<'_>) -> BTreeMap<u32, Decision> {
         if serves && *budget == 0 {
             continue;
         }
-        let request = Request { slot, spec: &wanted.spec, revision: wanted.revision, follows: None };
+        let request =
+            Request { slot, spec: &wanted.spec, revision: wanted.revision, follows: None };
         let placed = match group.successor_blocked() {
             Some(rule) => Err(rule),
             None => placer.place(request).map_err(|answer| Rule::awaiting(answer.what)),

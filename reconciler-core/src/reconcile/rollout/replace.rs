@@ -62,7 +62,8 @@ pub(crate) fn next(
         return place::attempt(spec, Some(record), group);
     }
     let policy = policy_for(record, wanted);
-    let old = LogicalNodeSpec { spec: record.spec.declared(), revision: record.revision, policy, ..spec };
+    let old =
+        LogicalNodeSpec { spec: record.spec.declared(), revision: record.revision, policy, ..spec };
     place::attempt(old, Some(record), group)
 }
 

@@ -48,7 +48,8 @@ fn candidate_of<'a>(
 ) -> Option<&'a RunNodeGroupSpec> {
     let wanted = group.wanted(present.slot.index).map(AsRef::as_ref);
     wanted.filter(|wanted| {
-        let goes = present.revision != wanted.revision || is_misplaced(group.shape, wanted, present);
+        let goes =
+            present.revision != wanted.revision || is_misplaced(group.shape, wanted, present);
         goes && !wanted.power.is_off(present.slot.index)
     })
 }

@@ -21,9 +21,17 @@ fn nodes_go_where_the_rules_say() {
         ("the rest waits", vec![web(7)], "a b c a b c -"),
         ("labels are required", vec![web(3).in_zone("west").overflowing()], "c c -"),
         ("zones alternate", vec![spread(web(4), "zone")], "a c b c"),
-        ("no label is the last resort", vec![spread(web(7).overflowing(), "zone")], "a c b c a b cloud"),
+        (
+            "no label is the last resort",
+            vec![spread(web(7).overflowing(), "zone")],
+            "a c b c a b cloud",
+        ),
         ("spread outranks the order", vec![spread(web(3).overflowing(), "provider")], "a cloud b"),
-        ("the narrower group goes first", vec![Group::new("api", 4), web(2).in_zone("west")], "a b a b c c"),
+        (
+            "the narrower group goes first",
+            vec![Group::new("api", 4), web(2).in_zone("west")],
+            "a b a b c c",
+        ),
     ];
     for (case, groups, layout) in cases {
         assert_eq!(Fleet::up(HOSTS, &groups).layout(), layout, "{case}");
@@ -110,7 +118,8 @@ fn slots_return_to_their_data() {
 #[test]
 fn nodes_that_share_a_volume_share_a_host_with_room_for_all() {
     let mounting = |name, count, volumes: &[&str]| {
-        let mounts: Vec<_> = volumes.iter().map(|it| VolumeMount::new(it.parse().unwrap(), None)).collect();
+        let mounts: Vec<_> =
+            volumes.iter().map(|it| VolumeMount::new(it.parse().unwrap(), None)).collect();
         Group::new(name, count).with(|it| it.spec = it.spec.clone().with_volume_mounts(&mounts))
     };
     let declared = |hosts: &[Host<'_>], count| {

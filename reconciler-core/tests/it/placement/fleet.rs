@@ -23,7 +23,8 @@ use reconciler_core::{
 };
 
 use crate::support::builders::{
-    FENCE, RUN, T0, command_of, definite, group, lease, node_spec, of, pending, present, slot, state,
+    FENCE, RUN, T0, command_of, definite, group, lease, node_spec, of, pending, present, slot,
+    state,
 };
 
 pub(super) fn name(text: &str) -> ProviderName {
@@ -79,10 +80,11 @@ pub(super) fn file(hosts: &[Host<'_>], groups: &[Group]) -> ClusterShape {
     }
     let mut settings = RunSettings::default();
     settings.placement.pools = [(name("own"), own), (name("cloud"), Pool::default())].into();
-    settings.placement.groups = groups.iter().map(|it| (group(it.name), it.rules.clone())).collect();
-    let groups = groups
-        .iter()
-        .map(|it| RunNodeGroupSpec::new(group(it.name), it.count, it.spec.clone(), it.policy.clone()));
+    settings.placement.groups =
+        groups.iter().map(|it| (group(it.name), it.rules.clone())).collect();
+    let groups = groups.iter().map(|it| {
+        RunNodeGroupSpec::new(group(it.name), it.count, it.spec.clone(), it.policy.clone())
+    });
     let shape = ClusterShape::new("demo".parse().expect("a name"), RUN, Generation::new(1), groups);
     shape.expect("a shape").with_run_settings(settings)
 }
@@ -157,9 +159,12 @@ impl Fleet {
             for (slot, transition) in plan.take_transitions() {
                 self.fold(Fact::Decided { slot, transition });
             }
-            let sides = [(plan.per_node, AttemptSide::Present), (plan.per_second, AttemptSide::Second)];
+            let sides =
+                [(plan.per_node, AttemptSide::Present), (plan.per_second, AttemptSide::Second)];
             for (actions, side) in sides {
-                actions.iter().for_each(|(slot, it)| self.perform(slot, side, command_of(it.kind())));
+                actions
+                    .iter()
+                    .for_each(|(slot, it)| self.perform(slot, side, command_of(it.kind())));
             }
             plan.second_looks.iter().for_each(|slot| self.inspect_surge(slot));
             self.observe();
@@ -201,7 +206,8 @@ impl Fleet {
             CommandKind::CancelBootstrap => Ok(EffectOutcome::Cancelled),
             CommandKind::DestroyLease => Ok(EffectOutcome::Released),
         };
-        let look = (result.is_err() || command == CommandKind::DestroyLease).then_some(Inspection::Absent);
+        let look =
+            (result.is_err() || command == CommandKind::DestroyLease).then_some(Inspection::Absent);
         let (step, slot, command) = (StepId::new(self.step), slot.clone(), command.into());
         self.fold(Fact::Reported(EffectReport { step, slot, attempt, command, result, look }));
     }
@@ -216,14 +222,18 @@ impl Fleet {
 
     /// Asserts that no host has more leases than its capacity.
     fn observe(&mut self) {
-        self.least_ready = self.least_ready.min(self.state.groups().map(|(_, it)| it.ready()).sum());
+        self.least_ready =
+            self.least_ready.min(self.state.groups().map(|(_, it)| it.ready()).sum());
         let mut used: BTreeMap<Location, Demand> = BTreeMap::new();
         for one in self.records().flat_map(NodeRecord::attempts).filter(|it| holds(it)) {
             let sum = used.entry(one.spec.location().expect("a location")).or_default();
             *sum = sum.and(Demand::of(&one.spec.shape));
         }
         for (at, used) in used {
-            let site = at.site.as_ref().and_then(|it| self.shape.placement().pools[&at.provider].sites.get(it));
+            let site = at
+                .site
+                .as_ref()
+                .and_then(|it| self.shape.placement().pools[&at.provider].sites.get(it));
             let most = site.and_then(|it| it.capacity?.nodes).unwrap_or(u64::MAX);
             assert!(used.nodes <= most, "{at} has {} nodes", used.nodes);
         }
@@ -238,13 +248,20 @@ impl Fleet {
         let record = of(&self.state, text);
         let Some(workload) = record.stage.workload().cloned() else { return };
         let (status, tail) = (ExitStatus::Code(1), Redacted::default());
-        self.fold(Fact::Exited { slot: slot(text), attempt: record.attempt, workload, status, tail });
+        self.fold(Fact::Exited {
+            slot: slot(text),
+            attempt: record.attempt,
+            workload,
+            status,
+            tail,
+        });
         self.settle();
     }
 
     /// Replaces the state with what a new driver would read from the journal.
     pub(super) fn restart_driver(&mut self) {
-        let text = serde_json::to_string(&(&self.shape, self.records().collect::<Vec<_>>())).expect("JSON");
+        let text = serde_json::to_string(&(&self.shape, self.records().collect::<Vec<_>>()))
+            .expect("JSON");
         let (shape, records): (_, Vec<_>) = serde_json::from_str(&text).expect("a journal");
         (self.shape, self.state) = (shape, ClusterState::restore(records, [], self.now));
     }
@@ -263,6 +280,7 @@ impl Fleet {
     pub(super) fn explain(&self, text: &str) -> String {
         let (slot, plan) = (slot(text), reconcile(&self.state, &self.shape, self.now));
         let reason = plan.reasons.iter().find(|(of, _)| *of == slot).map(|(_, reason)| reason);
-        reconciler_core::reconcile::explain(&slot, reason, &self.state, &self.shape, self.now).to_string()
+        reconciler_core::reconcile::explain(&slot, reason, &self.state, &self.shape, self.now)
+            .to_string()
     }
 }

@@ -13,7 +13,8 @@ const HOSTS: &[Host<'_>] = &[("a", "east", 3), ("b", "east", 3), ("c", "west", 3
 
 fn surging(group: Group) -> Group {
     group.with(|it| {
-        (it.policy.update.max_surge, it.policy.update.max_unavailable) = (Amount::Nodes(1), Amount::Nodes(0));
+        (it.policy.update.max_surge, it.policy.update.max_unavailable) =
+            (Amount::Nodes(1), Amount::Nodes(0));
     })
 }
 
@@ -30,7 +31,10 @@ fn a_drain_moves_nodes_within_the_update_budget() {
         let drained = marked(&fleet, "a", SiteMark::Draining);
         assert!(!standing(&fleet.state, &drained).converged);
         let (plan, forecast) = fleet.plan(&drained);
-        assert_eq!(plan.changes.iter().map(|it| it.kind).collect::<Vec<_>>(), [ChangeKind::Replace; 2]);
+        assert_eq!(
+            plan.changes.iter().map(|it| it.kind).collect::<Vec<_>>(),
+            [ChangeKind::Replace; 2]
+        );
         assert_eq!((forecast.placed.len(), plan.blocked.len()), (2, 0));
         fleet.change(drained);
         assert_eq!(fleet.layout(), "b b c c b c");

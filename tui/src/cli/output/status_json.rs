@@ -25,7 +25,8 @@ pub(crate) struct StatusJson<'a> {
 
 impl<'a> StatusJson<'a> {
     pub(crate) fn new(view: &'a RunView, resources: &'a [ResourceView]) -> Self {
-        let placed = view.nodes.iter().filter_map(|it| Some((it.location_and_reason().0?, &it.slot)));
+        let placed =
+            view.nodes.iter().filter_map(|it| Some((it.location_and_reason().0?, &it.slot)));
         let locations = placed.map(|(location, slot)| (slot.to_string(), location)).collect();
         Self { view, resources, cost: None, locations, stale: BTreeSet::new() }
     }

@@ -88,7 +88,9 @@ pub(crate) fn apply(
             continue;
         }
         let others = group.rules.providers.iter().filter(|name| !providers.runs_containers(name));
-        others.filter_map(|name| providers.valid.get(name)).for_each(|it| refuse(group, &it.kind, out));
+        others
+            .filter_map(|name| providers.valid.get(name))
+            .for_each(|it| refuse(group, &it.kind, out));
         let settings = read(group, version, &decl.options, out);
         group.edit_spec(|spec| spec.with_container(&settings));
         let policy = &group.group.policy;

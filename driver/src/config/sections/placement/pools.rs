@@ -47,10 +47,12 @@ pub(crate) fn read(
     let mut placement = Placement::default();
     for (name, decl) in &providers.valid {
         let mut pool = Pool::default();
-        let labels = tables.sub_free(name.as_str(), "", &mut ignored).text_map(LABELS, &mut ignored);
+        let labels =
+            tables.sub_free(name.as_str(), "", &mut ignored).text_map(LABELS, &mut ignored);
         pool.labels = labels.iter().map(|(key, it)| (key.value.into(), it.value.into())).collect();
         pool.capacity = decl.capacity;
-        for declared in registry.get(&decl.kind).into_iter().flat_map(|it| it.sites(&decl.options)) {
+        for declared in registry.get(&decl.kind).into_iter().flat_map(|it| it.sites(&decl.options))
+        {
             let mut site = Site::default();
             (site.labels, site.capacity) = (declared.labels, declared.capacity);
             pool.sites.insert(declared.name, site);
@@ -95,7 +97,8 @@ fn check_one_provider(group: &ParsedGroup<'_>, out: &mut Report) {
     for key in ["volumes", "networks"].into_iter().filter(|_| group.rules.providers.len() > 1) {
         let Some(value) = boot.raw(key) else { continue };
         let message = format!("a group with `{key}` cannot have several providers");
-        let hint = format!("providers cannot share {key}; keep one of `providers`, or remove `{key}`");
+        let hint =
+            format!("providers cannot share {key}; keep one of `providers`, or remove `{key}`");
         out.push(Diagnostic::new(value.span(), message).hint(hint));
     }
 }
@@ -103,25 +106,31 @@ fn check_one_provider(group: &ParsedGroup<'_>, out: &mut Report) {
 /// Refuses a rule that none of the group's locations can meet, which is usually a misspelling.
 fn check_labels(group: &ParsedGroup<'_>, placement: &Placement, out: &mut Report) {
     let PlacementRules { providers, require, spread, .. } = &group.rules;
-    let locations: Vec<Location> = providers.iter().flat_map(|it| placement.locations(it)).collect();
+    let locations: Vec<Location> =
+        providers.iter().flat_map(|it| placement.locations(it)).collect();
     let values = |key: &str| -> BTreeSet<&str> {
         locations.iter().filter_map(|at| placement.label(at, key)).collect()
     };
     let unknown = |key: &str| {
         let pools = providers.iter().filter_map(|name| placement.pools.get(name));
-        let all = pools.flat_map(|it| it.sites.values().map(|site| &site.labels).chain([&it.labels]));
+        let all =
+            pools.flat_map(|it| it.sites.values().map(|site| &site.labels).chain([&it.labels]));
         nearest(key, all.flat_map(|labels| labels.keys().map(String::as_str))).map_or_else(
             || format!("add `labels = {{ {key} = \"…\" }}` to a host or to [provider.NAME]"),
             |near| format!("did you mean `{near}`?"),
         )
     };
-    let none_has = |what: &str| format!("no host or provider of group `{}` has the label {what}", group.group.group);
+    let none_has = |what: &str| {
+        format!("no host or provider of group `{}` has the label {what}", group.group.group)
+    };
     let (table, required) = (group.table(&["placement"]), group.table(&["placement", "require"]));
     for (key, wanted) in require.iter().filter(|(_, wanted)| !wanted.is_empty()) {
         let found = values(key);
         let Some(value) = required.raw(key) else { continue };
         if found.is_empty() {
-            out.push(Diagnostic::new(value.span(), none_has(&format!("`{key}`"))).hint(unknown(key)));
+            out.push(
+                Diagnostic::new(value.span(), none_has(&format!("`{key}`"))).hint(unknown(key)),
+            );
         } else if !wanted.iter().any(|it| found.contains(it.as_str())) {
             let message = none_has(&format!("{key} = {}", wanted.join(" or ")));
             let hint = format!("use one of {}", listed(found.into_iter()));

@@ -39,7 +39,10 @@ fn nodes_overflow_and_stay_with_their_data() {
     assert_has(&explained, &["placed on", "near is full (nodes: 1 needed, 0 of 2 free)"]);
 
     let refused = world.expect(71, &["scale", "web=6", "--yes", "--file", "FILE"]).err;
-    assert_has(&refused, &["web-4 and 1 more", "near is full", "far is full", "nothing was changed"]);
+    assert_has(
+        &refused,
+        &["web-4 and 1 more", "near is full", "far is full", "nothing was changed"],
+    );
 
     // The order decides only where new slots go. A slot with data returns to it.
     world.write(&web(3, "providers = [\"far\", \"near\"]"));
@@ -79,7 +82,8 @@ printf '%s\n' "$ask" | sh cloud.sh cloud
     assert_eq!(locations(&world), json!({ "web-0": "far", "web-1": "far" }));
 
     // Every provider in the list must support the group.
-    let group = group.replace("[\"cloud\", \"far\"]", "[\"far\", \"cloud\"]").replace("600", "{data}");
+    let group =
+        group.replace("[\"cloud\", \"far\"]", "[\"far\", \"cloud\"]").replace("600", "{data}");
     world.write(&format!("{PROVIDERS}{cloud}{group}"));
     assert_has(&world.expect(65, &["validate", "FILE"]).err, &["`{data}` is not available"]);
 }
