@@ -12,6 +12,8 @@ fn main() -> ExitCode {
         Arc::new(executor::provider::ssh::SshFactory),
         #[cfg(feature = "docker")]
         Arc::new(executor::provider::docker::DockerFactory),
+        #[cfg(feature = "kubernetes")]
+        Arc::new(executor::provider::kubernetes::KubernetesFactory),
     ]);
     tui::cli::main(&catalogue)
 }

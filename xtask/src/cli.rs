@@ -64,6 +64,8 @@ pub(crate) enum Verb {
     Semver,
     /// Start real servers with the last release, and check that this build adopts them
     Upgrade,
+    /// Run all tests of the Kubernetes provider, including the slow faults; needs root
+    Kubernetes,
     /// Open the console on the local example, slowed down
     Demo,
     /// Run the console on the shop example, and save its screen as the README's image

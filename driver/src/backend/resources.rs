@@ -5,7 +5,8 @@ use std::time::Instant;
 use executor::plugin::{BoxFuture, ResourceCall, ResourceHandler};
 use reconciler_core::{
     effect::{Certainty, EffectFailure, FailureClass},
-    observed::ProviderMetadata,
+    id::{GroupId, ResourceKind, Uuid},
+    observed::{LeaseFacts, ProviderMetadata},
     redact::Redacted,
     resource::ResourceInspection,
 };
@@ -87,5 +88,21 @@ impl ResourceHandler for Guarded {
     fn watch(&self, call: &ResourceCall) -> Option<BoxFuture<'static, ()>> {
         let (handler, own) = self.inner(call).ok()?;
         handler.watch(&own)
+    }
+
+    fn route<'a>(
+        &'a self,
+        run: Uuid,
+        group: &'a GroupId,
+        serving: &'a [LeaseFacts],
+    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
+        match self.0.provider.resource_handler(ResourceKind::Service) {
+            Some(handler) => handler.route(run, group, serving),
+            None => Box::pin(std::future::ready(Ok(()))),
+        }
+    }
+
+    fn node_address(&self, lease: &LeaseFacts, port: u16) -> Option<(String, u16)> {
+        self.0.provider.resource_handler(ResourceKind::Service)?.node_address(lease, port)
     }
 }

@@ -25,7 +25,7 @@ use super::{
     },
 };
 use crate::{
-    plugin::{FailedProbe, ProbeCall},
+    plugin::{FailedProbe, INDIRECT_PORTS, ProbeCall},
     probe::{Route, over_network, port_number, secret_names, with_secrets},
     secret::{Missing, Secrets},
 };
@@ -141,7 +141,7 @@ async fn network_probe(
     };
     let (check, endpoint) = (probing.probe.check.clone(), probing.endpoint.clone());
     let mut translated = None;
-    if let Some(port) = port_number(&check) {
+    if let Some(port) = port_number(&check).or_else(|| indirect_port(probing)) {
         let (provider, lease) = (Arc::clone(&throttled.provider), probing.lease.clone());
         let endpoint = endpoint.clone();
         let find = async move { provider.port_address(&lease, &endpoint, port).await };
@@ -168,6 +168,14 @@ async fn network_probe(
         tunnels.check(FailedProbe { request, lease, began, timed_out }).await?;
     }
     Ok(answer)
+}
+
+/// The number of the port that a probe names, if only the provider knows the way to it.
+fn indirect_port(probing: &Probing) -> Option<u16> {
+    let (ProbeCheck::Http { port, .. } | ProbeCheck::Tcp { port }) = &probing.probe.check else {
+        return None;
+    };
+    probing.lease.handle.get(INDIRECT_PORTS).and(probing.endpoint.ports.get(port).copied())
 }
 
 /// Reads the secrets that the headers of a probe refer to, and fills them in.

@@ -131,7 +131,7 @@ impl Filter {
 }
 
 /// Filters a whole log that is in one chunk.
-#[cfg(feature = "docker")]
+#[cfg(any(feature = "docker", feature = "kubernetes"))]
 pub(crate) fn filter_once(
     slot: reconciler_core::id::LogicalNodeId,
     chunk: LogChunk,

@@ -19,9 +19,9 @@ pub use batch::{LogBatch, LogLine, LogNotice, LogNoticeKind, LogOrigin, LogRun};
 pub use escape::without_colours;
 pub use fallback::{from_factory, from_tail};
 pub(crate) use files::slot::send_files;
-#[cfg(feature = "docker")]
+#[cfg(any(feature = "docker", feature = "kubernetes"))]
 pub(crate) use files::slot::{SlotFiles, identity};
-#[cfg(feature = "docker")]
+#[cfg(any(feature = "docker", feature = "kubernetes"))]
 pub(crate) use filter::filter_once;
 pub use reader::LogReader;
 pub use source::{LogQuery, LogSlot, LogSource};

@@ -56,7 +56,7 @@ impl Archive {
     }
 
     /// Deletes the whole archive; succeeds if there is none.
-    #[cfg(feature = "docker")]
+    #[cfg(any(feature = "docker", feature = "kubernetes"))]
     pub(crate) fn remove(&self) -> io::Result<()> {
         remove(&self.dir)
     }

@@ -11,7 +11,7 @@ pub(crate) use archive::Archive;
 pub use reader::{More, OutputReader};
 pub use rotate::older;
 pub(crate) use rotate::{begins_within_a_line, rotate, turn_file};
-#[cfg(feature = "docker")]
+#[cfg(any(feature = "docker", feature = "kubernetes"))]
 pub(crate) use times::time_entry;
 pub(crate) use times::{Stamper, micros, next_check, times_file};
 pub(crate) use writer::{LOG_BYTES_DEFAULT, append, open_log};

@@ -43,6 +43,7 @@ pub use fence_file::{FENCE_FILE, highest_fence};
 pub use image::{ImageRequest, ImageResponse, ImageWant, PullProgress};
 pub use lease::ProviderPlugin;
 pub use preflight::Preflight;
+pub(crate) use probe::INDIRECT_PORTS;
 pub use probe::ProbeCall;
 pub use provider::{BoxFuture, Exit, Leased, Provider, Stopped};
 pub use resource::{ResourceCall, ResourceDirectory, ResourceHandler};

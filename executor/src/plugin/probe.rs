@@ -9,6 +9,10 @@ use reconciler_core::{
 };
 use serde::{Deserialize, Serialize};
 
+/// An entry of a lease whose endpoint is valid only inside its backend. Probes and proxies then ask
+/// the provider for the address of every port.
+pub(crate) const INDIRECT_PORTS: &str = "indirect-ports";
+
 /// A probe command to run on a node's machine. It must be safe to repeat.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ProbeCall {

@@ -4,5 +4,7 @@ pub(crate) mod common;
 #[cfg(feature = "docker")]
 pub mod docker;
 pub mod exec;
+#[cfg(feature = "kubernetes")]
+pub mod kubernetes;
 pub mod process;
 pub mod ssh;

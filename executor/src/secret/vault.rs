@@ -122,7 +122,7 @@ impl Secrets {
 
     /// Reads secrets by the paths of the files that will hold them. Unlike a variable, such a file
     /// keeps the last line ending of its source, which formats such as SSH keys need.
-    #[cfg(feature = "docker")]
+    #[cfg(any(feature = "docker", feature = "kubernetes"))]
     pub(crate) fn resolve_files(
         &self,
         secret_env: BTreeMap<String, SecretRef>,

@@ -104,7 +104,8 @@ impl Addresses<'_> {
     }
 
     fn service(&self, name: &str, part: Option<&str>) -> Result<Option<String>, EffectFailure> {
-        let Some(mut address) = self.view.location(name) else {
+        let native = self.view.native_location(name, &self.request.spec.provider);
+        let Some(mut address) = native.or_else(|| self.view.location(name)) else {
             let is_used = self.request.spec.services_used().iter().any(|it| it.as_str() == name);
             let missing =
                 failure(FailureClass::Unavailable, &format!("service {name} has no address"));

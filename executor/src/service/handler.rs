@@ -63,17 +63,25 @@ impl ResourceHandler for Services {
             let is_picked = spec.is_some_and(|spec| spec.listen.port() == 0);
             let picked = is_picked.then(|| (PICKED.to_owned(), address.port().to_string()));
             let location = (ResourceRecord::LOCATION.to_owned(), address.to_string());
-            Ok(ProviderMetadata::new(picked.into_iter().chain([location]).collect()))
+            let native = self.ensure_native(call, address.port()).await;
+            if is_new && native.is_err() {
+                drop(self.send(name, Command::Stop).await);
+            }
+            Ok(ProviderMetadata::new(native?.into_iter().chain(picked).chain([location]).collect()))
         })
     }
 
     fn inspect<'a>(&'a self, call: &'a ResourceCall) -> BoxFuture<'a, ResourceInspection> {
-        Box::pin(async move { self.proxy(&call.record.id.name).inspect(call.fence).await })
+        Box::pin(async move {
+            let proxy = self.proxy(&call.record.id.name).inspect(call.fence).await;
+            self.inspect_native(call, proxy).await
+        })
     }
 
     fn remove<'a>(&'a self, call: &'a ResourceCall) -> BoxFuture<'a, Result<(), EffectFailure>> {
         Box::pin(async move {
             let name = &call.record.id.name;
+            self.remove_native(call).await?;
             // The group may go on running, and its open connections get time to end.
             let drain = call.record.spec.as_service().map_or(0, |spec| spec.drain.get());
             let left = call.deadline.saturating_duration_since(Instant::now());

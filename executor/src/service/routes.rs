@@ -31,6 +31,8 @@ use crate::{
 
 /// The pause before a table that was not delivered is sent again.
 const RESEND_PAUSE: Duration = Duration::from_millis(250);
+/// The longest time that a provider's own service may delay the driver's exit.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The services of a run. Clones share their state.
 ///
@@ -66,20 +68,20 @@ pub(super) struct View {
 
 impl View {
     /// The spec of a service that is declared, or is not removed yet.
-    fn service(&self, name: &ResourceName) -> Option<&ServiceSpec> {
+    pub(super) fn service(&self, name: &ResourceName) -> Option<&ServiceSpec> {
         let id = ResourceId::service(name.clone());
         let recorded = || self.observed.resource(&id).map(|record| &record.spec);
         self.desired.resources().get(&id).or_else(recorded)?.as_service()
     }
 
-    fn is_removing(&self, name: &ResourceName) -> bool {
+    pub(super) fn is_removing(&self, name: &ResourceName) -> bool {
         let record = self.observed.resource(&ResourceId::service(name.clone()));
         let pending = record.and_then(|record| record.pending.as_ref());
         pending.is_some_and(|intent| intent.action == ResourceAction::Remove)
     }
 
     /// True if the table of a service is certainly the same in both views.
-    fn routes_like(&self, other: &Self, name: &ResourceName) -> bool {
+    pub(super) fn routes_like(&self, other: &Self, name: &ResourceName) -> bool {
         let Some(group) = self.service(name).map(|spec| &spec.group) else { return true };
         let nodes = self.observed.group(group).zip(other.observed.group(group));
         Arc::ptr_eq(&self.desired, &other.desired)
@@ -119,6 +121,7 @@ impl Services {
         for (name, spec) in view.desired.services().chain(recorded) {
             let groups = routed.entry(name.clone()).or_insert_with(|| {
                 tokio::spawn(self.follow(name.clone()));
+                self.follow_native(name.clone());
                 BTreeSet::new()
             });
             groups.insert(spec.group.clone());
@@ -128,6 +131,11 @@ impl Services {
     /// Delivers the current tables. A driver calls this before it exits.
     pub async fn flush(&self) {
         let names: Vec<_> = locked(&self.0.routed).keys().cloned().collect();
+        if let Some(view) = self.view() {
+            for name in &names {
+                drop(tokio::time::timeout(FLUSH_TIMEOUT, self.route_native(&view, name)).await);
+            }
+        }
         self.send_all(names.into_iter().map(|name| (name, Command::Route)).collect()).await;
         if let Err(error) = self.0.dns.flush().await {
             tracing::warn!(%error, "the DNS server does not answer");
@@ -223,22 +231,27 @@ impl Services {
         if view.is_removing(name) {
             return Some(Table { version: view.version, ..Table::default() });
         }
-        let nodes = serving(&view.observed, &spec.group).filter_map(|(node, endpoint)| {
+        let nodes = serving(&view.observed, &spec.group);
+        let nodes =
+            nodes.filter_map(|(node, at)| Some((node, at, port_of(node, Some(&spec.port))?)));
+        // While a provider does not know an address yet, the proxy keeps the table that it has.
+        let nodes = nodes.map(|(node, endpoint, port)| {
             let relay = self.0.providers.get(&node.spec.provider).and_then(|it| it.relay());
             let relay =
                 relay.filter(|_| node.spec.container().network_mode.as_deref() != Some("host"));
             let mut probes = node.policy.probes.readiness.iter().chain(&node.policy.probes.startup);
+            let (host, port) = self.node_address(node, &endpoint.host, port)?;
             Some(Route {
                 attempt: node.attempt.uuid,
                 name: node.slot.to_string(),
-                host: endpoint.host.to_string(),
-                port: port_of(node, Some(&spec.port))?,
+                host,
+                port,
                 relay_ms: relay.and_then(|time| time.as_millis().try_into().ok()),
                 probed: probes.any(|probe| !matches!(probe.check, ProbeCheck::Exec { .. })),
             })
         });
         let wait_ms = connection_wait(&view.observed, &view.desired, &spec.group).get();
-        Some(Table { version: view.version, wait_ms, nodes: nodes.collect() })
+        Some(Table { version: view.version, wait_ms, nodes: nodes.collect::<Option<_>>()? })
     }
 }
 

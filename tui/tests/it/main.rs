@@ -7,6 +7,8 @@ mod cli;
 mod console;
 #[cfg(feature = "docker")]
 mod docker;
+#[cfg(feature = "kubernetes")]
+mod kubernetes;
 mod released;
 #[path = "../../../executor/tests/it/skip.rs"]
 mod skip;

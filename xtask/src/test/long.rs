@@ -37,3 +37,9 @@ pub(crate) fn fixed_seeds(shell: &Shell, count: u64) -> Result<()> {
 pub(crate) fn repeat(shell: &Shell, filter: &str, variable: &str, count: u32) -> Result<()> {
     shell.run(&Cmd::new(&format!("cargo {} -p tui {filter}", runner(shell))).env(variable, count))
 }
+
+/// Runs the tests of the Kubernetes provider, including the ignored ones.
+pub(crate) fn kubernetes(shell: &Shell) -> Result<()> {
+    shell.run(&Cmd::new("xtask/kubernetes/cluster.sh install"))?;
+    shell.run(&Cmd::new("cargo test -p tui --test it kubernetes:: -- --include-ignored"))
+}

@@ -4,8 +4,8 @@ use std::time::Instant;
 
 use reconciler_core::{
     effect::EffectFailure,
-    id::{Fence, RunName, Uuid},
-    observed::ProviderMetadata,
+    id::{Fence, GroupId, RunName, Uuid},
+    observed::{LeaseFacts, ProviderMetadata},
     resource::{ResourceInspection, ResourceRecord},
 };
 
@@ -69,6 +69,22 @@ pub trait ResourceHandler: Send + Sync {
     /// Returns a future that resolves when the resource may be gone, so that it is inspected at
     /// once. `None` if only periodic inspections can detect that.
     fn watch(&self, _call: &ResourceCall) -> Option<BoxFuture<'static, ()>> {
+        None
+    }
+
+    /// For a provider's own services: sends the traffic for `group` to the nodes of `serving` only.
+    fn route<'a>(
+        &'a self,
+        _run: Uuid,
+        _group: &'a GroupId,
+        _serving: &'a [LeaseFacts],
+    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
+        Box::pin(std::future::ready(Ok(())))
+    }
+
+    /// For a provider's own services: the host and port at which this machine reaches `port` of a
+    /// node whose endpoint is valid only inside the backend. Must return at once.
+    fn node_address(&self, _lease: &LeaseFacts, _port: u16) -> Option<(String, u16)> {
         None
     }
 }

@@ -89,7 +89,7 @@ impl<'a> OptionReader<'a> {
     }
 }
 
-#[cfg(feature = "docker")]
+#[cfg(any(feature = "docker", feature = "kubernetes"))]
 impl<'a> OptionReader<'a> {
     /// Reads a non-empty string without control characters.
     pub(crate) fn text(&mut self, key: &str, hint: &str) -> Option<String> {
@@ -124,13 +124,13 @@ impl<'a> OptionReader<'a> {
     }
 }
 
-#[cfg(feature = "docker")]
+#[cfg(any(feature = "docker", feature = "kubernetes"))]
 fn plain_text(value: &Value) -> Option<String> {
     value.as_str().filter(|text| is_plain(text)).map(String::from)
 }
 
 /// True if `text` is not empty and has no control characters.
-#[cfg(feature = "docker")]
+#[cfg(any(feature = "docker", feature = "kubernetes"))]
 pub(crate) fn is_plain(text: &str) -> bool {
     !text.is_empty() && !text.chars().any(char::is_control)
 }

@@ -68,7 +68,9 @@ pub(crate) fn start(paths: &StatePaths, stderr: Option<LogFormat>) -> Result<Gua
             tracing_subscriber::fmt::layer().json().with_writer(|| EscapedStderr).boxed()
         }
     });
-    let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_unset| EnvFilter::new("info"));
+    // The Kubernetes client logs each failed request, which its provider reports better.
+    let by_default = |_unset| EnvFilter::new("info,kube_client=off");
+    let filter = EnvFilter::try_from_default_env().unwrap_or_else(by_default);
     let subscriber = tracing_subscriber::registry().with(filter).with(to_files).with(to_stderr);
     subscriber.try_init().map_err(|error| fail(&error))?;
     Ok(Guard { _files: guard })

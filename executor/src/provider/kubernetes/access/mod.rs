@@ -1,0 +1,8 @@
+//! Access to running Pods.
+
+pub(crate) mod archive;
+pub(crate) mod exec;
+pub(crate) mod forward;
+pub(crate) mod logs;
+pub(crate) mod probe;
+pub(crate) mod usage;

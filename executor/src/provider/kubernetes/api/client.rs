@@ -1,0 +1,260 @@
+//! Requests to the API server. Responses are read into the few fields that the provider uses.
+
+use std::time::Duration;
+
+use http_body_util::BodyExt as _;
+use hyper::{Method, Request, header};
+use kube::{Client, client::Body};
+use serde::{Deserialize, de::DeserializeOwned, de::IgnoredAny};
+use serde_json::{Value, json};
+use tokio::{sync::Mutex, time::timeout};
+
+use super::{connect::Target, error::ApiError, objects::Meta};
+
+/// The time limit of a request, or of the head of a streamed response.
+pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
+const PAGE_SIZE: u32 = 500;
+/// A longer line of a stream is split.
+const LINE_MAX: usize = 4 * 1024 * 1024;
+const JSON: &str = "application/json";
+
+pub(crate) const PODS: &str = "pods";
+pub(crate) const LEASES: &str = "configmaps";
+pub(crate) const SECRETS: &str = "secrets";
+pub(crate) const SERVICES: &str = "services";
+pub(crate) const CLAIMS: &str = "persistentvolumeclaims";
+
+/// One namespace of an API server. It connects at the first request.
+pub(crate) struct Api {
+    pub(crate) target: Target,
+    client: Mutex<Option<Client>>,
+}
+
+#[derive(Deserialize)]
+struct Page<T> {
+    #[serde(default)]
+    metadata: Meta,
+    items: Option<Vec<T>>,
+}
+
+impl Api {
+    pub(crate) fn new(target: Target) -> Self {
+        Self { target, client: Mutex::new(None) }
+    }
+
+    pub(crate) async fn client(&self) -> Result<Client, ApiError> {
+        let mut known = self.client.lock().await;
+        let is_valid = |it: &Client| {
+            it.valid_until().is_none_or(|end| jiff::Timestamp::now().as_second() < end.as_second())
+        };
+        if let Some(client) = known.clone().filter(is_valid) {
+            return Ok(client);
+        }
+        Ok(known.insert(self.target.client().await?).clone())
+    }
+
+    /// The path of the namespace, followed by `rest`.
+    pub(crate) fn path(&self, rest: &str) -> String {
+        let path = format!("/api/v1/namespaces/{}/{rest}", self.target.namespace);
+        path.trim_end_matches('/').to_owned()
+    }
+
+    /// Reads an object. `None` is the server's word that it does not exist.
+    pub(crate) async fn get<T: DeserializeOwned>(
+        &self,
+        kind: &str,
+        name: &str,
+    ) -> Result<Option<T>, ApiError> {
+        found(self.read(&self.path(&format!("{kind}/{name}"))).await)
+    }
+
+    pub(crate) async fn read<T: DeserializeOwned>(&self, path: &str) -> Result<T, ApiError> {
+        self.call(Method::GET, path, JSON, None).await
+    }
+
+    /// Lists page by page. Returns the objects, and the version from which a watch continues.
+    pub(crate) async fn list<T: DeserializeOwned>(
+        &self,
+        kind: &str,
+        selector: &str,
+    ) -> Result<(Vec<T>, String), ApiError> {
+        let first = self.path(&format!("{kind}?labelSelector={selector}&limit={PAGE_SIZE}"));
+        let (mut all, mut path, mut has_restarted) = (Vec::new(), first.clone(), false);
+        loop {
+            match self.read::<Page<T>>(&path).await {
+                Ok(Page { metadata, items }) => {
+                    all.extend(items.into_iter().flatten());
+                    match metadata.r#continue.filter(|token| !token.is_empty()) {
+                        Some(token) => path = format!("{first}&continue={token}"),
+                        None => return Ok((all, metadata.resource_version)),
+                    }
+                }
+                // The token for the next page has expired.
+                Err(error) if error.has_code(410) && !has_restarted => {
+                    (all, path, has_restarted) = (Vec::new(), first.clone(), true);
+                }
+                Err(error) => return Err(error),
+            }
+        }
+    }
+
+    pub(crate) async fn create<T: DeserializeOwned>(
+        &self,
+        kind: &str,
+        object: &Value,
+    ) -> Result<T, ApiError> {
+        // By default, an unknown field would only be a warning.
+        let path = self.path(&format!("{kind}?fieldValidation=Strict"));
+        self.call(Method::POST, &path, JSON, Some(object)).await
+    }
+
+    /// Creates an object, or reads the one that has its name. The caller checks whose that is.
+    pub(crate) async fn create_or_get<T: DeserializeOwned>(
+        &self,
+        kind: &str,
+        object: &Value,
+    ) -> Result<T, ApiError> {
+        match self.create(kind, object).await {
+            Err(error) if error.has_code(409) => {
+                let name = object["metadata"]["name"].as_str().unwrap_or_default();
+                self.get(kind, name).await?.ok_or(error)
+            }
+            created => created,
+        }
+    }
+
+    /// Applies a strategic merge patch to `object`, or to its subresource `below`, if it still has
+    /// the same UID.
+    pub(crate) async fn patch(
+        &self,
+        (kind, below): (&str, &str),
+        object: &Meta,
+        mut patch: Value,
+    ) -> Result<(), ApiError> {
+        patch["metadata"]["uid"] = object.uid.as_str().into();
+        let path = self.path(&format!("{kind}/{}/{below}", object.name));
+        let format = "application/strategic-merge-patch+json";
+        self.call::<IgnoredAny>(Method::PATCH, &path, format, Some(&patch)).await.map(drop)
+    }
+
+    /// Begins to delete `object`, and never a later one of its name. `grace` is in seconds.
+    pub(crate) async fn delete(
+        &self,
+        kind: &str,
+        object: &Meta,
+        grace: Option<u64>,
+    ) -> Result<(), ApiError> {
+        let options = json!({"preconditions": {"uid": object.uid}, "gracePeriodSeconds": grace});
+        let path = self.path(&format!("{kind}/{}", object.name));
+        match self.call::<IgnoredAny>(Method::DELETE, &path, JSON, Some(&options)).await {
+            Err(error) if error.has_code(409) => Ok(()),
+            deleted => found(deleted).map(drop),
+        }
+    }
+
+    /// Deletes a Secret by its name alone, because reading its UID would need the right to read it.
+    pub(crate) async fn delete_secret(&self, name: &str) -> Result<(), ApiError> {
+        let path = self.path(&format!("{SECRETS}/{name}"));
+        found(self.call::<IgnoredAny>(Method::DELETE, &path, JSON, None).await).map(drop)
+    }
+
+    /// Opens a watch or a log.
+    pub(crate) async fn lines(&self, rest: &str) -> Result<Lines, ApiError> {
+        let body = limited(self.send(Method::GET, &self.path(rest), JSON, None)).await?;
+        Ok(Lines { body: Some(body), buffer: Vec::new(), start: 0 })
+    }
+
+    async fn call<T: DeserializeOwned>(
+        &self,
+        method: Method,
+        path: &str,
+        format: &str,
+        body: Option<&Value>,
+    ) -> Result<T, ApiError> {
+        let call =
+            async { Ok(self.send(method, path, format, body).await?.collect_bytes().await?) };
+        let bytes = limited(call).await?;
+        serde_json::from_slice(&bytes).map_err(|error| ApiError::Broken(error.to_string()))
+    }
+
+    async fn send(
+        &self,
+        method: Method,
+        path: &str,
+        format: &str,
+        body: Option<&Value>,
+    ) -> Result<Body, ApiError> {
+        let request = Request::builder().method(method).uri(path);
+        let request =
+            request.header(header::CONTENT_TYPE, format).header(header::USER_AGENT, "levelhead");
+        let body = body.map_or_else(Body::empty, |body| body.to_string().into_bytes().into());
+        let request = request.body(body).map_err(|it| ApiError::Unreachable(it.to_string()))?;
+        let client = self.client().await?;
+        let response = client.send(request).await?;
+        let status = response.status();
+        if status.is_success() {
+            return Ok(response.into_body());
+        }
+        let text = response.into_body().collect_bytes().await?;
+        if matches!(status.as_u16(), 401 | 403) && is_starting(&client).await {
+            return Err(ApiError::Unreachable("it is still starting".to_owned()));
+        }
+        if status.as_u16() == 401 {
+            // The next request reads the kubeconfig again.
+            *self.client.lock().await = None;
+        }
+        Err(ApiError::of_response(status.as_u16(), &text))
+    }
+}
+
+/// A server that is starting refuses requests until it has loaded its accounts and roles.
+async fn is_starting(client: &Client) -> bool {
+    let Ok(request) = Request::get("/readyz").body(Body::empty()) else { return false };
+    client.send(request).await.map_or(true, |response| response.status().is_server_error())
+}
+
+/// Limits `call` to [`REQUEST_TIMEOUT`].
+pub(crate) async fn limited<T>(
+    call: impl Future<Output = Result<T, ApiError>>,
+) -> Result<T, ApiError> {
+    let late =
+        |_| Err(ApiError::Broken(format!("timed out after {} s", REQUEST_TIMEOUT.as_secs())));
+    timeout(REQUEST_TIMEOUT, Box::pin(call)).await.unwrap_or_else(late)
+}
+
+fn found<T>(result: Result<T, ApiError>) -> Result<Option<T>, ApiError> {
+    match result {
+        Err(ApiError::NotFound(_)) => Ok(None),
+        other => other.map(Some),
+    }
+}
+
+/// The lines of a streamed response.
+pub(crate) struct Lines {
+    body: Option<Body>,
+    buffer: Vec<u8>,
+    start: usize,
+}
+
+impl Lines {
+    /// The next line, with its line ending. This is cancel safe.
+    pub(crate) async fn next(&mut self) -> Result<Option<Vec<u8>>, ApiError> {
+        loop {
+            let rest = self.buffer.get(self.start..).unwrap_or_default();
+            let is_cut = self.body.is_none() || rest.len() > LINE_MAX;
+            let end = memchr::memchr(b'\n', rest).map(|at| at + 1);
+            if let Some(len) = end.or(is_cut.then_some(rest.len())) {
+                self.start += len;
+                return Ok(rest.get(..len).filter(|_| len > 0).map(<[u8]>::to_vec));
+            }
+            self.buffer.drain(..std::mem::take(&mut self.start));
+            let Some(body) = &mut self.body else { return Ok(None) };
+            match body.frame().await.transpose()? {
+                Some(frame) => {
+                    self.buffer.extend_from_slice(&frame.into_data().unwrap_or_default())
+                }
+                None => self.body = None,
+            }
+        }
+    }
+}

@@ -1,0 +1,115 @@
+//! Failed requests, and what they mean for an effect.
+
+use reconciler_core::{
+    effect::{Certainty, EffectFailure, FailureClass},
+    redact::Redacted,
+    time::Millis,
+};
+use serde_json::Value;
+
+/// The pause before an unreachable or overloaded API server is tried again.
+const RETRY_AFTER: Millis = Millis::from_secs(2);
+
+/// A request that did not succeed.
+#[derive(Clone, Debug, thiserror::Error)]
+pub(crate) enum ApiError {
+    /// The object does not exist.
+    #[error("{0}")]
+    NotFound(String),
+    /// The server answered with another error.
+    #[error("{message}")]
+    Refused { code: u16, message: String },
+    /// The request was not sent, or the server is still starting.
+    #[error("cannot reach the Kubernetes API server: {0}")]
+    Unreachable(String),
+    /// The request may have been carried out.
+    #[error("no valid response from the Kubernetes API server: {0}")]
+    Broken(String),
+}
+
+impl ApiError {
+    /// The error in a response with the status `code`.
+    pub(crate) fn of_response(code: u16, body: &[u8]) -> Self {
+        let status: Value = serde_json::from_slice(body).unwrap_or_default();
+        let text = || format!("HTTP {code}: {:.200}", String::from_utf8_lossy(body).trim());
+        let message = status["message"].as_str().map_or_else(text, str::to_owned);
+        // A 404 of a proxy, or for the namespace, says nothing about the object.
+        let names_object = status["details"]["kind"].as_str().is_some_and(|it| it != "namespaces");
+        if status["reason"] == "NotFound" && names_object {
+            return Self::NotFound(message);
+        }
+        Self::refused(code, message)
+    }
+
+    fn refused(code: u16, mut message: String) -> Self {
+        if code == 401 {
+            message = format!("the cluster rejects the credentials ({message}); renew them");
+        } else if code == 403 && message.contains(" cannot ") {
+            message.push_str("; grant the role in examples/kubernetes/rbac.yaml");
+        }
+        Self::Refused { code, message }
+    }
+
+    pub(crate) const fn has_code(&self, wanted: u16) -> bool {
+        matches!(self, Self::Refused { code, .. } if *code == wanted)
+    }
+}
+
+impl From<kube::Error> for ApiError {
+    fn from(error: kube::Error) -> Self {
+        if let kube::Error::Api(status) = error {
+            return Self::refused(status.code, status.message);
+        }
+        let is_unsent =
+            matches!(error, kube::Error::Auth(_)) || error.to_string().contains("(Connect)");
+        let cause = root_cause(&error);
+        if is_unsent { Self::Unreachable(cause) } else { Self::Broken(cause) }
+    }
+}
+
+fn root_cause(error: &dyn std::error::Error) -> String {
+    error.source().map_or_else(|| error.to_string(), root_cause)
+}
+
+impl From<ApiError> for EffectFailure {
+    fn from(error: ApiError) -> Self {
+        let message = error.to_string();
+        let class = match error {
+            ApiError::Broken(_) | ApiError::Refused { code: 500.., .. } => {
+                return ambiguous(&message);
+            }
+            // This class counts no failure against the node.
+            ApiError::Unreachable(_) | ApiError::Refused { code: 429, .. } => {
+                FailureClass::RateLimited { retry_after: RETRY_AFTER }
+            }
+            ApiError::Refused { code: 403, .. } if message.contains("exceeded quota") => {
+                FailureClass::Quota
+            }
+            // A new namespace gets its default account a moment later.
+            ApiError::Refused { code: 403, .. }
+                if message.contains("looking up service account") =>
+            {
+                FailureClass::Unavailable
+            }
+            ApiError::Refused { code: 401 | 403, .. } => FailureClass::Auth,
+            ApiError::NotFound(_) | ApiError::Refused { code: 404 | 409 | 410, .. } => {
+                FailureClass::Unavailable
+            }
+            ApiError::Refused { .. } => FailureClass::Invalid,
+        };
+        definite(class, &message)
+    }
+}
+
+pub(crate) fn definite(class: FailureClass, message: &str) -> EffectFailure {
+    EffectFailure { certainty: Certainty::Definite, class, message: Redacted::new(message) }
+}
+
+pub(crate) fn invalid(why: impl std::fmt::Display) -> EffectFailure {
+    definite(FailureClass::Invalid, &why.to_string())
+}
+
+pub(crate) fn ambiguous(message: &str) -> EffectFailure {
+    let failure = definite(FailureClass::Unavailable, message);
+    EffectFailure { certainty: Certainty::Ambiguous, ..failure }
+}

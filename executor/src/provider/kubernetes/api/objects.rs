@@ -1,0 +1,124 @@
+//! The fields that the provider reads from objects. A whole Pod takes about ten times the memory.
+
+use serde::Deserialize;
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct Meta {
+    pub(crate) name: String,
+    pub(crate) uid: String,
+    pub(crate) resource_version: String,
+    /// The end of the grace period of a deletion.
+    pub(crate) deletion_timestamp: Option<String>,
+    pub(crate) labels: Labels,
+    pub(crate) annotations: Annotations,
+    /// In a list, the token for the next page.
+    pub(crate) r#continue: Option<String>,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Labels {
+    #[serde(rename = "levelhead/run")]
+    pub(crate) run: String,
+    #[serde(rename = "levelhead/group")]
+    pub(crate) group: String,
+    #[serde(rename = "levelhead/slot")]
+    pub(crate) slot: String,
+    #[serde(rename = "levelhead/role")]
+    pub(crate) role: String,
+    #[serde(rename = "levelhead/serving")]
+    pub(crate) serving: String,
+    #[serde(rename = "levelhead/resource")]
+    pub(crate) resource: String,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Annotations {
+    #[serde(rename = "levelhead/lease")]
+    pub(crate) lease: String,
+    #[serde(rename = "levelhead/session")]
+    pub(crate) session: String,
+    #[serde(rename = "levelhead/hook")]
+    pub(crate) hook: String,
+}
+
+/// An object other than a Pod.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Object {
+    pub(crate) metadata: Meta,
+    pub(crate) spec: Spec,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Spec {
+    #[serde(rename = "nodeName")]
+    pub(crate) node_name: String,
+    #[serde(rename = "clusterIP")]
+    pub(crate) cluster_ip: String,
+    #[serde(rename = "ephemeralContainers")]
+    pub(crate) ephemeral_containers: Box<[Named]>,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+pub(crate) struct Named {
+    pub(crate) name: String,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Pod {
+    pub(crate) metadata: Meta,
+    pub(crate) spec: Spec,
+    pub(crate) status: PodStatus,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct PodStatus {
+    pub(crate) phase: String,
+    pub(crate) reason: String,
+    pub(crate) message: String,
+    #[serde(rename = "podIP")]
+    pub(crate) pod_ip: String,
+    pub(crate) conditions: Box<[Condition]>,
+    pub(crate) container_statuses: Box<[ContainerStatus]>,
+    pub(crate) ephemeral_container_statuses: Box<[ContainerStatus]>,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Condition {
+    pub(crate) r#type: String,
+    pub(crate) status: String,
+    pub(crate) reason: String,
+    pub(crate) message: String,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct ContainerStatus {
+    pub(crate) name: String,
+    pub(crate) ready: bool,
+    pub(crate) state: ContainerState,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct ContainerState {
+    pub(crate) waiting: Option<Box<StateDetail>>,
+    pub(crate) running: Option<Box<StateDetail>>,
+    pub(crate) terminated: Option<Box<StateDetail>>,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct StateDetail {
+    pub(crate) reason: String,
+    pub(crate) message: String,
+    pub(crate) exit_code: i32,
+    pub(crate) started_at: Option<String>,
+}

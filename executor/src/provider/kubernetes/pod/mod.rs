@@ -1,0 +1,6 @@
+//! Builds Pods, reads their state and removes them.
+
+pub(crate) mod manifest;
+pub(crate) mod remove;
+pub(crate) mod settings;
+pub(crate) mod state;

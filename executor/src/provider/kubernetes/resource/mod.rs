@@ -1,0 +1,7 @@
+//! Volumes, networks and services.
+
+pub(crate) mod network;
+pub(crate) mod owned;
+pub(crate) mod service;
+pub(crate) mod traffic;
+pub(crate) mod volume;

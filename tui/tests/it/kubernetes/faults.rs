@@ -1,0 +1,190 @@
+//! Faults of the cluster itself, and a driver inside it. `cargo xtask kubernetes` runs these slow
+//! tests.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use serde_json::{Value, json};
+
+use super::support::{
+    Cluster, POD, alone_in_cluster, fetch, in_cluster, signal, until_shown, world, write,
+};
+use crate::support::world::{until, until_true};
+
+const DRIVER: &str = include_str!("../../../../examples/kubernetes/driver.yaml");
+
+fn servers(count: u32, page: &str) -> String {
+    format!(
+        r#"[service.web]
+[group.web]
+{POD}
+count = {count}
+boot.command = ["sh", "-c", "echo {page} > /tmp/index.html; exec httpd -f -p {{port}} -h /tmp"]
+boot.ports = ["http"]
+policy.probes.readiness = {{ http = "/", interval = "1s" }}
+policy.probes.liveness = {{ http = "/", interval = "1s", timeout = "10s", failures = 3 }}
+"#
+    )
+}
+
+fn uid(cluster: &Cluster, slot: &str) -> Value {
+    cluster.pod(slot)["metadata"]["uid"].clone()
+}
+
+fn service_address(cluster: &Cluster, name: &str) -> String {
+    cluster.kubectl(&format!(
+        "get service {name} -o jsonpath={{.spec.clusterIP}}:{{.spec.ports[0].port}}"
+    ))
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_restarted_api_server_costs_no_pod() {
+    alone_in_cluster(|cluster| {
+        let mut world = world(&format!("list_interval = \"1h\"\n{}", servers(2, "blue")));
+        world.drive();
+        world.expect(0, &["up", "--yes"]);
+        let kept = uid(cluster, "web-0");
+        signal("kube-apiserver", "KILL");
+        write(&world, &format!("list_interval = \"1h\"\n{}", servers(3, "blue")));
+        until_shown(&world, &["status"], "3 of 3");
+        // Only the watch can report this before the next listing, and the probe needs a pod.
+        cluster.kubectl("delete pod -l levelhead/slot=web-1");
+        until_shown(&world, &["events"], "the pod was deleted");
+        world.expect(0, &["up", "--yes"]);
+        assert_eq!((uid(cluster, "web-0"), cluster.objects("pods").len()), (kept, 3));
+        world.expect(0, &["down", "--yes"]);
+        cluster.until_empty();
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_frozen_kubelet_keeps_its_pods_unless_forced() {
+    struct Frozen;
+    impl Drop for Frozen {
+        fn drop(&mut self) {
+            signal("kubelet", "CONT");
+        }
+    }
+    alone_in_cluster(|cluster| {
+        let group = format!("{}boot.stop_grace = \"1s\"\n", servers(2, "blue"));
+        let mut world = world(&group);
+        world.drive();
+        world.expect(0, &["up", "--yes"]);
+        let before = [uid(cluster, "web-0"), uid(cluster, "web-1")];
+        signal("kubelet", "STOP");
+        let frozen = Frozen;
+        world.run(&["restart", "web-1", "--yes", "--timeout", "2s"]);
+        until_shown(&world, &["status"], "node n1 has not confirmed its end");
+        until_shown(&world, &["status"], "node n1 does not report");
+        assert_eq!([uid(cluster, "web-0"), uid(cluster, "web-1")], before);
+
+        world.stop_drivers();
+        write(&world, &format!("force_delete_after = \"1s\"\n{group}"));
+        world.drive();
+        until_true("the pod is force-deleted", || uid(cluster, "web-1") != before[1]);
+        drop(frozen);
+        until_shown(&world, &["status"], "2 of 2");
+        assert_eq!(uid(cluster, "web-0"), before[0]);
+        world.expect(0, &["down", "--yes"]);
+        cluster.until_empty();
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn another_namespace_is_not_believed() {
+    in_cluster(|cluster| {
+        let world = world(&servers(1, "blue"));
+        world.expect(0, &["up", "--yes"]);
+        let other = format!("{}-other", cluster.namespace);
+        cluster.kubectl(&format!("create namespace {other}"));
+        let account = format!("--serviceaccount {}:levelhead", cluster.namespace);
+        cluster.kubectl(&format!(
+            "create rolebinding levelhead -n {other} --clusterrole admin {account}"
+        ));
+        write(&world, &format!("namespace = \"{other}\"\n{}", servers(1, "blue")));
+        let done = world.run(&["down", "--yes", "--timeout", "20s"]);
+        assert!(done.code != 0 && done.err.contains(&format!("namespace {other}")), "{done:?}");
+        assert_eq!(cluster.objects("pods").len(), 1);
+        write(&world, &servers(1, "blue"));
+        world.expect(0, &["down", "--yes"]);
+        cluster.until_empty();
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_rolling_update_drops_no_request() {
+    in_cluster(|cluster| {
+        let file = |page| format!("port_forward = false\n{}", servers(2, page));
+        let world = world(&file("blue"));
+        world.expect(0, &["up", "--yes"]);
+        let local = world.expect(0, &["port", "web"]).out.trim().to_owned();
+        let (addresses, is_done) =
+            ([local, service_address(cluster, "it-web")], AtomicBool::new(false));
+        until("the Service answers", || fetch(&addresses[1]));
+        write(&world, &file("green"));
+        std::thread::scope(|scope| {
+            scope.spawn(|| {
+                while !is_done.load(Ordering::SeqCst) {
+                    addresses.iter().for_each(|it| assert!(fetch(it).is_some(), "{it}"));
+                }
+            });
+            let done = world.run(&["up", "--yes"]);
+            is_done.store(true, Ordering::SeqCst);
+            assert_eq!(done.code, 0, "{done:?}");
+        });
+        addresses.iter().for_each(|it| assert_eq!(fetch(it).as_deref(), Some("green")));
+        world.expect(0, &["down", "--yes"]);
+    });
+}
+
+#[test]
+#[ignore = "slow"]
+fn the_driver_manifest_runs_in_the_cluster() {
+    in_cluster(|cluster| {
+        let world = world(&servers(1, "blue"));
+        cluster.add_disk("levelhead-state");
+        cluster
+            .kubectl(&format!("create configmap levelhead --from-file {}", world.file().display()));
+        // In place of an image, the pod gets this binary and its libraries from the machine.
+        let program = (env!("CARGO_BIN_EXE_levelhead"), "/bin/levelhead");
+        let paths = [program, ("/lib", "/lib"), ("/lib64", "/lib64")].into_iter().enumerate();
+        let (volumes, mounts): (Vec<_>, Vec<_>) = paths
+            .map(|(n, (from, to))| {
+                let name = format!("host{n}");
+                (
+                    json!({"name": name, "hostPath": {"path": from}}),
+                    json!({"name": name, "mountPath": to}),
+                )
+            })
+            .unzip();
+        // A `hostPath` disk belongs to root, whatever `fsGroup` says.
+        let container =
+            json!({"name": "driver", "image": "localhost/bb:1", "volumeMounts": mounts});
+        let as_root = json!({"runAsUser": 0, "runAsNonRoot": false});
+        let pod =
+            json!({"volumes": volumes, "containers": [container], "securityContext": as_root});
+        cluster.feed("create -f -", DRIVER);
+        cluster.kubectl(&format!(
+            "patch deployment levelhead -p {}",
+            json!({"spec": {"template": {"spec": pod}}})
+        ));
+        until_true("the pod serves", || {
+            cluster.pod("web-0")["metadata"]["labels"]["levelhead/serving"] == "true"
+        });
+        let (address, first) = (service_address(cluster, "it-web"), uid(cluster, "web-0"));
+        assert_eq!(until("the Service answers", || fetch(&address)), "blue");
+
+        cluster.kubectl("rollout restart deployment levelhead");
+        cluster.kubectl("rollout status deployment levelhead");
+        let inside = |words: &str| {
+            cluster.kubectl(&format!("exec deployment/levelhead -- levelhead {words}"))
+        };
+        inside("wait");
+        assert_eq!((uid(cluster, "web-0"), fetch(&address).as_deref()), (first, Some("blue")));
+        inside("down --yes");
+        cluster.until_empty();
+    });
+}

@@ -1,0 +1,41 @@
+//! The conformance suite, and killed drivers.
+
+use serde_json::Value;
+
+use super::support::{POD, in_cluster, world, write};
+use crate::support::driver_kills::{Found, sweep};
+
+#[test]
+fn passes_the_conformance_suite() {
+    in_cluster(|cluster| {
+        let world = world(&format!("[group.web]\n{POD}\n"));
+        let done = world.expect(0, &["doctor", "FILE", "--provider", "k8s"]);
+        assert!(done.out.contains("passed   a_hook_completes_once"), "{done:?}");
+        cluster.until_empty();
+    });
+}
+
+#[test]
+fn driver_kills_leave_no_pod_duplicated_or_leaked() {
+    in_cluster(|cluster| {
+        let world = world("");
+        let file = |version| {
+            let update = "policy.update.max_unavailable = 2";
+            write(
+                &world,
+                &format!("[group.web]\n{POD}\ncount = 2\n{update}\nboot.env.VERSION = {version}\n"),
+            );
+        };
+        let found = |pod: &Value| {
+            let env = pod["spec"]["containers"][0]["env"].as_array().unwrap();
+            let version = env.iter().find(|it| it["name"] == "VERSION").unwrap();
+            Found {
+                slot: pod["metadata"]["labels"]["levelhead/slot"].as_str().unwrap().to_owned(),
+                id: pod["metadata"]["uid"].to_string(),
+                version: version["value"].as_str().unwrap().parse().unwrap(),
+            }
+        };
+        sweep(&world, 2, file, || cluster.objects("pods").iter().map(found).collect());
+        cluster.until_empty();
+    });
+}

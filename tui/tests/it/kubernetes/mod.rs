@@ -1,0 +1,9 @@
+//! Tests of the provider `kubernetes` on a real cluster, under the role that is shipped.
+
+mod config;
+mod failures;
+mod faults;
+mod guide;
+mod lifecycle;
+mod stack;
+pub(crate) mod support;

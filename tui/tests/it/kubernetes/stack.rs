@@ -1,0 +1,119 @@
+//! One run that uses volumes, secrets, hooks, probes, services and the daily verbs.
+
+use std::{fs, os::unix::fs::PermissionsExt as _};
+
+use serde_json::json;
+
+use super::support::{Cluster, POD, fetch, in_cluster, until_shown, world};
+use crate::support::world::{World, until, until_true};
+
+const SECRET: &str = "s3cret-of-the-test";
+
+fn file() -> String {
+    format!(
+        r#"volume_sizes.site = "2Gi"
+[volume.site]
+[service.web]
+[group.web]
+{POD}
+shape.memory = "64M"
+boot.command = ["sh", "-c", 'trap "echo bye; exit" TERM; echo "up $0 $1"; httpd -p {{port}} -h /site; sleep 999 & wait', '$$(TOKEN)', "{{secret:TOKEN}}"]
+boot.ports = ["http"]
+boot.volumes = ["site:/site"]
+boot.secret_env.TOKEN = "file:token"
+boot.secret_files."/run/token" = "file:token"
+boot.verify = [{{ command = ["test", "-s", "/run/token"] }}]
+policy.hooks.pre_start = ["sh", "-c", "echo start >> /site/index.html"]
+policy.hooks.post_start = ["sh", "-c", "until wget -qO- localhost:{{port}}; do sleep 1; done"]
+policy.probes.readiness = {{ http = "/", interval = "2s" }}
+policy.probes.liveness = {{ exec = ["test", "-n", "{{secret:TOKEN}}"], interval = "5s", timeout = "20s" }}
+[group.client]
+{POD}
+kind = "job"
+after.web = "ready"
+boot.command = ["sh", "-c", "until timeout 2 wget -qO- {{service:web}}; do sleep 1; done"]
+"#
+    )
+}
+
+#[test]
+fn a_stack_runs_as_on_other_providers() {
+    in_cluster(|cluster| {
+        let mut world = world(&file());
+        fs::write(world.dir().join("token"), SECRET).unwrap();
+        fs::set_permissions(world.dir().join("token"), fs::Permissions::from_mode(0o600)).unwrap();
+        cluster.add_disk("it-site");
+        world.drive();
+        until_shown(&world, &["logs", "client"], "start");
+        let pod = cluster.pod("web-0");
+        assert!(!pod.to_string().contains(SECRET));
+        assert_eq!(pod["spec"]["containers"][0]["resources"]["limits"]["memory"], "64Mi");
+        assert_eq!(cluster.objects("pvc")[0]["spec"]["resources"]["requests"]["storage"], "2Gi");
+        let logs = world.expect(0, &["logs", "web-0"]).out;
+        assert!(logs.contains("up $(TOKEN) [redacted]"), "{logs}");
+        let local = world.expect(0, &["port", "web"]).out;
+        assert_eq!(fetch(local.trim()).as_deref(), Some("start"));
+
+        commands_run_in_the_pod(&world);
+        usage_needs_the_metrics_api(cluster, &world);
+
+        world.expect(0, &["stop", "web", "--yes"]);
+        assert!(cluster.pod("web-0").is_null());
+        assert!(world.expect(0, &["logs", "web-0"]).out.contains("bye"));
+        world.expect(0, &["start", "web", "--yes"]);
+        assert_eq!(cluster.pod("web-0")["metadata"]["name"], pod["metadata"]["name"]);
+        assert_eq!(until("the service answers", || fetch(local.trim())), "start\nstart");
+
+        world.stop_drivers();
+        world.expect(0, &["down", "--yes"]);
+        until_true("only the claim is left", || {
+            cluster.objects("pods,secrets,services,pvc").len() == 1
+        });
+        assert!(world.expect(0, &["volume", "list"]).out.contains("site"));
+        world.expect(0, &["down", "--volumes", "--yes"]);
+        cluster.until_empty();
+    });
+}
+
+fn commands_run_in_the_pod(world: &World) {
+    let script = format!("test $TOKEN = {SECRET} && echo \"$0\"; echo oops >&2; exit 7");
+    let done = world.expect(7, &["exec", "web-0", "--", "sh", "-c", &script, "it's $HOME"]);
+    assert_eq!((done.out.as_str(), done.err.as_str()), ("it's $HOME\n", "oops\n"));
+    world.expect(127, &["exec", "web-0", "--", "missing"]);
+    let mut count = world.command(&["exec", "web-0", "--", "wc", "-c"]);
+    let counted = count.stdin(fs::File::open(world.dir().join("token")).unwrap()).output().unwrap();
+    assert_eq!(String::from_utf8_lossy(&counted.stdout).trim(), SECRET.len().to_string());
+}
+
+/// The cluster has no metrics-server, so a custom resource serves the same API.
+fn usage_needs_the_metrics_api(cluster: &Cluster, world: &World) {
+    until_shown(world, &["top", "--json"], "install metrics-server");
+    let schema = json!({"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}});
+    let api = json!({
+        "apiVersion": "apiextensions.k8s.io/v1",
+        "kind": "CustomResourceDefinition",
+        "metadata": {"name": "pods.metrics.k8s.io", "annotations": {"api-approved.kubernetes.io": "unapproved"}},
+        "spec": {
+            "group": "metrics.k8s.io",
+            "scope": "Namespaced",
+            "names": {"plural": "pods", "kind": "PodMetrics"},
+            "versions": [{"name": "v1beta1", "served": true, "storage": true, "schema": schema}],
+        },
+    });
+    cluster.feed("create -f -", &api.to_string());
+    cluster.kubectl("wait --for=condition=Established crd/pods.metrics.k8s.io");
+    let pod = &cluster.pod("web-0")["metadata"];
+    let metrics = json!({
+        "apiVersion": "metrics.k8s.io/v1beta1",
+        "kind": "PodMetrics",
+        "metadata": {"name": pod["name"], "labels": pod["labels"]},
+        "containers": [{"name": "node", "usage": {"cpu": "250000000n", "memory": "2048Ki"}}],
+    });
+    let path = format!("/apis/metrics.k8s.io/v1beta1/namespaces/{}/pods", cluster.namespace);
+    cluster.feed(&format!("create --raw {path} -f -"), &metrics.to_string());
+    let usage = world.json(&["top"]);
+    cluster.kubectl("delete crd pods.metrics.k8s.io");
+    let node = crate::support::world::node(&usage, "web-0");
+    assert_eq!(node["memory_bytes"], 2_097_152, "{usage}");
+    assert!((node["cpu_percent"].as_f64().unwrap() - 25.0).abs() < 0.5, "{usage}");
+}
