@@ -34,10 +34,12 @@ pub(crate) enum NodeStatus {
     Held,
     /// The workload is being stopped, or the node is being deleted.
     Terminating,
+    /// The node's host cannot be reached, so its state is unknown.
+    Unreachable,
 }
 
 impl NodeStatus {
-    pub(crate) const ALL: [Self; 9] = [
+    pub(crate) const ALL: [Self; 10] = [
         Self::Pending,
         Self::Starting,
         Self::Running,
@@ -47,10 +49,14 @@ impl NodeStatus {
         Self::Backoff,
         Self::Held,
         Self::Terminating,
+        Self::Unreachable,
     ];
 
     /// Derives the status of `node`.
     pub(crate) fn of(node: &NodeView) -> Self {
+        if node.is_unreachable() {
+            return Self::Unreachable;
+        }
         match node.hold {
             Some(HoldCode::CrashLoop) if is_blocked(node) => return Self::Held,
             Some(HoldCode::CrashLoop) if !node.ready => return Self::Backoff,
@@ -102,6 +108,7 @@ impl NodeStatus {
             Self::Backoff => "Backoff",
             Self::Held => "Held",
             Self::Terminating => "Terminating",
+            Self::Unreachable => "Unreachable",
         }
     }
 }

@@ -48,6 +48,10 @@ impl Provider for Guarded {
         self.0.provider.backend()
     }
 
+    fn sites(&self) -> Option<&dyn executor::plugin::Sites> {
+        self.0.provider.sites()
+    }
+
     fn recognizes(&self, lease: &LeaseFacts) -> bool {
         self.0.provider.recognizes(lease)
     }

@@ -3,6 +3,7 @@
 pub(crate) mod connection;
 mod cost;
 mod exec;
+mod hosts;
 pub(crate) mod inspected;
 pub(crate) mod logs;
 pub(crate) mod offline;

@@ -282,7 +282,7 @@ impl Offline {
 
     /// Builds the providers and the controller. Refuses options that would leave leases
     /// unreachable.
-    fn checked_controller(
+    pub(super) fn checked_controller(
         &self,
         options: &Options,
         take_over: bool,

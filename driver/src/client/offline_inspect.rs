@@ -92,6 +92,9 @@ pub(crate) async fn list(
     let (mut open, mut listed) = (BTreeSet::new(), Vec::new());
     for ((name, provider), listing) in providers.iter().zip(listings.await) {
         let listing = options.secrets.listing(listing);
+        if let Some(sites) = provider.sites() {
+            let _not_journaled = state.fold_sites(name, sites.states(), (options.clock)());
+        }
         open.extend(state.cluster().unconfirmed_by_listing(name, &listing));
         open.extend(unconfirmed_workloads(state.cluster(), &listing));
         if let Listing::Complete(owned) | Listing::Partial(owned, _) = &listing {
@@ -112,6 +115,9 @@ pub(crate) async fn inspect(
     visibility: Millis,
 ) -> Fact {
     let (slot, attempt, idle) = (record.slot.clone(), record.attempt, record.idle_before());
+    if let (None, Some(sites), Some(site)) = (record.stage.lease(), provider.sites(), record.spec.site()) {
+        sites.locate(attempt, site);
+    }
     let look = provider.inspect(options.uuid, &slot, attempt, record.stage.lease()).await;
     let look = options.secrets.redact_inspection(&slot.group, look);
     Fact::Looked { slot, attempt, look, visibility, idle }

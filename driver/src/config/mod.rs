@@ -16,6 +16,7 @@ mod inputs;
 mod load;
 pub(crate) mod parse;
 mod registry;
+mod replace_after;
 mod run_settings;
 mod salvage;
 pub(crate) mod sections;

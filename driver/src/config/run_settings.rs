@@ -19,5 +19,6 @@ pub(super) fn read(
     let mut settings = RunSettings::default();
     settings.limits = limits::read(root, parallelism, providers, out);
     settings.budget = budget::read(root, out);
+    settings.replace_after = super::replace_after::read(root, providers, out);
     settings
 }

@@ -16,6 +16,7 @@ pub(crate) mod capacity;
 mod coordinator;
 pub(crate) mod desired;
 pub(crate) mod history;
+pub(crate) mod hosts;
 pub(crate) mod log_event;
 pub(crate) mod metrics;
 pub(crate) mod operation;

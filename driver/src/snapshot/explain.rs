@@ -42,7 +42,7 @@ impl Snapshot {
                 explained.add_beside(beside, &self.cluster, &self.shape);
             }
             let line = reason.map_or(explained.line, |reason| describe_rule(self, &reason.rung));
-            let explained = Explanation { line, ..explained };
+            let explained = Explanation { line: self.with_outage(slot, line), ..explained };
             let own = |subject: &DriftSubject| match subject {
                 DriftSubject::Slot(of) => of == slot,
                 DriftSubject::Group(_) | DriftSubject::Provider(_) => false,

@@ -119,7 +119,7 @@ fn node(
         since: record.since,
         pending: record.pending.as_ref().map(|pending| pending.command),
         failures: record.backoff.failures,
-        due: reason.filter(|reason| !reason.rung.is_open_ended()).and_then(|reason| reason.until),
+        due: reason.filter(|it| !it.rung.is_open_ended() || record.outage().is_some()).and_then(|reason| reason.until),
         reason: why(snapshot, record, reason),
         last_error: last_error(record),
         endpoint: record.stage.endpoint().map(endpoint),
@@ -137,7 +137,9 @@ fn why(snapshot: &Snapshot, record: &NodeRecord, reason: Option<&Reason>) -> Str
             describe_rule(snapshot, reason.map_or(&Rule::at_rest(record), |reason| &reason.rung))
         }
     };
-    let doubt = if record.misses_agent() { "suspect: its agent is not responding; " } else { "" };
+    let why = snapshot.with_outage(&record.slot, why);
+    let is_silent = record.misses_agent() && record.outage().is_none();
+    let doubt = if is_silent { "suspect: its agent is not responding; " } else { "" };
     let is_placed = || snapshot.shape.placement().groups.contains_key(&record.slot.group);
     let is_there = (record.spec.is_placed() || is_placed()) && !record.spec.awaits_place();
     match is_there.then(|| record.spec.location()).flatten() {

@@ -55,7 +55,7 @@ impl Snapshot {
 fn run_view(snapshot: &Snapshot) -> RunView {
     let Snapshot { cluster, shape, history, .. } = snapshot;
     let standing = snapshot.standing();
-    let ribbons = history.ribbons();
+    let (ribbons, outages) = (history.ribbons(), snapshot.outage_lines());
     let plan = snapshot.decided();
     let outlook = snapshot.outlook(&plan);
     let items = outlook.outstanding.iter().map(|one| outstanding(snapshot, one));
@@ -89,7 +89,7 @@ fn run_view(snapshot: &Snapshot) -> RunView {
             .map(|(name, provider)| ProviderView {
                 name: name.clone(),
                 listed_at: provider.listed_at,
-                trouble: provider.trouble.as_ref().map(ToString::to_string),
+                trouble: outages.get(name).map(|lines| lines.join("\n")).or_else(|| provider.trouble.as_ref().map(ToString::to_string)),
                 paused_until: provider.paused_until,
             })
             .collect(),
@@ -206,10 +206,11 @@ fn cause(snapshot: &Snapshot, one: &Outstanding) -> Option<String> {
 
 fn outstanding(snapshot: &Snapshot, one: &Outstanding) -> OutstandingView {
     let cause = cause(snapshot, one).map(|cause| format!(": {cause}")).unwrap_or_default();
+    let why = format!("{}{cause}", one.why);
     OutstandingView {
         subject: one.slot.as_ref().map_or_else(|| one.group.to_string(), ToString::to_string),
         count: one.count,
-        why: format!("{}{cause}", one.why),
+        why: one.slot.iter().fold(why, |why, slot| snapshot.with_outage(slot, why)),
         waits_for: party(one.waits_for),
         way_out: one.way_out.clone(),
     }

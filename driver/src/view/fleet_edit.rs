@@ -17,4 +17,14 @@ pub enum FleetEdit {
         #[serde(default)]
         reset: bool,
     },
+    /// Takes hosts out of service, or puts them back.
+    Hosts {
+        /// The change.
+        action: super::HostAction,
+        /// The names of the hosts.
+        hosts: Vec<String>,
+        /// True if nodes may move although they have a volume or slot data.
+        #[serde(default)]
+        abandon_data: bool,
+    },
 }

@@ -10,6 +10,7 @@ pub(crate) mod diff;
 mod drift;
 mod explain;
 mod health;
+pub(crate) mod hosts;
 mod journal;
 pub(crate) mod plan;
 mod recovery;
@@ -37,6 +38,7 @@ pub use executor::logs::{
 pub use explain::{BlockerView, ExplainView, FactValue, FactView, Moment, PastView};
 pub use fleet_edit::FleetEdit;
 pub use health::{HealthView, ReadyView};
+pub use hosts::model::{HostAction, HostPlacement, HostView};
 pub use journal::{EventsView, OperationStepView, OperationView};
 pub use plan::inputs::Basis;
 pub use plan::model::{

@@ -42,6 +42,11 @@ impl Dispatcher {
         }
     }
 
+    /// The sites of `provider`, if it has any.
+    pub fn sites(&self, provider: &ProviderName) -> Option<&dyn crate::plugin::Sites> {
+        self.shared.providers.get(provider)?.provider.sites()
+    }
+
     /// Requests an inspection of one attempt. The result is a [`Report::Looked`].
     pub fn inspect(
         &self,

@@ -27,7 +27,7 @@ mod warning;
 
 pub use access::{
     AccessError, ChunkStart, ExecCall, ExecInput, ExecIo, ExecOutput, FailedProbe, LogChunk,
-    LogRequest, LogSender, NodeRef, TerminalSize, Tunnels, UsageSample,
+    LogRequest, LogSender, NodeRef, Sites, TerminalSize, Tunnels, UsageSample,
 };
 pub use backend::Backend;
 pub use bootstrap::{ProvisionPlugin, WorkloadInspection, WorkloadQuery};

@@ -24,7 +24,7 @@ use tokio::sync::Notify;
 
 use super::{
     access::{
-        AccessError, ExecCall, ExecIo, LogRequest, LogSender, NodeRef, UsageSample, unsupported,
+        AccessError, ExecCall, ExecIo, LogRequest, LogSender, NodeRef, Sites, UsageSample, unsupported,
     },
     backend::Backend,
     capabilities::Capabilities,
@@ -96,6 +96,11 @@ pub trait Provider: Send + Sync {
 
     /// The backend that it points to. `None` if it cannot point elsewhere, as with local processes.
     fn backend(&self) -> Option<&dyn Backend> {
+        None
+    }
+
+    /// Its sites, if [`ProviderFactory::sites`](super::ProviderFactory::sites) declares any.
+    fn sites(&self) -> Option<&dyn Sites> {
         None
     }
 

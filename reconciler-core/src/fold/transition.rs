@@ -29,10 +29,15 @@ impl ClusterState {
         transition: Transition,
         now: Timestamp,
     ) -> Verdict {
-        if let Transition::Beside(transition) = transition {
-            return self.fold_on_side(slot, AttemptSide::Second, *transition, now);
+        let verdict = if let Transition::Beside(transition) = transition {
+            self.fold_on_side(slot, AttemptSide::Second, *transition, now)
+        } else {
+            self.fold_on_side(slot, AttemptSide::Present, transition, now)
+        };
+        if !self.outages.is_empty() {
+            self.follow_outages(slot, now);
         }
-        self.fold_on_side(slot, AttemptSide::Present, transition, now)
+        verdict
     }
 
     fn fold_on_side(
@@ -79,6 +84,7 @@ impl ClusterState {
                 }
                 Verdict::Applied
             }),
+            Transition::TimeOut if self.has_outage(slot, side) => self.leave_behind(slot, side, now),
             Transition::GiveUp(kind) => self.give_up(slot, side, kind, now),
             Transition::Retune(spec) => {
                 let verdict = self.with_side(slot, side, now, |f| retune(f, *spec, side));
@@ -197,6 +203,7 @@ fn successor(record: &NodeRecord, spec: LogicalNodeSpec, now: Timestamp) -> Node
     let mut next = NodeRecord::fresh(spec, backoff, now);
     (next.second, next.spent, next.begun) = (record.second.clone(), record.spent, record.begun);
     next.follow(record);
+    next.left_behind.clone_from(&record.left_behind);
     next.served = record.served && record.revision == next.revision;
     if same {
         next.revived.clone_from(&record.revived);
@@ -266,6 +273,7 @@ fn promote(f: &mut NodeUpdate<'_>) -> Verdict {
     let old = &mut second.record;
     let (from, to) = (old.attempt.ordinal, f.record.attempt.ordinal);
     f.record.spent = old.spent.max(f.record.spent);
+    f.record.left_behind = core::mem::take(&mut old.left_behind);
     f.record.begun = old.begun.or(f.record.begun);
     (old.due, old.settled, old.counted) = (None, false, 0);
     f.emit(EventKind::Promoted { from, to });

@@ -27,7 +27,7 @@ use super::{
     rollout::Rollout,
 };
 use crate::{
-    desired::{GroupSummary, Location},
+    desired::GroupSummary,
     hold::Hold,
     id::{GroupId, LogicalNodeId, ProviderName, RevisionDigest},
     redact::Redacted,
@@ -65,8 +65,7 @@ pub struct ClusterState {
     /// The providers on which crash loops are retried, each with whether it allows unlimited retries.
     pub(super) retry_providers: Arc<RetryProviders>,
     pub(super) prices: Arc<super::Prices>,
-    /// The sites that cannot be reached. No node is placed on them.
-    pub(crate) unreachable: Arc<BTreeSet<Location>>,
+    pub(crate) outages: Arc<super::Outages>,
     /// When the driver took over the run.
     pub(crate) resumed_at: Timestamp,
     pub(crate) rollouts: BTreeMap<GroupId, Rollout>,
@@ -141,13 +140,6 @@ impl ClusterState {
         Self { mounts: Arc::new(mounts), ..self }
     }
 
-    /// Sets the sites of `provider` that cannot be reached. No node is placed on them.
-    pub fn set_unreachable(&mut self, provider: &ProviderName, sites: BTreeSet<String>) {
-        let all = Arc::make_mut(&mut self.unreachable);
-        all.retain(|location| location.provider != *provider);
-        all.extend(sites.into_iter().map(|site| Location::new(provider.clone(), Some(site))));
-    }
-
     /// A cheap copy of the observed facts for publishing, without timers or change marks.
     #[must_use]
     pub fn snapshot(&self) -> Self {
@@ -157,7 +149,7 @@ impl ClusterState {
             mounts: Arc::clone(&self.mounts),
             retry_providers: Arc::clone(&self.retry_providers),
             prices: Arc::clone(&self.prices),
-            unreachable: Arc::clone(&self.unreachable),
+            outages: Arc::clone(&self.outages),
             resumed_at: self.resumed_at,
             rollouts: self.rollouts.clone(),
             resources: self.resources.snapshot(),

@@ -199,6 +199,11 @@ impl GroupState {
         self.ready().saturating_sub(u32::try_from(beyond).unwrap_or(u32::MAX))
     }
 
+    /// How many workloads were running when their site became unreachable.
+    pub(crate) fn cut_off(&self) -> u32 {
+        self.counters.get(Count::CutOff)
+    }
+
     /// How many slots are held.
     pub fn held(&self) -> u32 {
         self.counters.get(Count::Held)
@@ -301,7 +306,8 @@ impl GroupState {
             return false;
         }
         let runs = |record: &Shared<NodeRecord>| {
-            record.blocking_hold().is_none() && record.is_live() && record.may_run()
+            let can_stop = record.blocking_hold().is_none() && record.outage.is_none();
+            can_stop && record.is_live() && record.may_run()
         };
         if wanted.power.is_all_off() {
             // The counters avoid scanning a group that is already stopped.

@@ -8,6 +8,7 @@ mod group;
 pub(crate) mod index;
 pub(crate) mod node;
 mod prices;
+mod outage;
 mod resources;
 mod retries;
 mod rollout;
@@ -30,6 +31,8 @@ pub use node::{
     stage::{FailureFacts, NodeStage, Remains, StageName},
 };
 pub use prices::Prices;
+pub use outage::Outage;
+pub(crate) use outage::Outages;
 pub(crate) use retries::{Retries, RetryProviders, delay, is_outage};
 pub use rollout::{DeadlinePause, Failing, Freeze, Hooked, Prior, RollbackUnavailable, Rollout};
 

@@ -82,7 +82,7 @@ pub(super) fn barred<'a>(
     unmet(placement, group, location)
         .filter(|_| !is_home)
         .or(mark.map(Rejection::Marked))
-        .or_else(|| observed.unreachable.contains(location).then_some(Rejection::Unreachable))
+        .or_else(|| observed.is_unreachable(location).then_some(Rejection::Unreachable))
 }
 
 /// Which nodes must leave a location.

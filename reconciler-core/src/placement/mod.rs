@@ -21,6 +21,5 @@ pub use data::{has_data, remember_data};
 pub(crate) use eligibility::is_misplaced;
 pub use eligibility::misplaced;
 pub use forecast::{Forecast, Unplaced};
-pub use placer::can_place;
 pub(crate) use placer::{Placer, Request};
 pub(crate) use report::facts;

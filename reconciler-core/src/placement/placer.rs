@@ -42,16 +42,6 @@ struct Books<'a> {
     groups: BTreeMap<(GroupId, RevisionDigest), (Candidates<'a>, Option<NoPlace>)>,
 }
 
-/// True if a new attempt of `slot` would get a location now, while its current one keeps its room.
-///
-/// It takes time proportional to the number of sites.
-pub fn can_place(observed: &ClusterState, shape: &ClusterShape, slot: &LogicalNodeId) -> bool {
-    shape.wanted(slot).is_some_and(|group| {
-        let request = Request { slot, spec: &group.spec, revision: group.revision, follows: None };
-        Placer::new(observed, shape).place(request).is_ok()
-    })
-}
-
 impl<'a> Placer<'a> {
     pub(crate) const fn new(observed: &'a ClusterState, shape: &'a ClusterShape) -> Self {
         Self { observed, shape, books: RefCell::new(None), starts: RefCell::new(None) }

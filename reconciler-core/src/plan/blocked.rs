@@ -13,7 +13,7 @@ use crate::{
 
 /// True for rules that keep applying even if every effect succeeds.
 pub(super) fn is_blocking(rule: &Rule) -> bool {
-    matches!(
+    rule.awaits_host() || matches!(
         rule,
         Rule::Held(..)
             | Rule::GroupHeld(_)

@@ -6,6 +6,7 @@ mod drift;
 mod explain;
 mod fold;
 mod hooks;
+mod hosts;
 mod inventory;
 mod lifecycle;
 mod model;

@@ -3,6 +3,7 @@
 mod counts;
 mod logs;
 mod service;
+mod ssh;
 mod timed;
 
 pub(crate) use counts::count;

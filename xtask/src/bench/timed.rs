@@ -4,7 +4,7 @@ use std::path::Path;
 
 use anyhow::{Result, ensure};
 
-use super::{logs, service};
+use super::{logs, service, ssh};
 use crate::shell::{Cmd, Shell};
 
 /// Short name, package and bench target.
@@ -17,13 +17,13 @@ const BENCHES: [(&str, &str, &str); 6] = [
     ("loop", "driver", "loop"),
 ];
 
-/// Runs the benchmark called `name`, or all of them. `binary` is for `service` and `logs`.
+/// Runs the benchmark called `name`, or all of them. `binary` is for `service`, `logs` and `ssh`.
 pub(crate) fn run(shell: &Shell, name: Option<&str>, binary: Option<&Path>) -> Result<()> {
     ensure!(
-        binary.is_none() || matches!(name, Some("service" | "logs")),
-        "--binary applies only to `service` and `logs`"
+        binary.is_none() || matches!(name, Some("service" | "logs" | "ssh")),
+        "--binary applies only to `service`, `logs` and `ssh`"
     );
-    let names: Vec<_> = BENCHES.iter().map(|(name, ..)| *name).chain(["service", "logs"]).collect();
+    let names: Vec<_> = BENCHES.iter().map(|(name, ..)| *name).chain(["service", "logs", "ssh"]).collect();
     if let Some(name) = name {
         ensure!(names.contains(&name), "no benchmark `{name}`; choose from {}", names.join(", "));
     }
@@ -35,6 +35,9 @@ pub(crate) fn run(shell: &Shell, name: Option<&str>, binary: Option<&Path>) -> R
     }
     if name.is_none_or(|name| name == "logs") {
         logs::run(shell, binary)?;
+    }
+    if name.is_none_or(|name| name == "ssh") {
+        ssh::run(shell, binary)?;
     }
     Ok(())
 }

@@ -233,6 +233,12 @@ impl Client {
         Ok(self.call::<PullsBody>(Method::GET, "/v1/pulls", Body::empty()).await?.pulls)
     }
 
+    pub(crate) async fn hosts(&self) -> Result<Vec<crate::view::HostView>, CallError> {
+        let body: crate::view::hosts::model::HostsBody =
+            self.call(Method::GET, "/v1/hosts", Body::empty()).await?;
+        Ok(body.hosts)
+    }
+
     pub(crate) async fn usage(&self) -> Result<crate::view::UsageView, CallError> {
         self.call(Method::GET, "/v1/usage", Body::empty()).await
     }

@@ -66,6 +66,7 @@ pub(crate) fn router(api: Api, guard: Guard) -> Router {
         .route("/v1/operations/{id}", get(history::operation))
         .route("/v1/output", get(output))
         .route("/v1/plan", post(plan))
+        .route("/v1/hosts", get(hosts))
         .route("/v1/pulls", get(pulls))
         .route("/v1/ready", get(ready))
         .route("/v1/release", post(release))
@@ -188,6 +189,11 @@ async fn snapshot(
 async fn cost(State(api): State<Api>) -> Response {
     let cost = api.handle.published().borrow().cost((api.clock)());
     Json(crate::view::cost::run::CostBody { cost }).into_response()
+}
+
+async fn hosts(State(api): State<Api>) -> Result<Response, Refused> {
+    let latest = api.handle.published().borrow().clone();
+    blocking(move || Json(serde_json::json!({ "hosts": latest.hosts() })).into_response()).await
 }
 
 async fn pulls(State(api): State<Api>) -> Response {

@@ -34,10 +34,11 @@ pub(crate) const BUILT_IN: &str = "process";
 /// a file may give the name to a provider of its own.
 pub(crate) const CONTAINERS: &str = "docker";
 
+pub(crate) const REPLACE_AFTER: &str = "replace_after";
 const LIST_INTERVAL: &str = "list_interval";
 
 /// The keys that are not passed to the factory as options.
-const OWN_KEYS: [&str; 3] = ["kind", "capacity", super::limits::KEY];
+const OWN_KEYS: [&str; 4] = ["kind", "capacity", REPLACE_AFTER, super::limits::KEY];
 
 /// The maximum number of providers. Each one is listed and rate-limited separately.
 const PROVIDERS_MAX: usize = 64;

@@ -8,6 +8,7 @@ use reconciler_core::{
 use super::state::Controller;
 use crate::{
     controller::{
+        hosts,
         plan::{
             planner::{Approval, PlanJob},
             prerequisites::{Checks, MissingPrerequisite},
@@ -134,6 +135,7 @@ impl Controller {
         for fact in self.state().recovery_facts(edit) {
             self.fold(fact, now);
         }
+        self.recorder.mark_unwritten(hosts::forget(&mut self.cluster, &target, change, now));
         for (id, fact) in resources.facts() {
             self.cluster.fold_resource(id, fact.clone(), now);
         }

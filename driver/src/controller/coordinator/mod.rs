@@ -3,6 +3,7 @@
 mod budget;
 mod confirm;
 mod construct;
+mod hosts;
 mod pass;
 mod recover;
 mod resources;

@@ -89,6 +89,9 @@ impl StateRef<'_> {
     fn with_fleet_edit(&self, edit: &crate::view::FleetEdit) -> Result<ClusterShape, Refusal> {
         match edit {
             crate::view::FleetEdit::ClearExpiry { .. } => Ok(ClusterShape::clone(self.shape)),
+            crate::view::FleetEdit::Hosts { action, hosts, abandon_data } => {
+                self.with_hosts(*action, hosts, *abandon_data)
+            }
         }
     }
 

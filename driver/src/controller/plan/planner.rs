@@ -39,7 +39,7 @@ use super::{
 };
 use crate::{
     controller::{
-        capacity, capacity::Declared, history::History, placement, state::StateRef, warnings,
+        capacity, capacity::Declared, history::History, hosts, placement, state::StateRef, warnings,
     },
     view::{
         Change, DriftView, Edit, PlanView, RecoveryVerb, Refusal, RefusalKind,
@@ -282,6 +282,7 @@ impl Planner {
         for fact in pauses(edit).chain(state.recovery_facts(edit)) {
             let _as_it_would_be = cluster.fold(fact, now);
         }
+        hosts::forget(&mut cluster, &target, change, now);
         let mut needs = image_needs(&cluster, state.shape, &target);
         // A recovery returns to a revision that has run before, even if none of its nodes is left.
         for need in &mut needs {
@@ -320,7 +321,7 @@ impl Planner {
             is_budgeted: cost::is_budgeted(edit, face),
             spent: state.ledger.total(now).spent,
             forecast: OnceLock::new(),
-            is_judged: guardrails::is_judged(edit),
+            is_judged: guardrails::is_judged(edit) || hosts::moves_nodes(change),
         })
     }
 

@@ -42,6 +42,7 @@ impl EventLoop {
     /// Fails if the journal does.
     pub(crate) fn step(&mut self, message: Option<Message>) -> Result<(), DriveError> {
         self.last_run.check(&mut self.cx, &mut self.agents, &mut self.probes);
+        self.inventory.follow_sites(&mut self.cx);
         if let Some(message) = message {
             self.handle_message(message);
         }

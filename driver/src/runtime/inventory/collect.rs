@@ -18,7 +18,7 @@ use reconciler_core::{
 };
 use tokio::time::Instant;
 
-use super::schedule::Listings;
+use super::{schedule::Listings, sites::SiteWatch};
 use crate::{
     config::sections::provider,
     controller::{Controller, warnings::Warnings},
@@ -32,6 +32,7 @@ const ORPHAN_PERIOD: Duration = Duration::from_secs(5);
 /// Tracks the listings and inspections in progress, and the providers' warnings.
 pub(crate) struct Inventory {
     listings: Listings,
+    sites: SiteWatch,
     /// The standby provider, until the run uses it.
     unused: Option<ProviderName>,
     /// The attempts that are being inspected. Each maps to the session that its record was idle
@@ -61,6 +62,7 @@ impl Inventory {
         }
         Self {
             listings,
+            sites: SiteWatch::default(),
             unused,
             inspections: BTreeMap::new(),
             listed: false,
@@ -74,9 +76,16 @@ impl Inventory {
         self.listings.first_round_over()
     }
 
-    /// When the next listing is due.
+    /// When the next listing or check of sites is due.
     pub(crate) fn next_at(&self) -> Option<Instant> {
-        self.listings.next_at()
+        self.listings.next_at().into_iter().chain(self.sites.next_at()).min()
+    }
+
+    /// Notes the sites that have left or returned, and lists their providers again.
+    pub(crate) fn follow_sites(&mut self, cx: &mut Context) {
+        for name in self.sites.poll(cx) {
+            self.listings.bring_forward(&name, Duration::ZERO);
+        }
     }
 
     /// The attempts that are being inspected.
@@ -183,6 +192,11 @@ impl Inventory {
             entry.insert(record.idle_before());
             let provider = record.spec.provider.clone();
             let lease = record.stage.lease().cloned();
+            if lease.is_none()
+                && let Some((sites, site)) = cx.dispatcher.sites(&provider).zip(record.spec.site())
+            {
+                sites.locate(attempt, site);
+            }
             cx.dispatcher.inspect(slot.clone(), attempt, &provider, lease);
         }
     }
@@ -195,6 +209,7 @@ impl Inventory {
         listing: Listing,
         visibility: Millis,
     ) -> bool {
+        self.sites.add(cx, &provider);
         if !self.listings.first_round_over() {
             for (slot, attempt) in
                 cx.controller.cluster().unconfirmed_by_listing(&provider, &listing)

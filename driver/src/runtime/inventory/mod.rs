@@ -3,5 +3,6 @@
 pub(crate) mod collect;
 
 mod schedule;
+mod sites;
 
 pub(crate) use schedule::FIRST_ROUND_TIMEOUT;

@@ -8,6 +8,7 @@ mod exec;
 mod logs;
 mod node;
 mod tunnels;
+mod sites;
 mod usage;
 
 pub use error::AccessError;
@@ -16,4 +17,5 @@ pub use exec::{ExecCall, ExecInput, ExecIo, ExecOutput, TerminalSize};
 pub use logs::{ChunkStart, LogChunk, LogRequest, LogSender};
 pub use node::NodeRef;
 pub use tunnels::{FailedProbe, Tunnels};
+pub use sites::Sites;
 pub use usage::UsageSample;

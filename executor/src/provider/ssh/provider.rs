@@ -1,6 +1,7 @@
 //! The `ssh` provider, which passes each call to the host that it concerns.
 
 use std::{
+    collections::BTreeMap,
     io,
     net::IpAddr,
     path::PathBuf,
@@ -30,7 +31,7 @@ use crate::{
     plugin::{
         AccessError, BoxFuture, Capabilities, EffectContext, ExecCall, ExecIo, Exit, Leased,
         LogRequest, LogSender, NodeRef, ProbeCall, Provider, ProviderEnv, ResourceDirectory,
-        ResourceHandler, SessionSink, StartRequest, Stopped, UsageSample, Warning,
+        ResourceHandler, SessionSink, Sites, StartRequest, Stopped, UsageSample, Warning,
     },
     provider::common::fence_file::{FenceError, FenceFile},
     volume::create_private_dir,
@@ -101,9 +102,23 @@ impl SshProvider {
     }
 }
 
+impl Sites for SshProvider {
+    fn states(&self) -> BTreeMap<String, Option<Redacted>> {
+        self.hosts.iter().map(|host| (host.name.to_string(), host.remote.unreachable())).collect()
+    }
+
+    fn locate(&self, attempt: AttemptId, site: &str) {
+        self.hosts.locate(attempt.uuid, Some(site));
+    }
+}
+
 impl Provider for SshProvider {
     fn capabilities(&self) -> &Capabilities {
         &self.capabilities
+    }
+
+    fn sites(&self) -> Option<&dyn Sites> {
+        Some(self)
     }
 
     fn recognizes(&self, lease: &LeaseFacts) -> bool {

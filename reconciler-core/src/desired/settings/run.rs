@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     desired::{Budget, ClusterShape, Placement, compact_serde::is_default},
     id::ProviderName,
+    time::Millis,
 };
 
 /// Settings of a whole run. The defaults change no digest and no plan hash.
@@ -25,6 +26,10 @@ pub struct RunSettings {
     /// The limits on cost and lifetime.
     #[serde(skip_serializing_if = "is_default")]
     pub budget: Budget,
+    /// For each provider that allows it, how long a host must be unreachable before its nodes are
+    /// replaced elsewhere.
+    #[serde(skip_serializing_if = "is_default")]
+    pub replace_after: BTreeMap<ProviderName, Millis>,
     /// The providers and hosts that nodes are placed on, and the rules of each group.
     #[serde(skip_serializing_if = "is_default")]
     pub placement: Placement,
@@ -44,10 +49,17 @@ pub struct EffectLimits {
 impl RunSettings {
     /// Every setting that is not at its default, as a key and its value. Plans hash and show these.
     pub fn keys(&self) -> Vec<(String, String)> {
-        let Self { limits, budget, placement } = self;
+        let Self { limits, budget, placement, replace_after } = self;
         let mut keys = budget.keys();
         for (name, limit) in &limits.providers {
             keys.push((format!("provider.{name}.parallelism"), limit.to_string()));
+        }
+        for (name, after) in replace_after {
+            let text = match after.get() {
+                ms if ms.is_multiple_of(1_000) => format!("\"{}s\"", ms / 1_000),
+                ms => format!("\"{ms}ms\""),
+            };
+            keys.push((format!("provider.{name}.replace_after"), text));
         }
         keys.extend(limits.total.map(|total| ("parallelism".to_string(), total.to_string())));
         keys.extend(placement.keys());
@@ -59,6 +71,7 @@ const DEFAULT: &RunSettings = &RunSettings {
     limits: EffectLimits { providers: BTreeMap::new(), total: None },
     budget: Budget::NONE,
     placement: Placement::NONE,
+    replace_after: BTreeMap::new(),
 };
 
 impl ClusterShape {

@@ -44,7 +44,7 @@ pub(crate) fn workload_unknown(f: &mut NodeUpdate<'_>, open: Ambiguity) {
 fn inconclusive(f: &mut NodeUpdate<'_>, open: Ambiguity, why: &Redacted, lease_seen: bool) {
     let (action, tries) = (open.command, open.looks.saturating_add(1));
     let _applied = inspect_again(f, open);
-    if tries < EFFECT_TRIES_MAX {
+    if tries < EFFECT_TRIES_MAX || f.record.outage.is_some() {
         return;
     }
     let text = Redacted::new(&format!(

@@ -55,6 +55,7 @@ impl ClusterState {
         };
         let seen: BTreeSet<Uuid> =
             owned.iter().filter(|o| self.shows_attempt(o)).map(|o| o.attempt).collect();
+        self.find_left_behind(round, &owned, now);
         self.fold_present_leases(round, owned, complete, now);
         if complete {
             self.fold_absent(round, &seen, now);
@@ -245,6 +246,7 @@ fn is_missing(record: &NodeRecord, round: &ListingContext, seen: &BTreeSet<Uuid>
     // A completed job stays completed whatever happens to its lease.
     let owns =
         record.stage.lease().is_some() && record.deletion.is_none() && !record.is_completed();
+    let owns = owns && record.outage.is_none();
     // A listing may miss a new lease for the grace period. A ready node is past that lag.
     let young = !record.stage.is_ready() && round.asked_at.since(record.since) < round.grace;
     let open = record.pending.is_some() || record.ambiguity.is_some();

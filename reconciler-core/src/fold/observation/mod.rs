@@ -5,4 +5,5 @@ pub(crate) mod common;
 pub(crate) mod inspection;
 pub(crate) mod listing;
 pub(crate) mod listing_present;
+mod sites;
 pub(crate) mod verify;

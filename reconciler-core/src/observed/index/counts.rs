@@ -41,6 +41,8 @@ pub(crate) enum Count {
     StuckSeconds,
     /// The node is ready, but its liveness probe does not pass.
     LivenessPending,
+    /// The workload was running when its site became unreachable.
+    CutOff,
     /// The current attempt is destroyed.
     Gone,
     /// The current attempt is held because it failed too often or was refused.
@@ -80,6 +82,9 @@ fn own_bits(record: &NodeRecord) -> u16 {
             | bit(Count::Completed, record.is_completed())
             | bit(Count::LivenessPending, record.is_liveness_pending());
     }
+    if record.is_cut_off() {
+        bits |= bit(Count::CutOff, record.is_started());
+    }
     if record.hold.is_some() {
         bits |= bit(Count::Held, true) | bit(Count::Stuck, record.is_stuck());
     }
@@ -93,7 +98,7 @@ fn is_failing(record: &NodeRecord) -> bool {
 
 fn is_doubted(record: &NodeRecord) -> bool {
     let unseen = record.missing_since.or(record.suspect_since).is_some();
-    unseen || record.gives_up() == Some(ProbeKind::Liveness)
+    unseen || (record.gives_up() == Some(ProbeKind::Liveness) && record.outage.is_none())
 }
 
 /// Counters over a group's records.

@@ -132,7 +132,7 @@ impl NodeRecord {
     /// When the workload to probe was started, or when it joined if the start time is no longer
     /// stored.
     fn started_at(&self) -> Option<Timestamp> {
-        if self.deletion.is_some() || self.is_stopping() {
+        if self.deletion.is_some() || self.is_stopping() || self.outage.is_some() {
             return None;
         }
         match &self.stage {

@@ -21,7 +21,7 @@ use crate::{
         AttemptId, AttemptOrdinal, Fence, Generation, LogicalNodeId, RevisionDigest, SessionId,
         Uuid,
     },
-    observed::retries::Retries,
+    observed::{outage::Outage, retries::Retries},
     redact::Redacted,
     time::Timestamp,
 };
@@ -153,6 +153,10 @@ pub struct NodeRecord {
     pub(crate) retries: Option<Box<Retries>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) placing: Option<Box<Placing>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) outage: Option<Box<Outage>>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) left_behind: Vec<Self>,
 }
 
 impl NodeRecord {
@@ -188,6 +192,8 @@ impl NodeRecord {
             revived: Vec::new(),
             retries: None,
             placing: None,
+            outage: None,
+            left_behind: Vec::new(),
             due: None,
             settled: false,
             counted: 0,
@@ -218,6 +224,7 @@ impl NodeRecord {
             && self.hold.is_none()
             && self.second.is_none()
             && !self.is_unready()
+            && !self.is_cut_off()
             && !self.has_run_pre_stop()
             && self.gives_up().is_none()
     }
@@ -253,9 +260,10 @@ impl NodeRecord {
         used.unwrap_or(self.spent).max(self.spent).next()
     }
 
-    /// Whether the node has joined, passes any readiness probe, and is not being deleted.
+    /// Whether the node has joined, passes any readiness probe, and is neither being deleted nor
+    /// unreachable.
     pub fn is_ready(&self) -> bool {
-        self.stage.is_ready() && self.deletion.is_none() && !self.is_unready()
+        self.stage.is_ready() && self.deletion.is_none() && !self.is_unready() && !self.is_cut_off()
     }
 
     /// Whether an effect is in flight or of unknown outcome.

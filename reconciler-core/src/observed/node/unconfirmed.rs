@@ -67,7 +67,7 @@ impl ClusterState {
         };
         let records = self.groups().flat_map(|(_, group)| group.records());
         let attempts = records.flat_map(|record| record.attempts());
-        let here = attempts.filter(|one| one.spec.provider == *provider);
+        let here = attempts.filter(|one| one.spec.provider == *provider && one.outage.is_none());
         here.filter(is_unconfirmed).map(|one| (one.slot.clone(), one.attempt)).collect()
     }
 }

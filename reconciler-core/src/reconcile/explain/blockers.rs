@@ -67,6 +67,7 @@ impl Rule {
             Self::UpdatePaused => Some(format!("levelhead update {} --resume", slot.group)),
             Self::Off => Some(format!("levelhead start {slot}")),
             Self::Gate(lacks) => start_command(lacks),
+            Self::Retry { .. } if self.awaits_host() => Some("levelhead host list".into()),
             Self::Steady
             | Self::Step(_)
             | Self::Insert

@@ -11,3 +11,4 @@ pub(crate) mod reappeared;
 pub(crate) mod rules;
 pub(crate) mod run_state;
 pub(crate) mod serving_count;
+pub(crate) mod unreachable;

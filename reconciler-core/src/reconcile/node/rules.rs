@@ -12,6 +12,7 @@ use super::{
     next_step::by_stage,
     place, probes,
     run_state::{finishes_stop, is_behind, powered, runs_again},
+    unreachable,
 };
 use crate::{
     desired::{LogicalNodeSpec, RunNodeGroupSpec},
@@ -82,6 +83,7 @@ pub(crate) fn decide(
 /// True for an attempt that is starting without any trouble. In a calm group no rule matches it.
 fn is_starting_normally(record: &NodeRecord) -> bool {
     let free = record.hold.is_none() && record.deletion.is_none() && !record.is_open();
+    let free = free && record.outage.is_none();
     let healthy = || {
         record.retry.is_none() && record.backoff.not_before.is_none() && record.gives_up().is_none()
     };
@@ -118,6 +120,7 @@ fn matching_rule(
     first_match![
         forbidden(record),
         destroyed(record, wanted, group, now),
+        unreachable::present(record, wanted, group, now),
         group_held(record, wanted, group, now),
         begins_delete(record, wanted, group, now),
         unresolved(record, now),
@@ -210,6 +213,9 @@ fn destroyed(
     now: Timestamp,
 ) -> Option<Decision> {
     let NodeStage::Destroyed { .. } = record.stage else { return None };
+    if let Some(waits) = unreachable::awaits_old_copy(record, wanted.is_some(), group) {
+        return Some(waits);
+    }
     let Some(wanted) = wanted else {
         return Some(match &record.second {
             Some(second) => wait(Rule::AwaitSecondGone(second.record.attempt.ordinal), None),

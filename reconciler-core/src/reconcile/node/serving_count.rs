@@ -17,11 +17,11 @@ pub(crate) fn turns(
     u32::from(seen.busy() == 0 && seen.ready() == to_serve(seen, spec, freeze))
 }
 
-/// The number of nodes that can be expected to be ready: those not stopped, minus those that a
-/// stalled update blocks.
+/// The number of nodes that can be expected to be ready: those not stopped, minus those that are
+/// unreachable or that a stalled update blocks.
 pub(crate) fn to_serve(seen: &GroupState, spec: &RunNodeGroupSpec, freeze: Option<Freeze>) -> u32 {
     if !freeze.is_some_and(Freeze::is_stalled) {
-        return spec.count_on();
+        return spec.count_on().saturating_sub(seen.cut_off());
     }
     let blocked = |record: &&Shared<NodeRecord>| {
         let on = record.slot.index < spec.count && !spec.power.is_off(record.slot.index);

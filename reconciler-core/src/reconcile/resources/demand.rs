@@ -5,7 +5,7 @@ use alloc::{collections::BTreeMap, sync::Arc, vec::Vec};
 use crate::{
     desired::{ClusterShape, NodeSpec, ResourceSpec},
     id::{GroupId, ResourceId},
-    observed::{ClusterState, GroupState, NodeRecord},
+    observed::{ClusterState, GroupState, NodeRecord, StageName},
     resource::{ResourceDemand, ResourceRecord, ResourceStep, decide},
     time::Timestamp,
 };
@@ -80,8 +80,12 @@ pub(super) fn declared<'a>(
 }
 
 /// True if `lists` accepts the spec of an attempt that may own a lease, or is in one of the first
-/// `count` slots and so may get one.
+/// `count` slots and so may get one. An attempt that was left behind may still run.
 fn has_user(group: &GroupState, count: u32, lists: &impl Fn(&NodeSpec) -> bool) -> bool {
+    let gone = (group.in_stage(StageName::Destroyed) > 0).then(|| group.records_from(count));
+    if gone.into_iter().flatten().flat_map(|it| it.left_behind()).any(|old| lists(&old.spec)) {
+        return true;
+    }
     let Some(first) = group.records().next().filter(|_| count > 0 || group.owning() > 0) else {
         return false;
     };

@@ -37,6 +37,7 @@ pub(crate) fn decide(
         let hindered = wanted.count_on() == 0
             || group.dependency_status != DependencyStatus::Open
             || group.lacks_resources()
+            || state.cut_off() > 0
             || is_blocked_by_orphan(group, state, wanted);
         // A job may take any amount of time.
         wanted.policy.kind == GroupKind::Job || (hindered && !is_tried(state, wanted, now))
@@ -61,7 +62,7 @@ fn is_blocked_by_orphan(
 
 /// True if a workload of the new revision is running but unproven. The deadline then keeps running.
 fn is_tried(state: &GroupState, wanted: &RunNodeGroupSpec, now: Timestamp) -> bool {
-    let runs = |one: &NodeRecord| one.revision == wanted.revision && one.may_run();
+    let runs = |one: &NodeRecord| one.revision == wanted.revision && one.may_run() && !one.is_cut_off();
     let observation = wanted.policy.update.observation;
     let proven = |one: &NodeRecord| {
         let observed = one.ready_since().is_some_and(|since| since.after(observation) <= now);

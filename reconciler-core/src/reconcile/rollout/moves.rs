@@ -5,6 +5,7 @@
 
 use alloc::{boxed::Box, collections::BTreeMap};
 
+use super::budget::excused;
 use crate::{
     desired::LogicalNodeSpec,
     fold::Transition,
@@ -28,6 +29,7 @@ pub(crate) fn decide(group: &mut GroupContext<'_>) -> BTreeMap<u32, Decision> {
     let Some(((placer, wanted), state)) = known.filter(|_| is_free) else { return moves };
     let (count, update) = (wanted.count, &wanted.policy.update);
     let unavailable = wanted.count_on().saturating_sub(state.ready_within(count));
+    let unavailable = unavailable.saturating_sub(excused(state, update.unavailable(count).max(1)));
     let may_surge = update.surge(count) > 0;
     let mut may_add = update.surge(count).saturating_sub(state.seconds());
     let mut may_take = update.unavailable(count).max(1).saturating_sub(unavailable);
@@ -66,7 +68,7 @@ pub(crate) fn decide(group: &mut GroupContext<'_>) -> BTreeMap<u32, Decision> {
 /// True for a node with a lease and nothing else to wait for.
 fn is_idle(record: &NodeRecord) -> bool {
     let is_free = record.hold.is_none() && record.second.is_none() && !record.is_open();
-    is_free && record.is_live() && record.stage.lease().is_some()
+    is_free && record.outage().is_none() && record.is_live() && record.stage.lease().is_some()
 }
 
 /// Decides a slot of a group that has moves. A node that cannot move follows the usual rules.

@@ -13,7 +13,7 @@ use crate::{
         explain::reason::Rule,
         node::{
             decision::{Decision, GroupContext, wait},
-            place, probes, rules,
+            place, probes, rules, unreachable,
         },
     },
     time::Timestamp,
@@ -30,6 +30,7 @@ pub(crate) fn decide(
     let record = &second.record;
     rules::forbidden(record)
         .or_else(|| destroyed(present, record, wanted, group, now))
+        .or_else(|| unreachable::second(record, now))
         .or_else(|| rules::group_held(record, wanted, group, now))
         .or_else(|| takes_over(present, record, wanted, group))
         .or_else(|| begins_delete(record, wanted, group))

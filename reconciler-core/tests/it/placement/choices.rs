@@ -6,7 +6,7 @@ use reconciler_core::{
 };
 
 use super::fleet::{Fleet, Group, Host, file, name};
-use crate::support::builders::{group, of};
+use crate::support::builders::{T0, group, of};
 
 const HOSTS: &[Host<'_>] = &[("a", "east", 2), ("b", "east", 2), ("c", "west", 2)];
 
@@ -104,13 +104,13 @@ fn slots_return_to_their_data() {
 
     fleet.apply(&file(HOSTS, &db(0)));
     fleet.restart_driver();
-    fleet.state.set_unreachable(&name("own"), ["c".into()].into());
+    fleet.state.fold_sites(&name("own"), [("c".into(), "timed out".to_owned().into())].into(), T0);
     let (_, forecast) = fleet.plan(&fleet.target(&file(HOSTS, &db(4))));
     assert!(!forecast.unplaced[0].is_hopeless);
     fleet.apply(&file(HOSTS, &db(4)));
     assert_eq!(fleet.layout(), "b - b a");
     assert!(fleet.explain("db-1").contains("a place next to its data: own/c is unreachable"));
-    fleet.state.set_unreachable(&name("own"), [].into());
+    fleet.state.fold_sites(&name("own"), [].into(), T0);
     fleet.settle();
     assert_eq!(fleet.layout(), "b c b a");
 }

@@ -16,6 +16,7 @@ use crate::cli::{
     commands::{
         budget::BudgetVerb,
         daemon::{background, supervise},
+        host::HostVerb,
         inspect::doctor,
         repair::{
             ownership::{self, OwnershipVerb},
@@ -57,6 +58,9 @@ pub(crate) enum ManageVerb {
     /// Show what the run costs, or clear an expired budget or ttl.
     #[command(subcommand)]
     Budget(BudgetVerb),
+    /// List, cordon or drain SSH hosts.
+    #[command(subcommand)]
+    Host(HostVerb),
     /// Retry a node or group that is on hold.
     Release {
         /// Groups such as `web`, or single nodes such as `web-0`.
@@ -140,6 +144,7 @@ impl ManageVerb {
             }
             Self::Budget(verb @ BudgetVerb::Status { .. }) => verb.run(&target.lenient()?).await,
             Self::Budget(verb) => verb.run(&target.open()?).await,
+            Self::Host(verb) => Box::pin(verb.run(&target.open()?)).await,
             Self::Release { subjects, confirm, yes, .. } => {
                 release::run(&target.open()?, &subjects, confirm, yes).await
             }

@@ -64,6 +64,7 @@ pub(crate) static COMMANDS: &[Command] = &[
     plain("groups", Show(View::Pane(Pane::Groups))),
     plain("help", Show(View::Help)),
     plain("holds", Show(View::Pane(Pane::Holds))),
+    shell("host"),
     shell("exec"),
     shell("import"),
     shell("init"),

@@ -17,7 +17,7 @@ pub(crate) struct Badge {
 }
 
 impl Badge {
-    pub(crate) const RANKS: usize = 9;
+    pub(crate) const RANKS: usize = 10;
 
     /// Returns the badge of `node`. Past passes record only stages, so `past` selects those.
     pub(crate) fn of(node: &NodeView, past: bool) -> Self {
@@ -31,14 +31,15 @@ impl Badge {
     const fn of_status(status: NodeStatus) -> Self {
         let (rank, symbol, role) = match status {
             NodeStatus::Held => (0, '?', Role::Hold),
-            NodeStatus::Backoff => (1, '!', Role::Bad),
-            NodeStatus::NotReady => (2, 'o', Role::Draft),
-            NodeStatus::Terminating => (3, 'x', Role::Busy),
-            NodeStatus::Pending => (4, '.', Role::Busy),
-            NodeStatus::Starting => (5, '+', Role::Busy),
-            NodeStatus::Stopped => (6, '-', Role::Plain),
-            NodeStatus::Completed => (7, '=', Role::Good),
-            NodeStatus::Running => (8, '#', Role::Good),
+            NodeStatus::Unreachable => (1, '~', Role::Bad),
+            NodeStatus::Backoff => (2, '!', Role::Bad),
+            NodeStatus::NotReady => (3, 'o', Role::Draft),
+            NodeStatus::Terminating => (4, 'x', Role::Busy),
+            NodeStatus::Pending => (5, '.', Role::Busy),
+            NodeStatus::Starting => (6, '+', Role::Busy),
+            NodeStatus::Stopped => (7, '-', Role::Plain),
+            NodeStatus::Completed => (8, '=', Role::Good),
+            NodeStatus::Running => (9, '#', Role::Good),
         };
         Self { rank, name: status.as_str(), symbol, role }
     }

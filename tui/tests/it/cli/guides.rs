@@ -19,7 +19,7 @@ const PROVIDER: &str = include_str!("../../../../examples/exec-provider.py");
 pub(crate) fn shell(world: &World, line: &str) -> Command {
     let program = Path::new(env!("CARGO_BIN_EXE_levelhead"));
     let path = std::env::var("PATH").unwrap_or_default();
-    let mut shell = Command::new("sh");
+    let mut shell = world.program("sh");
     shell.env("PATH", format!("{}:{path}", program.parent().unwrap().display()));
     shell.env("LEVELHEAD_STATE_DIR", world.state());
     shell.env_remove("LEVELHEAD_FILE").env_remove("RUST_LOG").stdin(Stdio::null());

@@ -1,3 +1,4 @@
 //! Nodes on real sshd hosts, each in a network namespace of its own.
 
+mod hosts;
 pub(crate) mod support;

@@ -150,7 +150,8 @@ impl World {
         self.prefix = prefix;
     }
 
-    fn program(&self, program: &str) -> Command {
+    /// `program` under the prefix of [`Self::run_under`].
+    pub(crate) fn program(&self, program: &str) -> Command {
         let mut words = self.prefix.iter().map(String::as_str).chain([program]);
         let mut command = Command::new(words.next().unwrap());
         command.args(words);

@@ -232,6 +232,7 @@ fn remarks(view: &RunView) -> Vec<String> {
             orphan.slot, orphan.provider, orphan.lease
         ));
     }
+    lines.extend(view.providers.iter().flat_map(|it| it.unreachable_hosts().map(str::to_owned)));
     lines.extend(gated(view));
     lines
         .extend(view.outstanding.iter().filter(|one| one.is_rollback()).map(OutstandingView::line));

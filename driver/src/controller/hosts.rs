@@ -1,0 +1,128 @@
+//! The target shapes of `host cordon`, `uncordon`, `drain` and `forget`.
+
+use std::collections::BTreeSet;
+
+use reconciler_core::{
+    desired::{ClusterShape, SiteMark},
+    id::{LogicalNodeId, ProviderName},
+    observed::{ClusterState, NodeRecord},
+    placement::has_data,
+    time::Timestamp,
+};
+
+use super::state::StateRef;
+use crate::view::{Change, FleetEdit, HostAction, Refusal, RefusalKind, refusal::refuse};
+
+/// The most nodes that a message names.
+const NAMED_MAX: usize = 5;
+
+/// Every declared host with its provider.
+pub(crate) fn declared(shape: &ClusterShape) -> impl Iterator<Item = (&ProviderName, &str)> {
+    let pools = shape.placement().pools.iter();
+    pools.flat_map(|(provider, pool)| pool.sites.keys().map(move |host| (provider, host.as_str())))
+}
+
+/// The attempts on a host that are not destroyed.
+pub(crate) fn attempts_on<'a>(
+    cluster: &'a ClusterState,
+    (provider, host): (&'a ProviderName, &'a str),
+) -> impl Iterator<Item = &'a NodeRecord> {
+    let records = cluster.groups().flat_map(|(_, group)| group.records());
+    let attempts = records.flat_map(|record| record.attempts());
+    attempts.filter(move |one| one.is_on(provider, host) && !one.is_destroyed())
+}
+
+/// Drops the attempts on the hosts that `change` forgets. Returns their slots.
+pub(crate) fn forget(
+    cluster: &mut ClusterState,
+    shape: &ClusterShape,
+    change: &Change,
+    now: Timestamp,
+) -> Vec<LogicalNodeId> {
+    let Some(FleetEdit::Hosts { action: HostAction::Forget, hosts, .. }) = &change.fleet else {
+        return Vec::new();
+    };
+    let named = declared(shape).filter(|(_, host)| hosts.iter().any(|name| name == host));
+    named.flat_map(|(provider, host)| cluster.forget_site(provider, host, now)).collect()
+}
+
+/// True if `change` may replace nodes, so that guardrails apply to it.
+pub(crate) const fn moves_nodes(change: &Change) -> bool {
+    matches!(
+        change.fleet,
+        Some(FleetEdit::Hosts { action: HostAction::Drain | HostAction::Forget, .. })
+    )
+}
+
+impl StateRef<'_> {
+    /// The next generation with `action` applied to the hosts `names`. A name covers the hosts of
+    /// that name in all providers.
+    pub(crate) fn with_hosts(
+        &self,
+        action: HostAction,
+        names: &[String],
+        abandon_data: bool,
+    ) -> Result<ClusterShape, Refusal> {
+        let is_unknown = |name: &&String| declared(self.shape).all(|(_, host)| host != *name);
+        if let Some(name) = names.iter().find(is_unknown) {
+            return Err(self.unknown_host(name));
+        }
+        let mut target = ClusterShape::clone(self.shape);
+        for host in declared(self.shape).filter(|(_, host)| names.iter().any(|it| it == host)) {
+            if action == HostAction::Forget {
+                self.refuse_reachable(host)?;
+            }
+            if matches!(action, HostAction::Drain | HostAction::Forget) && !abandon_data {
+                self.refuse_data(host)?;
+            }
+            let mark = match action {
+                HostAction::Uncordon => None,
+                HostAction::Cordon => Some(SiteMark::Cordoned),
+                HostAction::Drain if !abandon_data => Some(SiteMark::Draining),
+                HostAction::Drain | HostAction::Forget => Some(SiteMark::Abandoned),
+            };
+            target = target.with_site_mark(host.0, host.1, mark);
+        }
+        Ok(target.at_generation(self.shape.generation.next()))
+    }
+
+    fn unknown_host(&self, name: &str) -> Refusal {
+        let known: BTreeSet<&str> = declared(self.shape).map(|(_, host)| host).collect();
+        let hint = if known.is_empty() {
+            "declare it in a provider of kind `ssh`, and run `levelhead up`".to_owned()
+        } else {
+            format!("the hosts are: {}", Vec::from_iter(known).join(", "))
+        };
+        let message = format!("the run has no host `{name}`");
+        Refusal { hint: Some(hint), ..refuse(RefusalKind::Invalid, message) }
+    }
+
+    fn refuse_reachable(&self, host: (&ProviderName, &str)) -> Result<(), Refusal> {
+        if self.cluster.outages().contains_key(&host) {
+            return Ok(());
+        }
+        let message = format!("host {} is reachable, so its nodes can be stopped", host.1);
+        let hint = Some(format!("levelhead host drain {}", host.1));
+        Err(Refusal { hint, ..refuse(RefusalKind::Forbidden, message) })
+    }
+
+    fn refuse_data(&self, host: (&ProviderName, &str)) -> Result<(), Refusal> {
+        let records = self.cluster.groups().flat_map(|(_, group)| group.records());
+        let wanted = records.filter(|record| self.shape.wanted(&record.slot).is_some());
+        let there = wanted.filter(|it| it.is_on(host.0, host.1) && has_data(self.shape, it));
+        let slots: Vec<String> = there.map(|record| record.slot.to_string()).collect();
+        if slots.is_empty() {
+            return Ok(());
+        }
+        let mut named = slots.iter().take(NAMED_MAX).cloned().collect::<Vec<_>>().join(", ");
+        if let more @ 1.. = slots.len().saturating_sub(NAMED_MAX) {
+            named = format!("{named} and {more} more");
+        }
+        let message = format!(
+            "host {} has the volumes or slot data of {named}, and data does not move with a node",
+            host.1
+        );
+        let hint = "pass --abandon-data to start them empty on other hosts; the data stays where it is";
+        Err(Refusal { hint: Some(hint.to_owned()), ..refuse(RefusalKind::Forbidden, message) })
+    }
+}

@@ -1,0 +1,3 @@
+//! The hosts that nodes are placed on.
+
+pub(crate) mod model;

@@ -1,0 +1,17 @@
+//! The reachability of a provider's sites.
+
+use std::collections::BTreeMap;
+
+use reconciler_core::{id::AttemptId, redact::Redacted};
+
+/// The sites of a provider, such as SSH hosts, each of which can be unreachable on its own.
+pub trait Sites: Send + Sync {
+    /// Every site, with the reason if it cannot be reached. Must return at once.
+    ///
+    /// The result counts only once a listing has tried every site.
+    fn states(&self) -> BTreeMap<String, Option<Redacted>>;
+
+    /// Learns the site of an attempt that is about to be inspected without a lease, so that the
+    /// result does not depend on other sites.
+    fn locate(&self, attempt: AttemptId, site: &str);
+}

@@ -1,0 +1,4 @@
+//! Hosts that become unreachable, and return or do not.
+
+mod fleet;
+mod unreachable;

@@ -1,0 +1,125 @@
+//! An unreachable host is unknown, not gone.
+
+use reconciler_core::{
+    desired::{ClusterShape, Policy, SiteMark},
+    time::Millis,
+};
+
+use super::fleet::{Fleet, on_hosts};
+use crate::support::builders::{group, node_spec, provider};
+
+const SPREAD: [&str; 3] = ["a:web-0", "b:web-1", "c:web-2"];
+
+fn stateless() -> ClusterShape {
+    on_hosts(3, &Policy::default(), false)
+}
+
+fn replacing(shape: ClusterShape) -> ClusterShape {
+    let mut settings = shape.run_settings().clone();
+    settings.replace_after.insert(provider(), Millis::from_secs(100));
+    shape.with_run_settings(settings)
+}
+
+fn waits(fleet: &Fleet, why: &str) {
+    assert_eq!(fleet.outlook(), (vec![format!("waiting for unreachable host {why}")], true));
+}
+
+#[test]
+fn nodes_are_kept_while_work_goes_on_elsewhere() {
+    let mut fleet = Fleet::new(stateless());
+    fleet.cut(&["a"]);
+    fleet.scale(5);
+    assert_eq!(fleet.placed(), ["a:web-0", "b:web-1", "b:web-3", "c:web-2", "c:web-4"]);
+    fleet.reshape(fleet.shape.with_specs([(group("web"), node_spec("v2").into())]));
+    fleet.run(2_000);
+    assert_eq!(["web-0", "web-1", "web-4"].map(|slot| fleet.attempt(slot)), [1, 2, 2]);
+    waits(&fleet, "a");
+
+    fleet.cut(&[]);
+    assert!(fleet.is_converged(), "{:?}", fleet.outlook());
+    assert_eq!((fleet.attempt("web-0"), fleet.placed().len()), (2, 5));
+}
+
+#[test]
+fn update_spares_the_last_reachable_node() {
+    let mut fleet = Fleet::new(stateless());
+    fleet.cut(&["a", "b"]);
+    fleet.reshape(fleet.shape.with_specs([(group("web"), node_spec("v2").into())]));
+    assert_eq!(fleet.attempt("web-2"), 1);
+}
+
+#[test]
+fn replace_after_counts_across_drivers_and_old_copies_are_stopped() {
+    let mut fleet = Fleet::new(replacing(stateless()));
+    fleet.cut(&["a"]);
+    assert_eq!(fleet.placed(), SPREAD);
+    assert!(!fleet.outlook().1, "the wait ends by itself");
+    fleet.restart();
+    fleet.cut(&["a"]);
+    assert!(fleet.is_converged(), "{:?}", fleet.outlook());
+    assert_eq!(fleet.placed(), ["a:web-0", "b:web-0", "b:web-1", "c:web-2"]);
+
+    fleet.restart();
+    fleet.cut(&[]);
+    assert!(fleet.is_converged(), "{:?}", fleet.outlook());
+    assert_eq!(fleet.placed(), ["b:web-0", "b:web-1", "c:web-2"]);
+}
+
+#[test]
+fn nothing_is_replaced_on_old_news_or_without_another_host() {
+    let mut fleet = Fleet::new(replacing(stateless()));
+    fleet.cut(&["a"]);
+    fleet.restart();
+    fleet.run(200);
+    fleet.cut(&["a", "b", "c"]);
+    fleet.run(200);
+    fleet.cut(&[]);
+    assert!(fleet.is_converged());
+    assert!(fleet.records().iter().all(|record| record.attempt.ordinal.get() == 1));
+}
+
+#[test]
+fn node_with_data_moves_only_once_its_data_is_abandoned() {
+    let mut fleet = Fleet::new(replacing(on_hosts(3, &Policy::default(), true)));
+    fleet.cut(&["a"]);
+    fleet.reshape(fleet.shape.with_site_mark(&provider(), "a", Some(SiteMark::Draining)));
+    assert_eq!(fleet.placed(), SPREAD);
+    waits(&fleet, "a, which has its data");
+
+    // Scaling down and up again must not start a second writer either.
+    fleet.scale(0);
+    fleet.scale(1);
+    assert_eq!(fleet.placed(), ["a:web-0"]);
+    fleet.reshape(fleet.shape.with_site_mark(&provider(), "a", Some(SiteMark::Abandoned)));
+    assert_eq!(fleet.placed(), ["a:web-0", "b:web-0"]);
+    fleet.cut(&[]);
+    assert_eq!(fleet.placed(), ["b:web-0"]);
+}
+
+#[test]
+fn removed_slot_is_remembered_until_its_host_returns_or_is_forgotten() {
+    let mut fleet = Fleet::new(stateless());
+    fleet.cut(&["b", "c"]);
+    fleet.scale(0);
+    assert_eq!(fleet.placed(), ["b:web-1", "c:web-2"]);
+    fleet.restart();
+    fleet.cut(&["c"]);
+    assert_eq!(fleet.placed(), ["c:web-2"]);
+    waits(&fleet, "c, to stop its old copy there");
+
+    assert_eq!(fleet.state.forget_site(&provider(), "c", fleet.now).len(), 1);
+    fleet.run(3);
+    assert!(fleet.is_converged() && fleet.records().is_empty());
+}
+
+#[test]
+fn interrupted_create_is_placed_again_and_its_lease_is_found_later() {
+    let mut fleet = Fleet::new(stateless());
+    fleet.scale(2);
+    fleet.breaks = Some("c");
+    fleet.scale(3);
+    assert!(fleet.is_converged(), "{:?}", fleet.outlook());
+    assert_eq!(fleet.placed(), ["a:web-0", "a:web-2", "b:web-1", "c:web-2"]);
+    fleet.cut(&[]);
+    assert_eq!(fleet.placed(), ["a:web-0", "a:web-2", "b:web-1"]);
+}

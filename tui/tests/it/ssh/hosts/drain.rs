@@ -1,0 +1,49 @@
+//! Cordons and drains.
+
+use std::process::Command;
+
+use super::support::{STATELESS, group, listed, running_on};
+use crate::{ssh::support::Rig, support::world::until_true};
+
+#[test]
+fn drain_keeps_update_limits_and_leaves_data_in_place() {
+    let Some(rig) = Rig::start(2) else { return };
+    let surge = "policy.update = { max_surge = 1, max_unavailable = 0 }";
+    let groups = group("db", 1, "") + &group("web", 4, &format!("{STATELESS}{surge}"));
+    let (mut world, first) = (rig.world(&(rig.provider("own") + &groups)), Rig::address(1));
+    world.drive();
+    world.until_state("converged");
+    assert_eq!(running_on(&rig, &world, 1).len(), 3);
+    world.expect(0, &["exec", "db-0", "--", "touch", "precious"]);
+
+    let unknown = world.expect(65, &["host", "cordon", "nowhere", "--yes"]);
+    assert!(unknown.err.contains(&first), "{unknown:?}");
+    let before = world.pids();
+    world.expect(0, &["host", "cordon", &first, "--yes"]);
+    assert_eq!((world.pids(), &listed(&world, 1)["placement"]), (before, &"cordoned".into()));
+    let refused = world.expect(71, &["host", "drain", &first, "--yes"]);
+    assert!(refused.err.contains("db-0") && refused.err.contains("--abandon-data"), "{refused:?}");
+
+    let plan = world.expect(0, &["host", "drain", &first, "--abandon-data", "--dry-run"]);
+    assert!(plan.out.contains("3 to replace"), "{plan:?}");
+    let mut drain = world.spawn("drain", &["host", "drain", &first, "--abandon-data", "--yes"]);
+    until_true("the drain ends", || {
+        let view = world.status();
+        assert_eq!(view["groups"][1]["ready"], 4, "{view}");
+        drain.try_wait().unwrap().is_some()
+    });
+    assert!(drain.wait().unwrap().success());
+    assert_eq!(running_on(&rig, &world, 2).len(), 5);
+    assert!(running_on(&rig, &world, 1).is_empty());
+    let found = Command::new("find").arg(rig.home(1)).args(["-name", "precious"]).output();
+    assert!(!found.unwrap().stdout.is_empty(), "the data is kept");
+
+    // The drain outlasts the driver and an edit of the file.
+    world.stop_drivers();
+    world.write(&(rig.provider("own") + &groups.replace("count = 4", "count = 5")));
+    world.expect(0, &["up", "--yes"]);
+    assert_eq!(listed(&world, 1)["placement"], "drained");
+    world.expect(0, &["host", "uncordon", &first, "--yes"]);
+    world.expect(0, &["scale", "web=6", "--yes"]);
+    assert_eq!(running_on(&rig, &world, 1), ["web-5"]);
+}

@@ -1,0 +1,6 @@
+//! Hosts that fail, return and are taken out of service.
+
+mod drain;
+mod faults;
+mod guide;
+mod support;
