@@ -115,7 +115,9 @@ pub(crate) async fn inspect(
     visibility: Millis,
 ) -> Fact {
     let (slot, attempt, idle) = (record.slot.clone(), record.attempt, record.idle_before());
-    if let (None, Some(sites), Some(site)) = (record.stage.lease(), provider.sites(), record.spec.site()) {
+    if let (None, Some(sites), Some(site)) =
+        (record.stage.lease(), provider.sites(), record.spec.site())
+    {
         sites.locate(attempt, site);
     }
     let look = provider.inspect(options.uuid, &slot, attempt, record.stage.lease()).await;

@@ -122,7 +122,8 @@ impl StateRef<'_> {
             "host {} has the volumes or slot data of {named}, and data does not move with a node",
             host.1
         );
-        let hint = "pass --abandon-data to start them empty on other hosts; the data stays where it is";
+        let hint =
+            "pass --abandon-data to start them empty on other hosts; the data stays where it is";
         Err(Refusal { hint: Some(hint.to_owned()), ..refuse(RefusalKind::Forbidden, message) })
     }
 }

@@ -25,7 +25,9 @@ impl StateRef<'_> {
     ) -> Result<ClusterShape, Refusal> {
         let (old, new) = (self.shape.placement(), target.placement());
         let groups = self.cluster.groups().filter(|_| old.pools != new.pools);
-        let attempts = groups.flat_map(|(_, it)| it.records()).flat_map(|it| it.attempts().chain(it.left_behind()));
+        let attempts = groups
+            .flat_map(|(_, it)| it.records())
+            .flat_map(|it| it.attempts().chain(it.left_behind()));
         for one in attempts.filter(|one| one.spec.is_placed() && one.may_own()) {
             let (slot, provider) = (&one.slot, &one.spec.provider);
             let (message, hint) = if !self.providers.capabilities().contains_key(provider) {
@@ -35,8 +37,15 @@ impl StateRef<'_> {
             } else if let Some(host) = one.spec.site()
                 && one.spec.location().is_some_and(|at| !new.declares(&at))
             {
-                let hint = format!("keep the host in the file until `levelhead host drain {host}` has moved its nodes; if it is gone for good, run `levelhead host forget {host}`");
-                (format!("{slot} runs on host `{host}`, which provider `{provider}` no longer lists"), hint)
+                let hint = format!(
+                    "keep the host in the file until `levelhead host drain {host}` has moved its nodes; if it is gone for good, run `levelhead host forget {host}`"
+                );
+                (
+                    format!(
+                        "{slot} runs on host `{host}`, which provider `{provider}` no longer lists"
+                    ),
+                    hint,
+                )
             } else {
                 continue;
             };

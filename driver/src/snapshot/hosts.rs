@@ -28,7 +28,9 @@ impl Snapshot {
                 name: host.to_owned(),
                 provider: provider.clone(),
                 unreachable: outages.get(&(provider, host)).copied().cloned(),
-                placement: match placement.mark(&Location::new(provider.clone(), Some(host.to_owned()))) {
+                placement: match placement
+                    .mark(&Location::new(provider.clone(), Some(host.to_owned())))
+                {
                     None => HostPlacement::Open,
                     Some(SiteMark::Cordoned) => HostPlacement::Cordoned,
                     Some(_) if nodes.is_empty() => HostPlacement::Drained,

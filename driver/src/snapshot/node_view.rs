@@ -119,7 +119,9 @@ fn node(
         since: record.since,
         pending: record.pending.as_ref().map(|pending| pending.command),
         failures: record.backoff.failures,
-        due: reason.filter(|it| !it.rung.is_open_ended() || record.outage().is_some()).and_then(|reason| reason.until),
+        due: reason
+            .filter(|it| !it.rung.is_open_ended() || record.outage().is_some())
+            .and_then(|reason| reason.until),
         reason: why(snapshot, record, reason),
         last_error: last_error(record),
         endpoint: record.stage.endpoint().map(endpoint),

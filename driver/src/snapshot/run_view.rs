@@ -89,7 +89,10 @@ fn run_view(snapshot: &Snapshot) -> RunView {
             .map(|(name, provider)| ProviderView {
                 name: name.clone(),
                 listed_at: provider.listed_at,
-                trouble: outages.get(name).map(|lines| lines.join("\n")).or_else(|| provider.trouble.as_ref().map(ToString::to_string)),
+                trouble: outages
+                    .get(name)
+                    .map(|lines| lines.join("\n"))
+                    .or_else(|| provider.trouble.as_ref().map(ToString::to_string)),
                 paused_until: provider.paused_until,
             })
             .collect(),

@@ -24,7 +24,8 @@ use tokio::sync::Notify;
 
 use super::{
     access::{
-        AccessError, ExecCall, ExecIo, LogRequest, LogSender, NodeRef, Sites, UsageSample, unsupported,
+        AccessError, ExecCall, ExecIo, LogRequest, LogSender, NodeRef, Sites, UsageSample,
+        unsupported,
     },
     backend::Backend,
     capabilities::Capabilities,

@@ -84,7 +84,9 @@ impl ClusterState {
                 }
                 Verdict::Applied
             }),
-            Transition::TimeOut if self.has_outage(slot, side) => self.leave_behind(slot, side, now),
+            Transition::TimeOut if self.has_outage(slot, side) => {
+                self.leave_behind(slot, side, now)
+            }
             Transition::GiveUp(kind) => self.give_up(slot, side, kind, now),
             Transition::Retune(spec) => {
                 let verdict = self.with_side(slot, side, now, |f| retune(f, *spec, side));

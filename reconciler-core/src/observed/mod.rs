@@ -7,8 +7,8 @@ mod event;
 mod group;
 pub(crate) mod index;
 pub(crate) mod node;
-mod prices;
 mod outage;
+mod prices;
 mod resources;
 mod retries;
 mod rollout;
@@ -30,9 +30,9 @@ pub use node::{
     record::{AttemptSide, NodeRecord, SurgeAttempt},
     stage::{FailureFacts, NodeStage, Remains, StageName},
 };
-pub use prices::Prices;
 pub use outage::Outage;
 pub(crate) use outage::Outages;
+pub use prices::Prices;
 pub(crate) use retries::{Retries, RetryProviders, delay, is_outage};
 pub use rollout::{DeadlinePause, Failing, Freeze, Hooked, Prior, RollbackUnavailable, Rollout};
 

@@ -13,23 +13,24 @@ use crate::{
 
 /// True for rules that keep applying even if every effect succeeds.
 pub(super) fn is_blocking(rule: &Rule) -> bool {
-    rule.awaits_host() || matches!(
-        rule,
-        Rule::Held(..)
-            | Rule::GroupHeld(_)
-            | Rule::Ambiguous(_)
-            | Rule::EffectPending(_)
-            | Rule::Overshoot { .. }
-            | Rule::Occupied(..)
-            | Rule::Gate(_)
-            | Rule::Dependents(_)
-            | Rule::Turn { .. }
-            | Rule::UpdatePaused
-            | Rule::AwaitTurn { .. }
-            | Rule::AwaitOthersGone { .. }
-            | Rule::AwaitCandidate(_)
-            | Rule::AwaitSecondGone(_)
-    )
+    rule.awaits_host()
+        || matches!(
+            rule,
+            Rule::Held(..)
+                | Rule::GroupHeld(_)
+                | Rule::Ambiguous(_)
+                | Rule::EffectPending(_)
+                | Rule::Overshoot { .. }
+                | Rule::Occupied(..)
+                | Rule::Gate(_)
+                | Rule::Dependents(_)
+                | Rule::Turn { .. }
+                | Rule::UpdatePaused
+                | Rule::AwaitTurn { .. }
+                | Rule::AwaitOthersGone { .. }
+                | Rule::AwaitCandidate(_)
+                | Rule::AwaitSecondGone(_)
+        )
 }
 
 /// The slots that take steps and keep their old revision in `state`. They did what was requested,

@@ -86,7 +86,8 @@ fn compare(binary: &Path) -> Result<()> {
         Ok(began.elapsed())
     };
     sh(START_HOSTS)?;
-    let mut cluster = format!("run = \"bench\"\n[provider.own]\nkind = \"ssh\"\nhosts = {hosts:?}\n");
+    let mut cluster =
+        format!("run = \"bench\"\n[provider.own]\nkind = \"ssh\"\nhosts = {hosts:?}\n");
     write!(
         cluster,
         "ssh_config = \"{}/ssh_config\"\n[group.web]\ncount = {nodes}\nprovider = \"own\"\n\

@@ -23,7 +23,8 @@ pub(crate) fn run(shell: &Shell, name: Option<&str>, binary: Option<&Path>) -> R
         binary.is_none() || matches!(name, Some("service" | "logs" | "ssh")),
         "--binary applies only to `service`, `logs` and `ssh`"
     );
-    let names: Vec<_> = BENCHES.iter().map(|(name, ..)| *name).chain(["service", "logs", "ssh"]).collect();
+    let names: Vec<_> =
+        BENCHES.iter().map(|(name, ..)| *name).chain(["service", "logs", "ssh"]).collect();
     if let Some(name) = name {
         ensure!(names.contains(&name), "no benchmark `{name}`; choose from {}", names.join(", "));
     }

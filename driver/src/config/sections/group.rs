@@ -132,7 +132,7 @@ fn read_group<'d>(
 /// Reports the keys of a group that a provider with `capabilities` does not support.
 fn check_support(section: &Section<'_>, capabilities: &Capabilities, out: &mut Report) {
     let shape = shape::read(section, Some(capabilities), out);
-    let boot = boot::read(section, shape.image.is_some(), Some(capabilities), out);
+    let boot = boot::read(section, (shape.image.is_some(), false), Some(capabilities), out);
     let probes = join(section, Some(capabilities), out).0 == JoinMode::Agent || capabilities.probes;
     policy::read(section, &boot, Some(&Capabilities { probes, ..capabilities.clone() }), out);
 }

@@ -7,8 +7,8 @@ mod error;
 mod exec;
 mod logs;
 mod node;
-mod tunnels;
 mod sites;
+mod tunnels;
 mod usage;
 
 pub use error::AccessError;
@@ -16,6 +16,6 @@ pub(super) use error::unsupported;
 pub use exec::{ExecCall, ExecInput, ExecIo, ExecOutput, TerminalSize};
 pub use logs::{ChunkStart, LogChunk, LogRequest, LogSender};
 pub use node::NodeRef;
-pub use tunnels::{FailedProbe, Tunnels};
 pub use sites::Sites;
+pub use tunnels::{FailedProbe, Tunnels};
 pub use usage::UsageSample;

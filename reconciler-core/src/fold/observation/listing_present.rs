@@ -46,7 +46,10 @@ impl ClusterState {
                     let suspected = needs_check.contains(&lease.slot.group);
                     self.seen(one, lease, round, suspected, now);
                 }
-                None if record.iter().flat_map(|record| record.left_behind()).any(|old| old.attempt.uuid == lease.attempt) => {}
+                None if record
+                    .iter()
+                    .flat_map(|record| record.left_behind())
+                    .any(|old| old.attempt.uuid == lease.attempt) => {}
                 // A listing that predates a record change cannot reveal a new orphan. Known orphans
                 // stay.
                 None if !self.is_known_orphan(&round.provider, &lease)

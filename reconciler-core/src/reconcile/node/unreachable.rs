@@ -93,7 +93,11 @@ pub(super) fn present(
 
 /// Reserves a location for a successor. Without one the node is kept, which matters most when the
 /// driver itself is cut off from all hosts.
-fn fits_elsewhere(record: &NodeRecord, wanted: &RunNodeGroupSpec, group: &GroupContext<'_>) -> bool {
+fn fits_elsewhere(
+    record: &NodeRecord,
+    wanted: &RunNodeGroupSpec,
+    group: &GroupContext<'_>,
+) -> bool {
     let (slot, spec, revision) = (&record.slot, &wanted.spec, wanted.revision);
     let request = Request { slot, spec, revision, follows: None };
     !group.shape.placement().places(&group.name, spec)

@@ -62,7 +62,8 @@ fn is_blocked_by_orphan(
 
 /// True if a workload of the new revision is running but unproven. The deadline then keeps running.
 fn is_tried(state: &GroupState, wanted: &RunNodeGroupSpec, now: Timestamp) -> bool {
-    let runs = |one: &NodeRecord| one.revision == wanted.revision && one.may_run() && !one.is_cut_off();
+    let runs =
+        |one: &NodeRecord| one.revision == wanted.revision && one.may_run() && !one.is_cut_off();
     let observation = wanted.policy.update.observation;
     let proven = |one: &NodeRecord| {
         let observed = one.ready_since().is_some_and(|since| since.after(observation) <= now);

@@ -48,7 +48,8 @@ pub(super) struct Fleet {
 impl Fleet {
     pub(super) fn new(shape: ClusterShape) -> Self {
         let (leases, cut) = (BTreeMap::new(), BTreeSet::new());
-        let mut fleet = Self { shape, state: state([]), now: T0, leases, cut, breaks: None, steps: 0 };
+        let mut fleet =
+            Self { shape, state: state([]), now: T0, leases, cut, breaks: None, steps: 0 };
         fleet.cut(&[]);
         assert!(fleet.is_converged());
         fleet
@@ -116,7 +117,8 @@ impl Fleet {
         let rollouts = std::mem::take(&mut plan.rollouts).into_iter();
         let facts = rollouts.map(|(group, change)| Fact::Rollout { group, change });
         let moves = plan.take_transitions();
-        for fact in facts.chain(moves.map(|(slot, transition)| Fact::Decided { slot, transition })) {
+        for fact in facts.chain(moves.map(|(slot, transition)| Fact::Decided { slot, transition }))
+        {
             assert_eq!(self.state.fold(fact.clone(), self.now), Verdict::Applied, "{fact:?}");
         }
         let cut = self.cut.clone();

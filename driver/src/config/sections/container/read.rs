@@ -90,7 +90,7 @@ pub(crate) fn apply(
         let others = group.rules.providers.iter().filter(|name| !providers.runs_containers(name));
         others
             .filter_map(|name| providers.valid.get(name))
-            .for_each(|it| refuse(group, &it.kind, out));
+            .for_each(|it| refuse(group, &it.kind, false, out));
         let settings = read(group, version, &decl.options, out);
         group.edit_spec(|spec| spec.with_container(&settings));
         let policy = &group.group.policy;

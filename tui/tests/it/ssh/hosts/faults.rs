@@ -12,7 +12,8 @@ use crate::{
 #[test]
 fn cut_link_keeps_nodes_until_replace_after_and_stops_old_copies() {
     let Some(rig) = Rig::start(2) else { return };
-    let liveness = "policy.probes.liveness = { http = \"/\", interval = \"300ms\", timeout = \"300ms\" }";
+    let liveness =
+        "policy.probes.liveness = { http = \"/\", interval = \"300ms\", timeout = \"300ms\" }";
     let groups = group("db", 2, "") + &group("web", 4, &format!("{STATELESS}{liveness}"));
     let mut world = rig.world(&format!("{}{groups}", rig.provider("own")));
     world.drive();
