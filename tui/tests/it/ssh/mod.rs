@@ -2,3 +2,5 @@
 
 mod hosts;
 pub(crate) mod support;
+mod provider;
+mod storage;

@@ -1,0 +1,74 @@
+//! Volumes, slot data and containers on SSH hosts.
+
+use std::fs;
+
+use super::{
+    provider::{until_logged, write_v2},
+    support::Rig,
+};
+use crate::support::world::World;
+
+/// Writes to the volume `db`, which `db-0` has at `$DIR`, saves it, changes it and restores it.
+fn back_up_and_restore(world: &World) {
+    let sh = |script: &str| world.expect(0, &["exec", "db-0", "--", "sh", "-c", script]).out;
+    sh("echo saved >$DIR/row; head -c 2000000 /dev/urandom >$DIR/blob");
+    let sum = sh("cat $DIR/row $DIR/blob | md5sum");
+    world.expect(0, &["volume", "backup", "db", "db.tar"]);
+    assert!(fs::metadata(world.dir().join("db.tar")).unwrap().len() > 2_000_000);
+    sh("echo changed >$DIR/row; rm $DIR/blob");
+    let refused = world.run(&["volume", "restore", "db", "db.tar", "--yes"]);
+    assert!(refused.code != 0 && refused.err.contains("db-0"), "{refused:?}");
+    world.expect(0, &["volume", "restore", "db", "db.tar", "--stop", "--yes"]);
+    assert_eq!(sh("cat $DIR/row $DIR/blob | md5sum"), sum);
+    let shown = world.expect(0, &["volume", "list", "--json"]).out;
+    assert!(shown.contains("10.77.0.12:") && shown.contains("before-restore"), "{shown}");
+}
+
+#[test]
+fn a_volume_ties_its_group_to_its_host_and_can_be_restored() {
+    let Some(rig) = Rig::start(2) else { return };
+    let world = rig.world("");
+    let body = rig.provider("own")
+        + "[volume.db]\nhost = \"10.77.0.12\"\n[group.db]\nprovider = \"own\"\n[group.db.boot]\n\
+           command = [\"sh\", \"-c\", \"echo x >>{data}/starts; wc -l {data}/starts; exec sleep 3600\"]\n\
+           volumes = [\"db\"]\nenv.DIR = \"{volume:db}\"\nsettle = \"50ms\"\n";
+    write_v2(&world, &body);
+    world.expect(0, &["up", "--yes"]);
+    assert_eq!(rig.host_of(world.pids()["db-0"]), Some(2));
+    back_up_and_restore(&world);
+    until_logged(&world, &["logs", "db"], "2 /");
+
+    let left = || rig.on_host(2, &format!("find {} -name row -o -name starts", rig.home(2).display()));
+    world.expect(0, &["down", "--yes"]);
+    assert_eq!(left().lines().count(), 2);
+    world.expect(0, &["down", "--volumes", "--yes"]);
+    assert_eq!(left(), "");
+}
+
+#[cfg(feature = "docker")]
+#[test]
+fn a_group_with_an_image_runs_as_containers_beside_processes() {
+    use crate::docker::support::fleet::{Fleet, IMAGE};
+
+    let Some(rig) = Rig::start(2) else { return };
+    let Some(mut fleet) = Fleet::new("") else { return };
+    fleet.world = rig.world("");
+    let world = &fleet.world;
+    fs::write(world.dir().join("motd"), "from the driver\n").unwrap();
+    let body = format!(
+        "{}docker.pull = \"never\"\n[volume.db]\nhost = \"10.77.0.12\"\n\
+         [group.job]\nprovider = \"own\"\nboot.command = [\"sleep\", \"3600\"]\nboot.settle = \"50ms\"\n\
+         [group.db]\nprovider = \"own\"\nshape.image = \"{IMAGE}\"\n[group.db.boot]\n\
+         command = [\"sh\", \"-c\", \"cat /motd; exec sleep 3600\"]\ninit = true\nnetworks = [\"none\"]\n\
+         files = [\"motd\"]\nmounts = [\"./motd:/motd:ro\"]\n\
+         volumes = [\"db:/db\"]\nenv.DIR = \"/db\"\nsettle = \"50ms\"\n",
+        rig.provider("own")
+    );
+    write_v2(world, &body);
+    world.expect(0, &["up", "--yes"]);
+    assert!(fleet.node("db-0").runs && rig.host_of(world.alive()["job-0"][0]).is_some());
+    until_logged(world, &["logs", "db"], "from the driver");
+    back_up_and_restore(world);
+    world.expect(0, &["down", "--volumes", "--yes"]);
+    fleet.assert_cleaned_up();
+}
