@@ -150,6 +150,7 @@ impl<'a> Candidates<'a> {
         homes.retain(|home| self.may_stay(home));
         let (own, linked) = &self.volumes;
         let home = |volume| self.home_of(volume, follows, usage);
+        homes.extend(data::declared(self.shape, &self.spec));
         homes.extend(own.iter().filter_map(home));
         if homes.is_empty() {
             homes.extend(linked.iter().find_map(home));

@@ -41,6 +41,13 @@ pub(super) fn of_volume<'a>(
     shape.placement().homes.get(&volume_key(volume))
 }
 
+/// The sites that the volumes of `spec` are declared on. Abandoning one does not move its volume.
+pub(super) fn declared(shape: &ClusterShape, spec: &NodeSpec) -> Vec<Location> {
+    let volumes = spec.volume_mounts().into_iter().filter_map(|mount| shape.volume(&mount.name));
+    let sited = volumes.filter(|volume| volume.site.is_some());
+    sited.map(|volume| Location::new(volume.provider.clone(), volume.site.clone())).collect()
+}
+
 fn volume_key(volume: &ResourceName) -> String {
     ResourceId::volume(volume.clone()).to_string()
 }

@@ -1,6 +1,6 @@
 //! Nodes on real sshd hosts, each in a network namespace of its own.
 
 mod hosts;
-pub(crate) mod support;
 mod provider;
 mod storage;
+pub(crate) mod support;

@@ -71,7 +71,11 @@ fn an_application_moves_to_hosts_with_its_files_and_secrets() {
     let mut exec = exec.spawn().unwrap();
     exec.stdin.take().unwrap().write_all(&vec![b'x'; 3_000_000]).unwrap();
     let done = exec.wait_with_output().unwrap();
-    assert_eq!((done.status.code(), &done.stdout[..]), (Some(7), &b"3000000\n640\n"[..]), "{done:?}");
+    assert_eq!(
+        (done.status.code(), &done.stdout[..]),
+        (Some(7), &b"3000000\n640\n"[..]),
+        "{done:?}"
+    );
     assert_eq!(done.stderr, b"h1\n");
 
     // A new host changes nothing for the node that runs.
