@@ -13,7 +13,7 @@ use crate::{
         BuildError, Capabilities, CompositeProvider, Fencing, OptionProblem, Provider, ProviderEnv,
         ProviderFactory, ProviderOptions,
     },
-    provider::common::options::reject_invalid,
+    provider::{common::options::reject_invalid, ssh::rented},
 };
 
 /// Builds providers of kind `exec`.
@@ -34,7 +34,17 @@ impl ProviderFactory for ExecFactory {
     }
 
     fn capabilities(&self, options: &ProviderOptions) -> Capabilities {
-        capabilities(&options::read(options).0)
+        let options = options::read(options).0;
+        let own = capabilities(&options);
+        if options.ssh.is_some() { rented::capabilities(own) } else { own }
+    }
+
+    fn runs_on_hosts(&self, options: &ProviderOptions) -> bool {
+        options::read(options).0.ssh.is_some()
+    }
+
+    fn loses_data_with_lease(&self, options: &ProviderOptions) -> bool {
+        self.runs_on_hosts(options)
     }
 
     fn allows_unlimited_retries(&self, options: &ProviderOptions) -> bool {
@@ -65,7 +75,10 @@ impl ProviderFactory for ExecFactory {
         let capabilities = capabilities(&options);
         let plugin = ExecPlugin::new(program, identity, fences, capabilities, options.timeout);
         let plugin = Arc::new(plugin.with_logs(options.logs).with_agent(options.agent));
-        Ok(Arc::new(CompositeProvider::new(Arc::clone(&plugin), plugin)))
+        Ok(match options.ssh {
+            Some(ssh) => rented::bootstrapped(plugin, ssh, env),
+            None => Arc::new(CompositeProvider::new(Arc::clone(&plugin), plugin)),
+        })
     }
 }
 

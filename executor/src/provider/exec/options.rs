@@ -13,11 +13,12 @@ use serde_json::Value;
 use super::price;
 use crate::{
     plugin::{OptionProblem, ProviderOptions, Rate},
-    provider::common::options::OptionReader,
+    provider::{common::options::OptionReader, ssh::link::SshOptions},
 };
 
-const KEYS: [&str; 14] = [
+const KEYS: [&str; 15] = [
     "program",
+    "bootstrap",
     "timeout_ms",
     "env",
     "visibility_ms",
@@ -42,6 +43,8 @@ const TIME_MS_MAX: u64 = 3_600_000;
 pub(crate) struct Options {
     /// The program and its first arguments.
     pub(super) program: Argv,
+    /// Set if the program only rents machines, and workloads are started through SSH.
+    pub(super) ssh: Option<SshOptions>,
     /// The timeout of one call.
     pub(super) timeout: Duration,
     /// The names of the driver's environment variables that the program gets.
@@ -109,6 +112,7 @@ pub(super) fn read(options: &ProviderOptions) -> (Options, Vec<OptionProblem>) {
     let mut reader = OptionReader::new(options);
     let found = Options {
         program: program(&mut reader),
+        ssh: bootstrap(&mut reader),
         timeout: millis(&mut reader, "timeout_ms", 1, 30_000),
         env: env(&mut reader),
         visibility: millis(&mut reader, "visibility_ms", 0, 60_000),
@@ -129,11 +133,29 @@ pub(super) fn read(options: &ProviderOptions) -> (Options, Vec<OptionProblem>) {
             price::amount,
         ),
     };
-    if found.agent.is_some() && !found.secrets {
+    if found.agent.is_some() && !found.secrets && found.ssh.is_none() {
         let hint = "add secrets = true; the agent's join token is passed as a secret";
         reader.report("agent", "an agent needs a program that passes secrets to nodes", hint);
     }
-    (found, reader.finish(&KEYS, |key| key))
+    (found, reader.finish(&[KEYS.as_slice(), &SshOptions::RENTED_KEYS].concat(), |key| key))
+}
+
+fn bootstrap(reader: &mut OptionReader<'_>) -> Option<SshOptions> {
+    let hint = "use \"ssh\" if the program only rents machines";
+    let is_ssh = reader.value("bootstrap", "\"program\" or \"ssh\"", hint, |value| {
+        value.as_str().filter(|it| ["program", "ssh"].contains(it)).map(|it| it == "ssh")
+    });
+    let (unused, message, hint): (&[&str], _, _) = if is_ssh == Some(true) {
+        let hint = "remove it; the SSH bootstrap has this feature";
+        (&["hooks", "secrets", "logs", "agent"], "has no effect with bootstrap = \"ssh\"", hint)
+    } else {
+        (&SshOptions::RENTED_KEYS, "is an option of the SSH bootstrap", "add bootstrap = \"ssh\"")
+    };
+    let options = reader.options;
+    for key in unused.iter().filter(|key| options.contains_key(**key)) {
+        reader.report(key, message, hint);
+    }
+    is_ssh?.then(|| SshOptions::read_rented(reader))
 }
 
 fn program(reader: &mut OptionReader<'_>) -> Argv {

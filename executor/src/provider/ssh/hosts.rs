@@ -2,23 +2,26 @@
 
 use std::{
     collections::BTreeMap,
+    net::SocketAddr,
     sync::{Arc, Mutex},
 };
 
 use reconciler_core::{
     desired::NodeSpec,
-    effect::{Certainty, EffectFailure, FailureClass},
+    effect::{Certainty, EffectFailure, FailureClass, NodeRequest},
     id::Uuid,
     observed::LeaseFacts,
+    redact::Redacted,
 };
 
 use super::{
     link::Link,
     options::Options,
     remote::{RemoteProvider, host_of},
+    tunnel::Tunnelled,
 };
 use crate::{
-    plugin::{Provider, ProviderEnv},
+    plugin::{BoxFuture, FailedProbe, Provider, ProviderEnv, Tunnels},
     provider::common::mutex::locked,
 };
 
@@ -28,6 +31,7 @@ pub(super) struct Host {
     pub(super) remote: RemoteProvider,
     /// The same host, with addresses that this machine can reach.
     pub(super) provider: Arc<dyn Provider>,
+    tunnels: Arc<Tunnelled>,
 }
 
 /// The hosts, in the order of the file. Clones share them.
@@ -42,8 +46,14 @@ impl Hosts {
     pub(super) fn new(options: &Options, env: &ProviderEnv) -> Self {
         let hosts = options.hosts.iter().map(|decl| {
             let (name, link) = (&decl.site.name, Link::new(decl.target.clone(), &options.ssh, env));
-            let remote = RemoteProvider::new(link, name, env, options.remote.clone());
-            Host { name: name.as_str().into(), provider: Arc::new(remote.clone()), remote }
+            let remote = RemoteProvider::new(link.clone(), name, env, options.remote.clone());
+            let tunnels = Arc::new(Tunnelled::new(remote.clone(), link, name, env));
+            Host {
+                name: name.as_str().into(),
+                provider: Arc::<Tunnelled>::clone(&tunnels),
+                remote,
+                tunnels,
+            }
         });
         Self { all: hosts.collect(), located: Arc::default() }
     }
@@ -105,5 +115,24 @@ impl Hosts {
             }
         }
         results
+    }
+}
+
+impl Tunnels for Hosts {
+    fn route<'a>(
+        &'a self,
+        request: &'a NodeRequest,
+        lease: Option<&'a LeaseFacts>,
+        target: SocketAddr,
+    ) -> BoxFuture<'a, Result<SocketAddr, EffectFailure>> {
+        Box::pin(
+            async move { self.of_spec(&request.spec)?.tunnels.route(request, lease, target).await },
+        )
+    }
+
+    fn check<'a>(&'a self, probe: FailedProbe<'a>) -> BoxFuture<'a, Result<(), Redacted>> {
+        Box::pin(async move {
+            self.of_lease(probe.lease).map_err(|it| it.message)?.tunnels.check(probe).await
+        })
     }
 }

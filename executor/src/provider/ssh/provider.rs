@@ -254,6 +254,10 @@ impl Provider for SshProvider {
         }
     }
 
+    fn tunnels(&self) -> Option<&dyn crate::plugin::Tunnels> {
+        Some(&self.hosts)
+    }
+
     fn relay(&self) -> Option<Duration> {
         self.hosts.iter().filter_map(|host| host.provider.relay()).max()
     }

@@ -1,4 +1,4 @@
-//! Runs the provider conformance suite on the example program.
+//! Runs the provider conformance suite on a program that implements every call.
 
 use std::{path::Path, process::Command, time::Duration};
 
@@ -13,12 +13,13 @@ use serde_json::json;
 use tempfile::TempDir;
 
 #[tokio::test]
-async fn example_program_passes_the_conformance_suite() {
+async fn a_program_with_its_own_bootstrap_passes_the_conformance_suite() {
     if !Command::new("python3").arg("--version").output().is_ok_and(|out| out.status.success()) {
         return crate::skip::missing("python3");
     }
     let directory = TempDir::new().unwrap();
-    let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("../examples/exec-provider-hooks.py");
+    let example =
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/it/exec/programs/local_hooks.py");
     let options = ProviderOptions::from([
         ("program".to_owned(), json!(["python3", example])),
         ("hooks".to_owned(), json!(true)),

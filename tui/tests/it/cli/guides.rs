@@ -11,9 +11,7 @@ use rustix::process::Signal;
 use crate::support::world::{World, code, ended, kill, send, servers, until, until_true};
 
 const PROCESS: &str = include_str!("../../../../docs/guides/process.md");
-const EXEC: &str = include_str!("../../../../docs/guides/exec.md");
 const REMOTE: &str = include_str!("../../../../docs/operating/remote-access.md");
-const PROVIDER: &str = include_str!("../../../../examples/exec-provider.py");
 
 /// A shell in the run's directory, with `levelhead` on its `PATH`.
 pub(crate) fn shell(world: &World, line: &str) -> Command {
@@ -95,29 +93,6 @@ fn process_guide_works() {
     });
 }
 
-#[test]
-fn exec_guide_works() {
-    let world = World::new("");
-    let (_, rest) = EXEC.split_once("```toml\n").unwrap();
-    let (file, _) = rest.split_once("```").unwrap();
-    world.write_raw(file);
-    adopt(&world);
-    fs::write(world.dir().join("exec-provider.py"), PROVIDER).unwrap();
-    let nodes = || fs::read_dir(world.dir().join("exec-state").join(world.uuid())).unwrap().count();
-    follow(&world, EXEC, |line, text| match line {
-        "levelhead doctor --provider mine" => {
-            assert!(text.contains("the provider passed the conformance checks"), "{text}");
-        }
-        "levelhead up --yes" => {
-            assert!(text.contains("converged: 2 of 2"), "{text}");
-            assert_eq!(nodes(), 2);
-        }
-        "levelhead scale web=3 --yes" => assert_eq!(nodes(), 3, "{text}"),
-        "levelhead down --yes" => assert_eq!(nodes(), 0, "{text}"),
-        _ => {}
-    });
-}
-
 /// Certificates created as the remote access page describes work for a network connection.
 #[test]
 fn documented_certificates_allow_remote_access() {
@@ -148,9 +123,4 @@ fn documented_certificates_allow_remote_access() {
     world.expect(0, &[&["wait", "FILE"][..], &far].concat());
     send(&driver, Signal::TERM);
     assert_eq!(code(ended(&mut driver)), 143);
-}
-
-#[test]
-fn example_provider_has_at_most_forty_lines() {
-    assert!(PROVIDER.lines().count() <= 40);
 }

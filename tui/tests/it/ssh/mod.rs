@@ -1,6 +1,9 @@
 //! Nodes on real sshd hosts, each in a network namespace of its own.
 
 mod hosts;
+mod login;
 mod provider;
+mod rented;
 mod storage;
 pub(crate) mod support;
+mod tunnels;

@@ -33,6 +33,8 @@ pub(crate) struct SshOptions {
     /// Levelhead's directory on the host.
     pub(super) remote_dir: Option<String>,
     pub(super) direct: bool,
+    /// How often in a row a crashed workload restarts on its rented machine.
+    pub(crate) restarts_in_place: u64,
 }
 
 impl SshOptions {
@@ -46,6 +48,17 @@ impl SshOptions {
         "binary",
         "remote_dir",
         "addresses",
+    ];
+
+    /// The keys for [`Self::read_rented`]. The host keys of rented machines are always pinned.
+    pub(crate) const RENTED_KEYS: [&str; 7] = [
+        "ssh_config",
+        "identity_file",
+        "ssh_options",
+        "binary",
+        "remote_dir",
+        "addresses",
+        "restarts_in_place",
     ];
 
     /// Reads the options. An invalid one is reported and gets its default.
@@ -74,7 +87,15 @@ impl SshOptions {
             binaries: binaries.unwrap_or_default(),
             remote_dir,
             direct: direct.unwrap_or(false),
+            restarts_in_place: 0,
         }
+    }
+
+    /// Reads the options of a provider that rents its machines.
+    pub(crate) fn read_rented(reader: &mut OptionReader<'_>) -> Self {
+        let restarts =
+            reader.integer("restarts_in_place", 0..=100, "0 replaces the machine at once");
+        Self { restarts_in_place: restarts.unwrap_or(3), ..Self::read(reader) }
     }
 
     /// Uses the private key `path` unless the options name one.

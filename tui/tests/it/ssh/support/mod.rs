@@ -1,5 +1,6 @@
 //! The hosts that the SSH tests use.
 
+mod client;
 mod namespace;
 mod rig;
 

@@ -1,4 +1,4 @@
-"""Adds hooks (`hooks = true`) to exec-provider.py, which must be in the same directory and handles all other calls."""
+"""Adds hooks (`hooks = true`) to local.py, which must be in the same directory and handles all other calls."""
 import json, os, pathlib, signal, subprocess, sys
 ask = json.load(sys.stdin)
 node = pathlib.Path(os.environ.get("EXAMPLE_STATE", "exec-state")).resolve() / ask["run"] / ask.get("attempt", "")
@@ -14,7 +14,7 @@ def run_hook(boot):  # records the hook before running it, and skips one that al
     keep(state="exited", **({"code": done} if done >= 0 else {"signal": -done}))
     return {"error": {"class": "workload", "definite": True, "message": f"the hook exited with status {done}"}} if done else {"ok": {}}
 def pass_on():
-    plain = [sys.executable, pathlib.Path(__file__).with_name("exec-provider.py")]
+    plain = [sys.executable, pathlib.Path(__file__).with_name("local.py")]
     answer = json.loads(subprocess.check_output(plain, input=json.dumps(ask), text=True))
     if answer.get("ok", {}).get("present"): answer["ok"]["hook"] = last
     return answer

@@ -1,0 +1,84 @@
+//! The example `exec` program, which only rents, with the SSH bootstrap.
+
+use std::fs;
+
+use super::support::Rig;
+use crate::{
+    cli::guides::follow,
+    support::world::{World, until, until_true},
+};
+
+const GUIDE: &str = include_str!("../../../../docs/guides/exec.md");
+const PROGRAM: &str = include_str!("../../../../examples/exec-provider.py");
+
+/// The guide's directory, with the rig's hosts as its machines and `more` in the provider's table.
+fn prepare(rig: &Rig, hosts: usize, more: &str) -> World {
+    let world = rig.world("");
+    let (file, _) = GUIDE.split_once("```toml\n").unwrap().1.split_once("```").unwrap();
+    let file = file.replace("3b0d7c52-51f4-4a41-9a43-5c0c7d9f1e28", world.uuid());
+    world.write_raw(
+        &file.replace("visibility_ms", &format!("{}{more}visibility_ms", rig.options())),
+    );
+    fs::write(world.dir().join("exec-provider.py"), PROGRAM).unwrap();
+    let machines: Vec<_> = (1..=hosts).map(Rig::target).collect();
+    fs::write(world.dir().join("machines.txt"), machines.join("\n")).unwrap();
+    // Rented machines are not in the user's file.
+    fs::write(rig.known_hosts(), "").unwrap();
+    world
+}
+
+fn rented(world: &World) -> usize {
+    let files = fs::read_dir(world.dir().join("rented")).unwrap().flatten();
+    files.filter(|file| file.path().extension().is_some_and(|it| it == "json")).count()
+}
+
+#[test]
+fn exec_guide_works() {
+    let Some(rig) = Rig::start(2) else { return };
+    let world = prepare(&rig, 2, "");
+    rig.remove_binary(2);
+    follow(&world, GUIDE, |line, text| match line {
+        "levelhead doctor --provider mine" => {
+            assert!(text.contains("the provider passed the conformance checks"), "{text}");
+        }
+        "levelhead up --yes" => assert!(text.contains("converged: 1 of 1"), "{text}"),
+        "levelhead scale web=2 --yes" => assert_eq!(rented(&world), 2, "{text}"),
+        "curl -s http://127.0.0.1:8080/" => assert!(text.starts_with("web-"), "{text}"),
+        "levelhead exec web-1 -- hostname" => assert_eq!(text, "h2\n"),
+        "levelhead logs web-0" => assert!(text.contains("web-0 listens on"), "{text}"),
+        _ => {}
+    });
+    assert_eq!((rented(&world), world.alive().len(), rig.tunnel_ports()), (0, 0, 0));
+    assert_eq!(fs::read_to_string(rig.known_hosts()).unwrap(), "");
+}
+
+#[test]
+fn a_machine_is_awaited_its_key_is_pinned_and_it_is_destroyed_without_a_login() {
+    let Some(rig) = Rig::start(1) else { return };
+    let mut world = prepare(&rig, 1, "list_interval = \"500ms\"\nrestarts_in_place = 0\n");
+    rig.stop_sshd(1);
+    world.drive();
+    until_true("it is rented", || world.dir().join("rented").exists() && rented(&world) == 1);
+    rig.start_sshd(1);
+    world.until_state("converged");
+
+    // The next lease has the same address, and the output of this one is kept.
+    let first = world.pids()["web-0"];
+    until_true("it has written", || world.run(&["logs", "web-0"]).out.contains("listens on"));
+    crate::support::world::kill(first);
+    let second = until("it is replaced", || {
+        world.alive().get("web-0").filter(|it| **it != [first]).cloned()
+    });
+    world.until_state("converged");
+    assert!(world.expect(0, &["logs", "web-0", "--previous"]).out.contains("listens on"));
+
+    rig.change_key(1);
+    until_true("the changed key is shown", || {
+        world.expect(0, &["status", "FILE"]).out.contains("root@10.77.0.11:22 has changed")
+    });
+    assert_eq!((&world.alive()["web-0"], rented(&world)), (&second, 1));
+    world.expect(0, &["down", "--yes", "FILE"]);
+    assert_eq!(rented(&world), 0);
+    assert_eq!(world.alive()["web-0"], second, "nothing was sent to the machine");
+    crate::support::processes::kill_all(world.uuid());
+}
