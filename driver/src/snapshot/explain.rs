@@ -67,6 +67,10 @@ impl Snapshot {
         let strays: Vec<ExplainView> = strays.map(|one| self.explain_orphan(&one)).collect();
         found.extend(strays);
         if found.is_empty() {
+            if let Some(expired) = self.expired().find(|one| one.subject == subject) {
+                let refusal = refuse(RefusalKind::Invalid, expired.line());
+                return Err(Refusal { hint: expired.way_out, ..refusal });
+            }
             let message = format!("there is no slot or group `{subject}`");
             let hint = Some("run `levelhead status` to list them".to_owned());
             return Err(Refusal { hint, ..refuse(RefusalKind::Invalid, message) });

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use reconciler_core::{
     cost::{Forecast, Ledger, Money, OverBudget, Rate, keeping_expiry, refused_cleanups},
-    desired::{Amount, Budget, ClusterShape, Policy},
+    desired::{Amount, Budget, ClusterShape, GateCondition, GroupKind, Policy},
     effect::{CommandKind, Listing},
     fold::Fact,
     hold::{Hold, HoldCode},
@@ -18,7 +18,7 @@ use reconciler_core::{
 
 use crate::support::{
     builders::{
-        FENCE, T0, ambiguity, at, group, in_stage, kinds, owned, provider, record, shape,
+        FENCE, T0, ambiguity, at, gated, group, in_stage, kinds, owned, provider, record, shape,
         shape_with, slot, stage, state, with,
     },
     world::GRACE,
@@ -193,4 +193,21 @@ fn groups_expire_on_time_and_stay_expired() {
     let held = state([with(ready(&live, "b-0", "1"), |record| record.hold = Some(hold.into()))]);
     assert_eq!(refused_cleanups(&held, &second), [(slot("b-0"), at(30_000))]);
     assert_eq!(refused_cleanups(&held, &live), []);
+}
+
+#[test]
+fn holds_and_stuck_dependents_do_not_delay_an_expiry() {
+    let after: &[_] = &[("db", GateCondition::Ready)];
+    let groups = [("db", 1, GroupKind::Service, &[][..]), ("web", 1, GroupKind::Service, after)];
+    let live = gated(1, "v1", &groups).unwrap();
+    let live = budgeted(&live, |budget| budget.max_total = Some(dollars("1")));
+    let hold = |code| Hold { code, text: Redacted::default(), since: T0 };
+    let held = |name, code| with(ready(&live, name, "1"), |it| it.hold = Some(hold(code).into()));
+    let records = [held("db-0", HoldCode::HookUnknown), held("web-0", HoldCode::CleanupRefused)];
+    let mut state =
+        ClusterState::restore(records, [(group("db"), hold(HoldCode::MassUnhealthy))], T0);
+    state.set_prices(renting(&[&live], []).prices().clone());
+    let ledger = Ledger::default().updated(&state, &live, T0).unwrap();
+    let expired = ledger.expire(&state, &live, at(HOUR)).unwrap();
+    assert_eq!(reconcile(&state, &expired, at(HOUR)).to_destroy, [slot("db-0"), slot("web-0")]);
 }

@@ -36,9 +36,12 @@ impl From<Dollars> for f64 {
     }
 }
 
+/// Shows whole cents from one dollar up.
 impl fmt::Display for Dollars {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
+        let micros = self.0.micros();
+        let cents = Money::from_micros(micros.saturating_add(5_000) / 10_000 * 10_000);
+        if micros < 1_000_000 { self.0 } else { cents }.fmt(f)
     }
 }
 

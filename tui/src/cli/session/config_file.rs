@@ -287,7 +287,7 @@ fn unset_note(live: &ClusterShape, inputs: &Inputs) -> Option<String> {
 }
 
 fn kept_edits_note(live: &ClusterShape, file: &ClusterShape) -> Option<String> {
-    let merged = file.with_live_edits_of(live);
+    let merged = file.with_live_edits_of(&live.without_expiry());
     let counts = config::differs(&file.counts(), &merged.counts()).into_iter();
     let counts = counts.map(|(group, _, live)| format!("{group} scaled to {live}"));
     let offs = config::differs(&file.offs(), &merged.offs()).into_iter();

@@ -11,7 +11,7 @@ use reconciler_core::{
 
 use crate::{
     controller::state::StateRef,
-    view::{Change, Edit, FleetEdit, Refusal, RefusalKind, refusal::refuse},
+    view::{Change, Dollars, Edit, FleetEdit, Refusal, RefusalKind, refusal::refuse},
 };
 
 /// The command that clears every expiry. `is_spent` is true if the spend is at `max_total`.
@@ -70,7 +70,7 @@ impl StateRef<'_> {
         if let Some(limit) = budget.max_total.filter(|_| is_spent)
             && matches!(change.fleet, Some(FleetEdit::ClearExpiry { reset: false, .. }))
         {
-            let spent = self.ledger.total(now).spent;
+            let spent = Dollars::from(self.ledger.total(now).spent);
             let message = format!(
                 "the run has spent {spent}, and budget.max_total is {limit}; raise that and apply \
                  the file first, or count the spend from zero again"

@@ -20,7 +20,10 @@ pub(crate) async fn run(context: &Context, write: bool) -> Outcome {
     let source =
         config::read(&context.file).map_err(|error| Failure::new(Exit::Invalid, chain(&error)))?;
     let declared = |group: &GroupId| context.loaded.shape.group(group).is_some();
-    let groups = view.groups.iter().filter(|group| declared(&group.group));
+    // An expired group has a count of zero that nobody asked for.
+    let expired = view.outstanding.iter().filter(|one| one.is_expiry());
+    let is_expired = |group: &GroupId| expired.clone().any(|one| one.subject == group.as_str());
+    let groups = view.groups.iter().filter(|it| declared(&it.group) && !is_expired(&it.group));
     let counts: BTreeMap<GroupId, u32> = groups.map(|g| (g.group.clone(), g.want)).collect();
     let text = config::with_counts_for(&source, &context.config.inputs, &counts)
         .map_err(|error| Failure::new(Exit::Invalid, chain(&error)))?;

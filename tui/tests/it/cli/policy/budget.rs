@@ -56,7 +56,7 @@ fn max_per_hour_refuses_plans_and_holds_back_a_repair() {
     let up = world.expect(0, &UP).err;
     assert_has(&up, "Cost: $0.00/h -> up to $2.00/h (limit $2.50); $0.00 spent.");
     assert_has(&up, "warning: the budget is not enforced without a driver");
-    assert_has(&world.expect(0, &["status", "FILE"]).out, "cost: $1.80/h (limit $2.50); $0.0");
+    assert_has(&world.expect(0, &["status", "FILE"]).out, "cost: $1.80/h (limit $2.50); $0.");
     let scale = world.expect(71, &["scale", "gpu=3", "--file", "FILE", "--yes"]);
     assert_has(&scale.err, "up to $2.80/h, and budget.max_per_hour is $2.50");
     let surge = format!("policy.update = {{ max_surge = 1, max_unavailable = 0 }}\n{limit}");
@@ -116,7 +116,7 @@ fn max_total_counts_time_without_a_driver_and_destroys_only_rented_nodes() {
     until_true("the machines are gone", || cost(&world)["per_hour"] == 0.0);
     assert!(account.machines().is_empty());
     assert_eq!(world.pids(), pids);
-    assert_eq!(world.events_of("budget", "gpu").len(), 1);
+    assert_eq!(world.events_of("budget", "group/gpu").len(), 1);
     world.expect(0, &["driver", "--stop", "FILE"]);
     world.write_raw(&valid);
 
