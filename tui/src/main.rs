@@ -14,6 +14,8 @@ fn main() -> ExitCode {
         Arc::new(executor::provider::docker::DockerFactory),
         #[cfg(feature = "kubernetes")]
         Arc::new(executor::provider::kubernetes::KubernetesFactory),
+        #[cfg(feature = "vast")]
+        Arc::new(executor::provider::vast::VastFactory),
     ]);
     tui::cli::main(&catalogue)
 }

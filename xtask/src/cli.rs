@@ -35,9 +35,9 @@ pub(crate) enum Verb {
     },
     /// Run one benchmark, or all of them
     Bench {
-        /// core, journal, loop, processes, docker, console, service, logs or ssh
+        /// core, journal, loop, processes, docker, console, service, logs, ssh or rented
         name: Option<String>,
-        /// The levelhead binary that `service`, `logs` and `ssh` measure [default: a new release build]
+        /// The levelhead binary that `service`, `logs`, `ssh` and `rented` measure [default: a new release build]
         #[arg(long, value_name = "PATH")]
         binary: Option<std::path::PathBuf>,
         /// Count the instructions of `core` with callgrind, and fail if a count exceeds its limit
@@ -87,6 +87,8 @@ pub(crate) enum Verb {
         /// The scenario file
         file: String,
     },
+    /// Check that the official `vastai` client can use the mock of Vast.ai; needs root
+    VastCli,
     /// Start two drivers on one run at once, many times
     Race {
         /// Number of rounds

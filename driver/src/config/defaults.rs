@@ -39,8 +39,9 @@ pub(super) fn boot_times(
     groups: &mut [ParsedGroup<'_>],
 ) {
     for parsed in groups {
-        let decl = providers.valid.get(&parsed.group.spec.provider);
-        let boot = decl.and_then(|decl| registry.get(&decl.kind)?.boot_time(&decl.options));
+        let decls = parsed.rules.providers.iter().filter_map(|name| providers.valid.get(name));
+        let boot =
+            decls.filter_map(|decl| registry.get(&decl.kind)?.boot_time(&decl.options)).max();
         let Some(boot) = boot.and_then(|boot| u64::try_from(boot.as_millis()).ok()) else {
             continue;
         };

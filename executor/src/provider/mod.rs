@@ -8,3 +8,5 @@ pub mod exec;
 pub mod kubernetes;
 pub mod process;
 pub mod ssh;
+#[cfg(feature = "vast")]
+pub mod vast;

@@ -14,3 +14,5 @@ mod released;
 mod skip;
 mod ssh;
 mod support;
+#[cfg(feature = "vast")]
+mod vast;

@@ -20,11 +20,14 @@ const BENCHES: [(&str, &str, &str); 6] = [
 /// Runs the benchmark called `name`, or all of them. `binary` is for `service`, `logs` and `ssh`.
 pub(crate) fn run(shell: &Shell, name: Option<&str>, binary: Option<&Path>) -> Result<()> {
     ensure!(
-        binary.is_none() || matches!(name, Some("service" | "logs" | "ssh")),
-        "--binary applies only to `service`, `logs` and `ssh`"
+        binary.is_none() || matches!(name, Some("service" | "logs" | "ssh" | "rented")),
+        "--binary applies only to `service`, `logs`, `ssh` and `rented`"
     );
-    let names: Vec<_> =
-        BENCHES.iter().map(|(name, ..)| *name).chain(["service", "logs", "ssh"]).collect();
+    let names: Vec<_> = BENCHES
+        .iter()
+        .map(|(name, ..)| *name)
+        .chain(["service", "logs", "ssh", "rented"])
+        .collect();
     if let Some(name) = name {
         ensure!(names.contains(&name), "no benchmark `{name}`; choose from {}", names.join(", "));
     }
@@ -39,6 +42,10 @@ pub(crate) fn run(shell: &Shell, name: Option<&str>, binary: Option<&Path>) -> R
     }
     if name.is_none_or(|name| name == "ssh") {
         ssh::run(shell, binary)?;
+    }
+    if name.is_none_or(|name| name == "rented") {
+        let script = Cmd::new("unshare --net python3 -B tui/tests/it/vast/bench.py");
+        shell.run(&script.args([shell.levelhead(binary, "release")?.display()]))?;
     }
     Ok(())
 }

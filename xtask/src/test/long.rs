@@ -43,3 +43,10 @@ pub(crate) fn kubernetes(shell: &Shell) -> Result<()> {
     shell.run(&Cmd::new("xtask/kubernetes/cluster.sh install"))?;
     shell.run(&Cmd::new("cargo test -p tui --test it kubernetes:: -- --include-ignored"))
 }
+
+/// Runs the official client against the mock of Vast.ai, in a namespace that reaches nothing else.
+pub(crate) fn vast_cli(shell: &Shell) -> Result<()> {
+    let is_installed = shell.succeeds(&Cmd::new("sh -c").args(["command -v vastai"]));
+    anyhow::ensure!(is_installed, "vastai is not on PATH; install it with `pip install vastai`");
+    shell.run(&Cmd::new("unshare --net python3 -B tui/tests/it/vast/official_cli.py"))
+}

@@ -144,15 +144,17 @@ pub(crate) fn note_lease_data(
     losing: &[ProviderName],
 ) {
     let at_risk = plan.steps.iter().filter_map(|step| {
-        let record = || cluster.record(&step.slot)?.of_attempt(step.attempt);
-        let spec = if step.action == CommandKind::DestroyLease {
-            &record()?.spec
+        let group = &step.slot.group;
+        let providers = if step.action == CommandKind::DestroyLease {
+            std::slice::from_ref(
+                &cluster.record(&step.slot)?.of_attempt(step.attempt)?.spec.provider,
+            )
         } else if step.action == CommandKind::CreateLease {
-            &target.group(&step.slot.group)?.spec
+            target.run_settings().placement.providers_of(group, &target.group(group)?.spec)
         } else {
             return None;
         };
-        losing.contains(&spec.provider).then_some((&step.slot.group, &spec.provider))
+        Some((group, providers.iter().find(|name| losing.contains(name))?))
     });
     for (group, provider) in at_risk.collect::<BTreeSet<_>>() {
         notes.entry(group.clone()).or_default().push(format!(

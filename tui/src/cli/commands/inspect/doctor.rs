@@ -128,7 +128,10 @@ async fn run_conformance(context: &Context, name: &str) -> Outcome {
     let group: GroupId = "doctor".parse().map_err(|error: reconciler_core::id::IdError| {
         Failure::new(Exit::Internal, error.to_string())
     })?;
-    let groups = || context.loaded.shape.groups().filter(|group| group.spec.provider == name);
+    let shape = &context.loaded.shape;
+    let placement = &shape.run_settings().placement;
+    let groups =
+        || shape.groups().filter(|it| placement.providers_of(&it.group, &it.spec).contains(&name));
     let image = groups().find_map(|group| group.spec.shape.image.clone());
     // A group's table for this kind of provider says which machines may be rented.
     let example = groups().find(|group| group.spec.provider_settings(&decl.kind).next().is_some());

@@ -1,5 +1,6 @@
 //! `levelhead offers`: lists the machines for rent that match a group.
 
+use driver::view::Dollars;
 use executor::{offer::Offer, plugin::ProviderEnv, secret::Secrets};
 use reconciler_core::desired::RunNodeGroupSpec;
 use serde_json::{Value, json};
@@ -67,7 +68,8 @@ pub(crate) async fn run(context: &Context, args: &Offers) -> Outcome {
 
 /// Asks the first of the group's providers that has offers.
 async fn search(context: &Context, group: &RunNodeGroupSpec) -> Result<Vec<Offer>, Failure> {
-    for name in [&group.spec.provider] {
+    let placement = &context.loaded.shape.run_settings().placement;
+    for name in placement.providers_of(&group.group, &group.spec) {
         let Some(decl) = context.loaded.providers.get(name) else { continue };
         let (state_dir, base_dir) = (context.paths.provider(name), context.base_dir());
         let env = ProviderEnv { state_dir, secrets: Secrets::new(base_dir.clone()), base_dir };
@@ -81,11 +83,10 @@ async fn search(context: &Context, group: &RunNodeGroupSpec) -> Result<Vec<Offer
     Err(Failure::new(Exit::Invalid, text).hint("give the group a provider with `kind = \"vast\"`"))
 }
 
-#[expect(clippy::cast_precision_loss, reason = "an hourly price is far below 2^52")]
 fn as_json(offer: &Offer) -> Value {
     json!({
         "id": offer.id, "machine": offer.machine,
-        "price_per_hour": offer.price.micros() as f64 / 1e6,
+        "price_per_hour": Dollars::from(offer.price),
         "gpu": offer.gpu, "gpus": offer.gpus, "gpu_memory_gb": offer.gpu_memory_gb,
         "cpus": offer.cpus, "memory_gb": offer.memory_gb, "disk_gb": offer.disk_gb,
         "reliability": offer.reliability, "region": offer.region, "avoided": offer.avoided,

@@ -4,4 +4,4 @@ mod client;
 mod namespace;
 mod rig;
 
-pub(crate) use rig::Rig;
+pub(crate) use rig::{Rig, binary_digest};

@@ -213,7 +213,7 @@ impl Rig {
 }
 
 /// The name of the binary's directory on a host. Tests share it, since a debug build is large.
-fn binary_digest() -> String {
+pub(crate) fn binary_digest() -> String {
     let stamp = format!("{:?} ", fs::metadata(BINARY).unwrap().modified().unwrap());
     let cache = Path::new(BINARY).with_extension("digest");
     let cached = fs::read_to_string(&cache).unwrap_or_default();

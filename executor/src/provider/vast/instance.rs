@@ -1,0 +1,143 @@
+//! An instance as Vast.ai reports it, and the label and variables that tie it to an attempt.
+
+use std::{
+    sync::Arc,
+    time::{Duration, SystemTime, UNIX_EPOCH},
+};
+
+use reconciler_core::{
+    cost::Money,
+    effect::{HandleFacts, LeaseRevision},
+    id::{Fence, LogicalNodeId, Uuid},
+    observed::{Endpoint, LeaseFacts, LeaseId, ProviderMetadata},
+};
+use serde_json::Value;
+
+use super::wanted::money;
+
+/// The variables of an instance that hold its origin. They are not in the label, which a search
+/// has to match exactly.
+pub(super) const FENCE_VARIABLE: &str = "LEVELHEAD_LEASE_FENCE";
+pub(super) const REVISION_VARIABLE: &str = "LEVELHEAD_LEASE_REVISION";
+/// The entry of a lease that names the physical machine.
+pub(super) const MACHINE: &str = "vast-machine";
+
+pub(super) fn label(run: Uuid, slot: &LogicalNodeId, attempt: Uuid) -> String {
+    format!("levelhead/{run}/{slot}/{attempt}")
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) enum State {
+    /// It is on its way up, or in a state that this program does not know.
+    #[default]
+    Booting,
+    Running,
+    /// It was stopped: by a higher bid, a lack of credit, or a person.
+    Stopped,
+    /// It is not expected to run again, for this reason.
+    Broken(String),
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Instance {
+    pub(super) id: u64,
+    pub(super) label: String,
+    pub(super) machine: Option<u64>,
+    pub(super) price: Option<Money>,
+    pub(super) fence: Fence,
+    pub(super) revision: Option<LeaseRevision>,
+    pub(super) is_interruptible: bool,
+    pub(super) rented_at: Option<SystemTime>,
+    pub(super) state: State,
+    /// The address of its SSH server.
+    pub(super) ssh: Option<(String, u16)>,
+}
+
+impl Instance {
+    /// Reads a row. Every field but the id may be missing or null.
+    pub(super) fn read(row: &Value) -> Option<Self> {
+        let variable = |name: &str| {
+            let (env, is_named) = (&row["extra_env"], |pair: &&Value| pair[0] == name);
+            let pair = env.as_array().and_then(|pairs| pairs.iter().find(is_named));
+            pair.map_or(&env[name], |pair| &pair[1]).as_str()
+        };
+        let start = row["start_date"].as_f64().and_then(|at| Duration::try_from_secs_f64(at).ok());
+        let address = |host: &Value, port: &Value| {
+            let number = port.as_u64().and_then(|port| port.try_into().ok());
+            let port = number.or_else(|| text(port).parse().ok())?;
+            // The host ends up on the command line of `ssh`.
+            let is_legal = |c: char| c.is_ascii_alphanumeric() || ".:-".contains(c);
+            let host = text(host);
+            let is_host = !host.is_empty() && !host.starts_with('-') && host.chars().all(is_legal);
+            is_host.then(|| (host.to_owned(), port))
+        };
+        Some(Self {
+            id: row["id"].as_u64()?,
+            label: text(&row["label"]).to_owned(),
+            machine: row["machine_id"].as_u64(),
+            price: money(&row["dph_total"]),
+            fence: Fence::new(variable(FENCE_VARIABLE).and_then(|it| it.parse().ok()).unwrap_or(0)),
+            revision: variable(REVISION_VARIABLE).and_then(|it| it.parse().ok()),
+            is_interruptible: row["is_bid"] == true,
+            rented_at: start.and_then(|start| UNIX_EPOCH.checked_add(start)),
+            state: state(row),
+            ssh: address(&row["public_ipaddr"], &row["ports"]["22/tcp"][0]["HostPort"])
+                .or_else(|| address(&row["ssh_host"], &row["ssh_port"])),
+        })
+    }
+
+    /// The slot and the attempt, if the instance belongs to `run`.
+    pub(super) fn owner(&self, run: Uuid) -> Option<(LogicalNodeId, Uuid)> {
+        let (slot, attempt) =
+            self.label.strip_prefix(&format!("levelhead/{run}/"))?.split_once('/')?;
+        slot.parse().ok().zip(attempt.parse().ok())
+    }
+
+    /// The lease. `lost` is the reason why the instance is given up, if it is.
+    pub(super) fn lease(&self, lost: Option<&str>) -> LeaseFacts {
+        let mut facts = HandleFacts::from([("ssh_user".to_owned(), "root".to_owned())]);
+        facts.extend(self.machine.map(|machine| (MACHINE.to_owned(), machine.to_string())));
+        facts.extend(lost.map(|why| (ProviderMetadata::LOST.to_owned(), why.to_owned())));
+        if let Some(price) = self.price {
+            price.store_as_price(&mut facts);
+        }
+        let (id, handle) = (LeaseId::new(&self.id.to_string()), ProviderMetadata::new(facts));
+        LeaseFacts { id, fence: self.fence, handle }
+    }
+
+    /// The address of the SSH server, while the instance runs.
+    pub(super) fn endpoint(&self) -> Option<Endpoint> {
+        let (host, port) = self.ssh.as_ref().filter(|_| self.state == State::Running)?;
+        let ports = Arc::new([("ssh".to_owned(), *port)].into());
+        Some(Endpoint { host: host.as_str().into(), ports })
+    }
+
+    /// Names the instance as the console of Vast.ai does.
+    pub(super) fn name(&self) -> String {
+        let machine = self.machine.map(|id| format!(" on machine {id}")).unwrap_or_default();
+        format!("instance {}{machine}", self.id)
+    }
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default().trim()
+}
+
+fn state(row: &Value) -> State {
+    let (status, message) = (text(&row["actual_status"]), text(&row["status_msg"]));
+    let intents = ["cur_state", "next_state", "intended_status"];
+    if status == "stopped" || intents.iter().all(|field| text(&row[field]) == "stopped") {
+        return State::Stopped;
+    }
+    let has_failed =
+        message.contains("OCI runtime") || message.contains("Error response from daemon");
+    let detail = if message.is_empty() { String::new() } else { format!(" ({message})") };
+    match status {
+        "running" => State::Running,
+        "exited" | "unknown" | "offline" => {
+            State::Broken(format!("its status is `{status}`{detail}"))
+        }
+        "created" if has_failed => State::Broken(format!("its container did not start{detail}")),
+        _ => State::Booting,
+    }
+}

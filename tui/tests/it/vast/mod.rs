@@ -1,0 +1,5 @@
+//! The provider `vast`, on a mock of the service in a private network namespace.
+
+mod failures;
+mod guide;
+mod support;
