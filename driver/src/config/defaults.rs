@@ -32,7 +32,7 @@ pub(super) fn workdirs(
     }
 }
 
-/// Adds the boot time of a provider's machines to the time limits that a group does not set.
+/// Adds the longest boot time of its providers' machines to the time limits that a group does not set.
 pub(super) fn boot_times(
     providers: &Providers,
     registry: &ProviderRegistry,

@@ -55,7 +55,7 @@ pub fn keeping_expiry(
     state: &ClusterState,
 ) -> ClusterShape {
     if let Some(at) = expiry.exhausted_at {
-        for group in target.groups().filter(|group| rents(group, state)) {
+        for group in target.groups().filter(|group| rents(group, target, state)) {
             mark(&mut expiry, &group.group, ExpiryCause::MaxTotal, at);
         }
     }
@@ -66,12 +66,13 @@ fn mark(expiry: &mut Expiry, group: &GroupId, cause: ExpiryCause, at: Timestamp)
     expiry.groups.entry(group.clone()).or_insert(ExpiredGroup { cause, at, count: 0 });
 }
 
-/// True if the group's provider may charge for a lease, or one of its leases may cost money.
-fn rents(group: &RunNodeGroupSpec, state: &ClusterState) -> bool {
+/// True if a provider of the group may charge for a lease, or one of its leases may cost money.
+fn rents(group: &RunNodeGroupSpec, shape: &ClusterShape, state: &ClusterState) -> bool {
     let (prices, free) = (state.prices(), Some(Money::ZERO));
     let records = state.group(&group.group).into_iter().flat_map(|seen| seen.records());
     let mut attempts = records.flat_map(|record| record.attempts());
-    prices.highest(&group.spec.provider, group.revision) != free
+    let mut providers = shape.placement().providers_of(&group.group, &group.spec).iter();
+    providers.any(|provider| prices.highest(provider, group.revision) != free)
         || attempts.any(|attempt| attempt.may_own() && price::of_attempt(attempt, prices) != free)
 }
 

@@ -1,19 +1,15 @@
 //! The candidate locations of one group: which of them a node fits, and which is best.
 
-use alloc::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-    vec::Vec,
-};
+use alloc::{collections::BTreeMap, sync::Arc, vec::Vec};
 
 use super::{
     data,
-    eligibility::{Rejection, barred, unmet},
+    eligibility::{Rejection, barred},
     usage::{Account, Usage, unplaced},
 };
 use crate::{
     desired::{ClusterShape, Location, NodeSpec, SiteMark},
-    id::{GroupId, LogicalNodeId, ResourceName},
+    id::{GroupId, LogicalNodeId},
     observed::{ClusterState, NodeRecord},
     ownership::Demand,
 };
@@ -60,10 +56,8 @@ pub(super) struct Candidates<'a> {
     pub(super) all: Vec<Candidate<'a>>,
     /// The number of the group's nodes for each value of each label to spread over.
     domains: Vec<u64>,
-    /// The volumes that the nodes share, and those of the groups that they share them with.
-    volumes: (Vec<ResourceName>, BTreeSet<ResourceName>),
-    /// What a node needs if it is the first to mount those volumes: room for all their users.
-    first_demand: Demand,
+    /// The locations of the volumes that the nodes mount.
+    volumes: Vec<Location>,
 }
 
 impl<'a> Candidates<'a> {
@@ -73,10 +67,6 @@ impl<'a> Candidates<'a> {
         usage: &mut Usage<'_>,
     ) -> Self {
         let placement = shape.placement();
-        let own = data::common_volumes(shape, spec);
-        let (sharing, linked) = data::sharing(shape, &own);
-        let demands = sharing.iter().map(|it| Demand::of(&it.spec.shape).times(it.count.into()));
-        let first_demand = demands.reduce(Demand::and).unwrap_or_else(|| Demand::of(&spec.shape));
         let spread = placement.groups.get(group).map_or(&[][..], |rules| &rules.spread);
         let ranked = placement.providers_of(group, spec).iter().enumerate();
         let locations: Vec<_> = ranked
@@ -87,10 +77,6 @@ impl<'a> Candidates<'a> {
         let mut values = BTreeMap::new();
         let mut all = Vec::with_capacity(locations.len());
         for (rank, location) in &locations {
-            let [new, at_home] =
-                [false, true].map(|it| barred((observed, placement), group, location, it));
-            let new =
-                new.or_else(|| sharing.iter().find_map(|it| unmet(placement, &it.group, location)));
             let domain = |key| {
                 let next = values.len();
                 Some(*values.entry((key, placement.label(location, key)?)).or_insert(next))
@@ -100,18 +86,18 @@ impl<'a> Candidates<'a> {
                 account: usage.account(location),
                 location: location.clone(),
                 rank: *rank,
-                barred: [new, at_home],
+                barred: [false, true].map(|it| barred((observed, placement), group, location, it)),
                 nodes: 0,
                 spec: None,
             });
         }
         let (spec, domains) = (Arc::clone(spec), alloc::vec![0; values.len()]);
-        let mut candidates =
-            Self { shape, spec, all, domains, volumes: (own, linked), first_demand };
+        let volumes = data::of_volumes(shape, &spec);
+        let mut candidates = Self { shape, spec, all, domains, volumes };
         if let Some(state) = observed.group(group) {
             let home = Location::new(candidates.spec.provider.clone(), None);
             let mut nodes: BTreeMap<_, _> =
-                state.occupancy.iter().map(|(at, it)| (at, it.used.nodes)).collect();
+                state.occupancy.iter().map(|(at, it)| (at, it.nodes)).collect();
             let earlier = nodes.entry(&home).or_default();
             *earlier = earlier.saturating_add(unplaced(state));
             for (n, (_, location)) in locations.iter().enumerate() {
@@ -134,9 +120,10 @@ impl<'a> Candidates<'a> {
         self.all.iter().position(|candidate| candidate.location == *location)
     }
 
-    /// The number of locations that the rules leave.
+    /// The number of locations that the rules leave to choose from.
     pub(super) fn choices(&self) -> usize {
-        self.all.iter().filter(|it| matches!(it.barred, [None, _])).count()
+        let open = self.all.iter().filter(|it| matches!(it.barred, [None, _]));
+        if self.volumes.is_empty() { open.count() } else { 0 }
     }
 
     /// The need of `slot`, whose record is `present`, for an attempt that `follows` another one.
@@ -146,17 +133,10 @@ impl<'a> Candidates<'a> {
         follows: Option<&'r NodeRecord>,
         usage: &mut Usage<'_>,
     ) -> Need<'r> {
-        let mut homes: Vec<_> = data::of_slot(self.shape, slot, present).into_iter().collect();
-        homes.retain(|home| self.may_stay(home));
-        let (own, linked) = &self.volumes;
-        let home = |volume| self.home_of(volume, follows, usage);
-        homes.extend(data::declared(self.shape, &self.spec));
-        homes.extend(own.iter().filter_map(home));
+        let mut homes = self.volumes.clone();
         if homes.is_empty() {
-            homes.extend(linked.iter().find_map(home));
+            homes.extend(data::of_slot(self.shape, slot, present).filter(|it| self.may_stay(it)));
         }
-        homes.sort();
-        homes.dedup();
         let attempts = present.into_iter().flat_map(NodeRecord::attempts);
         let attempts = attempts.filter(|one| !one.spec.awaits_place());
         Need {
@@ -173,20 +153,6 @@ impl<'a> Candidates<'a> {
             && self.shape.placement().mark(location) != Some(SiteMark::Abandoned)
     }
 
-    /// Where a volume is. An attempt that never had a lease does not tie it down for its successor.
-    fn home_of(
-        &self,
-        volume: &ResourceName,
-        follows: Option<&NodeRecord>,
-        usage: &Usage<'_>,
-    ) -> Option<Location> {
-        let untried = follows.filter(|it| !it.has_been_there()).and_then(|it| it.spec.location());
-        let users = usage.volumes.get(volume).into_iter().flatten();
-        let used = users.filter(|(at, users)| **users > 1 || untried.as_ref() != Some(*at));
-        let mut known = used.map(|(at, _)| at).chain(data::of_volume(self.shape, volume));
-        known.find(|at| self.may_stay(at)).cloned()
-    }
-
     /// The reason that a node with `need` does not go to `candidate`, if there is one.
     pub(super) fn rejection(
         &self,
@@ -197,12 +163,8 @@ impl<'a> Candidates<'a> {
         if need.homes.iter().any(|home| *home != candidate.location) {
             return Some(Rejection::Data);
         }
-        let ([new, at_home], is_home) = (candidate.barred, !need.homes.is_empty());
-        let (barred, demand) = if is_home {
-            (at_home, Demand::of(&self.spec.shape))
-        } else {
-            (new, self.first_demand)
-        };
+        let ([new, at_home], demand) = (candidate.barred, Demand::of(&self.spec.shape));
+        let barred = if need.homes.is_empty() { new } else { at_home };
         barred
             .or_else(|| usage.shortage(candidate.account, demand, need.freed))
             .or_else(|| need.refused.contains(&candidate.location).then_some(Rejection::Refused))
@@ -216,11 +178,7 @@ impl<'a> Candidates<'a> {
             (is_refused || rejection.is_none()).then_some((is_refused, n, candidate))
         });
         let load = |n: usize, candidate: &Candidate<'_>| {
-            let own = need
-                .own
-                .iter()
-                .filter(|own| **own == n)
-                .fold(0_u64, |sum, _| sum.saturating_add(1));
+            let own = u64::try_from(need.own.iter().filter(|own| **own == n).count()).unwrap_or(0);
             let all = usage.nodes(candidate.account).saturating_sub(own);
             (candidate.rank, candidate.nodes.saturating_sub(own), all, own == 0)
         };
@@ -259,7 +217,6 @@ impl<'a> Candidates<'a> {
         self.count(n, |nodes| nodes.saturating_add(1));
         let Candidate { location, account, spec, .. } = self.all.get_mut(n)?;
         usage.add(*account, Demand::of(&self.spec.shape));
-        self.volumes.0.iter().for_each(|volume| usage.mount(volume, location, 1));
         Some(Arc::clone(spec.get_or_insert_with(|| Arc::new(self.spec.at(location)))))
     }
 }

@@ -40,6 +40,8 @@ pub struct Unplaced {
     pub what: Redacted,
     /// True if the first one is the surge attempt of its slot.
     pub is_surge: bool,
+    /// True if they mount a volume, and so cannot use another location.
+    pub has_volume: bool,
     /// True if the plan causes this, and waiting would not end it.
     pub is_hopeless: bool,
 }
@@ -97,6 +99,7 @@ fn unplaced(
         count: stuck.len(),
         what: answer.what,
         is_surge: state.record(slot.index).is_some_and(|it| it.attempt != first.attempt),
+        has_volume: !first.spec.volume_mounts().is_empty(),
         is_hopeless: !answer.is_temporary && stuck.iter().any(is_caused),
     })
 }

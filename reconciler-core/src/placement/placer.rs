@@ -150,8 +150,8 @@ impl<'a> Placer<'a> {
         let mut orphans = self.observed.group(&slot.group)?.orphans();
         let (provider, owned) =
             orphans.find(|(_, it)| it.slot == *slot && it.attempt == first())?;
-        let site = owned.lease.handle.get(ProviderMetadata::SITE).map(Into::into);
-        Some(Location::new(provider.clone(), site))
+        let site = owned.lease.handle.get(ProviderMetadata::SITE);
+        Some(self.shape.placement().locate(provider, site))
     }
 
     /// True if the location of `record` is still open to any new node of its group.

@@ -5,7 +5,7 @@ use alloc::{collections::BTreeMap, vec::Vec};
 use super::eligibility::Rejection;
 use crate::{
     desired::{ClusterShape, Location, NodeSpec, Placement},
-    id::{GroupId, ResourceName},
+    id::GroupId,
     observed::{ClusterState, GroupState},
     ownership::{Capacity, Demand},
 };
@@ -37,8 +37,6 @@ pub(super) struct Usage<'a> {
     placement: &'a Placement,
     positions: BTreeMap<Location, usize>,
     loads: Vec<Load>,
-    /// The number of attempts that mount each volume, by location.
-    pub(super) volumes: BTreeMap<ResourceName, BTreeMap<Location, u32>>,
 }
 
 /// The number of a group's attempts that were created without placement.
@@ -51,8 +49,7 @@ impl<'a> Usage<'a> {
     /// Takes time proportional to the locations of all groups, and to the slots being removed.
     pub(super) fn of(observed: &ClusterState, shape: &'a ClusterShape) -> Self {
         let placement = shape.placement();
-        let (positions, volumes) = (BTreeMap::new(), BTreeMap::new());
-        let mut usage = Self { placement, positions, loads: Vec::new(), volumes };
+        let mut usage = Self { placement, positions: BTreeMap::new(), loads: Vec::new() };
         for (name, state) in observed.groups() {
             usage.count_placed(name, state, shape);
         }
@@ -73,12 +70,9 @@ impl<'a> Usage<'a> {
         if state.occupancy.is_empty() {
             return;
         }
-        for (location, tenants) in state.occupancy.iter() {
+        for (location, used) in state.occupancy.iter() {
             let account = self.account(location);
-            self.add(account, tenants.used);
-            for (volume, users) in &tenants.volumes {
-                self.mount(volume, location, *users);
-            }
+            self.add(account, *used);
         }
         let surplus = state.records_from(shape.group(name).map_or(0, |group| group.count));
         for one in surplus.flat_map(|it| it.attempts()).filter(|it| it.spec.is_placed()) {
@@ -119,12 +113,6 @@ impl<'a> Usage<'a> {
 
     pub(super) fn take(&mut self, account: Account, demand: Demand) {
         self.change(account, |load| load.used = load.used.less(demand));
-    }
-
-    pub(super) fn mount(&mut self, volume: &ResourceName, location: &Location, users: u32) {
-        let known = self.volumes.entry(volume.clone()).or_default();
-        let known = known.entry(location.clone()).or_default();
-        *known = known.saturating_add(users);
     }
 
     fn change(&mut self, account: Account, change: impl Fn(&mut Load)) {

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, ops::Range};
 use executor::plugin::Capabilities;
 use reconciler_core::{
     desired::{DesiredRunState, JoinMode, NodeSpec, Policy, RunNodeGroupSpec},
-    id::{GroupId, LogicalNodeId},
+    id::{GroupId, LogicalNodeId, ProviderName},
     limits,
 };
 use toml::{Spanned, de::DeValue};
@@ -112,8 +112,7 @@ fn read_group<'d>(
     let policy = Policy { kind: declared.kind(), after: declared.gates(), ..policy };
     gates.push(declared);
     if out.len() == before {
-        let others = rules.providers.iter().skip(1).filter_map(|name| providers.capabilities(name));
-        others.for_each(|capabilities| check_support(&section, capabilities, out));
+        rules.providers.iter().skip(1).for_each(|it| check_support(&section, it, providers, out));
     }
     let power = power(&section, out);
     let spec = NodeSpec { role, provider: provider?, shape, boot: boot.spec, join };
@@ -129,10 +128,17 @@ fn read_group<'d>(
     })
 }
 
-/// Reports the keys of a group that a provider with `capabilities` does not support.
-fn check_support(section: &Section<'_>, capabilities: &Capabilities, out: &mut Report) {
-    let shape = shape::read(section, Some(capabilities), out);
-    let boot = boot::read(section, (shape.image.is_some(), false), Some(capabilities), out);
+/// Reports the keys of a group that the provider `name` does not support.
+fn check_support(
+    section: &Section<'_>,
+    name: &ProviderName,
+    providers: &Providers,
+    out: &mut Report,
+) {
+    let Some(capabilities) = providers.capabilities(name) else { return };
+    let has_image = shape::read(section, Some(capabilities), out).image.is_some();
+    let is_remote = providers.is_remote_process(name, has_image);
+    let boot = boot::read(section, (has_image && !is_remote, is_remote), Some(capabilities), out);
     let probes = join(section, Some(capabilities), out).0 == JoinMode::Agent || capabilities.probes;
     policy::read(section, &boot, Some(&Capabilities { probes, ..capabilities.clone() }), out);
 }

@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{
     desired::{NodeSpec, compact_serde::is_default},
-    id::{GroupId, ProviderName},
+    id::{GroupId, LogicalNodeId, ProviderName},
 };
 
 /// The labels of a provider or a site.
@@ -34,9 +34,9 @@ pub struct Placement {
     /// The sites that an operator has closed. They outlast edits of the file.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) marks: BTreeMap<ProviderName, BTreeMap<String, SiteMark>>,
-    /// Where slots and volumes left their data, by their names. It outlasts their nodes.
+    /// Where slots that were removed have left their data.
     #[serde(skip_serializing_if = "is_default")]
-    pub(crate) homes: BTreeMap<String, Location>,
+    pub(crate) homes: BTreeMap<LogicalNodeId, Location>,
 }
 
 /// A provider, as placement sees it.
@@ -135,6 +135,12 @@ impl Placement {
     pub fn declares(&self, location: &Location) -> bool {
         let has_sites = self.pools.get(&location.provider).is_some_and(|it| !it.sites.is_empty());
         self.site(location).is_some() || (location.site.is_none() && !has_sites)
+    }
+
+    /// The location of a lease at `provider` that names `site`, which counts only if there are sites.
+    pub(crate) fn locate(&self, provider: &ProviderName, site: Option<&str>) -> Location {
+        let has_sites = self.pools.get(provider).is_some_and(|pool| !pool.sites.is_empty());
+        Location::new(provider.clone(), site.filter(|_| has_sites).map(Into::into))
     }
 
     /// The declared locations of `provider`.

@@ -7,7 +7,6 @@ use alloc::{collections::BTreeMap, sync::Arc};
 
 use crate::{
     desired::{Location, NodeSpec, placement::capacity::Demand},
-    id::ResourceName,
     observed::node::record::NodeRecord,
 };
 
@@ -19,17 +18,8 @@ pub(crate) struct Occupancy(Option<Arc<Table>>);
 struct Table {
     /// The number of placed attempts, including those that wait.
     attempts: u32,
-    locations: BTreeMap<Location, Tenants>,
-}
-
-/// The attempts at one location.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Tenants {
-    attempts: u32,
     /// The resources of those that do not wait.
-    pub(crate) used: Demand,
-    /// How many of them mount each volume.
-    pub(crate) volumes: BTreeMap<ResourceName, u32>,
+    locations: BTreeMap<Location, Demand>,
 }
 
 /// The specs of a slot's two attempts before a change.
@@ -48,7 +38,7 @@ impl Occupancy {
         self.0.as_ref().map_or(0, |table| table.attempts)
     }
 
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (&Location, &Tenants)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&Location, &Demand)> {
         self.0.iter().flat_map(|table| &table.locations)
     }
 
@@ -98,19 +88,11 @@ impl Occupancy {
         }
         let table = Arc::make_mut(self.0.get_or_insert_default());
         table.attempts = table.attempts.saturating_add_signed(by);
-        if let Some(location) = spec.location() {
-            let tenants = table.locations.entry(location.clone()).or_default();
-            tenants.attempts = tenants.attempts.saturating_add_signed(by);
-            if !spec.awaits_place() {
-                let change = if by > 0 { Demand::and } else { Demand::less };
-                tenants.used = change(tenants.used, Demand::of(&spec.shape));
-            }
-            for mount in spec.volume_mounts() {
-                let users = tenants.volumes.entry(mount.name).or_default();
-                *users = users.saturating_add_signed(by);
-            }
-            tenants.volumes.retain(|_, users| *users > 0);
-            if tenants.attempts == 0 {
+        if let Some(location) = spec.location().filter(|_| !spec.awaits_place()) {
+            let used = table.locations.entry(location.clone()).or_default();
+            let change = if by > 0 { Demand::and } else { Demand::less };
+            *used = change(*used, Demand::of(&spec.shape));
+            if used.nodes == 0 {
                 table.locations.remove(&location);
             }
         }

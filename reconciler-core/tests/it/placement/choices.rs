@@ -116,31 +116,28 @@ fn slots_return_to_their_data() {
 }
 
 #[test]
-fn nodes_that_share_a_volume_share_a_host_with_room_for_all() {
-    let mounting = |name, count, volumes: &[&str]| {
+fn nodes_go_to_the_host_of_their_volumes() {
+    let forecast = |volumes: &[&str], count| {
         let mounts: Vec<_> =
             volumes.iter().map(|it| VolumeMount::new(it.parse().unwrap(), None)).collect();
-        Group::new(name, count).with(|it| it.spec = it.spec.clone().with_volume_mounts(&mounts))
+        let db = Group::new("db", count)
+            .with(|it| it.spec = it.spec.clone().with_volume_mounts(&mounts));
+        let shape =
+            ["a", "b"].into_iter().fold(file(HOSTS, &[Group::new("api", 4), db]), |shape, host| {
+                let mut volume = VolumeSpec::new(name("own"));
+                (volume.access, volume.site) = (VolumeAccess::Shared, Some(host.into()));
+                shape.with_resource(host.parse().unwrap(), ResourceSpec::Volume(volume))
+            });
+        Fleet::empty().plan(&shape).1
     };
-    let declared = |hosts: &[Host<'_>], count| {
-        let groups = [
-            mounting("one", count, &["x"]),
-            mounting("three", count, &["y"]),
-            mounting("two", count, &["x", "y"]),
-        ];
-        let mut volume = VolumeSpec::new(name("own"));
-        volume.access = VolumeAccess::Shared;
-        let declare = |shape: reconciler_core::desired::ClusterShape, it: &str| {
-            shape.with_resource(it.parse().unwrap(), ResourceSpec::Volume(volume.clone()))
-        };
-        ["x", "y"].into_iter().fold(file(hosts, &groups), declare)
-    };
-    let fleet = Fleet::empty();
-    let hosts = [("a", "east", 2), ("b", "east", 3)];
-    let (_, forecast) = fleet.plan(&fleet.target(&declared(&hosts, 1)));
-    let places: Vec<_> = forecast.placed.iter().map(|(_, at)| at.to_string()).collect();
-    assert_eq!(places, ["own/b"; 3]);
-    assert!(fleet.plan(&fleet.target(&declared(&hosts, 2))).1.unplaced[0].is_hopeless);
+    let places: Vec<_> = forecast(&["b"], 2).placed.iter().map(|(_, at)| at.to_string()).collect();
+    assert_eq!(places, ["own/a", "own/c", "own/a", "own/c", "own/b", "own/b"]);
+    for (volumes, count, words) in
+        [(&["b"][..], 3, "own/b is full"), (&["a", "b"], 1, "both own/a and own/b")]
+    {
+        let unplaced = &forecast(volumes, count).unplaced[0];
+        assert!(unplaced.is_hopeless && unplaced.what.as_str().contains(words), "{unplaced:?}");
+    }
 }
 
 /// With a walk over the fleet for each node, this plan would take many minutes.

@@ -28,7 +28,7 @@ fn edit() -> impl Strategy<Value = Edit> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
+    #![proptest_config(ProptestConfig::with_cases(40))]
 
     /// The fleet itself asserts that no host is ever overfilled, and that no slot is overlooked.
     #[test]

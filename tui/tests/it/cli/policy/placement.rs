@@ -32,7 +32,7 @@ fn nodes_overflow_and_stay_with_their_data() {
     let first = world.pids();
 
     world.write(&web(3, "providers = [\"near\", \"far\"]"));
-    assert_has(&world.expect(0, &["up", "--yes", "FILE"]).out, &["Placement: web-2 on far"]);
+    assert_has(&world.expect(0, &["up", "--yes", "FILE"]).err, &["Placement: web-2 on far"]);
     assert!(first.iter().all(|(slot, pid)| world.pids()[slot] == *pid));
     assert_has(&world.expect(0, &["status", "FILE"]).out, &["LOCATION", "near+far"]);
     let explained = world.expect(0, &["explain", "web-2", "--file", "FILE"]).out;
@@ -92,12 +92,12 @@ printf '%s\n' "$ask" | sh cloud.sh cloud
 fn labels_steer_nodes_and_mistakes_are_reported() {
     let both = "providers = [\"near\", \"far\"]";
     let world = World::new(&web(2, &format!("{both}\nplacement.spread = \"zone\"")));
-    assert_has(&world.expect(0, &["up", "--yes", "FILE"]).out, &["web-0 on near; web-1 on far"]);
+    assert_has(&world.expect(0, &["up", "--yes", "FILE"]).err, &["web-0 on near; web-1 on far"]);
     world.write(&web(3, &format!("{both}\nplacement.require = {{ zone = \"b\" }}")));
     world.expect(0, &["up", "--yes", "FILE"]);
     assert_eq!(locations(&world), json!({ "web-0": "near", "web-1": "far", "web-2": "far" }));
     world.write(&web(2, "provider = \"near\""));
-    let plan = world.expect(0, &["up", "--yes", "FILE"]).out;
+    let plan = world.expect(0, &["up", "--yes", "FILE"]).err;
     assert_has(&plan, &["web-1 on near", "start without their data"]);
 
     for (keys, words) in [
