@@ -74,6 +74,7 @@ pub mod limits;
 mod money;
 pub mod node_manager;
 pub mod observed;
+pub mod orphan;
 pub mod ownership;
 pub mod placement;
 pub mod plan;

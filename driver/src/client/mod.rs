@@ -11,5 +11,6 @@ mod offline_backends;
 pub(crate) mod offline_inspect;
 mod offline_logs;
 pub(crate) mod offline_operations;
+mod orphans;
 mod usage;
 pub(crate) mod watcher;

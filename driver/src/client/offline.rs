@@ -55,7 +55,7 @@ pub enum OfflineError {
 
 /// A run as recorded in its journal.
 pub struct Offline {
-    recovered: Recovered,
+    pub(super) recovered: Recovered,
     resources: Vec<ResourceRecord>,
     ledger: Ledger,
 }

@@ -14,6 +14,7 @@ pub(crate) mod diagnostics;
 pub mod import;
 mod inputs;
 mod load;
+mod orphans;
 pub(crate) mod parse;
 mod registry;
 mod replace_after;

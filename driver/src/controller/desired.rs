@@ -182,6 +182,9 @@ impl Desired {
             origin.found_by_path = file.found_by_path;
             origin.inputs.clone_from(&file.inputs);
             origin.groups.clone_from(&file.groups);
+            origin.migrations = self.shape.migrations_under(shape);
+        } else if *edit == Edit::None {
+            origin.migrations.extend(target.origin().migrations.clone());
         }
         // What `down` or a recovery undoes is no live edit: the next file sets it again.
         if matches!(edit, Edit::Down) {
@@ -228,15 +231,34 @@ impl Desired {
         origin.inputs.clone_from(&file.inputs);
         self.shape = Arc::new(self.shape.with_origin(origin));
         self.file_digest = Some(digest.to_owned());
-        let row = ShapeRow {
+        Some(Commit { at: now, shape: Some(self.row(now)), ..Commit::default() })
+    }
+
+    /// Records that the migration of `group` is committed. The shape keeps its generation.
+    pub(crate) fn commit_migration(
+        &mut self,
+        group: &GroupId,
+        generation: u64,
+        commit: &mut Commit,
+    ) {
+        let mut origin = self.shape.origin().clone();
+        if let Some(migration) = origin.migrations.get_mut(group) {
+            migration.committed = generation;
+        }
+        self.shape = Arc::new(self.shape.with_origin(origin));
+        commit.shape = Some(self.row(commit.at));
+    }
+
+    /// The row of the live shape, for a change that no plan made.
+    fn row(&self, now: Timestamp) -> ShapeRow {
+        ShapeRow {
             shape: Arc::clone(&self.shape),
             source: self.source.unwrap_or(ShapeSource::File),
             who: Redacted::new(self.who.as_deref().unwrap_or_default()),
             plan: None,
             file_digest: self.file_digest.clone(),
             at: now,
-        };
-        Some(Commit { at: now, shape: Some(row), ..Commit::default() })
+        }
     }
 
     /// Forgets the applied file if the run is down, so that the next read of the file applies it.

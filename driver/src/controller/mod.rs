@@ -19,6 +19,7 @@ pub(crate) mod history;
 pub(crate) mod hosts;
 pub(crate) mod log_event;
 pub(crate) mod metrics;
+pub(crate) mod moves;
 pub(crate) mod operation;
 pub(crate) mod permit_queue;
 pub(crate) mod placement;

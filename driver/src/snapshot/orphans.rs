@@ -6,15 +6,20 @@ use std::collections::BTreeMap;
 
 use checkpoint::model::{event::EventRow, recovered::Recovered};
 use reconciler_core::{
+    cost::Money,
     effect::{OwnedLease, Site, WorkloadState},
     id::{Fence, LogicalNodeId, ProviderName, Uuid},
     observed::{EventKind, LeaseFacts, LeaseId, ProviderMetadata},
+    orphan::{Claim, OrphanAction},
     reconcile::{Blocker, Explanation, Known},
     redact::{Redacted, without_brackets},
+    time::Timestamp,
 };
 
 use super::{node_view::absent, published::Snapshot};
-use crate::view::{ExplainView, OrphanView};
+use crate::view::{ExplainView, OrphanDetails, OrphanView, OrphansView};
+
+const HOUR_MS: u64 = 3_600_000;
 
 impl Snapshot {
     /// Every orphan, ordered by group and provider.
@@ -23,39 +28,77 @@ impl Snapshot {
             return self.remembered.clone();
         }
         let owned = self.cluster.groups().flat_map(|(_, group)| group.orphans());
-        let view = |(provider, owned): (&ProviderName, &OwnedLease)| {
-            let place = owned.site.place.as_str();
-            OrphanView {
-                provider: provider.clone(),
-                slot: owned.slot.clone(),
-                lease: owned.lease.id.to_string(),
-                place: (!place.is_empty()).then(|| place.to_owned()),
-                ended: owned.site.spent,
+        owned.map(|(provider, owned)| view(provider, owned)).collect()
+    }
+
+    /// Every orphan with its age and cost. `reported` is the time of an earlier report of one.
+    pub(crate) fn orphan_details(
+        &self,
+        now: Timestamp,
+        reported: impl Fn(&OwnedLease) -> Option<Timestamp>,
+    ) -> OrphansView {
+        let (cluster, mut all) = (&self.cluster, OrphansView::default());
+        for (_, group) in cluster.groups() {
+            for (provider, owned) in group.orphans() {
+                let created = owned.lease.handle.get(ProviderMetadata::CREATED);
+                let created_at = created.and_then(|ms| ms.parse().ok()).map(Timestamp::from_millis);
+                let seen = group.orphan_since(provider, owned).into_iter().chain(reported(owned));
+                let age_ms = created_at.or(seen.min()).map_or(0, |since| now.since(since).get());
+                let price = owned.lease.price();
+                let cost = |price: Money| {
+                    Money::from_micros(price.micros().saturating_mul(age_ms) / HOUR_MS)
+                };
+                let orphan = (provider, owned);
+                let adoption =
+                    Claim::new(OrphanAction::Adopt, orphan, cluster, &self.shape, owned.fence);
+                all.orphans.push(OrphanDetails {
+                    orphan: view(provider, owned),
+                    created_at,
+                    age_ms,
+                    price_per_hour: price.map(Into::into),
+                    cost: price.map(cost).map(Into::into),
+                    not_adoptable: adoption.err().map(|why| why.to_string()),
+                });
             }
-        };
-        owned.map(view).collect()
+        }
+        for (name, provider) in cluster.providers() {
+            all.unlisted
+                .extend(provider.trouble.iter().map(|why| format!("provider {name}: {why}")));
+        }
+        all
     }
 
     /// Explains an orphan whose slot has no record and is not declared.
     pub(crate) fn explain_orphan(&self, orphan: &OrphanView) -> ExplainView {
         let text = |text: &str| Known::Text(text.to_owned());
         let OrphanView { provider, slot, lease, place, ended } = orphan;
-        let end = if *ended { "remove its leftovers" } else { "remove it" };
         let mut facts = vec![("provider", text(provider.as_str())), ("lease", text(lease))];
         facts.extend(place.iter().map(|place| ("where", text(place))));
         facts.push(("ended", text(if *ended { "yes" } else { "no" })));
         let counts =
             if *ended { "it still occupies its name" } else { "it counts towards its group" };
         let line = format!(
-            "orphan: {provider} has {lease}, which is not in the journal; {counts}, and Levelhead \
-             will not remove it"
+            "orphan: {provider} has {lease}, which is not in the journal; {counts}, and is \
+             left alone"
         );
-        let what = format!("an operator to {end} at {provider}");
-        let blockers = vec![Blocker { what, way_out: None }];
+        let what = "an operator to adopt or destroy it".to_owned();
+        let way_out = Some(format!("levelhead orphans destroy {slot}"));
+        let blockers = vec![Blocker { what, way_out }];
         let explained =
             Explanation { slot: slot.clone(), rung: "orphan", line, facts, blockers, due: None };
         let node = absent(self, slot, String::new());
         ExplainView { driven: self.driver.is_some(), ..ExplainView::new(node, explained) }
+    }
+}
+
+fn view(provider: &ProviderName, owned: &OwnedLease) -> OrphanView {
+    let place = owned.site.place.as_str();
+    OrphanView {
+        provider: provider.clone(),
+        slot: owned.slot.clone(),
+        lease: owned.lease.id.to_string(),
+        place: (!place.is_empty()).then(|| place.to_owned()),
+        ended: owned.site.spent,
     }
 }
 

@@ -17,6 +17,11 @@ pub struct Change {
 }
 
 impl Change {
+    /// True if it claims orphans or migrates a group.
+    pub(crate) const fn is_move(&self) -> bool {
+        matches!(self.fleet, Some(FleetEdit::Orphans { .. } | FleetEdit::Migrate { .. }))
+    }
+
     /// The same change, which also deletes `volumes`.
     #[must_use]
     pub fn deleting(self, volumes: DeleteVolumes) -> Self {

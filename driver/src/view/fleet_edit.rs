@@ -27,4 +27,18 @@ pub enum FleetEdit {
         #[serde(default)]
         abandon_data: bool,
     },
+    /// Destroys or adopts orphans.
+    Orphans {
+        /// What to do with them.
+        action: reconciler_core::orphan::OrphanAction,
+        /// Leases, slots or groups. If empty, every orphan for which `action` is possible.
+        orphans: Vec<String>,
+    },
+    /// Moves a group to another provider.
+    Migrate {
+        /// The group.
+        group: reconciler_core::id::GroupId,
+        /// The provider.
+        to: reconciler_core::id::ProviderName,
+    },
 }

@@ -12,6 +12,7 @@ mod explain;
 mod health;
 pub(crate) mod hosts;
 mod journal;
+mod orphans;
 pub(crate) mod plan;
 mod recovery;
 pub(crate) mod refusal;
@@ -40,6 +41,7 @@ pub use fleet_edit::FleetEdit;
 pub use health::{HealthView, ReadyView};
 pub use hosts::model::{HostAction, HostPlacement, HostView};
 pub use journal::{EventsView, OperationStepView, OperationView};
+pub use orphans::model::{OrphanDetails, OrphansView};
 pub use plan::inputs::Basis;
 pub use plan::model::{
     BoundView, ChangeKind, ChangeView, DemandView, ImpactView, PlanGroupView, PlanView, StepView,

@@ -54,6 +54,7 @@ pub use settings::{
         settings::{ContainerSettings, Entrypoint},
     },
     group::{GroupSettings, ProbeOptions},
+    migration::{Migration, Migrations},
     node::{NodeSettings, StopTarget},
     origin::{AppliedInputs, ApplyOptions, DeclaredGroup, Origin},
     ports::{PortSpec, PortSpecError},

@@ -275,6 +275,9 @@ impl Drift {
         let subject = &self.subject;
         match (self.repair, &self.subject) {
             (Repair::Driver, _) | (_, DriftSubject::Provider(_)) => None,
+            (_, DriftSubject::Slot(_)) if self.kind == DriftKind::Unmanaged => {
+                Some(String::from("levelhead orphans list"))
+            }
             // An operator must choose, at the provider, which of the two leases to keep.
             (_, DriftSubject::Slot(_)) if self.kind == DriftKind::DuplicateIdentity => {
                 Some(format!("levelhead explain {subject}"))

@@ -1,11 +1,17 @@
 //! A lease, its endpoint, and the metadata that its provider needs to find it again.
 
-use alloc::{boxed::Box, collections::BTreeMap, string::String, sync::Arc, vec::Vec};
+use alloc::{
+    boxed::Box,
+    collections::BTreeMap,
+    string::{String, ToString as _},
+    sync::Arc,
+    vec::Vec,
+};
 use core::fmt;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::id::Fence;
+use crate::id::{AttemptOrdinal, Fence};
 
 /// A provider's metadata as a map. Only the provider interprets it.
 pub type HandleFacts = BTreeMap<String, String>;
@@ -59,6 +65,20 @@ impl ProviderMetadata {
     pub const LOST: &str = "machine-lost";
     /// The name of the site that the lease is on, for a provider that has sites.
     pub const SITE: &str = "site";
+
+    /// An entry of a listed lease: the number of its attempt.
+    pub const ORDINAL: &str = "attempt-ordinal";
+    /// An entry of a listed lease: when it was created, in milliseconds since 1970.
+    pub const CREATED: &str = "created-at-ms";
+
+    /// The same metadata with what a listing adds, in case the lease is an orphan.
+    #[must_use]
+    pub fn listed(&self, ordinal: AttemptOrdinal, created_ms: Option<u64>) -> Self {
+        let added = [(Self::ORDINAL, Some(ordinal.get())), (Self::CREATED, created_ms)];
+        let added = added.into_iter().filter_map(|(name, n)| Some((name.into(), n?.to_string())));
+        let known = self.iter().map(|(name, fact)| (name.into(), fact.into()));
+        Self::new(known.chain(added).collect())
+    }
 
     /// Stores the entries of `facts`.
     pub fn new(facts: HandleFacts) -> Self {

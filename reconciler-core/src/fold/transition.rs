@@ -129,7 +129,12 @@ impl ClusterState {
     }
 
     /// Removes `lease` from the orphans, now that it has a record.
-    fn account_for(&mut self, slot: &LogicalNodeId, provider: ProviderName, lease: &LeaseId) {
+    pub(super) fn account_for(
+        &mut self,
+        slot: &LogicalNodeId,
+        provider: ProviderName,
+        lease: &LeaseId,
+    ) {
         let Some(state) = self.group_mut(&slot.group) else { return };
         if let Some(owned) = state.orphans.get_mut(&provider) {
             owned.retain(|one| one.lease.id != *lease);

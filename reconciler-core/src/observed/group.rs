@@ -20,10 +20,11 @@ use super::{
         record::{AttemptSide, NodeRecord},
         stage::{NodeStage, StageName},
     },
+    sighting::Sighting,
 };
 use crate::{
     desired::{DesiredRunState, GroupSummary, RunNodeGroupSpec},
-    effect::OwnedLease,
+    effect::{OwnedLease, lease::LeaseId},
     hold::{Hold, HoldCode},
     id::{ProviderName, RevisionDigest, Uuid},
     limits,
@@ -36,6 +37,7 @@ pub struct GroupState {
     pub(crate) fleet: Fleet,
     pub(crate) hold: Option<Hold>,
     pub(crate) orphans: BTreeMap<ProviderName, Vec<OwnedLease>>,
+    pub(crate) sightings: BTreeMap<(ProviderName, LeaseId), Sighting>,
     /// When a record was last removed. A listing that started earlier is ignored for this group.
     pub(crate) reaped_at: Timestamp,
     /// When, and how many, unproven failures were acted on within [`limits::MASS_WINDOW`].

@@ -13,6 +13,7 @@ mod resources;
 mod retries;
 mod rollout;
 mod rollouts;
+mod sighting;
 
 pub use cluster::{ClusterState, ProviderState};
 pub use event::{About, Event, EventKind, Settlement, StepEnd};
@@ -35,6 +36,7 @@ pub(crate) use outage::Outages;
 pub use prices::Prices;
 pub(crate) use retries::{Retries, RetryProviders, delay, is_outage};
 pub use rollout::{DeadlinePause, Failing, Freeze, Hooked, Prior, RollbackUnavailable, Rollout};
+pub(crate) use sighting::Sighting;
 
 #[doc(hidden)]
 pub use crate::compat::observed::*;

@@ -31,6 +31,7 @@ pub use resources::{
     outlook::{OutstandingResource, resource_outlook},
     routing::{connection_wait, serving},
 };
+pub use rollout::migration::{MigrationObstacle, check_migration, is_migrated};
 
 #[doc(hidden)]
 pub use crate::compat::reconcile::*;

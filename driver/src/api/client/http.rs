@@ -104,6 +104,15 @@ impl Client {
         }
     }
 
+    /// Returns the orphans with their age and cost.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the driver does not respond, or is of release 0.1.
+    pub async fn orphans(&self) -> Result<crate::view::OrphansView, CallError> {
+        self.call(Method::GET, "/v1/orphans", Body::empty()).await
+    }
+
     /// Returns the hourly price, the spend and the limits, or `None` for a run that has none.
     ///
     /// # Errors

@@ -69,6 +69,7 @@ pub(crate) fn router(api: Api, guard: Guard) -> Router {
         .route("/v1/hosts", get(hosts))
         .route("/v1/pulls", get(pulls))
         .route("/v1/ready", get(ready))
+        .route("/v1/orphans", get(orphans))
         .route("/v1/release", post(release))
         .route("/v1/resources", get(resources))
         .route("/v1/snapshot", get(snapshot))
@@ -198,6 +199,11 @@ async fn hosts(State(api): State<Api>) -> Result<Response, Refused> {
 
 async fn pulls(State(api): State<Api>) -> Response {
     Json(PullsBody { pulls: api.handle.pulls() }).into_response()
+}
+
+async fn orphans(State(api): State<Api>) -> Response {
+    let latest = api.handle.published().borrow().clone();
+    Json(latest.orphan_details((api.clock)(), |_| None)).into_response()
 }
 
 async fn resources(State(api): State<Api>) -> Response {

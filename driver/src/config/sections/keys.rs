@@ -37,6 +37,7 @@ pub(crate) const ROOT: TableSchema = TableSchema {
         "network",
         "service",
         "dns",
+        "orphans",
     ],
 };
 pub(crate) const AGENT: TableSchema =

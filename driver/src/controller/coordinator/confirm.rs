@@ -116,6 +116,7 @@ impl Controller {
         now: Timestamp,
     ) -> Result<Commit, Refusal> {
         let (edit, target) = (&change.edit, self.state().target(change)?);
+        let claims = self.state().claim_orphans(change, &mut self.cluster.snapshot(), now)?;
         let mut commit = Commit { at: now, ..Commit::default() };
         let was_driving = self.is_driving();
         if !closes_only(edit) {
@@ -143,6 +144,7 @@ impl Controller {
         if !operations.apply_recovery(&mut cx, edit, plan.hash, source, &mut commit) {
             operations.open_for(&mut cx, edit, plan, &old, &mut commit);
         }
+        self.record_claims(&claims, &source.who, &mut commit);
         let mut pause_changed = false;
         for fact in pauses(edit) {
             pause_changed |= self.fold(fact, now);
@@ -155,7 +157,7 @@ impl Controller {
         self.fold_all_resources(&ResourceFact::Retry, now);
         self.schedule_resources(false, now);
         // Slots that wait for a resource are woken only by changes of its record.
-        if was_driving && old.resources() == self.shape().resources() {
+        if was_driving && claims.taken.is_empty() && old.resources() == self.shape().resources() {
             mark_changed(&mut self.cluster, self.desired.shape(), &old);
         } else {
             self.mark_all();

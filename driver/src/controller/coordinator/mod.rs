@@ -4,6 +4,7 @@ mod budget;
 mod confirm;
 mod construct;
 mod hosts;
+mod moves;
 mod pass;
 mod recover;
 mod resources;

@@ -126,6 +126,9 @@ impl Controller {
         changed.sort();
         changed.dedup();
         stats.failures = self.write_changes(changed, decided, &mut commit);
+        if decided {
+            self.commit_migrations(&mut commit);
+        }
         stats.failures += self.record_resource_events(&mut commit);
         self.schedule_resources(decided, commit.at);
         let (status, generation) = (self.state().converged(), self.shape().generation);

@@ -88,6 +88,8 @@ impl StateRef<'_> {
     /// The next generation after a change to the machines.
     fn with_fleet_edit(&self, edit: &crate::view::FleetEdit) -> Result<ClusterShape, Refusal> {
         match edit {
+            crate::view::FleetEdit::Orphans { .. } => Ok(ClusterShape::clone(self.shape)),
+            crate::view::FleetEdit::Migrate { group, to } => self.migrated(group, to),
             crate::view::FleetEdit::ClearExpiry { .. } => Ok(ClusterShape::clone(self.shape)),
             crate::view::FleetEdit::Hosts { action, hosts, abandon_data } => {
                 self.with_hosts(*action, hosts, *abandon_data)
@@ -110,7 +112,7 @@ impl StateRef<'_> {
 
     /// Validates the groups that grow or change against their providers, as for a config file. A
     /// group that is already invalid may still shrink.
-    fn refuse_unsupported(&self, target: &ClusterShape) -> Result<(), Refusal> {
+    pub(crate) fn refuse_unsupported(&self, target: &ClusterShape) -> Result<(), Refusal> {
         let grows_or_changes = |group: &RunNodeGroupSpec| {
             let live = self.shape.group(&group.group);
             live.is_none_or(|live| live.count < group.count || live.revision != group.revision)

@@ -12,6 +12,7 @@ pub(crate) mod prerequisites;
 pub(crate) mod recent_plans;
 pub(crate) mod recovery;
 pub(crate) mod resources;
+mod review;
 pub(crate) mod secrets;
 pub(crate) mod to_view;
 pub(crate) mod update_control;

@@ -1,4 +1,4 @@
-//! Makes plans from edits, and checks requests to confirm them.
+//! Makes plans from edits.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -16,6 +16,7 @@ use reconciler_core::{
     drift::{Drift, classify},
     id::{Fence, GroupId, LogicalNodeId, PlanHash, PlanSerial, ProviderName},
     observed::ClusterState,
+    orphan::Claim,
     plan::{
         Demanded, LifecyclePlan, PlanInput, ProjectError, Scope, image_needs, observation_text,
         project, project_placed,
@@ -39,14 +40,17 @@ use super::{
 };
 use crate::{
     controller::{
-        capacity, capacity::Declared, history::History, hosts, placement, state::StateRef, warnings,
+        capacity,
+        capacity::Declared,
+        hosts,
+        moves::{migrate, orphans::Claims},
+        placement,
+        state::StateRef,
+        warnings,
     },
     view::{
         Change, DriftView, Edit, PlanView, RecoveryVerb, Refusal, RefusalKind,
-        consent::Consent,
-        plan::extras::PlanExtras,
-        refusal::refuse,
-        requester::{Frontend, Requester},
+        plan::extras::PlanExtras, refusal::refuse, requester::Frontend,
     },
 };
 
@@ -80,11 +84,13 @@ pub(crate) struct PlanJob {
     /// The providers at which slot data is destroyed with the lease.
     losing_data: Vec<ProviderName>,
     /// The images that the plan needs. Their ids are part of its hash.
-    images: Images,
+    pub(super) images: Images,
     /// The warnings of the providers. They are shown as drift, and are not part of the hash.
     warnings: Vec<Warning>,
     /// The changes to resources. The deletions among them are part of the hash.
     resources: ResourcePlan,
+    /// The orphans that the plan gives records to.
+    claims: Claims,
     /// Where the nodes are after the plan, once that has been made.
     placed: OnceLock<reconciler_core::placement::Forecast>,
 }
@@ -109,7 +115,7 @@ impl PlanJob {
     }
 
     /// Approves `plan`, unless images must be locked or secrets checked first.
-    fn approve(
+    pub(super) fn approve(
         &self,
         plan: LifecyclePlan,
         instead: Option<Box<PlanView>>,
@@ -144,6 +150,7 @@ impl PlanJob {
             };
             Refusal { hint, ..refuse(RefusalKind::Forbidden, error.to_string()) }
         })?;
+        Claim::describe(&self.claims.taken, &mut plan, &self.target);
         self.new_ports.check()?;
         placement::check(&placed)?;
         capacity::check_capacity(
@@ -162,7 +169,7 @@ impl PlanJob {
     }
 
     /// Adopts the images that were resolved. Returns false if this plan needs different ones.
-    fn adopt_images(&mut self, checked: &Checks) -> bool {
+    pub(super) fn adopt_images(&mut self, checked: &Checks) -> bool {
         let same = self.images.is_about(&checked.images);
         if same {
             self.images.clone_from(&checked.images);
@@ -176,7 +183,7 @@ impl PlanJob {
     }
 
     /// The extra confirmation that guardrails require for `plan`.
-    fn demanded(&self, plan: &LifecyclePlan) -> Result<Option<Demanded>, Refusal> {
+    pub(super) fn demanded(&self, plan: &LifecyclePlan) -> Result<Option<Demanded>, Refusal> {
         let deleted = self.resources.deleted();
         guardrails::demanded(self.is_judged, plan, &deleted, &self.base, &self.target)
     }
@@ -190,7 +197,7 @@ impl PlanJob {
         Ok(PlanView { demand, ..self.view_of(&plan) })
     }
 
-    fn view_of(&self, plan: &LifecyclePlan) -> PlanView {
+    pub(super) fn view_of(&self, plan: &LifecyclePlan) -> PlanView {
         let drift = classify(&self.cluster, &self.target, None);
         let warnings =
             warnings::as_drift(&self.warnings, &self.cluster, (&self.base, &self.target));
@@ -201,12 +208,14 @@ impl PlanJob {
         let mut notes = downtime_notes(plan, &self.target);
         note_lease_data(&mut notes, plan, (&self.cluster, &self.target), &self.losing_data);
         cost::note_ttls(&mut notes, [&self.base, &self.target]);
-        let extras = PlanExtras {
+        let mut extras = PlanExtras {
             config_changes: config_changes(plan, &self.cluster, &self.base, &self.target),
             resources: self.resources.views().to_vec(),
             notes: placement::with_notes(notes, self.placed.get()),
             cost: self.forecast.get().and_then(|it| cost::view(it, self.spent, &self.target)),
         };
+        self.claims.add_notes(&mut extras.notes);
+        migrate::add_notes(&mut extras.notes, &self.base, &self.target);
         view.bound.set_extras(&extras);
         // A recovery changes its operation even if no step follows.
         view.empty &= self.recovers.is_none() && self.resources.is_empty();
@@ -283,6 +292,7 @@ impl Planner {
             let _as_it_would_be = cluster.fold(fact, now);
         }
         hosts::forget(&mut cluster, &target, change, now);
+        let claims = state.claim_orphans(change, &mut cluster, now)?;
         let mut needs = image_needs(&cluster, state.shape, &target);
         // A recovery returns to a revision that has run before, even if none of its nodes is left.
         for need in &mut needs {
@@ -291,7 +301,7 @@ impl Planner {
         let with_data = target.groups().filter(|group| {
             // Such a group surges only if its nodes have no data.
             let spares_data = target.settings(&group.group).is_some_and(|it| it.surge_unless_data);
-            state.providers.fit().keeps_data(group) && !spares_data
+            state.providers.fit().keeps_data(group) && !spares_data && !change.is_move()
         });
         // Other edits, and rollbacks in particular, must not be blocked by a port.
         let adds_ports = matches!(edit, Edit::Counts { .. } | Edit::File { .. });
@@ -304,6 +314,7 @@ impl Planner {
                 edit,
                 Edit::Rollback { .. } | Edit::Recover { verb: RecoveryVerb::Rollback, .. }
             ),
+            claims,
             images: Images::new(needs),
             warnings: Vec::new(),
             placed: OnceLock::new(),
@@ -321,65 +332,9 @@ impl Planner {
             is_budgeted: cost::is_budgeted(edit, face),
             spent: state.ledger.total(now).spent,
             forecast: OnceLock::new(),
-            is_judged: guardrails::is_judged(edit) || hosts::moves_nodes(change),
+            is_judged: guardrails::is_judged(edit)
+                || hosts::moves_nodes(change)
+                || change.is_move(),
         })
     }
-
-    /// Approves the current plan of `change` if `consent` covers it and the guardrails are met.
-    pub(crate) fn review(
-        &self,
-        (state, history): (StateRef<'_>, &History),
-        change: &Change,
-        (consent, source): (Consent, &Requester),
-        (used, checked): (bool, Checks),
-        now: Timestamp,
-    ) -> Result<Approval, Refusal> {
-        if used {
-            // That the operation is closed is a more useful error than that the hash was used.
-            if let Edit::Recover { operation, .. } = &change.edit {
-                state.still_open(*operation)?;
-            }
-            return Err(stale("this plan was confirmed before; a plan can be applied only once"));
-        }
-        state.providers.backends().check(state.cluster)?;
-        // The plan was shown to a person, whichever front end the client claims to be.
-        let mut job = self.prepare(state, (change, Frontend::Cli), now)?;
-        if !job.adopt_images(&checked) {
-            return Ok(Approval::Needs(MissingPrerequisite::Images(job.images)));
-        }
-        let plan = job.plan()?;
-        if !consent.covers(&plan) {
-            let present = job.view_of(&plan);
-            let moved = self.recent.moved(consent.hash, &present, history.events());
-            return Err(Refusal { moved, ..stale("the hash does not match the current plan") });
-        }
-        guardrails::check(job.demanded(&plan)?.as_ref(), source.typed.as_deref())?;
-        let instead = (!consent.is_to(&plan)).then(|| Box::new(job.view_of(&plan)));
-        Ok(job.approve(plan, instead, checked))
-    }
-
-    /// Approves the current plan of `edit` without a hash, for a file that is applied
-    /// automatically.
-    pub(crate) fn review_file(
-        &self,
-        state: StateRef<'_>,
-        edit: &Edit,
-        source: &Requester,
-        checked: Checks,
-        now: Timestamp,
-    ) -> Result<Approval, Refusal> {
-        state.providers.backends().check_reload(state.cluster)?;
-        let mut job = self.prepare(state, (&edit.clone().into(), Frontend::File), now)?;
-        if !job.adopt_images(&checked) {
-            return Ok(Approval::Needs(MissingPrerequisite::Images(job.images)));
-        }
-        let plan = job.plan()?;
-        guardrails::check(job.demanded(&plan)?.as_ref(), source.typed.as_deref())?;
-        Ok(job.approve(plan, None, checked))
-    }
-}
-
-fn stale(message: &str) -> Refusal {
-    let hint = "plan again, review the result and confirm the new hash".to_owned();
-    Refusal { hint: Some(hint), ..refuse(RefusalKind::Stale, message) }
 }

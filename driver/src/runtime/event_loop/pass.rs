@@ -152,6 +152,10 @@ impl EventLoop {
             self.cx.facts.set_trigger("next step");
         }
         self.inventory.after_pass(&self.cx);
+        if let Some(commit) = self.cx.controller.clean_up_orphans(self.cx.now()) {
+            self.cx.submit(commit);
+            self.cx.facts.request_pass();
+        }
         if self.cx.controller.take_unblocked() {
             self.reload.request();
         }

@@ -135,8 +135,8 @@ impl EventLoop {
             // listings. Its hash matches only if this plan does too.
             self.catch_up();
             inspections.extend(self.inventory.inspecting().cloned());
-        } else if matches!(request, Request::Plan(..)) {
-            listings = self.inventory.list_for_orphans(&self.cx);
+        } else if let Request::Plan(change, _) = &request {
+            listings = self.inventory.list_for_plan(&self.cx, change);
         }
         let resources = self.resources.inspect_lost_data(&self.cx);
         if let Some(request) = self.requests.push_plan(request, inspections, listings, resources) {

@@ -23,6 +23,7 @@ use crate::{
     config::sections::provider,
     controller::{Controller, warnings::Warnings},
     runtime::context::Context,
+    view::Change,
 };
 
 /// The longest time between listings of a provider that has orphans. An operator who removes one by
@@ -165,9 +166,16 @@ impl Inventory {
     }
 
     /// Lists the providers that have orphans, and returns their names. Only a listing shows that an
-    /// operator has removed an orphan.
-    pub(crate) fn list_for_orphans(&mut self, cx: &Context) -> BTreeSet<ProviderName> {
-        let holders = providers_with_orphans(cx);
+    /// operator has removed an orphan. A migration or a claim of orphans lists every provider.
+    pub(crate) fn list_for_plan(
+        &mut self,
+        cx: &Context,
+        change: &Change,
+    ) -> BTreeSet<ProviderName> {
+        let mut holders = providers_with_orphans(cx);
+        if change.is_move() {
+            holders.extend(self.listings.providers());
+        }
         for name in &holders {
             self.listings.bring_forward(name, Duration::ZERO);
         }

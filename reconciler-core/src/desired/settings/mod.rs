@@ -7,6 +7,7 @@ pub(crate) mod failed_updates;
 mod files;
 pub(crate) mod group;
 mod live_edits;
+pub(super) mod migration;
 pub(crate) mod node;
 pub(crate) mod origin;
 pub(crate) mod ports;

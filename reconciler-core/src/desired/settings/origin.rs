@@ -6,7 +6,7 @@ use alloc::{collections::BTreeMap, string::String, vec::Vec};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    desired::{ClusterShape, RunNodeGroupSpec, compact_serde},
+    desired::{ClusterShape, Migrations, RunNodeGroupSpec, compact_serde},
     id::GroupId,
 };
 
@@ -35,6 +35,9 @@ pub struct Origin {
     /// needs none of it.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub groups: BTreeMap<GroupId, DeclaredGroup>,
+    /// The groups that `migrate` has moved to another provider.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub migrations: Migrations,
     /// How to apply a file. It travels with the file's shape, and is not journaled.
     #[serde(skip_serializing_if = "compact_serde::is_default")]
     pub options: ApplyOptions,
@@ -94,6 +97,7 @@ impl Origin {
             variables: BTreeMap::new(),
         },
         groups: BTreeMap::new(),
+        migrations: BTreeMap::new(),
         options: ApplyOptions { merge: false, reset_inputs: false, moved_images: BTreeMap::new() },
     };
 

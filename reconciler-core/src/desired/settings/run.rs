@@ -33,6 +33,9 @@ pub struct RunSettings {
     /// The providers and hosts that nodes are placed on, and the rules of each group.
     #[serde(skip_serializing_if = "is_default")]
     pub placement: Placement,
+    /// How long an orphan is listed before the driver destroys it. By default it never does.
+    #[serde(skip_serializing_if = "is_default")]
+    pub destroy_orphans_after: Option<Millis>,
 }
 
 /// Limits on concurrent effects for providers that do not draw from the run's shared pool.
@@ -49,7 +52,7 @@ pub struct EffectLimits {
 impl RunSettings {
     /// Every setting that is not at its default, as a key and its value. Plans hash and show these.
     pub fn keys(&self) -> Vec<(String, String)> {
-        let Self { limits, budget, placement, replace_after } = self;
+        let Self { limits, budget, placement, replace_after, destroy_orphans_after } = self;
         let mut keys = budget.keys();
         for (name, limit) in &limits.providers {
             keys.push((format!("provider.{name}.parallelism"), limit.to_string()));
@@ -63,11 +66,14 @@ impl RunSettings {
         }
         keys.extend(limits.total.map(|total| ("parallelism".to_string(), total.to_string())));
         keys.extend(placement.keys());
+        let grace = destroy_orphans_after.map(|grace| format!("\"{}ms\"", grace.get()));
+        keys.extend(grace.map(|grace| ("orphans.destroy_after".to_string(), grace)));
         keys
     }
 }
 
 const DEFAULT: &RunSettings = &RunSettings {
+    destroy_orphans_after: None,
     limits: EffectLimits { providers: BTreeMap::new(), total: None },
     budget: Budget::NONE,
     placement: Placement::NONE,

@@ -61,6 +61,7 @@ impl ClusterState {
             }
         }
         self.record_orphans(&round.provider, orphans, complete);
+        self.note_sightings(round, complete);
         self.hold_duplicates(&round.provider, now);
     }
 

@@ -5,5 +5,6 @@ pub(crate) mod common;
 pub(crate) mod inspection;
 pub(crate) mod listing;
 pub(crate) mod listing_present;
+mod orphans;
 mod sites;
 pub(crate) mod verify;

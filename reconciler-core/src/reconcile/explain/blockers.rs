@@ -16,6 +16,9 @@ use crate::{
     reconcile::dependencies::Lack,
 };
 
+/// The command that shows what can be done with an orphan.
+pub(super) const LIST_ORPHANS: &str = "levelhead orphans list";
+
 /// Something that must happen before a slot can progress.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Blocker {
@@ -134,16 +137,17 @@ impl ExplainInputs<'_> {
         let deleting = self.state.map_or(0, GroupState::deleting);
         let terminating =
             (deleting > 0).then(|| format!("{deleting} terminating node(s) of the group"));
-        named.chain(terminating).map(Blocker::only).collect()
+        let named = named.map(|what| Blocker { what, way_out: Some(LIST_ORPHANS.into()) });
+        named.chain(terminating.map(Blocker::only)).collect()
     }
 
-    /// The orphan that has the slot's name. An operator must remove it.
+    /// The orphan that has the slot's name. An operator must adopt or destroy it.
     fn name_conflicts(&self, provider: &ProviderName) -> Vec<Blocker> {
         let orphan = self.state.zip(self.record).and_then(|(state, one)| state.squatter(one));
         let named = orphan.map(|owned| {
-            format!("the manual removal of {} at provider {provider}", owned.description())
+            format!("the adoption or removal of {} at provider {provider}", owned.description())
         });
-        named.into_iter().map(Blocker::only).collect()
+        named.into_iter().map(|what| Blocker { what, way_out: Some(LIST_ORPHANS.into()) }).collect()
     }
 
     /// `awaited`, followed by its last failure if it is the id of a resource.

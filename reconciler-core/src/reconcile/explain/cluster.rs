@@ -7,6 +7,7 @@
 use alloc::{string::String, vec::Vec};
 use core::fmt;
 
+use super::blockers::LIST_ORPHANS;
 use super::{
     converged::group_converged,
     reason::{Reason, Rule},
@@ -50,7 +51,8 @@ pub enum Why {
 
 impl Why {
     /// The text that follows the name of a provider with orphans.
-    pub const ORPHANS: &str = "has orphaned resources; remove them manually at the provider";
+    pub const ORPHANS: &str =
+        "has orphaned resources; adopt or destroy them with `levelhead orphans`";
 }
 
 /// Slots of one group that have not converged for the same reason, or a problem of the group
@@ -166,7 +168,8 @@ impl Group<'_> {
         for same in orphans.chunk_by(|a, b| a == b) {
             let count = u32::try_from(same.len()).unwrap_or(u32::MAX);
             let why = same.first().map(|name| Why::Orphan((*name).clone()));
-            rows.extend(why.map(|why| self.about(why, WaitsFor::Person, count)));
+            let row = why.map(|why| self.about(why, WaitsFor::Person, count));
+            rows.extend(row.map(|row| Outstanding { way_out: Some(LIST_ORPHANS.into()), ..row }));
         }
         if plan.rollouts.iter().any(|(group, _)| group == self.name) {
             // A change to the update has been decided and not yet folded.

@@ -2,6 +2,7 @@
 
 pub(crate) mod budget;
 pub(crate) mod deadline;
+pub(crate) mod migration;
 pub(crate) mod moves;
 pub(crate) mod progress;
 pub(crate) mod replace;

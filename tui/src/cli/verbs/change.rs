@@ -14,7 +14,7 @@ use crate::cli::{
         values::{UpdateAction, count},
     },
     commands::deploy::{
-        apply, down, plan, scale,
+        apply, down, migrate, plan, scale,
         start_stop::{self, Action},
         up, update,
     },
@@ -126,6 +126,8 @@ pub(crate) enum ChangeVerb {
     Resume(UpdateArgs),
     /// Roll back an update to the previous revision.
     Rollback(UpdateArgs),
+    /// Move a group to another provider.
+    Migrate(migrate::Migrate),
 }
 
 impl ChangeVerb {
@@ -157,6 +159,7 @@ impl ChangeVerb {
             Self::Update { what, args } => update(what, args).await,
             Self::Resume(args) => update(UpdateAction::RESUME, args).await,
             Self::Rollback(args) => update(UpdateAction::ROLLBACK, args).await,
+            Self::Migrate(args) => migrate::run(&target.open()?, args).await,
         }
     }
 }

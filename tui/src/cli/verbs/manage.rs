@@ -18,6 +18,7 @@ use crate::cli::{
         daemon::{background, supervise},
         host::HostVerb,
         inspect::doctor,
+        orphans::OrphansVerb,
         repair::{
             ownership::{self, OwnershipVerb},
             provider, recovery, release,
@@ -61,6 +62,9 @@ pub(crate) enum ManageVerb {
     /// List, cordon or drain SSH hosts.
     #[command(subcommand)]
     Host(HostVerb),
+    /// List, destroy or adopt nodes that the journal does not know.
+    #[command(subcommand)]
+    Orphans(OrphansVerb),
     /// Retry a node or group that is on hold.
     Release {
         /// Groups such as `web`, or single nodes such as `web-0`.
@@ -145,6 +149,7 @@ impl ManageVerb {
             Self::Budget(verb @ BudgetVerb::Status { .. }) => verb.run(&target.lenient()?).await,
             Self::Budget(verb) => verb.run(&target.open()?).await,
             Self::Host(verb) => Box::pin(verb.run(&target.open()?)).await,
+            Self::Orphans(verb) => verb.run(&target.open()?).await,
             Self::Release { subjects, confirm, yes, .. } => {
                 release::run(&target.open()?, &subjects, confirm, yes).await
             }

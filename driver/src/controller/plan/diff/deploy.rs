@@ -18,6 +18,10 @@ const SHORT_ID: usize = 12;
 
 /// Replaces the mark of a redeploy, which means nothing to the user, by its cause.
 pub(super) fn describe_redeploy(old: &mut Keys, new: &mut Keys, file: &Origin, group: &GroupId) {
+    for keys in [&mut *old, &mut *new] {
+        // The plan's notes give the provider generation of a migration.
+        keys.0.remove(&format!("boot.{}", NodeSpec::PROVIDER_GENERATION));
+    }
     let key = format!("boot.{}", NodeSpec::REDEPLOY);
     let [before, after] = [&mut *old, &mut *new].map(|it| it.0.remove(&key).map(|it| it.value));
     let set = |keys: &mut Keys, key: &str, text: &str| {

@@ -73,6 +73,13 @@ pub(crate) async fn inspect(
     inspection.unwrap_or_else(|problem| Inspection::Unknown { why: problem.message() })
 }
 
+fn listed_lease(one: &ListedContainer, identity: &Identity) -> LeaseFacts {
+    let created = u64::try_from(one.created).ok().map(|seconds| seconds.saturating_mul(1000));
+    let mut lease = lease(&one.id, identity);
+    lease.handle = lease.handle.listed(identity.attempt.ordinal, created.filter(|at| *at > 0));
+    lease
+}
+
 /// Names a container that has our labels but not the derived name, and marks it as unproven.
 fn site(one: &ListedContainer, identity: &Identity) -> Site {
     if identity.derives(&one.name) {
@@ -126,7 +133,7 @@ pub(crate) async fn list(provider: &DockerContext, run: Uuid) -> Listing {
     for one in all.iter().filter(|one| !one.is(Role::Verify) && !one.is(Role::Hook)) {
         match Identity::read(&one.labels) {
             Ok(identity) => owned.push(OwnedLease {
-                lease: lease(&one.id, &identity),
+                lease: listed_lease(one, &identity),
                 endpoint: Some(provider.endpoint(&identity.ports)),
                 // Only an inspection gives the start time or the exit status.
                 workload: if one.runs {

@@ -145,6 +145,12 @@ fn site(dir: &LeaseDir, workload: &WorkloadState) -> Site {
     Site { place: Redacted::from(place), spent, unproven: false }
 }
 
+/// When the lease was created. Its owner file is never changed.
+fn created_ms(dir: &LeaseDir) -> Option<u64> {
+    let written = dir.file("owner.json").metadata().ok()?.modified().ok()?;
+    written.duration_since(std::time::UNIX_EPOCH).ok()?.as_millis().try_into().ok()
+}
+
 /// Lists the leases of `run`.
 pub(crate) fn list(provider: &ProcessContext, run: Uuid) -> Listing {
     let state_dir = &provider.env.state_dir;
@@ -169,10 +175,12 @@ pub(crate) fn list(provider: &ProcessContext, run: Uuid) -> Listing {
             tracing::warn!(problem = %problem.message(), "cannot determine the state of a workload");
             WorkloadState::Unknown
         });
+        let mut lease = owner.lease();
+        lease.handle = lease.handle.listed(owner.ordinal, created_ms(&dir));
         listed.push(OwnedLease {
             site: site(&dir, &workload),
             workload,
-            lease: owner.lease(),
+            lease,
             endpoint: Some(owner.endpoint()),
             slot: owner.slot,
             attempt: owner.attempt,

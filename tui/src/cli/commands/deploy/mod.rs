@@ -3,6 +3,7 @@
 pub(crate) mod apply;
 pub(crate) mod down;
 pub(crate) mod init;
+pub(crate) mod migrate;
 pub(crate) mod node;
 pub(crate) mod plan;
 pub(crate) mod scale;

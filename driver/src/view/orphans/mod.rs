@@ -1,0 +1,3 @@
+//! Orphans with their age and cost.
+
+pub(crate) mod model;

@@ -1,0 +1,11 @@
+//! Decides which orphans may be destroyed or adopted.
+//!
+//! Both turn an orphan into an attempt of its slot, which the ordinary rules then delete or keep.
+//! Its destruction is therefore journaled, fenced and confirmed like that of any other node.
+
+mod claim;
+mod cleanup;
+mod identity;
+
+pub use claim::{Claim, Obstacle, OrphanAction};
+pub use cleanup::overdue;

@@ -1,0 +1,61 @@
+//! `levelhead orphans list`.
+
+use std::time::Duration;
+
+use driver::{
+    Offline, StartMode,
+    view::{Dollars, OrphanDetails, OrphansView},
+};
+
+use crate::cli::{
+    commands::inspect::status_text::table,
+    output::{
+        exit::{Exit, Failure, Outcome},
+        print, style,
+    },
+    session::context::Context,
+};
+
+pub(super) async fn run(context: &Context) -> Outcome {
+    let view = read(context).await?;
+    if context.global.json {
+        print::json(&view)?;
+    } else if !view.orphans.is_empty() {
+        let heading = "NODE PROVIDER LEASE AGE PRICE/H COST ADOPTABLE";
+        table(heading, view.orphans.iter().map(row)).into_iter().for_each(print::line);
+        if view.orphans.iter().any(|one| one.not_adoptable.is_none()) {
+            print::note(format!("to keep them: {}", context.command("orphans adopt --all")));
+        }
+        print::note(format!("to remove them: {}", context.command("orphans destroy --all")));
+    } else if view.unlisted.is_empty() {
+        print::note("the run has no orphans");
+    }
+    for why in &view.unlisted {
+        print::note(format!("warning: the list may be incomplete: {why}"));
+    }
+    Ok(Exit::Done)
+}
+
+async fn read(context: &Context) -> Result<OrphansView, Failure> {
+    if let Some(view) = context.query_driver(async |link| link.orphans().await).await? {
+        return Ok(view?);
+    }
+    let options = context.options(StartMode::Waiting, Duration::ZERO);
+    Ok(Box::pin(Offline::open(&context.paths)?.orphans(&options)).await?)
+}
+
+fn row(one: &OrphanDetails) -> Vec<String> {
+    let money =
+        |amount: Option<Dollars>| amount.map_or_else(|| "-".to_owned(), |it| it.to_string());
+    // Without a time of creation, the age and the cost are lower bounds.
+    let least = if one.created_at.is_some() { "" } else { ">" };
+    vec![
+        one.orphan.slot.to_string(),
+        one.orphan.provider.to_string(),
+        one.orphan.lease.clone(),
+        format!("{least}{}", style::length(one.age_ms / 1000 * 1000)),
+        money(one.price_per_hour),
+        format!("{}{}", one.cost.map_or("", |_| least), money(one.cost)),
+        one.not_adoptable.as_ref().map_or_else(|| "yes".to_owned(), |why| format!("no: {why}")),
+    ]
+}

@@ -1,0 +1,5 @@
+//! Claiming orphans, and migrating groups between providers.
+
+mod migrate;
+mod orphans;
+mod support;
