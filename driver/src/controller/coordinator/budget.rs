@@ -12,6 +12,7 @@ use reconciler_core::{
     fold::Fact,
     id::{Generation, GroupId, PlanHash},
     observed::ClusterState,
+    placement::remember_data,
     time::Timestamp,
 };
 
@@ -88,6 +89,7 @@ impl Controller {
             self.fold(Fact::ReleasedSlot(slot), now);
         }
         let target = self.ledger().expire(&self.cluster, self.shape(), now)?;
+        let target = remember_data(target, self.shape(), &self.cluster);
         let mut commit = Commit { at: now, ..Commit::default() };
         let emptied = self.record_expiry(&target, &mut commit);
         let records = emptied.iter().filter_map(|name| self.cluster.group(name));
