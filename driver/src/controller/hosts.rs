@@ -72,8 +72,11 @@ impl StateRef<'_> {
             if action == HostAction::Forget {
                 self.refuse_reachable(host)?;
             }
-            if matches!(action, HostAction::Drain | HostAction::Forget) && !abandon_data {
-                self.refuse_data(host)?;
+            if matches!(action, HostAction::Drain | HostAction::Forget) {
+                self.refuse_volumes(host)?;
+                if !abandon_data {
+                    self.refuse_data(host)?;
+                }
             }
             let mark = match action {
                 HostAction::Uncordon => None,
@@ -106,6 +109,27 @@ impl StateRef<'_> {
         Err(Refusal { hint, ..refuse(RefusalKind::Forbidden, message) })
     }
 
+    /// Refuses while the file ties a group to the host, since a volume names its host.
+    fn refuse_volumes(&self, (provider, host): (&ProviderName, &str)) -> Result<(), Refusal> {
+        for group in self.shape.groups().filter(|group| group.count > 0) {
+            for name in group.spec.volume_mounts().into_iter().map(|mount| mount.name) {
+                let volume = self.shape.volume(&name).filter(|it| it.provider == *provider);
+                if volume.is_some_and(|volume| volume.site.as_deref() == Some(host)) {
+                    let group = &group.group;
+                    let message =
+                        format!("group `{group}` mounts volume `{name}`, which is on host {host}");
+                    let hint = format!(
+                        "first give the group a volume on another host, or run `levelhead scale \
+                         {group}=0`; `volume backup` and `volume restore` copy the data"
+                    );
+                    let refusal = refuse(RefusalKind::Forbidden, message);
+                    return Err(Refusal { hint: Some(hint), ..refusal });
+                }
+            }
+        }
+        Ok(())
+    }
+
     fn refuse_data(&self, host: (&ProviderName, &str)) -> Result<(), Refusal> {
         let records = self.cluster.groups().flat_map(|(_, group)| group.records());
         let wanted = records.filter(|record| self.shape.wanted(&record.slot).is_some());
@@ -118,10 +142,8 @@ impl StateRef<'_> {
         if let more @ 1.. = slots.len().saturating_sub(NAMED_MAX) {
             named = format!("{named} and {more} more");
         }
-        let message = format!(
-            "host {} has the volumes or slot data of {named}, and data does not move with a node",
-            host.1
-        );
+        let message =
+            format!("host {} has the data of {named}, and data does not move with a node", host.1);
         let hint =
             "pass --abandon-data to start them empty on other hosts; the data stays where it is";
         Err(Refusal { hint: Some(hint.to_owned()), ..refuse(RefusalKind::Forbidden, message) })

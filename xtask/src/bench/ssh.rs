@@ -40,6 +40,13 @@ const START_HOSTS: &str = r#"
     done
 "#;
 
+/// Ends the connections that Levelhead keeps for a while, so that both programs have to log in.
+const LOG_OUT: &str = r#"
+    for socket in $(find state -type s -name '*.commands'); do
+        ssh -F ssh_config -S "$socket" -O exit any || true
+    done
+"#;
+
 /// Logs in to all hosts at once, and then starts all nodes of each host at once.
 const PEER_UP: &str = r#"
     for host in $HOSTS; do (
@@ -100,6 +107,7 @@ fn compare(binary: &Path) -> Result<()> {
     let (mut ours, mut theirs) = (Vec::new(), Vec::new());
     for _ in 0..ROUNDS {
         levelhead("down")?;
+        sh(LOG_OUT)?;
         theirs.push(sh(PEER_UP)?);
         sh(PEER_DOWN)?;
         ours.push(levelhead("up")?);

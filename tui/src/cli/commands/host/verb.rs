@@ -45,7 +45,7 @@ pub(crate) struct Hosts {
 pub(crate) struct Leaving {
     #[command(flatten)]
     hosts: Hosts,
-    /// Also move nodes that have a volume or slot data. They start empty; no data is deleted.
+    /// Also move nodes that have data on the host. They start empty; no data is deleted.
     #[arg(long)]
     abandon_data: bool,
 }

@@ -46,4 +46,11 @@ fn drain_keeps_update_limits_and_leaves_data_in_place() {
     world.expect(0, &["host", "uncordon", &first, "--yes"]);
     world.expect(0, &["scale", "web=6", "--yes"]);
     assert_eq!(running_on(&rig, &world, 1), ["web-5"]);
+
+    let mount = "boot.volumes = [\"files\"]";
+    let volume = format!("[volume.files]\nprovider = \"own\"\nhost = \"{first}\"\n");
+    world.write(&(rig.provider("own") + &volume + &group("store", 1, mount)));
+    world.expect(0, &["up", "--yes"]);
+    let refused = world.expect(71, &["host", "drain", &first, "--abandon-data", "--yes"]);
+    assert!(refused.err.contains("mounts volume `files`"), "{refused:?}");
 }
