@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use reconciler_core::{
     cost::{Forecast, Ledger, Money, OverBudget, Rate, keeping_expiry, refused_cleanups},
     desired::{Amount, Budget, ClusterShape, GateCondition, GroupKind, Policy},
-    effect::{CommandKind, Listing},
+    effect::{CommandKind, Listing, OwnedLease},
     fold::Fact,
     hold::{Hold, HoldCode},
     id::PlanSerial,
@@ -60,14 +60,19 @@ fn renting(
     state
 }
 
-/// Lists one orphan for each of `prices`.
+/// Lists the known leases, and one orphan for each of `prices`.
 fn list(state: &mut ClusterState, prices: &[&str]) {
     let orphan = |price: &&str| {
         let mut orphan = owned("old-0", record(&shape(&[("old", 1)]), "old-0").attempt, "stray");
         orphan.lease = orphan.lease.with_price(Some(dollars(price)));
         orphan
     };
-    let listing = Listing::Complete(prices.iter().map(orphan).collect());
+    let records = state.groups().flat_map(|(_, group)| group.records());
+    let known = records.filter_map(|record| {
+        let lease = record.stage.lease()?.clone();
+        Some(OwnedLease { lease, ..owned(&record.slot.to_string(), record.attempt, "") })
+    });
+    let listing = Listing::Complete(known.chain(prices.iter().map(orphan)).collect());
     let fact =
         Fact::Listed { provider: provider(), listing, asked_at: at(1), grace: GRACE, fence: FENCE };
     let _verdict = state.fold(fact, at(1));
