@@ -36,7 +36,7 @@ fn nodes_overflow_and_stay_with_their_data() {
     assert!(first.iter().all(|(slot, pid)| world.pids()[slot] == *pid));
     assert_has(&world.expect(0, &["status", "FILE"]).out, &["LOCATION", "near+far"]);
     let explained = world.expect(0, &["explain", "web-2", "--file", "FILE"]).out;
-    assert_has(&explained, &["placed on", "near is full (nodes: 1 needed, 0 of 2 free)"]);
+    assert_has(&explained, &["placed on", "near does not have the node's data"]);
 
     let refused = world.expect(71, &["scale", "web=6", "--yes", "--file", "FILE"]).err;
     assert_has(
