@@ -46,11 +46,8 @@ fn migration_outlasts_the_file_until_that_names_another_provider() {
     fault(&world, "none");
 
     world.drive();
-    let plan = world.json(&words("migrate web --to cloud --dry-run"));
-    let actions: Vec<_> =
-        plan["steps"].as_array().unwrap().iter().map(|it| &it["action"]).collect();
-    let first = |action| actions.iter().position(|it| *it == action).unwrap();
-    assert!(first("start-bootstrap") < first("cancel-bootstrap"), "{actions:?}");
+    let plan = expect(&world, 0, "migrate web --to cloud --dry-run").out;
+    assert!(plan.contains("2 to replace") && plan.contains("The file is not edited"), "{plan}");
     expect(&world, 0, "migrate web --to cloud --yes");
     assert_on(&world, "cloud");
     assert!(commits(&world)[0].contains("provider generation 2"));
@@ -99,7 +96,7 @@ fn killed_migration_resumes_or_rolls_back() {
     }
 
     // The observation window holds the migration open.
-    world.write(&web(&world, "policy.update.observation = \"1h\""));
+    world.write(&web(&world, "policy.update.observation = \"4m\""));
     expect(&world, 0, "up --yes");
     let pids = world.pids();
     let mut command = world.spawn("migrate", &words("migrate web --to cloud --yes"));

@@ -98,8 +98,13 @@ fn plan_covers_the_exact_leases_and_absence_is_confirmed() {
     refused(&world, 71, "orphans adopt vm-0 --yes", "already has a node");
 
     fault(&world, "kept");
-    let done = world.run(&words("orphans destroy --all --yes --timeout 1s"));
-    assert_ne!(done.code, 0, "the provider only claims to have destroyed them: {done:?}");
+    let mut command = world.spawn("destroy", &words("orphans destroy --all --yes"));
+    until_true("a destroy is repeated, because the lease still exists", || {
+        let calls = fs::read_to_string(world.dir().join("cloud/calls")).unwrap();
+        calls.matches("destroy-lease").count() > 2
+    });
+    command.kill().unwrap();
+    command.wait().unwrap();
     assert_eq!(instances(&world).len(), 3);
     fault(&world, "none");
     expect(&world, 0, "up --yes");
