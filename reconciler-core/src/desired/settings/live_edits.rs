@@ -58,6 +58,7 @@ impl ClusterShape {
             let name = &group.group;
             [live, self].iter().all(|shape| shape.origin().may_surge(name))
                 && !group.policy.update.max_surge.is_zero()
+                && live.settings(name).is_some_and(|it| it.surge_unless_data)
                 && next.group(name).is_some_and(|new| new.revision == group.revision)
         });
         next.with_surge(&surging.map(|group| &group.group).collect::<Vec<_>>())
