@@ -14,6 +14,7 @@ fn file(rig: &Rig, version: u32) -> String {
     format!(
         r#"{provider}
 [group.db]
+count = 1
 boot = {{ command = ["{{levelhead}}", "node", "--port", "{{port}}"], ports = ["http"], settle = "50ms" }}
 [service.db]
 
@@ -99,6 +100,7 @@ fn direct_addresses_need_no_tunnel() {
     let world = rig.world(&format!(
         r#"{}addresses = "direct"
 [group.web]
+count = 1
 provider = "own"
 boot = {{ command = ["busybox", "httpd", "-f", "-p", "{{port}}", "-h", "{}"], ports = ["http"], settle = "50ms" }}
 policy.probes.readiness = {{ http = "/", port = "http", interval = "200ms" }}

@@ -11,7 +11,7 @@ use reconciler_core::{
 };
 use tokio::sync::Notify;
 
-use super::provider::{CLOSE_DELAY, Tunnelled};
+use super::{provider::{CLOSE_DELAY, Tunnelled}, record::Record};
 use crate::plugin::{
     AccessError, Backend, BoxFuture, Capabilities, EffectContext, ExecCall, ExecIo, Exit,
     ImageRequest, ImageResponse, Leased, LogRequest, LogSender, NodeRef, ProbeCall, Provider,
@@ -222,6 +222,11 @@ impl Provider for Tunnelled {
         lease: &LeaseFacts,
         workload: &ProviderMetadata,
     ) -> Option<BoxFuture<'static, Exit>> {
+        // A new driver watches every running node, so none is left without its tunnels.
+        if let Some(attempt) = Record::of(lease).and_then(|record| record.attempt) {
+            self.host.recover(attempt, lease);
+            self.keep_open();
+        }
         self.remote.watch(lease, workload)
     }
 

@@ -66,6 +66,7 @@ impl HostTunnels {
     ) -> Result<Record, LinkError> {
         let mut store = self.store();
         let mut record = store.get(attempt).unwrap_or_default();
+        record.attempt = Some(attempt);
         change(&mut record)?;
         store.put(attempt, record.clone()).map_err(|error| {
             LinkError::unreachable(format!("cannot record the tunnels to {}: {error}", self.name))

@@ -2,7 +2,7 @@
 
 use std::{net::SocketAddr, sync::Arc};
 
-use reconciler_core::observed::{Endpoint, LeaseFacts, LeaseId, ProviderMetadata};
+use reconciler_core::{id::Uuid, observed::{Endpoint, LeaseFacts, LeaseId, ProviderMetadata}};
 use serde::{Deserialize, Serialize};
 
 use crate::provider::ssh::link::Forwarding;
@@ -14,6 +14,7 @@ pub(super) const LOOPBACK: &str = "127.0.0.1";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Record {
+    pub(super) attempt: Option<Uuid>,
     /// `None` while the lease is being created.
     pub(super) lease: Option<LeaseId>,
     /// The node's endpoint as its host sees it.
