@@ -1,13 +1,18 @@
 //! Tests how the inspections of the two plugins are joined.
 
+use std::{future::ready, sync::Arc, time::Duration};
+
 use reconciler_core::{
-    effect::{HookSight, WorkloadState},
-    id::AttemptOrdinal,
-    observed::LeaseId,
+    effect::{EffectFailure, HookSight, Inspection, Listing, NodeRequest, WorkloadState},
+    id::{AttemptId, AttemptOrdinal, Fence, LogicalNodeId, Uuid},
+    observed::{Endpoint, LeaseFacts, LeaseId, ProviderMetadata},
+    redact::Redacted,
 };
 
-use super::*;
-use crate::plugin::WorkloadInspection;
+use crate::plugin::{
+    BoxFuture, Capabilities, CompositeProvider, EffectContext, Leased, Provider as _, ProviderPlugin,
+    ProvisionPlugin, SessionSink, StartRequest, Stopped, WorkloadInspection, WorkloadQuery,
+};
 
 type Effect<'a, T> = BoxFuture<'a, Result<T, EffectFailure>>;
 type Report = Result<Option<WorkloadInspection>, Redacted>;

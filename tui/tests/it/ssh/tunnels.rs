@@ -25,9 +25,9 @@ boot.command = ["{{levelhead}}", "node", "--port", "{{port}}"]
 boot.ports = ["http"]
 boot.settle = "50ms"
 boot.env = {{ VERSION = "{version}", DB = "{{service:db}}" }}
-policy.update = {{ strategy = "rolling", max_surge = 1 }}
-policy.probes.readiness = {{ http = "/", port = "http", interval = "500ms", timeout = "5s" }}
-policy.probes.liveness = {{ http = "/", port = "http", interval = "500ms", timeout = "2s", failures = 2 }}
+policy.update = {{ mode = "rolling", max_surge = 1 }}
+policy.probes.readiness = {{ http = "/", port = "http", interval = "2s", timeout = "2s" }}
+policy.probes.liveness = {{ http = "/", port = "http", interval = "2s", timeout = "2s", failures = 2 }}
 [service.web]
 listen = "{WEB}"
 

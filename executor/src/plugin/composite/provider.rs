@@ -1,4 +1,4 @@
-//! Joins the two plugins into a provider.
+//! Passes each call of a provider to the plugin that it concerns.
 
 use std::{collections::BTreeSet, future::ready, net::IpAddr, sync::Arc, time::Duration};
 
@@ -11,7 +11,7 @@ use reconciler_core::{
 };
 use tokio::sync::Notify;
 
-use super::{
+use crate::plugin::{
     AccessError, Backend, BoxFuture, Capabilities, EffectContext, ExecCall, ExecIo, Exit,
     ImageRequest, ImageResponse, Leased, LogRequest, LogSender, NodeRef, ProbeCall, Provider,
     ProviderPlugin, ProvisionPlugin, ResourceDirectory, ResourceHandler, SessionSink, StartRequest,
@@ -89,7 +89,7 @@ impl<M: ProviderPlugin + ?Sized, W: ProvisionPlugin + ?Sized> Provider for Compo
         self.machines.image(request)
     }
 
-    fn pulls(&self) -> Vec<super::PullProgress> {
+    fn pulls(&self) -> Vec<crate::plugin::PullProgress> {
         self.machines.pulls()
     }
 
@@ -214,7 +214,7 @@ impl<M: ProviderPlugin + ?Sized, W: ProvisionPlugin + ?Sized> Provider for Compo
         self.machines.host_address(spec)
     }
 
-    fn tunnels(&self) -> Option<&dyn super::Tunnels> {
+    fn tunnels(&self) -> Option<&dyn crate::plugin::Tunnels> {
         self.workloads.tunnels()
     }
 
@@ -291,6 +291,3 @@ impl<M: ProviderPlugin + ?Sized, W: ProvisionPlugin + ?Sized> Provider for Compo
         })
     }
 }
-
-#[cfg(test)]
-mod tests;

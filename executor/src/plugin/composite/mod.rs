@@ -1,0 +1,7 @@
+//! Joins the two plugins into a provider.
+
+mod provider;
+#[cfg(test)]
+mod tests;
+
+pub use provider::CompositeProvider;
