@@ -10,8 +10,9 @@ use reconciler_core::{
 };
 
 use crate::plugin::{
-    BoxFuture, Capabilities, CompositeProvider, EffectContext, Leased, Provider as _, ProviderPlugin,
-    ProvisionPlugin, SessionSink, StartRequest, Stopped, WorkloadInspection, WorkloadQuery,
+    BoxFuture, Capabilities, CompositeProvider, EffectContext, Leased, Provider as _,
+    ProviderPlugin, ProvisionPlugin, SessionSink, StartRequest, Stopped, WorkloadInspection,
+    WorkloadQuery,
 };
 
 type Effect<'a, T> = BoxFuture<'a, Result<T, EffectFailure>>;

@@ -11,7 +11,10 @@ use reconciler_core::{
 };
 use tokio::sync::Notify;
 
-use super::{provider::{CLOSE_DELAY, Tunnelled}, record::Record};
+use super::{
+    provider::{CLOSE_DELAY, Tunnelled},
+    record::Record,
+};
 use crate::plugin::{
     AccessError, Backend, BoxFuture, Capabilities, EffectContext, ExecCall, ExecIo, Exit,
     ImageRequest, ImageResponse, Leased, LogRequest, LogSender, NodeRef, ProbeCall, Provider,
@@ -137,9 +140,10 @@ impl Provider for Tunnelled {
     }
 
     fn close(&self) -> BoxFuture<'_, ()> {
-        // The tunnels stay, because services still use them.
-        self.stop_keeping();
-        self.remote.close()
+        Box::pin(async move {
+            self.leave_open().await;
+            self.remote.close().await;
+        })
     }
 
     // The remaining calls use no address.

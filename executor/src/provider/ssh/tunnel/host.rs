@@ -318,7 +318,7 @@ impl HostTunnels {
         }
     }
 
-    async fn open_all(&self) -> Result<(), LinkError> {
+    pub(super) async fn open_all(&self) -> Result<(), LinkError> {
         self.store().refresh();
         let mut result = Ok(());
         for attempt in self.attempts_with_tunnels() {

@@ -34,6 +34,9 @@ use crate::{
 /// The time in which `ssh` closes a connection that nothing on the host listens for.
 pub(crate) const CLOSE_DELAY: Duration = Duration::from_millis(400);
 
+/// How long an exiting driver waits for tunnels to open.
+const REOPEN_TIME_MAX: Duration = Duration::from_secs(10);
+
 /// A [`RemoteProvider`] whose nodes can be reached from this machine, and can reach it.
 pub(crate) struct Tunnelled {
     pub(super) remote: RemoteProvider,
@@ -67,7 +70,16 @@ impl Tunnelled {
         self.keeper.get_or_init(|| tokio::spawn(Arc::clone(&self.host).keep_open()));
     }
 
-    pub(super) fn stop_keeping(&self) {
+    /// Leaves the tunnels open for the services that use them. A short-lived driver may exit before
+    /// they were reopened in the background.
+    pub(super) async fn leave_open(&self) {
+        if self.keeper.get().is_some() && self.remote.unreachable().is_none() {
+            drop(tokio::time::timeout(REOPEN_TIME_MAX, self.host.open_all()).await);
+        }
+        self.stop_keeping();
+    }
+
+    fn stop_keeping(&self) {
         if let Some(keeper) = self.keeper.get() {
             keeper.abort();
         }

@@ -2,7 +2,10 @@
 
 use std::{net::SocketAddr, sync::Arc};
 
-use reconciler_core::{id::Uuid, observed::{Endpoint, LeaseFacts, LeaseId, ProviderMetadata}};
+use reconciler_core::{
+    id::Uuid,
+    observed::{Endpoint, LeaseFacts, LeaseId, ProviderMetadata},
+};
 use serde::{Deserialize, Serialize};
 
 use crate::provider::ssh::link::Forwarding;
