@@ -336,7 +336,7 @@ pub trait Provider: Send + Sync {
     /// of a node. Called once, before any effect.
     fn set_resources(&self, _resources: ResourceDirectory) {}
 
-    /// Finishes background work before the driver exits. No call follows.
+    /// Finishes background work before the driver exits. Only a call of `exec` may outlast this.
     fn close(&self) -> BoxFuture<'_, ()> {
         Box::pin(std::future::ready(()))
     }

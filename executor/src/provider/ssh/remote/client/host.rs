@@ -15,7 +15,7 @@ use reconciler_core::{
 };
 use serde::de::DeserializeOwned;
 use sha2::{Digest as _, Sha256};
-use tokio::sync::RwLock;
+use tokio::sync::{RwLock, watch};
 
 use super::{
     connector::Connector,
@@ -75,6 +75,8 @@ pub(super) struct Host {
     /// The attempt that serves each slot, which the host must know before it destroys another.
     pub(super) serving: Mutex<BTreeMap<LogicalNodeId, AttemptId>>,
     pub(super) agent_addresses: Mutex<BTreeMap<Uuid, String>>,
+    /// Ends the watches, which would keep the session open.
+    pub(super) is_closed: watch::Sender<bool>,
     uploading: tokio::sync::Mutex<()>,
 }
 
@@ -104,6 +106,7 @@ impl RemoteProvider {
             creates: Mutex::default(),
             serving: Mutex::default(),
             agent_addresses: Mutex::default(),
+            is_closed: watch::Sender::new(false),
             uploading: tokio::sync::Mutex::default(),
         }))
     }

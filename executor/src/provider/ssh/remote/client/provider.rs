@@ -247,7 +247,11 @@ impl Provider for RemoteProvider {
     ) -> Option<BoxFuture<'static, Exit>> {
         let (host, lease, workload) = (Arc::clone(&self.0), lease.clone(), workload.clone());
         Some(Box::pin(async move {
-            let exit = host.watch(&lease, &workload).await;
+            let mut closed = host.is_closed.subscribe();
+            let exit = tokio::select! {
+                exit = host.watch(&lease, &workload) => exit,
+                _ = closed.wait_for(|closed| *closed) => None,
+            };
             drop(host);
             match exit {
                 Some(exit) => exit,
@@ -312,7 +316,8 @@ impl Provider for RemoteProvider {
                 };
                 drop(tokio::time::timeout(CLOSE_TIMEOUT, finish).await);
             }
-            connector.stop();
+            // The session ends with its last user, because a person's command outlives the driver.
+            self.0.is_closed.send_replace(true);
         })
     }
 }
