@@ -14,7 +14,7 @@ fn settings_that_a_pod_cannot_have_are_explained() {
         (group("kubernetes.spec.restartPolicy = \"Always\""), "remove `restartPolicy`"),
         (group("boot.user = \"nobody\""), "UID:GID"),
         (group("boot.mounts = [\"./site:/site\"]"), "a mount from this machine"),
-        (group("join = \"agent\"\nboot.command = \"app\""), "agent_path"),
+        (group("join.mode = \"agent\"\nboot.command = \"app\""), "agent_path"),
     ];
     for (rest, expected) in rows {
         let done = world(&rest).run(&["validate", "FILE"]);

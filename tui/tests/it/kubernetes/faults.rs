@@ -21,7 +21,7 @@ count = {count}
 boot.command = ["sh", "-c", "echo {page} > /tmp/index.html; exec httpd -f -p {{port}} -h /tmp"]
 boot.ports = ["http"]
 policy.probes.readiness = {{ http = "/", interval = "1s" }}
-policy.probes.liveness = {{ http = "/", interval = "1s", timeout = "10s", failures = 3 }}
+policy.probes.liveness = {{ http = "/", interval = "3s", timeout = "3s", failures = 3 }}
 "#
     )
 }

@@ -9,7 +9,7 @@ use crate::support::driver_kills::{Found, sweep};
 fn passes_the_conformance_suite() {
     in_cluster(|cluster| {
         let world = world(&format!("[group.web]\n{POD}\n"));
-        let done = world.expect(0, &["doctor", "FILE", "--provider", "k8s"]);
+        let done = world.expect(0, &["doctor", "--provider", "k8s"]);
         assert!(done.out.contains("passed   a_hook_completes_once"), "{done:?}");
         cluster.until_empty();
     });

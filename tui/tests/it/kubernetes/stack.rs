@@ -23,10 +23,10 @@ boot.volumes = ["site:/site"]
 boot.secret_env.TOKEN = "file:token"
 boot.secret_files."/run/token" = "file:token"
 boot.verify = [{{ command = ["test", "-s", "/run/token"] }}]
-policy.hooks.pre_start = ["sh", "-c", "echo start >> /site/index.html"]
-policy.hooks.post_start = ["sh", "-c", "until wget -qO- localhost:{{port}}; do sleep 1; done"]
+policy.hooks.pre_start.command = ["sh", "-c", "echo start >> /site/index.html"]
+policy.hooks.post_start.command = ["sh", "-c", "until wget -qO- localhost:{{port}}; do sleep 1; done"]
 policy.probes.readiness = {{ http = "/", interval = "2s" }}
-policy.probes.liveness = {{ exec = ["test", "-n", "{{secret:TOKEN}}"], interval = "5s", timeout = "20s" }}
+policy.probes.liveness = {{ exec = ["test", "-n", "{{secret:TOKEN}}"], interval = "10s", timeout = "10s" }}
 [group.client]
 {POD}
 kind = "job"
