@@ -4,7 +4,7 @@ use std::path::Path;
 
 use anyhow::{Result, ensure};
 
-use super::{logs, service, ssh};
+use super::{kubernetes, logs, service, ssh};
 use crate::shell::{Cmd, Shell};
 
 /// Short name, package and bench target.
@@ -20,13 +20,14 @@ const BENCHES: [(&str, &str, &str); 6] = [
 /// Runs the benchmark called `name`, or all of them. `binary` is for `service`, `logs` and `ssh`.
 pub(crate) fn run(shell: &Shell, name: Option<&str>, binary: Option<&Path>) -> Result<()> {
     ensure!(
-        binary.is_none() || matches!(name, Some("service" | "logs" | "ssh" | "rented")),
-        "--binary applies only to `service`, `logs`, `ssh` and `rented`"
+        binary.is_none()
+            || matches!(name, Some("service" | "logs" | "ssh" | "rented" | "kubernetes")),
+        "--binary applies only to `service`, `logs`, `ssh`, `rented` and `kubernetes`"
     );
     let names: Vec<_> = BENCHES
         .iter()
         .map(|(name, ..)| *name)
-        .chain(["service", "logs", "ssh", "rented"])
+        .chain(["service", "logs", "ssh", "rented", "kubernetes"])
         .collect();
     if let Some(name) = name {
         ensure!(names.contains(&name), "no benchmark `{name}`; choose from {}", names.join(", "));
@@ -39,6 +40,9 @@ pub(crate) fn run(shell: &Shell, name: Option<&str>, binary: Option<&Path>) -> R
     }
     if name.is_none_or(|name| name == "logs") {
         logs::run(shell, binary)?;
+    }
+    if name.is_none_or(|name| name == "kubernetes") {
+        kubernetes::run(shell, binary)?;
     }
     if name.is_none_or(|name| name == "ssh") {
         ssh::run(shell, binary)?;

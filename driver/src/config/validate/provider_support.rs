@@ -96,13 +96,15 @@ impl ProviderSupport {
         factory.is_some_and(|factory| factory.keeps_data(group))
     }
 
-    /// The providers at which slot data is destroyed with the lease.
-    pub(crate) fn losing_data(&self) -> Vec<ProviderName> {
-        let loses = |decl: &ProviderDecl| {
-            let factory = self.registry.get(&decl.kind);
-            factory.is_some_and(|factory| factory.loses_data_with_lease(&decl.options))
+    /// The providers at which slot data is destroyed with the lease, and whether each runs containers.
+    pub(crate) fn losing_data(&self) -> BTreeMap<ProviderName, bool> {
+        let loses = |(name, decl): (&ProviderName, &ProviderDecl)| {
+            let factory = self.registry.get(&decl.kind)?;
+            factory
+                .loses_data_with_lease(&decl.options)
+                .then(|| (name.clone(), factory.runs_containers()))
         };
-        self.providers.iter().filter(|(_, decl)| loses(decl)).map(|it| it.0.clone()).collect()
+        self.providers.iter().filter_map(loses).collect()
     }
 
     /// Returns the problems that groups have on the other providers in their lists.

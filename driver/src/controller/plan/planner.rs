@@ -82,7 +82,7 @@ pub(crate) struct PlanJob {
     /// The groups whose nodes may have slot data.
     with_data: BTreeSet<GroupId>,
     /// The providers at which slot data is destroyed with the lease.
-    losing_data: Vec<ProviderName>,
+    losing_data: std::collections::BTreeMap<ProviderName, bool>,
     /// The images that the plan needs. Their ids are part of its hash.
     pub(super) images: Images,
     /// The warnings of the providers. They are shown as drift, and are not part of the hash.

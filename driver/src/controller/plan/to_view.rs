@@ -141,7 +141,7 @@ pub(crate) fn note_lease_data(
     notes: &mut BTreeMap<GroupId, Vec<String>>,
     plan: &LifecyclePlan,
     (cluster, target): (&ClusterState, &ClusterShape),
-    losing: &[ProviderName],
+    losing: &BTreeMap<ProviderName, bool>,
 ) {
     let at_risk = plan.steps.iter().filter_map(|step| {
         let group = &step.slot.group;
@@ -154,7 +154,21 @@ pub(crate) fn note_lease_data(
         } else {
             return None;
         };
-        Some((group, providers.iter().find(|name| losing.contains(name))?))
+        let has_data = || {
+            let old = || Some(&cluster.record(&step.slot)?.spec);
+            let mut specs = target.group(group).map(|it| &it.spec).into_iter().chain(old());
+            specs.any(|spec| {
+                let boot = &spec.boot;
+                let mut texts = boot.command.iter().chain(boot.env.values()).chain(&boot.workdir);
+                spec.container().has_data_mount()
+                    || texts.any(|it| executor::placeholder::uses_data(it))
+            })
+        };
+        // Nobody expects the other files of a container to last.
+        let loses = |name: &&ProviderName| {
+            losing.get(name).is_some_and(|is_container| !is_container || has_data())
+        };
+        Some((group, providers.iter().find(loses)?))
     });
     for (group, provider) in at_risk.collect::<BTreeSet<_>>() {
         notes.entry(group.clone()).or_default().push(format!(

@@ -101,7 +101,7 @@ impl Cluster {
         })
     }
 
-    /// The name of the object that stands for a volume or a network.
+    /// The name of the object that stands for a network.
     pub(super) fn object_of(&self, id: &ResourceId) -> Result<String, EffectFailure> {
         let record = self.resources.get().and_then(|all| all.get(id));
         let name = record.and_then(|record| record.handle.get("name").map(str::to_owned));

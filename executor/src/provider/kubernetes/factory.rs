@@ -9,6 +9,7 @@ use super::{
     config::{group, options},
     context::Cluster,
     plugin::{KubernetesPlugin, capabilities},
+    resource::volume,
 };
 use crate::{
     plugin::{
@@ -16,6 +17,7 @@ use crate::{
         ProviderFactory, ProviderOptions,
     },
     provider::common::options::reject_invalid,
+    volume::VolumeStore,
 };
 
 /// A start lasts until its Pod runs, and costs the API server almost nothing meanwhile.
@@ -92,9 +94,22 @@ impl ProviderFactory for KubernetesFactory {
         options: &ProviderOptions,
         env: &ProviderEnv,
     ) -> Result<Arc<dyn Provider>, BuildError> {
-        let options = reject_invalid(options::read(options))?;
-        let target = Target::choose(&options, &env.base_dir).map_err(BuildError::Options)?;
-        let plugin = Arc::new(KubernetesPlugin::new(Cluster::new(target, options, env.clone())));
+        let plugin = Arc::new(KubernetesPlugin::new(cluster(options, env)?));
         Ok(Arc::new(CompositeProvider::new(Arc::clone(&plugin), plugin)))
     }
+
+    fn volume_store(
+        &self,
+        options: &ProviderOptions,
+        env: &ProviderEnv,
+    ) -> Result<Option<VolumeStore>, BuildError> {
+        Ok(Some(volume::store(&Arc::new(cluster(options, env)?))))
+    }
+}
+
+/// Builds the provider's state without contacting the cluster.
+fn cluster(options: &ProviderOptions, env: &ProviderEnv) -> Result<Cluster, BuildError> {
+    let options = reject_invalid(options::read(options))?;
+    let target = Target::choose(&options, &env.base_dir).map_err(BuildError::Options)?;
+    Ok(Cluster::new(target, options, env.clone()))
 }

@@ -23,7 +23,7 @@ use super::{
     },
     names,
     pod::remove::remove_named,
-    resource::{network::Networks, service::Services, volume::Volumes},
+    resource::{network::Networks, service::Services, volume},
     workload::{hook, session, watch},
 };
 use crate::{
@@ -34,6 +34,7 @@ use crate::{
         ResourceDirectory, ResourceHandler, SessionSink, StartRequest, Stopped, UsageSample,
         Warning,
     },
+    provider::common::volumes::Volumes,
 };
 
 type Effect<'a, T> = BoxFuture<'a, Result<T, EffectFailure>>;
@@ -62,7 +63,7 @@ impl KubernetesPlugin {
     pub(super) fn new(cluster: Cluster) -> Self {
         let cluster = Arc::new(cluster);
         Self {
-            volumes: Volumes(Arc::clone(&cluster)),
+            volumes: Volumes::new(volume::store(&cluster)),
             networks: Networks(Arc::clone(&cluster)),
             services: Services(Arc::clone(&cluster)),
             cluster,
@@ -92,7 +93,10 @@ impl ProviderPlugin for KubernetesPlugin {
         ctx: &'a EffectContext,
         request: &'a NodeRequest,
     ) -> Effect<'a, Leased> {
-        Box::pin(lifecycle::create(&self.cluster, ctx, request))
+        Box::pin(async move {
+            let _locks = volume::attach(&self.volumes, request, true).await?;
+            Box::pin(lifecycle::create(&self.cluster, ctx, request)).await
+        })
     }
 
     fn lookup_endpoint<'a>(
@@ -168,6 +172,7 @@ impl ProviderPlugin for KubernetesPlugin {
     }
 
     fn set_resources(&self, resources: ResourceDirectory) {
+        self.volumes.set_records(&resources);
         self.cluster.resources.get_or_init(|| resources);
     }
 }
@@ -179,7 +184,10 @@ impl ProvisionPlugin for KubernetesPlugin {
         start: &'a StartRequest,
         sink: SessionSink,
     ) -> Effect<'a, ProviderMetadata> {
-        Box::pin(session::start(&self.cluster, ctx, start, sink))
+        Box::pin(async move {
+            let _locks = volume::attach(&self.volumes, &start.request, false).await?;
+            Box::pin(session::start(&self.cluster, ctx, start, sink)).await
+        })
     }
 
     fn stop_workload<'a>(
@@ -193,7 +201,10 @@ impl ProvisionPlugin for KubernetesPlugin {
     }
 
     fn run_hook<'a>(&'a self, ctx: &'a EffectContext, run: &'a HookRun) -> Effect<'a, ()> {
-        Box::pin(hook::run(&self.cluster, ctx, run))
+        Box::pin(async move {
+            let _locks = volume::attach(&self.volumes, &run.request, false).await?;
+            Box::pin(hook::run(&self.cluster, ctx, run)).await
+        })
     }
 
     fn probe<'a>(&'a self, call: &'a ProbeCall) -> BoxFuture<'a, ProbeAnswer> {

@@ -12,6 +12,7 @@ const SECRET: &str = "s3cret-of-the-test";
 fn file() -> String {
     format!(
         r#"volume_sizes.site = "2Gi"
+copy_image = "localhost/bb:1"
 [volume.site]
 [service.web]
 [group.web]
@@ -42,7 +43,7 @@ fn a_stack_runs_as_on_other_providers() {
         let mut world = world(&file());
         fs::write(world.dir().join("token"), SECRET).unwrap();
         fs::set_permissions(world.dir().join("token"), fs::Permissions::from_mode(0o600)).unwrap();
-        cluster.add_disk("it-site");
+        cluster.add_disk(&format!("site-{:.8}", world.uuid()));
         world.drive();
         until_shown(&world, &["logs", "client"], "start");
         let pod = cluster.pod("web-0");
@@ -60,6 +61,8 @@ fn a_stack_runs_as_on_other_providers() {
         world.expect(0, &["stop", "web", "--yes"]);
         assert!(cluster.pod("web-0").is_null());
         assert!(world.expect(0, &["logs", "web-0"]).out.contains("bye"));
+        world.expect(0, &["volume", "backup", "site", "site.tar"]);
+        world.expect(0, &["volume", "restore", "site", "site.tar", "--yes"]);
         world.expect(0, &["start", "web", "--yes"]);
         assert_eq!(cluster.pod("web-0")["metadata"]["name"], pod["metadata"]["name"]);
         assert_eq!(until("the service answers", || fetch(local.trim())), "start\nstart");

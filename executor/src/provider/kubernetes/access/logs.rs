@@ -153,13 +153,13 @@ impl<'a> Reader<'a> {
         let mut now = Some(Arc::clone(&self.pod));
         while let Some(pod) = now {
             let follow = self.request.follow && pod.run(names::NODE) == Run::Running;
-            match self.read(follow, sink).await {
-                // The Pod or its container is gone.
-                Err(ApiError::NotFound(_) | ApiError::Refused { code: 400, .. }) => {}
+            let has_more = match self.read(follow, sink).await {
+                // The log has ended, or its container is gone.
+                Err(ApiError::NotFound(_) | ApiError::Refused { code: 400, .. }) | Ok(()) => follow,
                 Err(error) if !self.request.follow || error.has_code(403) => return Err(error),
-                Ok(()) | Err(_) => {}
-            }
-            if !follow || sink.send(LogChunk::caught_up()).await.is_err() {
+                Err(_) => true,
+            };
+            if !has_more || sink.send(LogChunk::caught_up()).await.is_err() {
                 break;
             }
             sleep(REOPEN_PAUSE).await;

@@ -10,7 +10,7 @@ use crate::{
     provider::{common::options::OptionReader, kubernetes::access::usage::quantity},
 };
 
-const KNOWN: [&str; 15] = [
+const KNOWN: [&str; 16] = [
     "kubeconfig",
     "context",
     "namespace",
@@ -22,6 +22,7 @@ const KNOWN: [&str; 15] = [
     "storage_class",
     "volume_size",
     "volume_sizes",
+    "copy_image",
     "schedule_timeout",
     "force_delete_after",
     "list_interval",
@@ -46,6 +47,7 @@ pub(crate) struct Options {
     pub(crate) storage_class: Option<String>,
     pub(crate) volume_size: String,
     pub(crate) volume_sizes: BTreeMap<String, String>,
+    pub(crate) copy_image: String,
     pub(crate) schedule_timeout: Duration,
     pub(crate) force_delete_after: Option<Duration>,
     pub(crate) list_interval: Duration,
@@ -89,6 +91,9 @@ pub(crate) fn read(options: &ProviderOptions) -> (Options, Vec<OptionProblem>) {
         storage_class: reader.text("storage_class", "`kubectl get storageclass` lists them"),
         volume_size: size(&mut reader, "volume_size").unwrap_or_else(|| "1Gi".to_owned()),
         volume_sizes,
+        copy_image: reader
+            .text("copy_image", "name an image with `sh`, `find` and `tar`")
+            .unwrap_or_else(|| "busybox:1.37".to_owned()),
         schedule_timeout: duration(&mut reader, "schedule_timeout")
             .unwrap_or(Duration::from_mins(2)),
         force_delete_after: duration(&mut reader, "force_delete_after"),

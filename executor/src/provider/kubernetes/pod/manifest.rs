@@ -1,4 +1,4 @@
-//! Builds the Pods of a lease, and the Secret and the claims that they refer to.
+//! Builds the Pods of a lease, and the Secret that they refer to.
 
 use std::collections::BTreeMap;
 
@@ -25,7 +25,6 @@ use crate::{
                 lifecycle::Lease,
             },
             names,
-            resource::volume,
         },
     },
     secret::{Missing, Secret},
@@ -90,10 +89,10 @@ impl<'a> Manifest<'a> {
         Ok(Self { cluster, lease, request, values, table, mounts, agent_env })
     }
 
-    /// Creates the slot's claims, and a Secret with the values that the secrets have now.
+    /// Creates a Secret with the values that the secrets have now.
     pub(crate) async fn prepare(&self) -> Result<(), EffectFailure> {
         let (cluster, spec, name) = (self.cluster, &self.request.spec, &self.lease.object.name);
-        volume::prepare(cluster, self.request).await?;
+
         let missing = |all: Vec<Missing>| definite(FailureClass::Invalid, &Missing::summary(&all));
         let variables = cluster.env.secrets.resolve(&spec.boot).map_err(missing)?;
         let files =

@@ -43,7 +43,7 @@ impl Mounts {
     ) -> Result<Self, EffectFailure> {
         let (spec, own, mut all) = (&request.spec, request.spec.container(), Self::default());
         for mount in spec.volume_mounts() {
-            let claim = volume::claim_name(cluster, &mount.name, &request.slot)?;
+            let claim = volume::claim_name(cluster, &mount.name, request)?;
             let path = mount.path.unwrap_or_default();
             all.add("persistentVolumeClaim", &json!({"claimName": claim}), &path, mount.read_only);
         }

@@ -4,4 +4,5 @@ pub(crate) mod network;
 pub(crate) mod owned;
 pub(crate) mod service;
 pub(crate) mod traffic;
+mod transfer;
 pub(crate) mod volume;

@@ -65,7 +65,7 @@ impl ResourceHandler for Networks {
             if read(call)?.0.external {
                 return Ok(());
             }
-            Owned::new(&self.0, SERVICES, call).remove().await
+            Owned::new(&self.0, SERVICES, call).remove(None).await
         })
     }
 }

@@ -72,7 +72,7 @@ impl<'a> Owned<'a> {
         names::label(&format!("{}-{}", self.id.kind.as_str(), self.id.name))
     }
 
-    fn is_ours(&self, object: &Object) -> bool {
+    pub(super) fn is_ours(&self, object: &Object) -> bool {
         let labels = &object.metadata.labels;
         labels.run == self.run.to_string() && labels.resource == self.label()
     }
@@ -123,11 +123,12 @@ impl<'a> Owned<'a> {
         Ok(self.cluster.api.list(self.kind, &selector).await?.0)
     }
 
-    /// Deletes all objects of the resource, and waits until they are gone.
-    pub(super) async fn remove(&self) -> Result<(), EffectFailure> {
+    /// Deletes the objects of the resource, or `only` one, and waits until they are gone.
+    pub(super) async fn remove(&self, only: Option<&str>) -> Result<(), EffectFailure> {
         let begun = Instant::now();
         loop {
-            let left = self.list().await?;
+            let mut left = self.list().await?;
+            left.retain(|it| only.is_none_or(|name| it.metadata.name == name));
             let Some(first) = left.first() else { return Ok(()) };
             if begun.elapsed() > DELETE_WAIT {
                 let (kind, name) = (self.kind, &first.metadata.name);

@@ -65,7 +65,7 @@ impl ResourceHandler for Services {
     fn remove<'a>(&'a self, call: &'a ResourceCall) -> BoxFuture<'a, Result<(), EffectFailure>> {
         Box::pin(async move {
             self.0.admit(call.fence)?;
-            Owned::new(&self.0, SERVICES, call).remove().await
+            Owned::new(&self.0, SERVICES, call).remove(None).await
         })
     }
 
