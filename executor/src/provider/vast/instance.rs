@@ -8,7 +8,7 @@ use std::{
 use reconciler_core::{
     cost::Money,
     effect::{HandleFacts, LeaseRevision},
-    id::{Fence, LogicalNodeId, Uuid},
+    id::{AttemptOrdinal, Fence, LogicalNodeId, Uuid},
     observed::{Endpoint, LeaseFacts, LeaseId, ProviderMetadata},
 };
 use serde_json::Value;
@@ -19,6 +19,7 @@ use super::wanted::money;
 /// has to match exactly.
 pub(super) const FENCE_VARIABLE: &str = "LEVELHEAD_LEASE_FENCE";
 pub(super) const REVISION_VARIABLE: &str = "LEVELHEAD_LEASE_REVISION";
+pub(super) const ORDINAL_VARIABLE: &str = "LEVELHEAD_LEASE_ORDINAL";
 /// The entry of a lease that names the physical machine.
 pub(super) const MACHINE: &str = "vast-machine";
 
@@ -46,6 +47,7 @@ pub(super) struct Instance {
     pub(super) price: Option<Money>,
     pub(super) fence: Fence,
     pub(super) revision: Option<LeaseRevision>,
+    pub(super) ordinal: Option<AttemptOrdinal>,
     pub(super) is_interruptible: bool,
     pub(super) rented_at: Option<SystemTime>,
     pub(super) state: State,
@@ -78,6 +80,9 @@ impl Instance {
             price: money(&row["dph_total"]),
             fence: Fence::new(variable(FENCE_VARIABLE).and_then(|it| it.parse().ok()).unwrap_or(0)),
             revision: variable(REVISION_VARIABLE).and_then(|it| it.parse().ok()),
+            ordinal: variable(ORDINAL_VARIABLE)
+                .and_then(|it| it.parse().ok())
+                .map(AttemptOrdinal::new),
             is_interruptible: row["is_bid"] == true,
             rented_at: start.and_then(|start| UNIX_EPOCH.checked_add(start)),
             state: state(row),
@@ -103,6 +108,14 @@ impl Instance {
         }
         let (id, handle) = (LeaseId::new(&self.id.to_string()), ProviderMetadata::new(facts));
         LeaseFacts { id, fence: self.fence, handle }
+    }
+
+    /// Adds to `lease` what a listing says in case the instance is an orphan.
+    pub(super) fn listed(&self, lease: LeaseFacts) -> LeaseFacts {
+        let Some(ordinal) = self.ordinal else { return lease };
+        let since_1970 = self.rented_at.and_then(|at| at.duration_since(UNIX_EPOCH).ok());
+        let created_ms = since_1970.and_then(|it| it.as_millis().try_into().ok());
+        LeaseFacts { handle: lease.handle.listed(ordinal, created_ms), ..lease }
     }
 
     /// The address of the SSH server, while the instance runs.

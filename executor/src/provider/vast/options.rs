@@ -35,7 +35,7 @@ impl Options {
     /// Reads the options. An invalid one is reported and gets its default.
     pub(super) fn read(options: &ProviderOptions) -> (Self, Vec<OptionProblem>) {
         let mut reader = OptionReader::new(options);
-        let hint = "write api_key = \"env:VAST_API_KEY\" or \"file:PATH\", never the key itself";
+        let hint = "write \"env:NAME\" or \"file:PATH\", never the key itself";
         let key =
             reader.value("api_key", "a secret reference", hint, |it| it.as_str()?.parse().ok());
         if !options.contains_key("api_key") {

@@ -99,6 +99,7 @@ impl ProviderPlugin for Machines {
             for instance in snapshot.instances.values() {
                 let Some((slot, attempt)) = instance.owner(run) else { continue };
                 let (lease, _, workload) = self.describe(instance).await;
+                let lease = instance.listed(lease);
                 let site = Site { place: Redacted::new(&instance.name()), ..Site::default() };
                 let (fence, revision, endpoint) = (instance.fence, instance.revision, None);
                 owned.push(OwnedLease {

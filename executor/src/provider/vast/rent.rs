@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::{
     api::{ApiError, Call, Kind},
-    instance::{self, FENCE_VARIABLE, Instance, REVISION_VARIABLE},
+    instance::{self, FENCE_VARIABLE, Instance, ORDINAL_VARIABLE, REVISION_VARIABLE},
     machines::Machines,
     market::Candidate,
     wanted::{Wanted, dollars},
@@ -43,8 +43,9 @@ impl Machines {
         // Rent nothing that could not be reached.
         self.login.public_key().await?;
         let (fence, revision) = (ctx.fence, Some(LeaseRevision::new(request.revision)));
-        let is_interruptible = wanted.is_interruptible;
-        let planned = Instance { label, fence, revision, is_interruptible, ..Instance::default() };
+        let (ordinal, is_interruptible) = (Some(ctx.attempt.ordinal), wanted.is_interruptible);
+        let planned =
+            Instance { label, fence, revision, ordinal, is_interruptible, ..Instance::default() };
         loop {
             let turn = self.api.turn(Call::Create(0), by).await?;
             // The offer is chosen only now, because the wait for the turn can be long.
@@ -128,7 +129,11 @@ fn order(wanted: &Wanted, offer: &Candidate, planned: &Instance) -> Value {
         "image": wanted.image,
         "disk": wanted.disk_gb,
         "label": planned.label,
-        "env": {FENCE_VARIABLE: planned.fence.to_string(), REVISION_VARIABLE: revision},
+        "env": {
+            FENCE_VARIABLE: planned.fence.to_string(),
+            REVISION_VARIABLE: revision,
+            ORDINAL_VARIABLE: planned.ordinal.map(|it| it.get().to_string()),
+        },
         "runtype": "ssh_direc ssh_proxy",
         "onstart": "touch ~/.no_auto_tmux",
         "price": offer.bid.map(dollars),

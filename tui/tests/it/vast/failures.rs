@@ -77,7 +77,7 @@ fn failed_listings_and_wrong_keys_never_mean_that_machines_are_gone() {
 #[test]
 fn machines_that_fail_to_boot_are_destroyed_and_avoided() {
     let Some(vast) = Vast::start() else { return };
-    let world = vast.world();
+    let mut world = vast.world();
     let group =
         format!("count = 3\npolicy.restart.attempts = 9\nvast.interruptible = true\n{SLEEPS}");
     vast.write(&world, "boot_timeout = \"8s\"", &group);
@@ -89,9 +89,9 @@ fn machines_that_fail_to_boot_are_destroyed_and_avoided() {
     let bad = [500, 501, 502, 504, 505, 506];
     let live = machines(&vast.live());
     assert!(live.len() == 3 && !live.iter().any(|it| bad.contains(it)), "{live:?}");
-    let events = events(&world);
+    let shown = events(&world);
     for cause in ["is not running after", "accepts no SSH login", "OCI runtime", "bid too low"] {
-        assert!(events.contains(cause), "{cause}: {events}");
+        assert!(shown.contains(cause), "{cause}: {shown}");
     }
     let offers = world.json(&["offers", "gpu", "--file", "FILE"])["offers"].clone();
     assert!((0..bad.len()).all(|at| offers[at]["avoided"].is_string()), "{offers}");
@@ -102,8 +102,9 @@ fn machines_that_fail_to_boot_are_destroyed_and_avoided() {
 
     vast.order(&json!({"searches_left": 0}));
     let searches = vast.records()["calls"]["search"].as_u64().unwrap();
+    world.drive();
     world.run(&["scale", "gpu=6", "--yes", "--timeout", "2s", "--file", "FILE"]);
-    until_true("the quota is reported", || world.status().to_string().contains("search quota"));
+    until_true("the quota is reported", || events(&world).contains("search quota"));
     assert_eq!(vast.records()["calls"]["search"], searches + 1);
     world.expect(0, &DOWN);
     assert!(vast.live().is_empty());

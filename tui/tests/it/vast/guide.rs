@@ -56,7 +56,7 @@ fn bad_settings_are_reported_at_their_place() {
     let world = vast.world();
     let command = "boot.command = \"true\"";
     for (options, group, expected) in [
-        ("boot_timeout = 5", command, "boot_timeout"),
+        ("boot_timeout = \"soon\"", command, "soon"),
         ("", "", "needs a command"),
         ("", "vast.region = \"Europe\"", "`vast.region` must be a two-letter country code"),
         ("", "vast.reliability = 98", "`vast.reliability` must be a number from 0 to 1"),
