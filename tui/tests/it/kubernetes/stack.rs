@@ -62,7 +62,7 @@ fn a_stack_runs_as_on_other_providers() {
         assert!(cluster.pod("web-0").is_null());
         assert!(world.expect(0, &["logs", "web-0"]).out.contains("bye"));
         world.expect(0, &["volume", "backup", "site", "site.tar"]);
-        world.expect(0, &["volume", "restore", "site", "./site.tar"]);
+        world.expect(0, &["volume", "restore", "site", "site.tar", "--yes"]);
         world.expect(0, &["start", "web", "--yes"]);
         assert_eq!(cluster.pod("web-0")["metadata"]["name"], pod["metadata"]["name"]);
         assert_eq!(until("the service answers", || fetch(local.trim())), "start\nstart");

@@ -138,7 +138,7 @@ impl<'a> Transfer<'a> {
     pub(super) fn replace(&self, content: Source<'_>) -> io::Result<()> {
         // Its messages are held back, because nothing reads them while it is being fed.
         let script = format!(
-            "errors=$(find /{ROOT} -mindepth 1 -delete 2>&1 && tar -x -f - -C / 2>&1) || {{ echo \"$errors\" >&2; exit 1; }}"
+            "errors=$(find /{ROOT} -mindepth 1 -maxdepth 1 -exec rm -rf {{}} + 2>&1 && tar -x -f - -C / 2>&1) || {{ echo \"$errors\" >&2; exit 1; }}"
         );
         self.run(&script, |input, _| {
             let mut tar = tar::Builder::new(BufWriter::with_capacity(PIECE, input));
