@@ -144,8 +144,7 @@ impl ClusterState {
     }
 
     /// Lets a new record adopt the orphan that has its id. The next listing would do the same, but
-    /// a plan cannot predict listings, and until then the slot would be blocked by its own
-    /// resource.
+    /// a plan cannot predict listings, and until then its own resource would block the slot.
     fn adopt(
         &mut self,
         slot: &LogicalNodeId,

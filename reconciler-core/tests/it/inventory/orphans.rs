@@ -64,7 +64,7 @@ fn taken_name_blocks_only_its_own_slot() {
     assert!(reason.to_string().contains("web-3.1 (process 4711, directory /runs/web-3.1)"));
     let explained = explain(&slot("web-3"), Some(reason), &state, &shape, at(20)).to_string();
     assert!(
-        explained.contains("waits for: the manual removal of web-3.1 (process 4711"),
+        explained.contains("waits for: the adoption or removal of web-3.1 (process 4711"),
         "{explained}"
     );
     let outlook = outlook(&state, &shape, &plan, at(20));
