@@ -1,10 +1,10 @@
 //! The target shapes of `host cordon`, `uncordon`, `drain` and `forget`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use reconciler_core::{
     desired::{ClusterShape, SiteMark},
-    id::{LogicalNodeId, ProviderName},
+    id::{GroupId, LogicalNodeId, ProviderName},
     observed::{ClusterState, NodeRecord},
     placement::has_data,
     time::Timestamp,
@@ -44,6 +44,23 @@ pub(crate) fn forget(
     };
     let named = declared(shape).filter(|(_, host)| hosts.iter().any(|name| name == host));
     named.flat_map(|(provider, host)| cluster.forget_site(provider, host, now)).collect()
+}
+
+/// Warns in a plan about the nodes that [`forget`] drops.
+pub(crate) fn note_forgotten(notes: &mut BTreeMap<GroupId, Vec<String>>, slots: &[LogicalNodeId]) {
+    for group in slots.iter().map(|slot| &slot.group).collect::<BTreeSet<_>>() {
+        let slots = named(slots.iter().filter(|slot| slot.group == *group));
+        let note = format!("Forgotten without being stopped, and may still run there: {slots}");
+        notes.entry(group.clone()).or_default().push(note);
+    }
+}
+
+fn named<'a>(mut slots: impl Iterator<Item = &'a LogicalNodeId>) -> String {
+    let first: Vec<_> = slots.by_ref().take(NAMED_MAX).map(ToString::to_string).collect();
+    match slots.count() {
+        0 => first.join(", "),
+        more => format!("{} and {more} more", first.join(", ")),
+    }
 }
 
 /// True if `change` may replace nodes, so that guardrails apply to it.
@@ -134,13 +151,9 @@ impl StateRef<'_> {
         let records = self.cluster.groups().flat_map(|(_, group)| group.records());
         let wanted = records.filter(|record| self.shape.wanted(&record.slot).is_some());
         let there = wanted.filter(|it| it.is_on(host.0, host.1) && has_data(self.shape, it));
-        let slots: Vec<String> = there.map(|record| record.slot.to_string()).collect();
-        if slots.is_empty() {
+        let named = named(there.map(|record| &record.slot));
+        if named.is_empty() {
             return Ok(());
-        }
-        let mut named = slots.iter().take(NAMED_MAX).cloned().collect::<Vec<_>>().join(", ");
-        if let more @ 1.. = slots.len().saturating_sub(NAMED_MAX) {
-            named = format!("{named} and {more} more");
         }
         let message =
             format!("host {} has the data of {named}, and data does not move with a node", host.1);

@@ -77,6 +77,8 @@ pub(crate) struct PlanJob {
     spent: Money,
     /// The cost of the plan, once that is made.
     forecast: OnceLock<Forecast>,
+    /// The slots whose nodes on a forgotten host are dropped.
+    forgotten: Vec<LogicalNodeId>,
     /// True for a rollback.
     goes_back: bool,
     /// The groups whose nodes may have slot data.
@@ -216,7 +218,9 @@ impl PlanJob {
         };
         self.claims.add_notes(&mut extras.notes);
         migrate::add_notes(&mut extras.notes, &self.base, &self.target);
+        hosts::note_forgotten(&mut extras.notes, &self.forgotten);
         view.bound.set_extras(&extras);
+        view.empty &= self.forgotten.is_empty();
         // A recovery changes its operation even if no step follows.
         view.empty &= self.recovers.is_none() && self.resources.is_empty();
         view.empty &= self.base.budget() == self.target.budget();
@@ -291,7 +295,7 @@ impl Planner {
         for fact in pauses(edit).chain(state.recovery_facts(edit)) {
             let _as_it_would_be = cluster.fold(fact, now);
         }
-        hosts::forget(&mut cluster, &target, change, now);
+        let forgotten = hosts::forget(&mut cluster, &target, change, now);
         let claims = state.claim_orphans(change, &mut cluster, now)?;
         let mut needs = image_needs(&cluster, state.shape, &target);
         // A recovery returns to a revision that has run before, even if none of its nodes is left.
@@ -315,6 +319,7 @@ impl Planner {
                 Edit::Rollback { .. } | Edit::Recover { verb: RecoveryVerb::Rollback, .. }
             ),
             claims,
+            forgotten,
             images: Images::new(needs),
             warnings: Vec::new(),
             placed: OnceLock::new(),

@@ -94,7 +94,13 @@ impl ClusterState {
                 let lease = old.stage.lease().map(|it| it.id.as_str().into()).unwrap_or_default();
                 let event = Box::new(EventKind::CameBack(lease));
                 f.emit(EventKind::Beside(old.attempt.ordinal, event));
-                f.record.second = Some(Box::new(SurgeAttempt::new(old)));
+                if old.attempt == f.record.attempt {
+                    // It has no successor yet, and a slot's two attempts must have different ids.
+                    f.record.deletion = old.deletion;
+                    f.enter(old.stage);
+                } else {
+                    f.record.second = Some(Box::new(SurgeAttempt::new(old)));
+                }
             }
             Verdict::Applied
         });

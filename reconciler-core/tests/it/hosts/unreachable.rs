@@ -31,7 +31,7 @@ fn nodes_are_kept_while_work_goes_on_elsewhere() {
     fleet.scale(5);
     assert_eq!(fleet.placed(), ["a:web-0", "b:web-1", "b:web-3", "c:web-2", "c:web-4"]);
     fleet.reshape(fleet.shape.with_specs([(group("web"), node_spec("v2").into())]));
-    fleet.run(2_000);
+    fleet.run(400);
     assert_eq!(["web-0", "web-1", "web-4"].map(|slot| fleet.attempt(slot)), [1, 2, 2]);
     waits(&fleet, "a");
 

@@ -44,7 +44,7 @@ fn group(plan: &PlanView, group: &PlanGroupView) -> Vec<Vec<String>> {
     let (from, to) = (group.from, group.to);
     let count = (from != to).then(|| format!("~ count: {from} -> {to}"));
     let keys: Vec<_> = count.into_iter().chain(plan.config_changes(Some(&group.group))).collect();
-    if keys.is_empty() && group.changes.is_empty() {
+    if keys.is_empty() && group.changes.is_empty() && plan.notes(&group.group).is_empty() {
         return Vec::new();
     }
     let mark = match (from, to) {

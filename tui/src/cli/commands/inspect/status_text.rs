@@ -219,7 +219,14 @@ fn remarks(view: &RunView) -> Vec<String> {
     let supervised = view.state != RunState::Unattended;
     let is_reported = |drift: &&DriftView| {
         let held = view.holds.iter().any(|hold| hold.subject == drift.subject);
-        drift.needs_a_person() && !held && (supervised || drift.kind != DriftKind::Unobserved)
+        // The lines about unreachable hosts say the same.
+        let provider = view.providers.iter().find(|it| it.name.as_str() == drift.subject);
+        let is_explained = drift.kind == DriftKind::PartlyObserved
+            && provider.is_some_and(|it| it.unreachable_hosts().next().is_some());
+        drift.needs_a_person()
+            && !held
+            && !is_explained
+            && (supervised || drift.kind != DriftKind::Unobserved)
     };
     for drift in view.drift.iter().filter(is_reported) {
         lines.push(format!("drift: {}", drift.line()));
