@@ -77,7 +77,7 @@ fn failed_listings_and_wrong_keys_never_mean_that_machines_are_gone() {
 #[test]
 fn machines_that_fail_to_boot_are_destroyed_and_avoided() {
     let Some(vast) = Vast::start() else { return };
-    let mut world = vast.world();
+    let world = vast.world();
     let group =
         format!("count = 3\npolicy.restart.attempts = 9\nvast.interruptible = true\n{SLEEPS}");
     vast.write(&world, "boot_timeout = \"8s\"", &group);
@@ -102,9 +102,14 @@ fn machines_that_fail_to_boot_are_destroyed_and_avoided() {
 
     vast.order(&json!({"searches_left": 0}));
     let searches = vast.records()["calls"]["search"].as_u64().unwrap();
-    world.drive();
-    world.run(&["scale", "gpu=6", "--yes", "--timeout", "2s", "--file", "FILE"]);
-    until_true("the quota is reported", || events(&world).contains("search quota"));
+    let mut scale = world.spawn("scale", &["scale", "gpu=6", "--yes", "--file", "FILE"]);
+    let shown = || std::fs::read_to_string(world.dir().join("scale.err")).unwrap();
+    until_true("scale ends or fails", || {
+        scale.try_wait().unwrap().is_some() || shown().contains("failed")
+    });
+    assert!(shown().contains("search quota"), "{}", shown());
+    scale.kill().unwrap();
+    scale.wait().unwrap();
     assert_eq!(vast.records()["calls"]["search"], searches + 1);
     world.expect(0, &DOWN);
     assert!(vast.live().is_empty());
