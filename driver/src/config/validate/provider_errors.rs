@@ -45,7 +45,7 @@ pub(crate) fn report(
             all.raw(group.group.as_str()).map(|at| Section::free(at, "for a group", &mut ignored));
         let span = section.and_then(|section| {
             let (table, key) = problem.key.split_once('.').unwrap_or((&problem.key, ""));
-            let value = section.raw(table)?;
+            let value = section.raw(table).or_else(|| section.raw("providers"))?;
             Some(value.get_ref().get(key).unwrap_or(value).span())
         });
         let message = format!("group `{}`: {}", group.group, problem.message);
