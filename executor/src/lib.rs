@@ -6,7 +6,7 @@
 //! result back as a [`Report`](dispatch::Report). Nothing here makes decisions.
 //!
 //! - [`plugin`]: the traits that a provider implements. Start here to add one.
-//! - [`provider`]: the built-in providers (`process`, `docker`, `exec` and `ssh`).
+//! - [`provider`]: the built-in providers.
 //! - [`conformance`]: the test suite that every provider must pass.
 //! - [`dispatch`]: queues, limits and runs provider calls and health probes.
 //! - [`service`]: runs a proxy for each service, and drains nodes before they are stopped.
@@ -16,7 +16,7 @@
 //! - [`logs`]: merges the output of many nodes into lines that are safe to show.
 //! - [`output`]: reads the log files of local workloads.
 //!
-//! The `docker` feature enables the Docker provider.
+//! The features `docker`, `kubernetes` and `vast` enable the providers of those names.
 
 pub mod agent;
 mod agent_api;

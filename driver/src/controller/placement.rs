@@ -123,12 +123,12 @@ fn by_group(all: &[(LogicalNodeId, Location)]) -> impl Iterator<Item = (&GroupId
         ranked.sort_by_key(|(rank, ..)| *rank);
         let rest = ranked.split_off(NAMED.min(ranked.len()));
         ranked.sort_by_key(|(_, _, slots)| slots.first().copied());
-        let part = |(_, location, slots): &(_, &Location, Vec<&LogicalNodeId>)| match slots.len() {
-            n @ 4.. => format!("{n} nodes on {location}"),
-            _ => {
-                let names: Vec<_> = slots.iter().map(ToString::to_string).collect();
-                format!("{} on {location}", names.join(", "))
+        let part = |(_, location, slots): &(_, &Location, Vec<&LogicalNodeId>)| {
+            if let n @ 4.. = slots.len() {
+                return format!("{n} nodes on {location}");
             }
+            let names: Vec<_> = slots.iter().map(ToString::to_string).collect();
+            format!("{} on {location}", names.join(", "))
         };
         let others: usize = rest.iter().map(|(.., slots)| slots.len()).sum();
         let others = (others > 0).then(|| format!("{others} on {} more hosts", rest.len()));

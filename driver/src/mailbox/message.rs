@@ -102,7 +102,7 @@ impl Request {
             Self::Plan(_, answer) => drop(answer.send(Err(refusal.clone()))),
             Self::Output(_, answer) => drop(answer.send(Err(refusal.clone()))),
             Self::Ping(answer) | Self::Exec { answer, .. } => {
-                drop(answer.send(Err(refusal.clone())))
+                drop(answer.send(Err(refusal.clone())));
             }
             Self::Apply { answer, .. } => drop(answer.send(Err(refusal.clone()))),
             Self::Release { answer, .. } => drop(answer.send(Err(refusal.clone()))),

@@ -165,9 +165,9 @@ mod tests {
                 text: event.to_string().into(),
                 count: 1,
             });
-            let state = Attempt::after(&rows);
+            let found = Attempt::after(&rows);
             assert_eq!(
-                (state.describe(), state.hold.is_some()),
+                (found.describe(), found.hold.is_some()),
                 (Some(expected), is_held),
                 "{event}"
             );

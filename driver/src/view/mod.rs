@@ -23,8 +23,7 @@ mod run;
 pub(crate) mod usage;
 mod watch;
 
-mod fleet_edit;
-pub use change::Change;
+pub use change::{Change, FleetEdit};
 pub use cost::{
     dollars::Dollars,
     plan::PlanCostView,
@@ -37,7 +36,6 @@ pub use executor::logs::{
     LogBatch, LogLine, LogNotice, LogNoticeKind, LogOrigin, LogQuery, LogRun,
 };
 pub use explain::{BlockerView, ExplainView, FactValue, FactView, Moment, PastView};
-pub use fleet_edit::FleetEdit;
 pub use health::{HealthView, ReadyView};
 pub use hosts::model::{HostAction, HostPlacement, HostView};
 pub use journal::{EventsView, OperationStepView, OperationView};

@@ -38,6 +38,7 @@ fn found(bug: Bug) -> Option<Scenario> {
         (0..SEEDS).map(|seed| Scenario { bug: Some(bug), ..generate(seed) }).collect();
     scenarios.sort_by_key(|scenario| (!is_known(scenario), nodes(scenario)));
     let scenario = scenarios.into_iter().find(|scenario| run(scenario).broken.is_some())?;
+    #[expect(clippy::print_stdout, reason = "a note for whoever reads the test's output")]
     if !is_known(&scenario) {
         println!("put (Bug::{bug:?}, {}) in KNOWN", scenario.seed);
     }

@@ -156,12 +156,11 @@ async fn network_probe(
     let began = Instant::now();
     let answer = finished(within(timeout, work).await);
     let timed_out = answer.is_none();
-    let answer = match answer {
-        Some(answer) => answer?.ok_or_else(|| Redacted::new("the probe has no network check"))?,
-        None => {
-            let text = format!("timed out after {} ms", timeout.as_millis());
-            ProbeAnswer::Failed(Redacted::new(&text))
-        }
+    let answer = if let Some(answer) = answer {
+        answer?.ok_or_else(|| Redacted::new("the probe has no network check"))?
+    } else {
+        let text = format!("timed out after {} ms", timeout.as_millis());
+        ProbeAnswer::Failed(Redacted::new(&text))
     };
     if let (ProbeAnswer::Failed(_), Some(tunnels)) = (&answer, throttled.provider.tunnels()) {
         let (request, lease) = (&probing.request, &probing.lease);

@@ -96,8 +96,17 @@ impl Services {
         let (view, routed, hosts) = (watch::Sender::new(None), Mutex::default(), Mutex::default());
         // No service has a name with a dot.
         let dns = DnsServer::new(Proxy { dir: dir.join("dns.server") }, view.subscribe());
-        let (follow_dns, routes) = (Once::new(), Mutex::default());
-        Self(Arc::new(Inner { dir, dns, follow_dns, providers, view, routed, hosts, routes }))
+        let follow_dns = Once::new();
+        Self(Arc::new(Inner {
+            dir,
+            dns,
+            follow_dns,
+            providers,
+            view,
+            routed,
+            hosts,
+            routes: Mutex::default(),
+        }))
     }
 
     /// The handler of the run's DNS server.

@@ -4,6 +4,7 @@
 //! [`Verdict`] says so. The fold also collects a [`Settlement`] for each step that ends and an
 //! [`Event`] for everything worth reporting.
 
+mod advance;
 mod agent;
 mod apply;
 mod effect_result;

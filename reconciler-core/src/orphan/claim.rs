@@ -90,8 +90,8 @@ impl Claim {
             OrphanAction::Destroy => remover(provider, owned, present, shape)?,
         };
         if group.spec.provider != *provider || shape.placement().places(&group.group, &group.spec) {
-            let site = owned.lease.handle.get(ProviderMetadata::SITE).map(Into::into);
-            group.spec = Arc::new(group.spec.at(&Location::new(provider.clone(), site)));
+            let host = owned.lease.handle.get(ProviderMetadata::SITE).map(Into::into);
+            group.spec = Arc::new(group.spec.at(&Location::new(provider.clone(), host)));
         }
         let attempt = identity::attempt(shape, owned);
         let born = record.map_or(shape.generation, |record| record.born);

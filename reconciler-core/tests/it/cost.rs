@@ -1,5 +1,7 @@
 //! The hourly price, the ledger, and the decisions of a budget.
 
+#![cfg(test)]
+
 use std::collections::BTreeMap;
 
 use reconciler_core::{
@@ -195,9 +197,9 @@ fn groups_expire_on_time_and_stay_expired() {
     assert!(applied.without_expiry().same_content(&file));
 
     let hold = Hold { code: HoldCode::CleanupRefused, text: Redacted::default(), since: T0 };
-    let held = state([with(ready(&live, "b-0", "1"), |record| record.hold = Some(hold.into()))]);
-    assert_eq!(refused_cleanups(&held, &second), [(slot("b-0"), at(30_000))]);
-    assert_eq!(refused_cleanups(&held, &live), []);
+    let refused = state([with(ready(&live, "b-0", "1"), |record| record.hold = Some(hold.into()))]);
+    assert_eq!(refused_cleanups(&refused, &second), [(slot("b-0"), at(30_000))]);
+    assert_eq!(refused_cleanups(&refused, &live), []);
 }
 
 #[test]
@@ -207,8 +209,10 @@ fn holds_and_stuck_dependents_do_not_delay_an_expiry() {
     let live = gated(1, "v1", &groups).unwrap();
     let live = budgeted(&live, |budget| budget.max_total = Some(dollars("1")));
     let hold = |code| Hold { code, text: Redacted::default(), since: T0 };
-    let held = |name, code| with(ready(&live, name, "1"), |it| it.hold = Some(hold(code).into()));
-    let records = [held("db-0", HoldCode::HookUnknown), held("web-0", HoldCode::CleanupRefused)];
+    let blocked =
+        |name, code| with(ready(&live, name, "1"), |it| it.hold = Some(hold(code).into()));
+    let records =
+        [blocked("db-0", HoldCode::HookUnknown), blocked("web-0", HoldCode::CleanupRefused)];
     let mut state =
         ClusterState::restore(records, [(group("db"), hold(HoldCode::MassUnhealthy))], T0);
     state.set_prices(renting(&[&live], []).prices().clone());

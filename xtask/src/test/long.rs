@@ -38,10 +38,10 @@ pub(crate) fn repeat(shell: &Shell, filter: &str, variable: &str, count: u32) ->
     shell.run(&Cmd::new(&format!("cargo {} -p tui {filter}", runner(shell))).env(variable, count))
 }
 
-/// Runs the tests of the Kubernetes provider, including the ignored ones.
+/// Runs the tests of the Kubernetes provider, including the slow ones that nextest leaves out.
 pub(crate) fn kubernetes(shell: &Shell) -> Result<()> {
     shell.run(&Cmd::new("xtask/kubernetes/cluster.sh install"))?;
-    shell.run(&Cmd::new("cargo test -p tui --test it kubernetes:: -- --include-ignored"))
+    shell.run(&Cmd::new("cargo test -p tui --test it kubernetes::"))
 }
 
 /// Runs the official client against the mock of Vast.ai, in a namespace that reaches nothing else.

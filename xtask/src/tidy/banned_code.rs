@@ -13,12 +13,20 @@ struct Ban {
     reason: &'static str,
 }
 
-const BANS: [Ban; 9] = [
+const BANS: [Ban; 10] = [
     Ban {
         within: &["reconciler-core/src/"],
         except: &[],
         tests_too: false,
-        patterns: &["std", "static", "async", "core::cell", "core::sync"],
+        patterns: &["std", "static", "async", "core::sync"],
+        reason: "decisions in the core depend only on their arguments",
+    },
+    Ban {
+        within: &["reconciler-core/src/"],
+        // The groups of one pass share its reservations, which end with the pass.
+        except: &["reconciler-core/src/placement/placer.rs"],
+        tests_too: false,
+        patterns: &["core::cell"],
         reason: "decisions in the core depend only on their arguments",
     },
     Ban {

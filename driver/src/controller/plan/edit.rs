@@ -13,7 +13,7 @@ use reconciler_core::{
 use crate::{
     config::validate::claims,
     controller::{desired::is_down_after, state::StateRef},
-    view::{Change, Edit, Refusal, RefusalKind, refusal::refuse},
+    view::{Change, Edit, FleetEdit, Refusal, RefusalKind, refusal::refuse},
 };
 
 /// A group or slot that an edit names.
@@ -86,12 +86,13 @@ impl StateRef<'_> {
     }
 
     /// The next generation after a change to the machines.
-    fn with_fleet_edit(&self, edit: &crate::view::FleetEdit) -> Result<ClusterShape, Refusal> {
+    fn with_fleet_edit(&self, edit: &FleetEdit) -> Result<ClusterShape, Refusal> {
         match edit {
-            crate::view::FleetEdit::Orphans { .. } => Ok(ClusterShape::clone(self.shape)),
-            crate::view::FleetEdit::Migrate { group, to } => self.migrated(group, to),
-            crate::view::FleetEdit::ClearExpiry { .. } => Ok(ClusterShape::clone(self.shape)),
-            crate::view::FleetEdit::Hosts { action, hosts, abandon_data } => {
+            FleetEdit::Orphans { .. } | FleetEdit::ClearExpiry { .. } => {
+                Ok(ClusterShape::clone(self.shape))
+            }
+            FleetEdit::Migrate { group, to } => self.migrated(group, to),
+            FleetEdit::Hosts { action, hosts, abandon_data } => {
                 self.with_hosts(*action, hosts, *abandon_data)
             }
         }

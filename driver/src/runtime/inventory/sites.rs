@@ -41,7 +41,7 @@ impl SiteWatch {
         }
         self.read_at = Some(Instant::now());
         for (provider, known) in &mut self.known {
-            let found = cx.dispatcher.sites(provider).map(|sites| sites.states());
+            let found = cx.dispatcher.sites(provider).map(executor::plugin::Sites::states);
             if found == *known {
                 continue;
             }

@@ -32,7 +32,9 @@ impl Permits {
 
     /// Takes the providers that have a limit in `own` out of the pool.
     pub(crate) fn set_own(&self, own: Vec<Option<usize>>) {
-        if std::mem::replace(&mut self.usage().own, own.clone()) != own {
+        let mut usage = self.usage();
+        if usage.own != own {
+            usage.own = own;
             self.released.notify_waiters();
         }
     }

@@ -14,7 +14,7 @@ pub(super) fn amount(value: &Value) -> Option<Money> {
 }
 
 /// Writes a lease with its handle as the program gave it.
-#[expect(clippy::ref_option, clippy::trivially_copy_pass_by_ref, reason = "serde's signature")]
+#[expect(clippy::ref_option_ref, clippy::trivially_copy_pass_by_ref, reason = "serde's signature")]
 pub(super) fn without_price<S: Serializer>(
     lease: &Option<&LeaseFacts>,
     out: S,

@@ -1,5 +1,7 @@
 //! The requests of the `exec` protocol: one JSON object per call.
 
+#![expect(clippy::ref_option_ref, reason = "serde passes a field by reference")]
+
 use reconciler_core::{
     desired::NodeSpec,
     effect::LeaseRevision,

@@ -128,6 +128,8 @@ impl Provider for ProcessProvider {
         fn usage<'a>(
             &'a self, nodes: &'a [NodeRef]
         ) -> BoxFuture<'a, Result<Vec<Option<UsageSample>>, AccessError>>;
+        fn sites(&self) -> Option<&dyn crate::plugin::Sites>;
+        fn tunnels(&self) -> Option<&dyn crate::plugin::Tunnels>;
         fn forget(&self, slot: &LogicalNodeId, fence: Fence);
         fn serves(&self, slot: &LogicalNodeId, attempt: AttemptId);
         fn resource_handler(&self, kind: ResourceKind) -> Option<&dyn ResourceHandler>;

@@ -73,8 +73,12 @@ impl Occupancy {
     fn recount(&mut self, before: &[Option<Arc<NodeSpec>>; 2], record: &mut NodeRecord) {
         for (old, new) in before.iter().zip(specs(record)) {
             if old.as_ref().map(Arc::as_ptr) != new.map(Arc::as_ptr) {
-                new.into_iter().for_each(|spec| self.count(spec, 1));
-                old.iter().for_each(|spec| self.count(spec, -1));
+                if let Some(spec) = new {
+                    self.count(spec, 1);
+                }
+                if let Some(spec) = &old {
+                    self.count(spec, -1);
+                }
             }
         }
         record.note_lease();

@@ -145,14 +145,9 @@ impl<'a> GroupContext<'a> {
         let updating = state.zip(spec).filter(|(state, spec)| state.outdated(spec.revision).0 > 0);
         if let Some((state, spec)) = updating {
             let successor_blocked = context.successor_blocked().is_some();
-            context.budget = Some(Budget::of(
-                (state, spec),
-                desired.settings(group),
-                freeze,
-                context.dependency_status,
-                successor_blocked,
-                now,
-            ));
+            let (settings, status) = (desired.settings(group), context.dependency_status);
+            context.budget =
+                Some(Budget::of((state, spec), settings, freeze, status, successor_blocked, now));
         }
         // An update and a restart would each use the one node that may be unavailable.
         if context.budget.as_ref().is_some_and(Budget::moves) {

@@ -54,8 +54,8 @@ pub(super) fn before_create(record: &NodeRecord, group: &GroupContext<'_>) -> Op
         if record.spec.awaits_place() {
             let (attempt, born, round) = (record.attempt, record.born, record.round);
             let (slot, policy) = (slot.clone(), Arc::clone(&record.policy));
-            let placed = LogicalNodeSpec { slot, attempt, born, spec, policy, revision, round };
-            return Some(Decision::Move(Transition::Retune(Box::new(placed))));
+            let assigned = LogicalNodeSpec { slot, attempt, born, spec, policy, revision, round };
+            return Some(Decision::Move(Transition::Retune(Box::new(assigned))));
         }
         // Its provider may know this attempt already, so another location needs another attempt.
         if spec.location() != here {

@@ -42,11 +42,11 @@ pub(crate) fn decide(group: &mut GroupContext<'_>) -> BTreeMap<u32, Decision> {
         }
         let request =
             Request { slot, spec: &wanted.spec, revision: wanted.revision, follows: None };
-        let placed = match group.successor_blocked() {
+        let found = match group.successor_blocked() {
             Some(rule) => Err(rule),
             None => placer.place(request).map_err(|answer| Rule::awaiting(answer.what)),
         };
-        let transition = match placed {
+        let transition = match found {
             Err(rule) => {
                 moves.insert(slot.index, wait(rule, None));
                 continue;

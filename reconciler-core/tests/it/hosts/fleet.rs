@@ -1,5 +1,7 @@
 //! A run on the hosts `a`, `b` and `c`. A step that is sent to an unreachable host fails the test.
 
+#![cfg(test)]
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use reconciler_core::{
@@ -130,13 +132,12 @@ impl Fleet {
             for (slot, action) in steps.chain(inspections.into_iter().map(|slot| (slot, None))) {
                 let record = self.state.record(&slot).unwrap().side(side).unwrap().clone();
                 assert!(!cut.contains(record.spec.site().unwrap()), "{slot}: {action:?}");
-                let fact = match action {
-                    Some(action) => self.perform(&record, &action),
-                    None => {
-                        let (attempt, visibility) = (record.attempt, Millis::ZERO);
-                        let look = self.inspect(&record);
-                        Fact::Looked { slot, attempt, look, visibility, idle: None }
-                    }
+                let fact = if let Some(action) = action {
+                    self.perform(&record, &action)
+                } else {
+                    let (attempt, visibility) = (record.attempt, Millis::ZERO);
+                    let look = self.inspect(&record);
+                    Fact::Looked { slot, attempt, look, visibility, idle: None }
                 };
                 let _any = self.state.fold(fact, self.now);
             }
@@ -147,8 +148,8 @@ impl Fleet {
         self.steps += 1;
         let pending = pending(action.kind(), self.steps, Timestamp::MAX);
         let (slot, attempt, step) = (record.slot.clone(), record.attempt, pending.step);
-        let sent = Fact::Dispatched { slot: slot.clone(), attempt, pending };
-        assert_eq!(self.state.fold(sent, self.now), Verdict::Applied);
+        let dispatched = Fact::Dispatched { slot: slot.clone(), attempt, pending };
+        assert_eq!(self.state.fold(dispatched, self.now), Verdict::Applied);
         let Action::Command(command) = action else { panic!("{action:?}") };
         let (host, id) = (record.spec.site().unwrap(), attempt.uuid.to_string());
         let workload = ProviderMetadata::default();

@@ -162,9 +162,9 @@ impl Fleet {
             let sides =
                 [(plan.per_node, AttemptSide::Present), (plan.per_second, AttemptSide::Second)];
             for (actions, side) in sides {
-                actions
-                    .iter()
-                    .for_each(|(slot, it)| self.perform(slot, side, command_of(it.kind())));
+                for (slot, it) in &actions {
+                    self.perform(slot, side, command_of(it.kind()));
+                }
             }
             plan.second_looks.iter().for_each(|slot| self.inspect_surge(slot));
             self.observe();

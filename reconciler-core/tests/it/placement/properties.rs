@@ -50,7 +50,7 @@ proptest! {
                 Edit::Update(group) => next[group].spec.shape.image = Some(format!("v{}", n + 2)),
                 Edit::Crash(nth) => {
                     let slot = fleet.records().nth(nth).map(|it| it.slot.to_string());
-                    slot.into_iter().for_each(|slot| fleet.crash(&slot));
+                    if let Some(slot) = slot { fleet.crash(&slot); }
                 }
                 Edit::RestartDriver => fleet.restart_driver(),
                 Edit::Mark(..) => {}

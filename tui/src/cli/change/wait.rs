@@ -80,12 +80,7 @@ pub(crate) async fn run(
         }
         problems = timeout_details(context, &view);
         if view.generation > generation && is_rolled_back(&view) {
-            let why = view.changed_who.as_deref().unwrap_or("the driver");
-            let is_expiry = view.outstanding.iter().any(OutstandingView::is_expiry);
-            print::note(format!(
-                "{} started by {why}",
-                if is_expiry { "teardown" } else { "rollback" }
-            ));
+            note_takeover(&view);
             progress.keep_screen();
             (generation, rolled_back) = (view.generation, true);
         }
@@ -108,6 +103,13 @@ pub(crate) async fn run(
         }
         tokio::time::sleep(poll_interval(view.nodes.len())).await;
     }
+}
+
+/// Says who replaced the change with a rollback or an expiry.
+fn note_takeover(view: &RunView) {
+    let who = view.changed_who.as_deref().unwrap_or("the driver");
+    let is_expiry = view.outstanding.iter().any(OutstandingView::is_expiry);
+    print::note(format!("{} started by {who}", if is_expiry { "teardown" } else { "rollback" }));
 }
 
 fn timeout_details(context: &Context, view: &RunView) -> Vec<String> {

@@ -47,12 +47,12 @@ impl Tools {
     pub(crate) fn new() -> (Self, ToolServer) {
         let (request, requested) = watch::channel(None);
         let (delivery, delivered) = watch::channel(Delivery::default());
-        let (launches, launched) = mpsc::unbounded_channel();
+        let (launches, queue) = mpsc::unbounded_channel();
         let (sender, messages) = mpsc::unbounded_channel();
         let server = ToolServer {
             request: requested,
             delivery: delivery.clone(),
-            launches: launched,
+            launches: queue,
             messages: sender,
         };
         let next_delivery = Instant::now();

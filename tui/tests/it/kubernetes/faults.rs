@@ -37,7 +37,6 @@ fn service_address(cluster: &Cluster, name: &str) -> String {
 }
 
 #[test]
-#[ignore = "slow"]
 fn a_restarted_api_server_costs_no_pod() {
     alone_in_cluster(|cluster| {
         let mut world = world(&format!("list_interval = \"1h\"\n{}", servers(2, "blue")));
@@ -58,7 +57,6 @@ fn a_restarted_api_server_costs_no_pod() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn a_frozen_kubelet_keeps_its_pods_unless_forced() {
     struct Frozen;
     impl Drop for Frozen {
@@ -92,7 +90,6 @@ fn a_frozen_kubelet_keeps_its_pods_unless_forced() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn another_namespace_is_not_believed() {
     in_cluster(|cluster| {
         let world = world(&servers(1, "blue"));
@@ -114,7 +111,6 @@ fn another_namespace_is_not_believed() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn a_rolling_update_drops_no_request() {
     in_cluster(|cluster| {
         let file = |page| format!("port_forward = false\n{}", servers(2, page));
@@ -128,20 +124,23 @@ fn a_rolling_update_drops_no_request() {
         std::thread::scope(|scope| {
             scope.spawn(|| {
                 while !is_done.load(Ordering::SeqCst) {
-                    addresses.iter().for_each(|it| assert!(fetch(it).is_some(), "{it}"));
+                    for it in &addresses {
+                        assert!(fetch(it).is_some(), "{it}");
+                    }
                 }
             });
             let done = world.run(&["up", "--yes"]);
             is_done.store(true, Ordering::SeqCst);
             assert_eq!(done.code, 0, "{done:?}");
         });
-        addresses.iter().for_each(|it| assert_eq!(fetch(it).as_deref(), Some("green")));
+        for it in &addresses {
+            assert_eq!(fetch(it).as_deref(), Some("green"));
+        }
         world.expect(0, &["down", "--yes"]);
     });
 }
 
 #[test]
-#[ignore = "slow"]
 fn the_driver_manifest_runs_in_the_cluster() {
     in_cluster(|cluster| {
         let world = world(&servers(1, "blue"));

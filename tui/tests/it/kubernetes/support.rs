@@ -80,7 +80,7 @@ fn enter(take_turn: fn(&File) -> std::io::Result<()>, test: impl FnOnce(&Cluster
         .arg("env")
         .arg(format!("KUBECONFIG={}", kubeconfig.display()))
         .arg(env::current_exe().unwrap());
-    again.args(["--exact", thread::current().name().unwrap(), "--include-ignored", "--nocapture"]);
+    again.args(["--exact", thread::current().name().unwrap(), "--nocapture"]);
     let status = again.env(NAMESPACE, &namespace).env("IMAGE", "localhost/bb:1").status().unwrap();
     Cluster { namespace: namespace.clone() }
         .kubectl(&format!("delete --wait=false namespace {namespace}"));

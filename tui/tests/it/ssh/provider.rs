@@ -65,18 +65,7 @@ fn an_application_moves_to_hosts_with_its_files_and_secrets() {
     let found = grep.args(["-rl", "--exclude=std*", SECRET]).arg(rig.home(1)).output().unwrap();
     assert_eq!(String::from_utf8_lossy(&found.stdout), "");
 
-    let script = "wc -c; stat -c %a site/page; hostname >&2; exit 7";
-    let mut exec = world.command(&["exec", "web-0", "--", "sh", "-c", script]);
-    exec.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-    let mut exec = exec.spawn().unwrap();
-    exec.stdin.take().unwrap().write_all(&vec![b'x'; 3_000_000]).unwrap();
-    let done = exec.wait_with_output().unwrap();
-    assert_eq!(
-        (done.status.code(), &done.stdout[..]),
-        (Some(7), &b"3000000\n640\n"[..]),
-        "{done:?}"
-    );
-    assert_eq!(done.stderr, b"h1\n");
+    assert_exec_passes_streams(&world);
 
     // A new host changes nothing for the node that runs.
     write(&world, &[Rig::target(2), Rig::target(1)], 2);
@@ -193,4 +182,19 @@ fn mistakes_in_the_file_are_explained() {
         let done = world.run(&["validate"]);
         assert!(done.code != 0 && done.err.contains(expected), "{expected}: {done:?}");
     }
+}
+
+fn assert_exec_passes_streams(world: &World) {
+    let script = "wc -c; stat -c %a site/page; hostname >&2; exit 7";
+    let mut exec = world.command(&["exec", "web-0", "--", "sh", "-c", script]);
+    exec.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let mut exec = exec.spawn().unwrap();
+    exec.stdin.take().unwrap().write_all(&vec![b'x'; 3_000_000]).unwrap();
+    let done = exec.wait_with_output().unwrap();
+    assert_eq!(
+        (done.status.code(), &done.stdout[..]),
+        (Some(7), &b"3000000\n640\n"[..]),
+        "{done:?}"
+    );
+    assert_eq!(done.stderr, b"h1\n");
 }

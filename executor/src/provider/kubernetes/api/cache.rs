@@ -3,7 +3,7 @@
 //! The cache may lag. It wakes those who wait for a Pod, and is never taken as proof of absence.
 
 use std::{
-    collections::HashMap,
+    collections::BTreeMap,
     sync::{Arc, Mutex, OnceLock},
     time::Duration,
 };
@@ -53,7 +53,7 @@ pub(crate) struct PodCache {
 #[derive(Default)]
 struct Store {
     /// By the label of the slot.
-    slots: Mutex<HashMap<String, watch::Sender<SlotPods>>>,
+    slots: Mutex<BTreeMap<String, watch::Sender<SlotPods>>>,
     /// The result of the last listing.
     listed: watch::Sender<Option<Result<(), ApiError>>>,
     troubles_changed: Arc<Notify>,
@@ -172,7 +172,7 @@ impl Store {
     }
 
     fn replace(&self, pods: Vec<Pod>) {
-        let mut by_slot: HashMap<String, Vec<Arc<Pod>>> = HashMap::new();
+        let mut by_slot: BTreeMap<String, Vec<Arc<Pod>>> = BTreeMap::new();
         for pod in pods {
             by_slot.entry(pod.metadata.labels.slot.clone()).or_default().push(Arc::new(pod));
         }

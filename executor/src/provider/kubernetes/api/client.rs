@@ -132,9 +132,9 @@ impl Api {
         mut patch: Value,
     ) -> Result<(), ApiError> {
         patch["metadata"]["uid"] = object.uid.as_str().into();
-        let path = self.path(&format!("{kind}/{}/{below}", object.name));
+        let url = self.path(&format!("{kind}/{}/{below}", object.name));
         let format = "application/strategic-merge-patch+json";
-        self.call::<IgnoredAny>(Method::PATCH, &path, format, Some(&patch)).await.map(drop)
+        self.call::<IgnoredAny>(Method::PATCH, &url, format, Some(&patch)).await.map(drop)
     }
 
     /// Begins to delete `object`, and never a later one of its name. `grace` is in seconds.
@@ -251,7 +251,7 @@ impl Lines {
             let Some(body) = &mut self.body else { return Ok(None) };
             match body.frame().await.transpose()? {
                 Some(frame) => {
-                    self.buffer.extend_from_slice(&frame.into_data().unwrap_or_default())
+                    self.buffer.extend_from_slice(&frame.into_data().unwrap_or_default());
                 }
                 None => self.body = None,
             }

@@ -154,7 +154,8 @@ fn gaps(spec: &NodeSpec) -> [(bool, &'static str, &'static str, &'static str); 1
     let has_local_bind = own.mounts.values().any(|mount| is_local(&mount.source));
     let has_named_user = node.user.as_deref().is_some_and(|user| user_ids(user).is_none());
     let has_named_group = own.group_add.iter().any(|group| group.parse::<u32>().is_err());
-    let has_signal = node.stop_signal.is_some_and(|signal| signal != StopSignal::TERM);
+    let is_plain = spec.join != JoinMode::Agent;
+    let has_signal = is_plain && node.stop_signal.is_some_and(|it| it != StopSignal::TERM);
     let stops_group = node.stop_target == Some(StopTarget::Group);
     let has_gateway = own.extra_hosts.iter().any(|host| host.ends_with(":host-gateway"));
     let has_own_network = networks.len() > 1
@@ -163,7 +164,6 @@ fn gaps(spec: &NodeSpec) -> [(bool, &'static str, &'static str, &'static str); 1
     let mut check = own.healthcheck.iter().flat_map(|check| &check.test);
     let checks_with_secret = check.any(|word| word.contains("{secret:"));
     let runs_own_binary = spec.boot.command.first().is_some_and(|it| it == "{levelhead}");
-    let is_plain = spec.join != JoinMode::Agent;
     [
         (
             has_local_bind,
@@ -173,12 +173,7 @@ fn gaps(spec: &NodeSpec) -> [(bool, &'static str, &'static str, &'static str); 1
         ),
         (has_named_user, "user", "a user by name", "write \"UID\" or \"UID:GID\""),
         (has_named_group, "group_add", "a group by name", "write the group's number"),
-        (
-            has_signal && is_plain,
-            "stop_signal",
-            "its own stop signal",
-            "set STOPSIGNAL in the image",
-        ),
+        (has_signal, "stop_signal", "its own stop signal", "set STOPSIGNAL in the image"),
         (stops_group && is_plain, "stop_target", "this `stop_target`", "remove `stop_target`"),
         (!own.ulimits.is_empty(), "ulimits", "`ulimits`", "call `ulimit` in the command"),
         (

@@ -114,11 +114,11 @@ impl<'a> Manifest<'a> {
     /// The Pod of the workload.
     pub(crate) fn node(&self, session: &str) -> Result<Value, EffectFailure> {
         let (spec, own) = (&self.request.spec, self.request.spec.container());
-        let argv = self.fill(&spec.boot.command)?;
+        let declared = self.fill(&spec.boot.command)?;
         let (mut command, args) = match &own.entrypoint {
-            Some(Entrypoint::Command(words)) => (self.fill(words)?, argv),
-            Some(Entrypoint::Image) => (Vec::new(), argv),
-            Some(_) | None => (argv, Vec::new()),
+            Some(Entrypoint::Command(words)) => (self.fill(words)?, declared),
+            Some(Entrypoint::Image) => (Vec::new(), declared),
+            Some(_) | None => (declared, Vec::new()),
         };
         if let Some(path) =
             self.cluster.options.agent_path.as_ref().filter(|_| spec.join == JoinMode::Agent)

@@ -52,7 +52,7 @@ pub(crate) async fn start(
             remove_named(cluster, ctx, &pod.metadata.name, Duration::ZERO).await?;
             let result = end.result(&format!("verify command `{program}`"));
             result.inspect_err(|it| {
-                report(SessionStage::BootCheckFailed, Some(it.message.as_str()))
+                report(SessionStage::BootCheckFailed, Some(it.message.as_str()));
             })?;
         }
         let pod: Pod = cluster.api.create_or_get(PODS, &manifest.node(&session)?).await?;

@@ -257,7 +257,9 @@ impl HostTunnels {
     /// Closes every tunnel of a machine that is about to be destroyed, without reaching it.
     pub(super) async fn close_all(&self) {
         let attempts: Vec<_> = self.store().nodes().keys().copied().collect();
-        attempts.into_iter().for_each(|attempt| self.store().remove(attempt));
+        for attempt in attempts {
+            self.store().remove(attempt);
+        }
         self.forwarder.disconnect().await;
     }
 

@@ -121,8 +121,8 @@ fn has_search(model: &mut Model) -> bool {
 pub(super) fn seek(model: &mut Model, older: bool) {
     let size = model.log_size();
     if has_search(model) && !model.logs.seek(older, size) {
-        let side = if older { "older" } else { "newer" };
-        model.flash(format!("no {side} match for {}", model.logs.search()));
+        let direction = if older { "older" } else { "newer" };
+        model.flash(format!("no {direction} match for {}", model.logs.search()));
     }
 }
 
