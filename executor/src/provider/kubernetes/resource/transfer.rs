@@ -78,6 +78,7 @@ pub(super) fn clean_up(cluster: &Cluster, claim: &str) -> io::Result<()> {
             )));
         }
         wait(cluster.api.delete(PODS, &pod.metadata, Some(1)))?;
+        #[expect(clippy::disallowed_methods, reason = "a transfer has its own thread")]
         thread::sleep(POLL);
     }
     Ok(())
@@ -118,6 +119,7 @@ impl<'a> Transfer<'a> {
                 let hint = "the option `copy_image` must name an image with `sh`, `find` and `tar`";
                 return Err(io::Error::other(format!("pod {name} did not start: {why}; {hint}")));
             }
+            #[expect(clippy::disallowed_methods, reason = "a transfer has its own thread")]
             thread::sleep(POLL);
             pod = wait(cluster.pod(&pod.metadata))?
                 .ok_or_else(|| io::Error::other("the pod was deleted"))?;
@@ -213,7 +215,7 @@ impl Read for Output {
             match self.pieces.blocking_recv() {
                 Some(ExecOutput::Stdout(bytes)) => self.piece = Cursor::new(bytes),
                 Some(ExecOutput::Stderr(bytes)) if self.errors.len() < PIECE => {
-                    self.errors.extend(bytes)
+                    self.errors.extend(bytes);
                 }
                 Some(ExecOutput::Stderr(_)) => {}
                 None => return Ok(0),
