@@ -24,6 +24,17 @@ pub fn revisions(shape: &ClusterShape) -> BTreeMap<GroupId, String> {
     shape.groups().map(|spec| (spec.group.clone(), spec.revision.short())).collect()
 }
 
+/// Like [`revisions`], for a file as it would be applied over `live`. A migration that overrides
+/// the file's provider remains a difference.
+pub fn file_revisions(file: &ClusterShape, live: &ClusterShape) -> BTreeMap<GroupId, String> {
+    let mut all = revisions(&file.with_live_edits_of(live));
+    let migrations = live.migrations_under(file);
+    let is_overridden =
+        |group: &GroupId| migrations.get(group).is_some_and(|it| it.overridden.is_some());
+    all.extend(revisions(file).into_iter().filter(|(group, _)| is_overridden(group)));
+    all
+}
+
 /// Returns `(group, file revision, live revision)` for each group that is in both maps with
 /// different revisions.
 pub fn revised(

@@ -26,7 +26,7 @@ pub(crate) mod validate;
 mod writeback;
 
 pub use applied::absolute_path;
-pub use compare::{differs, revised, revisions};
+pub use compare::{differs, file_revisions, revised, revisions};
 pub use convert::{
     render::render,
     upgrade::{UpgradeError, upgrade},

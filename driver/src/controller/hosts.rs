@@ -73,19 +73,22 @@ pub(crate) const fn moves_nodes(change: &Change) -> bool {
 
 impl StateRef<'_> {
     /// The next generation with `action` applied to the hosts `names`. A name covers the hosts of
-    /// that name in all providers.
+    /// that name in all providers, unless it is `PROVIDER/HOST`.
     pub(crate) fn with_hosts(
         &self,
         action: HostAction,
         names: &[String],
         abandon_data: bool,
     ) -> Result<ClusterShape, Refusal> {
-        let is_unknown = |name: &&String| declared(self.shape).all(|(_, host)| host != *name);
+        let is_named = |(provider, host): (&ProviderName, &str), name: &str| {
+            name == host || name.split_once('/') == Some((provider.as_str(), host))
+        };
+        let is_unknown = |name: &&String| !declared(self.shape).any(|host| is_named(host, name));
         if let Some(name) = names.iter().find(is_unknown) {
             return Err(self.unknown_host(name));
         }
         let mut target = ClusterShape::clone(self.shape);
-        for host in declared(self.shape).filter(|(_, host)| names.iter().any(|it| it == host)) {
+        for host in declared(self.shape).filter(|host| names.iter().any(|it| is_named(*host, it))) {
             if action == HostAction::Forget {
                 self.refuse_reachable(host)?;
             }

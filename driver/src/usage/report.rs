@@ -62,6 +62,7 @@ impl Round {
         let readings: Vec<_> = record.attempts().filter_map(|it| found(it)?.as_ref()).collect();
         let recorded = || Some(now.since(started_at(&record.stage)?).get());
         let uptime_ms = match found(record) {
+            _ if record.outage().is_some() => None,
             // Without a driver, nothing has recorded the exit.
             Some(None) if snapshot.driver.is_none() => None,
             Some(Some(reading)) => {
@@ -77,6 +78,7 @@ impl Round {
             memory_bytes: readings.iter().map(|it| it.sample.memory).reduce(u64::saturating_add),
             restarts: record.attempt.ordinal.get().saturating_sub(1).saturating_add(in_place),
             uptime_ms,
+            unreachable: record.outage().is_some(),
         }
     }
 }

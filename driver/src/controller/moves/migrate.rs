@@ -34,7 +34,11 @@ impl StateRef<'_> {
             return Err(Refusal { hint: Some(hint), ..refuse(RefusalKind::Invalid, message) });
         };
         // Repeating the command continues a migration that was interrupted.
-        let Some(group) = self.shape.group(name).filter(|group| group.spec.provider != *to) else {
+        let is_there = |group: &RunNodeGroupSpec| {
+            let listed = self.shape.placement().providers_of(name, &group.spec).len();
+            group.spec.provider == *to && listed < 2
+        };
+        let Some(group) = self.shape.group(name).filter(|group| !is_there(group)) else {
             return Ok(ClusterShape::clone(self.shape));
         };
         let cannot = |kind, why: String, hint| {

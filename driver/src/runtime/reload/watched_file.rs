@@ -200,7 +200,7 @@ impl WatchedConfig {
         let is_applied = self.digest.is_some() && self.digest.as_deref() == applied;
         let pending = self.pending.map(|pending| pending.text().to_owned());
         let file = self.shape.as_ref().unwrap_or(live);
-        let revisions = config::revisions(&file.with_redeploys_of(live));
+        let revisions = config::file_revisions(file, live);
         FileView {
             path: self.path.display().to_string(),
             problem: self.problem.clone().or(pending).filter(|_| !is_applied),

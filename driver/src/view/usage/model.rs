@@ -36,6 +36,9 @@ pub struct NodeUsage {
     pub restarts: u64,
     /// The time since the workload started. `None` if it is not running.
     pub uptime_ms: Option<u64>,
+    /// True if its host cannot be reached, so that nothing is known about it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unreachable: bool,
 }
 
 /// The totals of a group's slots.

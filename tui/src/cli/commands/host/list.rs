@@ -25,7 +25,9 @@ pub(super) async fn run(context: &Context) -> Outcome {
     if context.global.json {
         print::json(&serde_json::json!({ "hosts": hosts }))?;
     } else if hosts.is_empty() {
-        print::note("the run has no hosts; a provider of kind `ssh` declares them");
+        print::note(
+            "the run has no hosts; declare a provider of kind `ssh`, and restart the driver if one runs",
+        );
     } else {
         let heading = "HOST PROVIDER STATUS PLACEMENT LABELS NODES";
         table(heading, hosts.iter().map(row)).into_iter().for_each(print::line);

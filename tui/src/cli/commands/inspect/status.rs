@@ -240,6 +240,6 @@ fn revised(context: &Context, view: &RunView) -> Vec<(GroupId, String, String)> 
     }
     let live = view.groups.iter().map(|group| (group.group.clone(), group.revision.clone()));
     let file = &context.loaded.shape;
-    let file = file.with_redeploys_of(context.config.applied().unwrap_or(file));
-    config::revised(&config::revisions(&file), &live.collect())
+    let declared = config::file_revisions(file, context.config.applied().unwrap_or(file));
+    config::revised(&declared, &live.collect())
 }

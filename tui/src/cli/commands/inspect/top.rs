@@ -144,7 +144,12 @@ fn tables(view: &UsageView, order: Order) -> Vec<String> {
     });
     let nodes = view.nodes.iter().map(|it| Row {
         name: it.slot.to_string(),
-        running: if it.uptime_ms.is_some() { "yes" } else { "no" }.to_owned(),
+        running: match (it.unreachable, it.uptime_ms) {
+            (true, _) => "unknown",
+            (_, Some(_)) => "yes",
+            (_, None) => "no",
+        }
+        .to_owned(),
         cpu: it.cpu_percent,
         memory: it.memory_bytes,
         restarts: it.restarts,

@@ -59,9 +59,14 @@ fn migration_outlasts_the_file_until_that_names_another_provider() {
     world.write(&web(&world, "role = \"edge\"\nprovider = \"cloud\""));
     assert_eq!(world.json(&words("plan"))["empty"], true);
     expect(&world, 0, "up --yes");
+    assert_eq!(world.status()["file"]["revised"].as_array().map_or(0, Vec::len), 0);
     world.write(&web(&world, "role = \"edge\""));
     expect(&world, 0, "up --yes");
     assert_on(&world, "process");
+
+    world.write(&web(&world, "role = \"edge\"\nproviders = [\"process\", \"cloud\"]"));
+    expect(&world, 0, "up --yes");
+    refused(&world, 71, "migrate web --to process --yes", "list already has `process`");
 }
 
 #[test]

@@ -19,7 +19,7 @@ fn drain_keeps_update_limits_and_leaves_data_in_place() {
     let unknown = world.expect(65, &["host", "cordon", "nowhere", "--yes"]);
     assert!(unknown.err.contains(&first), "{unknown:?}");
     let before = world.pids();
-    world.expect(0, &["host", "cordon", &first, "--yes"]);
+    world.expect(0, &["host", "cordon", &format!("own/{first}"), "--yes"]);
     assert_eq!((world.pids(), &listed(&world, 1)["placement"]), (before, &"cordoned".into()));
     let refused = world.expect(71, &["host", "drain", &first, "--yes"]);
     assert!(refused.err.contains("db-0") && refused.err.contains("--abandon-data"), "{refused:?}");

@@ -29,6 +29,7 @@ fn cut_link_keeps_nodes_until_replace_after_and_stops_old_copies() {
         let out = world.expect(0, words).out;
         assert!(out.contains(&since) && out.contains("Unreachable"), "{out}");
     }
+    assert!(world.expect(0, &["top", "web-1"]).out.contains("unknown"));
     let done = world.expect(72, &["scale", "web=5", "--yes"]);
     assert!(done.next().contains("host list"), "{done:?}");
     assert_eq!(running_on(&rig, &world, 1), ["db-0", "web-0", "web-2", "web-4"]);
