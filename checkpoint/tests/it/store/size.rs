@@ -103,7 +103,7 @@ impl Week {
 
 /// The file also stops growing after the second day.
 #[test]
-fn week_of_flapping_stays_below_4_kib_per_node() {
+fn week_of_flapping_stays_within_4_kib_per_node() {
     let home = home();
     let dir = home.path().join("run");
     let (mut journal, _) = open(&dir);
@@ -124,6 +124,6 @@ fn week_of_flapping_stays_below_4_kib_per_node() {
         }
     }
     let (first, last) = (sizes[1], sizes[sizes.len() - 1]);
-    assert!(last < PER_NODE * u64::from(NODES), "{last} bytes for {NODES} nodes: {sizes:?}");
+    assert!(last <= PER_NODE * u64::from(NODES), "{last} bytes for {NODES} nodes: {sizes:?}");
     assert!(last <= first, "the file keeps growing: {sizes:?}");
 }

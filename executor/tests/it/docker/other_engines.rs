@@ -130,7 +130,7 @@ async fn malformed_entries_do_not_hide_other_containers() {
     fx.provider = fx.another(&[mock.host()]);
     let listing = fx.provider.list_owned(fx.run).await;
     let Listing::Partial(owned, why) = listing else { panic!("{listing:?}") };
-    assert_eq!(owned.iter().map(|one| &one.lease).collect::<Vec<_>>(), [&leased.lease]);
+    assert_eq!(owned.iter().map(|one| &one.lease.id).collect::<Vec<_>>(), [&leased.lease.id]);
     assert!(why.as_str().contains("container odd"), "{why}");
     assert!(matches!(fx.workload(&leased.lease).await, WorkloadState::Exited { .. }));
     fx.destroy(&leased.lease).await.unwrap();

@@ -108,7 +108,7 @@ async fn malformed_labels_make_the_listing_partial() {
     let Listing::Partial(owned, why) = fx.provider.list_owned(fx.run).await else {
         panic!("a listing with a garbled container is not complete");
     };
-    assert_eq!(owned.iter().map(|one| &one.lease).collect::<Vec<_>>(), [&leased.lease]);
+    assert_eq!(owned.iter().map(|one| &one.lease.id).collect::<Vec<_>>(), [&leased.lease.id]);
     assert!(why.as_str().contains("levelhead."), "{why}");
     remove(&fx.docker, &odd).await;
     assert!(

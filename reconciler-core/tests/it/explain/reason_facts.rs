@@ -162,7 +162,8 @@ fn full_group_names_what_uses_its_room() {
         let explained = explanation(&state, &two, "web-1");
         assert_eq!(explained.rung, "overshoot");
         let named: Vec<_> = explained.blockers.iter().map(ToString::to_string).collect();
-        let mut want = vec!["the removal of orphan stray at provider fake".to_owned()];
+        let mut want =
+            vec!["the removal of orphan stray at provider fake; levelhead orphans list".to_owned()];
         want.extend(going.then(|| "1 terminating node(s) of the group".to_owned()));
         assert_eq!(named, want);
     }
