@@ -95,6 +95,12 @@ pub(crate) enum Verb {
         #[arg(long, default_value_t = 50)]
         rounds: u32,
     },
+    /// Kill the driver during up, update and down on each remote provider; needs root
+    Kills {
+        /// Number of kills for each provider
+        #[arg(long, default_value_t = 100)]
+        kills: u32,
+    },
     /// Kill the driver with SIGKILL at many points, and check each recovery
     Sweep {
         /// Number of kill points

@@ -56,6 +56,9 @@ fn dispatch(verb: Verb) -> Result<()> {
         Verb::Replay { file } => long::sim(&shell, "--replay", &file),
         Verb::Sweep { points } => long::repeat(&shell, "sweep", "LEVELHEAD_SWEEP_POINTS", points),
         Verb::VastCli => long::vast_cli(&shell),
+        Verb::Kills { kills } => {
+            long::repeat(&shell, "driver_kills", "LEVELHEAD_DRIVER_KILLS", kills)
+        }
         Verb::Race { rounds } => long::repeat(&shell, "race", "LEVELHEAD_RACE_ROUNDS", rounds),
     }
 }

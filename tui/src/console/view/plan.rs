@@ -233,6 +233,9 @@ fn demand(model: &Model, prompt: &Prompt) -> String {
             format!("Changes no node. Press {apply} to save the file.")
         }
         Confirmation::Press => format!("Destroys nothing. Press {apply} to apply."),
+        Confirmation::Yes if plan.stop > 0 || plan.restart > 0 => {
+            format!("{} Press {yes} to apply.", disruption(plan, ready))
+        }
         Confirmation::Yes if plan.destroy == 0 => {
             format!("A guardrail requires confirmation. Press {yes} to apply.")
         }

@@ -113,7 +113,8 @@ fn command_leads_to_a_plan_and_keeps_the_draft() {
     let shown = text(&console);
     assert!(shown.contains("Apply plan?  stop cpu-batch-0"), "{shown}");
     assert!(shown.contains("Stops 1; leases are kept."), "{shown}");
-    assert!(console.key(Key::Enter).is_empty(), "stopping ready nodes requires the name");
+    assert!(shown.contains("Press y to apply."), "{shown}");
+    assert!(console.key(Key::Char('a')).is_empty(), "stopping a node requires `y`");
     let again = console.key(Key::Ctrl('r'));
     assert!(
         matches!(again.as_slice(), [Cmd::Plan { edit: Edit::Stop { .. }, .. }]),

@@ -5,5 +5,6 @@ mod failures;
 mod faults;
 mod guide;
 mod lifecycle;
+mod mixed;
 mod stack;
 pub(crate) mod support;

@@ -19,7 +19,7 @@ pub(crate) struct Found {
     pub(crate) version: u32,
 }
 
-/// The number of kills. `cargo xtask sweep` asks for more.
+/// The number of kills. `cargo xtask kills` asks for more.
 fn kills() -> u32 {
     env::var("LEVELHEAD_DRIVER_KILLS").map_or(3, |kills| kills.parse().unwrap())
 }
