@@ -115,7 +115,7 @@ fn command_leads_to_a_plan_and_keeps_the_draft() {
     assert!(shown.contains("Stops 1; leases are kept."), "{shown}");
     assert!(shown.contains("Press y to apply."), "{shown}");
     assert!(console.key(Key::Char('a')).is_empty(), "stopping a node requires `y`");
-    let again = console.key(Key::Ctrl('r'));
+    let again = console.key(Key::Char('r'));
     assert!(
         matches!(again.as_slice(), [Cmd::Plan { edit: Edit::Stop { .. }, .. }]),
         "it is planned again as it was: {again:?}"
