@@ -10,7 +10,7 @@ use reconciler_core::{
 
 use crate::view::{Edit, PlanCostView, Refusal, RefusalKind, refusal::refuse, requester::Frontend};
 
-/// True if `max_per_hour` may refuse `edit`. A way back must stay open; its creates still wait for
+/// True if `max_per_hour` may refuse `edit`. A rollback is never refused; its creates still wait for
 /// room in the budget.
 pub(crate) const fn is_budgeted(edit: &Edit, face: Frontend) -> bool {
     !matches!(face, Frontend::Driver)
