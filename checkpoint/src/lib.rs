@@ -19,11 +19,13 @@
 //! - [`sqlite`]: the [`Journal`](sqlite::Journal) on disk, a read-only
 //!   [`Reader`](sqlite::reader::Reader), and [`maintenance`](sqlite::maintenance) such as backup
 //!   and restore. All SQL is in this module.
+//! - [`etcd`]: the same journal, replicated through etcd for several drivers.
 //! - [`memory`]: a store for tests and the simulator.
 //! - [`local`]: the state directory, its permissions and its file locks.
 #![deny(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
 mod compat;
+pub mod etcd;
 pub mod local;
 pub mod memory;
 pub mod model;

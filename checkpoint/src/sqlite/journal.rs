@@ -19,21 +19,16 @@ use reconciler_core::{
     id::{Fence, PlanHash},
     resource::ResourceRecord,
 };
-use rusqlite::{Connection, TransactionBehavior, config::DbConfig};
+use rusqlite::{Connection, config::DbConfig};
 
 use super::{
-    empty_journal::NoJournal,
     maintenance::swap,
     open,
     open::Sidecars,
     open_read_only,
-    rows::{
-        ledger, operation_lease, operation_lease::Holder, owner, ownership, recovered, resource,
-    },
-    schema,
-    schema::SchemaError,
+    replica::capture::Replication,
+    takeover::take,
     write::{
-        event_dedup::EventDedup,
         thread::{Request, Shared, Wake, Writer},
         transaction::Database,
     },
@@ -114,6 +109,25 @@ impl Journal {
         limits: JournalLimits,
         wake: Box<dyn Fn() + Send>,
     ) -> Result<(Self, Recovered), OpenError> {
+        Self::start(dir, claim, (limits, None), wake)
+    }
+
+    /// Like [`open`](Self::open), for the leader's up-to-date copy of a replicated journal.
+    pub(crate) fn open_replicated(
+        dir: &Path,
+        claim: &OwnerClaim,
+        replication: Replication,
+        wake: Box<dyn Fn() + Send>,
+    ) -> Result<(Self, Recovered), OpenError> {
+        Self::start(dir, claim, (JournalLimits::default(), Some(replication)), wake)
+    }
+
+    fn start(
+        dir: &Path,
+        claim: &OwnerClaim,
+        (limits, mut replication): (JournalLimits, Option<Replication>),
+        wake: Box<dyn Fn() + Send>,
+    ) -> Result<(Self, Recovered), OpenError> {
         let paths = StatePaths::new(dir);
         permissions::make_dir(dir)?;
         permissions::restrict_files(&paths)?;
@@ -121,10 +135,12 @@ impl Journal {
         swap::finish(&paths)?;
         let was_used = RunLock::was_used(&paths.lock());
         let was_used = was_used.map_err(|error| OpenError::io(&paths.lock(), error))?;
-        let shared = Arc::new(Shared::default());
+        let is_leader = replication.as_ref().map(|it| Arc::clone(&it.is_leader));
+        let shared = Arc::new(Shared::new(is_leader));
         let sidecars = Sidecars::note(&paths.journal());
-        let opened = open::open_writing(&paths).and_then(|mut conn| {
-            let taken = take(&mut conn, &paths, claim)?;
+        let open = if replication.is_some() { open::open_replica } else { open::open_writing };
+        let opened = open(&paths).and_then(|mut conn| {
+            let taken = take(&mut conn, &paths, claim, replication.as_mut())?;
             configure(&mut conn, limits, &shared)
                 .map_err(|e| OpenError::sql(&paths.journal(), e))?;
             Ok((conn, taken))
@@ -142,7 +158,8 @@ impl Journal {
         let locks = OperationLocks::new(paths.clone());
         let found = (recovered.open_operations.as_slice(), taken.event_dedup);
         let writer = Writer {
-            database: Database::new(conn, taken.holder, found, claim.started),
+            database: Database::new(conn, taken.holder, found, claim.started)
+                .logging_to(replication.map(|it| it.log)),
             locks: locks.map_err(|error| OpenError::io(&paths.operation_locks(), error))?,
             jobs: queue,
             answers: answer,
@@ -176,11 +193,12 @@ impl Journal {
 
     /// Returns a function that reads the latest fence seen in the journal.
     ///
-    /// It differs from [`fence`](Self::fence) once a write has found that another driver took over.
+    /// It differs from [`fence`](Self::fence) once a write has found that another driver took over,
+    /// or once the lease of a leader has run out.
     /// The dispatcher uses it to stop effects whose intents are already durable.
     pub fn fence_reader(&self) -> Arc<dyn Fn() -> Fence + Send + Sync> {
         let shared = Arc::clone(&self.shared);
-        Arc::new(move || Fence::new(shared.fence.load(Ordering::SeqCst)))
+        Arc::new(move || shared.current_fence())
     }
 
     fn send(&self, request: Request) {
@@ -290,57 +308,6 @@ pub(crate) fn lock(paths: &StatePaths) -> Result<RunLock, OpenError> {
             open_read_only::open_reading(paths).ok().and_then(|conn| OwnerRecord::find(&conn).ok());
         let owner = owner.flatten().filter(|owner| RunLock::is_of(&path, owner.pid));
         OpenError::Held { dir: paths.dir().to_owned(), owner: owner.map(Box::new) }
-    })
-}
-
-struct Taken {
-    /// The journal's state, with the new owner's fence.
-    recovered: Recovered,
-    resources: Vec<ResourceRecord>,
-    ledger: Ledger,
-    /// The confirmed plans.
-    used: Vec<PlanHash>,
-    event_dedup: EventDedup,
-    holder: Holder,
-}
-
-/// Migrates the schema, reads the state and records the new owner.
-///
-/// It is one transaction, so a file that is unreadable or belongs to another run is left unchanged.
-fn take(conn: &mut Connection, paths: &StatePaths, claim: &OwnerClaim) -> Result<Taken, OpenError> {
-    let path = paths.journal();
-    let sql = |error| OpenError::sql(&path, error);
-    let tx = conn.transaction_with_behavior(TransactionBehavior::Immediate).map_err(sql)?;
-    match schema::check(&tx) {
-        Err(SchemaError::Empty) => NoJournal::Empty.is_new(paths)?,
-        Ok(()) | Err(SchemaError::Older { .. }) => {
-            let previous = OwnerRecord::find(&tx).map_err(sql)?;
-            if let Some(owner) = previous.filter(|owner| owner.run != claim.run) {
-                let dir = paths.dir().to_owned();
-                return Err(OpenError::OtherRun { dir, expected: claim.run, found: owner.run });
-            }
-        }
-        Err(error) => return Err(OpenError::schema(&path, error)),
-    }
-    schema::migrate(&tx).map_err(|error| OpenError::schema(&path, error))?;
-    let claim_it = || {
-        let mut recovered = recovered::scan(&tx)?;
-        let (used, event_dedup) = (recovered::used_plans(&tx)?, EventDedup::read(&tx)?);
-        recovered.fence = owner::take(&tx, claim, recovered.previous_owner.as_ref())?;
-        let (controller, fence) = (claim.controller(), recovered.fence);
-        let holder = Holder { controller, machine: claim.machine.clone(), fence };
-        if let Some(held) = operation_lease::take_all(&tx, &holder, claim.started)? {
-            return Ok(Err(held));
-        }
-        recovered.unreadable.extend(ownership::clear(&tx, &recovered.records)?);
-        ownership::fill(&tx, &recovered.records, &holder.controller, fence)?;
-        let (resources, ledger) = (resource::all(&tx)?, ledger::find(&tx)?);
-        tx.commit()?;
-        Ok(Ok(Taken { recovered, resources, ledger, used, event_dedup, holder }))
-    };
-    claim_it().map_err(sql)?.map_err(|held| {
-        let dir = paths.dir().to_owned();
-        OpenError::Leased { dir, lease: Box::new(held) }
     })
 }
 

@@ -5,17 +5,19 @@
 
 mod checksum;
 mod codec;
-mod empty_journal;
+pub(crate) mod empty_journal;
 pub mod handoff;
-mod journal;
+pub(crate) mod journal;
 pub mod maintenance;
 mod open;
 mod open_error;
 mod open_read_only;
 pub mod reader;
+pub(crate) mod replica;
 mod rows;
 mod scan_operations;
-mod schema;
+pub(crate) mod schema;
+mod takeover;
 mod write;
 
 pub use journal::{Journal, JournalLimits};

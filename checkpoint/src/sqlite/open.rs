@@ -35,14 +35,28 @@ const CACHE_KIB: i64 = 2_048;
 pub(crate) fn open_writing(paths: &StatePaths) -> Result<Connection, OpenError> {
     check_files(paths)?;
     let path = paths.journal();
-    let fail = |error| OpenError::io(&path, error);
     // Check this before SQLite writes a database header to the file.
     match fs::symlink_metadata(&path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => NoJournal::Gone.is_new(paths)?,
-        Err(error) => return Err(fail(error)),
+        Err(error) => return Err(OpenError::io(&path, error)),
         Ok(found) if found.len() == 0 => NoJournal::Empty.is_new(paths)?,
         Ok(_holds_something) => {}
     }
+    connect(paths)
+}
+
+/// Opens the copy of a journal that is kept in etcd. It can be downloaded again, so it may be
+/// missing, and its commits need no sync.
+pub(crate) fn open_replica(paths: &StatePaths) -> Result<Connection, OpenError> {
+    check_files(paths)?;
+    let conn = connect(paths)?;
+    let relaxed = conn.pragma_update(None, "synchronous", "NORMAL");
+    relaxed.map(|()| conn).map_err(|error| OpenError::sql(&paths.journal(), error))
+}
+
+fn connect(paths: &StatePaths) -> Result<Connection, OpenError> {
+    let path = paths.journal();
+    let fail = |error| OpenError::io(&path, error);
     // Create the file here, so that it never exists with a wider mode.
     let made = OpenOptions::new()
         .write(true)

@@ -3,6 +3,8 @@
 #[cfg(test)]
 mod durability;
 #[cfg(test)]
+mod etcd;
+#[cfg(test)]
 mod maintenance;
 #[cfg(test)]
 mod ownership;

@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{
     local::paths::StatePaths,
-    sqlite::{open_read_only::open_reading, schema},
+    sqlite::{open_read_only::open_reading, replica::position, schema},
     store::OpenError,
 };
 
@@ -92,6 +92,8 @@ fn fill(
     })?;
     let mut made = || {
         let tx = copy.transaction()?;
+        // A backup can be restored to either store.
+        position::unmark(&tx)?;
         let manifest = Manifest::of(&tx, now)?;
         if let Some(manifest) = &manifest {
             manifest.write(&tx)?;

@@ -5,7 +5,7 @@
 
 pub mod backup;
 pub mod compact;
-mod digest;
+pub(crate) mod digest;
 pub mod finding;
 pub mod inspect;
 pub mod manifest;

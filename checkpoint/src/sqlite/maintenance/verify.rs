@@ -145,12 +145,16 @@ fn pages(conn: &Connection, findings: &mut Vec<Finding>) -> rusqlite::Result<()>
     Ok(())
 }
 
-/// Compares every table and index with the expected schema. A backup also has the `manifest` table.
+/// Compares every table and index with the expected schema. A backup also has the `manifest` table,
+/// and a copy of a journal in etcd the `replica` table.
 fn objects(conn: &Connection, findings: &mut Vec<Finding>) -> Result<(), schema::SchemaError> {
     let expected = schema::objects_expected(conn)?;
     let found = schema::objects(conn)?;
-    let is_known =
-        |name: &str| name == "manifest" || expected.iter().any(|(known, _)| known == name);
+    let is_known = |name: &str| {
+        name == "manifest"
+            || name == crate::sqlite::replica::position::TABLE
+            || expected.iter().any(|(known, _)| known == name)
+    };
     let missing = expected
         .iter()
         .filter(|object| !found.contains(object))

@@ -108,16 +108,18 @@ pub(crate) fn renew(
 
 /// Takes over the lease of every open operation for `holder`.
 ///
-/// Holding the run lock proves that an earlier holder on this machine has exited. Returns the first
-/// lease that a controller on another machine still holds, if any.
+/// Holding the run lock proves that an earlier holder on this machine has exited. If
+/// `is_elected`, the election proves that of every holder. Returns the first lease that a controller
+/// on another machine still holds, if any.
 pub(crate) fn take_all(
     conn: &Connection,
     holder: &Holder,
+    is_elected: bool,
     now: Timestamp,
 ) -> rusqlite::Result<Option<LeaseRow>> {
     for row in open(conn)? {
         let here = !row.machine.is_empty() && row.machine == holder.machine;
-        let life = if here { HolderLife::Gone } else { HolderLife::Unknown };
+        let life = if here || is_elected { HolderLife::Gone } else { HolderLife::Unknown };
         let claimed = row.claimed();
         let to = (holder.controller.clone(), holder.fence);
         match reclaim((&claimed, &row.lease), &claimed, to, life, now) {

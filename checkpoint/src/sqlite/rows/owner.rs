@@ -71,13 +71,14 @@ impl OwnerRecord {
     }
 }
 
-/// Writes `claim` as the owner after `previous`, with the next fence.
+/// Writes `claim` as the owner after `previous`, with the next fence but at least `lowest`.
 pub(crate) fn take(
     conn: &Connection,
     claim: &OwnerClaim,
     previous: Option<&OwnerRecord>,
+    lowest: Fence,
 ) -> rusqlite::Result<Fence> {
-    let fence = previous.map_or(Fence::new(1), |owner| owner.fence.next());
+    let fence = previous.map_or(Fence::new(1), |owner| owner.fence.next()).max(lowest);
     let OwnerClaim { run, name, pid, started, host, machine: _ } = claim.clone();
     OwnerRecord { run, name, pid, started, host, fence }.write(conn)?;
     Ok(fence)

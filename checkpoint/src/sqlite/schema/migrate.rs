@@ -50,7 +50,7 @@ pub(crate) enum SchemaError {
 }
 
 /// The newest schema version.
-fn known() -> u32 {
+pub(crate) fn known() -> u32 {
     u32::try_from(MIGRATIONS.len()).unwrap_or(u32::MAX)
 }
 

@@ -3,6 +3,6 @@
 mod migrate;
 
 pub(crate) use migrate::{
-    APPLICATION_ID, BACKUP_ID, SchemaError, check, check_backup, migrate, objects,
+    APPLICATION_ID, BACKUP_ID, SchemaError, check, check_backup, known, migrate, objects,
     objects_expected, stored_version,
 };

@@ -14,7 +14,7 @@ use std::{
     time::Duration,
 };
 
-use reconciler_core::id::{OperationId, PlanHash};
+use reconciler_core::id::{Fence, OperationId, PlanHash};
 use rusqlite::ErrorCode;
 
 use super::transaction::{Database, Written};
@@ -89,6 +89,8 @@ impl Batch {
 /// State shared between the writer and the journal handle.
 #[derive(Debug, Default)]
 pub(crate) struct Shared {
+    /// Set for a replicated journal.
+    leadership: Option<IsLeader>,
     /// The latest fence seen in the journal.
     pub(crate) fence: AtomicU64,
     /// Syncs of the log and of the file.
@@ -104,7 +106,34 @@ pub(crate) struct Shared {
     used: Mutex<BTreeSet<PlanHash>>,
 }
 
+/// True until this process may have lost the leadership.
+struct IsLeader(Arc<dyn Fn() -> bool + Send + Sync>);
+
+impl std::fmt::Debug for IsLeader {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        (self.0)().fmt(f)
+    }
+}
+
+// The function reads only atomics, so a panic cannot leave it inconsistent.
+impl std::panic::RefUnwindSafe for IsLeader {}
+impl std::panic::UnwindSafe for IsLeader {}
+
 impl Shared {
+    pub(crate) fn new(is_leader: Option<Arc<dyn Fn() -> bool + Send + Sync>>) -> Self {
+        Self { leadership: is_leader.map(IsLeader), ..Self::default() }
+    }
+
+    /// The latest fence seen in the journal, or a higher one if a successor may have taken over.
+    pub(crate) fn current_fence(&self) -> Fence {
+        let seen = Fence::new(self.fence.load(Ordering::SeqCst));
+        if self.leadership.as_ref().is_none_or(|is_leader| is_leader.0()) {
+            seen
+        } else {
+            seen.next()
+        }
+    }
+
     /// Notes that a plan was confirmed.
     pub(crate) fn use_plan(&self, hash: PlanHash) {
         self.used.lock().unwrap_or_else(PoisonError::into_inner).insert(hash);
@@ -261,7 +290,7 @@ impl Writer {
             batch.step(result, &self.jobs);
         }
         self.database.write_resources(batch.accepted().flat_map(|(_, _, writes)| writes))?;
-        self.database.commit(batch.applied())
+        self.database.commit(batch.applied(), &self.shared.closing)
     }
 
     /// Begins a transaction. If another program holds the write lock, such as an `sqlite3` shell,

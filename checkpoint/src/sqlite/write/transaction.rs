@@ -4,7 +4,10 @@
 //! which would copy every page they touch. Instead, in the rare case that a commit is rejected, the
 //! transaction is rolled back and replayed without it.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, atomic::AtomicBool},
+};
 
 use reconciler_core::{id::OperationId, time::Timestamp};
 use rusqlite::{Connection, ErrorCode};
@@ -19,6 +22,7 @@ use super::{
 use crate::{
     model::{operation::OpenOperation, retention::History},
     sqlite::{
+        replica::{capture, capture::Log},
         rows::{operation_lease, operation_lease::Holder, owner},
         scan_operations::open_operations,
     },
@@ -44,6 +48,8 @@ pub(crate) struct Database {
     /// The time of the newest commit.
     at: Timestamp,
     written: Written,
+    /// The log that must store a transaction before it commits, if the journal is replicated.
+    log: Option<Box<dyn Log>>,
 }
 
 impl Database {
@@ -55,7 +61,11 @@ impl Database {
         at: Timestamp,
     ) -> Self {
         let (current, pruner, written) = (LatestSteps::of(open), Pruner::new(), Written::default());
-        Self { conn, holder, current, event_dedup, pruner, at, written }
+        Self { conn, holder, current, event_dedup, pruner, at, written, log: None }
+    }
+
+    pub(crate) fn logging_to(self, log: Option<Box<dyn Log>>) -> Self {
+        Self { log, ..self }
     }
 
     /// Begins a transaction. Fails if another driver has taken over the run.
@@ -114,6 +124,7 @@ impl Database {
     pub(crate) fn commit<'a>(
         &mut self,
         commits: impl Iterator<Item = &'a Commit>,
+        closing: &AtomicBool,
     ) -> Result<Written, StoreError> {
         let (mut records, mut now) = (BTreeMap::new(), Timestamp::ZERO);
         for commit in commits {
@@ -125,8 +136,19 @@ impl Database {
         if self.pruner.after(&self.conn, self.written.rows, now).map_err(failure)? {
             self.event_dedup.forget_pruned(&self.conn).map_err(failure)?;
         }
-        self.run("COMMIT")?;
+        self.finish(closing)?;
         Ok(std::mem::take(&mut self.written))
+    }
+
+    /// Commits the transaction, once the log has it.
+    fn finish(&mut self, closing: &AtomicBool) -> Result<(), StoreError> {
+        if let Some(log) = &mut self.log
+            && !capture::ship(&self.conn, &mut **log, closing).map_err(failure)?
+        {
+            let mine = self.holder.fence;
+            return Err(StoreError::Fenced { mine, present: mine.next() });
+        }
+        self.run("COMMIT")
     }
 
     /// Rolls the transaction back, unless the database has already done so.
@@ -139,13 +161,13 @@ impl Database {
     ///
     /// If `has_written`, also prunes the history, since the writer may exit before each kind had
     /// its turn.
-    pub(crate) fn close(&self, has_written: bool) -> Result<(), StoreError> {
+    pub(crate) fn close(&mut self, has_written: bool) -> Result<(), StoreError> {
         self.begin()?;
         operation_lease::release_all(&self.conn, self.holder.fence, self.at).map_err(failure)?;
         if has_written {
             prune::prune(&self.conn, self.at, History::bound).map_err(failure)?;
         }
-        self.run("COMMIT")
+        self.finish(&AtomicBool::new(true))
     }
 
     /// Checkpoints the write-ahead log. Returns the number of pages left in it because of a reader.

@@ -1,0 +1,88 @@
+//! Reports the drivers of a run, and the space that is left in etcd.
+
+use serde::{Deserialize, Serialize};
+
+use super::{
+    cluster::Cluster,
+    election::Member,
+    error::EtcdError,
+    gateway::wire::{Empty, Int, Range, Status},
+    keys,
+};
+
+/// etcd's quota, unless its metrics give another.
+const DEFAULT_QUOTA: u64 = 2 << 30;
+
+/// The drivers of a run.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Drivers {
+    /// The one that supervises the run.
+    pub leader: Option<Member>,
+    /// The others.
+    pub standbys: Vec<Member>,
+}
+
+/// The size of etcd's database, with the keys of all its users.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Space {
+    /// The size in bytes.
+    pub used: u64,
+    /// The size at which etcd stops accepting writes.
+    pub quota: u64,
+    /// True if it has stopped.
+    pub is_full: bool,
+}
+
+impl Space {
+    /// True from 80% of the quota.
+    pub const fn is_low(&self) -> bool {
+        self.is_full || self.used.saturating_mul(5) >= self.quota.saturating_mul(4)
+    }
+}
+
+impl Cluster {
+    /// The drivers whose leases have not run out.
+    ///
+    /// # Errors
+    ///
+    /// Fails if etcd is unreachable.
+    pub fn drivers(&self) -> Result<Drivers, EtcdError> {
+        let (revision, [leader]) = self.client().get([&self.keys().leader])?;
+        let range = Range { revision: Int(revision), ..Range::under(&self.keys().drivers) };
+        let mut others = self.client().list(range, 100)?;
+        others.retain(|other| leader.as_ref().is_none_or(|leader| leader.lease != other.lease));
+        others.sort_by_key(|other| other.create_revision.0);
+        Ok(Drivers {
+            leader: leader.as_ref().map(keys::decode).transpose()?,
+            standbys: others.iter().map(keys::decode).collect::<Result<_, _>>()?,
+        })
+    }
+
+    /// The space of one member. This downloads its metrics, so call it seldom.
+    ///
+    /// # Errors
+    ///
+    /// Fails if etcd is unreachable, or does not tell this user.
+    pub fn space(&self) -> Result<Space, EtcdError> {
+        let status = self.status()?;
+        let quota = self.client().metrics().as_deref().and_then(quota);
+        Ok(Space {
+            used: status.db_size.0,
+            quota: quota.unwrap_or(DEFAULT_QUOTA),
+            is_full: status.errors.iter().any(|error| error.contains("NOSPACE")),
+        })
+    }
+
+    pub(super) fn status(&self) -> Result<Status, EtcdError> {
+        self.client().call("maintenance/status", &Empty {})
+    }
+}
+
+fn quota(metrics: &str) -> Option<u64> {
+    let mut lines = metrics.lines();
+    let text = lines.find_map(|line| line.strip_prefix("etcd_server_quota_backend_bytes "))?;
+    // The value has an exponent, as in `2.147483648e+09`.
+    format!("{:.0}", text.trim().parse::<f64>().ok()?).parse().ok().filter(|quota| *quota > 0)
+}
