@@ -39,6 +39,7 @@ mod probe;
 mod program;
 pub mod provider;
 mod proxy;
+mod registry;
 #[doc(hidden)]
 pub mod relay;
 pub mod secret;

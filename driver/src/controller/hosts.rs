@@ -139,8 +139,9 @@ impl StateRef<'_> {
                     let message =
                         format!("group `{group}` mounts volume `{name}`, which is on host {host}");
                     let hint = format!(
-                        "first give the group a volume on another host, or run `levelhead scale \
-                         {group}=0`; `volume backup` and `volume restore` copy the data"
+                        "give [volume.{name}] a new name and another `host`, apply the file and \
+                         try again; the old volume is kept, and `volume backup` and `volume \
+                         restore` copy its data. Or run `levelhead scale {group}=0`"
                     );
                     let refusal = refuse(RefusalKind::Forbidden, message);
                     return Err(Refusal { hint: Some(hint), ..refusal });

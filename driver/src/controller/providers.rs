@@ -28,6 +28,7 @@ pub(crate) struct ProviderInfo {
     /// See [`Options::standby`].
     standby: Option<ProviderName>,
     parallelism: u32,
+    services_dir: Option<std::path::PathBuf>,
 }
 
 impl Default for ProviderInfo {
@@ -40,6 +41,7 @@ impl Default for ProviderInfo {
             fit: ProviderSupport::default(),
             standby: None,
             parallelism: limits::PARALLELISM_DEFAULT,
+            services_dir: None,
         }
     }
 }
@@ -60,6 +62,7 @@ impl ProviderInfo {
                 .map(|(name, _)| name)
                 .filter(|name| providers.contains_key(name)),
             parallelism: options.parallelism,
+            services_dir: Some(options.paths.services()),
         }
     }
 
@@ -75,6 +78,11 @@ impl ProviderInfo {
     /// The guards that tie each provider to the backend of its leases.
     pub(crate) const fn backends(&self) -> &ProviderGuards {
         &self.backends
+    }
+
+    /// The directory of the run's proxies.
+    pub(crate) fn services_dir(&self) -> Option<&std::path::Path> {
+        self.services_dir.as_deref()
     }
 
     pub(crate) const fn secrets(&self) -> &Secrets {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use reconciler_core::{
     desired::NodeSpec,
-    effect::EffectFailure,
+    effect::{Certainty, EffectFailure, FailureClass},
     id::{ProviderName, RevisionDigest},
 };
 use serde::{Deserialize, Serialize};
@@ -12,8 +12,11 @@ use serde::{Deserialize, Serialize};
 /// The content id of the image, if it is known.
 ///
 /// A failure of class `Invalid` means that the image is unavailable. Any other failure means that
-/// its availability is unknown.
+/// its availability is unknown, except for [`ImageRequest::unlocked`].
 pub type ImageResponse = Result<Option<String>, EffectFailure>;
+
+/// Begins the message of [`ImageRequest::unlocked`].
+const UNLOCKED: &str = "Nodes may run different images, because the tag of ";
 
 /// A request to resolve, pull or lock the image of a revision.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,6 +38,18 @@ impl ImageRequest {
     pub fn image_of(spec: &NodeSpec) -> String {
         let parts = spec.shape.image.clone().into_iter().chain(spec.container().platform);
         parts.collect::<Vec<_>>().join(" ")
+    }
+
+    /// The response of a provider that cannot resolve `image`, but whose nodes may still get it. The
+    /// plan goes ahead, and shows the message.
+    pub fn unlocked(image: &str, why: &str) -> EffectFailure {
+        let message = format!("{UNLOCKED}{image} is not locked: {why}").into();
+        EffectFailure { certainty: Certainty::Definite, class: FailureClass::NotFound, message }
+    }
+
+    /// True if `failure` comes from [`Self::unlocked`].
+    pub fn is_unlocked(failure: &EffectFailure) -> bool {
+        failure.message.as_str().starts_with(UNLOCKED)
     }
 }
 

@@ -83,6 +83,10 @@ impl Proxy {
         tokio::task::spawn_blocking(move || start_in(&dir)).await?
     }
 
+    pub(super) fn is_running(&self) -> bool {
+        File::open(&self.dir).is_ok_and(|dir| UnixStream::connect(socket_in(&dir)).is_ok())
+    }
+
     /// Kills a proxy that does not answer.
     pub(super) fn kill(&self) -> io::Result<()> {
         kill_proxy(&self.dir)

@@ -3,6 +3,7 @@
 //! - `routes` keeps each proxy's table current, and drains a node before it is stopped.
 //! - `handler` starts, inspects and stops the proxies, through `control`.
 //! - `dns` does the same for the run's DNS server.
+//! - `strays` stops the proxies that a replaced journal does not know.
 //! - `native` also creates a service at a provider that has its own, such as Kubernetes.
 //! - `addresses` fills the `{service:…}` and `{nodes:…}` placeholders, and `fill` applies them to
 //!   the calls of a provider.
@@ -14,6 +15,7 @@ mod fill;
 mod handler;
 mod native;
 mod routes;
+mod strays;
 mod tunnels;
 
 pub(crate) use fill::has_addresses;

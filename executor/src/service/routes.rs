@@ -29,6 +29,8 @@ use crate::{
     proxy::protocol::{Command, Reply, Request, Route, Table},
 };
 
+/// The directory of the DNS server. No service has a name with a dot.
+pub(super) const DNS_DIR: &str = "dns.server";
 /// The pause before a table that was not delivered is sent again.
 const RESEND_PAUSE: Duration = Duration::from_millis(250);
 /// The longest time that a provider's own service may delay the driver's exit.
@@ -43,7 +45,9 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(10);
 pub struct Services(pub(super) Arc<Inner>);
 
 pub(super) struct Inner {
-    dir: PathBuf,
+    pub(super) dir: PathBuf,
+    /// The stops of unknown proxies, once those have been looked for.
+    pub(super) strays: Mutex<Option<JoinSet<()>>>,
     dns: DnsServer,
     /// Starts the updates of the DNS zone when a server is first declared.
     follow_dns: Once,
@@ -94,8 +98,7 @@ impl Services {
     /// Creates the services of a run, without any I/O. Each will get a directory in `dir`.
     pub fn new(dir: PathBuf, providers: BTreeMap<ProviderName, Arc<dyn Provider>>) -> Self {
         let (view, routed, hosts) = (watch::Sender::new(None), Mutex::default(), Mutex::default());
-        // No service has a name with a dot.
-        let dns = DnsServer::new(Proxy { dir: dir.join("dns.server") }, view.subscribe());
+        let dns = DnsServer::new(Proxy { dir: dir.join(DNS_DIR) }, view.subscribe());
         let follow_dns = Once::new();
         Self(Arc::new(Inner {
             dir,
@@ -106,6 +109,7 @@ impl Services {
             routed,
             hosts,
             routes: Mutex::default(),
+            strays: Mutex::default(),
         }))
     }
 
@@ -139,6 +143,8 @@ impl Services {
 
     /// Delivers the current tables. A driver calls this before it exits.
     pub async fn flush(&self) {
+        let strays = locked(&self.0.strays).replace(JoinSet::new());
+        strays.unwrap_or_default().join_all().await;
         let names: Vec<_> = locked(&self.0.routed).keys().cloned().collect();
         if let Some(view) = self.view() {
             for name in &names {

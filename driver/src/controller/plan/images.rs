@@ -73,6 +73,15 @@ impl Images {
         self.ids().map(|(need, id)| (need.group.group.clone(), id.to_owned())).collect()
     }
 
+    /// Says for each group why its image is not locked.
+    pub(crate) fn add_notes(&self, notes: &mut BTreeMap<GroupId, Vec<String>>) {
+        for (need, answer) in self.all() {
+            if let Some(why) = answer.as_ref().err().filter(|it| ImageRequest::is_unlocked(it)) {
+                notes.entry(need.group.group.clone()).or_default().push(why.message.to_string());
+            }
+        }
+    }
+
     fn ids(&self) -> impl Iterator<Item = (&ImageNeed, &str)> {
         self.all().filter_map(|(need, answer)| Some((need, answer.as_ref().ok()?.as_deref()?)))
     }
@@ -96,6 +105,7 @@ pub(super) fn request(group: &RunNodeGroupSpec, want: ImageWant) -> ImageRequest
 /// replace nodes, so that one provider's outage does not block the others.
 fn check_response((need, answer): (&ImageNeed, &ImageResponse)) -> Result<(), Refusal> {
     match answer {
+        Err(failure) if ImageRequest::is_unlocked(failure) => Ok(()),
         Err(failure) if need.replaces || failure.class == FailureClass::Invalid => {
             let (group, why) = (&need.group.group, &failure.message);
             let message = format!("the image of group {group} is unavailable: {why}");

@@ -216,6 +216,7 @@ impl PlanJob {
             notes: placement::with_notes(notes, self.placed.get()),
             cost: self.forecast.get().and_then(|it| cost::view(it, self.spent, &self.target)),
         };
+        self.images.add_notes(&mut extras.notes);
         self.claims.add_notes(&mut extras.notes);
         migrate::add_notes(&mut extras.notes, &self.base, &self.target);
         hosts::note_forgotten(&mut extras.notes, &self.forgotten);

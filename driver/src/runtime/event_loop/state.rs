@@ -117,6 +117,9 @@ impl EventLoop {
         if let Some(services) = self.cx.dispatcher.services().filter(|_| controller.is_driving()) {
             let (observed, desired) = (snapshot.cluster.snapshot(), Arc::clone(&snapshot.shape));
             services.update(controller.fence(), observed, desired);
+            if snapshot.observed {
+                services.stop_strays();
+            }
         }
         self.publisher.publish(snapshot);
     }

@@ -30,6 +30,7 @@ use super::{
 use crate::{
     plugin::{Backend, BoxFuture, ProviderEnv, ResourceDirectory},
     provider::common::fence_file::{FenceError, FenceFile},
+    registry::locks::Locks,
 };
 
 /// The time after which a wait asks the server, in case the watch is down.
@@ -46,6 +47,7 @@ pub(crate) struct Cluster {
     pub(super) forwards: Forwards,
     pub(super) traffic: Traffic,
     pub(super) meters: Meters,
+    pub(super) images: Locks,
     /// The provider's name, which tells apart two providers of a run in one namespace.
     name: String,
     fence: FenceFile,
@@ -58,6 +60,7 @@ impl Cluster {
             api: Arc::new(Api::new(target)),
             name: names::label(name),
             fence: FenceFile::open(&env.state_dir),
+            images: Locks::new(&env.state_dir, options.lock_images),
             options,
             env,
             resources: OnceLock::new(),

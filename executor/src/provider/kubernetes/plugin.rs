@@ -30,9 +30,9 @@ use crate::{
     output::Archive,
     plugin::{
         AccessError, Backend, BoxFuture, Capabilities, EffectContext, ExecCall, ExecIo, Exit,
-        Leased, LogRequest, LogSender, NodeRef, ProbeCall, ProviderPlugin, ProvisionPlugin,
-        ResourceDirectory, ResourceHandler, SessionSink, StartRequest, Stopped, UsageSample,
-        Warning,
+        ImageRequest, ImageResponse, Leased, LogRequest, LogSender, NodeRef, ProbeCall,
+        ProviderPlugin, ProvisionPlugin, ResourceDirectory, ResourceHandler, SessionSink,
+        StartRequest, Stopped, UsageSample, Warning,
     },
     provider::common::volumes::Volumes,
 };
@@ -133,6 +133,10 @@ impl ProviderPlugin for KubernetesPlugin {
         lease: &'a LeaseFacts,
     ) -> Effect<'a, ()> {
         Box::pin(lifecycle::destroy(&self.cluster, ctx, lease))
+    }
+
+    fn image<'a>(&'a self, request: &'a ImageRequest) -> BoxFuture<'a, ImageResponse> {
+        Box::pin(self.cluster.images.handle(request))
     }
 
     fn warnings(&self, run: Uuid) -> BoxFuture<'_, Option<Vec<Warning>>> {

@@ -17,6 +17,7 @@ use crate::{
         ProviderOptions, SiteDecl,
     },
     provider::common::{options::reject_invalid, template::uses_data},
+    registry::locks::Locks,
     volume::VolumeStore,
 };
 
@@ -146,6 +147,12 @@ impl ProviderFactory for SshFactory {
         options: &ProviderOptions,
         env: &ProviderEnv,
     ) -> Result<Arc<dyn Provider>, BuildError> {
-        Ok(Arc::new(SshProvider::new(hosts(options, env)?, self.capabilities(options), env)))
+        let images = Locks::new(&env.state_dir, options::read(options).0.lock_images);
+        Ok(Arc::new(SshProvider::new(
+            hosts(options, env)?,
+            self.capabilities(options),
+            images,
+            env,
+        )))
     }
 }

@@ -12,9 +12,11 @@ use super::{
 use crate::{
     plugin::{OptionProblem, ProviderOptions, SiteDecl},
     provider::common::options::OptionReader,
+    registry::locks,
 };
 
-const KEYS: [&str; 5] = ["hosts", "docker", "list_interval", "log_max_bytes", "replace_after"];
+const KEYS: [&str; 6] =
+    ["hosts", "docker", locks::OPTION, "list_interval", "log_max_bytes", "replace_after"];
 const HOST_KEYS: [&str; 4] = ["address", "name", "labels", "capacity"];
 const HOSTS_HINT: &str =
     "for example, hosts = [\"deploy@web1\", { address = \"deploy@10.0.0.7:2222\", name = \"db\" }]";
@@ -37,6 +39,7 @@ pub(super) struct Options {
     pub(super) ssh: SshOptions,
     pub(super) remote: RemoteOptions,
     pub(super) list_interval: Option<Duration>,
+    pub(super) lock_images: bool,
 }
 
 /// Reads `options`. An invalid option is reported and gets its default.
@@ -52,7 +55,10 @@ pub(super) fn read(options: &ProviderOptions) -> (Options, Vec<OptionProblem>) {
     if options.contains_key("docker") {
         reader.report("docker", "must be a table", "for example, docker.pull = \"never\"");
     }
+    // An image that is never pulled need not be the one that a registry has under its name.
+    let pulls = docker.get("pull").is_some_and(|it| it != "never");
     let found = Options {
+        lock_images: locks::option(&mut reader).unwrap_or(pulls),
         hosts: hosts(&mut reader),
         ssh: SshOptions::read(&mut reader),
         remote: RemoteOptions { process, docker: Some(docker) },

@@ -29,11 +29,13 @@ use super::{
 };
 use crate::{
     plugin::{
-        AccessError, BoxFuture, Capabilities, EffectContext, ExecCall, ExecIo, Exit, Leased,
-        LogRequest, LogSender, NodeRef, ProbeCall, Provider, ProviderEnv, ResourceDirectory,
-        ResourceHandler, SessionSink, Sites, StartRequest, Stopped, UsageSample, Warning,
+        AccessError, BoxFuture, Capabilities, EffectContext, ExecCall, ExecIo, Exit, ImageRequest,
+        ImageResponse, Leased, LogRequest, LogSender, NodeRef, ProbeCall, Provider, ProviderEnv,
+        ResourceDirectory, ResourceHandler, SessionSink, Sites, StartRequest, Stopped, UsageSample,
+        Warning,
     },
     provider::common::fence_file::{FenceError, FenceFile},
+    registry::locks::Locks,
     volume::create_private_dir,
 };
 
@@ -45,6 +47,7 @@ pub(super) struct SshProvider {
     hosts: Hosts,
     storage: Storage,
     capabilities: Capabilities,
+    images: Locks,
     state_dir: PathBuf,
     /// The hosts enforce the fence. This copy lets a restored journal start above it.
     fence: FenceFile,
@@ -55,11 +58,17 @@ pub(super) struct SshProvider {
 }
 
 impl SshProvider {
-    pub(super) fn new(hosts: Hosts, capabilities: Capabilities, env: &ProviderEnv) -> Self {
+    pub(super) fn new(
+        hosts: Hosts,
+        capabilities: Capabilities,
+        images: Locks,
+        env: &ProviderEnv,
+    ) -> Self {
         Self {
             storage: Storage(hosts.clone()),
             hosts,
             capabilities,
+            images,
             state_dir: env.state_dir.clone(),
             fence: FenceFile::open(&env.state_dir),
             arrivals: broadcast::Sender::new(1_024),
@@ -152,7 +161,7 @@ impl Provider for SshProvider {
             self.record_fence(ctx.fence)?;
             let host = self.hosts.of_spec(&request.spec)?;
             self.hosts.locate(ctx.attempt.uuid, Some(&host.name));
-            let leased = host.provider.create_lease(ctx, request).await?;
+            let leased = host.provider.create_lease(ctx, &self.images.pin(request).await?).await?;
             // Usually nobody follows the logs.
             drop(self.arrivals.send((ctx.slot.clone(), Arc::clone(&host.name))));
             self.hosts.locate(ctx.attempt.uuid, None);
@@ -211,7 +220,11 @@ impl Provider for SshProvider {
         start: &'a StartRequest,
         sink: SessionSink,
     ) -> Effected<'a, ProviderMetadata> {
-        self.effect(ctx, &start.lease, |host| host.start_bootstrap(ctx, start, sink))
+        Box::pin(async move {
+            let mut pinned = start.clone();
+            pinned.request = self.images.pin(&start.request).await?;
+            self.effect(ctx, &start.lease, |host| host.start_bootstrap(ctx, &pinned, sink)).await
+        })
     }
 
     fn cancel_bootstrap<'a>(
@@ -244,7 +257,15 @@ impl Provider for SshProvider {
     }
 
     fn run_hook<'a>(&'a self, ctx: &'a EffectContext, run: &'a HookRun) -> Effected<'a, ()> {
-        self.effect(ctx, &run.lease, |host| host.run_hook(ctx, run))
+        Box::pin(async move {
+            let mut pinned = run.clone();
+            pinned.request = self.images.pin(&run.request).await?;
+            self.effect(ctx, &run.lease, |host| host.run_hook(ctx, &pinned)).await
+        })
+    }
+
+    fn image<'a>(&'a self, request: &'a ImageRequest) -> BoxFuture<'a, ImageResponse> {
+        Box::pin(self.images.handle(request))
     }
 
     fn probe<'a>(&'a self, call: &'a ProbeCall) -> BoxFuture<'a, ProbeAnswer> {

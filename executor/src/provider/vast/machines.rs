@@ -20,9 +20,12 @@ use super::{
     market::Market,
     options::Options,
 };
-use crate::provider::common::{
-    fence_file::{FenceError, FenceFile},
-    mutex::locked,
+use crate::{
+    provider::common::{
+        fence_file::{FenceError, FenceFile},
+        mutex::locked,
+    },
+    registry::locks::Locks,
 };
 
 /// The age of a listing that still shows that an instance exists.
@@ -36,6 +39,7 @@ pub(super) struct Machines {
     pub(super) market: Market,
     pub(super) avoided: Avoided,
     pub(super) login: Login,
+    pub(super) images: Locks,
     state_dir: PathBuf,
     fence: FenceFile,
     notes: Mutex<BTreeMap<u64, Notes>>,
@@ -63,6 +67,7 @@ impl Machines {
         let (avoided, login) = (Avoided::new(state_dir), Login::new(state_dir));
         let (fence, state_dir) = (FenceFile::open(state_dir), state_dir.to_owned());
         Self {
+            images: Locks::new(&state_dir, options.lock_images),
             options,
             api,
             inventory,

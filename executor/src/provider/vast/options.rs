@@ -9,6 +9,7 @@ use serde_json::Value;
 use crate::{
     plugin::{Capabilities, Fencing, OptionProblem, ProviderOptions},
     provider::{common::options::OptionReader, ssh::link::SshOptions},
+    registry::locks,
 };
 
 const URL: &str = "https://console.vast.ai";
@@ -28,6 +29,7 @@ pub(super) struct Options {
     /// How long a new instance may be missing from listings.
     pub(super) visibility: Duration,
     listing_period: Duration,
+    pub(super) lock_images: bool,
     pub(super) ssh: SshOptions,
 }
 
@@ -44,6 +46,7 @@ impl Options {
         let expected = "an https URL, or an http URL on this machine";
         let url = reader.value("url", expected, &format!("the default is \"{URL}\""), url);
         let url = if options.contains_key("url") { url } else { URL.parse().ok() };
+        let lock_images = locks::option(&mut reader).unwrap_or(true);
         let mut duration = |key: &str, default: u64| {
             let hint = format!("the default is \"{default}s\"");
             let read = |value: &Value| {
@@ -55,13 +58,14 @@ impl Options {
         };
         let read = Self {
             access: url.zip(key),
+            lock_images,
             boot_timeout: duration("boot_timeout", 600),
             lost_after: duration("lost_after", 300),
             visibility: duration("visibility", 30),
             listing_period: reader.list_interval().unwrap_or(Duration::from_secs(10)),
             ssh: SshOptions::read_rented(&mut reader),
         };
-        let known = [&["api_key", "url"][..], &DURATIONS, &SSH_KEYS].concat();
+        let known = [&["api_key", "url", locks::OPTION][..], &DURATIONS, &SSH_KEYS].concat();
         (read, reader.finish(&known, |key| key))
     }
 

@@ -16,8 +16,12 @@ use super::{
     api::{ApiError, Kind},
     instance::{self, Instance, MACHINE},
     machines::Machines,
+    wanted::Wanted,
 };
-use crate::plugin::{Backend, BoxFuture, Capabilities, EffectContext, Leased, ProviderPlugin};
+use crate::plugin::{
+    Backend, BoxFuture, Capabilities, EffectContext, ImageRequest, ImageResponse, Leased,
+    ProviderPlugin,
+};
 
 /// The age of a listing that is good enough to watch a boot.
 const BOOT_POLL: Duration = Duration::from_secs(1);
@@ -77,8 +81,14 @@ impl ProviderPlugin for Machines {
         request: &'a NodeRequest,
     ) -> BoxFuture<'a, Result<Leased, EffectFailure>> {
         Box::pin(async move {
-            Ok(Leased { lease: self.rent(ctx, request).await?.lease(None), endpoint: None })
+            let image =
+                self.images.name(request.revision, &Wanted::of(&request.spec)?.image).await?;
+            Ok(Leased { lease: self.rent(ctx, request, image).await?.lease(None), endpoint: None })
         })
+    }
+
+    fn image<'a>(&'a self, request: &'a ImageRequest) -> BoxFuture<'a, ImageResponse> {
+        Box::pin(self.images.handle(request))
     }
 
     fn lookup_endpoint<'a>(

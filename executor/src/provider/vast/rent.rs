@@ -32,10 +32,12 @@ impl Machines {
         &self,
         ctx: &EffectContext,
         request: &NodeRequest,
+        image: String,
     ) -> Result<Instance, ApiError> {
         let by = send_by(ctx);
         self.admit(ctx.fence)?;
-        let wanted = Wanted::of(&request.spec)?;
+        let mut wanted = Wanted::of(&request.spec)?;
+        wanted.image = image;
         let label = instance::label(ctx.run, &ctx.slot, ctx.attempt.uuid);
         if let Some(instance) = self.adopt(&label).await.map_err(ApiError::before_sending)? {
             return Ok(instance);

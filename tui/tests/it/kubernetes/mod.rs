@@ -4,6 +4,7 @@ mod config;
 mod failures;
 mod faults;
 mod guide;
+mod images;
 mod lifecycle;
 mod mixed;
 mod stack;

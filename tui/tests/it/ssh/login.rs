@@ -47,3 +47,40 @@ fn each_obstacle_is_named_with_its_fix() {
     rig.stop_sshd(1);
     shows("", "cannot reach root@10.77.0.11: Connection refused");
 }
+
+#[test]
+fn an_agent_a_jump_host_and_other_users_work() {
+    let Some(rig) = Rig::start(2) else { return };
+    rig.add_user(2);
+    let (dir, inner) = (rig.dir().display(), Rig::address(2));
+    // Only the agent has the key, and only the first host reaches the second.
+    let script = format!(
+        "eval $(ssh-agent -s -a {dir}/agent) && ssh-add {dir}/id && rm {dir}/id &&
+         ip route add prohibit {inner}"
+    );
+    assert!(rig.in_hub("sh").args(["-c", &script]).output().unwrap().status.success());
+    let config = format!(
+        "IdentityAgent {dir}/agent\nIdentityFile none\nUserKnownHostsFile {dir}/known_hosts\n\
+         Host inner\nHostName {inner}\nProxyJump {}\n",
+        Rig::target(1)
+    );
+    fs::write(rig.dir().join("ssh_config"), config).unwrap();
+    let declare = |name: &str, host: &str, more: &str| {
+        format!(
+            "[provider.{name}]\nkind = \"ssh\"\nhosts = [\"{host}\"]\n{}\
+             [group.{name}]\ncount = 1\nprovider = \"{name}\"\n\
+             policy.probes.readiness = {{ http = \"/\", port = \"http\", interval = \"200ms\" }}\n\
+             boot = {{ command = [\"{{levelhead}}\", \"node\", \"--port\", \"{{port}}\"], \
+             ports = [\"http\"], workdir = \"/\"{more} }}\n",
+            rig.options()
+        )
+    };
+    let switched = declare("switched", &Rig::target(1), ", user = \"nobody\"");
+    let world = rig.world(&(declare("far", "deploy@inner", "") + &switched));
+    world.expect(0, &["up", "--yes"]);
+    for (slot, user) in [("far-0", "deploy\n"), ("switched-0", "nobody\n")] {
+        assert_eq!(world.expect(0, &["exec", slot, "--", "id", "-un"]).out, user);
+    }
+    world.expect(0, &["down", "--volumes", "--yes"]);
+    assert!(world.alive().is_empty());
+}

@@ -2,6 +2,7 @@
 
 pub(crate) mod driver_kills;
 pub(crate) mod processes;
+pub(crate) mod registry;
 pub(crate) mod sweep;
 pub(crate) mod watchdog;
 pub(crate) mod world;

@@ -32,7 +32,7 @@ def measure(args: argparse.Namespace, gaps: dict[str, float], directory: str) ->
         file.write(f"""
             run = "bench"
             uuid = "{uuid.uuid4()}"
-            provider.vast = {{ kind = "vast", api_key = "env:KEY", url = "{mock.url}", ssh_config = "/dev/null" }}
+            provider.vast = {{ kind = "vast", api_key = "env:KEY", url = "{mock.url}", ssh_config = "/dev/null", lock_images = false }}
             [group.work]
             count = {args.count}
             provider = "vast"

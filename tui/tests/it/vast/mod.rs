@@ -2,4 +2,5 @@
 
 mod failures;
 mod guide;
+mod images;
 mod support;

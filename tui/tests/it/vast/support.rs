@@ -39,9 +39,10 @@ impl Vast {
         Some(Self { mock: RefCell::new((child, replies)), url: url.trim().to_owned(), rig })
     }
 
-    /// The options that point a provider to the mock, and ignore the user's SSH settings.
+    /// The options that point a provider to the mock, and ignore Docker Hub and the user's SSH settings.
     pub(super) fn options(&self) -> String {
-        format!("url = \"{}\"\nssh_config = \"/dev/null\"\nvisibility = \"1s\"\n", self.url)
+        let rest = "ssh_config = \"/dev/null\"\nvisibility = \"1s\"\nlock_images = false";
+        format!("url = \"{}\"\n{rest}\n", self.url)
     }
 
     /// A run with an API key in the file `vast.key`.

@@ -8,9 +8,10 @@ use crate::{
     output::LOG_BYTES_DEFAULT,
     plugin::{OptionProblem, ProviderOptions},
     provider::{common::options::OptionReader, kubernetes::access::usage::quantity},
+    registry::locks,
 };
 
-const KNOWN: [&str; 16] = [
+const KNOWN: [&str; 17] = [
     "kubeconfig",
     "context",
     "namespace",
@@ -18,6 +19,7 @@ const KNOWN: [&str; 16] = [
     "driver_address",
     "cluster_domain",
     "pull_secrets",
+    locks::OPTION,
     "agent_path",
     "storage_class",
     "volume_size",
@@ -43,6 +45,7 @@ pub(crate) struct Options {
     pub(crate) driver_address: Option<IpAddr>,
     pub(crate) cluster_domain: String,
     pub(crate) pull_secrets: Vec<String>,
+    pub(crate) lock_images: bool,
     pub(crate) agent_path: Option<String>,
     pub(crate) storage_class: Option<String>,
     pub(crate) volume_size: String,
@@ -87,6 +90,7 @@ pub(crate) fn read(options: &ProviderOptions) -> (Options, Vec<OptionProblem>) {
             .text("cluster_domain", "for example, \"cluster.local\"")
             .unwrap_or_else(|| "cluster.local".to_owned()),
         pull_secrets: reader.texts("pull_secrets", "list the names of Secrets in the namespace"),
+        lock_images: locks::option(&mut reader).unwrap_or(true),
         agent_path: reader.text("agent_path", "give the path of levelhead in the image"),
         storage_class: reader.text("storage_class", "`kubectl get storageclass` lists them"),
         volume_size: size(&mut reader, "volume_size").unwrap_or_else(|| "1Gi".to_owned()),

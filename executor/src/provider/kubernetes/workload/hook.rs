@@ -110,7 +110,8 @@ async fn begin(
     (lease, hook): (&Lease, &HookRun),
     number: u32,
 ) -> Result<(Record, Pod), EffectFailure> {
-    let manifest = Manifest::new(cluster, lease, &hook.request)?;
+    let request = cluster.images.pin(&hook.request).await?;
+    let manifest = Manifest::new(cluster, lease, &request)?;
     let node: Option<Pod> = cluster.api.get(PODS, &lease.object.name).await?;
     let node = node.filter(|pod| pod.run(names::NODE) == Run::Running && !pod.is_deleted());
     let left = ctx.deadline.saturating_duration_since(std::time::Instant::now()).as_secs();

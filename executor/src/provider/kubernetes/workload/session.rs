@@ -39,7 +39,8 @@ pub(crate) async fn start(
     let pod = if let Some(pod) = adopt(cluster, ctx, &lease, &session).await? {
         pod
     } else {
-        let manifest = Manifest::new(cluster, &lease, &start.request)?;
+        let request = cluster.images.pin(&start.request).await?;
+        let manifest = Manifest::new(cluster, &lease, &request)?;
         manifest.prepare().await?;
         let limit = Instant::now() + start.timeout;
         for command in &start.request.spec.boot.verify {

@@ -26,7 +26,7 @@ const SURVEY: &str = "umask 077; cd; mkdir -p -- \"$1\" && cd -- \"$1\" || exit 
     for f in bin/*/levelhead; do test -x \"$f\" && echo \"levelhead-has $f\"; done; exit 0";
 
 /// Installs its input in the directory `$1`, if it has the size `$2` and the digest `$3`.
-const UPLOAD: &str = "mkdir -p \"$1\" && cd \"$1\" || exit 1; \
+const UPLOAD: &str = "umask 022; mkdir -p \"$1\" && cd \"$1\" || exit 1; \
     find . -name 'part.*' -mmin +60 -exec rm -f {} + 2>/dev/null; \
     t=./part.$$; trap 'rm -f $t' EXIT; cat >$t && chmod 755 $t || exit 1; \
     test $(wc -c <$t) -eq $2 || exit 3; \

@@ -2,7 +2,6 @@
 
 use std::{
     collections::BTreeMap,
-    error::Error,
     sync::{Mutex, OnceLock},
     time::{Duration, Instant},
 };
@@ -19,6 +18,7 @@ use super::{
 };
 use crate::{
     provider::common::mutex::locked,
+    registry::client::cause,
     secret::{Missing, Secret, Secrets},
 };
 
@@ -218,9 +218,4 @@ fn client(url: &Url) -> reqwest::Result<Client> {
     // Plain HTTP is allowed only on this machine, where a proxy would see the key.
     let is_local = url.scheme() == "http";
     if is_local { builder.no_proxy().tls_certs_only([]) } else { builder }.build()
-}
-
-/// The innermost cause, which is the informative one.
-fn cause(error: &(dyn Error + 'static)) -> String {
-    error.source().map_or_else(|| error.to_string(), cause)
 }

@@ -19,7 +19,8 @@ fn drain_keeps_update_limits_and_leaves_data_in_place() {
     let unknown = world.expect(65, &["host", "cordon", "nowhere", "--yes"]);
     assert!(unknown.err.contains(&first), "{unknown:?}");
     let before = world.pids();
-    world.expect(0, &["host", "cordon", &format!("own/{first}"), "--yes"]);
+    let socket = world.state().join("control.sock").display().to_string();
+    world.expect(0, &["--attach", &socket, "host", "cordon", &format!("own/{first}"), "--yes"]);
     assert_eq!((world.pids(), &listed(&world, 1)["placement"]), (before, &"cordoned".into()));
     let refused = world.expect(71, &["host", "drain", &first, "--yes"]);
     assert!(refused.err.contains("db-0") && refused.err.contains("--abandon-data"), "{refused:?}");
@@ -53,4 +54,9 @@ fn drain_keeps_update_limits_and_leaves_data_in_place() {
     world.expect(0, &["up", "--yes"]);
     let refused = world.expect(71, &["host", "drain", &first, "--abandon-data", "--yes"]);
     assert!(refused.err.contains("mounts volume `files`"), "{refused:?}");
+    let moved = (volume + &group("store", 1, mount)).replace("files", "moved");
+    world.write(&(rig.provider("own") + &moved.replace(&first, &Rig::address(2))));
+    world.expect(0, &["up", "--yes"]);
+    world.expect(0, &["host", "drain", &first, "--yes"]);
+    assert_eq!(running_on(&rig, &world, 2), ["store-0"]);
 }

@@ -3,4 +3,5 @@
 mod drain;
 mod faults;
 mod guide;
+mod orphans;
 mod support;

@@ -185,6 +185,20 @@ impl Rig {
         fs::remove_dir_all(self.home(host).join(".levelhead/bin")).unwrap();
     }
 
+    /// Gives the home of `host` to a new user `deploy`, whom only its sshd knows. Every host gets a
+    /// private directory, as an upload makes it, with a binary that any user may run.
+    pub(crate) fn add_user(&self, host: usize) {
+        let (dir, digest) = (self.dir().display(), binary_digest());
+        self.hub.sh(&format!(
+            "cd {dir}; chmod 755 .; ln {BINARY} binary || cp {BINARY} binary
+             for top in home*/.levelhead; do chmod 700 $top; ln -f binary $top/bin/{digest}/levelhead; done
+             find home{host} -type d -exec chown 4711 {{}} +
+             (cat /etc/passwd; echo 'deploy:*:4711:4711::{dir}/home{host}:/bin/sh') >passwd"
+        ));
+        self.stop_sshd(host);
+        self.start_sshd(host);
+    }
+
     fn new_key(&self, host: usize) {
         let key = format!("{}/key{host}", self.dir().display());
         self.hub.sh(&format!("rm -f {key} {key}.pub; ssh-keygen -q -t ed25519 -N '' -f {key}"));
@@ -203,7 +217,8 @@ impl Rig {
         let listeners = || self.host(host).sh("ss -Hltn sport = :22");
         until_true("the previous sshd is gone", || listeners().is_empty());
         self.host(host).sh(&format!(
-            "{SSHD} -f /dev/null -h {dir}/key{host} -E {dir}/sshd{host}.log -o PidFile=none \
+            "unshare --mount sh -ec '[ ! -e {dir}/passwd ] || mount --bind {dir}/passwd /etc/passwd
+             exec \"$@\"' sh {SSHD} -f /dev/null -h {dir}/key{host} -E {dir}/sshd{host}.log -o PidFile=none \
              -o ListenAddress={address} -o AuthorizedKeysFile={dir}/id.pub -o StrictModes=no \
              -o UsePAM=no -o PasswordAuthentication=no -o KbdInteractiveAuthentication=no \
              -o SetEnv=HOME={dir}/home{host}"

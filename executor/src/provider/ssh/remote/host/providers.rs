@@ -1,7 +1,8 @@
 //! The providers on a host, and the translation of leases and specs for them.
 
 use std::{
-    io,
+    fs, io,
+    os::unix::fs::PermissionsExt as _,
     path::PathBuf,
     sync::{Arc, OnceLock},
 };
@@ -172,11 +173,33 @@ impl Host {
             // The shape was used to choose the machine, which the node has to itself.
             spec.shape = DesiredNodeShape { labels: spec.shape.labels, ..Default::default() };
         }
+        if spec.shape.image.is_none()
+            && spec.settings().user.is_some()
+            && let Err(error) = self.let_users_pass()
+        {
+            tracing::warn!(%error, "cannot let `boot.user` reach Levelhead's directory");
+        }
         if let Some(id) = crate::boot_files::bundle_id(&spec) {
             let dir = self.bundles.find(&id).ok_or(Refusal::NeedsFiles)?;
             spec = spec.with_base_dir(dir.to_string_lossy().into_owned());
         }
         request.spec = Arc::new(spec);
+        Ok(())
+    }
+
+    /// Lets other users reach the binary and `boot.files`, without listing them. A directory that
+    /// holds more than Levelhead's files stays as it is.
+    fn let_users_pass(&self) -> io::Result<()> {
+        // Below it are `runs`, the run and the provider.
+        let Some(top) = self.directory.root().ancestors().nth(3) else { return Ok(()) };
+        let mode = fs::metadata(top)?.permissions().mode();
+        let is_ours = |entry: io::Result<fs::DirEntry>| {
+            entry
+                .is_ok_and(|it| ["bin", "runs", "tunnels"].iter().any(|own| it.file_name() == *own))
+        };
+        if mode & 0o011 != 0o011 && fs::read_dir(top)?.all(is_ours) {
+            fs::set_permissions(top, fs::Permissions::from_mode(mode | 0o011))?;
+        }
         Ok(())
     }
 

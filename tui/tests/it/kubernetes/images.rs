@@ -1,0 +1,43 @@
+//! Image locks, with a real registry.
+
+use std::{net::TcpListener, process::Command};
+
+use super::support::{in_cluster, world, write};
+use crate::support::{registry, world::kill};
+
+#[test]
+fn the_pods_of_a_revision_run_one_digest_although_the_tag_moves() {
+    if !registry::is_installed() {
+        return;
+    }
+    in_cluster(|cluster| {
+        let world = world("");
+        let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+        let run = |words: String| registry::run(Command::new("sh"), &words);
+        let server = run(format!("serve {} {port}", world.dir().display()));
+        let group = format!(
+            "[group.web]\nprovider = \"k8s\"\nshape.image = \"127.0.0.1:{port}/app:1\"\n\
+             boot = {{ command = [\"/busybox\", \"sleep\", \"999\"], init = true, settle = \"50ms\" }}\n"
+        );
+        write(&world, &group);
+        let plan = world.expect(0, &["plan"]).out;
+        assert!(plan.contains("is not locked") && plan.contains("no such tag"), "{plan}");
+
+        let first = run(format!("push {port} one"));
+        assert!(world.expect(0, &["up", "--yes"]).out.contains(&first));
+        let second = run(format!("push {port} two"));
+        world.expect(0, &["scale", "web=2", "--yes"]);
+        assert_eq!(
+            world.expect(0, &["exec", "web-1", "--", "/busybox", "cat", "/index.html"]).out,
+            "one"
+        );
+        let image = format!("127.0.0.1:{port}/app@{first}");
+        assert_eq!(cluster.pod("web-1")["spec"]["containers"][0]["image"], image);
+
+        let plan = world.expect(0, &["plan"]).out;
+        assert!(plan.contains(&second) && plan.contains("2 to replace"), "{plan}");
+        kill(server.parse().unwrap());
+        world.expect(0, &["down", "--yes"]);
+        cluster.until_empty();
+    });
+}
