@@ -2,7 +2,7 @@
 //!
 //! Times are also given in multiples of a raw sync (an append and `fdatasync`), which is measured
 //! before and after. Run `cargo bench -p checkpoint --bench journal`, with `TMPDIR` on the disk to
-//! measure.
+//! measure. With the argument `etcd`, it measures a step on etcd instead.
 #![expect(clippy::print_stdout, reason = "a bench reports on standard output")]
 #![expect(clippy::unwrap_used, reason = "a benchmark may panic")]
 
@@ -10,6 +10,12 @@
 #[path = "../tests/it/support/builders.rs"]
 mod world;
 
+#[expect(dead_code, reason = "the benchmark causes no faults")]
+#[path = "../tests/it/support/etcd.rs"]
+mod members;
+
+#[path = "journal/etcd.rs"]
+mod etcd;
 #[path = "journal/scale.rs"]
 mod scale;
 
@@ -49,6 +55,9 @@ const RECORDS: u32 = 10_000;
 
 fn main() {
     let home = home();
+    if std::env::args().any(|argument| argument == "etcd") {
+        return etcd::compare(home.path());
+    }
     let before = raw_sync(home.path());
     let chain = chain(&home.path().join("chain"));
     let wave = wave(&home.path().join("wave"));

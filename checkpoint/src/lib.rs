@@ -15,7 +15,7 @@
 //! new owner makes the writes of an earlier owner fail.
 //!
 //! - [`model`]: the types that are stored.
-//! - [`store`]: the trait that the driver writes through, and its errors.
+//! - [`store`]: the traits for opening, writing and reading a journal, and their errors.
 //! - [`sqlite`]: the [`Journal`](sqlite::Journal) on disk, a read-only
 //!   [`Reader`](sqlite::reader::Reader), and [`maintenance`](sqlite::maintenance) such as backup
 //!   and restore. All SQL is in this module.
@@ -34,3 +34,4 @@ pub mod store;
 
 #[doc(hidden)]
 pub use crate::compat::root::*;
+pub use crate::sqlite::backend::read_journal;

@@ -1,172 +1,144 @@
-//! Applies operation and step writes to the in-memory state.
+//! The operations, steps and operation leases of the in-memory store.
 
 use std::sync::Arc;
 
 use reconciler_core::{
-    checkpoint::{Direction, OperationCheckpoint, StepCheckpoint, derive_operation},
-    effect::Intent,
-    id::{Fence, OperationId},
-    ownership::{LeaseLength, OperationLease},
+    checkpoint::{Direction, OperationCheckpoint, OperationMarks, StepCheckpoint},
+    effect::{ActionKind, Intent},
+    id::{GroupId, OperationId, PlanHash, StepId},
+    ownership::OperationLease,
     time::Timestamp,
 };
 
-use super::{ownership::controller, store::State};
+use super::state::State;
 use crate::{
     model::{
-        operation::{OperationRow, OperationStatus, OperationWrite, Outcome},
+        operation::{OperationRow, OperationStatus},
         step::{StepRow, StepWrite},
     },
-    store::StoreError,
+    store::{
+        StoreError,
+        rules::operations::{Ending, OperationRows, SettledStep, StoredStep},
+    },
 };
 
 impl State {
-    pub(crate) fn open(
-        &mut self,
-        write: &OperationWrite,
-        fence: Fence,
-        at: Timestamp,
-    ) -> Result<(), StoreError> {
-        let OperationWrite::Open { id, group, plan, goals, compensation } = write else {
-            return Ok(());
-        };
-        let row = OperationRow {
-            id: *id,
-            group: group.clone(),
-            plan: *plan,
-            fence,
-            status: OperationStatus::Active,
-            checkpoint: Ok(OperationCheckpoint::IntentPersisted),
-            superseded_by: None,
-            goals: goals.clone(),
-            direction: Direction::Forward,
-            rollback_plan: None,
-            compensation: compensation.clone(),
-            restored: None,
-            opened_at: at,
-            updated_at: at,
-            closed_at: None,
-        };
-        let taken = self.operations.insert(*id, row).is_some();
-        let begun = OperationLease::begun(controller(), fence, LeaseLength::default(), at);
-        self.leases.insert(*id, begun);
-        if taken { Err(StoreError::OperationUsed(*id)) } else { Ok(()) }
-    }
-
-    pub(crate) fn active(&mut self, id: OperationId) -> Option<&mut OperationRow> {
+    fn active(&mut self, id: OperationId) -> Option<&mut OperationRow> {
         self.operations.get_mut(&id).filter(|row| row.status == OperationStatus::Active)
     }
+}
 
-    pub(crate) fn close(
+impl OperationRows for State {
+    fn insert_operation(&mut self, row: OperationRow) -> Result<bool, StoreError> {
+        Ok(self.operations.insert(row.id, row).is_none())
+    }
+
+    fn is_open(&mut self, id: OperationId) -> Result<bool, StoreError> {
+        Ok(self.active(id).is_some())
+    }
+
+    fn direction(&mut self, id: OperationId) -> Result<Option<Direction>, StoreError> {
+        Ok(self.active(id).map(|row| row.direction))
+    }
+
+    fn marks(&mut self, id: OperationId) -> Result<Option<OperationMarks>, StoreError> {
+        Ok(self.active(id).map(|row| row.marks()))
+    }
+
+    fn set_rollback(&mut self, id: OperationId, plan: PlanHash) -> Result<bool, StoreError> {
+        let Some(row) = self.active(id) else { return Ok(false) };
+        (row.direction, row.rollback_plan, row.restored) = (Direction::Rollback, Some(plan), None);
+        Ok(true)
+    }
+
+    fn set_restored(&mut self, id: OperationId, proven: bool) -> Result<bool, StoreError> {
+        let Some(row) = self.active(id) else { return Ok(false) };
+        row.restored = Some(proven);
+        Ok(true)
+    }
+
+    fn set_checkpoint(
         &mut self,
-        write: &OperationWrite,
+        id: OperationId,
+        checkpoint: OperationCheckpoint,
         at: Timestamp,
     ) -> Result<(), StoreError> {
-        match write {
-            OperationWrite::Abandon { group } => {
-                self.abort(|row| row.group == *group, at);
-                return Ok(());
-            }
-            OperationWrite::Break { id } => {
-                self.abort(|row| row.id == *id, at);
-                return Ok(());
-            }
-            OperationWrite::Open { .. }
-            | OperationWrite::TurnBack { .. }
-            | OperationWrite::Restored { .. }
-            | OperationWrite::GoOn { .. }
-            | OperationWrite::Close { .. } => {}
+        if let Some(row) = self.active(id) {
+            (row.checkpoint, row.updated_at) = (Ok(checkpoint), at);
         }
-        let OperationWrite::Close { id, outcome, superseded_by } = write else { return Ok(()) };
-        let row = self.active(*id).ok_or(StoreError::OperationNotOpen(*id))?;
-        row.status = OperationStatus::Closed(*outcome);
-        if let Some(own) = outcome.checkpoint() {
-            row.checkpoint = Ok(own);
-        }
-        row.superseded_by = *superseded_by;
-        row.updated_at = at;
-        row.closed_at = Some(at);
-        self.leases.remove(id);
         Ok(())
     }
 
-    /// Aborts the open operations that match.
-    fn abort(&mut self, matches: impl Fn(&OperationRow) -> bool, at: Timestamp) {
-        let open = self.operations.values_mut().filter(|row| row.closed_at.is_none());
-        for row in open.filter(|row| matches(row)) {
-            (row.updated_at, row.closed_at) = (at, Some(at));
-            row.status = OperationStatus::Closed(Outcome::Interrupted);
-            self.leases.remove(&row.id);
+    fn close(&mut self, id: OperationId, ending: Ending) -> Result<bool, StoreError> {
+        let Some(row) = self.active(id) else { return Ok(false) };
+        if let Some(checkpoint) = ending.checkpoint {
+            row.checkpoint = Ok(checkpoint);
         }
+        (row.status, row.superseded_by) = (ending.status, ending.superseded_by);
+        (row.updated_at, row.closed_at) = (ending.at, Some(ending.at));
+        Ok(true)
     }
 
-    pub(crate) fn apply_direction(
+    fn abort(
         &mut self,
-        write: &OperationWrite,
-    ) -> Result<Option<OperationId>, StoreError> {
-        match write {
-            OperationWrite::TurnBack { id, plan } => {
-                let row = self.active(*id).ok_or(StoreError::OperationNotOpen(*id))?;
-                (row.direction, row.restored) = (Direction::Rollback, None);
-                row.rollback_plan = Some(*plan);
-                Ok(Some(*id))
-            }
-            OperationWrite::Restored { id, proven } => {
-                let row = self.active(*id).ok_or(StoreError::OperationNotOpen(*id))?;
-                row.restored = Some(*proven);
-                Ok(Some(*id))
-            }
-            OperationWrite::GoOn { id } => {
-                self.active(*id).map(|row| Some(row.id)).ok_or(StoreError::OperationNotOpen(*id))
-            }
-            OperationWrite::Open { .. }
-            | OperationWrite::Abandon { .. }
-            | OperationWrite::Break { .. }
-            | OperationWrite::Close { .. } => Ok(None),
-        }
-    }
-
-    pub(crate) fn step(&mut self, write: &StepWrite) -> Result<OperationId, StoreError> {
-        let row = self.steps.get_mut(&write.step).ok_or(StoreError::StepUnknown(write.step))?;
-        let row = Arc::make_mut(row);
-        let before = row.checkpoint.as_ref().ok().map(|before| before.mark);
-        let mark = write.mark.settled(before, row.direction);
-        row.checkpoint = Ok(StepCheckpoint::new(row.slot.clone(), mark));
-        let failure = write.failure.map(|failure| failure.to_string().into());
-        row.failure = if write.succeeded() { None } else { failure.or(row.failure.take()) };
-        row.result = write.result.clone();
-        row.finished_at = write.finished_at;
-        Ok(row.operation)
-    }
-
-    pub(crate) fn intent(
-        &mut self,
-        intent: &Intent,
-        mine: Fence,
+        id: OperationId,
+        status: OperationStatus,
         at: Timestamp,
-    ) -> Result<OperationId, StoreError> {
-        let (step, operation, found) = (intent.step, intent.operation, intent.fence);
-        if found != mine {
-            return Err(StoreError::IntentFence { step, found, mine });
-        }
-        let open = self.active(operation).ok_or(StoreError::OperationNotOpen(operation))?;
-        let direction = open.direction;
-        if self.steps.insert(step, Arc::new(StepRow::pending(intent, direction, at))).is_some() {
-            return Err(StoreError::StepUsed(step));
-        }
-        Ok(operation)
+    ) -> Result<bool, StoreError> {
+        self.close(id, Ending { status, checkpoint: None, superseded_by: None, at })
     }
 
-    pub(crate) fn derive(&mut self, operation: OperationId, at: Timestamp) {
-        let marks = self.active(operation).map(|row| row.marks()).unwrap_or_default();
-        let steps = self.steps.values().filter(|step| step.operation == operation);
-        let steps = steps.filter_map(|step| Some((step.command, step.checkpoint.clone().ok()?)));
-        let derived = derive_operation(steps, marks);
-        if let Some(row) = self.active(operation) {
-            row.checkpoint = Ok(derived);
-            row.updated_at = at;
+    fn unclosed(&mut self, group: &GroupId) -> Result<Vec<OperationId>, StoreError> {
+        let open = self.operations.values().filter(|row| row.closed_at.is_none());
+        Ok(open.filter(|row| row.group == *group).map(|row| row.id).collect())
+    }
+
+    fn insert_step(&mut self, row: StepRow, _intent: &Intent) -> Result<bool, StoreError> {
+        Ok(self.steps.insert(row.step, Arc::new(row)).is_none())
+    }
+
+    fn stored_step(&mut self, step: StepId) -> Result<Option<StoredStep>, StoreError> {
+        Ok(self.steps.get(&step).map(|row| StoredStep {
+            operation: row.operation,
+            slot: row.slot.clone(),
+            direction: row.direction,
+            mark: row.checkpoint.as_ref().ok().map(|checkpoint| checkpoint.mark),
+        }))
+    }
+
+    fn settle_step(&mut self, write: &StepWrite, step: SettledStep) -> Result<(), StoreError> {
+        if let Some(row) = self.steps.get_mut(&write.step).map(Arc::make_mut) {
+            if !step.keeps_failure {
+                row.failure = step.failure.map(|failure| failure.to_string().into());
+            }
+            row.checkpoint = Ok(step.checkpoint);
+            (row.result, row.finished_at) = (write.result.clone(), write.finished_at);
         }
-        if let Some(renewed) = self.leases.get(&operation).and_then(|lease| lease.renewed(at)) {
-            self.leases.insert(operation, renewed);
-        }
+        Ok(())
+    }
+
+    fn deciding_steps(&self, id: OperationId) -> Vec<(ActionKind, StepCheckpoint)> {
+        let steps = self.steps.values().filter(|step| step.operation == id);
+        steps.filter_map(|step| Some((step.command, step.checkpoint.clone().ok()?))).collect()
+    }
+
+    fn put_lease(&mut self, id: OperationId, lease: OperationLease) -> Result<(), StoreError> {
+        self.leases.insert(id, lease);
+        Ok(())
+    }
+
+    fn renew_lease(&mut self, id: OperationId, at: Timestamp) -> Result<(), StoreError> {
+        let renewed = self.leases.get(&id).and_then(|lease| lease.renewed(at));
+        renewed.map_or(Ok(()), |lease| self.put_lease(id, lease))
+    }
+
+    /// This store has no handoffs.
+    fn clear_handoff_target(&mut self, _id: OperationId) -> Result<(), StoreError> {
+        Ok(())
+    }
+
+    fn drop_lease(&mut self, id: OperationId) -> Result<(), StoreError> {
+        self.leases.remove(&id);
+        Ok(())
     }
 }

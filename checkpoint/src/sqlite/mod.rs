@@ -3,6 +3,7 @@
 //! [`Journal`] is the driver's store, [`reader`] gives read-only access, [`handoff`] transfers an
 //! operation to another controller, and [`maintenance`] verifies, backs up and restores.
 
+pub(crate) mod backend;
 mod checksum;
 mod codec;
 pub(crate) mod empty_journal;
@@ -20,4 +21,5 @@ pub(crate) mod schema;
 mod takeover;
 mod write;
 
+pub use backend::SqliteBackend;
 pub use journal::{Journal, JournalLimits};

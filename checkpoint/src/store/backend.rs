@@ -1,64 +1,76 @@
-//! The [`Store`] trait, through which the driver writes its journal.
+//! The [`Backend`] trait, which opens a journal and decides who may write it.
 
-use reconciler_core::{durable::Durable, effect::Intent, id::PlanHash};
+use std::sync::Arc;
 
-use super::{commit::Commit, error::StoreError, resources::ResourceStore};
+use reconciler_core::id::Fence;
 
-/// Durable storage for commits.
+use super::{backend_error::BackendError, read::ReadStore, write::Store};
+use crate::model::{owner::OwnerClaim, recovered::Recovered};
+
+/// The place where the journal of one run is kept. Every call may block.
 ///
-/// The driver submits commits and polls for their results, and neither call waits for the disk.
-/// This also lets the simulator control when a commit completes. Commits that are submitted before
-/// a flush can share one sync.
-pub trait Store: Send {
-    /// Queues a commit. [`poll`](Self::poll) later returns its result under the same ticket.
+/// At most one [`Leader`] can write at a time. Each has a higher fence than the one before, and
+/// starts from every commit that was acknowledged.
+///
+/// ```
+/// use checkpoint::{
+///     memory::MemoryBackend,
+///     store::{Backend, BackendErrorKind},
+/// };
+///
+/// let backend = MemoryBackend::default();
+/// assert!(!backend.has_leader()?);
+/// assert_eq!(backend.read().unwrap_err().kind(), BackendErrorKind::Missing);
+/// # Ok::<(), checkpoint::store::BackendError>(())
+/// ```
+pub trait Backend: Send + Sync {
+    /// Makes `claim` the leader of the run, and creates the journal if there is none. It does not
+    /// wait for another leader to end.
     ///
-    /// Writing starts at the next [`flush`](Self::flush) at the latest. This blocks only if the
-    /// queue is full.
-    fn submit(&mut self, commit: Commit) -> Ticket;
+    /// The store calls `wake` whenever results are ready to poll.
+    ///
+    /// # Errors
+    /// Fails if another driver leads, or if the journal belongs to another run or cannot be used.
+    fn lead(&self, claim: &OwnerClaim, wake: Box<dyn Fn() + Send>) -> Result<Leader, BackendError>;
 
-    /// Starts making the submitted commits durable. Polling does this too, so a store that writes
-    /// when it is polled needs no implementation.
-    fn flush(&mut self) {}
+    /// Opens the journal for reading, with or without a leader. The result has at least the commits
+    /// that were acknowledged before this call.
+    ///
+    /// # Errors
+    /// Fails if the run never had a leader, or if the journal cannot be read.
+    fn read(&self) -> Result<Box<dyn ReadStore>, BackendError>;
 
-    /// The next result, if one is ready. Each is returned once, in submission order.
-    fn poll(&mut self) -> Option<Committed>;
+    /// True if a driver leads the run.
+    ///
+    /// # Errors
+    /// Fails if that cannot be determined.
+    fn has_leader(&self) -> Result<bool, BackendError>;
+}
 
-    /// True if a plan with this hash has been confirmed.
-    fn is_used(&self, hash: &PlanHash) -> bool;
+/// The right to write a journal. Dropping the store gives it up.
+#[non_exhaustive]
+pub struct Leader {
+    /// Takes the commits.
+    pub store: Box<dyn Store>,
+    /// The contents of the journal, with the leader's fence.
+    pub recovered: Recovered,
+    /// Reads the fence in force. It exceeds the leader's once the store knows that it was replaced.
+    pub fence: Arc<dyn Fn() -> Fence + Send + Sync>,
+}
 
-    /// Counters since the store was opened. The default is all zeros.
-    fn stats(&self) -> StoreStats {
-        StoreStats::default()
-    }
-
-    /// The store's support for volumes, networks and services. With the default, `None`, a driver
-    /// reports each of them as failed.
-    fn resources(&mut self) -> Option<&mut dyn ResourceStore> {
-        None
+impl Leader {
+    /// Assembles the result of [`Backend::lead`].
+    pub fn new(
+        store: Box<dyn Store>,
+        recovered: Recovered,
+        fence: Arc<dyn Fn() -> Fence + Send + Sync>,
+    ) -> Self {
+        Self { store, recovered, fence }
     }
 }
 
-/// A store's counters since it was opened.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct StoreStats {
-    /// Syncs of the write-ahead log and the database file.
-    pub syncs: u64,
-    /// Successful commits.
-    pub commits: u64,
-    /// Rows that those commits changed.
-    pub rows: u64,
-}
-
-/// Identifies a submitted commit. Tickets are consecutive.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Ticket(pub u64);
-
-/// The result of a commit.
-#[derive(Debug)]
-pub struct Committed {
-    /// The commit's ticket.
-    pub ticket: Ticket,
-    /// The commit's intents, now durable and in their original order, or the reason nothing was
-    /// written.
-    pub result: Result<Vec<Durable<Intent>>, StoreError>,
+impl std::fmt::Debug for Leader {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Leader").field("fence", &self.recovered.fence).finish_non_exhaustive()
+    }
 }

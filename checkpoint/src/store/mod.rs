@@ -1,18 +1,27 @@
-//! The interface between the driver and its journal: [`Store`], [`Commit`] and their errors.
+//! The interface between the driver and its journal.
+//!
+//! A [`Backend`] is the place where a run's journal is kept. It gives a [`Store`] to the one driver
+//! that leads, and a [`ReadStore`] to anyone.
 
 mod backend;
+mod backend_error;
 mod commit;
 mod error;
 mod open_error;
+mod read;
 mod resources;
 pub(crate) mod rules;
 pub(crate) mod seal;
+mod write;
 
-pub use backend::{Committed, Store, StoreStats, Ticket};
+pub use backend::{Backend, Leader};
+pub use backend_error::{BackendError, BackendErrorKind};
 pub use commit::Commit;
 pub use error::{Shortfall, StoreError};
 pub use open_error::OpenError;
+pub use read::ReadStore;
 pub use resources::{ResourceStore, ResourceWrite};
+pub use write::{Committed, Store, StoreStats, Ticket};
 
 #[doc(hidden)]
 pub use crate::compat::store::*;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use reconciler_core::{cost::Ledger, durable::Durable, id::ResourceId, resource::ResourceRecord};
 
-use super::{backend::Ticket, commit::Commit};
+use super::{commit::Commit, write::Ticket};
 
 /// A change to the record of one resource, or to the spend.
 #[derive(Clone, Debug, PartialEq, Eq)]

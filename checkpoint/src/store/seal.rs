@@ -10,8 +10,8 @@ use reconciler_core::{
 };
 
 use super::{
-    backend::{Committed, Ticket},
     resources::ResourceWrite,
+    write::{Committed, Ticket},
 };
 
 /// Marks `intents` as written to disk.

@@ -1,6 +1,8 @@
 //! Tests of the journal on real files.
 
 #[cfg(test)]
+mod contract;
+#[cfg(test)]
 mod durability;
 #[cfg(test)]
 mod etcd;

@@ -1,6 +1,6 @@
 //! Reads the cost of a run, with or without a driver.
 
-use checkpoint::{local::paths::StatePaths, sqlite::reader::Reader, store::OpenError};
+use checkpoint::{local::paths::StatePaths, read_journal, store::OpenError};
 
 use super::{
     connection::DriverClient,
@@ -27,7 +27,7 @@ impl Offline {
     /// # Errors
     /// Fails if the journal exists and cannot be read.
     pub fn cost(paths: &StatePaths) -> Result<Option<CostView>, OfflineError> {
-        let reader = match Reader::open(paths.dir()) {
+        let reader = match read_journal(paths.dir()) {
             Err(OpenError::Missing { .. }) => return Ok(None),
             reader => reader?,
         };

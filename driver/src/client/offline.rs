@@ -3,7 +3,8 @@
 use checkpoint::{
     local::paths::StatePaths,
     model::{event::EventRow, recovered::Recovered},
-    sqlite::{reader, reader::Reader},
+    read_journal,
+    sqlite::reader,
     store::OpenError,
 };
 use executor::secret::Secrets;
@@ -66,7 +67,7 @@ impl Offline {
     /// # Errors
     /// Fails if the journal exists and cannot be read.
     pub fn open(paths: &StatePaths) -> Result<Self, OfflineError> {
-        let ((recovered, resources), ledger) = match Reader::open(paths.dir()) {
+        let ((recovered, resources), ledger) = match read_journal(paths.dir()) {
             Ok(mut reader) => (reader.recovered_with_resources()?, reader.ledger()?),
             Err(OpenError::Missing { .. }) => Default::default(),
             Err(error) => return Err(error.into()),
@@ -87,7 +88,7 @@ impl Offline {
     /// # Errors
     /// Fails if the journal exists and cannot be read.
     pub fn was_used(paths: &StatePaths, hash: PlanHash) -> Result<bool, OfflineError> {
-        match Reader::open(paths.dir()) {
+        match read_journal(paths.dir()) {
             Ok(reader) => Ok(reader.is_used(&hash)?),
             Err(OpenError::Missing { .. }) => Ok(false),
             Err(error) => Err(error.into()),
@@ -99,7 +100,7 @@ impl Offline {
     /// # Errors
     /// Fails if the journal exists and cannot be read.
     pub fn has_succeeded(paths: &StatePaths, hash: PlanHash) -> Result<bool, OfflineError> {
-        match Reader::open(paths.dir()) {
+        match read_journal(paths.dir()) {
             Ok(reader) => Ok(reader.is_used(&hash)? && reader.has_succeeded(&hash)?),
             Err(OpenError::Missing { .. }) => Ok(false),
             Err(error) => Err(error.into()),
@@ -166,7 +167,7 @@ impl Offline {
             let hint = Some("run `levelhead recovery` to list the open operations".to_owned());
             OfflineError::from(Refusal { hint, ..refuse(RefusalKind::Invalid, message) })
         };
-        let reader = match Reader::open(paths.dir()) {
+        let reader = match read_journal(paths.dir()) {
             Ok(reader) => reader,
             Err(OpenError::Missing { .. }) => return Err(missing()),
             Err(error) => return Err(error.into()),
@@ -336,7 +337,7 @@ pub fn events(
     after: Option<u64>,
     limit: u32,
 ) -> Result<Vec<EventView>, OfflineError> {
-    let reader = match Reader::open(paths.dir()) {
+    let reader = match read_journal(paths.dir()) {
         Err(OpenError::Missing { .. }) => return Ok(Vec::new()),
         reader => reader?,
     };

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use checkpoint::{
-    local::paths::StatePaths, model::event::EventRow, sqlite::reader::Reader, store::OpenError,
+    local::paths::StatePaths, model::event::EventRow, read_journal, store::OpenError,
 };
 use reconciler_core::{id::LogicalNodeId, observed::NodeRecord};
 
@@ -28,7 +28,7 @@ pub fn explain_past(
     moment: Moment,
 ) -> Result<Vec<PastView>, Refusal> {
     let read = || -> Result<_, OpenError> {
-        let mut reader = Reader::open(paths.dir())?;
+        let mut reader = read_journal(paths.dir())?;
         let records = reader.recovered()?.records;
         Ok((records, reader.passes(u32::MAX)?, reader.events(Some(0), u32::MAX)?))
     };

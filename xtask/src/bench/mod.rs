@@ -1,6 +1,7 @@
 //! `cargo xtask bench`: timed benchmarks, and instruction counts.
 
 mod counts;
+mod etcd;
 mod kubernetes;
 mod logs;
 mod service;

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use anyhow::{Result, ensure};
 
-use super::{kubernetes, logs, service, ssh};
+use super::{etcd, kubernetes, logs, service, ssh};
 use crate::shell::{Cmd, Shell};
 
 /// Short name, package and bench target.
@@ -21,13 +21,13 @@ const BENCHES: [(&str, &str, &str); 6] = [
 pub(crate) fn run(shell: &Shell, name: Option<&str>, binary: Option<&Path>) -> Result<()> {
     ensure!(
         binary.is_none()
-            || matches!(name, Some("service" | "logs" | "ssh" | "rented" | "kubernetes")),
-        "--binary applies only to `service`, `logs`, `ssh`, `rented` and `kubernetes`"
+            || matches!(name, Some("service" | "logs" | "ssh" | "rented" | "kubernetes" | "etcd")),
+        "--binary applies only to `service`, `logs`, `ssh`, `rented`, `kubernetes` and `etcd`"
     );
     let names: Vec<_> = BENCHES
         .iter()
         .map(|(name, ..)| *name)
-        .chain(["service", "logs", "ssh", "rented", "kubernetes"])
+        .chain(["service", "logs", "ssh", "rented", "kubernetes", "etcd"])
         .collect();
     if let Some(name) = name {
         ensure!(names.contains(&name), "no benchmark `{name}`; choose from {}", names.join(", "));
@@ -43,6 +43,9 @@ pub(crate) fn run(shell: &Shell, name: Option<&str>, binary: Option<&Path>) -> R
     }
     if name.is_none_or(|name| name == "kubernetes") {
         kubernetes::run(shell, binary)?;
+    }
+    if name.is_none_or(|name| name == "etcd") {
+        etcd::run(shell, binary)?;
     }
     if name.is_none_or(|name| name == "ssh") {
         ssh::run(shell, binary)?;

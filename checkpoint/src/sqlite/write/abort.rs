@@ -1,4 +1,4 @@
-//! Aborts operations, including unreadable ones.
+//! Repairs the unreadable rows of an operation that is aborted.
 //!
 //! Unreadable columns of an aborted operation are reset to neutral values, so that it becomes
 //! ordinary history. Identifying columns (id, group, plan and fence; a step's slot, attempt and
@@ -9,45 +9,23 @@ use reconciler_core::{
         Direction, OperationCheckpoint, OperationMarks, StepCheckpoint, StepMark, derive_operation,
     },
     effect::CommandKind,
-    id::{GroupId, LogicalNodeId, OperationId},
-    time::Timestamp,
+    id::{LogicalNodeId, OperationId},
 };
 use rusqlite::{Row, params};
 
 use super::commit::{Applied, Apply, Fault};
 use crate::{
-    model::{
-        operation::{OperationRow, OperationStatus, Outcome},
-        step::StepRow,
-    },
+    model::{operation::OperationRow, step::StepRow},
     sqlite::{
-        codec::{direction, num, number, parsed_if_any, time},
+        codec::{direction, num, parsed_if_any},
         rows::operation::compensation,
         scan_operations::steps_of,
     },
 };
 
 impl Apply<'_> {
-    /// Aborts every open operation of a group.
-    pub(crate) fn abandon(&mut self, group: &GroupId, at: Timestamp) -> Applied {
-        let sql = "SELECT id FROM operation \
-                   WHERE node_group = ?1 AND (status = 'active' OR closed_at IS NULL)";
-        let open: Vec<u64> = self
-            .prepare(sql)?
-            .query_map([group.as_str()], |row| number(row, "id"))?
-            .collect::<Result<_, _>>()?;
-        open.into_iter().try_for_each(|id| self.abort(OperationId::new(id), at))
-    }
-
-    /// Aborts one operation. Does nothing if it is closed.
-    pub(crate) fn abort(&mut self, id: OperationId, at: Timestamp) -> Applied {
-        let sql = "UPDATE operation SET status = ?2, updated_at = ?3, closed_at = ?3 \
-                   WHERE id = ?1 AND (status = 'active' OR closed_at IS NULL)";
-        let status = OperationStatus::Closed(Outcome::Interrupted).as_str();
-        if self.run(sql, params![num(id.get()), status, time(at)])? == 0 {
-            return Ok(());
-        }
-        self.end(id)?;
+    /// Makes an aborted operation and its steps readable.
+    pub(super) fn repair(&mut self, id: OperationId) -> Applied {
         self.repair_steps(id)?;
         self.repair_operation(id)
     }

@@ -4,7 +4,6 @@
 //! stops the store.
 
 use reconciler_core::{
-    checkpoint::Direction,
     id::{LogicalNodeId, OperationId, ProviderName},
     ownership::{Demand, Identity, Ownership},
     time::Timestamp,
@@ -26,7 +25,10 @@ use crate::{
         codec::{num, time},
         rows::{ledger, operation_lease::Holder, ownership, recovered},
     },
-    store::{Commit, ResourceWrite, StoreError, rules, rules::ownership::OwnershipRows},
+    store::{
+        Commit, ResourceWrite, StoreError, rules,
+        rules::{commit::CommitRows, ownership::OwnershipRows},
+    },
 };
 
 /// The initial buffer size, enough to serialise most records without reallocating.
@@ -61,8 +63,6 @@ pub(crate) struct Apply<'a> {
     pub(crate) current: &'a mut LatestSteps,
     event_dedup: &'a mut EventDedup,
     pub(crate) rows: u64,
-    /// Caches the direction of the operation that last received an intent.
-    pub(crate) last_direction: Option<(OperationId, Direction)>,
     /// Caches the resources held at the provider that was last queried.
     pub(crate) taken: Option<(ProviderName, Demand)>,
     /// The operations that were closed or aborted.
@@ -76,46 +76,13 @@ impl<'a> Apply<'a> {
         current: &'a mut LatestSteps,
         event_dedup: &'a mut EventDedup,
     ) -> Self {
-        Self {
-            conn,
-            holder,
-            current,
-            event_dedup,
-            rows: 0,
-            last_direction: None,
-            taken: None,
-            ended: Vec::new(),
-        }
+        Self { conn, holder, current, event_dedup, rows: 0, taken: None, ended: Vec::new() }
     }
 
     /// Applies one commit, except for its record rows; see [`record`](Self::record).
     pub(crate) fn commit(&mut self, commit: &Commit) -> Applied {
-        let at = commit.at;
-        commit.pass.iter().try_for_each(|pass| self.pass(pass))?;
-        commit.shape.iter().try_for_each(|shape| self.shape(shape))?;
-        commit.used_plan.iter().try_for_each(|plan| self.used_plan(plan, at))?;
-        let mut touched = Vec::new();
-        for write in &commit.operations {
-            self.open(write, at)?;
-            touched.extend(self.apply_direction(write)?);
-        }
-        for step in &commit.steps {
-            touched.push(self.step(step)?);
-        }
-        for intent in &commit.intents {
-            self.intent(intent, at)?;
-            touched.push(intent.operation);
-        }
-        touched.sort_unstable();
-        touched.dedup();
-        touched.iter().try_for_each(|operation| self.derive(*operation, at))?;
-        commit.operations.iter().try_for_each(|write| self.close(write, at))?;
-        commit.records.iter().try_for_each(|write| rules::ownership::record(self, write))?;
-        // After the records, which free capacity and determine whether a lease may be destroyed.
-        commit.intents.iter().try_for_each(|intent| self.own(intent, at))?;
-        commit.groups.iter().try_for_each(|group| self.group(group))?;
-        commit.rollouts.iter().try_for_each(|write| self.rollout(write))?;
-        commit.events.iter().try_for_each(|event| self.event(event))
+        let Holder { controller, fence, .. } = self.holder;
+        rules::commit::apply(self, commit, controller, *fence)
     }
 
     /// Writes the row of a record.
@@ -159,8 +126,10 @@ impl<'a> Apply<'a> {
         self.rows = self.rows.saturating_add(n as u64);
         Ok(n)
     }
+}
 
-    fn pass(&mut self, row: &PassRow) -> Applied {
+impl CommitRows for Apply<'_> {
+    fn put_pass(&mut self, row: &PassRow) -> Applied {
         let sql = "INSERT OR REPLACE INTO pass VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)";
         let values = params![
             num(row.pass.get()),
@@ -175,13 +144,11 @@ impl<'a> Apply<'a> {
         self.run(sql, values).map(drop)
     }
 
-    fn shape(&mut self, row: &ShapeRow) -> Applied {
-        // Never replace a shape with an older one, or with different content under the same
-        // generation.
-        if let Some(present) = recovered::current_shape(self.conn)? {
-            let follows = present.shape.may_become(&row.shape);
-            follows.map_err(|error| Fault::Refused(StoreError::Shape(error)))?;
-        }
+    fn current_shape(&mut self) -> Result<Option<ShapeRow>, Fault> {
+        Ok(recovered::current_shape(self.conn)?)
+    }
+
+    fn put_shape(&mut self, row: &ShapeRow) -> Applied {
         let sql = "INSERT OR REPLACE INTO shape (generation, shape, source, who, plan, \
                    file_digest, at, sum) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)";
         let generation = row.shape.generation.get();
@@ -199,18 +166,15 @@ impl<'a> Apply<'a> {
         self.run(sql, values).map(drop)
     }
 
-    fn used_plan(&mut self, plan: &UsedPlan, at: Timestamp) -> Applied {
+    fn insert_plan(&mut self, plan: &UsedPlan, at: Timestamp) -> Result<bool, Fault> {
         let sql = "INSERT INTO used_plan VALUES (?1, ?2, ?3, ?4) ON CONFLICT DO NOTHING";
         let hash = plan.hash.to_string();
         let sum = sum(&[hash.as_bytes(), &plan.serial.get().to_le_bytes()]);
         let values = params![hash, num(plan.serial.get()), time(at), sum];
-        match self.run(sql, values)? {
-            0 => Err(Fault::Refused(StoreError::PlanUsed(plan.hash))),
-            _inserted => Ok(()),
-        }
+        Ok(self.run(sql, values)? > 0)
     }
 
-    fn group(&mut self, write: &GroupWrite) -> Applied {
+    fn put_group(&mut self, write: &GroupWrite) -> Applied {
         let group = write.group.as_str();
         match &write.hold {
             Some(hold) => {
@@ -223,7 +187,7 @@ impl<'a> Apply<'a> {
         .map(drop)
     }
 
-    fn rollout(&mut self, write: &RolloutWrite) -> Applied {
+    fn put_rollout(&mut self, write: &RolloutWrite) -> Applied {
         let group = write.group.as_str();
         match &write.rollout {
             Some(rollout) => {
@@ -236,7 +200,7 @@ impl<'a> Apply<'a> {
         .map(drop)
     }
 
-    fn event(&mut self, event: &EventWrite) -> Applied {
+    fn put_event(&mut self, event: &EventWrite) -> Applied {
         let subject = event.subject.to_string();
         let (kind, text) = (event.kind.as_ref(), event.text.as_str());
         let (at, pass) = (time(event.at), num(event.pass.get()));

@@ -71,15 +71,20 @@ impl LatestSteps {
         self.steps.insert(step, latest);
     }
 
-    /// Applies the result of `step`, and returns its new state. `None` if it is not its slot's
-    /// latest step.
-    pub(crate) fn settle(&mut self, step: StepId, mark: StepMark) -> Option<&LatestStep> {
-        let latest = self.steps.get_mut(&step)?;
-        let order = &mut self.operations.get_mut(&latest.operation)?.by_precedence;
-        order.remove(&(latest.class(), step));
-        latest.checkpoint.mark = mark.settled(Some(latest.checkpoint.mark), latest.direction);
-        order.insert((latest.class(), step));
-        Some(latest)
+    /// `None` if `step` is not its slot's latest step.
+    pub(crate) fn get(&self, step: StepId) -> Option<&LatestStep> {
+        self.steps.get(&step)
+    }
+
+    /// Gives `step` a new mark, if it is its slot's latest step.
+    pub(crate) fn settle(&mut self, step: StepId, mark: StepMark) {
+        if let Some(latest) = self.steps.get_mut(&step)
+            && let Some(entry) = self.operations.get_mut(&latest.operation)
+        {
+            entry.by_precedence.remove(&(latest.class(), step));
+            latest.checkpoint.mark = mark;
+            entry.by_precedence.insert((latest.class(), step));
+        }
     }
 
     /// Notes whether a hold marks `step`, which is at `checkpoint` now.

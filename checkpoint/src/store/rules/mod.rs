@@ -1,3 +1,7 @@
 //! Rules that every store applies to a commit, whatever its storage.
+//!
+//! A store implements the traits here, which only read and write rows, and calls [`commit::apply`].
 
+pub(crate) mod commit;
+pub(crate) mod operations;
 pub(crate) mod ownership;

@@ -1,8 +1,8 @@
 //! Commits, reads and history retention.
 
+mod batch;
 mod history;
-mod model;
+mod memory;
 mod reader;
-mod refusal;
 mod resources;
 mod size;

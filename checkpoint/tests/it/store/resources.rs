@@ -1,9 +1,8 @@
-//! The records of volumes, networks and services, in both stores and in maintenance.
+//! The records of volumes, networks and services, in the journal file and in maintenance.
 
 use std::sync::Arc;
 
 use checkpoint::{
-    memory::MemoryStore,
     sqlite::{
         Journal,
         maintenance::{
@@ -15,70 +14,21 @@ use checkpoint::{
         },
         reader::Reader,
     },
-    store::{Commit, ResourceStore, ResourceWrite, Store, StoreError},
+    store::{Commit, ResourceStore, ResourceWrite, StoreError},
 };
-use reconciler_core::{
-    cost::Ledger,
-    desired::{ResourceSpec, VolumeSpec},
-    durable::Durable,
-    id::Fence,
-    resource::{ResourceAction, ResourceFact, ResourceRecord},
-    time::Timestamp,
-};
+use reconciler_core::{cost::Ledger, id::Fence, resource::ResourceRecord, time::Timestamp};
 use rusqlite::Connection;
 
-use crate::support::builders::{RUN, first_commit, home, open, populate_journal, used};
-
-/// The record of a volume whose creation has begun.
-fn begun(name: &str) -> Arc<ResourceRecord> {
-    let spec = Arc::new(ResourceSpec::Volume(VolumeSpec::new("process".parse().unwrap())));
-    let mut record = ResourceRecord::new(format!("volume.{name}").parse().unwrap(), spec.clone());
-    record.apply(ResourceFact::Began(ResourceAction::Ensure, spec, Fence::new(1)), Timestamp::ZERO);
-    Arc::new(record)
-}
+use crate::support::builders::{RUN, begun, first_commit, home, open, populate_journal};
 
 fn names(records: &[ResourceRecord]) -> Vec<&str> {
     records.iter().map(|record| record.id.name.as_str()).collect()
 }
 
-/// Leaves the records `a` and `c`. `wait` returns the result of the next commit.
-fn exercise<S: Store + ResourceStore>(store: &mut S, wait: impl Fn(&mut S) -> bool) {
-    let confirming = || Commit { used_plan: Some(used(9)), ..Commit::default() };
-    let writes = vec![ResourceWrite::Begin(begun("a")), ResourceWrite::Put(begun("b"))];
-    store.submit_with(confirming(), writes);
-    assert!(store.take_durable().is_empty(), "nothing is durable before its commit");
-    assert!(wait(store));
-    let durable: Vec<_> = store.take_durable().into_iter().map(Durable::redeem).collect();
-    assert_eq!(durable, [begun("a")]);
-
-    // The plan is used, so this commit is refused as a whole. The next one shares its batch.
-    let refused =
-        vec![ResourceWrite::Begin(begun("x")), ResourceWrite::Remove(begun("a").id.clone())];
-    store.submit_with(confirming(), refused);
-    let writes = vec![ResourceWrite::Remove(begun("b").id.clone()), ResourceWrite::Put(begun("c"))];
-    store.submit_with(Commit::default(), writes);
-    assert_eq!((wait(store), wait(store)), (false, true));
-    assert!(store.take_durable().is_empty());
-}
-
-fn succeeds(journal: &mut Journal) -> bool {
-    journal.wait().unwrap().result.is_ok()
-}
-
-#[test]
-fn both_stores_write_resources_atomically_with_their_commit() {
-    let mut memory = MemoryStore::new();
-    exercise(&mut memory, |store| store.poll().unwrap().result.is_ok());
-    let expected = memory.restart().0.recovered_resources();
-    assert_eq!(names(&expected), ["a", "c"]);
-
-    let home = home();
-    let dir = home.path().join("run");
-    let (mut journal, _) = open(&dir);
-    exercise(&mut journal, succeeds);
-    assert_eq!(Reader::open(&dir).unwrap().recovered_with_resources().unwrap().1, expected);
-    drop(journal);
-    assert_eq!(open(&dir).0.recovered_resources(), expected);
+/// Stores the records `a` and `c`.
+fn store_two(mut journal: Journal) {
+    journal.submit_with(Commit::default(), ["a", "c"].map(begun).map(ResourceWrite::Put).into());
+    journal.wait().unwrap().result.unwrap();
 }
 
 #[test]
@@ -96,15 +46,10 @@ fn fenced_driver_writes_no_resource_and_gets_no_intent() {
 }
 
 #[test]
-fn the_ledger_is_kept_by_both_stores_backed_up_and_verified() {
+fn the_ledger_is_backed_up_and_verified() {
     let json = r#"{"at": 5, "groups": {"web": {"per_hour": 7, "spent": 9, "carry": 1}}}"#;
     let ledger: Ledger = serde_json::from_str(json).unwrap();
     let write = || vec![ResourceWrite::Ledger(Arc::new(ledger.clone()))];
-    let mut memory = MemoryStore::new();
-    memory.submit_with(Commit::default(), write());
-    memory.poll().unwrap().result.unwrap();
-    assert_eq!(memory.restart().0.recovered_ledger(), ledger);
-
     let home = home();
     let (dir, copy) = (home.path().join("run"), home.path().join("copy.db"));
     open(&dir).0.submit_with(Commit::default(), write());
@@ -127,7 +72,7 @@ fn the_ledger_is_kept_by_both_stores_backed_up_and_verified() {
 fn resources_are_backed_up_exported_verified_and_restored() {
     let home = home();
     let (dir, copy) = (home.path().join("run"), home.path().join("copy.db"));
-    exercise(&mut open(&dir).0, succeeds);
+    store_two(open(&dir).0);
     assert_eq!(backup::make(&dir, &copy, Timestamp::ZERO).unwrap().rows["resource"], 2);
     let mut exported = Vec::new();
     let keep = |row: serde_json::Value| {
@@ -171,6 +116,6 @@ fn journal_of_schema_8_is_read_as_it_is_and_migrated_by_a_driver() {
     let manifest = backup::make(&dir, &home.path().join("copy.db"), Timestamp::ZERO).unwrap();
     assert_eq!((manifest.schema, schema()), (8, 8));
 
-    exercise(&mut open(&dir).0, succeeds);
+    store_two(open(&dir).0);
     assert_eq!(schema(), 9);
 }

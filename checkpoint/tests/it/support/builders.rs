@@ -14,13 +14,16 @@ use checkpoint::{
         owner::OwnerClaim,
         record::{RecordWrite, ShapeRow, ShapeSource, UsedPlan},
         recovered::Recovered,
+        step::StepWrite,
     },
     sqlite::{Journal, reader::Reader},
     store::{Commit, Store, StoreError},
 };
 use reconciler_core::{
+    checkpoint::StepMark,
     desired::{
-        BootSpec, ClusterShape, DesiredNodeShape, JoinMode, NodeSpec, Policy, RunNodeGroupSpec,
+        BootSpec, ClusterShape, DesiredNodeShape, JoinMode, NodeSpec, Policy, ResourceSpec,
+        RunNodeGroupSpec, VolumeSpec,
     },
     durable::Durable,
     effect::{CommandKind, Intent, NodeManagerCommand, NodeRequest, idempotency_key},
@@ -29,6 +32,7 @@ use reconciler_core::{
         PlanHash, PlanSerial, StepId, Uuid,
     },
     observed::{Backoff, NodeRecord, NodeStage},
+    resource::{ResourceAction, ResourceFact, ResourceRecord},
     saga::Compensation,
     time::{Millis, Timestamp},
 };
@@ -203,6 +207,21 @@ pub(crate) fn step_commit(step: u64, operation: u64, index: u32, fence: Fence) -
         events: vec![event(Subject::Slot(slot(index)), "sent", step)],
         ..Commit::default()
     }
+}
+
+/// A commit that marks a step as verified.
+pub(crate) fn verified(step: u64) -> Commit {
+    let (step, mark, result) = (StepId::new(step), StepMark::Verified, "ok".into());
+    let write = StepWrite { step, mark, failure: None, result, finished_at: None };
+    Commit { steps: vec![write], ..Commit::default() }
+}
+
+/// The record of a volume whose creation has begun.
+pub(crate) fn begun(name: &str) -> Arc<ResourceRecord> {
+    let spec = Arc::new(ResourceSpec::Volume(VolumeSpec::new("process".parse().unwrap())));
+    let mut record = ResourceRecord::new(format!("volume.{name}").parse().unwrap(), spec.clone());
+    record.apply(ResourceFact::Began(ResourceAction::Ensure, spec, Fence::new(1)), Timestamp::ZERO);
+    Arc::new(record)
 }
 
 /// The first commit of a run: a shape, its plan, and an open operation.

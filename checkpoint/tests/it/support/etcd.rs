@@ -32,6 +32,12 @@ pub(crate) fn eventually<T>(what: &str, mut found: impl FnMut() -> Option<T>) ->
     }
 }
 
+/// The address of the members that this process starts.
+pub(crate) fn host() -> String {
+    let [_, a, b, c] = std::process::id().to_be_bytes();
+    format!("127.{}.{b}.{c}", a | 64)
+}
+
 /// The members of a cluster. They are killed on drop.
 pub(crate) struct Etcd {
     dir: TempDir,
@@ -47,8 +53,7 @@ impl Etcd {
     /// Starts `size` members with the extra `flags`, and waits for a quorum. With `--cert-file` it
     /// serves TLS, and the caller must wait.
     pub(crate) fn start(size: usize, flags: &[&str]) -> Self {
-        let [_, a, b, c] = std::process::id().to_be_bytes();
-        let host = format!("127.{}.{b}.{c}", a | 64);
+        let host = host();
         let bind = || TcpListener::bind((host.as_str(), 0)).unwrap();
         let held: Vec<_> = (0..size).map(|_| [bind(), bind()]).collect();
         let port = |listener: TcpListener| listener.local_addr().unwrap().port();

@@ -16,8 +16,8 @@ use checkpoint::{
         operation::{OpenOperation, OperationRow},
         step::StepRow,
     },
-    sqlite::reader::Reader,
-    store::OpenError,
+    read_journal,
+    store::{OpenError, ReadStore},
 };
 use reconciler_core::id::{OperationId, Uuid};
 use tokio::time::{Instant, timeout_at};
@@ -124,10 +124,10 @@ fn page_size(limit: Option<u32>) -> Result<u32, Refusal> {
 /// Runs a journal query on a blocking thread.
 async fn read<T: Send + 'static>(
     api: &Api,
-    query: impl FnOnce(&Reader) -> Result<T, OpenError> + Send + 'static,
+    query: impl FnOnce(&dyn ReadStore) -> Result<T, OpenError> + Send + 'static,
 ) -> Result<T, Refusal> {
     let paths = api.paths.clone();
-    let read = tokio::task::spawn_blocking(move || query(&Reader::open(paths.dir())?)).await;
+    let read = tokio::task::spawn_blocking(move || query(&*read_journal(paths.dir())?)).await;
     match read {
         Ok(Ok(found)) => Ok(found),
         Ok(Err(error)) => Err(refuse(RefusalKind::Journal, error.to_string())),
@@ -136,7 +136,7 @@ async fn read<T: Send + 'static>(
 }
 
 fn page(
-    reader: &Reader,
+    reader: &dyn ReadStore,
     after: Option<u64>,
     limit: u32,
     run: Uuid,

@@ -8,7 +8,7 @@ use std::{
 
 use checkpoint::{
     local::{network_filesystem, paths::StatePaths},
-    sqlite::reader::Reader,
+    read_journal,
     store::OpenError,
 };
 use driver::{
@@ -316,7 +316,7 @@ impl Context {
         if self.is_driven()? {
             return Ok(false);
         }
-        let Err(OpenError::OlderSchema { found, known, .. }) = Reader::open(self.paths.dir())
+        let Err(OpenError::OlderSchema { found, known, .. }) = read_journal(self.paths.dir())
         else {
             return Ok(false);
         };

@@ -8,7 +8,7 @@ use std::{
 
 use checkpoint::{
     local::{paths::StatePaths, this_machine},
-    sqlite::reader::Reader,
+    read_journal,
 };
 use reconciler_core::{
     desired::ClusterShape,
@@ -30,7 +30,7 @@ pub(crate) struct KnownRun {
 impl KnownRun {
     /// Reads the run in `dir`. An unreadable journal is reported by whatever needs it next.
     pub(crate) fn read(dir: &Path) -> Option<Self> {
-        let row = Reader::open(dir).ok()?.shape().ok()??;
+        let row = read_journal(dir).ok()?.shape().ok()??;
         Some(Self { dir: dir.to_owned(), shape: row.shape, changed: row.at })
     }
 

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use checkpoint::{sqlite::reader::Reader, store::OpenError};
+use checkpoint::{read_journal, store::OpenError};
 use driver::{
     Offline, StartMode,
     view::{Change, Edit, PlanView, Refusal, RefusalKind},
@@ -82,7 +82,7 @@ pub(crate) fn find_used(
     if context.remote.is_some() {
         return Ok(None);
     }
-    match Reader::open(context.paths.dir()).and_then(|reader| reader.used_plans()) {
+    match read_journal(context.paths.dir()).and_then(|reader| reader.used_plans()) {
         Ok(used) => Ok(used.into_iter().find(|hash| prefix.matches(*hash))),
         Err(OpenError::Missing { .. }) => Ok(None),
         Err(error) => Err(driver::StartError::Journal(error).into()),

@@ -1,8 +1,8 @@
 //! `levelhead ownership handoff`: takes over an operation whose lease has expired.
 
-use checkpoint::sqlite::{
-    handoff::{Handoff, HandoffError},
-    reader::Reader,
+use checkpoint::{
+    read_journal,
+    sqlite::handoff::{Handoff, HandoffError},
 };
 use driver::{StartError, system_clock};
 use reconciler_core::{
@@ -31,7 +31,7 @@ pub(crate) fn run(context: &Context, args: &HandoffArgs) -> Outcome {
             .hint("use 1 to 900 seconds")
     })?;
     let operation = OperationId::new(args.operation);
-    let reader = Reader::open(context.paths.dir()).map_err(StartError::Journal)?;
+    let reader = read_journal(context.paths.dir()).map_err(StartError::Journal)?;
     let leases = reader.leases().map_err(StartError::Journal)?;
     drop(reader);
     // An operation's group never changes, so it is read from the journal. Everything that can

@@ -6,7 +6,7 @@ use checkpoint::{
         ownership::{Owned, usage},
         unreadable::Unreadable,
     },
-    sqlite::reader::Reader,
+    read_journal,
     store::OpenError,
 };
 use driver::{StartError, system_clock};
@@ -26,7 +26,7 @@ use crate::cli::{
 
 pub(crate) fn run(context: &Context) -> Outcome {
     let now = system_clock()();
-    let (leases, owned) = match Reader::open(context.paths.dir()) {
+    let (leases, owned) = match read_journal(context.paths.dir()) {
         Ok(reader) => (
             reader.leases().map_err(StartError::Journal)?,
             reader.ownership().map_err(StartError::Journal)?,

@@ -1,4 +1,4 @@
-//! The journal and the in-memory store agree after each of thousands of random commits.
+//! A backend agrees with a bare in-memory store after each of many random commits.
 
 use checkpoint::{
     memory::MemoryStore,
@@ -9,23 +9,22 @@ use checkpoint::{
         record::{GroupWrite, RecordWrite, RolloutWrite},
         step::StepWrite,
     },
-    sqlite::reader::Reader,
-    store::{Commit, Store},
+    store::{Commit, ReadStore, Store},
 };
 use reconciler_core::{
     checkpoint::StepMark,
     desired::HookPoint,
     effect::{Certainty, FailureClass, FailureKind},
     hold::{Hold, HoldCode},
-    id::{Fence, OperationId, RevisionDigest, StepId},
+    id::{OperationId, RevisionDigest, StepId},
     observed::{DeadlinePause, Hooked, Rollout},
     ownership::Ownership,
     time::{Millis, Timestamp},
 };
 
+use super::rig::Run;
 use crate::support::builders::{
-    asked, event, facts, home, intent, open, opened, pass, persist, plan, put, shape_row, slot,
-    used,
+    asked, event, facts, intent, opened, pass, plan, put, shape_row, slot, used,
 };
 
 /// A small deterministic random generator (xorshift).
@@ -150,71 +149,48 @@ fn rollout_write(n: u64) -> Option<RolloutWrite> {
     n.is_multiple_of(5).then(|| RolloutWrite { group: slot(0).group, rollout })
 }
 
-/// This also checks that the checkpoint derived in SQL equals the one that the core derives.
-#[test]
-fn journal_and_model_agree_on_random_commits() {
-    for seed in 1..=6_u64 {
-        let home = home();
-        let dir = home.path().join("run");
-        let (mut journal, _) = open(&dir);
-        let mut reader = Reader::open(&dir).unwrap();
-        let mut model = MemoryStore::new();
-        let mut rng = Generator(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15));
-        let (mut kept, mut refused) = (0, 0);
-        for n in 1..=120 {
-            let commit = random_commit(&mut rng, n, &model);
-            model.submit(commit.clone());
-            let expected = model.poll().unwrap().result;
-            let found = persist(&mut journal, commit);
-            match (&expected, &found) {
-                (Ok(a), Ok(b)) => {
-                    assert_eq!(format!("{a:?}"), format!("{b:?}"), "seed {seed}, commit {n}");
-                    kept += 1;
-                }
-                (Err(a), Err(b)) => {
-                    assert_eq!(a.to_string(), b.to_string(), "seed {seed}, commit {n}");
-                    refused += 1;
-                }
-                (a, b) => panic!("seed {seed}, commit {n}: model {a:?}, journal {b:?}"),
+/// This also checks that a checkpoint derived from cached steps equals one derived from all steps.
+pub(super) fn agrees_with_the_model(run: &Run, seed: u64) {
+    let (mut leader, mut model) = (run.lead(), MemoryStore::new());
+    let mut rng = Generator(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15));
+    let (mut kept, mut refused) = (0, 0);
+    for n in 1..=120 {
+        let (commit, place) =
+            (random_commit(&mut rng, n, &model), format!("seed {seed}, commit {n}"));
+        model.submit(commit.clone());
+        match (model.poll().unwrap().result, leader.persist(commit)) {
+            (Ok(a), Ok(b)) => {
+                assert_eq!(format!("{a:?}"), format!("{b:?}"), "{place}");
+                kept += 1;
             }
-            let seen = facts(reader.recovered().unwrap());
-            assert_eq!(seen, facts(model.recovered()), "seed {seed}, commit {n}");
-            let leases = |rows: Vec<LeaseRow>| -> Vec<_> {
-                rows.into_iter().map(|row| (row.operation, row.lease.until)).collect()
-            };
-            let known = leases(model.recovered().leases);
-            assert_eq!(leases(reader.leases().unwrap()), known, "seed {seed}, commit {n}");
-            let owned = |rows: Vec<Ownership>| -> Vec<_> {
-                let part =
-                    |row: Ownership| (row.identity, row.tenure.finalizers, row.tenure.deleting_at);
-                rows.into_iter().map(part).collect()
-            };
-            let known = owned(model.ownership());
-            assert_eq!(owned(reader.ownership().unwrap().rows), known, "seed {seed}, commit {n}");
+            (Err(a), Err(b)) => {
+                assert_eq!(a.to_string(), b.to_string(), "{place}");
+                refused += 1;
+            }
+            (a, b) => panic!("{place}: model {a:?}, backend {b:?}"),
         }
-        assert!(kept > 15 && refused > 15, "seed {seed}: {kept} kept, {refused} refused");
-        let closed: Vec<_> = model.operations().cloned().collect();
-        let mut found = reader.operations(100).unwrap();
-        found.reverse();
-        assert_eq!(found, closed, "seed {seed}");
+        compare(&mut *run.read(), &model, &place);
     }
+    assert!(kept > 15 && refused > 15, "seed {seed}: {kept} kept, {refused} refused");
+    let reader = run.read();
+    assert!(
+        reader.operations(u32::MAX).unwrap().iter().rev().eq(model.operations()),
+        "seed {seed}"
+    );
+    assert!(reader.steps(u32::MAX).unwrap().iter().rev().eq(model.steps()), "seed {seed}");
+    drop(leader);
+    assert_eq!(facts(run.swapped().lead().recovered), facts(model.recovered()), "seed {seed}");
 }
 
-/// It also acknowledges commits in order.
-#[test]
-fn memory_store_restarts_with_only_polled_commits() {
-    let mut store = MemoryStore::new();
-    let first = store.submit(Commit { records: vec![put(0, 1)], ..Commit::default() });
-    let second = store.submit(Commit { records: vec![put(1, 1)], ..Commit::default() });
-    assert!(first < second);
-    assert_eq!(store.poll().unwrap().ticket, first);
-    let (mut next, recovered) = store.restart();
-    assert_eq!((recovered.records.len(), next.fence()), (1, Fence::new(2)));
-    assert!(next.poll().is_none());
-    store.fence_off();
-    assert_eq!(store.poll().unwrap().ticket, second);
-    let refused = store.submit(Commit::default());
-    let answer = store.poll().unwrap();
-    assert_eq!(answer.ticket, refused);
-    assert!(!answer.result.unwrap_err().is_refusal());
+fn compare(reader: &mut dyn ReadStore, model: &MemoryStore, place: &str) {
+    assert_eq!(facts(reader.recovered().unwrap()), facts(model.recovered()), "{place}");
+    let leases = |rows: Vec<LeaseRow>| -> Vec<_> {
+        rows.into_iter().map(|row| (row.operation, row.lease.until)).collect()
+    };
+    assert_eq!(leases(reader.leases().unwrap()), leases(model.recovered().leases), "{place}");
+    let owned = |rows: Vec<Ownership>| -> Vec<_> {
+        let part = |row: Ownership| (row.identity, row.tenure.finalizers, row.tenure.deleting_at);
+        rows.into_iter().map(part).collect()
+    };
+    assert_eq!(owned(reader.ownership().unwrap().rows), owned(model.ownership()), "{place}");
 }
