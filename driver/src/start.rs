@@ -4,6 +4,7 @@
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
 
 use checkpoint::{
+    etcd::{EtcdError, Leadership},
     local::{paths::StatePaths, this_machine},
     model::{owner::OwnerClaim, recovered::Recovered},
     sqlite::Journal,
@@ -31,6 +32,7 @@ use crate::{
     options::{Options, StartMode},
     runtime::{
         context::Context,
+        election::term::Term,
         event_loop::{DriveError, Ended, EventLoop},
         fact_queue::FactQueue,
         journal_writer::JournalWriter,
@@ -63,11 +65,25 @@ pub enum StartError {
     },
 }
 
+/// The reason that an elected driver could not start. No node was changed.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum LeadError {
+    /// The journal could not be opened.
+    #[error(transparent)]
+    Etcd(#[from] EtcdError),
+    /// A provider could not be built.
+    #[error(transparent)]
+    Start(#[from] StartError),
+}
+
 /// A driver that owns its run and is ready to [`run`](Self::run).
 pub struct Driver {
     paths: StatePaths,
     event_loop: EventLoop,
     listen: Option<Listen>,
+    /// Set if the journal is in etcd.
+    term: Option<Term>,
 }
 
 impl Driver {
@@ -108,12 +124,17 @@ impl Driver {
     /// Supervises the run and serves the control socket until [`Handle::stop`] is called.
     ///
     /// # Errors
-    /// Fails if the journal does.
+    /// Fails if the journal does. A leader that loses its lease fails with
+    /// [`StoreError::Fenced`](checkpoint::store::StoreError::Fenced).
     ///
     /// # Cancel safety
     /// Dropping the future is like killing the driver. The next one recovers from the journal.
     pub async fn run(self) -> Result<Ended, DriveError> {
-        self.event_loop.run_served(self.paths, self.listen).await
+        let driving = Box::pin(self.event_loop.run_served(self.paths, self.listen));
+        match self.term {
+            Some(term) => term.run(driving).await,
+            None => driving.await,
+        }
     }
 }
 
@@ -186,15 +207,39 @@ pub type StoreWake = Box<dyn Fn() + Send>;
 /// a provider cannot be built.
 pub fn start(options: Options) -> Result<Driver, StartError> {
     let (mailbox, inbox) = mpsc::unbounded_channel();
-    let claim = OwnerClaim {
+    let opened = Journal::open(options.paths.dir(), &claim(&options), store_wake(&mailbox))?;
+    on_journal(options, opened, (mailbox, inbox))
+}
+
+/// Like [`start`], for the elected leader of a run in etcd. [`Candidate`](crate::Candidate) holds
+/// the election. The call blocks while it reads from etcd.
+///
+/// # Errors
+/// Fails like [`start`], and if etcd is unavailable or the leadership has ended.
+pub fn start_leading(options: Options, leadership: Leadership) -> Result<Driver, LeadError> {
+    let (mailbox, inbox) = mpsc::unbounded_channel();
+    let (journal, recovered) = leadership.open_journal(&claim(&options), store_wake(&mailbox))?;
+    let fences = (recovered.fence, journal.fence_reader());
+    let driver = on_journal(options, (journal, recovered), (mailbox, inbox))?;
+    Ok(Driver { term: Some(Term { leadership, fences }), ..driver })
+}
+
+fn claim(options: &Options) -> OwnerClaim {
+    OwnerClaim {
         run: options.uuid,
         name: options.run.clone(),
         pid: std::process::id(),
         started: (options.clock)(),
         host: host(),
         machine: this_machine(),
-    };
-    let (journal, recovered) = Journal::open(options.paths.dir(), &claim, store_wake(&mailbox))?;
+    }
+}
+
+fn on_journal(
+    options: Options,
+    (journal, recovered): (Journal, Recovered),
+    (mailbox, inbox): (mpsc::UnboundedSender<Message>, mpsc::UnboundedReceiver<Message>),
+) -> Result<Driver, StartError> {
     let holdings =
         Holdings { nodes: &recovered.records, resources: &journal.recovered_resources() };
     let (providers, guards) = build_providers(&options, holdings, true)?;
@@ -254,6 +299,7 @@ fn assemble(
         event_loop: EventLoop::new(&options, cx, runner, inbox),
         paths: options.paths,
         listen: None,
+        term: None,
     }
 }
 

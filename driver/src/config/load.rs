@@ -28,6 +28,7 @@ use super::{
         agent, capacity, group, guardrail, placement, provider,
         provider::ProviderDecl,
         resources::{read as resources, read::Declarations},
+        store::{self, StoreConfig},
     },
     validate::{claims, provider_errors, provider_support::ProviderSupport},
 };
@@ -90,6 +91,8 @@ pub struct Resolved {
     pub files: Vec<PathBuf>,
     /// The value of `on_edit`.
     pub on_edit: OnEdit,
+    /// The `[store]` table.
+    pub store: StoreConfig,
     /// The problems that leave the file valid, such as a literal credential.
     pub warnings: Vec<ProblemView>,
 }
@@ -136,9 +139,10 @@ pub(super) fn validate<'d>(
     registry: &ProviderRegistry,
 ) -> Result<(Resolved, DeTable<'d>), ConfigError> {
     let version = document.version;
-    let ((loaded, on_edit), tree, out) = document.read(|tree, out| {
+    let ((loaded, on_edit, store), tree, out) = document.read(|tree, out| {
         let root = Section::root(tree, out);
-        (root_settings(&root, version, source, inputs, registry, out), on_edit(&root, version, out))
+        let loaded = root_settings(&root, version, source, inputs, registry, out);
+        (loaded, on_edit(&root, version, out), store::read(&root, &source.path, out))
     });
     let files = texts.files.clone();
     match loaded {
@@ -148,6 +152,7 @@ pub(super) fn validate<'d>(
                 variables: document.variables(),
                 files: document.files(),
                 on_edit,
+                store,
                 warnings: Problems::new(files, out.into_warnings(), Vec::new()).views(),
             },
             tree,

@@ -6,6 +6,7 @@
 
 pub(crate) mod agents;
 pub(crate) mod context;
+pub(crate) mod election;
 pub(crate) mod event_loop;
 pub(crate) mod fact_queue;
 pub(crate) mod inventory;

@@ -120,6 +120,17 @@ impl Secrets {
         if missing.is_empty() { Ok(env) } else { Err(missing) }
     }
 
+    /// Reads a secret that the driver itself needs, such as the password of its store.
+    ///
+    /// # Errors
+    ///
+    /// Says why it cannot be read.
+    pub fn credential(&self, reference: &SecretRef) -> Result<String, String> {
+        let secret = self.value(reference)?;
+        self.remember(&secret);
+        Ok(secret.expose().to_owned())
+    }
+
     /// Reads secrets by the paths of the files that will hold them. Unlike a variable, such a file
     /// keeps the last line ending of its source, which formats such as SSH keys need.
     #[cfg(any(feature = "docker", feature = "kubernetes"))]

@@ -7,6 +7,7 @@ mod cli;
 mod console;
 #[cfg(feature = "docker")]
 mod docker;
+mod etcd;
 #[cfg(feature = "kubernetes")]
 mod kubernetes;
 mod released;

@@ -30,15 +30,15 @@ const KEY_TOO_OPEN: u32 = 0o037;
 type Versions = Vec<Option<(u64, i64, i64)>>;
 
 /// The TLS configuration of a listener.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct ServerTls {
     files: ListenFiles,
-    loaded: Mutex<(Versions, Arc<ServerConfig>)>,
+    loaded: Arc<Mutex<(Versions, Arc<ServerConfig>)>>,
 }
 
 impl ServerTls {
     pub(crate) fn load(files: &ListenFiles) -> Result<Self, ListenError> {
-        let loaded = Mutex::new((versions(files), Arc::new(config(files)?)));
+        let loaded = Arc::new(Mutex::new((versions(files), Arc::new(config(files)?))));
         Ok(Self { files: files.clone(), loaded })
     }
 

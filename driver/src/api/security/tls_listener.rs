@@ -102,6 +102,16 @@ impl Listen {
         Ok(Self { listener, tls, tokens })
     }
 
+    /// Returns another handle to the same socket, for a process that runs one driver after another.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the process has too many open files.
+    pub fn try_clone(&self) -> io::Result<Self> {
+        let listener = self.listener.try_clone()?;
+        Ok(Self { listener, tls: self.tls.clone(), tokens: self.tokens.clone() })
+    }
+
     /// Returns the bound address, including the port if the system chose it.
     ///
     /// # Errors

@@ -60,7 +60,7 @@ fn report_invalid(text: &At<&str>, hint: &str, out: &mut Report) {
     out.push(Diagnostic::new(text.span.clone(), message).hint(hint));
 }
 
-fn is_host_and_port(text: &str) -> bool {
+pub(super) fn is_host_and_port(text: &str) -> bool {
     let Some((host, port)) = text.rsplit_once(':') else { return false };
     let host_is_plain = !host.is_empty()
         && host.len() <= 253

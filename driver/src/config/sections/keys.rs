@@ -38,10 +38,16 @@ pub(crate) const ROOT: TableSchema = TableSchema {
         "service",
         "dns",
         "orphans",
+        "store",
     ],
 };
 pub(crate) const AGENT: TableSchema =
     TableSchema { what: "[agent]", header: "[agent]", keys: &["listen", "address"] };
+pub(crate) const STORE: TableSchema = TableSchema {
+    what: "[store]",
+    header: "[store]",
+    keys: &["kind", "endpoints", "prefix", "lease", "ca", "cert", "key", "user", "password", "compact", "encryption_key"],
+};
 pub(crate) const GUARDRAIL: TableSchema = TableSchema {
     what: "a guardrail",
     header: "[[guardrail]]",

@@ -19,4 +19,5 @@ pub(crate) mod provider;
 mod provider_settings;
 pub(crate) mod resources;
 pub(crate) mod shape;
+pub(crate) mod store;
 pub(crate) mod update;

@@ -2,6 +2,7 @@
 
 pub(crate) mod cost_text;
 pub(crate) mod escape;
+mod etcd_error;
 pub(crate) mod exit;
 pub(crate) mod journal_error;
 pub(crate) mod plan_text;

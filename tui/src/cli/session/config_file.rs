@@ -1,20 +1,21 @@
 //! Loads the cluster file together with what its run remembers: its UUID, overlays, env files and
 //! variables.
 
-use std::path::{Path, PathBuf};
+use std::{collections::BTreeMap, path::{Path, PathBuf}};
 
 use checkpoint::local::paths::StatePaths;
-use driver::config::{self, ConfigError, Inputs, ProviderRegistry, Resolved, Source};
+use driver::{AgentListenConfig, Offline, config::{self, ConfigError, Confirm, Inputs, Loaded, ProviderRegistry, Resolved, Source}};
 use reconciler_core::{
     desired::ClusterShape,
     id::{RunName, Uuid},
+    limits,
 };
 
-use super::known_runs::{KnownRun, new_uuid};
+use super::{absolute_path::absolute, known_runs::{KnownRun, new_uuid}, store};
 use crate::{
     cli::{
         args::{global::Global, inputs::ResetFlags},
-        output::exit::{Exit, Failure},
+        output::exit::{Exit, Failure, chain},
     },
     command_hint::{CommandHints, quoted},
 };
@@ -43,6 +44,8 @@ pub(crate) struct ConfigFile {
     applied: Option<KnownRun>,
     /// The content, once it has been loaded.
     pub(crate) resolved: Option<Resolved>,
+    /// The reason that the copy of a journal in etcd could not be updated.
+    pub(crate) stale: Option<Failure>,
 }
 
 impl ConfigFile {
@@ -76,7 +79,7 @@ impl ConfigFile {
             // Without any identity the file is invalid, but a missing UUID is not among its errors.
             inputs.uuid = Some(identity.as_ref().map_or(Uuid::from_bytes([0; 16]), |it| it.1));
         }
-        Self { path, purpose, source, inputs, identity, applied, resolved: None }
+        Self { path, purpose, source, inputs, identity, applied, resolved: None, stale: None }
     }
 
     /// Validates the file, which the user named `file`.
@@ -88,6 +91,30 @@ impl ConfigFile {
         let resolved = self.resolve(file, catalogue)?;
         self.check_name(&resolved.loaded.shape)?;
         Ok(self.resolved.insert(resolved))
+    }
+
+    /// Like [`Self::load`], and updates the copy of a journal that is in etcd.
+    pub(super) fn load_current(
+        &mut self,
+        global: &Global,
+        file: &Path,
+        catalogue: &ProviderRegistry,
+    ) -> Result<Loaded, Failure> {
+        let resolved = self.load(file, catalogue)?;
+        let loaded = resolved.loaded.clone();
+        if resolved.store.kind != config::StoreKind::Etcd || global.driver.attach.is_some() {
+            return Ok(loaded);
+        }
+        match store::catch_up(resolved, &state_paths(global, &loaded.shape)?) {
+            Ok(false) => {}
+            // The last `up` may have had other inputs than the old copy says.
+            Ok(true) => {
+                *self = Self::locate(global, file, self.purpose);
+                return Ok(self.load(file, catalogue)?.loaded.clone());
+            }
+            Err(failure) => self.stale = Some(failure),
+        }
+        Ok(loaded)
     }
 
     /// Like [`Self::load`], but keeps nothing.
@@ -220,6 +247,17 @@ impl ConfigFile {
     }
 }
 
+/// The state directory of the run of `shape`.
+pub(super) fn state_paths(global: &Global, shape: &ClusterShape) -> Result<StatePaths, Failure> {
+    match &global.state_dir {
+        Some(dir) => Ok(StatePaths::new(absolute(dir)?)),
+        None => StatePaths::of_run(&shape.run, shape.uuid).map_err(|error| {
+            Failure::new(Exit::Journal, chain(&error))
+                .hint("choose a state directory with --state-dir DIR")
+        }),
+    }
+}
+
 /// The run that a file was applied to. `declared` is the identity in the file.
 fn find_applied(
     declared: Option<&(RunName, Option<Uuid>)>,
@@ -294,4 +332,29 @@ fn kept_edits_note(live: &ClusterShape, file: &ClusterShape) -> Option<String> {
     let offs = offs.map(|(group, _, live)| format!("{live} of {group} stopped"));
     let edits = counts.chain(offs).collect::<Vec<_>>().join(", ");
     (!edits.is_empty()).then(|| format!("note: keeping live edits ({edits}); --reset undoes them"))
+}
+
+/// An empty configuration that replaces a file that could not be loaded.
+pub(super) fn placeholder(file: &Path, (run, uuid): (RunName, Uuid)) -> Loaded {
+    Loaded {
+        path: file.to_owned(),
+        digest: String::new(),
+        shape: ClusterShape::empty(run, uuid),
+        providers: BTreeMap::new(),
+        agents: AgentListenConfig::default(),
+        confirm: Confirm::Manual,
+        parallelism: limits::PARALLELISM_DEFAULT,
+    }
+}
+
+/// A dummy identity for a remote run. The remote driver knows the real one.
+pub(super) fn remote_identity() -> (RunName, Uuid) {
+    ("elsewhere".parse().expect("the literal is a valid run name"), Uuid::from_bytes([0; 16]))
+}
+
+/// The run in `--state-dir`, if a driver is running there.
+pub(super) fn identity_from_journal(global: &Global) -> Option<(RunName, Uuid)> {
+    let paths = StatePaths::new(absolute(global.state_dir.as_deref()?).ok()?);
+    let is_driven = Offline::is_driven(&paths).ok()?;
+    is_driven.then(|| Offline::open(&paths).ok()?.identity())?
 }

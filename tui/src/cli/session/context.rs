@@ -1,44 +1,40 @@
 //! The inputs of a verb: the cluster file, the state directory and access to the driver.
 
 use std::{
-    collections::BTreeMap,
     path::{Path, PathBuf},
     time::Duration,
 };
 
 use checkpoint::{
+    etcd::Cluster,
     local::{network_filesystem, paths::StatePaths},
     read_journal,
     store::OpenError,
 };
 use driver::{
-    AgentListenConfig, Driver, DriverClient, Offline, Options, StartMode,
+    Driver, DriverClient, Offline, Options, StartMode,
     api::{CallError, Client},
-    config::{Confirm, Loaded, ProviderRegistry},
-    start, system_clock,
+    config::{Loaded, ProviderRegistry},
+    start, start_leading, system_clock,
     view::Edit,
 };
 use executor::secret::Secrets;
-use reconciler_core::{
-    desired::ClusterShape,
-    id::{ProviderName, RunName, Uuid},
-    limits,
-};
+use reconciler_core::id::ProviderName;
 use tokio::time::Instant;
 
 use super::{
-    absolute_path::absolute,
     background::launcher::Launcher,
-    config_file::{ConfigFile, Purpose},
+    config_file::{ConfigFile, Purpose, identity_from_journal, placeholder, remote_identity, state_paths},
     driver_gone::{DRIVERS_TRIED, is_gone},
     logging, ping, remote,
     remote::Remote,
+    store,
 };
 use crate::{
     cli::{
         args::global::Global,
         output::{
-            exit::{Exit, Failure, chain},
+            exit::{Exit, Failure},
             print,
         },
     },
@@ -99,7 +95,10 @@ impl Context {
     ) -> Result<Self, Failure> {
         let mut config = ConfigFile::locate(global, file, Purpose::Manage);
         let failure = match read(global, catalogue, file, &mut config) {
-            Ok(loaded) => return Self::with(global, catalogue, file, (config, loaded)),
+            Ok(loaded) => {
+                let context = Self::with(global, catalogue, file, (config, loaded))?;
+                return context.accept_stale().map(|()| context);
+            }
             Err(failure) if failure.exit == Exit::Journal => return Err(failure),
             Err(failure) => failure,
         };
@@ -150,13 +149,7 @@ impl Context {
         (config, loaded): (ConfigFile, Loaded),
     ) -> Result<Self, Failure> {
         config.notes(global).iter().for_each(print::note);
-        let paths = match &global.state_dir {
-            Some(dir) => StatePaths::new(absolute(dir)?),
-            None => StatePaths::of_run(&loaded.shape.run, loaded.shape.uuid).map_err(|error| {
-                Failure::new(Exit::Journal, chain(&error))
-                    .hint("choose a state directory with --state-dir DIR")
-            })?,
-        };
+        let paths = state_paths(global, &loaded.shape)?;
         Ok(Self {
             global: global.clone(),
             catalogue: catalogue.clone(),
@@ -233,7 +226,11 @@ impl Context {
 
     /// Locks the run and creates a driver that supervises it and reloads its file.
     pub(crate) fn supervisor(&self, pace: Duration) -> Result<Driver, Failure> {
-        let driver = self.take(StartMode::Driving, pace)?;
+        Ok(self.watching(self.take(StartMode::Driving, pace)?))
+    }
+
+    /// Makes `driver` reload the run's file.
+    pub(crate) fn watching(&self, driver: Driver) -> Driver {
         let ignored = self.config.ignored_variables(&self.catalogue).join(", ");
         if !ignored.is_empty() {
             tracing::warn!(
@@ -241,7 +238,7 @@ impl Context {
                  run `levelhead up` to change them"
             );
         }
-        Ok(driver.watching(self.file.clone(), self.config.inputs.clone()))
+        driver.watching(self.file.clone(), self.config.inputs.clone())
     }
 
     /// Starts logging to the state directory, unless the driver is remote.
@@ -325,9 +322,37 @@ impl Context {
         Ok(true)
     }
 
-    /// Locks the run and creates an embedded driver.
+    /// The etcd cluster that has the run's journal. Fails if `[store]` changed without a move.
+    pub(crate) fn cluster(&self) -> Result<Option<Cluster>, Failure> {
+        store::cluster(self.config.resolved.as_ref(), &self.paths)
+    }
+
+    /// The etcd cluster that the file names, wherever the journal is.
+    pub(crate) fn configured_cluster(&self) -> Result<Option<Cluster>, Failure> {
+        self.config.resolved.as_ref().map_or(Ok(None), |file| store::configured(file, &self.paths))
+    }
+
+    /// Warns if the copy of a journal in etcd could not be updated, and fails if there is none.
+    pub(crate) fn accept_stale(&self) -> Result<(), Failure> {
+        self.config.stale.as_ref().map_or(Ok(()), |why| store::accept_stale(&self.paths, why))
+    }
+
+    /// Creates the driver for one term of a leader. Every driver of a run in etcd starts here.
+    pub(crate) fn lead(
+        &self,
+        leadership: checkpoint::etcd::Leadership,
+        begin: StartMode,
+        pace: Duration,
+    ) -> Result<Driver, Failure> {
+        Ok(start_leading(self.options(begin, pace), leadership)?)
+    }
+
+    /// Locks the run, or becomes its leader, and creates an embedded driver.
     pub(crate) fn take(&self, begin: StartMode, pace: Duration) -> Result<Driver, Failure> {
-        Ok(start(self.options(begin, pace))?)
+        match self.cluster()? {
+            Some(cluster) => self.lead(store::lead(&cluster)?, begin, pace),
+            None => Ok(start(self.options(begin, pace))?),
+        }
     }
 }
 
@@ -339,38 +364,13 @@ fn read(
     config: &mut ConfigFile,
 ) -> Result<Loaded, Failure> {
     if file.exists() {
-        return Ok(config.load(file, catalogue)?.loaded.clone());
+        return config.load_current(global, file, catalogue);
     }
     if global.driver.attach.is_some() {
         return Ok(placeholder(file, remote_identity()));
     }
     let message = format!("there is no {}", file.display());
     Err(Failure::new(Exit::Invalid, message).hint("`levelhead init` writes a starter file"))
-}
-
-/// An empty configuration that replaces a file that could not be loaded.
-fn placeholder(file: &Path, (run, uuid): (RunName, Uuid)) -> Loaded {
-    Loaded {
-        path: file.to_owned(),
-        digest: String::new(),
-        shape: ClusterShape::empty(run, uuid),
-        providers: BTreeMap::new(),
-        agents: AgentListenConfig::default(),
-        confirm: Confirm::Manual,
-        parallelism: limits::PARALLELISM_DEFAULT,
-    }
-}
-
-/// A dummy identity for a remote run. The remote driver knows the real one.
-fn remote_identity() -> (RunName, Uuid) {
-    ("elsewhere".parse().expect("the literal is a valid run name"), Uuid::from_bytes([0; 16]))
-}
-
-/// The run in `--state-dir`, if a driver is running there.
-fn identity_from_journal(global: &Global) -> Option<(RunName, Uuid)> {
-    let paths = StatePaths::new(absolute(global.state_dir.as_deref()?).ok()?);
-    let is_driven = Offline::is_driven(&paths).ok()?;
-    is_driven.then(|| Offline::open(&paths).ok()?.identity())?
 }
 
 /// The user's name, as recorded in the journal.

@@ -13,4 +13,5 @@ pub(crate) mod remote;
 pub(crate) mod resources;
 pub(crate) mod settings;
 pub(crate) mod signals;
+pub(crate) mod store;
 pub(crate) mod systemd;

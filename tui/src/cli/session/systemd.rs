@@ -79,7 +79,18 @@ impl Notifier {
 
     /// Sends the status line if it has changed.
     pub(crate) fn status(&mut self, summary: RunSummary) {
-        let text = line(summary);
+        self.set_status(line(summary));
+    }
+
+    /// Reports that the driver is a standby, which counts as ready.
+    pub(crate) fn standing_by(&mut self, text: String) {
+        if self.last_status.is_empty() {
+            self.send(&format!("READY=1\nMAINPID={}", std::process::id()));
+        }
+        self.set_status(text);
+    }
+
+    fn set_status(&mut self, text: String) {
         if text != self.last_status {
             self.send(&format!("STATUS={text}"));
             self.last_status = text;

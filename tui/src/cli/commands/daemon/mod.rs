@@ -5,3 +5,4 @@ pub(crate) mod background;
 pub(crate) mod pid1;
 pub(crate) mod relay;
 pub(crate) mod supervise;
+mod standby;

@@ -4,12 +4,14 @@
 use std::{sync::Arc, time::Duration};
 
 use driver::{
-    Handle, Snapshot,
+    Driver, Handle, Role, Snapshot, StopReason,
     api::{Listen, ListenError, ListenFiles},
 };
-use tokio::{sync::mpsc, time::Instant};
+use tokio::{sync::{mpsc, watch}, time::Instant};
 
+use super::standby::{self, Process};
 use crate::cli::{
+    commands::repair::provider,
     args::values::{ListenFlags, LogFormat},
     output::exit::{Exit, Failure, Outcome, chain},
     session::{
@@ -35,62 +37,117 @@ pub(crate) async fn run(
     if let Some(warning) = context.filesystem_warning() {
         tracing::warn!("{warning}");
     }
-    let mut stops = StopSignals::listen()?;
-    let mut notifier = Notifier::from_env()
+    let stops = StopSignals::listen()?;
+    let notifier = Notifier::from_env()
         .map_err(|error| Failure::internal("cannot use NOTIFY_SOCKET", &error))?;
+    let cluster = context.cluster()?;
     // Bind before locking the run, so that a bad listener changes nothing.
     let listen = listen(context, listening)?;
-    crate::cli::commands::repair::provider::check(context).await?;
-    let mut driver = context.supervisor(pace)?;
-    if let Some(listen) = listen {
-        let address = listen.address().map_or_else(|why| why.to_string(), |at| at.to_string());
+    let address = listen.as_ref().and_then(|listen| listen.address().ok());
+    if let Some(address) = address {
         tracing::info!(%address, "serving the control API over TLS");
-        driver = driver.listening(listen);
     }
-    let handle = driver.handle();
-    if copy_logs {
-        spawn_log_copy(handle.clone(), context, log_format);
+    let copy_logs = copy_logs.then_some(log_format);
+    let mut supervisor = Supervisor { context, stops, notifier, listen, copy_logs, stop: None };
+    let Some(cluster) = cluster else {
+        provider::check(context).await?;
+        return supervisor.drive(context.supervisor(pace)?).await.map(exit_of);
+    };
+    standby::run(context, cluster, address, pace, &mut supervisor).await.map(exit_of)
+}
+
+/// The state of a foreground driver that lasts from one term to the next.
+struct Supervisor<'a> {
+    context: &'a Context,
+    stops: StopSignals,
+    notifier: Notifier,
+    listen: Option<Listen>,
+    /// The format in which the output of nodes is copied to stdout, if it is.
+    copy_logs: Option<LogFormat>,
+    /// Set once a signal has arrived.
+    stop: Option<StopReason>,
+}
+
+impl Supervisor<'_> {
+    fn period(&self) -> Duration {
+        self.notifier.period().map_or(STATUS_PERIOD, |period| period.min(STATUS_PERIOD))
     }
-    tracing::info!(run = %context.loaded.shape.run, state = %context.paths.dir().display(), "supervising the run");
-    let mut driving = std::pin::pin!(driver.run());
-    let mut published = handle.published();
-    let period = notifier.period().map_or(STATUS_PERIOD, |period| period.min(STATUS_PERIOD));
-    let mut next = Instant::now() + period;
-    let mut is_ready = false;
-    let (pong_tx, mut pong_rx) = mpsc::channel(1);
-    let ended = loop {
-        tokio::select! {
-            ended = &mut driving => break ended?,
-            reason = stops.requested() => {
-                tracing::info!(?reason, "shutting down; the nodes keep running");
-                notifier.stopping();
-                handle.stop(reason);
+
+    fn note_stop(&mut self, reason: StopReason) -> StopReason {
+        tracing::info!(?reason, "shutting down; the nodes keep running");
+        self.notifier.stopping();
+        *self.stop.insert(reason)
+    }
+
+    /// Adds the network listener and the copy of the nodes' output.
+    fn equip(&self, driver: Driver) -> Result<Driver, Failure> {
+        if let Some(format) = self.copy_logs {
+            spawn_log_copy(driver.handle(), self.context, format);
+        }
+        let Some(listen) = &self.listen else { return Ok(driver) };
+        let failed = |error| Failure::internal("cannot serve the control API", &error);
+        Ok(driver.listening(listen.try_clone().map_err(failed)?))
+    }
+}
+
+impl Process for Supervisor<'_> {
+    async fn idle(&mut self, mut role: watch::Receiver<Role>) -> Result<StopReason, Failure> {
+        let mut ticks = tokio::time::interval(self.period());
+        loop {
+            tokio::select! {
+                reason = self.stops.requested() => return Ok(self.note_stop(reason)),
+                Ok(()) = role.changed() => {}
+                _ = ticks.tick(), if self.notifier.is_active() => self.notifier.alive(),
             }
-            // A summary costs as much as a full view, so compute it only if systemd is listening.
-            Ok(()) = published.changed(), if !is_ready && notifier.is_active() => {
-                let latest = published.borrow_and_update().clone();
-                if latest.has_observed() {
-                    is_ready = true;
-                    notifier.ready(summary(&latest));
-                }
-            }
-            Some(()) = pong_rx.recv() => notifier.alive(),
-            () = tokio::time::sleep_until(next), if notifier.is_active() => {
-                next = Instant::now() + period;
-                ping_event_loop(handle.clone(), pong_tx.clone());
-                if is_ready {
-                    notifier.status(summary(&published.borrow().clone()));
-                }
+            if let Some(text) = standby::describe(&role.borrow()) {
+                self.notifier.standing_by(text);
             }
         }
-    };
-    if ended.unfinished > 0 {
-        tracing::warn!(
-            n = ended.unfinished,
-            "provider calls were still in flight; the next driver will check their outcome"
-        );
     }
-    Ok(exit_of(ended.reason))
+
+    async fn drive(&mut self, driver: Driver) -> Result<StopReason, Failure> {
+        let (context, driver) = (self.context, self.equip(driver)?);
+        let handle = driver.handle();
+        tracing::info!(run = %context.loaded.shape.run, state = %context.paths.dir().display(), "supervising the run");
+        let mut driving = Box::pin(driver.run());
+        let mut published = handle.published();
+        let mut next = Instant::now() + self.period();
+        let mut is_ready = false;
+        let (pong_tx, mut pong_rx) = mpsc::channel(1);
+        let ended = loop {
+            tokio::select! {
+                ended = &mut driving => break ended?,
+                reason = self.stops.requested() => handle.stop(self.note_stop(reason)),
+                // A summary costs as much as a full view, so compute it only if systemd is listening.
+                Ok(()) = published.changed(), if !is_ready && self.notifier.is_active() => {
+                    let latest = published.borrow_and_update().clone();
+                    if latest.has_observed() {
+                        is_ready = true;
+                        self.notifier.ready(summary(&latest));
+                    }
+                }
+                Some(()) = pong_rx.recv() => self.notifier.alive(),
+                () = tokio::time::sleep_until(next), if self.notifier.is_active() => {
+                    next = Instant::now() + self.period();
+                    ping_event_loop(handle.clone(), pong_tx.clone());
+                    if is_ready {
+                        self.notifier.status(summary(&published.borrow().clone()));
+                    }
+                }
+            }
+        };
+        if ended.unfinished > 0 {
+            tracing::warn!(
+                n = ended.unfinished,
+                "provider calls were still in flight; the next driver will check their outcome"
+            );
+        }
+        Ok(ended.reason)
+    }
+
+    fn stop_reason(&self) -> Option<StopReason> {
+        self.stop
+    }
 }
 
 /// Copies the output of nodes to stdout until the driver stops.

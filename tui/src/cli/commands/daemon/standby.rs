@@ -1,0 +1,105 @@
+//! The driver of a run in etcd, in the foreground or background: it stands by, leads, and stands by
+//! again.
+
+use std::{net::SocketAddr, time::Duration};
+
+use checkpoint::etcd::{Cluster, Leadership, Member};
+use driver::{Candidate, Driver, Duties, Role, StartMode, StopReason};
+use tokio::sync::watch;
+
+use crate::cli::{
+    commands::repair::provider,
+    output::exit::{Exit, Failure},
+    session::{config_file::Purpose, context::Context},
+};
+
+/// The parts in which a foreground and a background driver differ.
+pub(super) trait Process {
+    /// Waits for a request to stop while the driver stands by. It must be cancel safe.
+    async fn idle(&mut self, role: watch::Receiver<Role>) -> Result<StopReason, Failure>;
+
+    /// Runs `driver` until it stops.
+    async fn drive(&mut self, driver: Driver) -> Result<StopReason, Failure>;
+
+    /// Set once the process was asked to stop.
+    fn stop_reason(&self) -> Option<StopReason>;
+}
+
+struct Roles<'a, P> {
+    context: &'a Context,
+    pace: Duration,
+    role: watch::Receiver<Role>,
+    process: &'a mut P,
+}
+
+/// Takes part in the election until `process` is stopped. Its API listens on `address`.
+pub(super) async fn run(
+    context: &Context,
+    cluster: Cluster,
+    address: Option<SocketAddr>,
+    pace: Duration,
+    process: &mut impl Process,
+) -> Result<StopReason, Failure> {
+    let candidate = Candidate::new(cluster, address.map(advertised));
+    let mut roles = Roles { context, pace, role: candidate.role(), process };
+    Box::pin(candidate.run(&mut roles)).await
+}
+
+/// The address under which other machines reach a listener.
+fn advertised(address: SocketAddr) -> String {
+    if !address.ip().is_unspecified() {
+        return format!("https://{address}");
+    }
+    format!("https://{}:{}", rustix::system::uname().nodename().to_string_lossy(), address.port())
+}
+
+/// One line about a driver that has reached etcd or failed to, and does not lead.
+pub(super) fn describe(role: &Role) -> Option<String> {
+    if let Role::Standby(Member { host, pid, .. }) = role {
+        return Some(format!("standing by; the leader is process {pid} on {host}"));
+    }
+    let Role::Waiting(why) = role else { return None };
+    Some(format!("standing by; {why}"))
+}
+
+impl<P: Process> Roles<'_, P> {
+    /// Creates the driver of a term. The file and the inputs of the last `up` may have changed since
+    /// the process started. An invalid file must not prevent a takeover.
+    async fn start(&self, leadership: Leadership) -> Result<Driver, Failure> {
+        let Context { global, catalogue, file, .. } = self.context;
+        let reread = Context::open_for(global, catalogue, file, Purpose::Manage).ok();
+        let is_same_run = |it: &Context| it.loaded.shape.uuid == self.context.loaded.shape.uuid;
+        let reread = reread.filter(|it| is_same_run(it) && matches!(it.cluster(), Ok(Some(_))));
+        let context = reread.as_ref().unwrap_or(self.context);
+        provider::check(context).await?;
+        Ok(context.watching(context.lead(leadership, StartMode::Driving, self.pace)?))
+    }
+}
+
+impl<P: Process> Duties for Roles<'_, P> {
+    type Error = Failure;
+
+    async fn stand_by(&mut self) -> Result<StopReason, Failure> {
+        self.process.idle(self.role.clone()).await
+    }
+
+    async fn lead(&mut self, leadership: Leadership) -> Result<Option<StopReason>, Failure> {
+        let ended = match self.start(leadership.clone()).await {
+            Ok(driver) => self.process.drive(driver).await,
+            Err(failure) => Err(failure),
+        };
+        // A command that has just resigned may still hold this machine's lock.
+        let may_pass = |failure: &Failure| {
+            failure.exit == Exit::Unavailable || self.context.is_driven().unwrap_or(false)
+        };
+        match ended {
+            Ok(reason) => Ok(Some(reason)),
+            Err(_) if !leadership.is_held() => Ok(self.process.stop_reason()),
+            Err(failure) if may_pass(&failure) => {
+                tracing::warn!("cannot lead: {}", failure.message);
+                Ok(self.process.stop_reason())
+            }
+            Err(failure) => Err(failure),
+        }
+    }
+}

@@ -1,0 +1,98 @@
+//! Access to a run whose journal is in etcd.
+
+use checkpoint::{
+    etcd::{self, Cluster, EtcdError, Leadership, Location, Member},
+    local::paths::StatePaths,
+};
+use driver::{
+    config::{Resolved, StoreConfig, StoreKind},
+    system_clock,
+};
+
+use crate::cli::output::{
+    exit::{Exit, Failure},
+    print,
+};
+
+/// The cluster that the file names, whatever its kind of store.
+pub(super) fn configured(file: &Resolved, paths: &StatePaths) -> Result<Option<Cluster>, Failure> {
+    let open = |settings| Cluster::new(settings, file.loaded.shape.uuid, paths.dir());
+    Ok(file.store.settings().map(open).transpose()?)
+}
+
+/// The cluster of the run's journal. Fails if the file names another store than the journal's.
+pub(super) fn cluster(
+    file: Option<&Resolved>,
+    paths: &StatePaths,
+) -> Result<Option<Cluster>, Failure> {
+    // Opening the journal reports why it cannot be read.
+    let location = etcd::location(paths.dir()).unwrap_or(Location::Nowhere);
+    let Some(file) = file else {
+        let text = "the run's journal is in etcd, and the file that says how to reach it is invalid";
+        let failure = Failure::new(Exit::Invalid, text).hint("levelhead validate");
+        return if matches!(location, Location::Etcd(_)) { Err(failure) } else { Ok(None) };
+    };
+    if let Some(mismatch) = file.store.mismatch(&location) {
+        let failure = Failure::new(Exit::Refused, format!("{mismatch}; nothing was changed"));
+        return Err(failure.hint(move_hint(&file.store, &location)));
+    }
+    if file.store.kind == StoreKind::Etcd { configured(file, paths) } else { Ok(None) }
+}
+
+fn move_hint(store: &StoreConfig, location: &Location) -> &'static str {
+    match (store.kind == StoreKind::Etcd, matches!(location, Location::Etcd(_))) {
+        (true, false) => "undo the change of [store], or run `levelhead journal move --to etcd`",
+        (true, true) => {
+            "restore the prefix; to change it, run `levelhead journal move --to sqlite` first"
+        }
+        (false, _) => "undo the change of [store], or run `levelhead journal move --to sqlite`",
+    }
+}
+
+/// Brings this machine's copy of the journal up to date. Returns true if it changed.
+///
+/// A verb that changes the run reports a wrong `[store]` itself, and one that moves it expects that.
+pub(super) fn catch_up(file: &Resolved, paths: &StatePaths) -> Result<bool, Failure> {
+    let location = etcd::location(paths.dir()).unwrap_or(Location::Nowhere);
+    let is_current = driver::Offline::is_driven(paths).unwrap_or(false);
+    if is_current || file.store.mismatch(&location).is_some() {
+        return Ok(false);
+    }
+    Ok(configured(file, paths)?.map(|cluster| cluster.catch_up()).transpose()? == Some(true))
+}
+
+/// Warns that the copy could not be updated. Fails if there is no copy to show.
+pub(super) fn accept_stale(paths: &StatePaths, failure: &Failure) -> Result<(), Failure> {
+    if !paths.journal().exists() {
+        return Err(failure.clone());
+    }
+    let why = &failure.message;
+    print::note(format!("warning: this machine's copy of the journal may be out of date: {why}"));
+    Ok(())
+}
+
+/// Becomes the leader, unless there is one.
+pub(super) fn lead(cluster: &Cluster) -> Result<Leadership, Failure> {
+    // A leader that resigns between the two requests leaves nobody to name.
+    for _ in 0..3 {
+        refuse_if_led(cluster)?;
+        let membership = cluster.join(Member::this_process(None, system_clock()()))?;
+        if let Some(leadership) = membership.campaign()? {
+            return Ok(leadership);
+        }
+    }
+    Err(EtcdError::Contended.into())
+}
+
+/// Fails if a driver leads the run, and says how to reach it.
+pub(crate) fn refuse_if_led(cluster: &Cluster) -> Result<(), Failure> {
+    let Some(Member { host, pid, address, .. }) = cluster.drivers()?.leader else { return Ok(()) };
+    let text = format!("the run's leader is process {pid} on {host}; nothing was changed");
+    let hint = address.map_or_else(
+        || format!("run the command on {host}; for --attach, its driver needs --listen"),
+        |at| format!("repeat the command with `--attach {at}` and your credentials, or on {host}"),
+    );
+    let seconds = cluster.settings().lease.as_secs();
+    let details = vec![format!("if that process has died, its lease ends within {seconds} s")];
+    Err(Failure { details, ..Failure::new(Exit::Refused, text) }.hint(hint))
+}
