@@ -220,7 +220,8 @@ pub fn start_leading(options: Options, leadership: Leadership) -> Result<Driver,
     let (mailbox, inbox) = mpsc::unbounded_channel();
     let (journal, recovered) = leadership.open_journal(&claim(&options), store_wake(&mailbox))?;
     let fences = (recovered.fence, journal.fence_reader());
-    let driver = on_journal(options, (journal, recovered), (mailbox, inbox))?;
+    let mut driver = on_journal(options, (journal, recovered), (mailbox, inbox))?;
+    driver.event_loop.watch_store(leadership.cluster().clone());
     Ok(Driver { term: Some(Term { leadership, fences }), ..driver })
 }
 

@@ -47,6 +47,8 @@ pub(crate) enum Message {
     Checked(Box<Checked>),
     /// The warnings of a provider changed.
     Warnings(ProviderName, Vec<Warning>),
+    /// The space in etcd, if it could be read.
+    Space(Option<checkpoint::etcd::Space>),
     Stop(StopReason),
 }
 
@@ -93,6 +95,11 @@ impl Request {
             Self::Plan(change, _) | Self::Apply { change, .. } => Some(&change.edit),
             Self::Output(..) | Self::Exec { .. } | Self::Ping(_) | Self::Release { .. } => None,
         }
+    }
+
+    /// True if the request needs a commit.
+    pub(crate) const fn writes(&self) -> bool {
+        matches!(self, Self::Apply { .. } | Self::Exec { .. } | Self::Release { confirm: Some(_), .. })
     }
 
     /// Responds with `refusal`.

@@ -1,12 +1,13 @@
 //! Submits commits to the journal, and holds back the replies and log lines that depend on them.
 
-use std::{collections::VecDeque, sync::Arc};
+use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use checkpoint::store::{
     Commit, Committed, ResourceStore, ResourceWrite, Store, StoreError, StoreStats, Ticket,
 };
 use executor::dispatch::Dispatcher;
 use reconciler_core::{durable::Durable, id::PlanHash, resource::ResourceRecord};
+use tokio::time::Instant;
 
 use crate::{
     controller::log_event::{LogEvent, PendingLogEvents},
@@ -22,6 +23,8 @@ pub(crate) struct JournalWriter {
     store: Box<dyn Store>,
     /// The number of commits that were submitted and have no result yet.
     open_commits: usize,
+    /// When the store last returned a result, or stopped being idle.
+    progressed: Instant,
     /// The commit that must be durable before the next pass.
     barrier: Option<Ticket>,
     replies: VecDeque<(Ticket, DeferredReply)>,
@@ -33,6 +36,7 @@ impl JournalWriter {
         Self {
             store,
             open_commits: 0,
+            progressed: Instant::now(),
             barrier: None,
             replies: VecDeque::new(),
             log: PendingLogEvents::default(),
@@ -56,6 +60,9 @@ impl JournalWriter {
         resources: Vec<ResourceWrite>,
         events: Vec<LogEvent>,
     ) -> Ticket {
+        if self.is_idle() {
+            self.progressed = Instant::now();
+        }
         self.open_commits += 1;
         let ticket = match self.store.resources().filter(|_| !resources.is_empty()) {
             Some(store) => store.submit_with(commit, resources),
@@ -77,6 +84,11 @@ impl JournalWriter {
     /// True if every submitted commit has a result.
     pub(crate) const fn is_idle(&self) -> bool {
         self.open_commits == 0
+    }
+
+    /// How long the store has been working on commits without a result.
+    pub(crate) fn waited(&self) -> Duration {
+        if self.is_idle() { Duration::ZERO } else { self.progressed.elapsed() }
     }
 
     /// True if a plan with this hash was already confirmed.
@@ -108,6 +120,7 @@ impl JournalWriter {
     /// Takes the result of the next commit, and sends the replies that waited for it.
     pub(crate) fn poll(&mut self) -> Option<Committed> {
         let committed = self.store.poll()?;
+        self.progressed = Instant::now();
         self.open_commits = self.open_commits.saturating_sub(1);
         while self.replies.front().is_some_and(|(ticket, _)| *ticket <= committed.ticket) {
             let Some((_, reply)) = self.replies.pop_front() else { break };

@@ -42,6 +42,8 @@ pub struct Snapshot {
     pub(crate) shortages: Arc<BTreeMap<LogicalNodeId, String>>,
     /// The latest warnings of the providers.
     pub(crate) warnings: crate::controller::warnings::Warnings,
+    /// A problem of the etcd cluster that has the journal.
+    pub(crate) store_warning: Option<Arc<DriftView>>,
     /// True while an inspection, a queued fact or a next step may still change the state.
     pub(crate) in_progress: bool,
     /// True while a rollback is being verified, or a changed config file is about to be applied.
@@ -73,6 +75,7 @@ impl Snapshot {
             parallelism: controller.providers().parallelism(),
             shortages: Arc::default(),
             warnings: Arc::default(),
+            store_warning: None,
             in_progress: false,
             verifying: false,
             observed: false,

@@ -100,6 +100,7 @@ fn run_view(snapshot: &Snapshot) -> RunView {
             .iter()
             .map(DriftView::from)
             .chain(snapshot.warning_drift())
+            .chain(snapshot.store_warning.as_deref().cloned())
             .collect(),
     }
 }

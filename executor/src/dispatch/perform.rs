@@ -40,7 +40,9 @@ pub(super) async fn perform(
     if let Some(refusal) = fenced(shared, intent) {
         return (Err(refusal), None);
     }
-    if let Some(refusal) = preflight(shared, throttled, intent).await {
+    // A leader's lease may run out during the preflights.
+    let refusal = preflight(shared, throttled, intent).await;
+    if let Some(refusal) = refusal.or_else(|| fenced(shared, intent)) {
         return (Err(refusal), None);
     }
     let kind = intent.action.kind();

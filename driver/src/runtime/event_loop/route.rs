@@ -40,6 +40,10 @@ impl EventLoop {
                 self.inventory.set_warnings(provider, warnings);
                 self.publisher.mark_stale();
             }
+            Message::Space(space) => {
+                self.store.handle_space(&mut self.cx, space);
+                self.publisher.mark_stale();
+            }
             Message::Stop(reason) => self.stop = Some(reason),
         }
     }
@@ -64,6 +68,7 @@ impl EventLoop {
             | Message::Committed
             | Message::FileChanged
             | Message::Warnings(..)
+            | Message::Space(_)
             | Message::Stop(_) => {}
         }
     }
@@ -116,6 +121,10 @@ impl EventLoop {
     /// Starts on a request. It goes through three stages, and may wait after each of the first two:
     /// refreshing the backends, observing the providers, and answering.
     pub(super) fn handle_request(&mut self, request: Request) {
+        if let Some(mut refusal) = self.store.refusal().filter(|_| request.writes()) {
+            refusal.message.push_str("; nothing was changed");
+            return request.refuse(&refusal);
+        }
         if let Some(request) = handlers::refresh_backends(&self.cx, request) {
             self.observe_for(request);
         }
@@ -171,8 +180,9 @@ impl EventLoop {
                 self.cx.journal.defer(ticket, (), answer);
                 self.publisher.mark_stale();
             }
-            // A hanging journal must look like a hanging driver to the watchdog.
-            Request::Ping(_) if self.cx.journal.has_barrier() => self.requests.postpone(request),
+            // A hanging journal must look like a hanging driver to the watchdog. A restart does not
+            // help with etcd.
+            Request::Ping(_) if self.cx.journal.has_barrier() && !self.store.is_etcd() => self.requests.postpone(request),
             Request::Ping(responder) => drop(responder.send(Ok(()))),
         }
     }

@@ -11,7 +11,7 @@ use crate::{
     },
     options::Options,
     runtime::{
-        agents::registry::Agents, context::Context, inventory::collect::Inventory, pacer::Pacer,
+        agents::registry::Agents, context::Context, election::health::StoreHealth, inventory::collect::Inventory, pacer::Pacer,
         probes::run::Probes, publisher::Publisher, reload::apply::Reload,
         requests::queue::RequestQueue, resources::runner::ResourceRunner, time_gap::LastRun,
     },
@@ -30,6 +30,7 @@ pub(crate) struct EventLoop {
     pub(super) requests: RequestQueue,
     pub(super) publisher: Publisher,
     pub(super) pacer: Pacer,
+    pub(super) store: StoreHealth,
     pub(super) last_run: LastRun,
     /// True once the workloads from the journal are being watched.
     pub(super) adopted: bool,
@@ -55,6 +56,7 @@ impl EventLoop {
             requests: RequestQueue::default(),
             publisher: Publisher::new(&cx.controller, now),
             pacer: Pacer::new(options.pace),
+            store: StoreHealth::default(),
             last_run: LastRun::new(now),
             adopted: false,
             stop: None,
@@ -79,6 +81,11 @@ impl EventLoop {
     /// See [`Driver::watching`](crate::Driver::watching).
     pub(crate) fn watch(&mut self, path: std::path::PathBuf, inputs: crate::config::Inputs) {
         self.reload.watch(path, inputs);
+    }
+
+    /// Watches the space and the responsiveness of the etcd cluster that has the journal.
+    pub(crate) fn watch_store(&mut self, cluster: checkpoint::etcd::Cluster) {
+        self.store = StoreHealth::of(cluster);
     }
 
     /// Makes the next reload apply the config file again if the run was taken down.
@@ -109,6 +116,7 @@ impl EventLoop {
         let mut snapshot = Snapshot::live(controller, self.publisher.driver(), self.cx.now());
         snapshot.file = self.reload.view(controller.desired()).map(Arc::new);
         snapshot.warnings = Arc::clone(self.inventory.warnings());
+        snapshot.store_warning = self.store.warning().map(Arc::new);
         snapshot.totals.store = self.cx.journal.stats();
         snapshot.in_progress = self.is_in_progress();
         snapshot.verifying |= self.reload.is_pending();

@@ -50,6 +50,7 @@ impl EventLoop {
             self.handle_message(message);
         }
         self.poll_journal()?;
+        self.poll_store();
         self.inventory.list_due(&self.cx);
         if self.first_round_over() {
             self.run_due_work();
@@ -82,6 +83,19 @@ impl EventLoop {
             self.cx.facts.request_pass();
         }
         Ok(())
+    }
+
+    /// Answers the requests that would wait for an etcd that stores nothing.
+    fn poll_store(&mut self) {
+        if self.store.poll(&self.cx) {
+            self.publisher.mark_stale();
+        }
+        let Some(mut refusal) = self.store.refusal() else { return };
+        if self.cx.journal.has_barrier() {
+            self.requests.refuse_all(&refusal);
+        }
+        refusal.message.push_str("; the change still takes effect if etcd recovers in time");
+        self.cx.journal.refuse_all(&refusal);
     }
 
     fn run_due_work(&mut self) {

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, path::PathBuf};
 
+use checkpoint::etcd::{self, Location};
 use reconciler_core::id::ProviderName;
 use tokio::{sync::watch, time::Instant};
 
@@ -39,6 +40,7 @@ pub(crate) struct Reload {
     open_checks: usize,
     /// True until a waiting driver gets its first confirmation.
     is_waiting: bool,
+    state_dir: PathBuf,
 }
 
 impl Reload {
@@ -53,6 +55,7 @@ impl Reload {
             providers: (options.providers.clone(), options.catalogue.clone()),
             lacks_prerequisite: false,
             open_checks: 0,
+            state_dir: options.paths.dir().to_owned(),
             is_waiting: options.begin == crate::options::StartMode::Waiting
                 && options.follow.is_none(),
         }
@@ -61,7 +64,9 @@ impl Reload {
     /// Watches the cluster file at `path`, starting with `inputs`.
     pub(crate) fn watch(&mut self, path: PathBuf, inputs: Inputs) {
         let (declared, registry) = self.providers.clone();
-        self.file = Some(WatchedConfig::new(path, Loader::Inputs(inputs, registry), declared));
+        let location = etcd::location(&self.state_dir).unwrap_or(Location::Nowhere);
+        let loader = Loader::Inputs(inputs, registry, location);
+        self.file = Some(WatchedConfig::new(path, loader, declared));
     }
 
     /// The paths to watch, which change with the file's content.

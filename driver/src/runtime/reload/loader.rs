@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use checkpoint::etcd::Location;
 use reconciler_core::desired::AppliedInputs;
 
 use crate::{
@@ -14,20 +15,24 @@ use crate::{
 pub(crate) enum Loader {
     /// An embedding program reads it.
     Custom(Load),
-    /// It is a cluster file. The driver's own environment is not used.
-    Inputs(Inputs, ProviderRegistry),
+    /// It is a cluster file. The driver's own environment is not used. Its `[store]` must name the
+    /// location of the journal.
+    Inputs(Inputs, ProviderRegistry, Location),
 }
 
 impl Loader {
     /// Returns the content of `path`, and the other files that it depends on.
     pub(super) fn load(&self, path: &Path) -> Result<(Content, Vec<PathBuf>), String> {
-        let (inputs, registry) = match self {
+        let (inputs, registry, location) = match self {
             Self::Custom(load) => return Ok((load()?, Vec::new())),
-            Self::Inputs(inputs, registry) => (inputs, registry),
+            Self::Inputs(inputs, registry, location) => (inputs, registry, location),
         };
         let source = config::read(path).map_err(|error| describe(&error.into()))?;
         let resolved =
             config::resolve(&source, inputs, registry).map_err(|error| describe(&error))?;
+        if let Some(mismatch) = resolved.store.mismatch(location) {
+            return Err(format!("{mismatch}; undo that, or stop the driver and use `levelhead journal move`"));
+        }
         let shape = resolved.shape_to_apply(inputs);
         let others = resolved.files.into_iter().filter(|file| file != path).collect();
         let Loaded { providers, digest, confirm, .. } = resolved.loaded;
@@ -36,7 +41,7 @@ impl Loader {
 
     /// Switches to the inputs of a confirmed `up`. Returns true if they differ.
     pub(super) fn adopt(&mut self, applied: &AppliedInputs) -> bool {
-        let Self::Inputs(inputs, _) = self else { return false };
+        let Self::Inputs(inputs, ..) = self else { return false };
         let mut next = Inputs::of_applied(applied);
         next.uuid = inputs.uuid;
         std::mem::replace(inputs, next) != *inputs

@@ -38,6 +38,7 @@ pub(crate) async fn change(
     words: &str,
     volumes: Option<&Edit>,
 ) -> Outcome {
+    request.context.check_may_lead()?;
     let mut log = None;
     loop {
         let plan = match request.planned(&edit).await {
@@ -148,6 +149,7 @@ async fn execute(
 ) -> Outcome {
     let ChangeRequest { context, flags, deadline, .. } = request;
     if shown.since.is_none() && !context.is_driven()? {
+        context.check_may_lead()?;
         // Check the hash and the guardrails before taking the lock. Taking it raises the fence,
         // which would make the right hash stale after a typing error.
         let change = request.change(&edit);

@@ -156,6 +156,14 @@ impl ConfigFile {
         self.applied.as_ref().map(|known| known.shape.as_ref())
     }
 
+    /// True if the run has nodes to keep, and this content was the last to be applied.
+    pub(crate) fn is_applied(&self) -> bool {
+        self.applied.as_ref().zip(self.resolved.as_ref()).is_some_and(|(run, file)| {
+            run.file_digest.as_ref() == Some(&file.loaded.digest)
+                && run.shape.counts().values().any(|count| *count > 0)
+        })
+    }
+
     /// The shape that applies the file, if it is valid.
     pub(crate) fn shape_to_apply(&self) -> Option<ClusterShape> {
         let shape = self.resolved.as_ref()?.shape_to_apply(&self.inputs);

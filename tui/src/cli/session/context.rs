@@ -95,10 +95,7 @@ impl Context {
     ) -> Result<Self, Failure> {
         let mut config = ConfigFile::locate(global, file, Purpose::Manage);
         let failure = match read(global, catalogue, file, &mut config) {
-            Ok(loaded) => {
-                let context = Self::with(global, catalogue, file, (config, loaded))?;
-                return context.accept_stale().map(|()| context);
-            }
+            Ok(loaded) => return Self::with(global, catalogue, file, (config, loaded)),
             Err(failure) if failure.exit == Exit::Journal => return Err(failure),
             Err(failure) => failure,
         };
@@ -332,9 +329,15 @@ impl Context {
         self.config.resolved.as_ref().map_or(Ok(None), |file| store::configured(file, &self.paths))
     }
 
-    /// Warns if the copy of a journal in etcd could not be updated, and fails if there is none.
-    pub(crate) fn accept_stale(&self) -> Result<(), Failure> {
-        self.config.stale.as_ref().map_or(Ok(()), |why| store::accept_stale(&self.paths, why))
+    /// Fails if the verb has no driver to use, and must not start one: another driver leads the run,
+    /// or `[store]` was changed.
+    pub(crate) fn check_may_lead(&self) -> Result<(), Failure> {
+        if self.is_driven()? {
+            return Ok(());
+        }
+        let refused = self.cluster()?.as_ref().map_or(Ok(()), store::refuse_if_led);
+        // A standby on this machine may have been elected meanwhile.
+        refused.or_else(|failure| if self.is_driven()? { Ok(()) } else { Err(failure) })
     }
 
     /// Creates the driver for one term of a leader. Every driver of a run in etcd starts here.

@@ -24,6 +24,8 @@ pub(crate) struct KnownRun {
     pub(crate) dir: PathBuf,
     /// The live shape in its journal.
     pub(crate) shape: Arc<ClusterShape>,
+    /// The digest of the file that was last applied.
+    pub(crate) file_digest: Option<String>,
     changed: Timestamp,
 }
 
@@ -31,7 +33,7 @@ impl KnownRun {
     /// Reads the run in `dir`. An unreadable journal is reported by whatever needs it next.
     pub(crate) fn read(dir: &Path) -> Option<Self> {
         let row = read_journal(dir).ok()?.shape().ok()??;
-        Some(Self { dir: dir.to_owned(), shape: row.shape, changed: row.at })
+        Some(Self { dir: dir.to_owned(), shape: row.shape, file_digest: row.file_digest, changed: row.at })
     }
 
     /// The runs in the default state directory, or only those named `run`. The one that changed

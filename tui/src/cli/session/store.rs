@@ -61,12 +61,21 @@ pub(super) fn catch_up(file: &Resolved, paths: &StatePaths) -> Result<bool, Fail
     Ok(configured(file, paths)?.map(|cluster| cluster.catch_up()).transpose()? == Some(true))
 }
 
-/// Warns that the copy could not be updated. Fails if there is no copy to show.
-pub(super) fn accept_stale(paths: &StatePaths, failure: &Failure) -> Result<(), Failure> {
-    if !paths.journal().exists() {
+/// Warns if the copy of a journal in etcd is not current, because of `failure` or because the file
+/// names another store. Fails if there is no copy to show.
+pub(crate) fn accept_stale(
+    file: Option<&Resolved>,
+    paths: &StatePaths,
+    failure: Option<&Failure>,
+) -> Result<(), Failure> {
+    let mismatch = || {
+        let location = etcd::location(paths.dir()).ok();
+        file?.store.mismatch(&location.filter(|it| matches!(it, Location::Etcd(_)))?)
+    };
+    if let Some(failure) = failure.filter(|_| !paths.journal().exists()) {
         return Err(failure.clone());
     }
-    let why = &failure.message;
+    let Some(why) = failure.map(|it| it.message.clone()).or_else(mismatch) else { return Ok(()) };
     print::note(format!("warning: this machine's copy of the journal may be out of date: {why}"));
     Ok(())
 }

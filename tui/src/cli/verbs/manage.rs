@@ -120,7 +120,7 @@ impl ManageVerb {
     pub(crate) async fn run(self, target: &Target<'_>) -> Outcome {
         match self {
             Self::Driver { mode, .. } if mode.stop => {
-                background::stop(&target.local("driver")?.lenient()?).await
+                background::stop(&target.local("driver")?.lenient_offline()?).await
             }
             Self::Driver { mode, pace, .. } if mode.background => {
                 background::start(&target.local("driver")?.for_driver()?, pace).await
@@ -135,7 +135,7 @@ impl ManageVerb {
             }
             Self::Systemd(verb) => {
                 let target = target.local("systemd")?;
-                let context = if verb.starts_driver() { target.open() } else { target.lenient() };
+                let context = if verb.starts_driver() { target.open_offline() } else { target.lenient_offline() };
                 Box::pin(verb.run(&context?)).await
             }
             Self::Driver { pace, log_format, logs, listening, .. } => {

@@ -2,7 +2,7 @@
 
 use std::{cell::Cell, path::Path};
 
-use checkpoint::local::paths::StatePaths;
+use checkpoint::{etcd::Cluster, local::paths::StatePaths};
 use driver::{Offline, config::ProviderRegistry};
 use reconciler_core::desired::JoinMode;
 
@@ -16,6 +16,7 @@ use crate::cli::{
     session::{
         config_file::{ConfigFile, Purpose},
         context::Context,
+        store,
     },
 };
 
@@ -26,8 +27,8 @@ pub(crate) struct Target<'a> {
     pub(crate) file: &'a Path,
     /// Set once the run was opened to apply the file.
     reset: Cell<Option<ResetFlags>>,
-    /// The state of the run that was opened, and the command that starts its driver.
-    opened: Cell<Option<(StatePaths, String)>>,
+    /// The state of the run that was opened, the command that starts its driver, and its cluster.
+    opened: Cell<Option<(StatePaths, String, Option<Cluster>)>>,
 }
 
 impl<'a> Target<'a> {
@@ -41,19 +42,35 @@ impl<'a> Target<'a> {
 
     /// Opens the run. The file must be valid.
     pub(crate) fn open(&self) -> Result<Context, Failure> {
+        self.open_offline().and_then(current)
+    }
+
+    /// Like [`Self::open`], for a verb that works without a current copy of a journal in etcd.
+    pub(crate) fn open_offline(&self) -> Result<Context, Failure> {
         Context::open(self.global, self.catalogue, self.file).inspect(|it| self.note(it))
     }
 
     /// Opens the run even if the file is invalid.
     pub(crate) fn lenient(&self) -> Result<Context, Failure> {
+        self.lenient_offline().and_then(current)
+    }
+
+    /// Like [`Self::lenient`], for a verb that works without a current copy of a journal in etcd.
+    pub(crate) fn lenient_offline(&self) -> Result<Context, Failure> {
         Context::open_lenient(self.global, self.catalogue, self.file).inspect(|it| self.note(it))
     }
 
     /// Opens the run to plan or apply the file.
     pub(crate) fn applying(&self, reset: ResetFlags) -> Result<Context, Failure> {
         self.reset.set(Some(reset));
-        Context::open_for(self.global, self.catalogue, self.file, Purpose::Apply(reset))
-            .inspect(|it| self.note(it))
+        let context =
+            Context::open_for(self.global, self.catalogue, self.file, Purpose::Apply(reset))?;
+        self.note(&context);
+        if context.remote.is_none() {
+            // This refuses a changed `[store]`.
+            context.cluster()?;
+        }
+        current(context)
     }
 
     /// Opens the run to shut it down, which needs only the providers of the file to be valid.
@@ -67,7 +84,7 @@ impl<'a> Target<'a> {
     /// Opens the run to supervise it. An invalid file does not keep a driver from enforcing a `ttl` or
     /// `max_total`, unless the run has agents, which need the file's `[agent]` table.
     pub(crate) fn for_driver(&self) -> Result<Context, Failure> {
-        self.open().or_else(|failure| {
+        self.open_offline().or_else(|failure| {
             let located = ConfigFile::locate(self.global, self.file, Purpose::Manage);
             let may_go_on = located.applied().is_some_and(|live| {
                 let has_agents = live.groups().any(|group| group.spec.join == JoinMode::Agent);
@@ -80,14 +97,17 @@ impl<'a> Target<'a> {
 
     fn note(&self, context: &Context) {
         let local = context.remote.is_none().then(|| context.paths.clone());
-        self.opened.set(local.map(|paths| (paths, context.command("driver -d"))));
+        let cluster = context.configured_cluster().ok().flatten();
+        self.opened.set(local.map(|paths| (paths, context.command("driver -d"), cluster)));
     }
 
     /// Warns if the run that was opened has a budget or a `ttl`, and no driver to enforce it.
     pub(crate) fn warn_if_unenforced(&self) {
-        let warning = self.opened.take().and_then(|(paths, command)| {
+        let warning = self.opened.take().and_then(|(paths, command, cluster)| {
             Offline::is_driven(&paths).ok().filter(|is_driven| !is_driven)?;
+            let is_led = |cluster: Cluster| cluster.drivers().is_ok_and(|it| it.leader.is_some());
             cost_text::unenforced(&Offline::cost(&paths).ok()??, &command)
+                .filter(|_| !cluster.is_some_and(is_led))
         });
         warning.into_iter().for_each(print::note);
     }
@@ -123,4 +143,13 @@ impl<'a> Target<'a> {
         let hints = ConfigFile::hints_after_failure(global, catalogue, file, reset.get());
         failure.with_run_flags(&hints)
     }
+}
+
+/// Warns if the copy of a journal in etcd is not current, and fails if there is none.
+fn current(context: Context) -> Result<Context, Failure> {
+    if context.remote.is_none() {
+        let ConfigFile { resolved, stale, .. } = &*context.config;
+        store::accept_stale(resolved.as_ref(), &context.paths, stale.as_ref())?;
+    }
+    Ok(context)
 }

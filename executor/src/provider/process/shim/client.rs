@@ -191,7 +191,10 @@ impl Shim {
             Ok(Some(mut connection)) => {
                 drop(shim);
                 let is_timeout = |error: io::Error| error.kind() == io::ErrorKind::TimedOut;
-                while connection.receive(Duration::from_hours(24)).is_err_and(is_timeout) {}
+                // A former leader drops its providers, and its process goes on.
+                while connection.receive(Duration::from_mins(1)).is_err_and(is_timeout)
+                    && weak.strong_count() > 0
+                {}
             }
             Ok(None) => {
                 return locked(&shim.monitor).take_if(|again| !*again).is_none().then_some(());

@@ -8,8 +8,10 @@ use std::{
 };
 
 use clap::Args;
-use driver::{Handle, StartMode, StopReason, view::RunState};
+use driver::{Driver, Handle, Role, StartMode, StopReason, view::RunState};
+use tokio::sync::watch;
 
+use super::standby::{self, Process};
 use crate::cli::{
     commands::repair::provider,
     output::{
@@ -18,7 +20,7 @@ use crate::cli::{
     },
     session::{
         background::{
-            control::{BackgroundDriver, Request, Requests},
+            control::{self, BackgroundDriver, Request, Requests},
             launcher::Launcher,
         },
         context::Context,
@@ -45,6 +47,9 @@ pub(crate) struct BackgroundFlags {
     /// Exit when stdin closes.
     #[arg(long, hide = true, requires = "launched")]
     tied: bool,
+    /// Start as a standby if another driver leads.
+    #[arg(long, hide = true, requires = "launched")]
+    may_stand_by: bool,
 }
 
 /// Supervises the run in a session of its own, so that it outlives the terminal.
@@ -52,30 +57,123 @@ pub(crate) async fn run(context: &Context, flags: BackgroundFlags, pace: Duratio
     let failed = |error| Failure::internal("cannot move to the background", &error);
     rustix::process::setsid().map_err(|error| failed(io::Error::from(error)))?;
     let _guard = logging::start(&context.paths, None)?;
-    let mut stops = StopSignals::listen()?;
-    provider::check(context).await?;
-    let begin = if flags.await_plan { StartMode::Waiting } else { StartMode::Driving };
-    let driver = context.take(begin, pace)?;
-    let driver = driver.watching(context.file.clone(), context.config.inputs.clone());
-    let mut requests = Requests::listen(&context.paths).map_err(failed)?;
-    redirect_stderr(context).map_err(failed)?;
-    tracing::info!(run = %context.loaded.shape.run, "supervising the run in the background");
-    let handle = driver.handle();
-    let stopping = async {
-        let reason = tokio::select! {
-            reason = stops.requested() => reason,
-            () = until_unwanted(&handle, &mut requests, flags.tied) => StopReason::Done,
+    let (stops, is_tied) = (StopSignals::listen()?, flags.tied);
+    let parent = Parent { is_waiting: true, is_tied, wants_notice: flags.may_stand_by };
+    let mut process = Background { context, stops, requests: None, parent, stop: None };
+    let cluster = context.cluster()?;
+    let claim = cluster.as_ref().map(|_| control::claim(&context.paths));
+    let claim = claim.transpose().map_err(failed)?;
+    if claim.as_ref().is_some_and(Option::is_none) {
+        let text = "the run already has a background driver on this machine";
+        return Err(Failure::new(Exit::Refused, text));
+    }
+    if !flags.may_stand_by {
+        provider::check(context).await?;
+        let begin = if flags.await_plan { StartMode::Waiting } else { StartMode::Driving };
+        let driver = context.take(begin, pace)?;
+        let driver = driver.watching(context.file.clone(), context.config.inputs.clone());
+        let ended = process.drive(driver).await;
+        // A leader that `up -d` has left behind stands by once it has lost its lease.
+        let is_deposed = ended.as_ref().is_err_and(|failure| failure.exit == Exit::Refused);
+        if !is_deposed || cluster.is_none() || process.parent.is_waiting || process.stop.is_some() {
+            return ended.map(exit_of);
+        }
+    }
+    let Some(cluster) = cluster else {
+        return Err(Failure::new(Exit::Usage, "only a driver of a run in etcd can stand by"));
+    };
+    standby::run(context, cluster, None, pace, &mut process).await.map(exit_of)
+}
+
+/// The command that started a background driver.
+struct Parent {
+    /// True until it has let go of the driver.
+    is_waiting: bool,
+    /// True if the driver exits with it.
+    is_tied: bool,
+    /// True if it only waits for a line on stdout, which says that the driver has started.
+    wants_notice: bool,
+}
+
+/// The state of a background driver that lasts from one term to the next.
+struct Background<'a> {
+    context: &'a Context,
+    stops: StopSignals,
+    /// Set once the driver has started.
+    requests: Option<Requests>,
+    parent: Parent,
+    stop: Option<StopReason>,
+}
+
+impl Background<'_> {
+    /// Opens the pipe for requests, and stops reporting errors to the parent.
+    fn settle(&mut self) -> Result<(), Failure> {
+        let failed = |error| Failure::internal("cannot move to the background", &error);
+        if self.requests.is_none() {
+            self.requests = Some(Requests::listen(&self.context.paths).map_err(failed)?);
+            redirect_stderr(self.context).map_err(failed)?;
+        }
+        if std::mem::take(&mut self.parent.wants_notice) {
+            print::raw(b"started\n");
+            self.parent.release();
+        }
+        Ok(())
+    }
+}
+
+impl Parent {
+    fn release(&mut self) {
+        self.is_waiting = false;
+        drop(File::create("/dev/null").map(rustix::stdio::dup2_stdout));
+    }
+}
+
+impl Process for Background<'_> {
+    async fn idle(&mut self, mut role: watch::Receiver<Role>) -> Result<StopReason, Failure> {
+        loop {
+            if *role.borrow_and_update() != Role::Joining {
+                self.settle()?;
+            }
+            tokio::select! {
+                reason = self.stops.requested() => return Ok(reason),
+                request = next(&mut self.requests) => if request == Some(Request::Stop) {
+                    return Ok(StopReason::Done);
+                },
+                Ok(()) = role.changed() => {}
+            }
+        }
+    }
+
+    async fn drive(&mut self, driver: Driver) -> Result<StopReason, Failure> {
+        self.settle()?;
+        let Self { context, stops, requests, parent, stop } = self;
+        tracing::info!(run = %context.loaded.shape.run, "supervising the run in the background");
+        let handle = driver.handle();
+        let stopping = async {
+            let reason = tokio::select! {
+                reason = stops.requested() => reason,
+                () = until_unwanted(&handle, requests, parent) => StopReason::Done,
+            };
+            tracing::info!(?reason, "shutting down; the nodes keep running");
+            handle.stop(*stop.insert(reason));
+            std::future::pending().await
         };
-        tracing::info!(?reason, "shutting down; the nodes keep running");
-        handle.stop(reason);
-        std::future::pending().await
-    };
-    let ended = tokio::select! {
-        ended = Box::pin(driver.run()) => ended,
-        never = stopping => never,
-    };
-    let ended = ended.inspect_err(|error| tracing::error!("{}", chain(error)))?;
-    Ok(exit_of(ended.reason))
+        let ended = tokio::select! {
+            ended = Box::pin(driver.run()) => ended,
+            never = stopping => never,
+        };
+        Ok(ended.inspect_err(|error| tracing::error!("{}", chain(error)))?.reason)
+    }
+
+    fn stop_reason(&self) -> Option<StopReason> {
+        self.stop
+    }
+}
+
+/// The next request, once the pipe is open. It is cancel safe.
+async fn next(requests: &mut Option<Requests>) -> Option<Request> {
+    let Some(requests) = requests else { return std::future::pending().await };
+    requests.next().await
 }
 
 /// Sends panics and the final error to a file, since `up` will no longer read them.
@@ -86,28 +184,27 @@ fn redirect_stderr(context: &Context) -> io::Result<()> {
 }
 
 /// Resolves when the driver should exit.
-async fn until_unwanted(handle: &Handle, requests: &mut Requests, mut is_tied: bool) {
+async fn until_unwanted(handle: &Handle, requests: &mut Option<Requests>, parent: &mut Parent) {
     let mut published = handle.published();
-    let mut parent = Box::pin(async {
+    let mut closed = Box::pin(async {
         drop(tokio::io::copy(&mut tokio::io::stdin(), &mut tokio::io::sink()).await);
     });
-    let (mut has_parent, mut is_going_down) = (true, false);
+    let mut is_going_down = false;
     loop {
         // After a ping, the snapshot includes every change that a client was told about.
         tokio::select! {
             biased;
-            request = requests.next() => match request {
+            request = next(requests) => match request {
                 Some(Request::Stop) => return,
                 Some(Request::StopWhenDown) => is_going_down = handle.ping().await.is_ok(),
-                Some(Request::Stay) => is_tied = false,
+                Some(Request::Stay) => parent.is_tied = false,
                 None => {}
             },
-            () = &mut parent, if has_parent => {
-                if is_tied || handle.ping().await.is_err() || !published.borrow().is_driving() {
+            () = &mut closed, if parent.is_waiting => {
+                if parent.is_tied || handle.ping().await.is_err() || !published.borrow().is_driving() {
                     return;
                 }
-                has_parent = false;
-                drop(File::create("/dev/null").map(rustix::stdio::dup2_stdout));
+                parent.release();
             }
             Ok(()) = published.changed(), if is_going_down => {}
         }
@@ -124,9 +221,39 @@ async fn until_unwanted(handle: &Handle, requests: &mut Requests, mut is_tied: b
 /// Starts a background driver without applying the file first.
 pub(crate) async fn start(context: &Context, pace: Duration) -> Outcome {
     let launcher = Launcher::new(false);
+    if let Some(cluster) = context.cluster()? {
+        return start_candidate(context, &cluster, &launcher, pace).await;
+    }
     let (_link, pid) = launcher.connect_lasting(context, pace).await?;
     announce(context, pid);
     launcher.release().await;
+    if context.global.json {
+        print::json(&serde_json::json!({ "pid": pid }))?;
+    }
+    Ok(Exit::Done)
+}
+
+/// Starts the background driver of a run in etcd, unless this machine has one.
+async fn start_candidate(
+    context: &Context,
+    cluster: &checkpoint::etcd::Cluster,
+    launcher: &Launcher,
+    pace: Duration,
+) -> Outcome {
+    let pid = if BackgroundDriver::find(&context.paths).is_some() {
+        None
+    } else {
+        Some(launcher.start_candidate(context, pace).await?)
+    };
+    print::note(pid.map_or_else(
+        || "this machine already has a background driver".to_owned(),
+        |pid| format!("process {pid} leads or stands by in the background, until `driver --stop`"),
+    ));
+    match cluster.drivers().map(|drivers| drivers.leader) {
+        Ok(Some(it)) => print::note(format!("the leader is process {} on {}", it.pid, it.host)),
+        Ok(None) => print::note("the run has no leader yet"),
+        Err(error) => print::note(format!("warning: {error}; the driver keeps trying")),
+    }
     if context.global.json {
         print::json(&serde_json::json!({ "pid": pid }))?;
     }
@@ -167,8 +294,12 @@ pub(crate) async fn stop(context: &Context) -> Outcome {
     let found = BackgroundDriver::find(&context.paths);
     if let Some(driver) = &found {
         driver.stop(Request::Stop).await?;
-        print::note("stopped the background driver; the nodes keep running but are not supervised");
-        print::note(format!("next: {}", context.supervise_command()));
+        if matches!(context.cluster(), Ok(Some(_))) {
+            print::note("stopped the background driver; the nodes keep running");
+        } else {
+            print::note("stopped the background driver; the nodes keep running but are not supervised");
+            print::note(format!("next: {}", context.supervise_command()));
+        }
     } else if context.is_driven()? {
         return Err(other_driver(context).await);
     } else {

@@ -10,7 +10,7 @@ use driver::{
 use crate::cli::{
     args::flags::{ApplyFlags, ConfirmFlags},
     change::{deadline::Deadline, entry, wait},
-    commands::{daemon::background::announce, logs},
+    commands::{daemon::background::{self, announce}, logs},
     output::{
         exit::{Exit, Failure, Outcome},
         print, resource_text,
@@ -41,6 +41,18 @@ pub(crate) async fn run(
     flags: &ApplyFlags,
 ) -> Outcome {
     let Supervision { background, logs } = supervision;
+    if background
+        && !how.dry_run
+        && context.cluster()?.is_some()
+        && let Err(mut refusal) = context.check_may_lead()
+    {
+        if refusal.exit == Exit::Refused && context.config.is_applied() {
+            return background::start(&context, flags.pace).await;
+        }
+        let standby = "`levelhead driver -d` starts a standby without applying the file";
+        refusal.details.push(standby.to_owned());
+        return Err(refusal);
+    }
     if (background || logs) && context.remote.is_none() {
         context.launcher = Some(Box::new(Launcher::new(!background)));
     }

@@ -50,6 +50,7 @@ async fn wait_for(context: &Context, condition: &WaitCondition, deadline: Deadli
             found.map_err(|_late| timed_out("no driver started", None))?
         }
         Ok(None) => {
+            context.check_may_lead()?;
             let view = status::journaled(context)?;
             let whole_run =
                 matches!(condition, WaitCondition::Converged | WaitCondition::Generation(_));

@@ -29,6 +29,7 @@ const PERIOD: Duration = Duration::from_millis(100);
 
 /// Prints changes until interrupted, or until the driver is gone.
 pub(crate) async fn run(context: &Context) -> Outcome {
+    context.check_may_lead()?;
     let Some(link) = context.attached().await? else { return Err(no_driver_to_watch()) };
     follow(context, &link).await
 }

@@ -54,7 +54,7 @@ impl Launcher {
                 return Ok(link);
             }
             tries += 1;
-            let mut child = self.spawn(context, begin, pace).map_err(failed)?;
+            let mut child = self.command(context, begin, pace).and_then(|mut it| it.spawn()).map_err(failed)?;
             while child.try_wait().map_err(failed)?.is_none() {
                 if let Some(link) = context.attached().await? {
                     *self.started.lock().unwrap_or_else(PoisonError::into_inner) = Some(child);
@@ -103,7 +103,26 @@ impl Launcher {
         }
     }
 
-    fn spawn(&self, context: &Context, begin: StartMode, pace: Duration) -> io::Result<Child> {
+    /// Starts a driver of a run in etcd, waits until it leads or stands by, and returns its pid.
+    pub(crate) async fn start_candidate(
+        &self,
+        context: &Context,
+        pace: Duration,
+    ) -> Result<u32, Failure> {
+        let failed = |error| Failure::internal("cannot start the background driver", &error);
+        let mut command = self.command(context, StartMode::Driving, pace).map_err(failed)?;
+        let mut child = command.arg("--may-stand-by").spawn().map_err(failed)?;
+        let mut ready = Vec::new();
+        if let Some(mut stdout) = child.stdout.take() {
+            tokio::io::copy(&mut stdout, &mut ready).await.map_err(failed)?;
+        }
+        if ready.is_empty() {
+            return Err(reported(&child.wait_with_output().await.map_err(failed)?));
+        }
+        Ok(child.id().unwrap_or_default())
+    }
+
+    fn command(&self, context: &Context, begin: StartMode, pace: Duration) -> io::Result<Command> {
         let mut command = Command::new(std::env::current_exe()?);
         command.arg("driver").arg(absolute_path(&context.file));
         command.args(["--json", "--launched"]);
@@ -123,7 +142,8 @@ impl Launcher {
             }
         }
         command.env_remove("NOTIFY_SOCKET");
-        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        Ok(command)
     }
 }
 

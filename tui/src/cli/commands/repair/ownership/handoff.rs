@@ -30,6 +30,11 @@ pub(crate) fn run(context: &Context, args: &HandoffArgs) -> Outcome {
         Failure::new(Exit::Usage, format!("--lease {} is out of range", args.lease))
             .hint("use 1 to 900 seconds")
     })?;
+    if context.cluster()?.is_some() {
+        let text = "on etcd, each new leader takes over every open operation; nothing was changed";
+        let hint = "`levelhead driver` resumes it, and `levelhead recovery` shows other choices";
+        return Err(Failure::new(Exit::Refused, text).hint(hint));
+    }
     let operation = OperationId::new(args.operation);
     let reader = read_journal(context.paths.dir()).map_err(StartError::Journal)?;
     let leases = reader.leases().map_err(StartError::Journal)?;
