@@ -98,9 +98,14 @@ pub use config::sections::agent::AgentListenConfig;
 pub use mailbox::{handle::Handle, message::StopReason};
 pub use options::{ConfigWatch, Content, Load, Options, OptionsBuilder, StartMode};
 pub use past::explain::explain_past;
-pub use runtime::{election::candidate::{Candidate, Duties, Role}, event_loop::{DriveError, Ended}};
+pub use runtime::{
+    election::candidate::{Candidate, Duties, Role},
+    event_loop::{DriveError, Ended},
+};
 pub use snapshot::published::Snapshot;
-pub use start::{Backends, Driver, LeadError, StartError, StoreWake, start, start_leading, start_on};
+pub use start::{
+    Backends, Driver, LeadError, StartError, StoreWake, start, start_leading, start_on,
+};
 pub use usage::sampler::UsageSampler;
 pub use util::clock::{Clock, system_clock};
 pub use view::{

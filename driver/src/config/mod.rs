@@ -46,7 +46,10 @@ pub use parse::{
 };
 pub use registry::ProviderRegistry;
 pub use salvage::providers_for;
-pub use sections::{provider::ProviderDecl, store::{StoreConfig, StoreKind}};
+pub use sections::{
+    provider::ProviderDecl,
+    store::{StoreConfig, StoreKind},
+};
 pub use starter::starter;
 pub(crate) use validate::provider_support::ProviderSupport;
 pub use writeback::{WriteBackError, with_counts, with_counts_for};

@@ -99,7 +99,10 @@ impl Request {
 
     /// True if the request needs a commit.
     pub(crate) const fn writes(&self) -> bool {
-        matches!(self, Self::Apply { .. } | Self::Exec { .. } | Self::Release { confirm: Some(_), .. })
+        matches!(
+            self,
+            Self::Apply { .. } | Self::Exec { .. } | Self::Release { confirm: Some(_), .. }
+        )
     }
 
     /// Responds with `refusal`.

@@ -46,7 +46,19 @@ pub(crate) const AGENT: TableSchema =
 pub(crate) const STORE: TableSchema = TableSchema {
     what: "[store]",
     header: "[store]",
-    keys: &["kind", "endpoints", "prefix", "lease", "ca", "cert", "key", "user", "password", "compact", "encryption_key"],
+    keys: &[
+        "kind",
+        "endpoints",
+        "prefix",
+        "lease",
+        "ca",
+        "cert",
+        "key",
+        "user",
+        "password",
+        "compact",
+        "encryption_key",
+    ],
 };
 pub(crate) const GUARDRAIL: TableSchema = TableSchema {
     what: "a guardrail",

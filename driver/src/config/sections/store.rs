@@ -105,7 +105,8 @@ pub(crate) fn read(root: &Section<'_>, file: &Path, out: &mut Report) -> StoreCo
             out.push(Diagnostic::new(section.span.clone(), message).hint(hint));
         }
     }
-    for (key, other) in [("cert", "key"), ("key", "cert"), ("user", "password"), ("password", "user")]
+    for (key, other) in
+        [("cert", "key"), ("key", "cert"), ("user", "password"), ("password", "user")]
     {
         if section.raw(key).is_some() {
             section.require(other, &format!("set `{key}` and `{other}` together"), out);

@@ -5,10 +5,7 @@
 
 use std::{thread, time::Duration};
 
-use checkpoint::{
-    etcd::Leadership,
-    store::StoreError,
-};
+use checkpoint::{etcd::Leadership, store::StoreError};
 use executor::dispatch::FenceReader;
 use reconciler_core::id::Fence;
 use tokio::sync::oneshot;

@@ -11,9 +11,10 @@ use crate::{
     },
     options::Options,
     runtime::{
-        agents::registry::Agents, context::Context, election::health::StoreHealth, inventory::collect::Inventory, pacer::Pacer,
-        probes::run::Probes, publisher::Publisher, reload::apply::Reload,
-        requests::queue::RequestQueue, resources::runner::ResourceRunner, time_gap::LastRun,
+        agents::registry::Agents, context::Context, election::health::StoreHealth,
+        inventory::collect::Inventory, pacer::Pacer, probes::run::Probes, publisher::Publisher,
+        reload::apply::Reload, requests::queue::RequestQueue, resources::runner::ResourceRunner,
+        time_gap::LastRun,
     },
     snapshot::published::Snapshot,
 };

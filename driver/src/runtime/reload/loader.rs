@@ -31,7 +31,9 @@ impl Loader {
         let resolved =
             config::resolve(&source, inputs, registry).map_err(|error| describe(&error))?;
         if let Some(mismatch) = resolved.store.mismatch(location) {
-            return Err(format!("{mismatch}; undo that, or stop the driver and use `levelhead journal move`"));
+            return Err(format!(
+                "{mismatch}; undo that, or stop the driver and use `levelhead journal move`"
+            ));
         }
         let shape = resolved.shape_to_apply(inputs);
         let others = resolved.files.into_iter().filter(|file| file != path).collect();

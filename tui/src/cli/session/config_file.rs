@@ -1,17 +1,27 @@
 //! Loads the cluster file together with what its run remembers: its UUID, overlays, env files and
 //! variables.
 
-use std::{collections::BTreeMap, path::{Path, PathBuf}};
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+};
 
 use checkpoint::local::paths::StatePaths;
-use driver::{AgentListenConfig, Offline, config::{self, ConfigError, Confirm, Inputs, Loaded, ProviderRegistry, Resolved, Source}};
+use driver::{
+    AgentListenConfig, Offline,
+    config::{self, ConfigError, Confirm, Inputs, Loaded, ProviderRegistry, Resolved, Source},
+};
 use reconciler_core::{
     desired::ClusterShape,
     id::{RunName, Uuid},
     limits,
 };
 
-use super::{absolute_path::absolute, known_runs::{KnownRun, new_uuid}, store};
+use super::{
+    absolute_path::absolute,
+    known_runs::{KnownRun, new_uuid},
+    store,
+};
 use crate::{
     cli::{
         args::{global::Global, inputs::ResetFlags},

@@ -24,7 +24,9 @@ use tokio::time::Instant;
 
 use super::{
     background::launcher::Launcher,
-    config_file::{ConfigFile, Purpose, identity_from_journal, placeholder, remote_identity, state_paths},
+    config_file::{
+        ConfigFile, Purpose, identity_from_journal, placeholder, remote_identity, state_paths,
+    },
     driver_gone::{DRIVERS_TRIED, is_gone},
     logging, ping, remote,
     remote::Remote,

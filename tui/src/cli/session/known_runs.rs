@@ -33,7 +33,12 @@ impl KnownRun {
     /// Reads the run in `dir`. An unreadable journal is reported by whatever needs it next.
     pub(crate) fn read(dir: &Path) -> Option<Self> {
         let row = read_journal(dir).ok()?.shape().ok()??;
-        Some(Self { dir: dir.to_owned(), shape: row.shape, file_digest: row.file_digest, changed: row.at })
+        Some(Self {
+            dir: dir.to_owned(),
+            shape: row.shape,
+            file_digest: row.file_digest,
+            changed: row.at,
+        })
     }
 
     /// The runs in the default state directory, or only those named `run`. The one that changed

@@ -28,7 +28,8 @@ pub(super) fn cluster(
     // Opening the journal reports why it cannot be read.
     let location = etcd::location(paths.dir()).unwrap_or(Location::Nowhere);
     let Some(file) = file else {
-        let text = "the run's journal is in etcd, and the file that says how to reach it is invalid";
+        let text =
+            "the run's journal is in etcd, and the file that says how to reach it is invalid";
         let failure = Failure::new(Exit::Invalid, text).hint("levelhead validate");
         return if matches!(location, Location::Etcd(_)) { Err(failure) } else { Ok(None) };
     };

@@ -135,7 +135,11 @@ impl ManageVerb {
             }
             Self::Systemd(verb) => {
                 let target = target.local("systemd")?;
-                let context = if verb.starts_driver() { target.open_offline() } else { target.lenient_offline() };
+                let context = if verb.starts_driver() {
+                    target.open_offline()
+                } else {
+                    target.lenient_offline()
+                };
                 Box::pin(verb.run(&context?)).await
             }
             Self::Driver { pace, log_format, logs, listening, .. } => {

@@ -37,7 +37,8 @@ impl Rig {
 
     pub(crate) fn on(etcd: Etcd) -> Self {
         let endpoints = etcd.endpoints();
-        let store = format!("[store]\nkind = \"etcd\"\nendpoints = {endpoints:?}\nlease = \"4s\"\n");
+        let store =
+            format!("[store]\nkind = \"etcd\"\nendpoints = {endpoints:?}\nlease = \"4s\"\n");
         Self { etcd, uuid: uuid::Uuid::new_v4().to_string(), store }
     }
 

@@ -297,7 +297,9 @@ pub(crate) async fn stop(context: &Context) -> Outcome {
         if matches!(context.cluster(), Ok(Some(_))) {
             print::note("stopped the background driver; the nodes keep running");
         } else {
-            print::note("stopped the background driver; the nodes keep running but are not supervised");
+            print::note(
+                "stopped the background driver; the nodes keep running but are not supervised",
+            );
             print::note(format!("next: {}", context.supervise_command()));
         }
     } else if context.is_driven()? {

@@ -4,5 +4,5 @@ pub(crate) mod agent;
 pub(crate) mod background;
 pub(crate) mod pid1;
 pub(crate) mod relay;
-pub(crate) mod supervise;
 mod standby;
+pub(crate) mod supervise;

@@ -7,12 +7,15 @@ use driver::{
     Driver, Handle, Role, Snapshot, StopReason,
     api::{Listen, ListenError, ListenFiles},
 };
-use tokio::{sync::{mpsc, watch}, time::Instant};
+use tokio::{
+    sync::{mpsc, watch},
+    time::Instant,
+};
 
 use super::standby::{self, Process};
 use crate::cli::{
-    commands::repair::provider,
     args::values::{ListenFlags, LogFormat},
+    commands::repair::provider,
     output::exit::{Exit, Failure, Outcome, chain},
     session::{
         context::Context,

@@ -10,7 +10,10 @@ use driver::{
 use crate::cli::{
     args::flags::{ApplyFlags, ConfirmFlags},
     change::{deadline::Deadline, entry, wait},
-    commands::{daemon::background::{self, announce}, logs},
+    commands::{
+        daemon::background::{self, announce},
+        logs,
+    },
     output::{
         exit::{Exit, Failure, Outcome},
         print, resource_text,

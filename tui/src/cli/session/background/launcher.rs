@@ -54,7 +54,8 @@ impl Launcher {
                 return Ok(link);
             }
             tries += 1;
-            let mut child = self.command(context, begin, pace).and_then(|mut it| it.spawn()).map_err(failed)?;
+            let mut child =
+                self.command(context, begin, pace).and_then(|mut it| it.spawn()).map_err(failed)?;
             while child.try_wait().map_err(failed)?.is_none() {
                 if let Some(link) = context.attached().await? {
                     *self.started.lock().unwrap_or_else(PoisonError::into_inner) = Some(child);
