@@ -41,7 +41,10 @@ impl ClusterState {
         for lease in owned {
             let record = self.record(&lease.slot).cloned();
             let attempts = || record.iter().flat_map(|record| record.attempts());
-            match attempts().find(|one| accounts_for(one, &lease)) {
+            let shown = attempts().find(|one| accounts_for(one, &lease));
+            match shown.filter(|one| may_be_listed_by(one, &round.provider, &lease)) {
+                // Only the attempt's own provider reports on it.
+                Some(one) if one.spec.provider != round.provider => {}
                 Some(one) => {
                     let suspected = needs_check.contains(&lease.slot.group);
                     self.seen(one, lease, round, suspected, now);
@@ -111,7 +114,8 @@ impl ClusterState {
             let Some(record) = attempts.into_iter().find(|one| accounts_for(one, lease)) else {
                 continue;
             };
-            if !shows_exit(record, lease, round.asked_at) {
+            if record.spec.provider != round.provider || !shows_exit(record, lease, round.asked_at)
+            {
                 continue;
             }
             let known = self.group(&lease.slot.group).map_or(0, |group| group.len());
@@ -297,6 +301,12 @@ fn duplicate_leases(group: &GroupState, record: &NodeRecord) -> Option<Redacted>
 /// True if both describe the same resource.
 fn is_same(one: &OwnedLease, other: &OwnedLease) -> bool {
     one.attempt == other.attempt && one.lease.id == other.lease.id
+}
+
+/// False if `lease` only has the same attempt id as the record, as after a restore to the time
+/// before a migration. Two providers on one backend do list each other's leases.
+fn may_be_listed_by(record: &NodeRecord, provider: &ProviderName, lease: &OwnedLease) -> bool {
+    record.spec.provider == *provider || (record.may_own() && !lease.is_other_than(record.revision))
 }
 
 /// True if the record has this lease or would adopt it. Always false once the attempt is destroyed.

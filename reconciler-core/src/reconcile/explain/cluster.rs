@@ -51,8 +51,7 @@ pub enum Why {
 
 impl Why {
     /// The text that follows the name of a provider with orphans.
-    pub const ORPHANS: &str =
-        "has orphaned resources; adopt or destroy them with `levelhead orphans`";
+    pub const ORPHANS: &str = "has orphaned resources; see `levelhead orphans list`";
 }
 
 /// Slots of one group that have not converged for the same reason, or a problem of the group

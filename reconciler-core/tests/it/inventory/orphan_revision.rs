@@ -135,3 +135,25 @@ fn orphan_of_another_revision_does_not_hide_the_real_lease() {
         assert_eq!(of(&state, "web-0").stage.lease().map(|lease| lease.id.as_str()), Some("l-1"));
     }
 }
+
+/// Two providers may share a backend, but a stale lease from a migration is not the node's.
+#[test]
+fn listing_of_another_provider_never_changes_a_record() {
+    let other = Some(LeaseRevision::new(node_spec("v2").revision()));
+    for (name, revision, orphans) in [
+        (StageName::New, None, 1),
+        (StageName::LeaseRequested, None, 0),
+        (StageName::Dormant, None, 0),
+        (StageName::Dormant, other, 1),
+    ] {
+        let record = record(stage(name));
+        let (lease, workload) = (owned("web-0", record.attempt, "l-1"), WorkloadState::Absent);
+        let listing = Listing::Complete(vec![OwnedLease { revision, workload, ..lease }]);
+        let (provider, grace) = ("other".parse().expect("a name"), Millis::from_secs(60));
+        let mut state = state([record.clone()]);
+        let fact = Fact::Listed { provider, listing, asked_at: at(10), grace, fence: FENCE };
+        let _logged = state.fold(fact, at(10));
+        assert_eq!(of(&state, "web-0").stage, record.stage);
+        assert_eq!(state.group(&group("web")).expect("the group").strays(), orphans, "{name:?}");
+    }
+}
