@@ -6,7 +6,7 @@ use reconciler_core::{
     desired::{GroupKind, RunNodeGroupSpec},
     drift::classify,
     id::{GroupId, RevisionDigest},
-    observed::{GroupState, Rollout, StageName},
+    observed::{GroupState, NodeRecord, Rollout, StageName},
     reconcile::{
         Outstanding, OutstandingResource, ReconcilePlan, Rule, WaitsFor, Why, held_back, ready_on,
         reconcile,
@@ -41,13 +41,24 @@ impl Snapshot {
         let mut plan = reconcile(&self.cluster, &self.shape, self.at);
         let groups = self.cluster.groups().filter(|(_, group)| group.busy() > 0);
         let records = groups.flat_map(|(_, group)| group.records());
-        let in_flight = records.filter(|record| record.pending.is_some()).count();
+        let in_flight: Vec<_> = records.filter(|record| record.pending.is_some()).collect();
         let limits = &self.shape.run_settings().limits;
+        let mut own = limits.providers.clone();
+        let mut take = |record: &NodeRecord| {
+            let Some(left) = own.get_mut(&record.spec.provider) else { return true };
+            std::mem::replace(left, left.saturating_sub(1)) > 0
+        };
+        for record in &in_flight {
+            take(record);
+        }
+        plan.admit_where(|slot, side| {
+            self.cluster.record(slot).and_then(|record| record.side(side)).is_none_or(&mut take)
+        });
         let all = || {
             limits.providers.values().fold(self.parallelism, |sum, own| sum.saturating_add(*own))
         };
         let places = usize::try_from(limits.total.unwrap_or_else(all)).unwrap_or(usize::MAX);
-        plan.admit(places.saturating_sub(in_flight));
+        plan.admit(places.saturating_sub(in_flight.len()));
         plan
     }
 }

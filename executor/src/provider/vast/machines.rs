@@ -166,7 +166,13 @@ impl Machines {
         self.fail_boot(instance, &why);
     }
 
+    /// An instance's status message may quote its registry login.
+    fn cleaned(&self, why: &str) -> String {
+        self.options.registries.cleaned(&self.api, why)
+    }
+
     pub(super) fn fail_boot(&self, instance: &Instance, why: &str) {
+        let why = &self.cleaned(why);
         if let Some(machine) = instance.machine {
             self.avoided.add(machine, Redacted::new(why).as_str());
         }
@@ -195,7 +201,7 @@ impl Machines {
             };
             let down_for = notes.down_since.get_or_insert_with(Instant::now).elapsed();
             (down_for >= self.options.lost_after)
-                .then(|| format!("{} is lost: {why}", instance.name()))
+                .then(|| format!("{} is lost: {}", instance.name(), self.cleaned(why)))
         })
     }
 }

@@ -6,6 +6,7 @@ use reconciler_core::desired::SecretRef;
 use reqwest::Url;
 use serde_json::Value;
 
+use super::registries::{self, Registries};
 use crate::{
     plugin::{Capabilities, Fencing, OptionProblem, ProviderOptions},
     provider::{common::options::OptionReader, ssh::link::SshOptions},
@@ -30,6 +31,7 @@ pub(super) struct Options {
     pub(super) visibility: Duration,
     listing_period: Duration,
     pub(super) lock_images: bool,
+    pub(super) registries: Registries,
     pub(super) ssh: SshOptions,
 }
 
@@ -63,9 +65,12 @@ impl Options {
             lost_after: duration("lost_after", 300),
             visibility: duration("visibility", 30),
             listing_period: reader.list_interval().unwrap_or(Duration::from_secs(10)),
+            registries: Registries::read(&mut reader),
             ssh: SshOptions::read_rented(&mut reader),
         };
-        let known = [&["api_key", "url", locks::OPTION][..], &DURATIONS, &SSH_KEYS].concat();
+        let known =
+            [&["api_key", "url", locks::OPTION, registries::KEY][..], &DURATIONS, &SSH_KEYS]
+                .concat();
         (read, reader.finish(&known, |key| key))
     }
 

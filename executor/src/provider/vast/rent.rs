@@ -44,6 +44,7 @@ impl Machines {
         }
         // Rent nothing that could not be reached.
         self.login.public_key().await?;
+        let image_login = self.options.registries.login(&self.api, &wanted.image)?;
         let (fence, revision) = (ctx.fence, Some(LeaseRevision::new(request.revision)));
         let (ordinal, is_interruptible) = (Some(ctx.attempt.ordinal), wanted.is_interruptible);
         let planned =
@@ -57,7 +58,7 @@ impl Machines {
                 return Err(ApiError::new(Kind::Unsent, "the search for offers took too long"));
             }
             locked(&self.unresolved).insert(planned.label.clone());
-            let body = order(&wanted, &offer, &planned);
+            let body = order(&wanted, &offer, &planned, image_login.as_deref());
             let error = match self.api.send(turn, Call::Create(offer.id), &body).await {
                 Ok(response) => {
                     let unclear = || ApiError::new(Kind::Unclear, "Vast.ai named no instance");
@@ -124,11 +125,12 @@ impl Machines {
 }
 
 /// The body of a create. The workload's settings and secrets are not in it: they go over SSH.
-fn order(wanted: &Wanted, offer: &Candidate, planned: &Instance) -> Value {
+fn order(wanted: &Wanted, offer: &Candidate, planned: &Instance, login: Option<&str>) -> Value {
     let revision = planned.revision.map(|it| it.to_string());
     json!({
         "client_id": "me",
         "image": wanted.image,
+        "image_login": login,
         "disk": wanted.disk_gb,
         "label": planned.label,
         "env": {

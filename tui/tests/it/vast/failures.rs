@@ -2,13 +2,12 @@
 
 use serde_json::{Value, json};
 
-use super::support::{KEY, Vast, machines, set_key};
+use super::support::{KEY, SLEEPS, Vast, machines, set_key};
 use crate::support::{
     driver_kills::{Found, sweep},
     world::{World, kill, until, until_true},
 };
 
-const SLEEPS: &str = "boot.command = \"sleep 3600\"";
 const UP: [&str; 3] = ["up", "--yes", "FILE"];
 const DOWN: [&str; 3] = ["down", "--yes", "FILE"];
 

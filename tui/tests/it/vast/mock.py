@@ -33,9 +33,13 @@ SETTINGS = {
     "searches_left": 10**6,
     # By machine id: oci, exited, offline, stuck, no_sshd, proxy_only, odd_state or outbidden.
     "machines": {},
+    # By private image, the `image_login` that can pull it.
+    "logins": {},
     # By call, the names of FAULTS for its next requests. With `lost`, a request takes effect and
     # the connection is closed, with `late_503` it takes effect and fails, and None is no fault.
     "faults": {},
+    # Replaces `faults` when the next create arrives.
+    "faults_after_create": None,
 }
 TOO_FREQUENT = "API requests too frequent"
 FAULTS = {
@@ -158,7 +162,7 @@ class Service:
 
     def boot(self, instance):
         fault = instance["fault"]
-        if fault in ("oci", "exited", "offline", "stuck"):
+        if fault in ("oci", "exited", "offline", "stuck", "denied"):
             instance["state"] = fault
             return
         if fault != "no_sshd":
@@ -168,7 +172,7 @@ class Service:
     def row(self, instance):
         state, fault, order = instance["state"], instance["fault"], instance["order"]
         intent = "stopped" if state == "stopped" else "running"
-        status = {"oci": "created", "stuck": "loading", "stopped": "exited"}.get(state, state)
+        status = {"oci": "created", "denied": "created", "stuck": "loading", "stopped": "exited"}.get(state, state)
         if state == "loading":
             status = " provisioning " if fault == "odd_state" else None
         port, is_direct = self.machines[instance["id"]].port, fault != "proxy_only"
@@ -181,6 +185,8 @@ class Service:
             "image_runtype": order.get("runtype"), "extra_env": list((order.get("env") or {}).items()),
             "public_ipaddr": "127.0.0.1\n", "ssh_host": "127.0.0.1", "ssh_port": 1 if is_direct else port,
         }
+        if state == "denied":
+            row["status_msg"] = f"Error response from daemon: pull access denied for {order.get('image_login')}"
         if state == "running" and is_direct:
             row["ports"] = {"22/tcp": [{"HostIp": "0.0.0.0", "HostPort": str(port)}]}
         return row
@@ -202,6 +208,8 @@ class Service:
             return 429, {"detail": f"{TOO_FREQUENT} endpoint threshold={gap}"}
         self.last_call[call] = time.monotonic()
         self.calls[call] = self.calls.get(call, 0) + 1
+        if call == "create" and self.settings["faults_after_create"]:
+            self.settings.update(faults=self.settings["faults_after_create"], faults_after_create=None)
         fault = (self.settings["faults"].get(call) or [None]).pop(0)
         if fault in FAULTS:
             return FAULTS[fault]
@@ -246,6 +254,8 @@ class Service:
         if not 0 <= index < self.settings["offers"] or any(it["machine"] == machine for it in self.live()):
             return FAULTS["taken_410"]
         fault, boots = self.settings["machines"].get(str(machine)), self.settings["boot"]
+        if self.settings["logins"].get(order["image"]) not in (None, order.get("image_login")):
+            fault = "denied"
         has_lost = bid is not None and (bid < found["min_bid"] - 1e-6 or fault == "outbidden")
         instance = {
             "id": 9000 + len(self.instances), "account": account, "machine": machine, "order": order,

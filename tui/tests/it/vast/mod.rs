@@ -1,6 +1,9 @@
 //! The provider `vast`, on a mock of the service in a private network namespace.
 
+mod cost;
 mod failures;
 mod guide;
 mod images;
+mod moves;
+mod private_images;
 mod support;

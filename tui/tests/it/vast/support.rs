@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use crate::{
     ssh::support::{Rig, binary_digest},
-    support::world::World,
+    support::world::{Done, World},
 };
 
 pub(super) const KEY: &str = "mock-key-1234";
@@ -22,13 +22,18 @@ const MOCK: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it/vast/mock.py")
 pub(super) struct Vast {
     mock: RefCell<(Child, BufReader<ChildStdout>)>,
     url: String,
-    rig: Rig,
+    pub(super) rig: Rig,
 }
 
 impl Vast {
     /// `None` if the test must be skipped.
     pub(super) fn start() -> Option<Self> {
-        let rig = Rig::start(0)?;
+        Self::with_hosts(0)
+    }
+
+    /// The same, beside `hosts` SSH hosts.
+    pub(super) fn with_hosts(hosts: usize) -> Option<Self> {
+        let rig = Rig::start(hosts)?;
         let mut python = rig.in_hub("python3");
         python.args(["-B", MOCK]).arg(rig.dir());
         python.args([env!("CARGO_BIN_EXE_levelhead"), &binary_digest()]);
@@ -89,6 +94,14 @@ impl Vast {
         self.instances().into_iter().filter(|it| it["state"] != "destroyed").collect()
     }
 
+    /// The sorted slots of the instances that still cost money.
+    pub(super) fn slots(&self) -> Vec<String> {
+        let slot = |it: &Value| it["order"]["label"].as_str()?.split('/').nth(2).map(String::from);
+        let mut slots: Vec<_> = self.live().iter().map(|it| slot(it).unwrap()).collect();
+        slots.sort();
+        slots
+    }
+
     /// True once every fault that was ordered has been played.
     pub(super) fn has_played_faults(&self) -> bool {
         self.records()["faults"].as_object().unwrap().values().all(|left| *left == json!([]))
@@ -103,11 +116,24 @@ impl Drop for Vast {
     }
 }
 
+pub(super) const SLEEPS: &str = "boot.command = \"sleep 3600\"";
+
+/// Runs the command `line`, and asserts its exit code and that its output has `wanted`.
+#[track_caller]
+pub(super) fn shows(world: &World, code: i32, line: &str, wanted: &str) {
+    let Done { out, err, .. } = world.expect(code, &line.split(' ').collect::<Vec<_>>());
+    assert!(out.contains(wanted) || err.contains(wanted), "no {wanted:?} in:\n{out}{err}");
+}
+
 pub(super) fn set_key(world: &World, key: &str) {
+    set_secret(world, "vast.key", key);
+}
+
+pub(super) fn set_secret(world: &World, file: &str, key: &str) {
     let new = world.dir().join("new.key");
     fs::write(&new, format!("{key}\n")).unwrap();
     fs::set_permissions(&new, fs::Permissions::from_mode(0o600)).unwrap();
-    fs::rename(new, world.dir().join("vast.key")).unwrap();
+    fs::rename(new, world.dir().join(file)).unwrap();
 }
 
 /// The physical machines of `instances`.

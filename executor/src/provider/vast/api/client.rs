@@ -100,12 +100,22 @@ impl Api {
         Ok(self.login().await?.1)
     }
 
+    /// Reads a secret, which is redacted from now on. `purpose` names it in the error.
+    pub(crate) fn secret(&self, purpose: &str, reference: &SecretRef) -> Result<Secret, ApiError> {
+        let secret_env = [(purpose.to_owned(), reference.clone())].into();
+        let read = self.secrets.resolve(&BootSpec { secret_env, ..BootSpec::default() });
+        let secret = read.and_then(|env| env.into_values().next().ok_or_else(Vec::new));
+        secret.map_err(|missing| ApiError::new(Kind::Auth, Missing::summary(&missing)))
+    }
+
+    /// Removes every known secret from `text`.
+    pub(crate) fn cleaned(&self, text: &str) -> String {
+        self.secrets.cleaned(text)
+    }
+
     /// Reads the key, so that it can be rotated, and asks for its account if it is new.
     async fn login(&self) -> Result<(Secret, String), ApiError> {
-        let secret_env = [("api_key".to_owned(), self.key.clone())].into();
-        let read = self.secrets.resolve(&BootSpec { secret_env, ..BootSpec::default() });
-        let key = read.and_then(|env| env.into_values().next().ok_or_else(Vec::new));
-        let key = key.map_err(|missing| ApiError::new(Kind::Auth, Missing::summary(&missing)))?;
+        let key = self.secret("api_key", &self.key)?;
         let mut login = self.login.lock().await;
         if let Some(known) = login.as_ref().filter(|(known, _)| *known == key) {
             return Ok(known.clone());
@@ -200,7 +210,7 @@ impl Api {
         if response.status().is_success() && body.is_object() && body["success"] != false {
             return Ok(body);
         }
-        let text = self.secrets.cleaned(&String::from_utf8_lossy(&bytes));
+        let text = self.cleaned(&String::from_utf8_lossy(&bytes));
         let body = serde_json::from_str(&text).unwrap_or(body);
         Err(ApiError::of(response.status(), response.headers(), &text, &body))
     }

@@ -5,5 +5,6 @@ pub(crate) mod capacity;
 pub(crate) mod gates;
 pub(crate) mod guardrails;
 pub(crate) mod hooks;
+mod parallelism;
 mod placement;
 pub(crate) mod rollout;
