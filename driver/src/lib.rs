@@ -101,6 +101,7 @@ pub use past::explain::explain_past;
 pub use runtime::{
     election::candidate::{Candidate, Duties, Role},
     event_loop::{DriveError, Ended},
+    shared::{applied::Applied, files::Shared, sharing::Sharing},
 };
 pub use snapshot::published::Snapshot;
 pub use start::{

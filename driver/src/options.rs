@@ -247,6 +247,21 @@ impl Options {
         built_in.filter(|(name, _)| !self.providers.contains_key(name))
     }
 
+    /// The providers whose nodes run on this machine.
+    pub(crate) fn machine_local(&self) -> Vec<ProviderName> {
+        let is_local = |(name, decl): &(ProviderName, ProviderDecl)| {
+            let (state_dir, base_dir) = (self.paths.provider(name), self.base_dir.clone());
+            let env = executor::plugin::ProviderEnv {
+                state_dir,
+                base_dir,
+                secrets: self.secrets.clone(),
+            };
+            let factory = self.catalogue.get(&decl.kind);
+            factory.is_some_and(|factory| factory.is_machine_local(&decl.options, &env))
+        };
+        self.all_providers().into_iter().filter(is_local).map(|(name, _)| name).collect()
+    }
+
     /// The declared providers and the standby one.
     pub(crate) fn all_providers(&self) -> BTreeMap<ProviderName, ProviderDecl> {
         self.providers.clone().into_iter().chain(self.standby()).collect()

@@ -37,6 +37,7 @@ use crate::{
         fact_queue::FactQueue,
         journal_writer::JournalWriter,
         resources::{handlers::Handlers, runner::ResourceRunner},
+        shared::files::Shared,
     },
 };
 
@@ -220,9 +221,10 @@ pub fn start_leading(options: Options, leadership: Leadership) -> Result<Driver,
     let (mailbox, inbox) = mpsc::unbounded_channel();
     let (journal, recovered) = leadership.open_journal(&claim(&options), store_wake(&mailbox))?;
     let fences = (recovered.fence, journal.fence_reader());
+    let sharing = Shared::new(leadership.cluster(), &options).lead(&leadership)?;
     let mut driver = on_journal(options, (journal, recovered), (mailbox, inbox))?;
     driver.event_loop.watch_store(leadership.cluster().clone());
-    Ok(Driver { term: Some(Term { leadership, fences }), ..driver })
+    Ok(Driver { term: Some(Term { _sharing: sharing, leadership, fences }), ..driver })
 }
 
 fn claim(options: &Options) -> OwnerClaim {

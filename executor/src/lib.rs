@@ -29,6 +29,8 @@ pub mod dispatch;
 #[doc(hidden)]
 pub mod host_port;
 pub mod logs;
+#[doc(hidden)]
+pub mod mirror;
 pub mod offer;
 pub mod output;
 mod pause;

@@ -20,6 +20,8 @@ pub struct Settings {
     pub login: Option<Login>,
     /// Whether to compact etcd's history, which affects every key of the cluster.
     pub compact: bool,
+    /// The key for [shared files](super::SharedFile) that hold a secret.
+    pub encryption_key: Option<EncryptionKey>,
 }
 
 impl Settings {
@@ -36,6 +38,7 @@ impl Settings {
             client_certificate: None,
             login: None,
             compact: true,
+            encryption_key: None,
         }
     }
 }
@@ -60,5 +63,31 @@ impl Login {
 impl fmt::Debug for Login {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Login").field("user", &self.user).finish_non_exhaustive()
+    }
+}
+
+/// A way to get the key with which drivers encrypt the secrets that they share.
+#[derive(Clone)]
+pub struct EncryptionKey(Arc<dyn Fn() -> Result<String, String> + Send + Sync>);
+
+impl EncryptionKey {
+    /// `read` is called only if the run has such a secret. Its error is shown.
+    pub fn new(read: impl Fn() -> Result<String, String> + Send + Sync + 'static) -> Self {
+        Self(Arc::new(read))
+    }
+
+    /// Reads the key.
+    ///
+    /// # Errors
+    ///
+    /// Says why it cannot be read.
+    pub fn read(&self) -> Result<String, String> {
+        (self.0)()
+    }
+}
+
+impl fmt::Debug for EncryptionKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("EncryptionKey").finish_non_exhaustive()
     }
 }

@@ -22,6 +22,8 @@ pub(super) enum Mismatch {
     Moved(Identity),
     /// The leases have no recorded backend, and the present one has none of them.
     NoneFound,
+    /// The leases are on this other machine, and only a driver there reaches them.
+    Elsewhere(String),
     /// It may be the right backend, but it has not shown that yet.
     Unverified,
 }

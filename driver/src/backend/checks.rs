@@ -1,11 +1,13 @@
 //! The checks of the backend around each call to a guarded provider.
 
 use std::{
+    future::ready,
+    net::SocketAddr,
     sync::Arc,
     time::{Duration, Instant},
 };
 
-use executor::plugin::{EffectContext, Leased};
+use executor::plugin::{BoxFuture, EffectContext, FailedProbe, Leased, Tunnels};
 use reconciler_core::{
     effect::{Certainty, EffectFailure, FailureClass, Listing, NodeRequest},
     id::Uuid,
@@ -83,6 +85,9 @@ impl Guarded {
 
     pub(super) async fn list(&self, run: Uuid) -> Listing {
         let (guard, began) = (&self.0, Instant::now());
+        if let Err(mismatch) = guard.check_machine() {
+            return Listing::Unknown(guard.reason(&mismatch));
+        }
         let mut listing = guard.provider.list_owned(run).await;
         guard.seek_proof(&listing).await;
         let (Listing::Complete(owned) | Listing::Partial(owned, _)) = &mut listing else {
@@ -103,6 +108,23 @@ impl Guarded {
             }
         }
         listing
+    }
+}
+
+/// Stands for the missing way to the nodes of another machine, so that a failed probe does not
+/// count against them.
+impl Tunnels for Guarded {
+    fn route<'a>(
+        &'a self,
+        _request: &'a NodeRequest,
+        _lease: Option<&'a LeaseFacts>,
+        target: SocketAddr,
+    ) -> BoxFuture<'a, Result<SocketAddr, EffectFailure>> {
+        Box::pin(ready(self.0.check_lease(None).map(|()| target).map_err(paused)))
+    }
+
+    fn check<'a>(&'a self, _probe: FailedProbe<'a>) -> BoxFuture<'a, Result<(), Redacted>> {
+        Box::pin(ready(self.0.check_lease(None)))
     }
 }
 

@@ -20,6 +20,7 @@ use reconciler_core::{
 
 use super::{
     binding::{Binding, Held, Mismatch},
+    machine::Tie,
     record::{Identity, Record, unstamped},
 };
 use crate::view::{Refusal, RefusalKind, refusal::refuse};
@@ -31,6 +32,8 @@ const INSPECTED_MAX: usize = 8;
 pub(super) struct Guard {
     pub(super) name: ProviderName,
     pub(super) provider: Arc<dyn Provider>,
+    /// Set if the leases were on another machine when the driver started.
+    pub(super) tie: Option<Tie>,
     run: Uuid,
     file: PathBuf,
     /// False for a command that only plans.
@@ -56,15 +59,21 @@ impl Guard {
         }
         binding.set_held(held, resources);
         let (binding, last_query) = (Mutex::new(binding), tokio::sync::Mutex::default());
-        Self { name, provider, run, file, may_write, binding, last_query }
+        Self { name, provider, tie: None, run, file, may_write, binding, last_query }
     }
 
     pub(super) fn binding(&self) -> MutexGuard<'_, Binding> {
         self.binding.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Checks that the leases are not on another driver's machine.
+    pub(super) fn check_machine(&self) -> Result<(), Mismatch> {
+        self.tie.as_ref().and_then(Tie::elsewhere).map_or(Ok(()), |it| Err(Mismatch::Elsewhere(it)))
+    }
+
     /// Checks the backend as it was last seen.
     pub(super) fn check(&self) -> Result<(), Mismatch> {
+        self.check_machine()?;
         let mut binding = self.binding();
         binding.check().or_else(|mismatch| {
             // `levelhead provider confirm` may have replaced the file.
@@ -189,6 +198,7 @@ impl Guard {
 
     /// Records that the present backend is the one of all leases. Returns the new generation.
     pub(super) fn confirm(&self) -> io::Result<u64> {
+        self.tie.as_ref().map_or(Ok(()), Tie::claim)?;
         let record = self.binding().confirmed_record();
         record.write(&self.file).map(|()| record.generation)
     }
@@ -206,12 +216,13 @@ impl Guard {
         foreign.map_or(Ok(()), |home| Err(self.reason(&Mismatch::Moved(home))))
     }
 
-    /// The refusal for `mismatch`. There is none while the backend is only unverified.
+    /// The refusal for `mismatch`. There is none while the backend is only unverified, or on
+    /// another machine.
     pub(super) fn refusal(&self, mismatch: &Mismatch) -> Option<Refusal> {
         let (name, binding) = (&self.name, self.binding());
         let (current, leases) = (&binding.current, binding.holdings());
         let (message, hint) = match mismatch {
-            Mismatch::Unverified => return None,
+            Mismatch::Unverified | Mismatch::Elsewhere(_) => return None,
             Mismatch::Moved(home) => (
                 format!(
                     "provider `{name}` now points to {current}, but it still has {leases} on \
@@ -234,6 +245,13 @@ impl Guard {
 
     /// `mismatch` in one line, for the status of the provider.
     pub(super) fn reason(&self, mismatch: &Mismatch) -> Redacted {
+        if let Mismatch::Elsewhere(place) = mismatch {
+            return Redacted::from(format!(
+                "provider `{}` runs its nodes on {place}; they are not supervised until the driver \
+                 there leads again",
+                self.name
+            ));
+        }
         Redacted::from(match self.refusal(mismatch) {
             Some(refusal) => one_line(&refusal),
             None => format!("cannot verify that provider `{}` reaches its leases", self.name),

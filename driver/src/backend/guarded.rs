@@ -110,6 +110,9 @@ impl Provider for Guarded {
     ) -> BoxFuture<'a, Inspection> {
         Box::pin(async move {
             let (guard, began, own) = (&self.0, Instant::now(), lease.map(unstamped));
+            if let Err(mismatch) = guard.check_machine() {
+                return Inspection::Unknown { why: guard.reason(&mismatch) };
+            }
             let mut inspection = guard.provider.inspect(run, slot, attempt, own.as_ref()).await;
             let vouched = match &mut inspection {
                 Inspection::Unknown { .. } => return inspection,
@@ -213,7 +216,7 @@ impl Provider for Guarded {
     }
 
     fn tunnels(&self) -> Option<&dyn executor::plugin::Tunnels> {
-        self.0.provider.tunnels()
+        if self.0.check_machine().is_ok() { self.0.provider.tunnels() } else { Some(self) }
     }
 
     fn relay(&self) -> Option<Duration> {
@@ -278,6 +281,7 @@ impl Provider for Guarded {
         workload: &ProviderMetadata,
     ) -> Option<BoxFuture<'static, Exit>> {
         let (guard, lease, workload) = (Arc::clone(&self.0), unstamped(lease), workload.clone());
+        guard.check_machine().ok()?;
         let mut end = guard.provider.watch(&lease, &workload)?;
         Some(Box::pin(async move {
             loop {

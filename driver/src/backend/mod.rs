@@ -9,6 +9,7 @@ mod checks;
 mod confirm;
 mod guard;
 mod guarded;
+mod machine;
 mod record;
 mod resources;
 mod set;

@@ -21,6 +21,7 @@ use super::{
     binding::{Held, holdings},
     checks::Guarded,
     guard::{Guard, one_line},
+    machine::Tie,
 };
 use crate::{
     options::Options,
@@ -66,7 +67,11 @@ impl ProviderGuards {
     ) -> Self {
         let mut backends = Self::default();
         for (name, provider) in providers {
-            let guard = guard_of(options, (name.clone(), Arc::clone(provider)), records, may_write);
+            let mut guard =
+                guard_of(options, (name.clone(), Arc::clone(provider)), records, may_write);
+            if may_write && guard.tie.is_none() {
+                guard.tie = Tie::take(options, name);
+            }
             if provider.backend().is_some() || guard.check().is_err() {
                 let guard = Arc::new(guard);
                 *provider = Arc::new(Guarded(Arc::clone(&guard)));
@@ -183,7 +188,10 @@ pub(super) fn guard_of(
     let file = options.paths.dir().join("backends").join(format!("{}.json", provider.0));
     let held = held(&provider.0, records.nodes.iter());
     let resources = resources_at(&provider.0, records.resources.iter());
-    Guard::new(provider, options.uuid, file, (held, &resources), may_write)
+    let tie = Tie::foreign(options, &provider.0, records.uses(&provider.0));
+    let mut guard = Guard::new(provider, options.uuid, file, (held, &resources), may_write);
+    guard.tie = tie;
+    guard
 }
 
 /// The provider of a resource that was created, or may have been.

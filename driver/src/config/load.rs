@@ -7,7 +7,7 @@ use std::{
 };
 
 use reconciler_core::{
-    desired::ClusterShape,
+    desired::{ClusterShape, JoinMode},
     id::{Generation, ProviderName, RunName, Uuid},
     limits,
 };
@@ -142,6 +142,8 @@ pub(super) fn validate<'d>(
     let ((loaded, on_edit, store), tree, out) = document.read(|tree, out| {
         let root = Section::root(tree, out);
         let loaded = root_settings(&root, version, source, inputs, registry, out);
+        let has_key = loaded.as_ref().is_some_and(|loaded| has_private_key(loaded, registry));
+        store::require_key(&root, has_key, out);
         (loaded, on_edit(&root, version, out), store::read(&root, &source.path, out))
     });
     let files = texts.files.clone();
@@ -251,6 +253,13 @@ fn root_settings(
             None
         }
     }
+}
+
+/// True if the run has a key for its agents, or a provider that creates one.
+fn has_private_key(loaded: &Loaded, registry: &ProviderRegistry) -> bool {
+    let mut factories = loaded.providers.values().filter_map(|decl| registry.get(&decl.kind));
+    factories.any(|factory| factory.keeps_private_key())
+        || loaded.shape.groups().any(|group| group.spec.join == JoinMode::Agent)
 }
 
 fn run(root: &Section<'_>, out: &mut Report) -> Option<RunName> {

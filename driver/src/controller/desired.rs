@@ -228,6 +228,10 @@ impl Desired {
         if self.file_digest.as_deref() == Some(digest) && origin.inputs == file.inputs {
             return None;
         }
+        if origin.inputs != file.inputs {
+            // Another machine finds the inputs relative to this path.
+            origin.path = file.path.clone().or(origin.path);
+        }
         origin.inputs.clone_from(&file.inputs);
         self.shape = Arc::new(self.shape.with_origin(origin));
         self.file_digest = Some(digest.to_owned());

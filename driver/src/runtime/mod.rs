@@ -17,4 +17,5 @@ pub(crate) mod publisher;
 pub(crate) mod reload;
 pub(crate) mod requests;
 pub(crate) mod resources;
+pub(crate) mod shared;
 pub(crate) mod time_gap;

@@ -16,9 +16,10 @@ use tokio::{
     io::{AsyncRead, AsyncWrite},
     net::TcpStream,
     sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel},
+    task::JoinSet,
     time::{Instant, interval, sleep, timeout, timeout_at},
 };
-use tokio_rustls::TlsConnector;
+use tokio_rustls::{TlsConnector, client::TlsStream};
 
 use super::{
     protocol::{
@@ -27,8 +28,10 @@ use super::{
     settings::Settings,
 };
 
-/// Timeout for the TCP connection, and again for the TLS handshake.
+/// Timeout for the TCP connection together with the TLS handshake.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long the other addresses may take once one has failed.
+const OTHERS_TIMEOUT: Duration = Duration::from_secs(3);
 /// Timeout for the response to a join request. The driver may first have to journal the workload's
 /// start.
 const JOIN_TIMEOUT: Duration = Duration::from_mins(1);
@@ -124,13 +127,7 @@ impl Connection {
 
     /// Connects once and serves the connection. Returns `Ok` if the agent no longer needs it.
     async fn connect(&mut self, pause: &mut Duration) -> Result<(), ConnectionError> {
-        let stream = timeout(CONNECT_TIMEOUT, TcpStream::connect(self.settings.driver.as_str()));
-        let stream = stream.await.map_err(|_late| ConnectionError::TimedOut)??;
-        stream.set_nodelay(true)?;
-        let connector = TlsConnector::from(std::sync::Arc::clone(&self.settings.tls));
-        let stream =
-            timeout(CONNECT_TIMEOUT, connector.connect(self.settings.name.clone(), stream));
-        let stream = stream.await.map_err(|_late| ConnectionError::TimedOut)??;
+        let stream = self.reach_any().await?;
         let (read, mut write) = tokio::io::split(stream);
         let mut frames = Frames::new(read);
         let hello = Hello { session: self.session, ..self.settings.hello.clone() };
@@ -155,6 +152,32 @@ impl Connection {
         let (to, outgoing) = unbounded_channel();
         drop(self.events.send(Event::Up { welcome, to }));
         self.serve(&mut frames, &mut write, outgoing, beat).await
+    }
+
+    /// Tries all of the driver's addresses at once. Only a leader listens, and the machine of a
+    /// former one may not answer at all.
+    async fn reach_any(&self) -> io::Result<TlsStream<TcpStream>> {
+        let mut tries = JoinSet::new();
+        for address in self.settings.driver.split(',') {
+            let (address, name) = (address.to_owned(), self.settings.name.clone());
+            let connector = TlsConnector::from(std::sync::Arc::clone(&self.settings.tls));
+            tries.spawn(async move {
+                let stream = TcpStream::connect(address).await?;
+                stream.set_nodelay(true)?;
+                connector.connect(name, stream).await
+            });
+        }
+        let mut failure = None;
+        loop {
+            // After a refusal, the next leader may be that very driver, so a silent one gets less time.
+            let patience = if failure.is_some() { OTHERS_TIMEOUT } else { CONNECT_TIMEOUT };
+            match timeout(patience, tries.join_next()).await.ok().flatten() {
+                Some(Ok(Ok(stream))) => return Ok(stream),
+                Some(Ok(Err(error))) => failure = Some(error),
+                Some(Err(error)) => failure = Some(io::Error::other(error)),
+                None => return Err(failure.unwrap_or_else(|| io::ErrorKind::TimedOut.into())),
+            }
+        }
     }
 
     async fn serve<R, W>(

@@ -195,6 +195,17 @@ pub trait ProviderFactory: Send + Sync {
         None
     }
 
+    /// True if the nodes run on the driver's own machine, so that a driver on another machine
+    /// cannot reach them.
+    fn is_machine_local(&self, _options: &ProviderOptions, _env: &ProviderEnv) -> bool {
+        false
+    }
+
+    /// True if the provider creates a private key, which the drivers of a run must share.
+    fn keeps_private_key(&self) -> bool {
+        false
+    }
+
     /// Adapts `options` to the nodes of the conformance suite, and may replace `once`: a hook
     /// command that succeeds only the first time that it runs on a node.
     fn configure_for_conformance(&self, options: &mut ProviderOptions, once: &mut Vec<String>) {

@@ -84,12 +84,13 @@ impl State {
             return Ok(());
         }
         self.open(&self.path(marker, part))?.sync_all()?;
-        self.sync()
+        self.sync()?;
+        crate::mirror::written(&self.path(marker, part), &[])
     }
 
     pub(super) fn clear(&self, marker: Marker, part: Part<'_>) -> io::Result<()> {
         let path = self.path(marker, part);
-        let removed = if_found(fs::remove_file(&path)).map_err(cannot("remove", &path))?;
+        let removed = if_found(crate::mirror::remove(&path)).map_err(cannot("remove", &path))?;
         removed.map_or(Ok(()), |()| self.sync())
     }
 

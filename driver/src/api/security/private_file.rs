@@ -15,6 +15,12 @@ use checkpoint::local::make_dir;
 ///
 /// Fails if the directory or file cannot be written. The old file is then unchanged.
 pub(crate) fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    replace_here(path, bytes)?;
+    executor::mirror::written(path, bytes)
+}
+
+/// Like [`replace`], but does not tell the run's other machines.
+pub(crate) fn replace_here(path: &Path, bytes: &[u8]) -> io::Result<()> {
     make_dir(path.parent().unwrap_or(Path::new("."))).map_err(io::Error::other)?;
     let new = path.with_extension("new");
     // Remove any temporary file left by an interrupted write.

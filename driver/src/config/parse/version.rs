@@ -24,8 +24,11 @@ impl FileVersion {
     }
 }
 
-/// Reads `credentials` and `placeholders`, whose defaults depend on the version.
+/// Reads `credentials` and `placeholders`, whose defaults depend on the version. A literal
+/// credential is always an error on etcd, where other people may read the journal.
 pub(crate) fn rules(root: &Section<'_>, version: FileVersion, out: &mut Report) -> Rules {
+    let store = root.sub_free("store", "", &mut Report::default());
+    let is_shared = store.text("kind", &mut Report::default()).is_some_and(|it| it.value == "etcd");
     let mut is_new = |key, old: &str, new: &str| {
         let Some(text) = root.text(key, out) else { return version == FileVersion::V2 };
         if text.value != old && text.value != new {
@@ -35,7 +38,7 @@ pub(crate) fn rules(root: &Section<'_>, version: FileVersion, out: &mut Report) 
         text.value != old
     };
     Rules {
-        warn_credentials: is_new("credentials", "deny", "warn"),
+        warn_credentials: is_new("credentials", "deny", "warn") && !is_shared,
         lenient_placeholders: is_new("placeholders", "strict", "lenient"),
     }
 }

@@ -13,7 +13,8 @@ use crate::config::{
 pub struct AgentListenConfig {
     /// The address to bind. With port 0 the system chooses a port, and later drivers reuse it.
     pub listen: SocketAddr,
-    /// The `HOST:PORT` that agents connect to, if it differs from `listen`.
+    /// The `HOST:PORT` that agents connect to, if it differs from `listen`. Several are separated
+    /// by commas.
     pub address: Option<String>,
 }
 
@@ -36,7 +37,7 @@ pub(crate) fn read(root: &Section<'_>, out: &mut Report) -> AgentListenConfig {
         }
     }
     if let Some(address) = &address {
-        if is_host_and_port(address.value) {
+        if address.value.split(',').all(is_host_and_port) {
             config.address = Some(address.value.to_owned());
         } else {
             report_invalid(

@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use checkpoint::etcd::{Location, Login, Settings};
+use checkpoint::etcd::{EncryptionKey, Location, Login, Settings};
 use executor::secret::Secrets;
 use reconciler_core::desired::SecretRef;
 
@@ -71,6 +71,13 @@ impl StoreConfig {
                 secrets.credential(&password).map_err(unreadable)
             })
         });
+        settings.encryption_key = self.encryption_key.clone().map(|key| {
+            let secrets = Secrets::new(self.base_dir.clone());
+            EncryptionKey::new(move || {
+                let unreadable = |why| format!("cannot read store.encryption_key ({key}): {why}");
+                secrets.credential(&key).map_err(unreadable)
+            })
+        });
         (!self.endpoints.is_empty()).then_some(settings)
     }
 
@@ -127,6 +134,17 @@ pub(crate) fn read(root: &Section<'_>, file: &Path, out: &mut Report) -> StoreCo
         compact: compact(&section, out),
         encryption_key: secret(&section, "encryption_key", out),
         base_dir,
+    }
+}
+
+/// Requires `encryption_key` of a run in etcd whose drivers share a private key.
+pub(crate) fn require_key(root: &Section<'_>, has_private_key: bool, out: &mut Report) {
+    let section = root.sub_free("store", "[store]", &mut Report::default());
+    if has_private_key && kind(&section, &mut Report::default()) == StoreKind::Etcd {
+        let hint = "the drivers share a private key for agents or rented machines; add \
+                    `encryption_key = \"file:store.key\"`, and give every machine that file, \
+                    made with `openssl rand -hex 32`";
+        section.require("encryption_key", hint, out);
     }
 }
 

@@ -6,7 +6,11 @@ use checkpoint::etcd::{self, Location};
 use reconciler_core::id::ProviderName;
 use tokio::{sync::watch, time::Instant};
 
-use super::{loader::Loader, watched_file::WatchedConfig};
+use super::{
+    copy::{BEHIND, FileCopy},
+    loader::Loader,
+    watched_file::WatchedConfig,
+};
 use crate::{
     backend::ProviderGuards,
     config::{Inputs, ProviderDecl, ProviderRegistry},
@@ -28,6 +32,8 @@ use crate::{
 #[expect(clippy::struct_excessive_bools, reason = "the conditions are independent")]
 pub(crate) struct Reload {
     file: Option<WatchedConfig>,
+    /// Set if the run has drivers on several machines.
+    copy: Option<FileCopy>,
     /// True if the file must be read in the next step.
     requested: bool,
     /// True if an `up` has changed the inputs, and the file was not read with them yet.
@@ -50,6 +56,7 @@ impl Reload {
         };
         Self {
             file: options.follow.clone().map(watched),
+            copy: FileCopy::of(options.paths.dir()),
             requested: false,
             has_new_inputs: false,
             providers: (options.providers.clone(), options.catalogue.clone()),
@@ -107,6 +114,13 @@ impl Reload {
 
     /// Records that an operator confirmed `edit`.
     pub(crate) fn note_confirmed(&mut self, edit: &Edit) {
+        if let (Some(copy), Edit::File { shape, digest }) = (&mut self.copy, edit) {
+            copy.publish(digest, &self.providers.0);
+            // A driver that waits was started by the command that sent this file.
+            if self.is_waiting {
+                copy.note_match(digest, shape);
+            }
+        }
         (self.lacks_prerequisite, self.is_waiting) = (false, false);
         if let Some(file) = &mut self.file {
             self.has_new_inputs |= file.note_confirmed(edit);
@@ -118,13 +132,29 @@ impl Reload {
         if self.is_waiting {
             return false;
         }
+        let was_read = self.read_if_due(cx);
+        if let (Some(copy), Some(applied)) = (&mut self.copy, cx.controller.desired().file_digest())
+        {
+            copy.publish(applied, &self.providers.0);
+            if let Some(shape) = self.file.as_ref().and_then(|file| file.shape_of(applied)) {
+                copy.note_match(applied, shape);
+            }
+        }
+        was_read
+    }
+
+    fn read_if_due(&mut self, cx: &mut Context) -> bool {
         let is_quiet = self.reread_at().is_some_and(|at| at <= Instant::now());
         let is_due = std::mem::take(&mut self.requested) || is_quiet;
         let is_read = std::mem::take(&mut self.has_new_inputs) || is_due;
         let Some(file) = self.file.as_mut().filter(|_| is_read) else { return false };
-        let loaded = file.load(&cx.controller);
-        // An `up` may have come from another file, and this one must not undo it unless it changes.
         let applied = cx.controller.desired().file_digest();
+        let may_be_older = self.copy.as_ref().is_some_and(|copy| copy.may_be_older(applied));
+        if may_be_older {
+            file.adopt_inputs(cx.controller.shape().origin());
+        }
+        let loaded = file.load(&cx.controller, may_be_older.then_some(BEHIND));
+        // An `up` may have come from another file, and this one must not undo it unless it changes.
         if !is_due && !loaded.as_ref().is_ok_and(|it| Some(it.digest.as_str()) == applied) {
             return false;
         }
@@ -163,7 +193,13 @@ impl Reload {
         if let FileChange::Reformatted(commit) = change {
             cx.submit(*commit);
         }
-        let live = cx.controller.shape();
+        let (live, applied) = (cx.controller.shape(), cx.controller.desired().file_digest());
+        if self.copy.as_mut().is_some_and(|copy| copy.is_behind(&content.shape, is_new, applied)) {
+            if let Some(file) = &mut self.file {
+                file.note(&content, false, live);
+            }
+            return Err(BEHIND.to_owned());
+        }
         if !self.file.as_mut().is_some_and(|file| file.note(&content, is_new, live)) {
             return Ok(());
         }

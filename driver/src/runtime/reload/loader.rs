@@ -3,7 +3,6 @@
 use std::path::{Path, PathBuf};
 
 use checkpoint::etcd::Location;
-use reconciler_core::desired::AppliedInputs;
 
 use crate::{
     config,
@@ -42,9 +41,8 @@ impl Loader {
     }
 
     /// Switches to the inputs of a confirmed `up`. Returns true if they differ.
-    pub(super) fn adopt(&mut self, applied: &AppliedInputs) -> bool {
+    pub(super) fn adopt(&mut self, mut next: Inputs) -> bool {
         let Self::Inputs(inputs, ..) = self else { return false };
-        let mut next = Inputs::of_applied(applied);
         next.uuid = inputs.uuid;
         std::mem::replace(inputs, next) != *inputs
     }

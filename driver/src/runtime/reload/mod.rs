@@ -1,5 +1,6 @@
 //! Reloads the config file when it changes.
 
 pub(crate) mod apply;
-pub(crate) mod loader;
+pub(crate) mod copy;
+mod loader;
 mod watched_file;

@@ -10,13 +10,16 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use reconciler_core::{desired::ClusterShape, id::ProviderName};
+use reconciler_core::{
+    desired::{ClusterShape, Origin},
+    id::ProviderName,
+};
 use tokio::{sync::watch, time::Instant};
 
 use super::loader::Loader;
 use crate::{
     config,
-    config::ProviderDecl,
+    config::{Inputs, ProviderDecl},
     controller::Controller,
     options::Content,
     view::{Edit, FileView},
@@ -85,7 +88,12 @@ impl WatchedConfig {
     }
 
     /// Reads the file. Fails if it is invalid, or if its providers differ from the driver's.
-    pub(super) fn load(&self, controller: &Controller) -> Result<Content, String> {
+    /// `cause` explains that difference, if it is not an edit.
+    pub(super) fn load(
+        &self,
+        controller: &Controller,
+        cause: Option<&str>,
+    ) -> Result<Content, String> {
         let (content, mut files) = self.loader.load(&self.path)?;
         files.push(self.path.clone());
         if *self.files.borrow() != files {
@@ -93,6 +101,9 @@ impl WatchedConfig {
         }
         if controller.providers().fit().serves(&content.providers) {
             return Ok(content);
+        }
+        if let Some(cause) = cause {
+            return Err(cause.to_owned());
         }
         let changed =
             content.providers.iter().filter(|(name, new)| self.providers.get(*name) != Some(new));
@@ -169,11 +180,21 @@ impl WatchedConfig {
             self.pending = None;
         }
         let Edit::File { shape, .. } = edit else { return false };
-        let has_new_inputs = self.loader.adopt(&shape.origin().inputs);
+        let has_new_inputs = self.loader.adopt(Inputs::of_applied(&shape.origin().inputs));
         if has_new_inputs && !self.has_content(edit) {
             (self.digest, self.pending, self.problem, self.shape) = (None, None, None, None);
         }
         has_new_inputs
+    }
+
+    /// Reads the file with the inputs of the last `up` from now on, which ran on another machine.
+    pub(super) fn adopt_inputs(&mut self, origin: &Origin) {
+        self.loader.adopt(Inputs::of_applied_elsewhere(origin, &self.path));
+    }
+
+    /// The shape of the current content, if that has `digest`.
+    pub(super) fn shape_of(&self, digest: &str) -> Option<&ClusterShape> {
+        self.shape.as_ref().filter(|_| self.digest.as_deref() == Some(digest))
     }
 
     /// True if `edit` is the file's current content.

@@ -167,7 +167,8 @@ pub(crate) fn write_atomically(dir: &Path, name: &str, bytes: &[u8]) -> io::Resu
     file.write_all(bytes)?;
     file.sync_all()?;
     fs::rename(next, dir.join(name))?;
-    File::open(dir)?.sync_all()
+    File::open(dir)?.sync_all()?;
+    crate::mirror::written(&dir.join(name), bytes)
 }
 
 #[cfg(test)]

@@ -196,7 +196,7 @@ impl Ledgers {
     /// Removes the file of a slot that has no data left.
     pub(crate) fn remove(&self, slot: &LogicalNodeId) -> io::Result<()> {
         let path = self.path(slot);
-        match fs::remove_file(&path) {
+        match crate::mirror::remove(&path) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(at(&path)(error)),
             Ok(()) | Err(_) => Ok(()),
         }
@@ -212,10 +212,12 @@ impl Ledgers {
         let next = path.with_extension("next");
         let mut file =
             File::options().write(true).create(true).truncate(true).mode(0o600).open(&next)?;
-        file.write_all(&serde_json::to_vec(ledger)?)?;
+        let bytes = serde_json::to_vec(ledger)?;
+        file.write_all(&bytes)?;
         file.sync_all()?;
         fs::rename(next, path)?;
-        File::open(&self.dir)?.sync_all()
+        File::open(&self.dir)?.sync_all()?;
+        crate::mirror::written(path, &bytes)
     }
 }
 

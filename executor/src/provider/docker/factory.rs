@@ -84,6 +84,11 @@ impl ProviderFactory for DockerFactory {
         Some(resolved.map_or_else(|why| why, |(host, source)| format!("{host} ({source})")))
     }
 
+    fn is_machine_local(&self, options: &ProviderOptions, env: &ProviderEnv) -> bool {
+        let resolved = host::resolve(&options::read(options).0, env, &CliEnv::read());
+        matches!(resolved, Ok((host::Host::Unix(_), _)))
+    }
+
     fn claims(&self, options: &ProviderOptions, group: &RunNodeGroupSpec) -> Vec<String> {
         validate::claims(&options::read(options).0, group)
     }

@@ -34,6 +34,10 @@ impl ProviderFactory for ProcessFactory {
         "process"
     }
 
+    fn is_machine_local(&self, _options: &ProviderOptions, _env: &ProviderEnv) -> bool {
+        true
+    }
+
     fn allows_unlimited_retries(&self, _options: &ProviderOptions) -> bool {
         true
     }

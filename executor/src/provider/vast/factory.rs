@@ -109,6 +109,10 @@ impl ProviderFactory for VastFactory {
         api(&Options::read(options).0, env).ok().map(|api| api.url().to_owned())
     }
 
+    fn keeps_private_key(&self) -> bool {
+        true
+    }
+
     fn build(
         &self,
         options: &ProviderOptions,

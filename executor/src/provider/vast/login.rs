@@ -15,7 +15,7 @@ use serde_json::json;
 use tokio::{process::Command, sync::OnceCell};
 
 use super::api::{Api, ApiError, Call, Kind};
-use crate::provider::common::unique::unique_name;
+use crate::provider::common::{fence_file::write_atomically, unique::unique_name};
 
 #[derive(Debug)]
 pub(super) struct Login {
@@ -53,6 +53,7 @@ impl Login {
             fs::File::open(&new)?.sync_all()?;
             fs::remove_file(new.with_extension("pub"))?;
             fs::rename(new, &self.identity)?;
+            crate::mirror::written(&self.identity, &fs::read(&self.identity)?)?;
         }
         keygen(&["-y"], &self.identity).await
     }
@@ -74,14 +75,14 @@ impl Login {
             }
             Ok(_) | Err(_) => {}
         }
-        fs::write(self.marker(instance), key).map_err(|error| {
+        write_atomically(&self.attached, &instance.to_string(), key.as_bytes()).map_err(|error| {
             let dir = self.attached.display();
             ApiError::new(Kind::Unsent, format!("cannot write to {dir}: {error}"))
         })
     }
 
     pub(super) fn forget(&self, instance: u64) {
-        let _never_attached = fs::remove_file(self.marker(instance));
+        let _never_attached = crate::mirror::remove(&self.marker(instance));
     }
 
     fn marker(&self, instance: u64) -> PathBuf {

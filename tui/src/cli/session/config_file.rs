@@ -6,7 +6,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use checkpoint::local::paths::StatePaths;
+use checkpoint::{
+    etcd::{self, Location},
+    local::paths::StatePaths,
+};
 use driver::{
     AgentListenConfig, Offline,
     config::{self, ConfigError, Confirm, Inputs, Loaded, ProviderRegistry, Resolved, Source},
@@ -72,7 +75,13 @@ impl ConfigFile {
             find_applied(declared.as_ref(), &path, state_dir.as_deref())
         };
         if let Some(applied) = &applied {
-            reuse(&mut inputs, &applied.shape, purpose);
+            let origin = applied.shape.origin();
+            let last = if matches!(etcd::location(&applied.dir), Ok(Location::Etcd(_))) {
+                Inputs::of_applied_elsewhere(origin, &path)
+            } else {
+                Inputs::of_applied(&origin.inputs)
+            };
+            reuse(&mut inputs, last, purpose);
         }
         let journaled = applied.as_ref().map(|it| (it.shape.run.clone(), it.shape.uuid));
         let identity = match in_file(&inputs).or(declared) {
@@ -159,6 +168,11 @@ impl ConfigFile {
              another --state-dir or none"
         );
         Err(Failure::new(Exit::Journal, text).hint(hint))
+    }
+
+    /// True if the verb plans or applies the file.
+    pub(super) const fn is_being_applied(&self) -> bool {
+        matches!(self.purpose, Purpose::Apply(_))
     }
 
     /// The live shape as the journal had it when the verb started.
@@ -304,9 +318,8 @@ fn find_applied(
     }
 }
 
-/// Completes `inputs` with those that `live` was last applied with.
-fn reuse(inputs: &mut Inputs, live: &ClusterShape, purpose: Purpose) {
-    let last = Inputs::of_applied(&live.origin().inputs);
+/// Completes `inputs` with those that the run was `last` applied with.
+fn reuse(inputs: &mut Inputs, last: Inputs, purpose: Purpose) {
     match purpose {
         Purpose::Apply(flags) if flags.reset_inputs => return,
         Purpose::Apply(_) => {}

@@ -149,7 +149,7 @@ impl Context {
     ) -> Result<Self, Failure> {
         config.notes(global).iter().for_each(print::note);
         let paths = state_paths(global, &loaded.shape)?;
-        Ok(Self {
+        let mut context = Self {
             global: global.clone(),
             catalogue: catalogue.clone(),
             file: file.to_owned(),
@@ -159,7 +159,11 @@ impl Context {
             config: Box::new(config),
             remote: remote::from_flags(&global.driver)?,
             launcher: None,
-        })
+        };
+        if let Err(failure) = context.refresh_shared() {
+            context.config.stale = Some(failure);
+        }
+        Ok(context)
     }
 
     /// The complete command line for `words`, a verb with its arguments.
@@ -210,7 +214,7 @@ impl Context {
             paths: self.paths.clone(),
             run: self.loaded.shape.run.clone(),
             uuid: self.loaded.shape.uuid,
-            providers: self.loaded.providers.clone(),
+            providers: self.providers(),
             catalogue: self.catalogue.clone(),
             base_dir: self.base_dir(),
             secrets: Secrets::new(self.base_dir()),

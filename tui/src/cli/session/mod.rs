@@ -12,6 +12,7 @@ pub(crate) mod ping;
 pub(crate) mod remote;
 pub(crate) mod resources;
 pub(crate) mod settings;
+mod shared;
 pub(crate) mod signals;
 pub(crate) mod store;
 pub(crate) mod systemd;

@@ -148,7 +148,9 @@ impl ManageVerb {
             }
             Self::Volume(verb) => {
                 let is_plan = matches!(verb, VolumeVerb::Delete(_) | VolumeVerb::Prune(_));
-                volume::run(&target.local_if(!is_plan, "volume")?.open()?, verb).await
+                let context = target.local_if(!is_plan, "volume")?.open()?;
+                let _shared = if is_plan { None } else { context.edit_shared()? };
+                volume::run(&context, verb).await
             }
             Self::Budget(verb @ BudgetVerb::Status { .. }) => verb.run(&target.lenient()?).await,
             Self::Budget(verb) => verb.run(&target.open()?).await,

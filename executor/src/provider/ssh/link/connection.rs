@@ -165,7 +165,7 @@ impl Link {
     pub(crate) async fn discard(&self) {
         self.disconnect(&self.0.commands).await;
         if let Some(pin) = &self.0.pin {
-            drop(fs::remove_file(self.0.dir.join(pin)));
+            drop(crate::mirror::remove(&self.0.dir.join(pin)));
         }
     }
 
@@ -212,7 +212,7 @@ impl Link {
             return Err(LinkError::unreachable(format!("the login to {target} hangs; {advice}")));
         };
         if status.map_err(cannot_run)?.code().is_some_and(|code| code != 255) {
-            return Ok(());
+            return self.share_pin(master).await;
         }
         let mut text = Vec::new();
         if let Some(stderr) = &mut stderr {
@@ -221,6 +221,15 @@ impl Link {
         }
         let pin = self.0.pin.as_ref().map(|pin| dir.join(pin).display().to_string());
         Err(LinkError::of_login(target, &String::from_utf8_lossy(&text), pin.as_deref()))
+    }
+
+    /// Gives other drivers the key that `ssh` has pinned, before the connection is used.
+    async fn share_pin(&self, master: &Master) -> Result<(), LinkError> {
+        let Some(path) = self.0.pin.as_ref().map(|pin| self.0.dir.join(pin)) else { return Ok(()) };
+        let Ok(key) = fs::read(&path) else { return Ok(()) };
+        let Err(error) = crate::mirror::written(&path, &key) else { return Ok(()) };
+        self.disconnect(master).await;
+        Err(LinkError::unreachable(format!("cannot record the key of {}: {error}", self.target())))
     }
 
     pub(super) async fn disconnect(&self, master: &Master) {

@@ -122,7 +122,7 @@ impl Machines {
         node: LeaseFacts,
     ) -> Result<Machine, LinkError> {
         let saved = self.save(Record { node: Some(node), ..Record::clone(&machine.record) })?;
-        drop(fs::remove_file(self.path(saved.record.attempt.uuid, "request")));
+        drop(crate::mirror::remove(&self.path(saved.record.attempt.uuid, "request")));
         Ok(saved)
     }
 
@@ -148,7 +148,7 @@ impl Machines {
         }
         self.known().remove(&attempt);
         for kind in ["request", "record"] {
-            drop(fs::remove_file(self.path(attempt, kind)));
+            drop(crate::mirror::remove(&self.path(attempt, kind)));
         }
     }
 

@@ -2,7 +2,7 @@
 
 use std::{
     collections::BTreeMap,
-    net::{IpAddr, SocketAddr},
+    net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket},
     process::Stdio,
     sync::{Arc, Mutex, MutexGuard},
     time::{Duration, Instant},
@@ -23,6 +23,7 @@ use crate::provider::{
     process::proxy::free_ports,
     ssh::link::{Forwarder, Link, LinkError, LinkErrorKind, complaint, short_name},
 };
+use crate::secret::Secrets;
 
 /// The first and the longest pause between tries to reopen.
 const PAUSES: [Duration; 2] = [Duration::from_millis(250), Duration::from_secs(4)];
@@ -31,6 +32,7 @@ const PAUSES: [Duration; 2] = [Duration::from_millis(250), Duration::from_secs(4
 pub(super) struct HostTunnels {
     pub(super) forwarder: Forwarder,
     name: String,
+    secrets: Secrets,
     store: Mutex<Store>,
     /// Held while tunnels are opened or closed. By directory, it has the connection that each relay
     /// was last pointed to, and the relay's address.
@@ -42,11 +44,12 @@ pub(super) struct HostTunnels {
 }
 
 impl HostTunnels {
-    pub(super) fn new(link: Link, name: &str) -> Self {
+    pub(super) fn new(link: Link, name: &str, secrets: Secrets) -> Self {
         let store = Store::new(link.dir().join(format!("{}.nodes", short_name(name))));
         Self {
             forwarder: Forwarder::new(link, name),
             name: name.to_owned(),
+            secrets,
             store: Mutex::new(store),
             relays: tokio::sync::Mutex::default(),
             round_trip: tokio::sync::Mutex::default(),
@@ -116,13 +119,14 @@ impl HostTunnels {
         if let Some(neighbour) = self.neighbour(target).filter(|_| ip.is_loopback()) {
             return Ok(neighbour);
         }
+        let is_for_agents = self.agent_listener() == Some(target);
         let link = &self.forwarder.link;
         let name =
             short_name(&format!("{run} {} {} {ip} {target}", link.dir().display(), self.name));
         let dir = format!("{}/tunnels/{name}", link.root().await?);
         let find = |record: &Record| record.from_node.iter().find(|it| it.dir == dir).cloned();
         let shared = self.store().nodes().values().find_map(|node| find(&node.record));
-        let new = || FromNode { dir: dir.clone(), listen: (ip, 0).into(), target };
+        let new = || FromNode { dir: dir.clone(), listen: (ip, 0).into(), target, is_for_agents };
         self.update(attempt, |record| {
             if find(record).is_none() {
                 record.from_node.push(shared.unwrap_or_else(new));
@@ -132,6 +136,27 @@ impl HostTunnels {
         self.open(attempt).await?;
         let opened = self.store().get(attempt).as_ref().and_then(find);
         opened.map(|it| it.listen).ok_or_else(|| self.forwarder.broken())
+    }
+
+    /// The address of this machine at which the driver listens for agents. A name, or an address
+    /// that is not this machine's, was chosen for nodes to use as it is.
+    pub(super) fn agent_listener(&self) -> Option<SocketAddr> {
+        let mut driver: SocketAddr = self.secrets.grants()?.address().parse().ok()?;
+        UdpSocket::bind((driver.ip(), 0)).ok()?;
+        if driver.ip().is_unspecified() {
+            driver.set_ip(Ipv4Addr::LOCALHOST.into());
+        }
+        Some(driver)
+    }
+
+    /// Points a tunnel that another machine's driver has recorded to this driver's listener.
+    fn retarget(&self, tunnel: &mut FromNode) -> Result<(), LinkError> {
+        if tunnel.is_for_agents && crate::mirror::covers(self.forwarder.link.dir()) {
+            let early = || LinkError::unusable("the listener for agents is not open".to_owned());
+            self.secrets.grants().ok_or_else(early)?;
+            tunnel.target = self.agent_listener().unwrap_or(tunnel.target);
+        }
+        Ok(())
     }
 
     /// The address behind `target` if that is a tunnel to this host, which needs no detour.
@@ -168,6 +193,7 @@ impl HostTunnels {
             self.forwarder.add(&tunnel.forwarding(), refused).await?;
         }
         for tunnel in &mut record.from_node {
+            self.retarget(tunnel)?;
             tunnel.listen = match relays.get(&tunnel.dir).filter(|(on, _)| *on == connection) {
                 Some((_, listen)) => *listen,
                 None => self.open_relay(tunnel, &connection).await?,
@@ -179,7 +205,7 @@ impl HostTunnels {
             return Ok(());
         }
         let now = self.update(attempt, |now| {
-            now.from_node.iter_mut().zip(&record.from_node).for_each(|(a, b)| a.listen = b.listen);
+            now.from_node.iter_mut().zip(&record.from_node).for_each(|(a, b)| a.clone_from(b));
             Ok(())
         })?;
         let is_all = now.to_node == record.to_node && now.from_node == record.from_node;

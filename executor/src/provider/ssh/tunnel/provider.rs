@@ -2,7 +2,7 @@
 
 use std::{
     collections::BTreeSet,
-    net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket},
+    net::{IpAddr, Ipv4Addr, SocketAddr},
     sync::{Arc, OnceLock},
     time::{Duration, Instant},
 };
@@ -28,7 +28,6 @@ use crate::{
         link::{Link, LinkError},
         remote::RemoteProvider,
     },
-    secret::Secrets,
 };
 
 /// The time in which `ssh` closes a connection that nothing on the host listens for.
@@ -41,7 +40,6 @@ const REOPEN_TIME_MAX: Duration = Duration::from_secs(10);
 pub(crate) struct Tunnelled {
     pub(super) remote: RemoteProvider,
     pub(super) host: Arc<HostTunnels>,
-    secrets: Secrets,
     /// The host's address, if nodes are reached there and not through tunnels.
     direct: Option<OnceCell<Arc<str>>>,
     keeper: OnceLock<JoinHandle<()>>,
@@ -51,8 +49,8 @@ impl Tunnelled {
     /// `name` identifies the host within its provider.
     pub(crate) fn new(remote: RemoteProvider, link: Link, name: &str, env: &ProviderEnv) -> Self {
         let direct = link.is_direct().then(OnceCell::new);
-        let host = Arc::new(HostTunnels::new(link, name));
-        Self { remote, host, secrets: env.secrets.clone(), direct, keeper: OnceLock::new() }
+        let host = Arc::new(HostTunnels::new(link, name, env.secrets.clone()));
+        Self { remote, host, direct, keeper: OnceLock::new() }
     }
 
     /// Closes all tunnels without reaching the host, which is about to be destroyed.
@@ -158,15 +156,8 @@ impl Tunnelled {
 
     /// Gives the agent of a node an address at which it reaches the driver.
     pub(super) async fn route_agent(&self, request: &NodeRequest) -> Result<(), EffectFailure> {
-        let grants = self.secrets.grants().filter(|_| request.spec.join == JoinMode::Agent);
-        let address = grants.and_then(|grants| grants.address().parse::<SocketAddr>().ok());
-        // A name, or an address that is not this machine's, was chosen for nodes to use as it is.
-        let Some(mut driver) = address.filter(|it| UdpSocket::bind((it.ip(), 0)).is_ok()) else {
-            return Ok(());
-        };
-        if driver.ip().is_unspecified() {
-            driver.set_ip(Ipv4Addr::LOCALHOST.into());
-        }
+        let listener = (request.spec.join == JoinMode::Agent).then(|| self.host.agent_listener());
+        let Some(driver) = listener.flatten() else { return Ok(()) };
         let address = self.route(request, None, driver).await?;
         self.remote.set_agent_address(request.attempt.uuid, address.to_string());
         Ok(())

@@ -42,6 +42,9 @@ pub(super) struct FromNode {
     /// The relay's address. The port is 0 until the relay has chosen one.
     pub(super) listen: SocketAddr,
     pub(super) target: SocketAddr,
+    /// True if it leads to the listener for agents, whose address may differ on each machine.
+    #[serde(default)]
+    pub(super) is_for_agents: bool,
 }
 
 impl ToNode {

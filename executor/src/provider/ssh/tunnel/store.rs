@@ -71,7 +71,7 @@ impl Store {
     }
 
     pub(super) fn remove(&mut self, attempt: Uuid) {
-        drop(fs::remove_file(self.dir.join(attempt.to_string())));
+        drop(crate::mirror::remove(&self.dir.join(attempt.to_string())));
         self.nodes().remove(&attempt);
         // Fails unless that was the last one.
         drop(fs::remove_dir(&self.dir));

@@ -40,6 +40,10 @@ pub(super) async fn run(
     pace: Duration,
     process: &mut impl Process,
 ) -> Result<StopReason, Failure> {
+    // A driver with the wrong key must fail now, and not when it is needed.
+    if let Some(failure) = context.config.stale.as_ref().filter(|it| it.exit == Exit::Invalid) {
+        return Err(failure.clone());
+    }
     let candidate = Candidate::new(cluster, address.map(advertised));
     let mut roles = Roles { context, pace, role: candidate.role(), process };
     Box::pin(candidate.run(&mut roles)).await
@@ -67,6 +71,7 @@ impl<P: Process> Roles<'_, P> {
     /// the process started. An invalid file must not prevent a takeover.
     async fn start(&self, leadership: Leadership) -> Result<Driver, Failure> {
         let Context { global, catalogue, file, .. } = self.context;
+        self.context.shared(leadership.cluster()).refresh()?;
         let reread = Context::open_for(global, catalogue, file, Purpose::Manage).ok();
         let is_same_run = |it: &Context| it.loaded.shape.uuid == self.context.loaded.shape.uuid;
         let reread = reread.filter(|it| is_same_run(it) && matches!(it.cluster(), Ok(Some(_))));
@@ -80,6 +85,8 @@ impl<P: Process> Duties for Roles<'_, P> {
     type Error = Failure;
 
     async fn stand_by(&mut self) -> Result<StopReason, Failure> {
+        let cluster = self.context.configured_cluster()?;
+        let _shared = cluster.map(|cluster| self.context.follow_shared(&cluster)).transpose()?;
         self.process.idle(self.role.clone()).await
     }
 

@@ -35,6 +35,7 @@ pub(crate) enum ProviderVerb {
 pub(crate) async fn run(context: &Context, verb: &ProviderVerb) -> Outcome {
     let ProviderVerb::Confirm { name, force, .. } = verb;
     context.migrate_journal()?;
+    let _shared = context.edit_shared()?;
     let options = context.options(StartMode::Waiting, Duration::ZERO);
     let done = Offline::open(&context.paths)?.confirm_backend(&options, name, *force).await?;
     let (backend, generation) = (&done.backend, done.generation);

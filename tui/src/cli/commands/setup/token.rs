@@ -68,6 +68,8 @@ pub(crate) enum TokenVerb {
 }
 
 pub(crate) fn run(context: &Context, verb: &TokenVerb) -> Outcome {
+    let is_change = !matches!(verb, TokenVerb::List { .. });
+    let _shared = if is_change { context.edit_shared()? } else { None };
     let tokens = Tokens::of(&context.paths);
     match verb {
         TokenVerb::Add { name, read_only, allow, .. } => {
@@ -167,6 +169,10 @@ fn failure(error: &TokenError) -> Failure {
     let TokenError::File { source, .. } = error else {
         return Failure::new(Exit::Invalid, message);
     };
+    if source.get_ref().is_some_and(|cause| cause.is::<checkpoint::etcd::EtcdError>()) {
+        let hint = "check the result with `levelhead token list`, and try again";
+        return Failure::new(Exit::Unavailable, chain(error)).hint(hint);
+    }
     let hint = match source.get_ref().and_then(|cause| cause.downcast_ref()) {
         Some(of_directory) => open_error_hint(of_directory),
         None if matches!(source.kind(), ErrorKind::InvalidData | ErrorKind::UnexpectedEof) => {

@@ -45,6 +45,6 @@ impl RecordFile {
 
     pub(super) fn remove(&self) {
         // A record that stays only makes a later change of the host need a confirmation.
-        drop(fs::remove_file(self.dir.join(&self.name)));
+        drop(crate::mirror::remove(&self.dir.join(&self.name)));
     }
 }
