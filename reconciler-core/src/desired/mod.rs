@@ -7,6 +7,7 @@ mod group;
 mod groups;
 mod guardrail;
 mod hooks;
+mod maintenance;
 pub(crate) mod placement;
 mod policy;
 mod probe;
@@ -28,6 +29,9 @@ pub use group::{
 pub(crate) use groups::GroupSummary;
 pub use guardrail::{Demand, GuardedAction, Guardrail};
 pub use hooks::{Hook, HookPoint, Hooks};
+pub use maintenance::{
+    DeferredFile, Disruption, Disruptions, Maintenance, Opening, Schedule, Window,
+};
 pub use placement::{
     location::Location,
     settings::{Labels, Placement, PlacementRules, Pool, Site, SiteMark},

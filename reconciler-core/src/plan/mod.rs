@@ -5,6 +5,7 @@
 
 mod blocked;
 mod change;
+mod disruption;
 mod graph;
 mod guardrails;
 mod header;
@@ -20,6 +21,7 @@ mod stored;
 mod text;
 
 pub use change::{Change, ChangeKind};
+pub use disruption::disruptions;
 pub use graph::{predecessors::After, steps::GraphError};
 pub use guardrails::{Breach, Demanded, judge, judge_with_deletions};
 pub use header::{PlanHeader, PlanInput, Scope, capability_digest, observation_text};

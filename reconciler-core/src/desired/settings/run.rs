@@ -10,7 +10,7 @@ use alloc::{
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    desired::{Budget, ClusterShape, Placement, compact_serde::is_default},
+    desired::{Budget, ClusterShape, Maintenance, Placement, compact_serde::is_default},
     id::ProviderName,
     time::Millis,
 };
@@ -36,6 +36,9 @@ pub struct RunSettings {
     /// How long an orphan is listed before the driver destroys it. By default it never does.
     #[serde(skip_serializing_if = "is_default")]
     pub destroy_orphans_after: Option<Millis>,
+    /// The times at which changes may disrupt nodes. By default they always may.
+    #[serde(skip_serializing_if = "is_default")]
+    pub maintenance: Option<Maintenance>,
 }
 
 /// Limits on concurrent effects for providers that do not draw from the run's shared pool.
@@ -52,7 +55,8 @@ pub struct EffectLimits {
 impl RunSettings {
     /// Every setting that is not at its default, as a key and its value. Plans hash and show these.
     pub fn keys(&self) -> Vec<(String, String)> {
-        let Self { limits, budget, placement, replace_after, destroy_orphans_after } = self;
+        let Self { maintenance, limits, budget, placement, replace_after, destroy_orphans_after } =
+            self;
         let mut keys = budget.keys();
         for (name, limit) in &limits.providers {
             keys.push((format!("provider.{name}.parallelism"), limit.to_string()));
@@ -66,6 +70,7 @@ impl RunSettings {
         }
         keys.extend(limits.total.map(|total| ("parallelism".to_string(), total.to_string())));
         keys.extend(placement.keys());
+        keys.extend(maintenance.iter().flat_map(Maintenance::keys));
         let grace = destroy_orphans_after.map(|grace| format!("\"{}ms\"", grace.get()));
         keys.extend(grace.map(|grace| ("orphans.destroy_after".to_string(), grace)));
         keys
@@ -77,6 +82,7 @@ const DEFAULT: &RunSettings = &RunSettings {
     limits: EffectLimits { providers: BTreeMap::new(), total: None },
     budget: Budget::NONE,
     placement: Placement::NONE,
+    maintenance: None,
     replace_after: BTreeMap::new(),
 };
 
