@@ -5,6 +5,14 @@ use std::{net::TcpListener, process::Command};
 use super::support::{in_cluster, world, write};
 use crate::support::{registry, world::kill};
 
+struct Server(i32);
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        kill(self.0);
+    }
+}
+
 #[test]
 fn the_pods_of_a_revision_run_one_digest_although_the_tag_moves() {
     if !registry::is_installed() {
@@ -14,7 +22,8 @@ fn the_pods_of_a_revision_run_one_digest_although_the_tag_moves() {
         let world = world("");
         let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
         let run = |words: String| registry::run(Command::new("sh"), &words);
-        let server = run(format!("serve {} {port}", world.dir().display()));
+        let pid = run(format!("serve {} {port}", world.dir().display()));
+        let _server = Server(pid.parse().unwrap());
         let group = format!(
             "[group.web]\nprovider = \"k8s\"\nshape.image = \"127.0.0.1:{port}/app:1\"\n\
              boot = {{ command = [\"/busybox\", \"sleep\", \"999\"], init = true, settle = \"50ms\" }}\n"
@@ -24,7 +33,7 @@ fn the_pods_of_a_revision_run_one_digest_although_the_tag_moves() {
         assert!(plan.contains("is not locked") && plan.contains("no such tag"), "{plan}");
 
         let first = run(format!("push {port} one"));
-        assert!(world.expect(0, &["up", "--yes"]).out.contains(&first));
+        assert!(world.expect(0, &["up", "--yes"]).err.contains(&first));
         let second = run(format!("push {port} two"));
         world.expect(0, &["scale", "web=2", "--yes"]);
         assert_eq!(
@@ -36,7 +45,6 @@ fn the_pods_of_a_revision_run_one_digest_although_the_tag_moves() {
 
         let plan = world.expect(0, &["plan"]).out;
         assert!(plan.contains(&second) && plan.contains("2 to replace"), "{plan}");
-        kill(server.parse().unwrap());
         world.expect(0, &["down", "--yes"]);
         cluster.until_empty();
     });

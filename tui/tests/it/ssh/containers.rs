@@ -53,7 +53,7 @@ listen = "127.0.0.1:8080"
         start_engine(&rig)
     );
     write_v2(&world, &body);
-    assert!(world.expect(0, &["up", "--yes"]).out.contains(&digest));
+    assert!(world.expect(0, &["up", "--yes"]).err.contains(&digest));
     assert_eq!(rig.get(None, "127.0.0.1:8080"), "one");
     let sh =
         |slot, script| world.expect(0, &["exec", slot, "--", "/busybox", "sh", "-c", script]).out;
@@ -62,7 +62,7 @@ listen = "127.0.0.1:8080"
     assert!(sh("web-0", get).contains("db-0"));
 
     registry::run(rig.in_hub("sh"), "push 5000 two");
-    assert!(world.expect(0, &["scale", "web=2", "--yes"]).out.contains(&digest));
+    assert!(world.expect(0, &["scale", "web=2", "--yes"]).err.contains(&digest));
     let images = rig.on_host(
         1,
         &format!("curl -s --unix-socket {}/d.sock http://d/containers/json", rig.dir().display()),
