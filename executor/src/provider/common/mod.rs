@@ -1,8 +1,6 @@
 //! Code that the built-in providers share.
 
 pub(crate) mod fence_file;
-#[cfg(feature = "vast")]
-pub(crate) mod image;
 pub(crate) mod ledger;
 pub(crate) mod mutex;
 pub(crate) mod options;

@@ -7,7 +7,10 @@ use reconciler_core::desired::SecretRef;
 use serde_json::Value;
 
 use super::api::{Api, ApiError, Kind};
-use crate::provider::common::{image::registry, options::OptionReader};
+use crate::{
+    provider::common::options::OptionReader,
+    registry::reference::{DOCKER_HUB, Reference},
+};
 
 pub(super) const KEY: &str = "registries";
 const HINT: &str =
@@ -54,6 +57,12 @@ impl Registries {
         }
         api.cleaned(text)
     }
+}
+
+/// The registry of `image`, as `docker login` names it.
+fn registry(image: &str) -> &str {
+    let host = Reference::parse(image).host;
+    if host == DOCKER_HUB { "docker.io" } else { host }
 }
 
 fn read_login(host: &str, login: &Value) -> Result<(String, (String, SecretRef)), &'static str> {
