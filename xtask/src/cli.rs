@@ -101,6 +101,15 @@ pub(crate) enum Verb {
         #[arg(long, default_value_t = 100)]
         kills: u32,
     },
+    /// Kill, pause and partition three drivers and their etcd while the fleet changes
+    Failovers {
+        /// Number of faults
+        #[arg(default_value_t = 200)]
+        faults: u32,
+        /// Chooses the faults [default: a new one]
+        #[arg(long)]
+        seed: Option<u64>,
+    },
     /// Kill the driver with SIGKILL at many points, and check each recovery
     Sweep {
         /// Number of kill points

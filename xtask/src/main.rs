@@ -55,6 +55,7 @@ fn dispatch(verb: Verb) -> Result<()> {
         Verb::Sim { seeds, .. } => long::sim(&shell, "--seeds", &seeds.to_string()),
         Verb::Replay { file } => long::sim(&shell, "--replay", &file),
         Verb::Sweep { points } => long::repeat(&shell, "sweep", "LEVELHEAD_SWEEP_POINTS", points),
+        Verb::Failovers { faults, seed } => long::failovers(&shell, faults, seed),
         Verb::VastCli => long::vast_cli(&shell),
         Verb::Kills { kills } => {
             long::repeat(&shell, "driver_kills", "LEVELHEAD_DRIVER_KILLS", kills)

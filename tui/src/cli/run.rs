@@ -137,7 +137,9 @@ fn standalone(verb: StandaloneVerb, target: &Target<'_>) -> Outcome {
                 .map_err(|failure| failure.with_run_flags(&hints))
         }
         StandaloneVerb::File(verb) => file::run(&verb, global, catalogue),
-        StandaloneVerb::Journal(verb) => journal::run(verb, target.local("journal")?.global),
+        StandaloneVerb::Journal(verb) => {
+            journal::run(verb, target.local("journal")?.global, catalogue)
+        }
         StandaloneVerb::Config(verb) => config::run(&verb, global.json),
         StandaloneVerb::Completions { shell } => {
             completions::run(shell);

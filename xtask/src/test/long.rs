@@ -38,6 +38,13 @@ pub(crate) fn repeat(shell: &Shell, filter: &str, variable: &str, count: u32) ->
     shell.run(&Cmd::new(&format!("cargo {} -p tui {filter}", runner(shell))).env(variable, count))
 }
 
+/// Runs the fault sweep of the etcd store, and shows its counts.
+pub(crate) fn failovers(shell: &Shell, faults: u32, seed: Option<u64>) -> Result<()> {
+    let seed = seed.unwrap_or(SystemTime::UNIX_EPOCH.elapsed()?.as_secs());
+    let test = Cmd::new("cargo test -p tui --test it etcd::sweep -- --nocapture");
+    shell.run(&test.env("LEVELHEAD_FAULTS", faults).env("LEVELHEAD_FAULT_SEED", seed))
+}
+
 /// Runs the tests of the Kubernetes provider, including the slow ones that nextest leaves out.
 pub(crate) fn kubernetes(shell: &Shell) -> Result<()> {
     shell.run(&Cmd::new("xtask/kubernetes/cluster.sh install"))?;

@@ -7,7 +7,7 @@ use std::{path::Path, time::SystemTime};
 use super::{blob, snapshot::Snapshot};
 use crate::{
     etcd::{
-        cluster::Stored,
+        cluster::{Cluster, Stored},
         election::{Leadership, Writer},
         error::EtcdError,
         gateway::wire::{Op, Range},
@@ -93,7 +93,7 @@ impl Leadership {
     /// Refuses another run's journal, and one that is being moved or was. Fails if `source` cannot
     /// be read or etcd cannot be written.
     pub fn replace_with(&self, source: &Path) -> Result<(), EtcdError> {
-        let (local, stored) = self.replaceable()?;
+        let (local, stored) = self.cluster().replaceable()?;
         let rows = self.export(&StatePaths::new(source))?;
         self.writer().publish(&stored, &rows, (local.as_ref(), Stage::Active))?;
         self.cluster().catch_up().map(drop)
@@ -107,7 +107,7 @@ impl Leadership {
     /// Fails if there is no journal in either place, or if etcd cannot be written.
     pub fn accept_restore(&self) -> Result<Kept, EtcdError> {
         let cluster = self.cluster();
-        let (local, stored) = self.replaceable()?;
+        let (local, stored) = self.cluster().replaceable()?;
         let order = |at: &Position| (at.epoch, at.seq);
         let mut kept = Kept::LocalCopy;
         if let Some(head) =
@@ -123,18 +123,6 @@ impl Leadership {
         self.replace_with(cluster.paths().dir()).map(|()| kept)
     }
 
-    /// The local copy and the keys in etcd, if they are of one journal that may be replaced.
-    fn replaceable(&self) -> Result<(Option<Position>, Stored), EtcdError> {
-        let (local, stored) = (self.cluster().local()?, self.cluster().stored()?);
-        if local.as_ref().zip(stored.head.as_ref()).is_some_and(|(a, b)| a.lineage != b.lineage) {
-            return Err(EtcdError::OtherCluster);
-        }
-        match stored.check_active() {
-            Ok(()) | Err(EtcdError::Restored(_)) => Ok((local, stored)),
-            Err(error) => Err(error),
-        }
-    }
-
     /// The rows of the journal in `paths`, with a fence that is no lower than that of the copy.
     fn export(&self, paths: &StatePaths) -> Result<Vec<u8>, EtcdError> {
         match copy::export(paths, copy::fence(self.cluster().paths()))? {
@@ -142,6 +130,20 @@ impl Leadership {
                 Err(EtcdError::OtherRun(owner.run))
             }
             (_, rows) => Ok(rows),
+        }
+    }
+}
+
+impl Cluster {
+    /// The local copy and the keys in etcd, if they are of one journal that may be replaced.
+    pub(super) fn replaceable(&self) -> Result<(Option<Position>, Stored), EtcdError> {
+        let (local, stored) = (self.local()?, self.stored()?);
+        if local.as_ref().zip(stored.head.as_ref()).is_some_and(|(a, b)| a.lineage != b.lineage) {
+            return Err(EtcdError::OtherCluster);
+        }
+        match stored.check_active() {
+            Ok(()) | Err(EtcdError::Restored(_)) => Ok((local, stored)),
+            Err(error) => Err(error),
         }
     }
 }

@@ -128,6 +128,29 @@ pub fn export_to(dir: &Path, target: &Path) -> Result<u64, BackupError> {
     Ok(count)
 }
 
+/// Passes every JSON document in the journal in `dir` to `take`, with the table and key of its row.
+/// Unlike the other functions here, it redacts nothing.
+///
+/// # Errors
+///
+/// Fails if there is no journal or it cannot be read.
+pub fn documents(dir: &Path, mut take: impl FnMut(&str, &Value)) -> Result<(), OpenError> {
+    with_snapshot(dir, |conn| {
+        for (table, key) in TABLES {
+            let sql = format!("SELECT concat_ws(' ', '{table}', {key}), * FROM {table}");
+            let mut statement = conn.prepare(&sql)?;
+            let (columns, mut rows) = (statement.column_count(), statement.query([])?);
+            while let Some(row) = rows.next()? {
+                let bytes = (1..columns).filter_map(|n| row.get_ref(n).ok()?.as_bytes().ok());
+                for document in bytes.filter_map(|it| serde_json::from_slice(it).ok()) {
+                    take(row.get_ref(0)?.as_str()?, &document);
+                }
+            }
+        }
+        Ok(())
+    })
+}
+
 fn with_snapshot(
     dir: &Path,
     read: impl FnOnce(&Connection) -> rusqlite::Result<()>,

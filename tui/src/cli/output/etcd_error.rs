@@ -1,6 +1,6 @@
 //! Exit codes and suggestions for the errors of the etcd store.
 
-use checkpoint::etcd::EtcdError;
+use checkpoint::{etcd::EtcdError, store::OpenError};
 use driver::{LeadError, StartError};
 
 use super::exit::{Exit, Failure, chain};
@@ -8,6 +8,10 @@ use super::exit::{Exit, Failure, chain};
 impl From<EtcdError> for Failure {
     fn from(error: EtcdError) -> Self {
         if let EtcdError::Local(error) = error {
+            if matches!(error, OpenError::Damaged { .. }) {
+                let hint = "`levelhead journal resync` downloads a new copy from etcd";
+                return Self::new(Exit::Journal, chain(&error)).hint(hint);
+            }
             return StartError::Journal(error).into();
         }
         let (exit, hint) = advice(&error);
@@ -45,7 +49,7 @@ fn advice(error: &EtcdError) -> (Exit, &'static str) {
         EtcdError::OtherPrefix(_) => (Exit::Refused, "set store.prefix to that prefix"),
         EtcdError::OtherCluster => (
             Exit::Refused,
-            "check store.endpoints; if etcd was restored, run `levelhead journal accept-restore`",
+            "check store.endpoints; if etcd was emptied, run `levelhead journal accept-restore`",
         ),
         EtcdError::Occupied => (Exit::Refused, "choose another store.prefix"),
         EtcdError::MoveUnfinished(_) => {

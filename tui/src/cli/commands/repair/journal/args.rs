@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, time::Duration};
 
-use clap::{Args, Subcommand};
+use clap::{Args, Subcommand, ValueEnum};
 
 use crate::cli::args::{hash::HashPrefix, values::duration};
 
@@ -23,6 +23,13 @@ pub(crate) struct JournalConfirmFlags {
     /// Make the change that was previewed with this hash (at least its first 12 digits).
     #[arg(long, value_name = "HASH")]
     pub(crate) confirm: Option<HashPrefix>,
+}
+
+/// A place for the journal.
+#[derive(Clone, Copy, Debug, ValueEnum)]
+pub(crate) enum StoreName {
+    Etcd,
+    Sqlite,
 }
 
 #[derive(Debug, Subcommand)]
@@ -74,6 +81,26 @@ pub(crate) enum JournalVerb {
         backup: Option<PathBuf>,
         #[command(flatten)]
         how: JournalConfirmFlags,
+        #[command(flatten)]
+        at: JournalFlags,
+    },
+    /// Move the journal to etcd, or back to this machine.
+    Move {
+        /// The store to move it to.
+        #[arg(long, value_name = "STORE")]
+        to: StoreName,
+        #[command(flatten)]
+        at: JournalFlags,
+    },
+    /// Let drivers continue after etcd was restored or emptied.
+    AcceptRestore {
+        #[command(flatten)]
+        how: JournalConfirmFlags,
+        #[command(flatten)]
+        at: JournalFlags,
+    },
+    /// Replace this machine's copy with a new one from etcd.
+    Resync {
         #[command(flatten)]
         at: JournalFlags,
     },

@@ -5,7 +5,13 @@ use std::{path::PathBuf, time::Duration};
 use checkpoint::sqlite::maintenance::compact::{CompactError, Compaction, Preview};
 use reconciler_core::time::Millis;
 
-use super::location::{JournalLocation, integrity_failure, lock_failure, now};
+use super::{
+    etcd::{
+        access::EtcdRun,
+        rewrite::{Change, Rewrite},
+    },
+    location::{JournalLocation, integrity_failure, lock_failure, now},
+};
 use crate::{
     cli::{
         args::hash::HashPrefix,
@@ -26,7 +32,12 @@ pub(crate) struct Scope {
 }
 
 /// Previews the compaction, or performs it if `confirm` is given.
-pub(crate) fn run(journal: &JournalLocation, what: &Scope, confirm: Option<HashPrefix>) -> Outcome {
+pub(crate) fn run(
+    journal: &JournalLocation,
+    etcd: Option<&EtcdRun>,
+    what: &Scope,
+    confirm: Option<HashPrefix>,
+) -> Outcome {
     if let Some(missing) = what.backup.as_deref().filter(|backup| !backup.exists()) {
         let file = quoted(missing);
         let message = format!("{file} does not exist; --backup takes an existing backup");
@@ -40,8 +51,10 @@ pub(crate) fn run(journal: &JournalLocation, what: &Scope, confirm: Option<HashP
         what.keep,
         named.unwrap_or_default()
     ));
-    let compaction = Compaction {
-        dir: journal.paths.dir(),
+    let begin = |run| Rewrite::begin(run, journal, Change::Edits, confirm.is_some());
+    let rewrite = etcd.map(begin).transpose()?;
+    let mut compaction = Compaction {
+        dir: rewrite.as_ref().map_or(journal.paths.dir(), Rewrite::dir),
         older_than: Millis::new(u64::try_from(what.older_than.as_millis()).unwrap_or(u64::MAX)),
         keep: what.keep,
         backup: what.backup.as_deref().map(absolute).transpose()?,
@@ -59,7 +72,11 @@ pub(crate) fn run(journal: &JournalLocation, what: &Scope, confirm: Option<HashP
         return Ok(Exit::Done);
     };
     let hash = prefix.expand_with(|| compaction.preview().map(|it| it.hash)).map_err(failed)?;
+    if compaction.backup.is_none() {
+        compaction.backup = rewrite.as_ref().map(Rewrite::back_up).transpose()?;
+    }
     let done = compaction.confirm(hash).map_err(failed)?;
+    rewrite.as_ref().map(Rewrite::publish).transpose()?;
     if journal.global.json {
         print::json(&done)?;
     } else {

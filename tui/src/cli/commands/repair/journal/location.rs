@@ -70,6 +70,11 @@ impl JournalLocation {
         Ok(Self { global, paths, run: Some(run), file: at.file })
     }
 
+    /// The cluster file, which need not exist.
+    pub(crate) fn file(&self) -> &Path {
+        self.file.as_deref().unwrap_or(Path::new("cluster.toml"))
+    }
+
     /// A complete `levelhead journal` command line for this journal.
     pub(crate) fn command(&self, words: &str) -> String {
         let file = self.file.as_deref().map(|file| format!(" --file {}", quoted(file)));
@@ -80,6 +85,23 @@ impl JournalLocation {
         let overlays: String =
             overlays.flat_map(|it| [" --overlay ".to_owned(), quoted(it)]).collect();
         format!("levelhead journal {words}{file}{overlays}{dir}")
+    }
+
+    /// Completes a command for etcd that `failure` suggests without the flags of this journal.
+    pub(crate) fn complete(&self, failure: Failure) -> Failure {
+        let complete = |hint: String, words: &str| {
+            let (bare, full) = (format!("levelhead journal {words}"), self.command(words));
+            if hint == bare {
+                full
+            } else {
+                hint.replace(&format!("`{bare}`"), &format!("`{full}`"))
+            }
+        };
+        let commands = ["accept-restore", "resync", "move --to etcd", "move --to sqlite"];
+        Failure {
+            hint: failure.hint.map(|hint| commands.into_iter().fold(hint, complete)),
+            ..failure
+        }
     }
 
     /// The highest fence that the providers have seen.
@@ -94,8 +116,7 @@ impl JournalLocation {
 
 /// The failure for a journal that cannot be locked or opened for writing.
 pub(crate) fn lock_failure(error: OpenError, journal: &JournalLocation) -> Failure {
-    let file = journal.file.as_deref().unwrap_or(Path::new("cluster.toml"));
-    let here = journal.global.hints(file);
+    let here = journal.global.hints(journal.file());
     Failure::from(driver::StartError::Journal(error)).with_run_flags(&here)
 }
 

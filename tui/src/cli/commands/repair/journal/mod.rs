@@ -3,6 +3,7 @@
 mod args;
 mod backup;
 mod compact;
+mod etcd;
 mod inspect;
 mod location;
 mod replace;

@@ -7,7 +7,13 @@ use checkpoint::sqlite::maintenance::{
     restore::{Preview, ReplaceError, Replacement, Source},
 };
 
-use super::location::{JournalLocation, lock_failure, now};
+use super::{
+    etcd::{
+        access::EtcdRun,
+        rewrite::{Change, Rewrite},
+    },
+    location::{JournalLocation, lock_failure, now},
+};
 use crate::{
     cli::{
         args::hash::HashPrefix,
@@ -22,25 +28,33 @@ use crate::{
 
 pub(crate) fn restore(
     journal: &JournalLocation,
+    etcd: Option<&EtcdRun>,
     file: &Path,
     confirm: Option<HashPrefix>,
 ) -> Outcome {
     let words = format!("restore {}", quoted(file));
-    replace(journal, Source::Backup(absolute(file)?), &words, confirm)
+    replace(journal, etcd, Source::Backup(absolute(file)?), &words, confirm)
 }
 
-pub(crate) fn quarantine(journal: &JournalLocation, confirm: Option<HashPrefix>) -> Outcome {
-    replace(journal, Source::Nothing, "quarantine", confirm)
+pub(crate) fn quarantine(
+    journal: &JournalLocation,
+    etcd: Option<&EtcdRun>,
+    confirm: Option<HashPrefix>,
+) -> Outcome {
+    replace(journal, etcd, Source::Nothing, "quarantine", confirm)
 }
 
 fn replace(
     journal: &JournalLocation,
+    etcd: Option<&EtcdRun>,
     source: Source,
     words: &str,
     confirm: Option<HashPrefix>,
 ) -> Outcome {
     let seen = journal.fence_seen()?;
-    let dir = journal.paths.dir();
+    let begin = |run| Rewrite::begin(run, journal, Change::Replaces, confirm.is_some());
+    let rewrite = etcd.map(begin).transpose()?;
+    let dir = rewrite.as_ref().map_or(journal.paths.dir(), Rewrite::dir);
     let replacement = Replacement { dir, source, run: journal.run, seen, now: now() };
     let again = journal.command(words);
     let failed = |error| failure(error, journal, &again);
@@ -55,13 +69,17 @@ fn replace(
         return Ok(Exit::Done);
     };
     let hash = prefix.expand_with(|| replacement.preview().map(|it| it.hash)).map_err(failed)?;
-    let quiet = journal.global.json;
+    let quiet = journal.global.json || rewrite.is_some();
     let mut report_step = |step: &str| {
         if !quiet {
             print::note(step);
         }
     };
-    let replaced = replacement.confirm(hash, &mut report_step).map_err(failed)?;
+    let mut replaced = replacement.confirm(hash, &mut report_step).map_err(failed)?;
+    if let Some(rewrite) = &rewrite {
+        rewrite.publish()?;
+        replaced.aside = replaced.aside.map(|_| journal.paths.quarantine());
+    }
     if journal.global.json {
         print::json(&replaced)?;
         return Ok(Exit::Done);

@@ -1,24 +1,59 @@
 //! Dispatches the subcommands of `levelhead journal`.
 
-use super::{
-    args::JournalVerb, backup, compact, inspect, location::JournalLocation, replace, verify,
-};
-use crate::cli::{args::global::Global, output::exit::Outcome};
+use driver::config::ProviderRegistry;
 
-pub(crate) fn run(verb: JournalVerb, global: &Global) -> Outcome {
-    let find = |at| JournalLocation::find(at, global);
+use super::{
+    args::{JournalFlags, JournalVerb},
+    backup, compact,
+    etcd::{
+        accept,
+        access::{EtcdRun, refresh},
+        migrate, resync,
+    },
+    inspect,
+    location::JournalLocation,
+    replace, verify,
+};
+use crate::cli::{
+    args::global::Global,
+    output::exit::{Failure, Outcome},
+};
+
+pub(crate) fn run(verb: JournalVerb, global: &Global, catalogue: &ProviderRegistry) -> Outcome {
+    let on = |at: JournalFlags, command: &dyn Fn(&JournalLocation) -> Outcome| {
+        let journal = JournalLocation::find(at, global)?;
+        command(&journal).map_err(|failure: Failure| journal.complete(failure))
+    };
+    let read = |at, command: &dyn Fn(&JournalLocation) -> Outcome| {
+        on(at, &|it| refresh(it, catalogue).and_then(|()| command(it)))
+    };
+    let write = |at, command: &dyn Fn(&JournalLocation, Option<&EtcdRun>) -> Outcome| {
+        on(at, &|it| command(it, EtcdRun::of(it, catalogue)?.as_ref()))
+    };
     match verb {
         JournalVerb::Verify { backup: Some(file), at: _ } => verify::backup(&file, global.json),
-        JournalVerb::Verify { backup: None, at } => verify::journal(&find(at)?),
-        JournalVerb::Backup { target, at } => backup::run(&find(at)?, &target),
+        JournalVerb::Verify { backup: None, at } => on(at, &|it| verify::journal(it, catalogue)),
+        JournalVerb::Backup { target, at } => read(at, &|it| backup::run(it, &target)),
         JournalVerb::Restore { backup, how, at } => {
-            replace::restore(&find(at)?, &backup, how.confirm)
+            write(at, &|it, etcd| replace::restore(it, etcd, &backup, how.confirm))
         }
-        JournalVerb::Quarantine { how, at } => replace::quarantine(&find(at)?, how.confirm),
+        JournalVerb::Quarantine { how, at } => {
+            write(at, &|it, etcd| replace::quarantine(it, etcd, how.confirm))
+        }
         JournalVerb::Compact { older_than, keep, backup, how, at } => {
-            compact::run(&find(at)?, &compact::Scope { older_than, keep, backup }, how.confirm)
+            let scope = compact::Scope { older_than, keep, backup };
+            write(at, &|it, etcd| compact::run(it, etcd, &scope, how.confirm))
         }
-        JournalVerb::Export { target, at } => inspect::export(&find(at)?, target.as_deref()),
-        JournalVerb::Inspect { what, limit, at } => inspect::run(&find(at)?, &what, limit),
+        JournalVerb::Move { to, at } => on(at, &|it| migrate::run(it, catalogue, to)),
+        JournalVerb::AcceptRestore { how, at } => {
+            on(at, &|it| accept::run(it, &EtcdRun::required(it, catalogue)?, how.confirm))
+        }
+        JournalVerb::Resync { at } => {
+            on(at, &|it| resync::run(it, &EtcdRun::required(it, catalogue)?))
+        }
+        JournalVerb::Export { target, at } => {
+            read(at, &|it| inspect::export(it, target.as_deref()))
+        }
+        JournalVerb::Inspect { what, limit, at } => read(at, &|it| inspect::run(it, &what, limit)),
     }
 }

@@ -3,8 +3,16 @@
 use std::path::Path;
 
 use checkpoint::sqlite::maintenance::{finding::Integrity, verify, verify::Report};
+use driver::config::ProviderRegistry;
 
-use super::location::{JournalLocation, integrity_failure, read_failure};
+use super::{
+    etcd::{
+        access::{EtcdRun, warn_of_copy},
+        resync::nothing_stored,
+        scratch::Scratch,
+    },
+    location::{JournalLocation, integrity_failure, read_failure},
+};
 use crate::cli::output::{
     exit::{Exit, Failure, Outcome},
     journal_error::repair_commands,
@@ -14,9 +22,17 @@ use crate::cli::output::{
 /// This command, which must not be suggested as the fix for its own failure.
 const ITSELF: &str = "levelhead journal verify";
 
-pub(crate) fn journal(journal: &JournalLocation) -> Outcome {
+pub(crate) fn journal(journal: &JournalLocation, catalogue: &ProviderRegistry) -> Outcome {
     let hint = "restore a backup with `levelhead journal restore BACKUP`";
-    check_journal(journal).map_err(|failure| with_hint(failure, hint))
+    let checked = match EtcdRun::of(journal, catalogue) {
+        Ok(Some(run)) => check_etcd(&run, journal),
+        Ok(None) => check_journal(journal),
+        Err(failure) => {
+            warn_of_copy(&failure);
+            check_journal(journal)
+        }
+    };
+    checked.map_err(|failure| with_hint(failure, hint))
 }
 
 pub(crate) fn backup(file: &Path, json: bool) -> Outcome {
@@ -45,6 +61,29 @@ fn check_journal(journal: &JournalLocation) -> Outcome {
             Err(Failure { details, ..integrity_failure(&report) })
         }
     }
+}
+
+/// Checks a new download, which is what any successor would get, and then this machine's copy.
+fn check_etcd(run: &EtcdRun, journal: &JournalLocation) -> Outcome {
+    let scratch = Scratch::new(&journal.paths)?;
+    if !run.cluster.download_to(scratch.dir())? {
+        return Err(nothing_stored(run, journal));
+    }
+    let stored = verify::journal(scratch.dir()).map_err(read_failure)?;
+    let stored = Report { file: run.name().into(), ..stored };
+    show(&stored, journal.global.json)?;
+    match stored.integrity {
+        Integrity::Healthy => {}
+        Integrity::Degraded => return Ok(Exit::NotConverged),
+        Integrity::Unrecoverable => return Err(integrity_failure(&stored)),
+    }
+    run.cluster.catch_up()?;
+    let copy = verify::journal(journal.paths.dir()).map_err(read_failure)?;
+    if copy.integrity == Integrity::Healthy {
+        return Ok(Exit::Done);
+    }
+    let message = format!("this machine's copy {} is damaged", copy.file.display());
+    Err(Failure { message, ..integrity_failure(&copy) }.hint(journal.command("resync")))
 }
 
 fn check_backup(file: &Path, json: bool) -> Outcome {
