@@ -210,7 +210,7 @@ fn push_word(out: &mut String, word: &str, mut next: Next) -> Next {
         (rest, next) = match next {
             Next::Free => push_free(out, rest),
             Next::Sign => push_sign(out, rest),
-            Next::Credentials if ["auth", "authentication"].contains(&rest) => push_free(out, rest),
+            Next::Credentials if names_scheme(rest) => push_free(out, rest),
             Next::Credentials | Next::Secret => push_announced(out, rest),
             Next::Quoted { mark, escaped } => match closing(rest, mark, escaped) {
                 Some(end) => (rest.get(end..).unwrap_or_default(), Next::Free),
@@ -245,7 +245,7 @@ fn push_free<'a>(out: &mut String, word: &'a str) -> (&'a str, Next) {
         let before = before.trim_end_matches(['"', '\'', '\\']);
         let key =
             before.rsplit(|c: char| !(c.is_ascii_alphanumeric() || matches!(c, '_' | '-' | '.')));
-        key.take(1).any(is_secret_key)
+        key.take(1).any(|key| is_secret_key(key) && !(*end == word.len() && labels_error(word)))
     });
     match (account, key) {
         (Some((from, to)), key) if key.is_none_or(|end| from < end) => {
@@ -304,6 +304,19 @@ fn closing(text: &str, mark: char, escaped: bool) -> Option<usize> {
     let closes =
         |at: usize| escaped || !text.get(..at).is_some_and(|before| before.ends_with('\\'));
     text.match_indices(mark).map(|(at, _)| at).find(|at| closes(*at)).map(|at| at.saturating_add(1))
+}
+
+/// Whether the word after `Basic` or `Bearer` is prose, as in "Basic Authentication".
+fn names_scheme(word: &str) -> bool {
+    let word = word.trim_end_matches(['.', ',', ';', ':', ')', '"', '\'']);
+    ["auth", "authentication", "authorization"].iter().any(|it| word.eq_ignore_ascii_case(it))
+}
+
+/// Whether a word such as `auth_error:` introduces a message, although it looks like a secret key.
+fn labels_error(word: &str) -> bool {
+    let ends = ["error:", "exception:", "failed:", "failure:", "unauthorized:", "unauthenticated:"];
+    let word = word.to_ascii_lowercase();
+    ends.iter().any(|end| word.ends_with(end))
 }
 
 /// Whether the word introduces credentials in an HTTP header.

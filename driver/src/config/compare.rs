@@ -32,6 +32,11 @@ pub fn file_revisions(file: &ClusterShape, live: &ClusterShape) -> BTreeMap<Grou
     let is_overridden =
         |group: &GroupId| migrations.get(group).is_some_and(|it| it.overridden.is_some());
     all.extend(revisions(file).into_iter().filter(|(group, _)| is_overridden(group)));
+    // `down` ends a migration, and no node has its revision any more.
+    let was_migrated = |group: &GroupId| {
+        live.group(group).is_some_and(|it| it.spec.provider_generation().is_some())
+    };
+    all.retain(|group, _| !(live.origin().down && was_migrated(group)));
     all
 }
 

@@ -1,13 +1,21 @@
 //! The defaults that depend on the kind of a provider.
 
-use reconciler_core::time::Millis;
+use std::{collections::BTreeMap, slice};
+
+use reconciler_core::{
+    desired::{DefaultsByProvider, ProviderDefaults, ResourceSpec},
+    id::{GroupId, ProviderName, ResourceName},
+    time::Millis,
+};
 
 use super::{
     diagnostics::diagnostic::{Diagnostic, Report},
     parse::{reader::Section, version::FileVersion},
     registry::ProviderRegistry,
     sections::{
+        group,
         parsed_group::ParsedGroup,
+        resources::read::{Declarations, apply_defaults},
         provider::{BUILT_IN, ProviderDecl, Providers},
     },
 };
@@ -53,6 +61,49 @@ pub(super) fn boot_times(
             extend(&mut parsed.policy_mut().update.progress_deadline);
         }
     }
+}
+
+/// The values that each group would have on each provider, for the groups where they differ.
+pub(super) fn by_provider<'d>(
+    file: &Declarations<'_, 'd>,
+    registry: &ProviderRegistry,
+    groups: &[ParsedGroup<'d>],
+    resources: &[(ResourceName, ResourceSpec)],
+    report: &Report,
+) -> BTreeMap<GroupId, DefaultsByProvider> {
+    let providers = file.providers;
+    let of_group = |parsed: &ParsedGroup<'d>| {
+        let has_image = parsed.group.spec.shape.image.is_some();
+        let fits = |name: &&ProviderName| {
+            if has_image {
+                providers.capabilities(name).is_some_and(|can| can.images)
+            } else {
+                !providers.runs_containers(name) || providers.runs_on_hosts(name)
+            }
+        };
+        let read = |name: &ProviderName| {
+            let mut out = Report::with_rules(report.rules);
+            let mut moved = group::read_for(parsed, name, providers, &mut out);
+            workdirs(file.version, providers, slice::from_mut(&mut moved));
+            boot_times(providers, registry, slice::from_mut(&mut moved));
+            apply_defaults(file, &mut moved, resources, &mut out);
+            let problem = out.iter().next().map(|it| it.message.as_str().into());
+            (moved.group, problem)
+        };
+        let all: Vec<_> = providers.valid.keys().filter(fits).map(read).collect();
+        let valid: Vec<_> = all.iter().filter(|it| it.1.is_none()).map(|it| &it.0).collect();
+        let mut found = DefaultsByProvider::new();
+        for (group, problem) in &all {
+            let mut defaults = ProviderDefaults::of(group, &valid);
+            defaults.problem.clone_from(problem);
+            found.insert(group.spec.provider.clone(), defaults);
+        }
+        let differs = found.values().any(|it| *it != ProviderDefaults::default());
+        differs.then(|| (parsed.group.group.clone(), found))
+    };
+    // No group can move between the two built-in providers.
+    let may_migrate = file.root.raw("provider").is_some() && report.is_empty();
+    groups.iter().filter(|_| may_migrate).filter_map(of_group).collect()
 }
 
 /// Refuses a provider that may cost money in a file without `uuid`. If the file moved or the state

@@ -207,11 +207,12 @@ fn root_settings(
     }
     defaults::workdirs(version, &providers, &mut parsed);
     defaults::boot_times(&providers, registry, &mut parsed);
-    let resources =
-        resources::read(&Declarations { root, version, providers: &providers }, &mut parsed, out);
+    let file = Declarations { root, version, providers: &providers };
+    let resources = resources::read(&file, &mut parsed, out);
     let base_dir = source.path.parent().unwrap_or(Path::new(""));
     super::sections::boot::files::apply(base_dir, &mut parsed, out);
-    let origin = super::declared::origin(root, version, &parsed, out);
+    let mut origin = super::declared::origin(root, version, &parsed, out);
+    origin.defaults = defaults::by_provider(&file, registry, &parsed, &resources, out);
     let placement = placement::pools::read(root, &parsed, (&providers, registry), out);
     let (settings, groups): (Vec<_>, Vec<_>) =
         parsed.into_iter().map(|p| ((p.group.group.clone(), p.settings), p.group)).unzip();

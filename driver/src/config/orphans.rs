@@ -13,7 +13,7 @@ const ORPHANS: TableSchema =
 
 /// Reads the grace period of automatic cleanup.
 pub(super) fn destroy_after(root: &Section<'_>, out: &mut Report) -> Option<Millis> {
-    let grace = root.sub("orphans", &ORPHANS, out).duration("destroy_after", out)?;
+    let grace = root.sub("orphans", &ORPHANS, out).lifetime("destroy_after", out)?;
     if grace.value == Millis::ZERO {
         let hint = "give a grace period such as \"30m\", or remove the key to keep orphans";
         out.push(Diagnostic::new(grace.span, "`destroy_after` must be more than zero").hint(hint));

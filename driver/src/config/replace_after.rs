@@ -22,7 +22,7 @@ pub(super) fn read(
     let mut found = BTreeMap::new();
     for (name, decl) in &providers.valid {
         let table = declared.sub_free(name.as_str(), "for a provider", &mut ignored);
-        let Some(after) = table.duration(REPLACE_AFTER, out) else { continue };
+        let Some(after) = table.lifetime(REPLACE_AFTER, out) else { continue };
         if registry.get(&decl.kind).is_none_or(|factory| factory.sites(&decl.options).is_empty()) {
             let message = format!("`{REPLACE_AFTER}` is for a provider with hosts, such as `ssh`");
             out.push(Diagnostic::new(after.span, message).hint("remove the key"));

@@ -182,6 +182,7 @@ impl Desired {
             origin.found_by_path = file.found_by_path;
             origin.inputs.clone_from(&file.inputs);
             origin.groups.clone_from(&file.groups);
+            origin.defaults.clone_from(&file.defaults);
             origin.migrations = self.shape.migrations_under(shape);
         } else if *edit == Edit::None {
             origin.migrations.extend(target.origin().migrations.clone());
@@ -233,6 +234,7 @@ impl Desired {
             origin.path = file.path.clone().or(origin.path);
         }
         origin.inputs.clone_from(&file.inputs);
+        origin.defaults.clone_from(&file.defaults);
         self.shape = Arc::new(self.shape.with_origin(origin));
         self.file_digest = Some(digest.to_owned());
         Some(Commit { at: now, shape: Some(self.row(now)), ..Commit::default() })

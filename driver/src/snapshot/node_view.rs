@@ -157,7 +157,7 @@ pub(crate) fn describe_rule(snapshot: &Snapshot, rule: &Rule) -> String {
     if let (Rule::Step(step), None) = (rule, &snapshot.driver) {
         return format!(
             "no driver is running; the next one will inspect the node before {}",
-            step.as_str()
+            step.describe()
         );
     }
     rule.to_string()

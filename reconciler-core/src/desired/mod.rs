@@ -57,6 +57,7 @@ pub use settings::{
     migration::{Migration, Migrations},
     node::{NodeSettings, StopTarget},
     origin::{AppliedInputs, ApplyOptions, DeclaredGroup, Origin},
+    provider_defaults::{DefaultsByProvider, ProviderDefaults},
     ports::{PortSpec, PortSpecError},
     run::{EffectLimits, RunSettings},
     signal::StopSignal,

@@ -85,7 +85,7 @@ pub(super) fn of_record(
         Some(wanted) => of_wanted(record, wanted, out),
     }
     if let Some(open) = &record.ambiguity {
-        let both = ("a known outcome", format!("no response to {}", open.command.as_str()));
+        let both = ("a known outcome", format!("no response after {}", open.command.describe()));
         let reason = "the outcome of the node's last command is unknown";
         out.push(Drift::new(subject(), DriftKind::OutcomeUnknown, both, reason));
     }

@@ -40,6 +40,22 @@ impl ActionKind {
         }
     }
 
+    /// Says what the action does, for messages.
+    pub const fn describe(self) -> &'static str {
+        match self {
+            Self::Command(CommandKind::CreateLease) => "creating the node",
+            Self::Command(CommandKind::LookupEndpoint) => "looking up the node's address",
+            Self::Command(CommandKind::StartBootstrap) => "starting the workload",
+            Self::Command(CommandKind::BootstrapConvergenceObserved) => "confirming the start",
+            Self::Command(CommandKind::CancelBootstrap) => "stopping the workload",
+            Self::Command(CommandKind::DestroyLease) => "destroying the node",
+            Self::Hook(HookPoint::PreStart) => "running the pre_start hook",
+            Self::Hook(HookPoint::PostStart) => "running the post_start hook",
+            Self::Hook(HookPoint::PreStop) => "running the pre_stop hook",
+            Self::Hook(HookPoint::PostStop) => "running the post_stop hook",
+        }
+    }
+
     /// The stable name of the kind.
     pub const fn as_str(self) -> &'static str {
         match self {

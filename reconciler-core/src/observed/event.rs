@@ -271,14 +271,14 @@ impl fmt::Display for EventKind {
                 write!(f, "{} -> {}", from.as_str(), to.as_str())
             }
             Self::Failure { command: Some(command), message } => {
-                write!(f, "{} failed: {message}", command.as_str())
+                write!(f, "{} failed: {message}", command.describe())
             }
             Self::Failure { command: None, message } => write!(f, "failed: {message}"),
             Self::Ambiguous(command) => {
-                write!(f, "the outcome of {} is unknown; inspecting the node", command.as_str())
+                write!(f, "the outcome of {} is unknown; inspecting the node", command.describe())
             }
             Self::Adopted(command) => {
-                write!(f, "an inspection confirmed that {} succeeded", command.as_str())
+                write!(f, "an inspection confirmed that {} succeeded", command.describe())
             }
             Self::Hook { point, completed: true } => {
                 write!(f, "the {} hook completed", point.as_str())

@@ -1,7 +1,7 @@
 //! Summarises a plan per slot: the kind of change and a one-line reason.
 
 use crate::{
-    desired::{ClusterShape, GroupKind, RunNodeGroupSpec},
+    desired::{ExpiryCause, ClusterShape, GroupKind, RunNodeGroupSpec},
     effect::WorkloadState,
     id::{AttemptOrdinal, LogicalNodeId},
     observed::{AttemptSide, ClusterState, Freeze, NodeRecord, NodeStage},
@@ -78,7 +78,7 @@ pub(super) fn of_slot(
         }
         (Some(_), None) if target.origin().down => (ChangeKind::Destroy, "the run goes down"),
         (Some(_), None) if target.group(&slot.group).is_some_and(|group| group.count == 0) => {
-            (ChangeKind::Destroy, "group scaled to zero")
+            (ChangeKind::Destroy, why_empty(slot, target))
         }
         (Some(_), None) => (ChangeKind::Destroy, "group scaled down"),
         (Some(record), Some(wanted)) => {
@@ -102,6 +102,15 @@ pub(super) fn of_slot(
         }
     };
     Some(Change { slot: slot.clone(), kind, ready, why })
+}
+
+/// The reason that the group of `slot` has a count of zero.
+fn why_empty(slot: &LogicalNodeId, target: &ClusterShape) -> &'static str {
+    match target.budget().expiry.groups.get(&slot.group).map(|expired| expired.cause) {
+        Some(ExpiryCause::Ttl) => "its ttl ran out",
+        Some(ExpiryCause::MaxTotal) => "the spend has reached budget.max_total",
+        None => "group scaled to zero",
+    }
 }
 
 /// The change for a slot without a record. Adopting a workload in order to stop it counts as a

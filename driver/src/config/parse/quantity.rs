@@ -67,6 +67,16 @@ pub(crate) fn duration(text: &str) -> Result<Millis, BadQuantity> {
     duration.as_millis().try_into().map(Millis::new).map_err(|_overflow| malformed())
 }
 
+/// Like [`duration`], but a number other than zero needs a unit.
+pub(crate) fn duration_with_unit(text: &str) -> Result<Millis, BadQuantity> {
+    let (length, text) = (duration(text)?, text.trim());
+    if length == Millis::ZERO || text.contains(char::is_alphabetic) {
+        return Ok(length);
+    }
+    let hint = format!("write \"{text}h\" for hours, \"{text}m\" for minutes or \"{text}s\" for seconds");
+    Err(bad(format!("`{text}` has no unit"), &hint))
+}
+
 /// Formats a duration in the syntax that [`duration`] parses.
 pub(crate) fn show(length: Millis) -> String {
     length.to_string()

@@ -144,6 +144,12 @@ impl<'d> Section<'d> {
         self.quantity(key, "a duration such as \"10s\"", quantity::duration, out)
     }
 
+    /// Reads a duration after which something is destroyed. A number alone is refused, because it
+    /// would count seconds.
+    pub(crate) fn lifetime(&self, key: &str, out: &mut Report) -> Option<At<Millis>> {
+        self.quantity(key, "a duration such as \"8h\"", quantity::duration_with_unit, out)
+    }
+
     /// Reads a size in bytes.
     pub(crate) fn size(&self, key: &str, out: &mut Report) -> Option<At<u64>> {
         self.quantity(key, "a size such as \"512M\"", quantity::bytes, out)

@@ -143,6 +143,28 @@ fn check_support(
     policy::read(section, &boot, Some(&Capabilities { probes, ..capabilities.clone() }), out);
 }
 
+/// Reads the keys of `parsed` that depend on the provider again, as if that were `name`.
+pub(crate) fn read_for<'d>(
+    parsed: &ParsedGroup<'d>,
+    name: &ProviderName,
+    providers: &Providers,
+    out: &mut Report,
+) -> ParsedGroup<'d> {
+    let (section, capabilities) = (parsed.section.clone(), providers.capabilities(name));
+    let shape = shape::read(&section, capabilities, out);
+    let has_image = shape.image.is_some();
+    let is_remote = providers.is_remote_process(name, has_image);
+    let boot = boot::read(&section, (has_image && !is_remote, is_remote), capabilities, out);
+    let (policy, settings) = policy::read(&section, &boot, None, out);
+    let (role, join) = (parsed.group.spec.role.clone(), parsed.group.spec.join);
+    let spec = NodeSpec { role, provider: name.clone(), shape, boot: boot.spec, join };
+    let spec = spec.with_settings(&boot.settings).with_ports(&boot.port_specs);
+    let group = RunNodeGroupSpec::new(parsed.group.group.clone(), parsed.group.count, spec, policy);
+    let mut rules = parsed.rules.clone();
+    rules.providers = vec![name.clone()];
+    ParsedGroup { section, group, settings, rules, may_surge: false }
+}
+
 fn count(section: &Section<'_>, version: FileVersion, out: &mut Report) -> Option<u32> {
     if version == FileVersion::V2 && section.raw("count").is_none() {
         return Some(1);

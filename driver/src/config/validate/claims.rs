@@ -62,7 +62,9 @@ fn within_group(group: &RunNodeGroupSpec, claim: &Claim) -> Option<OptionProblem
         };
         return Some(problem(claim, format!("{} nodes cannot share {what}", group.count), hint));
     }
-    (group.policy.update.surge(group.count) > 0).then(|| OptionProblem {
+    // A migration surges from one provider to another.
+    let is_migrated = group.spec.provider_generation().is_some();
+    (group.policy.update.surge(group.count) > 0 && !is_migrated).then(|| OptionProblem {
         key: "policy.update".to_owned(),
         message: format!("it cannot surge, because only one node at a time can have {what}"),
         hint: Some("remove `max_surge` and `max_unavailable`".to_owned()),

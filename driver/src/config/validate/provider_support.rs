@@ -89,6 +89,21 @@ impl ProviderSupport {
         (!host.starts_with("unix:")).then_some(host)
     }
 
+    /// Returns true if one machine can have nodes of both providers.
+    pub(crate) fn may_share_host(&self, one: &ProviderName, other: &ProviderName) -> bool {
+        let hosts = |name: &ProviderName| {
+            let decl = self.providers.get(name)?;
+            let factory = self.registry.get(&decl.kind)?;
+            if factory.runs_on_hosts(&decl.options) {
+                // Rented machines are not declared, and belong to no other provider.
+                return Some(factory.sites(&decl.options).into_iter().map(|it| it.name).collect());
+            }
+            Some(vec![self.remote_host(name).unwrap_or_default().to_owned()])
+        };
+        let both = hosts(one).zip(hosts(other));
+        both.is_none_or(|(ours, theirs): (Vec<_>, Vec<_>)| ours.iter().any(|it| theirs.contains(it)))
+    }
+
     /// Returns true if the nodes of `group` may have slot data.
     pub(crate) fn keeps_data(&self, group: &RunNodeGroupSpec) -> bool {
         let decl = self.providers.get(&group.spec.provider);

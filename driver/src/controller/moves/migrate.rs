@@ -45,13 +45,15 @@ impl StateRef<'_> {
             let message = format!("cannot migrate group `{name}` to `{to}`: {why}");
             Refusal { hint: Some(hint), ..refuse(kind, message) }
         };
-        check_migration((self.cluster, self.shape), group, to, self.keeps_data(group))
+        let defaults = self.shape.origin().defaults.get(name).and_then(|all| all.get(to));
+        let target = self.shape.migrated(name, to, defaults);
+        let shares = self.providers.fit().may_share_host(&group.spec.provider, to);
+        check_migration((self.cluster, self.shape), group, (to, &target), self.keeps_data(group), shares)
             .map_err(|it| cannot(RefusalKind::Forbidden, it.to_string(), way_out(&it, name, to)))?;
-        if let Some(need) = unsupported(group, can) {
+        if let Some(need) = unsupported(group, can).or_else(|| Some(defaults?.problem.as_ref()?.as_str())) {
             let hint = format!("to change the group too, set `provider = \"{to}\"` in the file");
             return Err(cannot(RefusalKind::Invalid, need.to_owned(), hint));
         }
-        let target = self.shape.migrated(name, to);
         self.refuse_unsupported(&target)?;
         Ok(target)
     }
@@ -132,6 +134,12 @@ pub(crate) fn add_notes(
             "Each old node is retired once its successor is verified. The last one commits \
              provider generation {generation}."
         ));
+        for left in base.group(name).into_iter().flat_map(|it| it.spec.network_attachments()) {
+            notes.push(format!(
+                "It leaves network `{}`, whose other members can then reach it only through a service.",
+                left.name
+            ));
+        }
         if group.policy.kind == GroupKind::Job {
             notes.push("The job runs again, and a failure is not rolled back.".to_owned());
         }

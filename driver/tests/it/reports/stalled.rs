@@ -32,7 +32,7 @@ fn ambiguous_start(hide: fn(&mut WorldState, bool)) -> (TestEnv, Run) {
     env.world.with(|state| hide(state, true));
     env.world.open();
     let text = held(&run, "web-0", HoldCode::Implausible);
-    assert!(text.contains("StartBootstrap is still unknown after 3 inspections"), "{text}");
+    assert!(text.contains("starting the workload is still unknown after 3 inspections"), "{text}");
     (env, run)
 }
 

@@ -147,8 +147,9 @@ fn key(wanted: &Wanted) -> String {
 }
 
 fn no_offer(wanted: &Wanted) -> ApiError {
+    let gpu = wanted.query.get("gpu_name").map_or("", |_| "check the name in `vast.gpu`, ");
     let text = format!(
-        "Vast.ai has no matching machine for at most {} an hour; raise `vast.max_price`, or ask for less",
+        "Vast.ai has no matching machine for at most {} an hour; {gpu}raise `vast.max_price`, or ask for less",
         wanted.max_price
     );
     ApiError::new(Kind::NoOffer, text)

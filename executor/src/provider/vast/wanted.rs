@@ -98,6 +98,33 @@ impl Wanted {
     }
 }
 
+/// Adds Vast.ai's spelling of each model, because a search compares names exactly.
+fn with_usual_spellings(mut models: Value) -> Value {
+    if let Some(all) = models.as_array_mut() {
+        let usual: Vec<_> = all.iter().filter_map(Value::as_str).map(usual_spelling).collect();
+        for name in usual.into_iter().map(Value::from) {
+            if !all.contains(&name) {
+                all.push(name);
+            }
+        }
+    }
+    models
+}
+
+/// Turns `rtx4090` or `NVIDIA GeForce RTX-4090` into `RTX 4090`.
+fn usual_spelling(model: &str) -> String {
+    let mut name = model.to_ascii_uppercase().replace('-', " ");
+    let words = [
+        ("NVIDIA", ""), ("GEFORCE", ""), ("RTX", " RTX "), ("GTX", " GTX "), ("SXM", " SXM"),
+        ("PCIE", " PCIE"), ("NVL", " NVL"), ("TESLA", "Tesla "), ("TITAN", "Titan "),
+        ("TI", " Ti"), (" ADA", "ADA"), ("ADA", "Ada"),
+    ];
+    for (written, usual) in words {
+        name = name.replace(written, usual);
+    }
+    name.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
 fn query(spec: &NodeSpec, reader: &mut OptionReader<'_>, disk_gb: u32) -> Value {
     let shape = &spec.shape;
     let mut query = json!({
@@ -116,7 +143,7 @@ fn query(spec: &NodeSpec, reader: &mut OptionReader<'_>, disk_gb: u32) -> Value 
     let hint = "for example, gpu = \"RTX 4090\" or gpu = [\"H100 SXM\", \"H200\"]";
     let model = |name: &str| (!name.is_empty()).then(|| name.replace('_', " "));
     let models = reader.value("gpu", "a model or a list of them", hint, |it| names(it, model));
-    filter("gpu_name", "in", models);
+    filter("gpu_name", "in", models.map(with_usual_spellings));
     let hint = "for example, region = [\"DE\", \"NL\"]";
     let country = |code: &str| {
         let is_code = code.len() == 2 && code.bytes().all(|it| it.is_ascii_alphabetic());
@@ -184,4 +211,23 @@ fn in_table(problem: OptionProblem) -> OptionProblem {
 
 pub(super) fn problem(key: &str, message: &str, hint: &str) -> OptionProblem {
     OptionProblem { key: key.to_owned(), message: message.to_owned(), hint: Some(hint.to_owned()) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ordinary_spellings_of_a_gpu_become_those_of_vast() {
+        for (written, usual) in [
+            ("RTX4090", "RTX 4090"),
+            ("nvidia geforce rtx-3090ti", "RTX 3090 Ti"),
+            ("h100sxm", "H100 SXM"),
+            ("RTX 6000 Ada", "RTX 6000Ada"),
+            ("titan rtx", "Titan RTX"),
+        ] {
+            assert_eq!(with_usual_spellings(json!([written])), json!([written, usual]));
+            assert_eq!(with_usual_spellings(json!([usual])), json!([usual]));
+        }
+    }
 }

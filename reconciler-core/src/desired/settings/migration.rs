@@ -9,8 +9,8 @@ use alloc::{collections::BTreeMap, string::ToString as _, sync::Arc};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    desired::{Amount, ClusterShape, NodeSpec, RunNodeGroupSpec, UpdateMode},
-    id::{GroupId, ProviderName},
+    desired::{Amount, ClusterShape, NetworkSpec, NodeSpec, ProviderDefaults, ResourceSpec, RunNodeGroupSpec, UpdateMode},
+    id::{GroupId, ProviderName, ResourceId},
 };
 
 /// The outcome of a group's migrations.
@@ -37,7 +37,10 @@ impl NodeSpec {
 }
 
 impl RunNodeGroupSpec {
-    fn move_to(&mut self, provider: &ProviderName, generation: u64) {
+    fn move_to(&mut self, provider: &ProviderName, generation: u64, defaults: Option<&ProviderDefaults>) {
+        if let Some(defaults) = defaults {
+            defaults.apply(self);
+        }
         let spec = Arc::make_mut(&mut self.spec);
         spec.provider = provider.clone();
         spec.set_setting(NodeSpec::PROVIDER_GENERATION, Some(generation.to_string()));
@@ -55,9 +58,10 @@ impl RunNodeGroupSpec {
 }
 
 impl ClusterShape {
-    /// The next generation, in which the group `name` migrates to `provider`.
+    /// The next generation, in which the group `name` migrates to `provider` and takes its
+    /// `defaults`.
     #[must_use]
-    pub fn migrated(&self, name: &GroupId, provider: &ProviderName) -> Self {
+    pub fn migrated(&self, name: &GroupId, provider: &ProviderName, defaults: Option<&ProviderDefaults>) -> Self {
         let mut origin = self.origin().clone();
         let first = Migration { committed: 1, overridden: None };
         let migration = origin.migrations.entry(name.clone()).or_insert(first);
@@ -65,9 +69,22 @@ impl ClusterShape {
         migration.overridden = migration.overridden.take().or(present);
         let generation = migration.committed.saturating_add(1);
         let next = self.at_generation(self.generation.next()).with_origin(origin);
-        next.with_each([name], |group| {
-            group.move_to(provider, generation);
+        let next = next.with_each([name], |group| {
+            group.move_to(provider, generation, defaults);
             group.surge_first();
+        });
+        next.with_default_network(name)
+    }
+
+    /// Declares the default network of the provider of group `name`, if the group is its first user.
+    fn with_default_network(self, name: &GroupId) -> Self {
+        let Some(spec) = self.group(name).map(|group| Arc::clone(&group.spec)) else { return self };
+        spec.network_attachments().into_iter().fold(self, |shape, joined| {
+            if shape.resources().get(&ResourceId::network(joined.name.clone())).is_some() {
+                return shape;
+            }
+            let network = NetworkSpec::new(spec.provider.clone());
+            shape.with_resource(joined.name, ResourceSpec::Network(network))
         })
     }
 
@@ -94,15 +111,18 @@ impl ClusterShape {
     /// The shape of a file with the providers that migrations chose in `live`.
     pub(super) fn with_migrations_of(&self, live: &Self) -> Self {
         let migrations = live.migrations_under(self);
-        self.with_each(migrations.keys(), |group| {
+        let shape = self.with_each(migrations.keys(), |group| {
             let Some(live) = live.group(&group.group) else { return };
             let overrides = migrations.get(&group.group).is_some_and(|it| it.overridden.is_some());
             if let Some(generation) = live.spec.provider_generation()
                 && (overrides || group.spec.provider == live.spec.provider)
             {
-                group.move_to(&live.spec.provider, generation);
+                let provider = &live.spec.provider;
+                let all = self.origin().defaults.get(&group.group).filter(|_| overrides);
+                group.move_to(provider, generation, all.and_then(|all| all.get(provider)));
             }
-        })
+        });
+        migrations.keys().fold(shape, Self::with_default_network)
     }
 
     /// The same shape with the surge of the migrations of `live`. It lasts until the migration is

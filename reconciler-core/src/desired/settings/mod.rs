@@ -10,6 +10,7 @@ mod live_edits;
 pub(super) mod migration;
 pub(crate) mod node;
 pub(crate) mod origin;
+pub(crate) mod provider_defaults;
 pub(crate) mod ports;
 mod provider;
 pub(crate) mod run;

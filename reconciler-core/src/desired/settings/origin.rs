@@ -6,7 +6,7 @@ use alloc::{collections::BTreeMap, string::String, vec::Vec};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    desired::{ClusterShape, Migrations, RunNodeGroupSpec, compact_serde},
+    desired::{ClusterShape, DefaultsByProvider, Migrations, RunNodeGroupSpec, compact_serde},
     id::GroupId,
 };
 
@@ -38,6 +38,9 @@ pub struct Origin {
     /// The groups that `migrate` has moved to another provider.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub migrations: Migrations,
+    /// The values of each group that would change with its provider.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub defaults: BTreeMap<GroupId, DefaultsByProvider>,
     /// How to apply a file. It travels with the file's shape, and is not journaled.
     #[serde(skip_serializing_if = "compact_serde::is_default")]
     pub options: ApplyOptions,
@@ -98,6 +101,7 @@ impl Origin {
         },
         groups: BTreeMap::new(),
         migrations: BTreeMap::new(),
+        defaults: BTreeMap::new(),
         options: ApplyOptions { merge: false, reset_inputs: false, moved_images: BTreeMap::new() },
     };
 

@@ -161,10 +161,39 @@ pub(crate) fn with_output(what: &str, tail: &Redacted) -> Redacted {
     if tail.as_str().trim().is_empty() {
         return Redacted::new(what);
     }
-    Redacted::new(&format!("{what}; last output: {tail}"))
+    match repeated_part(tail.as_str()) {
+        Some(part) => Redacted::new(&format!("{what}; last output (repeated): {part}")),
+        None => Redacted::new(&format!("{what}; last output: {tail}")),
+    }
+}
+
+/// The words that `text` repeats from start to end, as the log of a restarted workload does.
+fn repeated_part(text: &str) -> Option<String> {
+    let words: alloc::vec::Vec<_> = text.split_whitespace().collect();
+    let repeats = |period: &usize| words.iter().zip(words.iter().skip(*period)).all(|(a, b)| a == b);
+    let period = (1..=words.len().div_ceil(2)).filter(|it| *it < words.len()).find(repeats)?;
+    let last = words.rchunks(period).next()?.join(" ");
+    // Three words such as "a b a" are no repetition, unless the middle one separates lines.
+    let part = last.trim_start_matches("| ");
+    (words.len() >= period.saturating_mul(2) || part.len() < last.len()).then(|| part.into())
 }
 
 /// The failure of a resource that is proven to be gone.
 pub(crate) fn lost(now: Timestamp, message: &str) -> FailureFacts {
     FailureFacts { at: now, class: FailureClass::NotFound, message: Redacted::new(message) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn repeated_output_is_quoted_once() {
+        for text in ["no file x no file x no file x", "x no file x no file x", "no file x | no file x"] {
+            assert_eq!(repeated_part(text).as_deref(), Some("no file x"), "{text}");
+        }
+        for text in ["", "x", "a b a", "no file x no file y"] {
+            assert_eq!(repeated_part(text), None, "{text}");
+        }
+    }
 }

@@ -49,7 +49,7 @@ fn inconclusive(f: &mut NodeUpdate<'_>, open: Ambiguity, why: &Redacted, lease_s
     }
     let text = Redacted::new(&format!(
         "the outcome of {} is still unknown after {tries} inspections: {why}",
-        action.as_str()
+        action.describe()
     ));
     if !continue_cleanup(f, action, &text, lease_seen) && f.record.hold.is_none() {
         let text = format!("{text}; a running driver keeps inspecting");

@@ -169,7 +169,7 @@ impl ExplainInputs<'_> {
             Rule::Parallelism => single("other steps to finish (parallelism limit reached)".into()),
             Rule::UpdatePaused => single(String::from("the update to be resumed")),
             Rule::EffectPending(command) | Rule::Ambiguous(command) => {
-                single(format!("the outcome of {}", command.as_str()))
+                single(format!("the outcome of {}", command.describe()))
             }
             Rule::Gate(lacks) => lacks
                 .iter()

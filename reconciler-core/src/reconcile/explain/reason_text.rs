@@ -15,7 +15,7 @@ impl fmt::Display for Rule {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Steady => f.write_str("steady"),
-            Self::Step(action) => write!(f, "next step: {}", action.as_str()),
+            Self::Step(action) => write!(f, "next step: {}", action.describe()),
             Self::Insert => f.write_str("not created yet"),
             Self::BeginDelete(reason) => write!(f, "terminating: {}", reason.as_str()),
             Self::MarkDestroyed => f.write_str("all its resources are released"),
@@ -26,8 +26,8 @@ impl fmt::Display for Rule {
             Self::TimeOut => f.write_str("timed out in this stage"),
             Self::Retune => f.write_str("applying the changed policy"),
             Self::Reap => f.write_str("destroyed; removing its record"),
-            Self::EffectPending(action) => write!(f, "waiting for {} to finish", action.as_str()),
-            Self::Ambiguous(action) => unknown_outcome(f, action.as_str()),
+            Self::EffectPending(action) => f.write_str(action.describe()),
+            Self::Ambiguous(action) => unknown_outcome(f, action.describe()),
             Self::GroupHeld(code) => write!(f, "its group is held: {}", code.as_str()),
             Self::Held(code, text) => write!(f, "held, {}: {text}", code.as_str()),
             Self::Backoff { failures, attempts } => {

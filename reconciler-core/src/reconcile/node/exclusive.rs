@@ -54,8 +54,10 @@ fn is_ahead(other: &NodeRecord, record: &NodeRecord) -> bool {
 }
 
 /// Two providers may be one host. If both nodes are desired they are not, because the shape would
-/// have been refused.
+/// have been refused. The same holds for the two sides of a migration.
 fn may_share_host(other: &NodeRecord, record: &NodeRecord, group: &GroupContext<'_>) -> bool {
     let stays = group.shape.wanted(&other.slot).is_some_and(|it| it.revision == other.revision);
-    other.spec.provider == record.spec.provider || !stays
+    let migrates = other.slot == record.slot
+        && other.spec.provider_generation() != record.spec.provider_generation();
+    other.spec.provider == record.spec.provider || !(stays || migrates)
 }

@@ -3,8 +3,8 @@
 use alloc::{string::String, vec::Vec};
 
 use crate::{
-    desired::{ClusterShape, RunNodeGroupSpec},
-    id::{ProviderName, ResourceName},
+    desired::{Claim, ClusterShape, NetworkAttachment, ResourceSpec, RunNodeGroupSpec},
+    id::{ProviderName, ResourceId, ResourceName},
     observed::{ClusterState, NodeRecord, ProviderMetadata},
     reconcile::explain::converged::group_converged,
     redact::Redacted,
@@ -43,8 +43,9 @@ pub enum MigrationObstacle {
     Orphans,
 }
 
-/// Checks that `group` can move to the provider `to`. `keeps_data` is true if its present provider
-/// gives its nodes slot data.
+/// Checks that `group` can become what it is in `target`, on the provider `to`. `keeps_data` is
+/// true if its present provider gives its nodes slot data, and `may_share_host` if a machine can
+/// belong to both providers.
 ///
 /// # Errors
 ///
@@ -52,8 +53,9 @@ pub enum MigrationObstacle {
 pub fn check_migration(
     (observed, shape): (&ClusterState, &ClusterShape),
     group: &RunNodeGroupSpec,
-    to: &ProviderName,
+    (to, target): (&ProviderName, &ClusterShape),
     keeps_data: bool,
+    may_share_host: bool,
 ) -> Result<(), MigrationObstacle> {
     let (spec, state) = (&group.spec, observed.group(&group.group));
     let attempts = || state.into_iter().flat_map(|it| it.records()).flat_map(|it| it.attempts());
@@ -66,13 +68,20 @@ pub fn check_migration(
     let unlisted = |name: &ProviderName| {
         Some((name.clone(), observed.providers().get(name)?.trouble.clone()?))
     };
+    let moved = target.group(&group.group).map_or(spec, |moved| &moved.spec);
+    let is_elsewhere = |joined: &NetworkAttachment| {
+        let network = target.resources().get(&ResourceId::network(joined.name.clone()));
+        !network.is_some_and(|it| matches!(&**it, ResourceSpec::Network(it) if it.provider == *to))
+    };
+    let needed = target.claims_of(moved);
+    let clashes = |old: &Claim| may_share_host && needed.iter().any(|it| it.clashes_with(old, true));
     Err(if !volumes.is_empty() {
         MigrationObstacle::Volumes(volumes)
     } else if keeps_data || spec.container().has_data_mount() || attempts().any(reports_data) {
         MigrationObstacle::SlotData
-    } else if let Some(network) = spec.network_attachments().into_iter().next() {
+    } else if let Some(network) = moved.network_attachments().into_iter().find(is_elsewhere) {
         MigrationObstacle::Network(network.name)
-    } else if let Some(claim) = shape.claims_of(spec).first() {
+    } else if let Some(claim) = shape.claims_of(spec).into_iter().find(clashes) {
         MigrationObstacle::Exclusive(claim.describe())
     } else if declared.contains(to) {
         MigrationObstacle::Listed(to.clone())

@@ -209,7 +209,7 @@ fn surplus_node_and_unknown_outcome_are_reported() {
     let drifts = classify(&observed_state([record]), &shape.emptied(), None);
     let want = [
         (DriftKind::Unwanted, "no node", "a record in stage dormant"),
-        (DriftKind::OutcomeUnknown, "a known outcome", "no response to StartBootstrap"),
+        (DriftKind::OutcomeUnknown, "a known outcome", "no response after starting the workload"),
     ];
     assert_eq!(of_slot(&drifts), want);
 }

@@ -39,14 +39,14 @@ fn every_event_has_a_message_and_only_failures_are_errors() {
     let rows: [(EventKind, &str, bool); 19] = [
         (Kind::Stage { from: None, to: StageName::New }, "created in stage new", false),
         (Kind::Stage { from: Some(StageName::New), to: StageName::Failed }, "new -> failed", false),
-        (failure.clone(), "CreateLease failed: it broke", true),
+        (failure.clone(), "creating the node failed: it broke", true),
         (Kind::Failure { command: None, message: text() }, "failed: it broke", true),
         (
             Kind::Ambiguous(create),
-            "the outcome of CreateLease is unknown; inspecting the node",
+            "the outcome of creating the node is unknown; inspecting the node",
             false,
         ),
-        (Kind::Adopted(create), "an inspection confirmed that CreateLease succeeded", false),
+        (Kind::Adopted(create), "an inspection confirmed that creating the node succeeded", false),
         (Kind::Hook { point, completed: true }, "the pre-stop hook completed", false),
         (Kind::Hook { point, completed: false }, "continuing without the pre-stop hook", false),
         (
@@ -75,7 +75,7 @@ fn every_event_has_a_message_and_only_failures_are_errors() {
         (Kind::Reaped, "removed", false),
         (Kind::Promoted { from, to }, "attempt 2 replaced attempt 1", false),
         (beside(Kind::Reaped), "attempt 2: removed", false),
-        (beside(failure), "attempt 2: CreateLease failed: it broke", true),
+        (beside(failure), "attempt 2: creating the node failed: it broke", true),
     ];
     for (note, line, fails) in rows {
         assert_eq!((note.to_string().as_str(), note.is_failure()), (line, fails));

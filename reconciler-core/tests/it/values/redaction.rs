@@ -175,3 +175,13 @@ fn only_the_argument_after_a_secret_option_is_hidden() {
     let shown: Vec<_> = arguments(["token", "-v", "--token", CANARY, "--token=x", "y"]).collect();
     assert_eq!(shown, ["token", "-v", "--token", "[redacted]", "--token=[redacted]", "y"]);
 }
+
+#[test]
+fn error_texts_about_authentication_stay_readable() {
+    for text in ["auth_error: Invalid user key", "Unauthorized: no", "use Basic Authentication."] {
+        assert_eq!(Redacted::new(text).as_str(), text);
+    }
+    for text in ["auth_error=hunter2", "auth_error: token: hunter2", "auth_error: Basic hunter2"] {
+        assert!(!Redacted::new(text).as_str().contains("hunter2"), "{text}");
+    }
+}

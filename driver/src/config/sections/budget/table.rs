@@ -27,7 +27,7 @@ pub(crate) fn read(root: &Section<'_>, out: &mut Report) -> Budget {
 }
 
 fn ttl(group: &Section<'_>, out: &mut Report) -> Option<Millis> {
-    let ttl = group.duration("ttl", out)?;
+    let ttl = group.lifetime("ttl", out)?;
     if ttl.value == Millis::ZERO {
         let hint = "give a duration such as \"8h\", or remove `ttl` to keep the nodes";
         out.push(Diagnostic::new(ttl.span, "`ttl` must be more than zero").hint(hint));

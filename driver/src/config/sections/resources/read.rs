@@ -1,6 +1,6 @@
 //! Runs the reader of each kind of resource.
 
-use reconciler_core::{desired::ResourceSpec, id::ResourceName};
+use reconciler_core::{desired::{Amount, ResourceSpec}, id::ResourceName};
 
 use crate::config::{
     diagnostics::diagnostic::Report,
@@ -35,4 +35,26 @@ pub(crate) fn read<'d>(
     all.extend(super::dns::read(file.root, out));
 
     all
+}
+
+/// Gives `group` the container settings, default network and surge that follow from its provider.
+/// `resources` are those of the whole file.
+pub(crate) fn apply_defaults<'d>(
+    file: &Declarations<'_, 'd>,
+    group: &mut ParsedGroup<'d>,
+    resources: &[(ResourceName, ResourceSpec)],
+    out: &mut Report,
+) {
+    container::read::apply(std::slice::from_mut(group), file.version, file.providers, out);
+    if group.table(&["boot"]).raw("networks").is_none() {
+        super::networks::read(file, std::slice::from_mut(group), out);
+    }
+    if file.version == FileVersion::V2 {
+        let mut services = resources.iter().filter_map(|(_, it)| it.as_service());
+        let is_served = services.any(|service| service.group == group.group.group);
+        super::services::surge::apply(group, is_served, resources, out);
+    }
+    if !group.group.spec.fixed_ports().is_empty() {
+        group.policy_mut().update.max_surge = Amount::Nodes(0);
+    }
 }

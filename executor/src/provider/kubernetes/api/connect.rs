@@ -4,7 +4,7 @@ use std::{env, path::Path, time::Duration};
 
 use kube::{
     Client, Config,
-    config::{KubeConfigOptions, Kubeconfig},
+    config::{KubeConfigOptions, Kubeconfig, KubeconfigError},
 };
 
 use super::error::ApiError;
@@ -73,7 +73,11 @@ impl std::fmt::Display for Target {
 fn read(file: Option<&Path>) -> Result<Kubeconfig, String> {
     file.map_or_else(Kubeconfig::read, Kubeconfig::read_from).map_err(|error| {
         // A parse error quotes the file, which has credentials.
-        let text = error.to_string();
+        let text = if let KubeconfigError::ReadConfig(cause, path) = &error {
+            format!("cannot read {}: {cause}", path.display())
+        } else {
+            error.to_string()
+        };
         let first = text.lines().next().unwrap_or_default();
         format!("cannot use the kubeconfig: {first}; set KUBECONFIG or the option `kubeconfig`")
     })

@@ -46,6 +46,11 @@ impl ApiError {
             message = format!("the cluster rejects the credentials ({message}); renew them");
         } else if code == 403 && message.contains(" cannot ") {
             message.push_str("; grant the role in examples/kubernetes/rbac.yaml");
+            if message.contains(" in the namespace ") {
+                message.push_str(", or check the name in the option `namespace`");
+            }
+        } else if code == 404 && message.starts_with("namespaces ") {
+            message.push_str("; check the name in the option `namespace`, or create the namespace");
         }
         Self::Refused { code, message }
     }
@@ -112,4 +117,18 @@ pub(crate) fn invalid(why: impl std::fmt::Display) -> EffectFailure {
 pub(crate) fn ambiguous(message: &str) -> EffectFailure {
     let failure = definite(FailureClass::Unavailable, message);
     EffectFailure { certainty: Certainty::Ambiguous, ..failure }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn errors_about_a_namespace_point_to_its_name() {
+        let forbidden = r#"User "a" cannot list resource "pods" in the namespace "nope""#;
+        for (code, message) in [(403, forbidden), (404, r#"namespaces "nope" not found"#)] {
+            let text = ApiError::refused(code, message.to_owned()).to_string();
+            assert!(text.contains("check the name in the option `namespace`"), "{text}");
+        }
+    }
 }

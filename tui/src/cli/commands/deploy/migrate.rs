@@ -2,12 +2,12 @@
 
 use clap::Args;
 use driver::view::{Edit, FleetEdit};
-use reconciler_core::id::{GroupId, ProviderName};
+use reconciler_core::{desired::ClusterShape, id::{GroupId, ProviderName}};
 
 use crate::cli::{
     args::flags::ChangeFlags,
     change::{entry, request::ChangeRequest},
-    output::exit::Outcome,
+    output::exit::{Exit, Failure, Outcome},
     session::context::Context,
 };
 
@@ -23,6 +23,15 @@ pub(crate) struct Migrate {
 }
 
 pub(crate) async fn run(context: &Context, Migrate { group, to, change }: Migrate) -> Outcome {
+    // The driver knows a group's defaults on each provider from the file that was last applied.
+    let knows = |shape: &ClusterShape| {
+        shape.origin().defaults.get(&group).is_some_and(|all| all.contains_key(&to))
+    };
+    let live = context.config.applied().filter(|live| live.group(&group).is_some());
+    if knows(&context.loaded.shape) && live.is_some_and(|live| !knows(live)) {
+        let text = format!("cannot migrate group `{group}` to `{to}`: the file has changes that are not applied");
+        return Err(Failure::new(Exit::Invalid, text).hint(context.command("up")));
+    }
     let words = format!("migrate {group} --to {to}");
     let fleet = FleetEdit::Migrate { group, to };
     let request =

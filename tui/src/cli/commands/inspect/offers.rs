@@ -30,7 +30,7 @@ const HEADINGS: [&str; 10] = [
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Offers {
-    /// A group whose provider rents machines.
+    /// A group that runs on rented machines, or is to migrate to them.
     #[arg(value_name = "GROUP")]
     group: String,
     /// Show at most this many offers.
@@ -53,8 +53,14 @@ pub(crate) async fn run(context: &Context, args: &Offers) -> Outcome {
         let offers: Vec<_> = shown.iter().map(as_json).collect();
         print::json(&json!({"group": group.group, "offers": offers}))?;
     } else if offers.is_empty() {
+        let names_gpu = group.spec.provider_settings("vast").any(|(key, _)| key == "gpu");
+        let gpu = if names_gpu {
+            "check the name in `vast.gpu` (without that key, this command lists the models), "
+        } else {
+            ""
+        };
         print::note(format!(
-            "no offer matches group `{}`; raise its `max_price`, or ask for less",
+            "no offer matches group `{}`; {gpu}raise its `max_price`, or ask for less",
             group.group
         ));
     } else {
@@ -66,10 +72,10 @@ pub(crate) async fn run(context: &Context, args: &Offers) -> Outcome {
     Ok(Exit::Done)
 }
 
-/// Asks the first of the group's providers that has offers.
+/// Asks the first provider that has offers: one of the group's own, or one that it can migrate to.
 async fn search(context: &Context, group: &RunNodeGroupSpec) -> Result<Vec<Offer>, Failure> {
     let placement = &context.loaded.shape.run_settings().placement;
-    for name in placement.providers_of(&group.group, &group.spec) {
+    for name in placement.providers_of(&group.group, &group.spec).iter().chain(context.loaded.providers.keys()) {
         let Some(decl) = context.loaded.providers.get(name) else { continue };
         let (state_dir, base_dir) = (context.paths.provider(name), context.base_dir());
         let env = ProviderEnv { state_dir, secrets: Secrets::new(base_dir.clone()), base_dir };

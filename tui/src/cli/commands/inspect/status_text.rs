@@ -4,7 +4,7 @@ use driver::view::{
     CostView, DriftView, GroupView, NodeView, OutstandingView, ResourceView, RunState, RunView,
     SurgeView, UpdateView,
 };
-use reconciler_core::{drift::DriftKind, hold::HoldCode, observed::StageName};
+use reconciler_core::{drift::DriftKind, hold::HoldCode, id::GroupId, observed::StageName};
 
 use crate::{
     cli::{
@@ -42,7 +42,7 @@ pub(super) fn show(
     print_nodes(view, layout);
     resource_text::table(resources, layout.problems).into_iter().for_each(print::line);
     print::line("");
-    remarks(view).into_iter().chain(resource_text::remarks(resources)).for_each(print::line);
+    remarks(context, view).into_iter().chain(resource_text::remarks(resources)).for_each(print::line);
     cost.into_iter().flat_map(cost_text::remarks).for_each(print::line);
     let word = match view.state {
         RunState::Converged => "converged",
@@ -59,7 +59,13 @@ pub(super) fn show(
         let is_down =
             view.want == 0 && !is_expired && view.file.iter().any(|file| !file.differs.is_empty());
         let needs_up = is_down || view.outstanding.iter().any(OutstandingView::is_rollback);
-        let next = if needs_up { context.command("up") } else { context.supervise_command() };
+        let next = if view.want == 0 && !view.orphans.is_empty() {
+            context.command("orphans list")
+        } else if needs_up {
+            context.command("up")
+        } else {
+            context.supervise_command()
+        };
         print::line(format!("next: {next}"));
     }
 }
@@ -211,8 +217,18 @@ fn gated(view: &RunView) -> impl Iterator<Item = String> {
     waiting.map(|group| format!("{} is waiting for {}", group.group, group.waits_for.join(", ")))
 }
 
+/// Describes the migration that keeps `group` on another provider than the file's.
+fn migration(context: &Context, group: &GroupId, path: &str) -> Option<String> {
+    let live = context.config.applied()?;
+    let from = live.migrations_under(&context.loaded.shape).remove(group)?.overridden?;
+    let to = &live.group(group)?.spec.provider;
+    (from != *to).then(|| {
+        format!("{group}: moved to provider {to} by `migrate`; {path} still has provider {from}")
+    })
+}
+
 /// The lines below the tables: updates, drift, holds and differences from the file.
-fn remarks(view: &RunView) -> Vec<String> {
+fn remarks(context: &Context, view: &RunView) -> Vec<String> {
     let updates = view.groups.iter().filter_map(|group| Some((group, group.update.as_ref()?)));
     let mut lines: Vec<String> = updates.map(|(group, it)| update(view, group, it)).collect();
     // Without a driver nothing is observed, which the header already says.
@@ -260,7 +276,8 @@ fn remarks(view: &RunView) -> Vec<String> {
         }
         for (group, declared, live) in &file.revised {
             let path = &file.path;
-            lines.push(format!("{group}: revision {declared} in {path}, {live} live"));
+            let revision = || format!("{group}: revision {declared} in {path}, {live} live");
+            lines.push(migration(context, group, path).unwrap_or_else(revision));
         }
         if let Some(problem) = &file.problem {
             lines.push(format!("{}: {problem}", file.path));

@@ -10,6 +10,7 @@ use driver::{
 use crate::cli::{
     commands::inspect::status_text::table,
     output::{
+        cost_text,
         exit::{Exit, Failure, Outcome},
         print, style,
     },
@@ -33,7 +34,23 @@ pub(super) async fn run(context: &Context) -> Outcome {
     for why in &view.unlisted {
         print::note(format!("warning: the list may be incomplete: {why}"));
     }
+    unenforced(context, &view).into_iter().for_each(print::note);
     Ok(Exit::Done)
+}
+
+/// The warning for a budget without a driver. It counts the listed orphans, which the journal may
+/// not know yet.
+fn unenforced(context: &Context, view: &OrphansView) -> Option<String> {
+    let is_driven = context.remote.is_some() || Offline::is_driven(&context.paths).ok()?;
+    if is_driven {
+        return None;
+    }
+    let mut cost = Offline::cost(&context.paths).ok()??;
+    let listed: f64 = view.orphans.iter().filter_map(|one| one.price_per_hour).map(f64::from).sum();
+    let known = f64::from(cost.orphans_per_hour);
+    let orphans = if view.unlisted.is_empty() { listed } else { listed.max(known) };
+    cost.per_hour = (f64::from(cost.per_hour) - known + orphans).into();
+    cost_text::unenforced(&cost, &context.command("driver -d"))
 }
 
 async fn read(context: &Context) -> Result<OrphansView, Failure> {

@@ -126,3 +126,30 @@ fn groups_with_data_are_refused_with_the_commands_that_move_it() {
     refused(&world, 71, "migrate cache --to cloud --yes", "slot data");
     assert_eq!(instances(&world), [""; 0]);
 }
+
+#[test]
+fn migrated_group_takes_the_defaults_of_its_new_provider() {
+    let world = with_cloud("");
+    let head = format!(
+        "run = \"it\"\nuuid = \"{}\"\n[group.web]\n\
+         boot = {{ command = [\"sleep\", \"86391\"], settle = \"50ms\" }}\n",
+        world.uuid()
+    );
+    world.write_raw(&head);
+    expect(&world, 0, "up --yes");
+    world.write_raw(&format!("{head}{CLOUD}"));
+    refused(&world, 65, "migrate web --to cloud --yes", "not applied");
+    expect(&world, 0, "up --yes");
+    let plan = expect(&world, 0, "migrate web --to cloud --yes").out;
+    assert!(plan.contains("boot.workdir"), "{plan}");
+    let status = expect(&world, 0, "status").out;
+    assert!(status.contains("web: moved to provider cloud by `migrate`"), "{status}");
+    assert_eq!(world.json(&words("plan"))["empty"], true);
+    world.write_raw(&format!("{head}provider = \"cloud\"\n{CLOUD}"));
+    assert_eq!(world.json(&words("plan"))["empty"], true);
+    world.write_raw(&format!("{head}{CLOUD}"));
+    expect(&world, 0, "down --yes");
+    assert_eq!(world.status()["file"]["revised"].as_array().map_or(0, Vec::len), 0);
+    world.write_raw(&format!("{head}ttl = 8\n"));
+    refused(&world, 65, "plan", "`8` has no unit");
+}

@@ -1,7 +1,7 @@
 //! The `[service.NAME]` tables, and what they mean for the groups.
 
 mod references;
-mod surge;
+pub(super) mod surge;
 mod table;
 
 pub(super) use table::listen;

@@ -13,7 +13,7 @@ use crate::config::{
 };
 
 /// Applies the rules to `group`. `resources` has the declared volumes.
-pub(super) fn apply(
+pub(crate) fn apply(
     group: &mut ParsedGroup<'_>,
     is_served: bool,
     resources: &[(ResourceName, ResourceSpec)],
