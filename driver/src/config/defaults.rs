@@ -15,8 +15,8 @@ use super::{
     sections::{
         group,
         parsed_group::ParsedGroup,
-        resources::read::{Declarations, apply_defaults},
         provider::{BUILT_IN, ProviderDecl, Providers},
+        resources::read::{Declarations, apply_defaults},
     },
 };
 

@@ -57,8 +57,8 @@ pub use settings::{
     migration::{Migration, Migrations},
     node::{NodeSettings, StopTarget},
     origin::{AppliedInputs, ApplyOptions, DeclaredGroup, Origin},
-    provider_defaults::{DefaultsByProvider, ProviderDefaults},
     ports::{PortSpec, PortSpecError},
+    provider_defaults::{DefaultsByProvider, ProviderDefaults},
     run::{EffectLimits, RunSettings},
     signal::StopSignal,
 };

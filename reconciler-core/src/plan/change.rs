@@ -1,7 +1,7 @@
 //! Summarises a plan per slot: the kind of change and a one-line reason.
 
 use crate::{
-    desired::{ExpiryCause, ClusterShape, GroupKind, RunNodeGroupSpec},
+    desired::{ClusterShape, ExpiryCause, GroupKind, RunNodeGroupSpec},
     effect::WorkloadState,
     id::{AttemptOrdinal, LogicalNodeId},
     observed::{AttemptSide, ClusterState, Freeze, NodeRecord, NodeStage},

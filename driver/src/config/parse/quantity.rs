@@ -73,7 +73,8 @@ pub(crate) fn duration_with_unit(text: &str) -> Result<Millis, BadQuantity> {
     if length == Millis::ZERO || text.contains(char::is_alphabetic) {
         return Ok(length);
     }
-    let hint = format!("write \"{text}h\" for hours, \"{text}m\" for minutes or \"{text}s\" for seconds");
+    let hint =
+        format!("write \"{text}h\" for hours, \"{text}m\" for minutes or \"{text}s\" for seconds");
     Err(bad(format!("`{text}` has no unit"), &hint))
 }
 

@@ -101,7 +101,9 @@ impl ProviderSupport {
             Some(vec![self.remote_host(name).unwrap_or_default().to_owned()])
         };
         let both = hosts(one).zip(hosts(other));
-        both.is_none_or(|(ours, theirs): (Vec<_>, Vec<_>)| ours.iter().any(|it| theirs.contains(it)))
+        both.is_none_or(|(ours, theirs): (Vec<_>, Vec<_>)| {
+            ours.iter().any(|it| theirs.contains(it))
+        })
     }
 
     /// Returns true if the nodes of `group` may have slot data.

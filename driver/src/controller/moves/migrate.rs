@@ -48,9 +48,17 @@ impl StateRef<'_> {
         let defaults = self.shape.origin().defaults.get(name).and_then(|all| all.get(to));
         let target = self.shape.migrated(name, to, defaults);
         let shares = self.providers.fit().may_share_host(&group.spec.provider, to);
-        check_migration((self.cluster, self.shape), group, (to, &target), self.keeps_data(group), shares)
-            .map_err(|it| cannot(RefusalKind::Forbidden, it.to_string(), way_out(&it, name, to)))?;
-        if let Some(need) = unsupported(group, can).or_else(|| Some(defaults?.problem.as_ref()?.as_str())) {
+        check_migration(
+            (self.cluster, self.shape),
+            group,
+            (to, &target),
+            self.keeps_data(group),
+            shares,
+        )
+        .map_err(|it| cannot(RefusalKind::Forbidden, it.to_string(), way_out(&it, name, to)))?;
+        if let Some(need) =
+            unsupported(group, can).or_else(|| Some(defaults?.problem.as_ref()?.as_str()))
+        {
             let hint = format!("to change the group too, set `provider = \"{to}\"` in the file");
             return Err(cannot(RefusalKind::Invalid, need.to_owned(), hint));
         }

@@ -115,9 +115,18 @@ fn with_usual_spellings(mut models: Value) -> Value {
 fn usual_spelling(model: &str) -> String {
     let mut name = model.to_ascii_uppercase().replace('-', " ");
     let words = [
-        ("NVIDIA", ""), ("GEFORCE", ""), ("RTX", " RTX "), ("GTX", " GTX "), ("SXM", " SXM"),
-        ("PCIE", " PCIE"), ("NVL", " NVL"), ("TESLA", "Tesla "), ("TITAN", "Titan "),
-        ("TI", " Ti"), (" ADA", "ADA"), ("ADA", "Ada"),
+        ("NVIDIA", ""),
+        ("GEFORCE", ""),
+        ("RTX", " RTX "),
+        ("GTX", " GTX "),
+        ("SXM", " SXM"),
+        ("PCIE", " PCIE"),
+        ("NVL", " NVL"),
+        ("TESLA", "Tesla "),
+        ("TITAN", "Titan "),
+        ("TI", " Ti"),
+        (" ADA", "ADA"),
+        ("ADA", "Ada"),
     ];
     for (written, usual) in words {
         name = name.replace(written, usual);

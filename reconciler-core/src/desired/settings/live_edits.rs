@@ -42,7 +42,8 @@ impl ClusterShape {
         let next = self.at_generation(self.generation.next()).redeployed(names);
         // A migration leaves its surge behind, which cannot work on one provider with a fixed port.
         let next = next.with_each(names, |group| {
-            if group.spec.provider_generation().is_some() && !self.claims_of(&group.spec).is_empty() {
+            if group.spec.provider_generation().is_some() && !self.claims_of(&group.spec).is_empty()
+            {
                 Arc::make_mut(&mut group.policy).update.max_surge = Amount::Nodes(0);
             }
         });

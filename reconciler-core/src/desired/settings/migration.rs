@@ -9,7 +9,10 @@ use alloc::{collections::BTreeMap, string::ToString as _, sync::Arc};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    desired::{Amount, ClusterShape, NetworkSpec, NodeSpec, ProviderDefaults, ResourceSpec, RunNodeGroupSpec, UpdateMode},
+    desired::{
+        Amount, ClusterShape, NetworkSpec, NodeSpec, ProviderDefaults, ResourceSpec,
+        RunNodeGroupSpec, UpdateMode,
+    },
     id::{GroupId, ProviderName, ResourceId},
 };
 
@@ -37,7 +40,12 @@ impl NodeSpec {
 }
 
 impl RunNodeGroupSpec {
-    fn move_to(&mut self, provider: &ProviderName, generation: u64, defaults: Option<&ProviderDefaults>) {
+    fn move_to(
+        &mut self,
+        provider: &ProviderName,
+        generation: u64,
+        defaults: Option<&ProviderDefaults>,
+    ) {
         if let Some(defaults) = defaults {
             defaults.apply(self);
         }
@@ -61,7 +69,12 @@ impl ClusterShape {
     /// The next generation, in which the group `name` migrates to `provider` and takes its
     /// `defaults`.
     #[must_use]
-    pub fn migrated(&self, name: &GroupId, provider: &ProviderName, defaults: Option<&ProviderDefaults>) -> Self {
+    pub fn migrated(
+        &self,
+        name: &GroupId,
+        provider: &ProviderName,
+        defaults: Option<&ProviderDefaults>,
+    ) -> Self {
         let mut origin = self.origin().clone();
         let first = Migration { committed: 1, overridden: None };
         let migration = origin.migrations.entry(name.clone()).or_insert(first);

@@ -170,7 +170,8 @@ pub(crate) fn with_output(what: &str, tail: &Redacted) -> Redacted {
 /// The words that `text` repeats from start to end, as the log of a restarted workload does.
 fn repeated_part(text: &str) -> Option<String> {
     let words: alloc::vec::Vec<_> = text.split_whitespace().collect();
-    let repeats = |period: &usize| words.iter().zip(words.iter().skip(*period)).all(|(a, b)| a == b);
+    let repeats =
+        |period: &usize| words.iter().zip(words.iter().skip(*period)).all(|(a, b)| a == b);
     let period = (1..=words.len().div_ceil(2)).filter(|it| *it < words.len()).find(repeats)?;
     let last = words.rchunks(period).next()?.join(" ");
     // Three words such as "a b a" are no repetition, unless the middle one separates lines.
@@ -189,7 +190,9 @@ mod tests {
 
     #[test]
     fn repeated_output_is_quoted_once() {
-        for text in ["no file x no file x no file x", "x no file x no file x", "no file x | no file x"] {
+        for text in
+            ["no file x no file x no file x", "x no file x no file x", "no file x | no file x"]
+        {
             assert_eq!(repeated_part(text).as_deref(), Some("no file x"), "{text}");
         }
         for text in ["", "x", "a b a", "no file x no file y"] {

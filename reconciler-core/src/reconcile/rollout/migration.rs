@@ -74,7 +74,8 @@ pub fn check_migration(
         !network.is_some_and(|it| matches!(&**it, ResourceSpec::Network(it) if it.provider == *to))
     };
     let needed = target.claims_of(moved);
-    let clashes = |old: &Claim| may_share_host && needed.iter().any(|it| it.clashes_with(old, true));
+    let clashes =
+        |old: &Claim| may_share_host && needed.iter().any(|it| it.clashes_with(old, true));
     Err(if !volumes.is_empty() {
         MigrationObstacle::Volumes(volumes)
     } else if keeps_data || spec.container().has_data_mount() || attempts().any(reports_data) {

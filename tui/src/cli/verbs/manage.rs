@@ -114,7 +114,10 @@ impl ManageVerb {
 
     /// True if the verb itself says whether the limits are enforced.
     pub(crate) const fn shows_cost(&self) -> bool {
-        matches!(self, Self::Budget(BudgetVerb::Status { .. }) | Self::Orphans(OrphansVerb::List { .. }))
+        matches!(
+            self,
+            Self::Budget(BudgetVerb::Status { .. }) | Self::Orphans(OrphansVerb::List { .. })
+        )
     }
 
     pub(crate) async fn run(self, target: &Target<'_>) -> Outcome {

@@ -1,6 +1,9 @@
 //! Runs the reader of each kind of resource.
 
-use reconciler_core::{desired::{Amount, ResourceSpec}, id::ResourceName};
+use reconciler_core::{
+    desired::{Amount, ResourceSpec},
+    id::ResourceName,
+};
 
 use crate::config::{
     diagnostics::diagnostic::Report,

@@ -2,7 +2,10 @@
 
 use clap::Args;
 use driver::view::{Edit, FleetEdit};
-use reconciler_core::{desired::ClusterShape, id::{GroupId, ProviderName}};
+use reconciler_core::{
+    desired::ClusterShape,
+    id::{GroupId, ProviderName},
+};
 
 use crate::cli::{
     args::flags::ChangeFlags,
@@ -29,7 +32,9 @@ pub(crate) async fn run(context: &Context, Migrate { group, to, change }: Migrat
     };
     let live = context.config.applied().filter(|live| live.group(&group).is_some());
     if knows(&context.loaded.shape) && live.is_some_and(|live| !knows(live)) {
-        let text = format!("cannot migrate group `{group}` to `{to}`: the file has changes that are not applied");
+        let text = format!(
+            "cannot migrate group `{group}` to `{to}`: the file has changes that are not applied"
+        );
         return Err(Failure::new(Exit::Invalid, text).hint(context.command("up")));
     }
     let words = format!("migrate {group} --to {to}");

@@ -75,7 +75,11 @@ pub(crate) async fn run(context: &Context, args: &Offers) -> Outcome {
 /// Asks the first provider that has offers: one of the group's own, or one that it can migrate to.
 async fn search(context: &Context, group: &RunNodeGroupSpec) -> Result<Vec<Offer>, Failure> {
     let placement = &context.loaded.shape.run_settings().placement;
-    for name in placement.providers_of(&group.group, &group.spec).iter().chain(context.loaded.providers.keys()) {
+    for name in placement
+        .providers_of(&group.group, &group.spec)
+        .iter()
+        .chain(context.loaded.providers.keys())
+    {
         let Some(decl) = context.loaded.providers.get(name) else { continue };
         let (state_dir, base_dir) = (context.paths.provider(name), context.base_dir());
         let env = ProviderEnv { state_dir, secrets: Secrets::new(base_dir.clone()), base_dir };

@@ -42,7 +42,10 @@ pub(super) fn show(
     print_nodes(view, layout);
     resource_text::table(resources, layout.problems).into_iter().for_each(print::line);
     print::line("");
-    remarks(context, view).into_iter().chain(resource_text::remarks(resources)).for_each(print::line);
+    remarks(context, view)
+        .into_iter()
+        .chain(resource_text::remarks(resources))
+        .for_each(print::line);
     cost.into_iter().flat_map(cost_text::remarks).for_each(print::line);
     let word = match view.state {
         RunState::Converged => "converged",
