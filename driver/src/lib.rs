@@ -81,6 +81,7 @@ mod runtime;
 #[cfg(feature = "sim")]
 pub mod sim;
 mod snapshot;
+mod standby;
 mod start;
 mod usage;
 mod util;
@@ -104,6 +105,7 @@ pub use runtime::{
     shared::{applied::Applied, files::Shared, sharing::Sharing},
 };
 pub use snapshot::published::Snapshot;
+pub use standby::Standby;
 pub use start::{
     Backends, Driver, LeadError, StartError, StoreWake, start, start_leading, start_on,
 };

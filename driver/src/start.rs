@@ -223,6 +223,7 @@ pub fn start_leading(options: Options, leadership: Leadership) -> Result<Driver,
     let fences = (recovered.fence, journal.fence_reader());
     let sharing = Shared::new(leadership.cluster(), &options).lead(&leadership)?;
     let mut driver = on_journal(options, (journal, recovered), (mailbox, inbox))?;
+    driver.event_loop.lead(leadership.cluster());
     driver.event_loop.watch_store(leadership.cluster().clone());
     Ok(Driver { term: Some(Term { _sharing: sharing, leadership, fences }), ..driver })
 }

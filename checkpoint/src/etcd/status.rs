@@ -13,6 +13,9 @@ use super::{
 /// etcd's quota, unless its metrics give another.
 const DEFAULT_QUOTA: u64 = 2 << 30;
 
+/// The shared file with the number of failovers.
+const FAILOVERS: &str = "failovers";
+
 /// The drivers of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -58,6 +61,41 @@ impl Cluster {
             leader: leader.as_ref().map(keys::decode).transpose()?,
             standbys: others.iter().map(keys::decode).collect::<Result<_, _>>()?,
         })
+    }
+
+    /// How many times a standby has taken over.
+    ///
+    /// # Errors
+    ///
+    /// Fails if etcd is unreachable.
+    pub fn failovers(&self) -> Result<u64, EtcdError> {
+        Ok(self.stored_failovers()?.0)
+    }
+
+    /// Counts a failover. The new leader calls it once.
+    ///
+    /// # Errors
+    ///
+    /// Fails if etcd is unreachable or full.
+    pub fn count_failover(&self) -> Result<(), EtcdError> {
+        let (count, revision) = self.stored_failovers()?;
+        let text = count.saturating_add(1).to_string();
+        self.swap_file(FAILOVERS, revision, text.as_bytes()).map(drop)
+    }
+
+    fn stored_failovers(&self) -> Result<(u64, u64), EtcdError> {
+        let file = self.files(FAILOVERS)?.remove(FAILOVERS);
+        let count = |content: &[u8]| serde_json::from_slice(content).unwrap_or(0);
+        Ok(file.map_or((0, 0), |file| (count(&file.content), file.revision)))
+    }
+
+    /// A value that changes with the local copy, or `None` if there is no copy.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the copy cannot be read.
+    pub fn copy_version(&self) -> Result<Option<(u64, u64)>, EtcdError> {
+        Ok(self.local()?.map(|at| (at.epoch, at.seq)))
     }
 
     /// The space of one member. This downloads its metrics, so call it seldom.

@@ -25,4 +25,7 @@ pub use security::{
     tls_listener::{Listen, ListenError, ListenFiles},
     tokens::{Token, TokenError, Tokens},
 };
-pub(crate) use server::serve::{Serving, serve};
+pub(crate) use server::{
+    serve::{Serving, serve},
+    standby::serve_standby,
+};

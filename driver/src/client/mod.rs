@@ -2,6 +2,7 @@
 
 pub(crate) mod connection;
 mod cost;
+mod drivers;
 mod exec;
 mod hosts;
 pub(crate) mod inspected;

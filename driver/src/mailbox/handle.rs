@@ -39,6 +39,8 @@ pub(crate) struct Reach {
     pub(crate) access: Access,
     pub(crate) secrets: executor::secret::Secrets,
     pub(crate) usage: Arc<UsageSampler>,
+    /// Set if the run is in etcd.
+    pub(crate) cluster: Option<checkpoint::etcd::Cluster>,
 }
 
 impl Handle {

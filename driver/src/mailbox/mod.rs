@@ -1,6 +1,7 @@
 //! Messages to the event loop, and the handle that sends them.
 
 pub(crate) mod agent;
+pub(crate) mod drivers;
 pub(crate) mod exec;
 pub(crate) mod handle;
 pub(crate) mod logs;

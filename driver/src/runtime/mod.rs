@@ -18,4 +18,5 @@ pub(crate) mod reload;
 pub(crate) mod requests;
 pub(crate) mod resources;
 pub(crate) mod shared;
+pub(crate) mod standby;
 pub(crate) mod time_gap;

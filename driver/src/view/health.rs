@@ -1,5 +1,10 @@
 //! The responses of `GET /v1/health` and `GET /v1/ready`.
 
+use super::{
+    refusal::refuse,
+    request::{Refusal, RefusalKind},
+};
+use checkpoint::etcd::{Drivers, Member};
 use reconciler_core::id::{Generation, PassNumber};
 use serde::{Deserialize, Serialize};
 
@@ -31,4 +36,39 @@ pub struct ReadyView {
     pub ready: bool,
     /// The reason, if it is not.
     pub why: Option<String>,
+}
+
+/// The start of the message with which a standby refuses a request.
+pub(crate) const NOT_LEADER: &str = "not the leader";
+
+/// The response of a standby to `GET /v1/health`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct StandbyHealth {
+    /// Always `standby`.
+    pub(crate) role: String,
+    pub(crate) leader: Option<Member>,
+    /// How long a failover may take to begin.
+    pub(crate) lease_ms: u32,
+}
+
+/// The response of `GET /v1/drivers`. It is `None` for a run that is not in etcd.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct DriversBody {
+    pub(crate) drivers: Option<Drivers>,
+}
+
+/// The refusal of a standby.
+pub(crate) fn not_leader(leader: Option<&Member>) -> Refusal {
+    let (rest, hint) = match leader {
+        Some(Member { address: Some(address), .. }) => {
+            (format!("the leader is at {address}"), "list every driver, as in --attach URL,URL")
+        }
+        Some(Member { host, .. }) => (
+            format!("the leader runs on {host} without --listen"),
+            "run the command on the leader's machine, without --attach",
+        ),
+        None => ("no leader is known".to_owned(), "retry in a few seconds"),
+    };
+    let refusal = refuse(RefusalKind::Unavailable, format!("{NOT_LEADER}; {rest}"));
+    Refusal { hint: Some(hint.to_owned()), ..refusal }
 }

@@ -9,7 +9,7 @@ mod delta;
 pub(crate) mod diff;
 mod drift;
 mod explain;
-mod health;
+pub(crate) mod health;
 pub(crate) mod hosts;
 mod journal;
 mod orphans;
@@ -24,6 +24,7 @@ pub(crate) mod usage;
 mod watch;
 
 pub use change::{Change, FleetEdit};
+pub use checkpoint::etcd::{Drivers, Member};
 pub use cost::{
     dollars::Dollars,
     plan::PlanCostView,

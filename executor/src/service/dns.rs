@@ -6,7 +6,6 @@ use reconciler_core::{
     desired::DnsSpec,
     effect::{EffectFailure, FailureClass},
     observed::{Endpoint, NodeRecord, ProviderMetadata},
-    reconcile::serving,
     resource::{ResourceInspection, ResourceRecord},
 };
 use tokio::sync::watch;
@@ -27,7 +26,7 @@ const UPDATE_PAUSE: Duration = Duration::from_millis(50);
 /// The handler of a run's DNS server.
 #[derive(Clone)]
 pub(super) struct DnsServer {
-    proxy: Proxy,
+    pub(super) proxy: Proxy,
     views: watch::Receiver<Option<Arc<View>>>,
 }
 
@@ -37,7 +36,7 @@ impl DnsServer {
     }
 
     /// Sends `command` with the current zone. Returns `None` if the server is not running.
-    async fn send(&self, command: Command) -> io::Result<Option<Reply>> {
+    pub(super) async fn send(&self, command: Command) -> io::Result<Option<Reply>> {
         let view = self.views.borrow().clone();
         let view = view.ok_or_else(|| io::Error::other("this driver only observes"))?;
         let zone = declared(&view).map(|spec| zone(&view, spec));
@@ -71,7 +70,7 @@ fn zone(view: &View, spec: &DnsSpec) -> Zone {
     let mut zone = Zone { version: view.version, domain: spec.domain.clone(), ..Zone::default() };
     for group in view.desired.groups().map(|it| &it.group) {
         let nodes = zone.groups.entry(group.as_str().to_ascii_lowercase()).or_default();
-        nodes.extend(serving(&view.observed, group).map(|(node, endpoint)| entry(node, endpoint)));
+        nodes.extend(view.serving(group).map(|(node, endpoint)| entry(node, endpoint)));
     }
     zone
 }

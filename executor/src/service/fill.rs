@@ -116,7 +116,8 @@ impl Services {
         (observed, desired): (ClusterState, Arc<ClusterShape>),
         request: &mut NodeRequest,
     ) -> Result<(), EffectFailure> {
-        let view = View { version: (Fence::default(), 0), observed, desired };
+        let hidden = std::collections::BTreeSet::new();
+        let view = View { version: (Fence::default(), 0), observed, desired, hidden };
         self.fill_from(Some(Arc::new(view)), request, &mut []).await
     }
 

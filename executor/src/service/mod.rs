@@ -5,6 +5,7 @@
 //! - `dns` does the same for the run's DNS server.
 //! - `strays` stops the proxies that a replaced journal does not know.
 //! - `native` also creates a service at a provider that has its own, such as Kubernetes.
+//! - `standby` runs the same proxies beside a standby driver, for the nodes that `reach` finds.
 //! - `addresses` fills the `{service:…}` and `{nodes:…}` placeholders, and `fill` applies them to
 //!   the calls of a provider.
 
@@ -14,9 +15,12 @@ mod dns;
 mod fill;
 mod handler;
 mod native;
+mod reach;
 mod routes;
+mod standby;
 mod strays;
 mod tunnels;
 
 pub(crate) use fill::has_addresses;
-pub use routes::Services;
+pub use routes::{RemoteDrain, Services};
+pub use standby::StandbyServices;

@@ -4,7 +4,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     io,
     path::PathBuf,
-    sync::{Arc, Mutex, Once},
+    sync::{Arc, Mutex, Once, OnceLock},
     time::Duration,
 };
 
@@ -12,7 +12,7 @@ use reconciler_core::{
     desired::{ClusterShape, ProbeCheck, ServiceSpec},
     effect::Intent,
     id::{Fence, GroupId, ProviderName, ResourceId, ResourceName, Uuid},
-    observed::{ClusterState, NodeRecord, Shared},
+    observed::{ClusterState, Endpoint, NodeRecord, Shared},
     reconcile::{connection_wait, serving},
     resource::ResourceAction,
 };
@@ -44,11 +44,15 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(10);
 #[derive(Clone)]
 pub struct Services(pub(super) Arc<Inner>);
 
+/// Waits, for about the given time at most, until other machines have no connection to an attempt.
+pub type RemoteDrain = Box<dyn Fn(Uuid, Duration) -> BoxFuture<'static, ()> + Send + Sync>;
+
 pub(super) struct Inner {
     pub(super) dir: PathBuf,
     /// The stops of unknown proxies, once those have been looked for.
     pub(super) strays: Mutex<Option<JoinSet<()>>>,
-    dns: DnsServer,
+    pub(super) dns: DnsServer,
+    remote_drain: OnceLock<RemoteDrain>,
     /// Starts the updates of the DNS zone when a server is first declared.
     follow_dns: Once,
     pub(super) providers: BTreeMap<ProviderName, Arc<dyn Provider>>,
@@ -68,6 +72,8 @@ pub(super) struct View {
     pub(super) version: (Fence, u64),
     pub(super) observed: ClusterState,
     pub(super) desired: Arc<ClusterShape>,
+    /// On a standby, the attempts that cannot be reached from its machine.
+    pub(super) hidden: BTreeSet<Uuid>,
 }
 
 impl View {
@@ -76,6 +82,14 @@ impl View {
         let id = ResourceId::service(name.clone());
         let recorded = || self.observed.resource(&id).map(|record| &record.spec);
         self.desired.resources().get(&id).or_else(recorded)?.as_service()
+    }
+
+    /// The nodes of a group that get traffic from this machine.
+    pub(super) fn serving<'a>(
+        &'a self,
+        group: &GroupId,
+    ) -> impl Iterator<Item = (&'a NodeRecord, &'a Endpoint)> + use<'a> {
+        serving(&self.observed, group).filter(|(node, _)| !self.hidden.contains(&node.attempt.uuid))
     }
 
     pub(super) fn is_removing(&self, name: &ResourceName) -> bool {
@@ -104,6 +118,7 @@ impl Services {
             dir,
             dns,
             follow_dns,
+            remote_drain: OnceLock::new(),
             providers,
             view,
             routed,
@@ -118,12 +133,17 @@ impl Services {
         &self.0.dns
     }
 
+    /// Makes each drain also wait for `drain`. Only the first call has an effect.
+    pub fn also_drain(&self, drain: RemoteDrain) {
+        drop(self.0.remote_drain.set(drain));
+    }
+
     /// Sets the state of the run, and sends the tables that have changed in the background.
     ///
     /// Call it within the runtime, after a pass and before the effects of that pass are dispatched.
     pub fn update(&self, fence: Fence, observed: ClusterState, desired: Arc<ClusterShape>) {
         let version = (fence, self.view().map_or(1, |view| view.version.1 + 1));
-        let view = Arc::new(View { version, observed, desired });
+        let view = Arc::new(View { version, observed, desired, hidden: BTreeSet::new() });
         self.0.view.send_replace(Some(Arc::clone(&view)));
         if dns::declared(&view).is_some() {
             self.0.follow_dns.call_once(|| drop(tokio::spawn(self.0.dns.clone().follow())));
@@ -170,7 +190,13 @@ impl Services {
         };
         let drains: Vec<_> = locked(&self.0.routed).iter().filter_map(drain).collect();
         let services = (!drains.is_empty()).then(|| self.clone())?;
-        Some(Box::pin(async move { services.send_all(drains).await }))
+        let longest = drains.iter().filter_map(|(name, _)| Some(view.service(name)?.drain.get()));
+        let limit = Duration::from_millis(longest.max().unwrap_or(0));
+        let remote = self.0.remote_drain.get().map(|drain| drain(intent.attempt.uuid, limit));
+        let remote = remote.unwrap_or_else(|| Box::pin(async {}));
+        Some(Box::pin(async move {
+            tokio::join!(services.send_all(drains), remote);
+        }))
     }
 
     pub(super) fn view(&self) -> Option<Arc<View>> {
@@ -194,7 +220,7 @@ impl Services {
         self.proxy(name).request(&request).await
     }
 
-    async fn send_all(&self, commands: Vec<(ResourceName, Command)>) {
+    pub(super) async fn send_all(&self, commands: Vec<(ResourceName, Command)>) {
         let mut requests = JoinSet::new();
         for (name, command) in commands {
             let services = self.clone();
@@ -246,7 +272,7 @@ impl Services {
         if view.is_removing(name) {
             return Some(Table { version: view.version, ..Table::default() });
         }
-        let nodes = serving(&view.observed, &spec.group);
+        let nodes = view.serving(&spec.group);
         let nodes =
             nodes.filter_map(|(node, at)| Some((node, at, port_of(node, Some(&spec.port))?)));
         // While a provider does not know an address yet, the proxy keeps the table that it has.

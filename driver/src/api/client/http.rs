@@ -1,32 +1,36 @@
 //! The client for the control API, over a Unix socket or TLS.
 
-use std::{path::PathBuf, time::Duration};
+use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use axum::body::Body;
 use http_body_util::BodyExt as _;
 use hyper::{Method, Request, StatusCode, header};
 use hyper_util::rt::TokioIo;
 use reconciler_core::id::{Generation, LogicalNodeId, PassNumber, PlanHash};
-use serde::{Serialize, de::DeserializeOwned};
+use serde::de::DeserializeOwned;
 
 use super::{
     error::CallError,
+    leader::Candidates,
     tls::{Credentials, Remote, RemoteError},
     transport::{Target, timed_out},
 };
-use crate::api::{pulls::timeout_unless_pulling, wire::PullsBody};
 use crate::{
-    api::wire::{ApplyCall, PlanCall, ReleaseCall},
+    api::wire::{ApplyCall, PlanCall, PullsBody, ReleaseCall},
     view::{
-        AcceptedView, Change, CostView, Edit, EventsView, ExplainView, Moment, OutputView,
+        AcceptedView, Change, CostView, Drivers, Edit, EventsView, ExplainView, Moment, OutputView,
         PastView, PlanView, Refusal, RefusalKind, ReleaseView, ResourceView, RunView,
-        consent::Consent, cost::run::CostBody, refusal::refuse, requester::Requester,
+        consent::Consent,
+        cost::run::CostBody,
+        health::{DriversBody, not_leader},
+        refusal::refuse,
+        requester::Requester,
         resource::ResourcesField,
     },
 };
 
 /// The timeout of a request. It is longer than the server's long-poll wait.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
+pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl CallError {
     /// Parses the body of an error response.
@@ -41,13 +45,15 @@ impl CallError {
 /// A client for a driver in another process.
 #[derive(Clone, Debug)]
 pub struct Client {
-    target: Target,
+    pub(super) target: Target,
+    /// Set if there are several drivers. `target` is then one of them.
+    pub(super) candidates: Option<Arc<Candidates>>,
 }
 
 impl Client {
     /// Creates a client for the driver at `socket`. Each request opens its own connection.
     pub fn new(socket: impl Into<PathBuf>) -> Self {
-        Self { target: Target::Socket(socket.into()) }
+        Self { target: Target::Socket(socket.into()), candidates: None }
     }
 
     /// Creates a client for the driver at `url`, such as `https://host:7700`.
@@ -56,7 +62,8 @@ impl Client {
     ///
     /// Fails if the URL is invalid or the credentials cannot be loaded.
     pub fn remote(url: &str, credentials: &Credentials) -> Result<Self, RemoteError> {
-        Ok(Self { target: Target::Remote(Box::new(Remote::new(url, credentials)?)) })
+        let target = Target::Remote(Box::new(Remote::new(url, credentials)?));
+        Ok(Self { target, candidates: None })
     }
 
     pub(crate) const fn target(&self) -> &Target {
@@ -67,11 +74,14 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// Fails if it does not.
+    /// Fails if it does not, or is a standby.
     pub async fn answers(&self) -> Result<(), CallError> {
-        let _health: serde_json::Value =
-            self.call(Method::GET, "/v1/health", Body::empty()).await?;
-        Ok(())
+        if self.candidates.is_some() {
+            return self.find_leader().await.map(drop);
+        }
+        let standby = tokio::time::timeout(REQUEST_TIMEOUT, self.standby()).await;
+        let standby = standby.map_err(|_late| timed_out(&self.target))??;
+        standby.map_or(Ok(()), |it| Err(not_leader(it.leader.as_ref()).into()))
     }
 
     /// Returns the state of the run. With `after`, waits up to ten seconds for a later pass that
@@ -85,7 +95,7 @@ impl Client {
             Some(pass) => format!("/v1/snapshot?after={pass}"),
             None => "/v1/snapshot".to_owned(),
         };
-        self.call(Method::GET, &path, Body::empty()).await
+        self.get(&path).await
     }
 
     /// Returns the run's volumes, networks and services.
@@ -94,7 +104,7 @@ impl Client {
     ///
     /// Fails if the driver does not respond.
     pub async fn resources(&self) -> Result<Vec<ResourceView>, CallError> {
-        match self.call::<ResourcesField>(Method::GET, "/v1/resources", Body::empty()).await {
+        match self.get::<ResourcesField>("/v1/resources").await {
             Ok(body) => Ok(body.resources.unwrap_or_default()),
             // A driver of release 0.1 has neither the route nor resources.
             Err(CallError::Refused(refusal)) if refusal.kind == RefusalKind::Invalid => {
@@ -110,7 +120,7 @@ impl Client {
     ///
     /// Fails if the driver does not respond, or is of release 0.1.
     pub async fn orphans(&self) -> Result<crate::view::OrphansView, CallError> {
-        self.call(Method::GET, "/v1/orphans", Body::empty()).await
+        self.get("/v1/orphans").await
     }
 
     /// Returns the hourly price, the spend and the limits, or `None` for a run that has none.
@@ -119,7 +129,7 @@ impl Client {
     ///
     /// Fails if the driver does not respond.
     pub async fn cost(&self) -> Result<Option<CostView>, CallError> {
-        match self.call::<CostBody>(Method::GET, "/v1/cost", Body::empty()).await {
+        match self.get::<CostBody>("/v1/cost").await {
             // A driver of release 0.1 has neither the route nor prices.
             Err(CallError::Refused(refusal)) if refusal.kind == RefusalKind::Invalid => Ok(None),
             body => Ok(body?.cost),
@@ -134,7 +144,7 @@ impl Client {
     pub async fn explain(&self, subject: &str) -> Result<Vec<ExplainView>, CallError> {
         check_subject(subject)?;
         let path = format!("/v1/explain?subject={subject}");
-        self.call(Method::GET, &path, Body::empty()).await
+        self.get(&path).await
     }
 
     /// Describes a slot, or every slot in a group, as it was at `moment`.
@@ -153,7 +163,7 @@ impl Client {
             Moment::Time(time) => format!("time={}", time.as_millis()),
         };
         let path = format!("/v1/explain/past?subject={subject}&{moment}");
-        self.call(Method::GET, &path, Body::empty()).await
+        self.get(&path).await
     }
 
     /// Returns the latest workload output that the agent of `slot` reported.
@@ -162,7 +172,7 @@ impl Client {
     ///
     /// Fails if the slot has no connected agent, or the driver does not respond.
     pub async fn output(&self, slot: &LogicalNodeId) -> Result<OutputView, CallError> {
-        self.call(Method::GET, &format!("/v1/output?slot={slot}"), Body::empty()).await
+        self.get(&format!("/v1/output?slot={slot}")).await
     }
 
     /// Returns the journal events after a cursor, or the newest ones. With `wait`, waits up to ten
@@ -179,7 +189,7 @@ impl Client {
     ) -> Result<EventsView, CallError> {
         let after = after.map_or_else(String::new, |cursor| format!("&after={cursor}"));
         let path = format!("/v1/events?limit={limit}&wait={wait}{after}");
-        self.call(Method::GET, &path, Body::empty()).await
+        self.get(&path).await
     }
 
     /// Returns the plan for `edit` without applying it.
@@ -231,25 +241,28 @@ impl Client {
         source: Requester,
     ) -> Result<AcceptedView, CallError> {
         let call = ApplyCall { edit, delete_volumes, fleet, hash, since, source };
-        let body = Body::from(serde_json::to_vec(&call).map_err(CallError::Answer)?);
-        let request = self.exchange(Method::POST, "/v1/apply", body);
-        let is_pulling = || async { self.pulls().await.is_ok_and(|all| !all.is_empty()) };
-        let reply = timeout_unless_pulling(REQUEST_TIMEOUT, Box::pin(request), is_pulling).await;
-        reply.unwrap_or_else(|| Err(timed_out(&self.target)))
+        self.change("/v1/apply", &call).await
     }
 
     pub(crate) async fn pulls(&self) -> Result<Vec<executor::plugin::PullProgress>, CallError> {
-        Ok(self.call::<PullsBody>(Method::GET, "/v1/pulls", Body::empty()).await?.pulls)
+        Ok(self.get::<PullsBody>("/v1/pulls").await?.pulls)
     }
 
     pub(crate) async fn hosts(&self) -> Result<Vec<crate::view::HostView>, CallError> {
-        let body: crate::view::hosts::model::HostsBody =
-            self.call(Method::GET, "/v1/hosts", Body::empty()).await?;
+        let body: crate::view::hosts::model::HostsBody = self.get("/v1/hosts").await?;
         Ok(body.hosts)
     }
 
+    pub(crate) async fn drivers(&self) -> Result<Option<Drivers>, CallError> {
+        match self.get::<DriversBody>("/v1/drivers").await {
+            // A driver of release 0.1 has neither the route nor standbys.
+            Err(CallError::Refused(refusal)) if refusal.kind == RefusalKind::Invalid => Ok(None),
+            body => Ok(body?.drivers),
+        }
+    }
+
     pub(crate) async fn usage(&self) -> Result<crate::view::UsageView, CallError> {
-        self.call(Method::GET, "/v1/usage", Body::empty()).await
+        self.get("/v1/usage").await
     }
 
     /// Previews the release of a hold, or performs it if `confirm` is the preview's hash.
@@ -262,28 +275,11 @@ impl Client {
         subject: String,
         confirm: Option<PlanHash>,
     ) -> Result<ReleaseView, CallError> {
-        self.post("/v1/release", &ReleaseCall { subject, confirm }).await
-    }
-
-    async fn post<T: DeserializeOwned>(
-        &self,
-        path: &str,
-        call: &impl Serialize,
-    ) -> Result<T, CallError> {
-        let body = serde_json::to_vec(call).map_err(CallError::Answer)?;
-        self.call(Method::POST, path, Body::from(body)).await
-    }
-
-    async fn call<T: DeserializeOwned>(
-        &self,
-        method: Method,
-        path: &str,
-        body: Body,
-    ) -> Result<T, CallError> {
-        match tokio::time::timeout(REQUEST_TIMEOUT, self.exchange(method, path, body)).await {
-            Ok(reply) => reply,
-            Err(_late) => Err(timed_out(&self.target)),
+        let call = ReleaseCall { subject, confirm };
+        if call.confirm.is_some() {
+            return self.change("/v1/release", &call).await;
         }
+        self.post("/v1/release", &call).await
     }
 
     /// Builds a request with the headers that the driver expects.
@@ -308,7 +304,7 @@ impl Client {
         request.body(body).map_err(CallError::Call)
     }
 
-    async fn exchange<T: DeserializeOwned>(
+    pub(super) async fn exchange<T: DeserializeOwned>(
         &self,
         method: Method,
         path: &str,

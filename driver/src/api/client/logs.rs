@@ -1,10 +1,11 @@
 //! The client side of `GET /v1/logs`.
 
-use std::io;
+use std::{collections::BTreeMap, io};
 
 use executor::logs::{LogBatch, LogQuery, LogRun};
 use http_body_util::BodyExt as _;
 use hyper::body::Incoming;
+use reconciler_core::id::LogicalNodeId;
 use tokio::time::timeout;
 
 use super::{error::CallError, http::Client, transport::timed_out, watch::SILENCE_MAX};
@@ -21,14 +22,28 @@ pub(crate) struct RemoteLogs {
     body: Option<Incoming>,
     /// The start of a message whose end has not arrived.
     buffer: Vec<u8>,
+    /// The query to repeat at the next leader.
+    query: LogQuery,
+    /// True from a failover until the next leader's stream is open.
+    is_lost: bool,
+    /// The time of the newest line of each slot.
+    newest: BTreeMap<LogicalNodeId, i64>,
+    /// The same at the last failover. The next leader's lines up to these times are repeats.
+    shown: BTreeMap<LogicalNodeId, i64>,
 }
 
 impl Client {
     pub(crate) async fn logs(&self, query: &LogQuery) -> Result<RemoteLogs, CallError> {
         match self.stream(&log_wire::path(query)).await {
-            Ok(body) => {
-                Ok(RemoteLogs { client: self.clone(), body: Some(body), buffer: Vec::new() })
-            }
+            Ok((client, body)) => Ok(RemoteLogs {
+                client,
+                body: Some(body),
+                buffer: Vec::new(),
+                query: query.clone(),
+                is_lost: false,
+                newest: BTreeMap::new(),
+                shown: BTreeMap::new(),
+            }),
             Err(CallError::Refused(refusal)) if refusal.message.starts_with("no such") => {
                 let message = "the driver is too old to serve logs".to_owned();
                 let hint = Some("restart the driver with this version".to_owned());
@@ -40,18 +55,33 @@ impl Client {
 }
 
 impl RemoteLogs {
-    /// Returns the next lines. Dropping the future loses nothing. An error ends the stream.
+    /// Returns the next lines. Dropping the future loses nothing. An error ends the stream,
+    /// except that one which follows continues at the next leader.
     pub(crate) async fn next(&mut self) -> Result<Option<LogBatch>, CallError> {
-        let batch = self.read().await;
-        if batch.is_err() {
+        loop {
+            if self.is_lost {
+                let opened = self.client.stream(&log_wire::path(&self.query)).await;
+                self.is_lost = false;
+                let (leader, body) = opened?;
+                (self.client, self.body) = (leader, Some(body));
+            }
+            let batch = self.read().await;
+            let Err(error) = &batch else { return batch };
             self.body = None;
+            if !self.client.lost_leader(error) || !self.query.follow {
+                return batch;
+            }
+            self.buffer.clear();
+            (self.is_lost, self.shown) = (true, self.newest.clone());
+            if let Some(oldest) = self.shown.values().min() {
+                (self.query.since, self.query.tail) = (Some(*oldest), None);
+            }
         }
-        batch
     }
 
     async fn read(&mut self) -> Result<Option<LogBatch>, CallError> {
         while let Some(body) = &mut self.body {
-            let frame = timeout(SILENCE_MAX, body.frame()).await;
+            let frame = self.client.while_leading(timeout(SILENCE_MAX, body.frame())).await?;
             let Some(frame) = frame.map_err(|_late| timed_out(self.client.target()))? else {
                 let source =
                     io::Error::new(io::ErrorKind::ConnectionAborted, "the driver has stopped");
@@ -78,7 +108,11 @@ impl RemoteLogs {
         let (mut runs, mut notices) = (Vec::new(), Vec::new());
         for message in serde_json::Deserializer::from_slice(messages).into_iter() {
             match message.map_err(CallError::Answer)? {
+                LogMessage::Lines { time, origin, .. }
+                    if self.shown.get(&origin.slot).is_some_and(|shown| time <= *shown) => {}
                 LogMessage::Lines { time, origin, text } => {
+                    let newest = self.newest.entry(origin.slot.clone()).or_insert(time);
+                    *newest = time.max(*newest);
                     runs.push(LogRun::new(origin.into_owned(), time, &text));
                 }
                 LogMessage::Notice(notice) => notices.push(notice.into_owned()),

@@ -2,7 +2,9 @@
 
 pub(crate) mod error;
 pub(crate) mod http;
+mod leader;
 pub(crate) mod logs;
+mod send;
 pub(crate) mod tls;
 pub(crate) mod transport;
 pub(crate) mod watch;

@@ -8,7 +8,9 @@ use hyper::{Method, StatusCode, body::Incoming};
 use hyper_util::rt::TokioIo;
 use tokio::time::timeout;
 
-use super::{error::CallError, http::Client, transport::timed_out};
+use super::{
+    error::CallError, http::Client, leader::RETRY_PAUSE, send::FAILOVERS_MAX, transport::timed_out,
+};
 use crate::{
     api::server::watch::view_cache::ViewCache,
     view::{ResourceView, RunView, WatchLine, resource::ResourcesField},
@@ -27,6 +29,16 @@ pub enum Seen {
     Gap(String),
     /// A heartbeat: nothing has changed.
     Alive,
+}
+
+/// The reason of the gap that a failover causes.
+const FAILOVER: &str = "lost the leader; waiting for the next one";
+
+impl Seen {
+    /// True if the leader was lost. The next item comes from its successor.
+    pub fn is_failover(&self) -> bool {
+        matches!(self, Self::Gap(why) if why == FAILOVER)
+    }
 }
 
 /// A watch on a driver in another process.
@@ -70,9 +82,12 @@ impl Watch {
     /// Dropping the future loses no data.
     pub(crate) async fn next(&mut self) -> Result<Seen, CallError> {
         let seen = self.read().await;
-        if seen.is_err() {
-            self.body = None;
-            self.buffer.clear();
+        let Err(error) = &seen else { return seen };
+        let was_open = self.body.take().is_some();
+        self.buffer.clear();
+        if self.client.lost_leader(error) && was_open {
+            self.cursor = None;
+            return Ok(Seen::Gap(FAILOVER.to_owned()));
         }
         seen
     }
@@ -87,7 +102,7 @@ impl Watch {
                 self.body = Some(body);
             }
             let Some(body) = &mut self.body else { continue };
-            let frame = match timeout(SILENCE_MAX, body.frame()).await {
+            let frame = match self.client.while_leading(timeout(SILENCE_MAX, body.frame())).await? {
                 Err(_late) => return Err(timed_out(self.client.target())),
                 Ok(None) => return Err(self.closed("the driver closed the watch")),
                 Ok(Some(frame)) => frame.map_err(CallError::Broken)?,
@@ -154,13 +169,29 @@ impl Watch {
             Some(cursor) => format!("/v1/watch?cursor={cursor}"),
             None => "/v1/watch".to_owned(),
         };
-        self.client.stream(&path).await
+        let (leader, body) = self.client.stream(&path).await?;
+        self.client = leader;
+        Ok(body)
     }
 }
 
 impl Client {
-    /// Requests `path`, and returns the body of a successful response as it arrives.
-    pub(super) async fn stream(&self, path: &str) -> Result<Incoming, CallError> {
+    /// Requests `path`. Returns the client for the leader, and the body as it arrives.
+    pub(super) async fn stream(&self, path: &str) -> Result<(Self, Incoming), CallError> {
+        let mut failovers = 0;
+        loop {
+            let leader = Box::pin(self.leader()).await?;
+            let opened = leader.while_leading(Box::pin(leader.open(path))).await;
+            match opened.and_then(|opened| opened) {
+                Err(error) if leader.lost_leader(&error) && failovers < FAILOVERS_MAX => {}
+                opened => return Ok((leader, opened?)),
+            }
+            failovers += 1;
+            tokio::time::sleep(RETRY_PAUSE * failovers).await;
+        }
+    }
+
+    async fn open(&self, path: &str) -> Result<Incoming, CallError> {
         let stream = self.target().connect().await?;
         let handshake = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await;
         let (mut sender, connection) = handshake.map_err(CallError::Broken)?;

@@ -45,8 +45,9 @@ pub struct ExecSession {
 
 impl Client {
     pub(crate) async fn exec(&self, call: &ExecRequest) -> Result<ExecSession, CallError> {
-        let opened = timeout(SILENCE_MAX, self.upgrade(call)).await;
-        let (slot, stream) = opened.map_err(|_late| timed_out(self.target()))??;
+        let leader = Box::pin(self.find_leader()).await?;
+        let opened = timeout(SILENCE_MAX, leader.upgrade(call)).await;
+        let (slot, stream) = opened.map_err(|_late| timed_out(leader.target()))??;
         let (io, input, output) = ExecIo::channels();
         let text = format!("lost the connection to the driver, which ends the command in {slot}");
         let hint = Some("`levelhead status` shows whether a driver is running".to_owned());

@@ -43,18 +43,18 @@ struct Middleware {
     guard: Guard,
     rate: Arc<Rate>,
     counters: Arc<ApiCounters>,
-    handle: Handle,
+    /// `None` on a standby.
+    handle: Option<Handle>,
 }
 
 /// Builds the router for one listener.
 pub(crate) fn router(api: Api, guard: Guard) -> Router {
-    let rate = Arc::new(Rate::new(Instant::now()));
-    let layer =
-        Middleware { guard, rate, counters: Arc::clone(&api.counters), handle: api.handle.clone() };
-    Router::new()
+    let (counters, handle) = (Arc::clone(&api.counters), api.handle.clone());
+    let routes = Router::new()
         .route("/metrics", get(metrics))
         .route("/v1/apply", post(apply))
         .route("/v1/cost", get(cost))
+        .route("/v1/drivers", get(drivers))
         .route("/v1/endpoints", get(endpoints))
         .route("/v1/events", get(history::events))
         .route("/v1/exec", crate::api::exec::server::route())
@@ -77,9 +77,21 @@ pub(crate) fn router(api: Api, guard: Guard) -> Router {
         .route("/v1/watch", get(handler::watch))
         .fallback(not_found)
         .method_not_allowed_fallback(wrong_method)
+        .with_state(api);
+    guarded(routes, guard, counters, Some(handle))
+}
+
+/// Puts the limits and the authorization in front of `routes`.
+pub(super) fn guarded(
+    routes: Router,
+    guard: Guard,
+    counters: Arc<ApiCounters>,
+    handle: Option<Handle>,
+) -> Router {
+    let layer = Middleware { guard, rate: Arc::new(Rate::new(Instant::now())), counters, handle };
+    routes
         .layer(DefaultBodyLimit::max(BODY_BYTES))
         .layer(middleware::from_fn_with_state(layer, handle_request))
-        .with_state(api)
 }
 
 /// Applies the rate limit, header size limit, authorization and timeout to a request, and counts
@@ -101,7 +113,8 @@ async fn handle_request(
         refused.into_response()
     } else {
         let is_apply = request.uri().path() == "/v1/apply";
-        let is_pulling = || std::future::ready(is_apply && !layer.handle.pulls().is_empty());
+        let handle = layer.handle.as_ref().filter(|_| is_apply);
+        let is_pulling = || std::future::ready(handle.is_some_and(|it| !it.pulls().is_empty()));
         timeout_unless_pulling(REQUEST_TIME, next.run(request), is_pulling).await.unwrap_or_else(
             || {
                 let text =
@@ -157,12 +170,23 @@ async fn ready(State(api): State<Api>) -> Response {
 }
 
 async fn metrics(State(api): State<Api>) -> Result<Response, Refused> {
-    let usage = timeout(metrics::USAGE_WAIT, api.handle.usage(metrics::RATE_INTERVAL_MAX)).await;
+    let (usage, etcd) = tokio::join!(
+        timeout(metrics::USAGE_WAIT, api.handle.usage(metrics::RATE_INTERVAL_MAX)),
+        super::metrics_etcd::render(api.handle.reach().cluster.as_ref(), true)
+    );
     let usage = usage.map(|view| view.groups).unwrap_or_default();
     let published = api.handle.published().borrow().clone();
     let (counters, now) = (Arc::clone(&api.counters), (api.clock)());
     let kind = [(header::CONTENT_TYPE, metrics::CONTENT_TYPE)];
-    blocking(move || (kind, metrics::render(published, usage, counters, now)).into_response()).await
+    blocking(move || {
+        (kind, metrics::render(published, usage, counters, now) + &etcd).into_response()
+    })
+    .await
+}
+
+async fn drivers(State(api): State<Api>) -> Result<Response, Refused> {
+    let drivers = api.handle.drivers().await?;
+    Ok(Json(crate::view::health::DriversBody { drivers }).into_response())
 }
 
 async fn snapshot(

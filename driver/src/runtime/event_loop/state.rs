@@ -37,6 +37,7 @@ pub(crate) struct EventLoop {
     pub(super) adopted: bool,
     pub(super) stop: Option<StopReason>,
     secrets: executor::secret::Secrets,
+    cluster: Option<checkpoint::etcd::Cluster>,
     usage: std::sync::Arc<crate::usage::sampler::UsageSampler>,
 }
 
@@ -63,6 +64,7 @@ impl EventLoop {
             stop: None,
             secrets: options.secrets.clone(),
             usage: std::sync::Arc::default(),
+            cluster: None,
             cx,
             inbox,
         }
@@ -75,8 +77,17 @@ impl EventLoop {
             access: dispatcher.access(),
             secrets: self.secrets.clone(),
             usage: std::sync::Arc::clone(&self.usage),
+            cluster: self.cluster.clone(),
         };
         Handle::new(self.cx.mailbox.clone(), self.publisher.subscribe(), reach)
+    }
+
+    /// Makes the driver report its standbys, and wait for their proxies before it stops a node.
+    pub(crate) fn lead(&mut self, cluster: &checkpoint::etcd::Cluster) {
+        self.cluster = Some(cluster.clone());
+        if let Some(services) = self.cx.dispatcher.services() {
+            services.also_drain(crate::runtime::standby::drains::at_standbys(cluster));
+        }
     }
 
     /// See [`Driver::watching`](crate::Driver::watching).

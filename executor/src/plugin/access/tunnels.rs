@@ -8,7 +8,7 @@ use reconciler_core::{
     redact::Redacted,
 };
 
-use crate::plugin::BoxFuture;
+use crate::plugin::{BoxFuture, NodeRef};
 
 /// An HTTP or TCP probe that failed.
 #[derive(Clone, Copy, Debug)]
@@ -40,4 +40,15 @@ pub trait Tunnels: Send + Sync {
     /// Checks that the way to the node was open during a probe. An error makes the probe's result
     /// unknown, so that a broken connection never restarts a node.
     fn check<'a>(&'a self, probe: FailedProbe<'a>) -> BoxFuture<'a, Result<(), Redacted>>;
+
+    /// Makes the journaled endpoint of a node work on a standby's machine, unless it does. The
+    /// tunnels from the node stay with the leader.
+    fn reach<'a>(&'a self, _node: &'a NodeRef) -> BoxFuture<'a, Result<(), Redacted>> {
+        Box::pin(async { Err(Redacted::new("its provider opens tunnels only for the leader")) })
+    }
+
+    /// Undoes [`reach`](Self::reach) for a node that is gone.
+    fn release<'a>(&'a self, _node: &'a NodeRef) -> BoxFuture<'a, ()> {
+        Box::pin(async {})
+    }
 }

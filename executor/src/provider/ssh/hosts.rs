@@ -130,6 +130,23 @@ impl Tunnels for Hosts {
         )
     }
 
+    fn reach<'a>(
+        &'a self,
+        node: &'a crate::plugin::NodeRef,
+    ) -> BoxFuture<'a, Result<(), Redacted>> {
+        Box::pin(async move {
+            self.of_lease(&node.lease).map_err(|it| it.message)?.tunnels.reach(node).await
+        })
+    }
+
+    fn release<'a>(&'a self, node: &'a crate::plugin::NodeRef) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            if let Ok(host) = self.of_lease(&node.lease) {
+                host.tunnels.release(node).await;
+            }
+        })
+    }
+
     fn check<'a>(&'a self, probe: FailedProbe<'a>) -> BoxFuture<'a, Result<(), Redacted>> {
         Box::pin(async move {
             self.of_lease(probe.lease).map_err(|it| it.message)?.tunnels.check(probe).await

@@ -12,9 +12,10 @@ use crate::cli::commands::setup::config::SettingsFile;
 #[command(next_help_heading = "Remote driver")]
 #[expect(clippy::struct_field_names, reason = "fields are named after their flags")]
 pub(crate) struct Attach {
-    /// Connect to this driver: a socket path or `https://HOST:PORT`.
-    #[arg(long, global = true, value_name = "SOCKET|URL", env = "LEVELHEAD_ATTACH")]
-    pub(crate) attach: Option<String>,
+    /// Connect to this driver: a socket path or `https://HOST:PORT`. Of several, separated by
+    /// commas, the leader is used.
+    #[arg(long, global = true, value_name = "SOCKET|URL", num_args = 1, env = "LEVELHEAD_ATTACH")]
+    pub(crate) attach: Option<Vec<String>>,
     /// CA certificate (PEM) to verify the driver with. Required for https.
     #[arg(long, global = true, value_name = "FILE", env = "LEVELHEAD_CA")]
     pub(crate) ca: Option<PathBuf>,
@@ -42,7 +43,7 @@ impl Attach {
         let named = files
             .into_iter()
             .filter_map(|(flag, file)| Some((flag, file.as_ref()?.display().to_string())));
-        std::iter::once(("--attach", attach.clone())).chain(named).collect()
+        attach.iter().map(|address| ("--attach", address.clone())).chain(named).collect()
     }
 }
 

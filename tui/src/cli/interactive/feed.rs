@@ -86,6 +86,9 @@ impl Feed {
                 let lags = matches!(*self.shown.borrow(), LinkState::Lagging(_));
                 lags || self.shown.send(LinkState::Lagging(self.last_contact)).is_ok()
             }
+            FeedEvent::Seen(Ok(seen)) if seen.is_failover() => {
+                self.retry("lost the leader; waiting for the next one".into(), false, false).await
+            }
             // The console shows only the latest view, so a gap is harmless.
             FeedEvent::Seen(Ok(Seen::Gap(why))) => {
                 tracing::debug!(why, "the console missed changes");

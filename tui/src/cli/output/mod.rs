@@ -1,6 +1,7 @@
 //! Printing.
 
 pub(crate) mod cost_text;
+pub(crate) mod drivers_text;
 pub(crate) mod escape;
 mod etcd_error;
 pub(crate) mod exit;

@@ -15,6 +15,9 @@ pub(crate) struct StatusJson<'a> {
     resources: &'a [ResourceView],
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) cost: Option<CostView>,
+    /// The leader and the standbys of a run in etcd.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) drivers: Option<driver::view::Drivers>,
     /// The location of each placed node.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     locations: BTreeMap<String, &'a str>,
@@ -28,6 +31,6 @@ impl<'a> StatusJson<'a> {
         let placed =
             view.nodes.iter().filter_map(|it| Some((it.location_and_reason().0?, &it.slot)));
         let locations = placed.map(|(location, slot)| (slot.to_string(), location)).collect();
-        Self { view, resources, cost: None, locations, stale: BTreeSet::new() }
+        Self { view, resources, cost: None, drivers: None, locations, stale: BTreeSet::new() }
     }
 }

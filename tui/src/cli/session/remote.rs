@@ -21,26 +21,51 @@ pub(crate) struct Remote {
 
 /// Returns `None` without `--attach`.
 pub(crate) fn from_flags(attach: &Attach) -> Result<Option<Remote>, Failure> {
-    let Some(address) = &attach.attach else { return Ok(None) };
-    if !address.contains("://") {
-        let client = Client::new(absolute(Path::new(address))?);
-        return Ok(Some(Remote { client }));
+    let mut found: Option<Client> = None;
+    // A token file may be a pipe, so it is read once.
+    let mut credentials = None;
+    for address in attach.attach.iter().flatten().flat_map(|value| addresses(value)) {
+        let client = if address.contains("://") {
+            let known = credentials.take().map_or_else(|| self::credentials(attach), Ok)?;
+            remote(address, credentials.insert(known))?
+        } else {
+            Client::new(absolute(Path::new(address))?)
+        };
+        found = Some(match found {
+            Some(earlier) => earlier.or(&client),
+            None => client,
+        });
     }
+    Ok(found.map(|client| Remote { client }))
+}
+
+/// Splits a value at its commas, unless it is a path in a directory that has a comma in its name.
+fn addresses(value: &str) -> Vec<&str> {
+    let parts: Vec<_> = value.split(',').map(str::trim).filter(|it| !it.is_empty()).collect();
+    let path = Path::new(value);
+    let is_path = path.exists()
+        || path.parent().is_some_and(|dir| dir.is_dir() && dir.to_string_lossy().contains(','));
+    if is_path || parts.is_empty() || !value.contains(',') { vec![value] } else { parts }
+}
+
+fn credentials(attach: &Attach) -> Result<Credentials, Failure> {
     let Some(ca) = attach.ca.clone() else {
         let failure =
             Failure::new(Exit::Usage, "a CA certificate is required to verify the driver");
         return Err(failure.hint("pass it with --ca FILE"));
     };
     let cert = attach.client_cert.clone().zip(attach.client_key.clone());
-    let credentials = Credentials { ca, token: token(attach)?, cert };
-    let client = Client::remote(address, &credentials).map_err(|error| {
+    Ok(Credentials { ca, token: token(attach)?, cert })
+}
+
+fn remote(address: &str, credentials: &Credentials) -> Result<Client, Failure> {
+    Client::remote(address, credentials).map_err(|error| {
         let exit = match &error {
             RemoteError::Address(_) => Exit::Usage,
             RemoteError::Token | RemoteError::File(_) | RemoteError::Tls(_) => Exit::Invalid,
         };
         Failure::new(exit, chain(&error))
-    })?;
-    Ok(Some(Remote { client }))
+    })
 }
 
 fn token(attach: &Attach) -> Result<Option<String>, Failure> {

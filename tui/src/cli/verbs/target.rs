@@ -128,6 +128,7 @@ impl<'a> Target<'a> {
     /// Refuses `--attach` for the verb `name`, which needs the state directory.
     pub(crate) fn local(&self, name: &str) -> Result<&Self, Failure> {
         let Some(address) = &self.global.driver.attach else { return Ok(self) };
+        let address = address.join(",");
         let text = format!("`{name}` only works on the driver's machine, not through {address}");
         Err(Failure::new(Exit::Usage, text).hint("run it there, without --attach"))
     }

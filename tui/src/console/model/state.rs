@@ -73,6 +73,8 @@ pub struct Model {
     pub(crate) usage: Usage,
     /// `None` for a run without prices or limits.
     pub(crate) cost: Option<CostView>,
+    /// The leader and the standbys of a run in etcd.
+    pub(crate) drivers: Option<driver::view::Drivers>,
     pub(crate) paused: bool,
     /// The pass being shown in history mode.
     pub(crate) past: Option<PassNumber>,
@@ -133,6 +135,7 @@ impl Model {
             resources: Vec::new(),
             usage: Usage::default(),
             cost: None,
+            drivers: None,
             paused: false,
             past: None,
             order: Order::default(),
@@ -245,6 +248,12 @@ impl Model {
             (false, _) => Logs::Absent,
         };
         Layout::of(screen).with_resources(self.resource_rows()).with_logs(logs)
+    }
+
+    /// Displays the leader and the standbys.
+    pub(crate) fn show_drivers(&mut self, drivers: driver::view::Drivers) {
+        self.dirty |= self.drivers.as_ref() != Some(&drivers);
+        self.drivers = Some(drivers);
     }
 
     /// Displays the run's cost. Returns true if the screen changes.

@@ -4,6 +4,7 @@ pub(crate) mod backoff;
 mod clock;
 pub mod connection;
 pub(crate) mod cost;
+mod drivers;
 pub(crate) mod error;
 pub(crate) mod files;
 pub mod recording;

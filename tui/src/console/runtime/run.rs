@@ -81,6 +81,7 @@ pub(crate) async fn run_with_resources(
         resources,
         tools,
         cost: usage.cost_feed(),
+        drivers: usage.drivers_feed(),
         usage,
         link_open: true,
         replies_open: true,
@@ -108,6 +109,7 @@ struct Console {
     tools: Tools,
     usage: UsageFeed,
     cost: super::cost::CostFeed,
+    drivers: super::drivers::DriversFeed,
     link_open: bool,
     replies_open: bool,
     signals: Signals,
@@ -129,6 +131,7 @@ enum Woken {
     Tool(Received),
     Usage(Option<UsageView>),
     Cost(Option<driver::view::CostView>),
+    Drivers(driver::view::Drivers),
     Time,
 }
 
@@ -186,6 +189,7 @@ impl Console {
             changed = self.link.snapshots.changed(), if self.link_open => Woken::Link(changed.is_ok()),
             usage = self.usage.next(&self.model) => Woken::Usage(usage),
             cost = self.cost.next(&self.model) => Woken::Cost(cost),
+            drivers = self.drivers.next() => Woken::Drivers(drivers),
             () = async { sleep(timeout.unwrap_or_default()).await }, if timeout.is_some() => Woken::Time,
             received = self.tools.next(takes_logs) => Woken::Tool(received),
         }
@@ -215,6 +219,7 @@ impl Console {
                     self.record(|recorder| recorder.note_cost(cost));
                 }
             }
+            Woken::Drivers(drivers) => self.model.show_drivers(drivers),
             Woken::Key(key) => self.keys(key, &mut batch),
             Woken::Reply(Some(reply)) => {
                 self.urgent = true;

@@ -35,6 +35,11 @@ impl UsageFeed {
         super::cost::CostFeed::new(self.client.clone())
     }
 
+    /// A feed of the same driver's leader and standbys.
+    pub(super) fn drivers_feed(&self) -> super::drivers::DriversFeed {
+        super::drivers::DriversFeed::new(self.client.clone())
+    }
+
     /// Waits for the next reading, which is `None` if the request failed. It waits forever if the
     /// screen has no place for one. Cancelling this keeps the request in flight.
     pub(crate) async fn next(&mut self, model: &Model) -> Option<UsageView> {

@@ -91,6 +91,11 @@ impl Machine {
         self.driver = Some(self.world.spawn("driver", &[&["driver", "FILE"], flags].concat()));
     }
 
+    /// See [`World::run_under`].
+    pub(crate) fn run_under(&mut self, prefix: Vec<String>) {
+        self.world.run_under(prefix);
+    }
+
     pub(crate) fn pid(&self) -> u32 {
         self.driver.as_ref().unwrap().id()
     }

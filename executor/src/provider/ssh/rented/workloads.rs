@@ -226,6 +226,18 @@ impl Tunnels for SshBootstrap {
         })
     }
 
+    fn reach<'a>(&'a self, node: &'a NodeRef) -> BoxFuture<'a, Result<(), Redacted>> {
+        Box::pin(async move {
+            let found = self.0.node(&node.lease, node.workload.as_ref());
+            let (machine, lease) = found.map_err(|it| it.message)?;
+            machine.connection.provider.reach(&NodeRef { lease, ..node.clone() }).await
+        })
+    }
+
+    fn release<'a>(&'a self, node: &'a NodeRef) -> BoxFuture<'a, ()> {
+        Box::pin(self.0.remove(node.request.attempt.uuid))
+    }
+
     fn check<'a>(&'a self, probe: FailedProbe<'a>) -> BoxFuture<'a, Result<(), Redacted>> {
         Box::pin(async move {
             let (machine, node) = self.0.node(probe.lease, None).map_err(|it| it.message)?;

@@ -43,6 +43,7 @@ pub(crate) struct Tunnelled {
     /// The host's address, if nodes are reached there and not through tunnels.
     direct: Option<OnceCell<Arc<str>>>,
     keeper: OnceLock<JoinHandle<()>>,
+    standby: super::standby::StandbyTunnels,
 }
 
 impl Tunnelled {
@@ -50,7 +51,13 @@ impl Tunnelled {
     pub(crate) fn new(remote: RemoteProvider, link: Link, name: &str, env: &ProviderEnv) -> Self {
         let direct = link.is_direct().then(OnceCell::new);
         let host = Arc::new(HostTunnels::new(link, name, env.secrets.clone()));
-        Self { remote, host, direct, keeper: OnceLock::new() }
+        Self {
+            remote,
+            host,
+            direct,
+            keeper: OnceLock::new(),
+            standby: super::standby::StandbyTunnels::default(),
+        }
     }
 
     /// Closes all tunnels without reaching the host, which is about to be destroyed.
@@ -247,6 +254,14 @@ impl Tunnels for Tunnelled {
             let routed = self.host.route((request.run, request.attempt.uuid), ip, target).await;
             routed.map_err(|error| error.failure())
         })
+    }
+
+    fn reach<'a>(&'a self, node: &'a NodeRef) -> BoxFuture<'a, Result<(), Redacted>> {
+        Box::pin(async move { self.standby.open(&self.host, node).await.map_err(|it| it.why()) })
+    }
+
+    fn release<'a>(&'a self, node: &'a NodeRef) -> BoxFuture<'a, ()> {
+        Box::pin(self.standby.close(&self.host, node))
     }
 
     fn check<'a>(&'a self, probe: FailedProbe<'a>) -> BoxFuture<'a, Result<(), Redacted>> {

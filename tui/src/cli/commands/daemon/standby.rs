@@ -4,7 +4,7 @@
 use std::{net::SocketAddr, time::Duration};
 
 use checkpoint::etcd::{Cluster, Leadership, Member};
-use driver::{Candidate, Driver, Duties, Role, StartMode, StopReason};
+use driver::{Candidate, Driver, Duties, Role, Standby, StartMode, StopReason, api::Listen};
 use tokio::sync::watch;
 
 use crate::cli::{
@@ -21,6 +21,11 @@ pub(super) trait Process {
     /// Runs `driver` until it stops.
     async fn drive(&mut self, driver: Driver) -> Result<StopReason, Failure>;
 
+    /// A handle to the network listener, if there is one.
+    fn listener(&self) -> Result<Option<Listen>, Failure> {
+        Ok(None)
+    }
+
     /// Set once the process was asked to stop.
     fn stop_reason(&self) -> Option<StopReason>;
 }
@@ -30,6 +35,11 @@ struct Roles<'a, P> {
     pace: Duration,
     role: watch::Receiver<Role>,
     process: &'a mut P,
+    cluster: Cluster,
+    /// Set while the driver does not lead.
+    standby: Option<Standby>,
+    /// True if another driver has led since this one began to stand by.
+    has_followed: bool,
 }
 
 /// Takes part in the election until `process` is stopped. Its API listens on `address`.
@@ -44,9 +54,15 @@ pub(super) async fn run(
     if let Some(failure) = context.config.stale.as_ref().filter(|it| it.exit == Exit::Invalid) {
         return Err(failure.clone());
     }
-    let candidate = Candidate::new(cluster, address.map(advertised));
-    let mut roles = Roles { context, pace, role: candidate.role(), process };
-    Box::pin(candidate.run(&mut roles)).await
+    let candidate = Candidate::new(cluster.clone(), address.map(advertised));
+    let role = candidate.role();
+    let mut roles =
+        Roles { context, pace, role, process, cluster, standby: None, has_followed: false };
+    let ended = Box::pin(candidate.run(&mut roles)).await;
+    if let Some(standby) = roles.standby {
+        standby.stop().await;
+    }
+    ended
 }
 
 /// The address under which other machines reach a listener.
@@ -85,12 +101,26 @@ impl<P: Process> Duties for Roles<'_, P> {
     type Error = Failure;
 
     async fn stand_by(&mut self) -> Result<StopReason, Failure> {
-        let cluster = self.context.configured_cluster()?;
-        let _shared = cluster.map(|cluster| self.context.follow_shared(&cluster)).transpose()?;
-        self.process.idle(self.role.clone()).await
+        let _shared = self.context.follow_shared(&self.cluster)?;
+        let options = self.context.options(StartMode::Waiting, self.pace);
+        self.standby = Some(Standby::start(&options, &self.cluster, self.process.listener()?)?);
+        let (mut role, has_followed) = (self.role.clone(), &mut self.has_followed);
+        let follow = async {
+            *has_followed = role.wait_for(|role| matches!(role, Role::Standby(_))).await.is_ok();
+            std::future::pending().await
+        };
+        tokio::select! {
+            stopped = self.process.idle(self.role.clone()) => stopped,
+            never = follow => never,
+        }
     }
 
     async fn lead(&mut self, leadership: Leadership) -> Result<Option<StopReason>, Failure> {
+        match (self.standby.take(), std::mem::take(&mut self.has_followed)) {
+            (Some(standby), true) => standby.take_over().await,
+            (Some(standby), false) => standby.stop().await,
+            (None, _) => {}
+        }
         let ended = match self.start(leadership.clone()).await {
             Ok(driver) => self.process.drive(driver).await,
             Err(failure) => Err(failure),

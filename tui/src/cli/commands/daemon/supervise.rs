@@ -87,9 +87,8 @@ impl Supervisor<'_> {
         if let Some(format) = self.copy_logs {
             spawn_log_copy(driver.handle(), self.context, format);
         }
-        let Some(listen) = &self.listen else { return Ok(driver) };
-        let failed = |error| Failure::internal("cannot serve the control API", &error);
-        Ok(driver.listening(listen.try_clone().map_err(failed)?))
+        let Some(listen) = self.listener()? else { return Ok(driver) };
+        Ok(driver.listening(listen))
     }
 }
 
@@ -146,6 +145,11 @@ impl Process for Supervisor<'_> {
             );
         }
         Ok(ended.reason)
+    }
+
+    fn listener(&self) -> Result<Option<Listen>, Failure> {
+        let listen = self.listen.as_ref().map(Listen::try_clone).transpose();
+        listen.map_err(|error| Failure::internal("cannot serve the control API", &error))
     }
 
     fn stop_reason(&self) -> Option<StopReason> {

@@ -15,7 +15,7 @@ use driver::{
     Offline, StartMode,
     api::Seen,
     config, system_clock,
-    view::{CostView, FileView, GroupView, NodeView, ResourceView, RunView},
+    view::{CostView, Drivers, FileView, GroupView, Member, NodeView, ResourceView, RunView},
 };
 use reconciler_core::{
     desired::ClusterShape,
@@ -69,7 +69,11 @@ pub(crate) async fn run(context: &Context, args: &Status) -> Outcome {
     if args.watch {
         return watch(context, args).await;
     }
-    let (view, stale) = inspected(context).await?;
+    if context.remote.is_some() {
+        drop(context.attached().await?);
+    }
+    let drivers = drivers(context).await;
+    let (view, stale) = inspected(context, leader(drivers.as_ref())).await?;
     if view.driver.is_none() {
         crate::cli::commands::repair::provider::warn(context).await;
     }
@@ -79,8 +83,24 @@ pub(crate) async fn run(context: &Context, args: &Status) -> Outcome {
         args,
         (view, resources::list(context).await?, budget::read(context).await?),
         stale,
+        drivers,
     )?;
     Ok(Exit::Done)
+}
+
+/// The drivers of a run in etcd, or why they are unknown. `None` for another run.
+async fn drivers(context: &Context) -> Option<Result<Drivers, String>> {
+    if let Some(remote) = &context.remote {
+        let link = driver::DriverClient::Attached(remote.client.clone());
+        return link.drivers().await.map_err(|error| error.to_string()).transpose();
+    }
+    let cluster = context.cluster().ok()??;
+    let read = tokio::task::spawn_blocking(move || cluster.drivers()).await.ok()?;
+    Some(read.map_err(|error| error.to_string()))
+}
+
+fn leader(drivers: Option<&Result<Drivers, String>>) -> Option<&Member> {
+    drivers?.as_ref().ok()?.leader.as_ref()
 }
 
 /// Fails if `selection` has a name that neither the run nor its file knows.
@@ -98,6 +118,7 @@ fn show(
     args: &Status,
     (mut view, mut resources, cost): (RunView, Vec<ResourceView>, Option<CostView>),
     mut stale: BTreeSet<LogicalNodeId>,
+    drivers: Option<Result<Drivers, String>>,
 ) -> Result<(), Failure> {
     let selection = &args.selection;
     selection.narrow(&mut view);
@@ -108,12 +129,12 @@ fn show(
     stale.retain(|slot| selection.has(&slot.to_string()));
     if context.global.json {
         let mut json = StatusJson::new(&view, &resources);
-        (json.cost, json.stale) = (cost, stale);
+        (json.cost, json.stale, json.drivers) = (cost, stale, drivers.and_then(Result::ok));
         return print::json(&json);
     }
     let wide = context.global.output_format == OutputFormat::Wide;
     let layout = Layout { problems: args.problems, wide, is_part: !selection.is_all() };
-    status_text::show(context, &view, (&resources, cost.as_ref()), layout);
+    status_text::show(context, &view, (&resources, cost.as_ref()), drivers.as_ref(), layout);
     Ok(())
 }
 
@@ -137,13 +158,14 @@ async fn watch(context: &Context, args: &Status) -> Outcome {
             check_names(context, &args.selection, &view)?;
         }
         let cost = budget::read(context).await?;
+        let drivers = drivers(context).await;
         if on_screen {
             print::raw(b"\x1b[H\x1b[2J");
         } else if !is_first && !context.global.json {
             print::line("");
         }
         is_first = false;
-        show(context, args, (view, resources, cost), BTreeSet::new())?;
+        show(context, args, (view, resources, cost), BTreeSet::new(), drivers)?;
         if print::is_stdout_closed() {
             return Ok(Exit::Done);
         }
@@ -171,13 +193,23 @@ fn fixture(context: &Context) -> Outcome {
 
 /// Returns the current state of the run.
 pub(crate) async fn view(context: &Context) -> Result<Arc<RunView>, Failure> {
-    Ok(Arc::new(inspected(context).await?.0))
+    let drivers = if context.is_driven()? { None } else { drivers(context).await };
+    Ok(Arc::new(inspected(context, leader(drivers.as_ref())).await?.0))
 }
 
 /// Returns the current state and, if no driver is running, the slots that could not be inspected.
-async fn inspected(context: &Context) -> Result<(RunView, BTreeSet<LogicalNodeId>), Failure> {
+/// With a `leader` on another machine, the state is the one that it has journaled.
+async fn inspected(
+    context: &Context,
+    leader: Option<&Member>,
+) -> Result<(RunView, BTreeSet<LogicalNodeId>), Failure> {
     if let Some(view) = context.query_driver(async |link| link.view(None).await).await? {
         return Ok((with_local_context(context, Arc::unwrap_or_clone(view?)), BTreeSet::new()));
+    }
+    if let Some(leader) = leader {
+        let (shape, offline) = (&context.loaded.shape, Offline::open(&context.paths)?);
+        let view = offline.led_by(leader, &shape.run, shape.uuid, system_clock()()).view();
+        return Ok((with_local_context(context, view), BTreeSet::new()));
     }
     let options = context.options(StartMode::Waiting, Duration::ZERO);
     let inspected = Offline::open(&context.paths)?.inspect(&options).await;

@@ -1,14 +1,14 @@
 //! The tables and remarks that `levelhead status` prints.
 
 use driver::view::{
-    CostView, DriftView, GroupView, NodeView, OutstandingView, ResourceView, RunState, RunView,
-    SurgeView, UpdateView,
+    CostView, DriftView, Drivers, GroupView, NodeView, OutstandingView, ResourceView, RunState,
+    RunView, SurgeView, UpdateView,
 };
 use reconciler_core::{drift::DriftKind, hold::HoldCode, id::GroupId, observed::StageName};
 
 use crate::{
     cli::{
-        output::{cost_text, escape, print, resource_text, style},
+        output::{cost_text, drivers_text, escape, print, resource_text, style},
         session::context::Context,
     },
     node_status::NodeStatus,
@@ -28,16 +28,27 @@ pub(super) fn show(
     context: &Context,
     view: &RunView,
     (resources, cost): (&[ResourceView], Option<&CostView>),
+    drivers: Option<&Result<Drivers, String>>,
     layout: Layout,
 ) {
+    let absence = match drivers {
+        Some(Err(_)) => Some("no driver leads on this machine"),
+        Some(Ok(it)) if !it.standbys.is_empty() => Some("waiting for a standby to take over"),
+        Some(Ok(_)) | None => None,
+    };
     let driver = view.driver.as_ref().map_or_else(
-        || "no driver is running; the nodes are not supervised".to_owned(),
+        || absence.unwrap_or("no driver is running; the nodes are not supervised").to_owned(),
         |driver| format!("driver pid {} since {}", driver.pid, style::time(driver.since)),
     );
     print::line(format!(
         "{}  generation {}  pass {}  {driver}",
         view.run, view.generation, view.pass
     ));
+    match drivers {
+        Some(Ok(drivers)) => drivers_text::lines(drivers).into_iter().for_each(print::line),
+        Some(Err(why)) => print::line(format!("leader and standbys: unknown; {why}")),
+        None => {}
+    }
     print_groups(view, layout.wide);
     print_nodes(view, layout);
     resource_text::table(resources, layout.problems).into_iter().for_each(print::line);
@@ -57,7 +68,8 @@ pub(super) fn show(
     print::line(format!("{word}: {} of {} nodes ready{scope}", view.ready, view.want));
     // An expired run without nodes needs no driver, and its next step is shown above.
     let is_expired = view.outstanding.iter().any(OutstandingView::is_expiry);
-    if view.state == RunState::Unattended && !(is_expired && view.nodes.is_empty()) {
+    let needs_driver = absence.is_none() && !(is_expired && view.nodes.is_empty());
+    if view.state == RunState::Unattended && needs_driver {
         // Starting a driver neither undoes `down` nor retries a rolled-back update.
         let is_down =
             view.want == 0 && !is_expired && view.file.iter().any(|file| !file.differs.is_empty());

@@ -36,9 +36,14 @@ fn identity(model: &Model, gap: &str) -> Line {
         let (role, word) = freshness(model);
         return line.and(role, format!("{gap}{word}")).and(Role::Plain, format!("{gap}{rights}"));
     };
-    let driver = match &view.driver {
-        Some(driver) => format!("{gap}driver pid {}", driver.pid),
-        None => format!("{gap}no driver"),
+    let led = model.drivers.as_ref().and_then(|it| Some((it.leader.as_ref()?, it.standbys.len())));
+    let driver = match (&view.driver, led) {
+        (Some(driver), Some((leader, standbys))) if leader.pid == driver.pid => {
+            let plural = if standbys == 1 { "" } else { "s" };
+            format!("{gap}leader {} pid {}, {standbys} standby{plural}", leader.host, leader.pid)
+        }
+        (Some(driver), _) => format!("{gap}driver pid {}", driver.pid),
+        (None, _) => format!("{gap}no driver"),
     };
     let (role, word) = freshness(model);
     let position = format!("{gap}gen {}{gap}pass {}", view.generation, view.pass);

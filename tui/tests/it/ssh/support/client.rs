@@ -2,7 +2,7 @@
 
 use std::{
     io::{BufRead as _, BufReader},
-    process::{Child, ChildStdout, Stdio},
+    process::{Child, ChildStdout, Command, Stdio},
 };
 
 use super::Rig;
@@ -47,7 +47,11 @@ impl Rig {
 
     /// Starts a client of `address` in the hub, and waits for its first request.
     pub(crate) fn load(&self, address: &str) -> Load {
-        let mut python = self.in_hub("python3");
+        Self::load_with(self.in_hub("python3"), address)
+    }
+
+    /// Like [`Self::load`], wherever `python` runs.
+    pub(crate) fn load_with(mut python: Command, address: &str) -> Load {
         python.args(["-c", LOAD, &format!("http://{address}/")]).env("no_proxy", "*");
         let mut child = python.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
         let mut output = BufReader::new(child.stdout.take().unwrap());

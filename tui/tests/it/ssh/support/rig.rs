@@ -124,6 +124,11 @@ impl Rig {
         world
     }
 
+    /// The words that run a program on a host, or else in the hub.
+    pub(crate) fn prefix(&self, host: Option<usize>) -> Vec<String> {
+        host.map_or(&self.hub, |host| self.host(host)).prefix()
+    }
+
     /// A command in the hub, such as a client of a service or a mock that Levelhead must reach.
     pub(crate) fn in_hub(&self, program: &str) -> Command {
         self.hub.command(program)
