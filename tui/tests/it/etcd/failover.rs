@@ -147,7 +147,7 @@ fn verbs_lead_for_their_duration_or_name_the_leader() {
 
     a.expect(0, &["up", "-d", "--yes"]);
     let leader = format!("leader is process {}", rig.drivers().leader.unwrap().pid);
-    for words in [&["scale", "vm=3", "--yes"][..], &["down", "--yes"], &["wait", "converged"]] {
+    for words in [&["scale", "vm=3", "--yes"][..], &["down", "--yes"], &["wait"]] {
         assert!(c.expect(71, words).err.contains(&leader), "{words:?}");
     }
     assert!(b.expect(0, &["up", "-d", "--yes"]).err.contains(&leader));
