@@ -72,7 +72,8 @@ impl StoreHealth {
     /// The answer to a change while etcd does not store commits.
     pub(crate) fn refusal(&self) -> Option<Refusal> {
         let problem = self.problem().filter(|_| self.is_stalled || self.space.is_full)?;
-        let refusal = refuse(RefusalKind::Unavailable, problem);
+        // Clients take `Unavailable` for an exiting driver, and would repeat the change.
+        let refusal = refuse(RefusalKind::Busy, problem);
         Some(Refusal { hint: Some(self.remedy().to_owned()), ..refusal })
     }
 

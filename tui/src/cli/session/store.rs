@@ -100,7 +100,11 @@ pub(crate) fn refuse_if_led(cluster: &Cluster) -> Result<(), Failure> {
     let text = format!("the run's leader is process {pid} on {host}; nothing was changed");
     let hint = address.map_or_else(
         || format!("run the command on {host}; for --attach, its driver needs --listen"),
-        |at| format!("repeat the command with `--attach {at}` and your credentials, or on {host}"),
+        |at| {
+            format!(
+                "repeat the command on {host}, or add `--attach {at} --ca CA --token-file TOKEN`"
+            )
+        },
     );
     let seconds = cluster.settings().lease.as_secs();
     let details = vec![format!("if that process has died, its lease ends within {seconds} s")];

@@ -132,6 +132,9 @@ fn a_full_etcd_is_reported_and_refuses_changes() {
     let refused = a.expect(69, &["scale", "vm=2", "--yes"]);
     assert!(refused.err.contains("out of space"), "{refused:?}");
     assert!(a.expect(0, &["status"]).out.contains("etcd is out of space"));
+    // The driver keeps a change that it has submitted, and must not deny that.
+    let is_kept = a.status()["want"] == 2;
+    assert_eq!(refused.err.contains("nothing was changed"), !is_kept, "{refused:?}");
     assert_eq!(cloud.instances(), 1);
 }
 

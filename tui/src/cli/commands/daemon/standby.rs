@@ -13,6 +13,9 @@ use crate::cli::{
     session::{config_file::Purpose, context::Context},
 };
 
+/// After this many failed starts in a row, the cause is not a brief outage of etcd.
+const STARTS_TRIED: u32 = 5;
+
 /// The parts in which a foreground and a background driver differ.
 pub(super) trait Process {
     /// Waits for a request to stop while the driver stands by. It must be cancel safe.
@@ -40,6 +43,7 @@ struct Roles<'a, P> {
     standby: Option<Standby>,
     /// True if another driver has led since this one began to stand by.
     has_followed: bool,
+    failed_starts: u32,
 }
 
 /// Takes part in the election until `process` is stopped. Its API listens on `address`.
@@ -56,8 +60,16 @@ pub(super) async fn run(
     }
     let candidate = Candidate::new(cluster.clone(), address.map(advertised));
     let role = candidate.role();
-    let mut roles =
-        Roles { context, pace, role, process, cluster, standby: None, has_followed: false };
+    let mut roles = Roles {
+        context,
+        pace,
+        role,
+        process,
+        cluster,
+        standby: None,
+        has_followed: false,
+        failed_starts: 0,
+    };
     let ended = Box::pin(candidate.run(&mut roles)).await;
     if let Some(standby) = roles.standby {
         standby.stop().await;
@@ -122,12 +134,19 @@ impl<P: Process> Duties for Roles<'_, P> {
             (None, _) => {}
         }
         let ended = match self.start(leadership.clone()).await {
-            Ok(driver) => self.process.drive(driver).await,
-            Err(failure) => Err(failure),
+            Ok(driver) => {
+                self.failed_starts = 0;
+                self.process.drive(driver).await
+            }
+            Err(failure) => {
+                self.failed_starts += 1;
+                Err(failure)
+            }
         };
         // A command that has just resigned may still hold this machine's lock.
         let may_pass = |failure: &Failure| {
-            failure.exit == Exit::Unavailable || self.context.is_driven().unwrap_or(false)
+            (failure.exit == Exit::Unavailable && self.failed_starts < STARTS_TRIED)
+                || self.context.is_driven().unwrap_or(false)
         };
         match ended {
             Ok(reason) => Ok(Some(reason)),
