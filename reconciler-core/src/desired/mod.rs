@@ -62,6 +62,7 @@ pub use settings::{
     node::{NodeSettings, StopTarget},
     origin::{AppliedInputs, ApplyOptions, DeclaredGroup, Origin},
     ports::{PortSpec, PortSpecError},
+    provider_defaults::{DefaultsByProvider, ProviderDefaults},
     run::{EffectLimits, RunSettings},
     signal::StopSignal,
 };

@@ -12,6 +12,7 @@ pub(crate) mod node;
 pub(crate) mod origin;
 pub(crate) mod ports;
 mod provider;
+pub(crate) mod provider_defaults;
 pub(crate) mod run;
 pub(crate) mod shape;
 pub(crate) mod signal;

@@ -6,7 +6,9 @@ use alloc::{collections::BTreeMap, string::String, vec::Vec};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    desired::{ClusterShape, DeferredFile, Migrations, RunNodeGroupSpec, compact_serde},
+    desired::{
+        ClusterShape, DefaultsByProvider, DeferredFile, Migrations, RunNodeGroupSpec, compact_serde,
+    },
     id::GroupId,
 };
 
@@ -41,6 +43,9 @@ pub struct Origin {
     /// Newer content of the file, which waits for a maintenance window.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deferred: Option<DeferredFile>,
+    /// The values of each group that would change with its provider.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub defaults: BTreeMap<GroupId, DefaultsByProvider>,
     /// How to apply a file. It travels with the file's shape, and is not journaled.
     #[serde(skip_serializing_if = "compact_serde::is_default")]
     pub options: ApplyOptions,
@@ -102,6 +107,7 @@ impl Origin {
         groups: BTreeMap::new(),
         migrations: BTreeMap::new(),
         deferred: None,
+        defaults: BTreeMap::new(),
         options: ApplyOptions { merge: false, reset_inputs: false, moved_images: BTreeMap::new() },
     };
 

@@ -1,14 +1,14 @@
 //! The tables and remarks that `levelhead status` prints.
 
 use driver::view::{
-    CostView, DriftView, GroupView, NodeView, OutstandingView, ResourceView, RunState, RunView,
-    SurgeView, UpdateView,
+    CostView, DriftView, Drivers, GroupView, NodeView, OutstandingView, ResourceView, RunState,
+    RunView, SurgeView, UpdateView,
 };
-use reconciler_core::{drift::DriftKind, hold::HoldCode, observed::StageName};
+use reconciler_core::{drift::DriftKind, hold::HoldCode, id::GroupId, observed::StageName};
 
 use crate::{
     cli::{
-        output::{cost_text, escape, print, resource_text, style},
+        output::{cost_text, drivers_text, escape, print, resource_text, style},
         session::context::Context,
     },
     node_status::NodeStatus,
@@ -28,21 +28,35 @@ pub(super) fn show(
     context: &Context,
     view: &RunView,
     (resources, cost): (&[ResourceView], Option<&CostView>),
+    drivers: Option<&Result<Drivers, String>>,
     layout: Layout,
 ) {
+    let absence = match drivers {
+        Some(Err(_)) => Some("no driver leads on this machine"),
+        Some(Ok(it)) if !it.standbys.is_empty() => Some("waiting for a standby to take over"),
+        Some(Ok(_)) | None => None,
+    };
     let driver = view.driver.as_ref().map_or_else(
-        || "no driver is running; the nodes are not supervised".to_owned(),
+        || absence.unwrap_or("no driver is running; the nodes are not supervised").to_owned(),
         |driver| format!("driver pid {} since {}", driver.pid, style::time(driver.since)),
     );
     print::line(format!(
         "{}  generation {}  pass {}  {driver}",
         view.run, view.generation, view.pass
     ));
+    match drivers {
+        Some(Ok(drivers)) => drivers_text::lines(drivers).into_iter().for_each(print::line),
+        Some(Err(why)) => print::line(format!("leader and standbys: unknown; {why}")),
+        None => {}
+    }
     print_groups(view, layout.wide);
     print_nodes(view, layout);
     resource_text::table(resources, layout.problems).into_iter().for_each(print::line);
     print::line("");
-    remarks(view).into_iter().chain(resource_text::remarks(resources)).for_each(print::line);
+    remarks(context, view)
+        .into_iter()
+        .chain(resource_text::remarks(resources))
+        .for_each(print::line);
     cost.into_iter().flat_map(cost_text::remarks).for_each(print::line);
     let word = match view.state {
         RunState::Converged => "converged",
@@ -54,12 +68,19 @@ pub(super) fn show(
     print::line(format!("{word}: {} of {} nodes ready{scope}", view.ready, view.want));
     // An expired run without nodes needs no driver, and its next step is shown above.
     let is_expired = view.outstanding.iter().any(OutstandingView::is_expiry);
-    if view.state == RunState::Unattended && !(is_expired && view.nodes.is_empty()) {
+    let needs_driver = absence.is_none() && !(is_expired && view.nodes.is_empty());
+    if view.state == RunState::Unattended && needs_driver {
         // Starting a driver neither undoes `down` nor retries a rolled-back update.
         let is_down =
             view.want == 0 && !is_expired && view.file.iter().any(|file| !file.differs.is_empty());
         let needs_up = is_down || view.outstanding.iter().any(OutstandingView::is_rollback);
-        let next = if needs_up { context.command("up") } else { context.supervise_command() };
+        let next = if view.want == 0 && !view.orphans.is_empty() {
+            context.command("orphans list")
+        } else if needs_up {
+            context.command("up")
+        } else {
+            context.supervise_command()
+        };
         print::line(format!("next: {next}"));
     }
 }
@@ -211,8 +232,18 @@ fn gated(view: &RunView) -> impl Iterator<Item = String> {
     waiting.map(|group| format!("{} is waiting for {}", group.group, group.waits_for.join(", ")))
 }
 
+/// Describes the migration that keeps `group` on another provider than the file's.
+fn migration(context: &Context, group: &GroupId, path: &str) -> Option<String> {
+    let live = context.config.applied()?;
+    let from = live.migrations_under(&context.loaded.shape).remove(group)?.overridden?;
+    let to = &live.group(group)?.spec.provider;
+    (from != *to).then(|| {
+        format!("{group}: moved to provider {to} by `migrate`; {path} still has provider {from}")
+    })
+}
+
 /// The lines below the tables: updates, drift, holds and differences from the file.
-fn remarks(view: &RunView) -> Vec<String> {
+fn remarks(context: &Context, view: &RunView) -> Vec<String> {
     let updates = view.groups.iter().filter_map(|group| Some((group, group.update.as_ref()?)));
     let mut lines: Vec<String> = updates.map(|(group, it)| update(view, group, it)).collect();
     // Without a driver nothing is observed, which the header already says.
@@ -260,7 +291,8 @@ fn remarks(view: &RunView) -> Vec<String> {
         }
         for (group, declared, live) in &file.revised {
             let path = &file.path;
-            lines.push(format!("{group}: revision {declared} in {path}, {live} live"));
+            let revision = || format!("{group}: revision {declared} in {path}, {live} live");
+            lines.push(migration(context, group, path).unwrap_or_else(revision));
         }
         if let Some(problem) = &file.problem {
             lines.push(format!("{}: {problem}", file.path));
