@@ -17,6 +17,8 @@ pub(crate) struct PlanCall {
     pub(super) delete_volumes: DeleteVolumes,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) fleet: Option<crate::view::FleetEdit>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) override_maintenance: Option<String>,
 }
 
 /// `POST /v1/apply`.
@@ -28,6 +30,8 @@ pub(crate) struct ApplyCall {
     pub(super) delete_volumes: DeleteVolumes,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) fleet: Option<crate::view::FleetEdit>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) override_maintenance: Option<String>,
     pub(super) hash: PlanHash,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) since: Option<Generation>,

@@ -6,6 +6,7 @@ mod exec;
 mod hosts;
 pub(crate) mod inspected;
 pub(crate) mod logs;
+mod maintenance;
 pub(crate) mod offline;
 mod offline_backends;
 pub(crate) mod offline_inspect;

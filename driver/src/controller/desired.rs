@@ -12,7 +12,7 @@ use checkpoint::{
     store::Commit,
 };
 use reconciler_core::{
-    desired::{ClusterShape, Origin},
+    desired::{ClusterShape, DeferredFile, Origin},
     id::{Generation, GroupId, PlanHash, RevisionDigest, RunName, Uuid},
     redact::Redacted,
     time::Timestamp,
@@ -180,6 +180,7 @@ impl Desired {
             origin.path = file.path.clone().or(origin.path);
             origin.declared = declared(shape, self.shape.uuid);
             origin.found_by_path = file.found_by_path;
+            origin.deferred = None;
             origin.inputs.clone_from(&file.inputs);
             origin.groups.clone_from(&file.groups);
             origin.migrations = self.shape.migrations_under(shape);
@@ -253,6 +254,21 @@ impl Desired {
         commit.shape = Some(self.row(commit.at));
     }
 
+    /// The content of the config file that waits for a maintenance window, or was cancelled.
+    pub(crate) fn deferred(&self) -> Option<&DeferredFile> {
+        self.shape.origin().deferred.as_ref()
+    }
+
+    /// Replaces [`Self::deferred`], and adds that to `commit`. The shape keeps its generation.
+    pub(crate) fn set_deferred(&mut self, deferred: Option<DeferredFile>, commit: &mut Commit) {
+        let mut origin = self.shape.origin().clone();
+        origin.deferred = deferred;
+        self.shape = Arc::new(self.shape.with_origin(origin));
+        let at = commit.at;
+        let row = commit.shape.get_or_insert_with(|| self.row(at));
+        row.shape = Arc::clone(&self.shape);
+    }
+
     /// The row of the live shape, for a change that no plan made.
     fn row(&self, now: Timestamp) -> ShapeRow {
         ShapeRow {
@@ -269,7 +285,7 @@ impl Desired {
     pub(crate) fn forget_file_if_down(&mut self) {
         if self.shape.origin().down {
             let mut origin = self.shape.origin().clone();
-            (origin.declared, self.file_digest) = (None, None);
+            (origin.declared, origin.deferred, self.file_digest) = (None, None, None);
             self.shape = Arc::new(self.shape.with_origin(origin));
         }
     }

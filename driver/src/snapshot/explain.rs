@@ -59,6 +59,11 @@ impl Snapshot {
         let ribbons = self.history.ribbons();
         let found = nodes(self, &plan, &ribbons).into_iter().filter(is_subject);
         let mut found: Vec<ExplainView> = found.map(view).collect();
+        if let Some(fact) = self.maintenance_fact() {
+            for one in &mut found {
+                one.facts.push(fact.clone());
+            }
+        }
         let known = |orphan: &OrphanView| found.iter().any(|one| one.node.slot == orphan.slot);
         let of = |orphan: &OrphanView| {
             orphan.slot.group.as_str() == subject || orphan.slot.to_string() == subject

@@ -3,6 +3,7 @@
 pub(crate) mod cost;
 pub(crate) mod explain;
 mod hosts;
+pub(crate) mod maintenance;
 pub(crate) mod node_view;
 pub(crate) mod orphans;
 pub(crate) mod published;

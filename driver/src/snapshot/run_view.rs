@@ -86,7 +86,7 @@ fn run_view(snapshot: &Snapshot) -> RunView {
         ready: standing.ready,
         due: snapshot.due,
         ribbon_len: u32::try_from(ribbons.len()).unwrap_or(0),
-        file: snapshot.file.as_deref().cloned(),
+        file: snapshot.file_view(),
         groups: groups(snapshot),
         nodes: nodes(snapshot, &plan, &ribbons),
         holds: holds(snapshot),

@@ -5,7 +5,8 @@ use serde::{Deserialize, Serialize};
 
 use super::request::Edit;
 
-/// A requested change to a run: an edit and its options. The plan's hash covers all of it.
+/// A requested change to a run: an edit and its options. The plan's hash covers all of it, except
+/// for the override.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Change {
@@ -15,6 +16,8 @@ pub struct Change {
     pub delete_volumes: DeleteVolumes,
     /// A change to the machines. `edit` must then be [`Edit::None`].
     pub fleet: Option<FleetEdit>,
+    /// The reason to apply it although no maintenance window allows that. It is journaled.
+    pub override_maintenance: Option<String>,
 }
 
 impl Change {
@@ -32,7 +35,7 @@ impl Change {
 
 impl From<Edit> for Change {
     fn from(edit: Edit) -> Self {
-        Self { edit, delete_volumes: DeleteVolumes::None, fleet: None }
+        Self { edit, delete_volumes: DeleteVolumes::None, fleet: None, override_maintenance: None }
     }
 }
 
@@ -57,6 +60,8 @@ pub enum FleetEdit {
         #[serde(default)]
         reset: bool,
     },
+    /// Drops the change of the config file that waits for a maintenance window.
+    CancelDeferred,
     /// Takes hosts out of service, or puts them back.
     Hosts {
         /// The change.

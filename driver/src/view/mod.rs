@@ -12,6 +12,7 @@ mod explain;
 mod health;
 pub(crate) mod hosts;
 mod journal;
+pub(crate) mod maintenance;
 mod orphans;
 pub(crate) mod plan;
 mod recovery;
@@ -39,6 +40,7 @@ pub use explain::{BlockerView, ExplainView, FactValue, FactView, Moment, PastVie
 pub use health::{HealthView, ReadyView};
 pub use hosts::model::{HostAction, HostPlacement, HostView};
 pub use journal::{EventsView, OperationStepView, OperationView};
+pub use maintenance::model::{DeferredView, MaintenanceView, OutsideWindow, WindowView};
 pub use orphans::model::{OrphanDetails, OrphansView};
 pub use plan::inputs::Basis;
 pub use plan::model::{

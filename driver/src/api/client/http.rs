@@ -192,8 +192,8 @@ impl Client {
     }
 
     pub(crate) async fn plan_change(&self, change: Change) -> Result<PlanView, CallError> {
-        let Change { edit, delete_volumes, fleet } = change;
-        self.post("/v1/plan", &PlanCall { edit, delete_volumes, fleet }).await
+        let Change { edit, delete_volumes, fleet, override_maintenance } = change;
+        self.post("/v1/plan", &PlanCall { edit, delete_volumes, fleet, override_maintenance }).await
     }
 
     /// Applies `edit` if its plan still has the given `hash`.
@@ -226,11 +226,12 @@ impl Client {
 
     pub(crate) async fn accept_change(
         &self,
-        Change { edit, delete_volumes, fleet }: Change,
+        Change { edit, delete_volumes, fleet, override_maintenance }: Change,
         Consent { hash, since }: Consent,
         source: Requester,
     ) -> Result<AcceptedView, CallError> {
-        let call = ApplyCall { edit, delete_volumes, fleet, hash, since, source };
+        let call =
+            ApplyCall { edit, delete_volumes, fleet, override_maintenance, hash, since, source };
         let body = Body::from(serde_json::to_vec(&call).map_err(CallError::Answer)?);
         let request = self.exchange(Method::POST, "/v1/apply", body);
         let is_pulling = || async { self.pulls().await.is_ok_and(|all| !all.is_empty()) };
@@ -246,6 +247,17 @@ impl Client {
         let body: crate::view::hosts::model::HostsBody =
             self.call(Method::GET, "/v1/hosts", Body::empty()).await?;
         Ok(body.hosts)
+    }
+
+    pub(crate) async fn maintenance(
+        &self,
+    ) -> Result<Option<crate::view::MaintenanceView>, CallError> {
+        type Reply = crate::view::maintenance::model::MaintenanceBody;
+        match self.call::<Reply>(Method::GET, "/v1/maintenance", Body::empty()).await {
+            // A driver of release 0.1 has neither the route nor windows.
+            Err(CallError::Refused(refusal)) if refusal.kind == RefusalKind::Invalid => Ok(None),
+            body => Ok(body?.maintenance),
+        }
     }
 
     pub(crate) async fn usage(&self) -> Result<crate::view::UsageView, CallError> {

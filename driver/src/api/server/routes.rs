@@ -62,6 +62,7 @@ pub(crate) fn router(api: Api, guard: Guard) -> Router {
         .route("/v1/explain/past", get(history::past))
         .route("/v1/health", get(health))
         .route("/v1/logs", get(super::logs::logs))
+        .route("/v1/maintenance", get(maintenance))
         .route("/v1/operations", get(history::operations))
         .route("/v1/operations/{id}", get(history::operation))
         .route("/v1/output", get(output))
@@ -192,6 +193,11 @@ async fn cost(State(api): State<Api>) -> Response {
     Json(crate::view::cost::run::CostBody { cost }).into_response()
 }
 
+async fn maintenance(State(api): State<Api>) -> Response {
+    let maintenance = api.handle.published().borrow().maintenance((api.clock)());
+    Json(crate::view::maintenance::model::MaintenanceBody { maintenance }).into_response()
+}
+
 async fn hosts(State(api): State<Api>) -> Result<Response, Refused> {
     let latest = api.handle.published().borrow().clone();
     blocking(move || Json(serde_json::json!({ "hosts": latest.hosts() })).into_response()).await
@@ -241,8 +247,13 @@ async fn output(
 }
 
 async fn plan(State(api): State<Api>, call: Body<PlanCall>) -> Result<Response, Refused> {
-    let PlanCall { edit, delete_volumes, fleet } = body(call)?;
-    Ok(Json(api.handle.plan_change(Change { edit, delete_volumes, fleet }).await?).into_response())
+    let PlanCall { edit, delete_volumes, fleet, override_maintenance } = body(call)?;
+    Ok(Json(
+        api.handle
+            .plan_change(Change { edit, delete_volumes, fleet, override_maintenance })
+            .await?,
+    )
+    .into_response())
 }
 
 async fn apply(
@@ -250,12 +261,14 @@ async fn apply(
     caller: Option<Extension<Caller>>,
     call: Body<ApplyCall>,
 ) -> Result<Response, Refused> {
-    let ApplyCall { edit, delete_volumes, fleet, hash, since, mut source } = body(call)?;
+    let ApplyCall { edit, delete_volumes, fleet, override_maintenance, hash, since, mut source } =
+        body(call)?;
     if let Some(Extension(Caller(caller))) = caller {
         // The client chooses `who` freely, so prefix it with the authenticated identity.
         source.who = format!("{caller}: {}", source.who);
     }
-    let (change, consent) = (Change { edit, delete_volumes, fleet }, Consent { hash, since });
+    let (change, consent) =
+        (Change { edit, delete_volumes, fleet, override_maintenance }, Consent { hash, since });
     Ok(Json(api.handle.accept_change(change, consent, source).await?).into_response())
 }
 

@@ -32,6 +32,7 @@ pub(crate) const ROOT: TableSchema = TableSchema {
         "provider",
         "group",
         "guardrail",
+        "maintenance",
         "budget",
         "volume",
         "network",

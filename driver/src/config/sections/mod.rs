@@ -11,6 +11,7 @@ pub(crate) mod guardrail;
 pub(crate) mod hooks;
 pub(crate) mod keys;
 pub(crate) mod limits;
+pub(crate) mod maintenance;
 pub(crate) mod parsed_group;
 pub(crate) mod placement;
 pub(crate) mod policy;

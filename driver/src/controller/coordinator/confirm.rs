@@ -59,13 +59,20 @@ impl Controller {
         (used, checks): (bool, Checks),
         now: Timestamp,
     ) -> Result<Confirming, Refusal> {
+        let overridden = if used { None } else { self.admit(change, &source.who, now)? };
         let inputs = (self.state(), self.recorder.history());
         let approval =
             self.planner.review(inputs, change, (consent, source), (used, checks), now)?;
-        self.accept(approval, change, source, now)
+        let mut confirming = self.accept(approval, change, source, now)?;
+        if let Confirming::Done(confirmed) = &mut confirming {
+            let commit = &mut confirmed.commit;
+            self.record_maintenance((change, &source.who), overridden.as_deref(), commit);
+        }
+        Ok(confirming)
     }
 
     /// Plans and confirms `edit` in one step, for a config file that is applied automatically.
+    /// Outside a maintenance window, the commit may only record that the file is deferred.
     pub(crate) fn confirm_file(
         &mut self,
         edit: &Edit,
@@ -74,6 +81,13 @@ impl Controller {
         now: Timestamp,
     ) -> Result<Confirming, Refusal> {
         let approval = self.planner.review_file(self.state(), edit, source, checks, now)?;
+        // Every other check comes first, so that a fault is reported long before the window opens.
+        if matches!(approval, Approval::Approved { .. })
+            && let Some(commit) = self.defer_file(edit, now)
+        {
+            let generation = self.shape().generation;
+            return Ok(Confirming::Done(Box::new(Confirmed { generation, commit, instead: None })));
+        }
         self.accept(approval, &edit.clone().into(), source, now)
     }
 

@@ -4,6 +4,7 @@ mod budget;
 mod confirm;
 mod construct;
 mod hosts;
+mod maintenance;
 mod moves;
 mod pass;
 mod recover;

@@ -88,9 +88,9 @@ impl StateRef<'_> {
     /// The next generation after a change to the machines.
     fn with_fleet_edit(&self, edit: &FleetEdit) -> Result<ClusterShape, Refusal> {
         match edit {
-            FleetEdit::Orphans { .. } | FleetEdit::ClearExpiry { .. } => {
-                Ok(ClusterShape::clone(self.shape))
-            }
+            FleetEdit::CancelDeferred
+            | FleetEdit::Orphans { .. }
+            | FleetEdit::ClearExpiry { .. } => Ok(ClusterShape::clone(self.shape)),
             FleetEdit::Migrate { group, to } => self.migrated(group, to),
             FleetEdit::Hosts { action, hosts, abandon_data } => {
                 self.with_hosts(*action, hosts, *abandon_data)

@@ -91,6 +91,8 @@ pub(crate) struct PlanJob {
     warnings: Vec<Warning>,
     /// The changes to resources. The deletions among them are part of the hash.
     resources: ResourcePlan,
+    /// Set if no maintenance window allows the change now.
+    outside_window: Option<crate::view::OutsideWindow>,
     /// The orphans that the plan gives records to.
     claims: Claims,
     /// Where the nodes are after the plan, once that has been made.
@@ -213,6 +215,7 @@ impl PlanJob {
         let mut extras = PlanExtras {
             config_changes: config_changes(plan, &self.cluster, &self.base, &self.target),
             resources: self.resources.views().to_vec(),
+            outside_window: self.outside_window.clone(),
             notes: placement::with_notes(notes, self.placed.get()),
             cost: self.forecast.get().and_then(|it| cost::view(it, self.spent, &self.target)),
         };
@@ -315,6 +318,7 @@ impl Planner {
             resources: ResourcePlan::new(&cluster, (state.shape, &target), (change, face), now)?,
             with_data: with_data.map(|group| group.group.clone()).collect(),
             losing_data: state.providers.fit().losing_data(),
+            outside_window: state.outside_window(change, &target, now),
             goes_back: matches!(
                 edit,
                 Edit::Rollback { .. } | Edit::Recover { verb: RecoveryVerb::Rollback, .. }

@@ -197,6 +197,7 @@ impl EventLoop {
             at,
             &[self.reload.reread_at(), self.agents.next_at(), self.probes.next_timeout()],
         );
+        let at = first(at, &[self.reload.window_opens(self.cx.now())]);
         if let Some(until) = self.agents.listener_starting_until() {
             return at.min(until);
         }

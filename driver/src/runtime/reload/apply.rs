@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, path::PathBuf};
 
 use checkpoint::etcd::{self, Location};
-use reconciler_core::id::ProviderName;
+use reconciler_core::{id::ProviderName, time::Timestamp};
 use tokio::{sync::watch, time::Instant};
 
 use super::{
@@ -46,6 +46,8 @@ pub(crate) struct Reload {
     open_checks: usize,
     /// True until a waiting driver gets its first confirmation.
     is_waiting: bool,
+    /// When a maintenance window opens for the content that was deferred.
+    window_at: Option<Timestamp>,
     state_dir: PathBuf,
 }
 
@@ -62,6 +64,7 @@ impl Reload {
             providers: (options.providers.clone(), options.catalogue.clone()),
             lacks_prerequisite: false,
             open_checks: 0,
+            window_at: None,
             state_dir: options.paths.dir().to_owned(),
             is_waiting: options.begin == crate::options::StartMode::Waiting
                 && options.follow.is_none(),
@@ -88,6 +91,12 @@ impl Reload {
     /// When to read the file again, if its content is waiting out the quiet period.
     pub(crate) fn reread_at(&self) -> Option<Instant> {
         self.file.as_ref()?.reread_at()
+    }
+
+    /// When to read the file again because a maintenance window opens.
+    pub(crate) fn window_opens(&self, now: Timestamp) -> Option<Instant> {
+        let wait = std::time::Duration::from_millis(self.window_at?.since(now).get());
+        Instant::now().checked_add(wait)
     }
 
     /// True while new content waits for its images or secrets.
@@ -122,6 +131,7 @@ impl Reload {
             }
         }
         (self.lacks_prerequisite, self.is_waiting) = (false, false);
+        self.window_at.take_if(|_| matches!(edit, Edit::File { .. }));
         if let Some(file) = &mut self.file {
             self.has_new_inputs |= file.note_confirmed(edit);
         }
@@ -132,6 +142,7 @@ impl Reload {
         if self.is_waiting {
             return false;
         }
+        self.requested |= self.window_at.take_if(|at| *at <= cx.now()).is_some();
         let was_read = self.read_if_due(cx);
         if let (Some(copy), Some(applied)) = (&mut self.copy, cx.controller.desired().file_digest())
         {
@@ -177,7 +188,8 @@ impl Reload {
         result: Result<Checks, Refusal>,
     ) {
         self.open_checks = self.open_checks.saturating_sub(1);
-        if !self.file.as_ref().is_some_and(|file| file.has_content(edit)) {
+        let is_current = self.file.as_ref().is_some_and(|file| file.has_content(edit));
+        if !is_current || cx.controller.is_file_cancelled() {
             return;
         }
         self.lacks_prerequisite = result.is_err();
@@ -200,6 +212,11 @@ impl Reload {
             }
             return Err(BEHIND.to_owned());
         }
+        if let Some(commit) = cx.controller.withdraw_deferred(&content.digest, cx.now()) {
+            self.window_at = None;
+            cx.submit(commit);
+        }
+        let (live, is_new) = (cx.controller.shape(), is_new && !cx.controller.is_file_cancelled());
         if !self.file.as_mut().is_some_and(|file| file.note(&content, is_new, live)) {
             return Ok(());
         }
@@ -211,7 +228,8 @@ impl Reload {
     fn apply(&mut self, cx: &mut Context, edit: &Edit, checks: Checks) -> Result<(), String> {
         let source =
             Requester { face: Frontend::File, who: "the config file".to_owned(), typed: None };
-        let confirming = cx.controller.confirm_file(edit, &source, checks, cx.now());
+        let now = cx.now();
+        let confirming = cx.controller.confirm_file(edit, &source, checks, now);
         match confirming.map_err(|refusal| refusal.message)? {
             Confirming::Needs(missing) => {
                 self.open_checks += 1;
@@ -221,6 +239,7 @@ impl Reload {
                 if !confirmed.commit.is_empty() {
                     cx.submit(confirmed.commit);
                 }
+                self.window_at = cx.controller.deferred_until(now);
                 cx.facts.set_trigger("file");
             }
         }

@@ -15,7 +15,7 @@ use super::{
     model::{BoundView, PlanView},
     resource_change::ResourceChangeView,
 };
-use crate::view::cost::plan::PlanCostView;
+use crate::view::{cost::plan::PlanCostView, maintenance::model::OutsideWindow};
 
 /// The start of the header line. Every other line of the observed state starts with `{`.
 const HEADER: &str = "# extras: ";
@@ -34,6 +34,8 @@ pub(crate) struct PlanExtras {
     pub(crate) notes: BTreeMap<GroupId, Vec<String>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) cost: Option<PlanCostView>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) outside_window: Option<OutsideWindow>,
 }
 
 impl PlanView {
@@ -56,6 +58,11 @@ impl PlanView {
     /// The hourly price and the spend, if the run has prices or a budget.
     pub fn cost(&self) -> Option<PlanCostView> {
         self.bound.extras().cost
+    }
+
+    /// Set if the plan needs a maintenance window that was not open when it was made.
+    pub fn outside_window(&self) -> Option<OutsideWindow> {
+        self.bound.extras().outside_window
     }
 
     /// True if the plan deletes a volume.

@@ -6,6 +6,7 @@ mod clock_jump;
 mod drift;
 mod failures;
 mod guardrails;
+mod maintenance;
 mod passes;
 mod permits;
 mod plans;

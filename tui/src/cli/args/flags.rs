@@ -38,6 +38,9 @@ pub(crate) struct ApplyFlags {
     /// The confirmation word that a guardrail requires, as shown in the plan.
     #[arg(long, value_name = "NAME")]
     pub(crate) typed: Option<String>,
+    /// Apply the change outside the maintenance windows. The reason is journaled.
+    #[arg(long, value_name = "REASON", value_parser = reason)]
+    pub(crate) override_maintenance: Option<String>,
     /// Return once the change is accepted, without waiting for nodes. Needs a running driver.
     #[arg(long)]
     pub(crate) detach: bool,
@@ -50,7 +53,25 @@ pub(crate) struct ApplyFlags {
     pub(crate) pace: Duration,
 }
 
+/// Parses the value of `--override-maintenance`.
+pub(crate) fn reason(text: &str) -> Result<String, &'static str> {
+    let text = text.trim();
+    if text.is_empty() { Err("say why the change cannot wait") } else { Ok(text.to_owned()) }
+}
+
 impl ApplyFlags {
+    /// The flags of a change that a command makes without asking.
+    pub(crate) const fn unasked(timeout: Duration) -> Self {
+        Self {
+            yes: true,
+            typed: None,
+            override_maintenance: None,
+            detach: false,
+            timeout,
+            pace: Duration::ZERO,
+        }
+    }
+
     /// The confirmation word to send to the driver.
     pub(crate) fn confirmation(&self) -> Option<String> {
         self.typed.clone().or_else(|| self.yes.then(|| "yes".to_owned()))

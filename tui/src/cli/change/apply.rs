@@ -60,6 +60,7 @@ pub(crate) async fn change(
         if !request.is_step {
             deletion.lines(&plan).iter().for_each(print::note);
         }
+        request.check_window(&plan)?;
         let mut confirmation = request.flags.confirmation();
         if !request.flags.yes && !plan.empty {
             let started = Instant::now();
@@ -155,6 +156,7 @@ async fn execute(
         let change = request.change(&edit);
         let holds = plan::check_current(context, &change, shown.hash);
         let present = deadline.wait(&context.waiting_for("a plan"), holds).await??;
+        request.check_window(&present)?;
         if let Some(demand) = &present.demand {
             demand.check(flags.confirmation().as_deref())?;
         }
@@ -191,6 +193,9 @@ async fn apply_and_wait(
         deadline.wait(&context.waiting_for("the driver's acceptance"), accepted).await??;
     if matches!(edit, Edit::Recover { verb: RecoveryVerb::Release, .. }) {
         print::note("operation closed; the driver will plan any remaining work");
+        return Ok(Exit::Done);
+    }
+    if request.fleet == Some(&driver::view::FleetEdit::CancelDeferred) {
         return Ok(Exit::Done);
     }
     if flags.detach {

@@ -33,7 +33,7 @@ pub(crate) async fn run_request(
     words: &str,
     how: &ConfirmFlags,
 ) -> Outcome {
-    let context = request.context;
+    let (context, words) = (request.context, &request.words(words));
     if how.dry_run {
         let found = request.planned(&edit).await?;
         let next = context.command(&format!("{words} {}", plan_text::confirmation(&found)));
@@ -58,7 +58,8 @@ pub(crate) async fn removing(
     if !data.volumes {
         return run(context, edit, words, how, flags).await;
     }
-    let (mut request, words) = (ChangeRequest::new(context, flags), format!("{words} --volumes"));
+    let mut request = ChangeRequest::new(context, flags);
+    let words = request.words(&format!("{words} --volumes"));
     if edit == Edit::Down {
         request.delete_volumes = &DeleteVolumes::All;
     }

@@ -39,7 +39,21 @@ impl<'c> ChangeRequest<'c> {
     pub(crate) fn change(&self, edit: &Edit) -> Change {
         let mut change = Change::from(edit.clone()).deleting(self.delete_volumes.clone());
         change.fleet = self.fleet.cloned();
+        change.override_maintenance.clone_from(&self.flags.override_maintenance);
         change
+    }
+
+    /// `words` with the override, which a suggested command needs as well.
+    pub(crate) fn words(&self, words: &str) -> String {
+        let Some(reason) = &self.flags.override_maintenance else { return words.to_owned() };
+        let reason = crate::command_hint::quoted(std::path::Path::new(reason));
+        format!("{words} --override-maintenance={reason}")
+    }
+
+    /// Refuses `plan` like the driver would, before the user is asked or the run is locked.
+    pub(crate) fn check_window(&self, plan: &PlanView) -> Result<(), Failure> {
+        let outside = plan.outside_window().filter(|_| self.flags.override_maintenance.is_none());
+        outside.map_or(Ok(()), |outside| Err(outside.refusal().into()))
     }
 
     /// Plans `edit` within the deadline.

@@ -8,6 +8,7 @@ pub(crate) mod exec;
 pub(crate) mod host;
 pub(crate) mod inspect;
 pub(crate) mod logs;
+pub(crate) mod maintenance;
 pub(crate) mod orphans;
 pub(crate) mod repair;
 pub(crate) mod setup;

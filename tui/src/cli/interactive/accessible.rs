@@ -4,9 +4,9 @@
 //! confirmed as in the full-screen console.
 
 use driver::{
-    DriverClient, Frontend, Requester,
+    Consent, DriverClient, Frontend, Requester,
     api::CallError,
-    view::{Edit, RunView},
+    view::{Change, Edit, RunView},
 };
 use tokio::io::{AsyncBufReadExt as _, BufReader, Lines, Stdin};
 
@@ -164,6 +164,15 @@ impl Menu<'_> {
         }
         let plan = self.context.hints.plan(self.link.plan(edit.clone()).await?);
         plan_text::lines(&plan).into_iter().for_each(print::note);
+        let mut change = Change::from(edit);
+        if plan.outside_window().is_some() {
+            let reason = self.answer("To override the maintenance windows, type a reason:").await;
+            if reason.is_empty() {
+                print::note("nothing was changed");
+                return Ok(());
+            }
+            change.override_maintenance = Some(reason);
+        }
         let confirmation = Confirmation::of(&plan, &view.run);
         let response = match &confirmation {
             Confirmation::Nothing => return Ok(()),
@@ -180,7 +189,8 @@ impl Menu<'_> {
         let named = plan.demand.as_ref().is_some_and(|demand| demand.confirm == "name");
         let typed = if named { response } else { "yes".to_owned() };
         let source = Requester { face: Frontend::Console, who: who(), typed: Some(typed) };
-        let generation = self.link.apply(edit, plan.hash, source).await?;
+        let generation =
+            self.link.accept_change(change, Consent::to(plan.hash), source).await?.generation;
         print::note(format!("accepted as generation {generation}"));
         Ok(())
     }

@@ -25,7 +25,8 @@ pub(crate) fn lines(plan: &PlanView) -> Vec<String> {
     // Drift that the driver repairs by itself is already listed as changes.
     let drift = plan.drift.iter().filter(|drift| drift.needs_a_person());
     let drift = drift.map(|drift| format!("drift: {}", drift.line()));
-    paragraphs.push(drift.chain(guardrails(plan)).collect());
+    let window = plan.outside_window().map(|outside| outside.summary);
+    paragraphs.push(drift.chain(guardrails(plan)).chain(window).collect());
     let cost = plan.cost().map(|cost| cost.to_string());
     let totals = [Some(summary(plan)), resource_totals(&resources), cost, Some(footer(plan))];
     paragraphs.push(totals.into_iter().flatten().collect());

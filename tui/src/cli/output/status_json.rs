@@ -2,9 +2,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use driver::view::{CostView, ResourceView, RunView};
+use driver::view::{CostView, MaintenanceView, ResourceView, RunView};
 use reconciler_core::id::LogicalNodeId;
 use serde::Serialize;
+
+/// The state of the features that a run may not use.
+#[derive(Default, Serialize)]
+pub(crate) struct Extras {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) cost: Option<CostView>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) maintenance: Option<MaintenanceView>,
+}
 
 /// A run with its resources.
 #[derive(Serialize)]
@@ -13,8 +22,8 @@ pub(crate) struct StatusJson<'a> {
     view: &'a RunView,
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     resources: &'a [ResourceView],
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) cost: Option<CostView>,
+    #[serde(flatten)]
+    pub(crate) extras: Extras,
     /// The location of each placed node.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     locations: BTreeMap<String, &'a str>,
@@ -28,6 +37,6 @@ impl<'a> StatusJson<'a> {
         let placed =
             view.nodes.iter().filter_map(|it| Some((it.location_and_reason().0?, &it.slot)));
         let locations = placed.map(|(location, slot)| (slot.to_string(), location)).collect();
-        Self { view, resources, cost: None, locations, stale: BTreeSet::new() }
+        Self { view, resources, extras: Extras::default(), locations, stale: BTreeSet::new() }
     }
 }

@@ -18,6 +18,7 @@ use crate::cli::{
         daemon::{background, supervise},
         host::HostVerb,
         inspect::doctor,
+        maintenance::MaintenanceVerb,
         orphans::OrphansVerb,
         repair::{
             ownership::{self, OwnershipVerb},
@@ -59,6 +60,9 @@ pub(crate) enum ManageVerb {
     /// Show what the run costs, or clear an expired budget or ttl.
     #[command(subcommand)]
     Budget(BudgetVerb),
+    /// Show the maintenance windows, or cancel a deferred change.
+    #[command(subcommand)]
+    Maintenance(MaintenanceVerb),
     /// List, cordon or drain SSH hosts.
     #[command(subcommand)]
     Host(HostVerb),
@@ -154,6 +158,10 @@ impl ManageVerb {
             }
             Self::Budget(verb @ BudgetVerb::Status { .. }) => verb.run(&target.lenient()?).await,
             Self::Budget(verb) => verb.run(&target.open()?).await,
+            Self::Maintenance(verb @ MaintenanceVerb::Status { .. }) => {
+                verb.run(&target.lenient()?).await
+            }
+            Self::Maintenance(verb) => verb.run(&target.open()?).await,
             Self::Host(verb) => Box::pin(verb.run(&target.open()?)).await,
             Self::Orphans(verb) => verb.run(&target.open()?).await,
             Self::Release { subjects, confirm, yes, .. } => {

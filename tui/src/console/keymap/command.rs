@@ -70,6 +70,7 @@ pub(crate) static COMMANDS: &[Command] = &[
     shell("init"),
     shell("journal"),
     with("logs", SUBJECT, Some(Show(View::Log(Log::Focus)))),
+    shell("maintenance"),
     shell("man"),
     plain("match", Show(View::NextMatch)),
     shell("migrate"),

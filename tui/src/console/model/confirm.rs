@@ -131,6 +131,8 @@ pub(crate) struct Prompt {
     pub(crate) confirmation: Confirmation,
     pub(crate) button: Button,
     pub(crate) typed: String,
+    /// The reason for overriding the maintenance windows.
+    pub(crate) override_reason: Option<String>,
     edit: Edit,
     painted: Option<Millis>,
 }
@@ -147,6 +149,7 @@ impl Prompt {
             confirmation,
             button: Button::Cancel,
             typed: String::new(),
+            override_reason: None,
             edit,
             painted: None,
         }
@@ -205,7 +208,7 @@ impl Prompt {
         if !enough {
             return Err(Rejection::Insufficient);
         }
-        let typed = self.typed_for_guardrails();
+        let typed = Ask::join_typed(self.typed_for_guardrails(), self.override_reason.as_deref());
         Ok(Confirmed { id, edit: self.edit.clone(), hash: self.plan.hash, typed })
     }
 }

@@ -105,6 +105,8 @@ pub struct Model {
     pub(crate) draft: Draft,
     /// The edit of the last plan request.
     pub(crate) last_edit: Option<Edit>,
+    /// The `--override-maintenance` of the last command, until its plan is applied or closed.
+    pub(crate) override_reason: Option<String>,
     /// The changed lines of the cluster file, while an edit of it has not been applied.
     pub(crate) file_diff: Option<Vec<String>>,
     /// A program for the event loop to run.
@@ -157,6 +159,7 @@ impl Model {
             entry: None,
             draft: Draft::default(),
             last_edit: None,
+            override_reason: None,
             file_diff: None,
             program: None,
             logs: LogPane::default(),

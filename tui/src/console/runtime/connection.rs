@@ -110,6 +110,23 @@ pub enum Ask {
     WriteBack(BTreeMap<GroupId, u32>),
 }
 
+impl Ask {
+    /// [`Self::Apply`] cannot gain a field, so the reason for a maintenance override follows `typed`
+    /// on a second line.
+    pub(crate) fn join_typed(typed: Option<String>, reason: Option<&str>) -> Option<String> {
+        let Some(reason) = reason else { return typed };
+        Some(format!("{}\n{reason}", typed.unwrap_or_default()))
+    }
+
+    /// The inverse of [`Self::join_typed`].
+    pub(crate) fn split_typed(text: Option<String>) -> (Option<String>, Option<String>) {
+        let Some((typed, reason)) = text.as_deref().and_then(|text| text.split_once('\n')) else {
+            return (text, None);
+        };
+        ((!typed.is_empty()).then(|| typed.to_owned()), Some(reason.to_owned()))
+    }
+}
+
 /// A reply from the driver, with the id of its request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Reply {

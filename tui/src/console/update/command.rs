@@ -36,6 +36,7 @@ pub(super) fn run(model: &mut Model, text: &str) -> Vec<Cmd> {
     if command.in_shell || (command.name == "logs" && !model.options.keys.has_tools()) {
         return in_shell(model, command.name, rest);
     }
+    let Some(rest) = take_override(model, rest) else { return Vec::new() };
     match (rest.is_empty(), command.bare, command.takes) {
         (true, Some(intent), _) if model.logs.focused => return logs::act(model, intent),
         (true, Some(intent), _) => return browse::act(model, intent),
@@ -44,6 +45,22 @@ pub(super) fn run(model: &mut Model, text: &str) -> Vec<Cmd> {
         (false, ..) => return run_with_args(model, command.name, rest),
     }
     Vec::new()
+}
+
+/// Keeps the reason after `--override-maintenance`, which is the rest of the line, and returns the
+/// arguments before it. Returns `None` if the reason is missing.
+fn take_override<'a>(model: &mut Model, words: &'a str) -> Option<&'a str> {
+    model.override_reason = None;
+    let Some((words, reason)) = words.split_once("--override-maintenance") else {
+        return Some(words);
+    };
+    let reason = reason.trim_matches([' ', '=', '"', '\'']);
+    if reason.is_empty() {
+        model.flash("usage: COMMAND --override-maintenance REASON");
+        return None;
+    }
+    model.override_reason = Some(reason.to_owned());
+    Some(words.trim_end())
 }
 
 fn run_with_args(model: &mut Model, name: &str, rest: &str) -> Vec<Cmd> {

@@ -27,6 +27,7 @@ pub(super) fn content(model: &Model, prompt: &Prompt, width: usize) -> Content {
     body.extend(cost.into_iter().map(|line| Line::of(Role::Strong, line)));
     body.extend(identity(model, plan, width));
     body.extend(guardrails(theme, plan, width));
+    body.extend(maintenance(theme, prompt, width));
     body.extend(plan.resources().iter().flat_map(|it| resource(theme, it, width)));
     if matches!(prompt.edit(), Edit::File { .. }) {
         body.extend(file_diff(model, width));
@@ -53,6 +54,19 @@ pub(super) fn content(model: &Model, prompt: &Prompt, width: usize) -> Content {
         room = room.saturating_sub(group.changes.len());
     }
     Content { title: title(prompt), body, foot: foot(model, prompt, width) }
+}
+
+/// Says that no maintenance window allows the plan, and whether that is overridden.
+fn maintenance(theme: Theme, prompt: &Prompt, width: usize) -> Vec<Line> {
+    let Some(outside) = prompt.plan.outside_window() else { return Vec::new() };
+    let next = match &prompt.override_reason {
+        Some(reason) => format!("Overridden: {reason}"),
+        None => "To override, end a command with --override-maintenance REASON, as in \
+                 :plan --override-maintenance urgent fix"
+            .to_owned(),
+    };
+    let lines = text::wrap(&theme.clean(&format!("{}. {next}", outside.summary)), width);
+    lines.into_iter().map(|line| Line::of(Role::Bad, line)).collect()
 }
 
 /// The lines that the user changed in the editor.

@@ -356,3 +356,22 @@ fn changed_keys_are_shown_even_if_no_node_changes() {
     let shown: driver::view::PlanView = serde_json::from_value(json).unwrap();
     assert!(has(&prompted(&shown), r#"~ policy.stable: "10s" -> "1m""#));
 }
+
+#[test]
+fn maintenance_override_is_shown_and_lasts_for_one_plan() {
+    let mut shown = serde_json::to_value(create()).unwrap();
+    shown["outside_window"] = serde_json::json!({"kinds": [], "until": null, "summary": "closed"});
+    let shown: PlanView = serde_json::from_value(shown).unwrap();
+    let mut console = Console::new(120, 36);
+    console.type_in(":plan --override-maintenance disk full");
+    let cmds = console.key(Key::Enter);
+    let [Cmd::Plan { id, .. }] = cmds.as_slice() else { panic!("{cmds:?}") };
+    console.msg(Msg::Reply(Reply::Plan(*id, Ok(shown.clone().into()))));
+    assert!(has(&console, "closed. Overridden: disk full"));
+    let request = applied(&console.type_in("a")).unwrap().clone().into_request();
+    assert!(matches!(request.ask, Ask::Apply { typed: Some(it), .. } if it == "\ndisk full"));
+    console.msg(Msg::Reply(Reply::Applied(request.id, Ok(Generation::new(43)))));
+    let (id, _) = console.ask("+");
+    console.msg(Msg::Reply(Reply::Plan(id, Ok(shown.into()))));
+    assert!(has(&console, "closed. To override"));
+}

@@ -9,9 +9,9 @@ use std::{
 };
 
 use driver::{
-    Driver, DriverClient, Frontend, Requester, StopReason,
+    Consent, Driver, DriverClient, Frontend, Requester, StopReason,
     api::CallError,
-    view::{Edit, ExplainView, Refusal, RefusalKind},
+    view::{Change, Edit, ExplainView, Refusal, RefusalKind},
 };
 use reconciler_core::id::{Generation, LogicalNodeId, PlanHash};
 use rustix::process::Signal;
@@ -274,8 +274,11 @@ async fn serve(
                 Reply::Plan(id, link.plan(edit).await.map(Box::new).map_err(refusal))
             }
             Ask::Apply { edit, hash, typed } => {
+                let mut change = Change::from(edit);
+                let (typed, reason) = Ask::split_typed(typed);
+                change.override_maintenance = reason;
                 let source = Requester { typed, ..source.clone() };
-                Reply::Applied(id, apply(&link, &local, (edit, hash, source), &messages).await)
+                Reply::Applied(id, apply(&link, &local, (change, hash, source), &messages).await)
             }
             Ask::Release { subject, confirm } => {
                 let released = link.release(subject, confirm).await;
@@ -296,12 +299,14 @@ async fn serve(
 async fn apply(
     link: &DriverClient,
     local: &LocalAccess,
-    (edit, hash, source): (Edit, PlanHash, Requester),
+    (change, hash, source): (Change, PlanHash, Requester),
     messages: &mpsc::UnboundedSender<String>,
 ) -> Result<Generation, Refusal> {
-    let Edit::File { digest, .. } = &edit else {
-        return link.apply(edit, hash, source).await.map_err(refusal);
+    let accept = |change: Change| async move {
+        let accepted = link.accept_change(change, Consent::to(hash), source).await;
+        accepted.map(|accepted| accepted.generation).map_err(refusal)
     };
+    let Edit::File { digest, .. } = &change.edit else { return accept(change).await };
     let copy = local.file_copy()?;
     let text = copy.to_save(digest).map_err(|message| Refusal {
         kind: RefusalKind::Invalid,
@@ -309,7 +314,7 @@ async fn apply(
         moved: Vec::new(),
         hint: Some(copy.kept()),
     })?;
-    let generation = link.apply(edit, hash, source).await.map_err(refusal)?;
+    let generation = accept(change).await?;
     if let Err(message) = copy.save(&text) {
         tracing::warn!("{message}");
         drop(messages.send(message));

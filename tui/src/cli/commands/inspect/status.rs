@@ -15,7 +15,7 @@ use driver::{
     Offline, StartMode,
     api::Seen,
     config, system_clock,
-    view::{CostView, FileView, GroupView, NodeView, ResourceView, RunView},
+    view::{FileView, GroupView, NodeView, ResourceView, RunView},
 };
 use reconciler_core::{
     desired::ClusterShape,
@@ -25,11 +25,11 @@ use reconciler_core::{
 use super::status_text::{self, Layout};
 use crate::cli::{
     args::{flags::FileFlag, global::OutputFormat, selection::Selection},
-    commands::budget,
+    commands::{budget, maintenance},
     output::{
         exit::{Exit, Failure, Outcome},
         print,
-        status_json::StatusJson,
+        status_json::{Extras, StatusJson},
     },
     session::{
         context::Context,
@@ -74,13 +74,15 @@ pub(crate) async fn run(context: &Context, args: &Status) -> Outcome {
         crate::cli::commands::repair::provider::warn(context).await;
     }
     check_names(context, &args.selection, &view)?;
-    show(
-        context,
-        args,
-        (view, resources::list(context).await?, budget::read(context).await?),
-        stale,
-    )?;
+    show(context, args, (view, resources::list(context).await?, extras(context).await?), stale)?;
     Ok(Exit::Done)
+}
+
+async fn extras(context: &Context) -> Result<Extras, Failure> {
+    Ok(Extras {
+        cost: budget::read(context).await?,
+        maintenance: maintenance::read(context).await?,
+    })
 }
 
 /// Fails if `selection` has a name that neither the run nor its file knows.
@@ -96,7 +98,7 @@ pub(super) fn check_names(
 fn show(
     context: &Context,
     args: &Status,
-    (mut view, mut resources, cost): (RunView, Vec<ResourceView>, Option<CostView>),
+    (mut view, mut resources, extras): (RunView, Vec<ResourceView>, Extras),
     mut stale: BTreeSet<LogicalNodeId>,
 ) -> Result<(), Failure> {
     let selection = &args.selection;
@@ -108,12 +110,17 @@ fn show(
     stale.retain(|slot| selection.has(&slot.to_string()));
     if context.global.json {
         let mut json = StatusJson::new(&view, &resources);
-        (json.cost, json.stale) = (cost, stale);
+        (json.extras, json.stale) = (extras, stale);
         return print::json(&json);
     }
     let wide = context.global.output_format == OutputFormat::Wide;
     let layout = Layout { problems: args.problems, wide, is_part: !selection.is_all() };
-    status_text::show(context, &view, (&resources, cost.as_ref()), layout);
+    let deferred = extras.maintenance.as_ref().and_then(|it| it.deferred.as_ref());
+    if let Some((file, deferred)) = view.file.as_mut().zip(deferred) {
+        // A deferral has a line of its own.
+        file.problem.take_if(|problem| *problem == deferred.summary);
+    }
+    status_text::show(context, &view, (&resources, &extras), layout);
     Ok(())
 }
 
@@ -136,14 +143,14 @@ async fn watch(context: &Context, args: &Status) -> Outcome {
         if is_first {
             check_names(context, &args.selection, &view)?;
         }
-        let cost = budget::read(context).await?;
+        let extras = extras(context).await?;
         if on_screen {
             print::raw(b"\x1b[H\x1b[2J");
         } else if !is_first && !context.global.json {
             print::line("");
         }
         is_first = false;
-        show(context, args, (view, resources, cost), BTreeSet::new())?;
+        show(context, args, (view, resources, extras), BTreeSet::new())?;
         if print::is_stdout_closed() {
             return Ok(Exit::Done);
         }

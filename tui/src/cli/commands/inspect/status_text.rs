@@ -1,14 +1,14 @@
 //! The tables and remarks that `levelhead status` prints.
 
 use driver::view::{
-    CostView, DriftView, GroupView, NodeView, OutstandingView, ResourceView, RunState, RunView,
-    SurgeView, UpdateView,
+    DriftView, GroupView, NodeView, OutstandingView, ResourceView, RunState, RunView, SurgeView,
+    UpdateView,
 };
 use reconciler_core::{drift::DriftKind, hold::HoldCode, observed::StageName};
 
 use crate::{
     cli::{
-        output::{cost_text, escape, print, resource_text, style},
+        output::{cost_text, escape, print, resource_text, status_json::Extras, style},
         session::context::Context,
     },
     node_status::NodeStatus,
@@ -27,7 +27,7 @@ pub(super) struct Layout {
 pub(super) fn show(
     context: &Context,
     view: &RunView,
-    (resources, cost): (&[ResourceView], Option<&CostView>),
+    (resources, extras): (&[ResourceView], &Extras),
     layout: Layout,
 ) {
     let driver = view.driver.as_ref().map_or_else(
@@ -43,7 +43,12 @@ pub(super) fn show(
     resource_text::table(resources, layout.problems).into_iter().for_each(print::line);
     print::line("");
     remarks(view).into_iter().chain(resource_text::remarks(resources)).for_each(print::line);
-    cost.into_iter().flat_map(cost_text::remarks).for_each(print::line);
+    extras.cost.iter().flat_map(cost_text::remarks).for_each(print::line);
+    if let Some(view) = &extras.maintenance {
+        let lines =
+            std::iter::once(&view.summary).chain(view.deferred.iter().map(|it| &it.summary));
+        lines.for_each(|line| print::line(format!("maintenance: {line}")));
+    }
     let word = match view.state {
         RunState::Converged => "converged",
         RunState::Converging => "converging",

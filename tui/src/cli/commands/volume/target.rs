@@ -10,7 +10,7 @@ use reconciler_core::id::{LogicalNodeId, ResourceName};
 use super::known::{self, blocking};
 use crate::cli::{
     args::{
-        flags::{ApplyFlags, ConfirmFlags, FileFlag},
+        flags::{ApplyFlags, ConfirmFlags, FileFlag, reason},
         global::Global,
     },
     change::{entry, request::ChangeRequest},
@@ -39,6 +39,9 @@ pub(crate) struct TargetArgs {
     /// Stop the nodes that use the volume first, and start them again afterwards.
     #[arg(long)]
     pub(super) stop: bool,
+    /// Stop the nodes outside the maintenance windows. The reason is journaled.
+    #[arg(long, value_name = "REASON", value_parser = reason, requires = "stop")]
+    override_maintenance: Option<String>,
     /// Accepted as on other commands. This one never asks.
     #[arg(long, short, hide = true)]
     yes: bool,
@@ -53,6 +56,8 @@ pub(super) struct Target {
     pub(super) volume: Volume,
     pub(super) slot: Option<LogicalNodeId>,
     stop: bool,
+    /// The flags for stopping and starting nodes.
+    flags: ApplyFlags,
 }
 
 impl Target {
@@ -63,7 +68,9 @@ impl Target {
         };
         provider::check(context).await?;
         let store = known::store(context, &known.volume)?;
-        Ok(Self { store, volume: known.volume, slot: args.slot.clone(), stop: args.stop })
+        let mut flags = ApplyFlags::unasked(POWER_TIMEOUT);
+        flags.override_maintenance.clone_from(&args.override_maintenance);
+        Ok(Self { store, volume: known.volume, slot: args.slot.clone(), stop: args.stop, flags })
     }
 
     /// Runs `job`. With `--stop`, the running nodes that are `in_the_way` are stopped meanwhile.
@@ -88,13 +95,13 @@ impl Target {
         let start = format!("start {}", nodes.join(" "));
         print::note(format!("if this command is killed, run `{}`", context.command(&start)));
         print::note(format!("stopping {}", nodes.join(", ")));
-        let stopped = power(context, Edit::Stop { subjects: nodes.clone() }).await;
+        let stopped = power(context, &self.flags, Edit::Stop { subjects: nodes.clone() }).await;
         let result = match stopped {
             Ok(()) => self.until_signal(job).await,
             Err(failure) => Err(failure),
         };
         print::note(format!("starting {}", nodes.join(", ")));
-        match (result, power(context, Edit::Start { subjects: nodes }).await) {
+        match (result, power(context, &self.flags, Edit::Start { subjects: nodes }).await) {
             (Ok(done), Ok(())) => Ok(done),
             (Err(failure), Ok(())) => Err(failure),
             (result, Err(late)) => {
@@ -124,19 +131,12 @@ impl Target {
 }
 
 /// Stops or starts nodes like the verbs of those names, but leaves stdout to this command.
-async fn power(context: &Context, edit: Edit) -> Result<(), Failure> {
+async fn power(context: &Context, flags: &ApplyFlags, edit: Edit) -> Result<(), Failure> {
     let global = Global { json: false, ..context.global.clone() };
     let context = Context::open(&global, &context.catalogue, &context.file)?;
-    let flags = ApplyFlags {
-        yes: true,
-        typed: None,
-        detach: false,
-        timeout: POWER_TIMEOUT,
-        pace: Duration::ZERO,
-    };
     let how = ConfirmFlags { dry_run: false, confirm: None };
     let verb = if matches!(edit, Edit::Stop { .. }) { "stop" } else { "start" };
-    let request = ChangeRequest { is_step: true, ..ChangeRequest::new(&context, &flags) };
+    let request = ChangeRequest { is_step: true, ..ChangeRequest::new(&context, flags) };
     let outcome = Box::pin(entry::run_request(request, edit, verb, &how)).await?;
     // A hold has been printed, and may be that of another group.
     if matches!(outcome, Exit::Done | Exit::Partial) {

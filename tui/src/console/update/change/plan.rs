@@ -49,7 +49,9 @@ pub(crate) fn planned(model: &mut Model, id: u64, answer: Result<Box<PlanView>, 
             if action::describe(&edit).is_none() {
                 model.draft.seen(&plan);
             }
-            show(model, PlanStage::Prompt(Box::new(Prompt::new(plan, edit, &run))));
+            let mut prompt = Prompt::new(plan, edit, &run);
+            prompt.override_reason.clone_from(&model.override_reason);
+            show(model, PlanStage::Prompt(Box::new(prompt)));
         }
         (Ok(_), None) => model.popup = None,
         (Err(refusal), _) => show(model, refused(refusal)),
@@ -62,6 +64,7 @@ pub(crate) fn applied(model: &mut Model, id: u64, answer: Result<Generation, Ref
     let pending = model.pending.remove(at);
     if answer.is_ok() {
         model.draft.applied(&pending.edit);
+        model.override_reason = None;
         model.file_diff.take_if(|_| matches!(pending.edit, Edit::File { .. }));
     }
     let awaited = match model.plan_stage() {
@@ -122,10 +125,10 @@ fn respond(model: &mut Model, response: Response, at: Moment) -> Vec<Cmd> {
     let PlanStage::Prompt(prompt) = stage.as_mut() else { return Vec::new() };
     let cancels = prompt.button == Button::Cancel && !prompt.wants_name();
     match response {
-        Response::Back => model.popup = None,
+        Response::Back => close(model),
         Response::Replan => return replan(model),
         Response::Switch => prompt.button = prompt.button.other(),
-        Response::Accept if cancels => model.popup = None,
+        Response::Accept if cancels => close(model),
         Response::Accept => return confirm(model, Press::Enter, at),
         Response::Apply => return confirm(model, Press::Apply, at),
         Response::Yes => return confirm(model, Press::Yes, at),
@@ -211,7 +214,7 @@ fn replan(model: &mut Model) -> Vec<Cmd> {
 /// Closes the popup. This does not cancel an apply that was sent.
 fn close(model: &mut Model) {
     let in_flight = matches!(model.plan_stage(), Some(PlanStage::Waiting { .. }));
-    model.popup = None;
+    (model.popup, model.override_reason) = (None, None);
     if in_flight && model.is_connected() {
         model.flash("still applying; the result will appear here");
     }
