@@ -202,8 +202,8 @@ impl Client {
     }
 
     pub(crate) async fn plan_change(&self, change: Change) -> Result<PlanView, CallError> {
-        let Change { edit, delete_volumes, fleet } = change;
-        self.post("/v1/plan", &PlanCall { edit, delete_volumes, fleet }).await
+        let Change { edit, delete_volumes, fleet, override_maintenance } = change;
+        self.post("/v1/plan", &PlanCall { edit, delete_volumes, fleet, override_maintenance }).await
     }
 
     /// Applies `edit` if its plan still has the given `hash`.
@@ -236,11 +236,12 @@ impl Client {
 
     pub(crate) async fn accept_change(
         &self,
-        Change { edit, delete_volumes, fleet }: Change,
+        Change { edit, delete_volumes, fleet, override_maintenance }: Change,
         Consent { hash, since }: Consent,
         source: Requester,
     ) -> Result<AcceptedView, CallError> {
-        let call = ApplyCall { edit, delete_volumes, fleet, hash, since, source };
+        let call =
+            ApplyCall { edit, delete_volumes, fleet, override_maintenance, hash, since, source };
         self.change("/v1/apply", &call).await
     }
 
@@ -258,6 +259,17 @@ impl Client {
             // A driver of release 0.1 has neither the route nor standbys.
             Err(CallError::Refused(refusal)) if refusal.kind == RefusalKind::Invalid => Ok(None),
             body => Ok(body?.drivers),
+        }
+    }
+
+    pub(crate) async fn maintenance(
+        &self,
+    ) -> Result<Option<crate::view::MaintenanceView>, CallError> {
+        type Reply = crate::view::maintenance::model::MaintenanceBody;
+        match self.call::<Reply>(Method::GET, "/v1/maintenance", Body::empty()).await {
+            // A driver of release 0.1 has neither the route nor windows.
+            Err(CallError::Refused(refusal)) if refusal.kind == RefusalKind::Invalid => Ok(None),
+            body => Ok(body?.maintenance),
         }
     }
 

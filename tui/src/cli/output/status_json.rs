@@ -2,9 +2,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use driver::view::{CostView, ResourceView, RunView};
+use driver::view::{CostView, MaintenanceView, ResourceView, RunView};
 use reconciler_core::id::LogicalNodeId;
 use serde::Serialize;
+
+/// The state of the features that a run may not use.
+#[derive(Default, Serialize)]
+pub(crate) struct Extras {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) cost: Option<CostView>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) maintenance: Option<MaintenanceView>,
+}
 
 /// A run with its resources.
 #[derive(Serialize)]
@@ -13,8 +22,8 @@ pub(crate) struct StatusJson<'a> {
     view: &'a RunView,
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     resources: &'a [ResourceView],
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) cost: Option<CostView>,
+    #[serde(flatten)]
+    pub(crate) extras: Extras,
     /// The leader and the standbys of a run in etcd.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) drivers: Option<driver::view::Drivers>,
@@ -31,6 +40,13 @@ impl<'a> StatusJson<'a> {
         let placed =
             view.nodes.iter().filter_map(|it| Some((it.location_and_reason().0?, &it.slot)));
         let locations = placed.map(|(location, slot)| (slot.to_string(), location)).collect();
-        Self { view, resources, cost: None, drivers: None, locations, stale: BTreeSet::new() }
+        Self {
+            view,
+            resources,
+            extras: Extras::default(),
+            drivers: None,
+            locations,
+            stale: BTreeSet::new(),
+        }
     }
 }

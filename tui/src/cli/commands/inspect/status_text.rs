@@ -1,14 +1,16 @@
 //! The tables and remarks that `levelhead status` prints.
 
 use driver::view::{
-    CostView, DriftView, Drivers, GroupView, NodeView, OutstandingView, ResourceView, RunState,
-    RunView, SurgeView, UpdateView,
+    DriftView, Drivers, GroupView, NodeView, OutstandingView, ResourceView, RunState, RunView,
+    SurgeView, UpdateView,
 };
 use reconciler_core::{drift::DriftKind, hold::HoldCode, id::GroupId, observed::StageName};
 
 use crate::{
     cli::{
-        output::{cost_text, drivers_text, escape, print, resource_text, style},
+        output::{
+            cost_text, drivers_text, escape, print, resource_text, status_json::Extras, style,
+        },
         session::context::Context,
     },
     node_status::NodeStatus,
@@ -27,7 +29,7 @@ pub(super) struct Layout {
 pub(super) fn show(
     context: &Context,
     view: &RunView,
-    (resources, cost): (&[ResourceView], Option<&CostView>),
+    (resources, extras): (&[ResourceView], &Extras),
     drivers: Option<&Result<Drivers, String>>,
     layout: Layout,
 ) {
@@ -57,7 +59,12 @@ pub(super) fn show(
         .into_iter()
         .chain(resource_text::remarks(resources))
         .for_each(print::line);
-    cost.into_iter().flat_map(cost_text::remarks).for_each(print::line);
+    extras.cost.iter().flat_map(cost_text::remarks).for_each(print::line);
+    if let Some(view) = &extras.maintenance {
+        let lines =
+            std::iter::once(&view.summary).chain(view.deferred.iter().map(|it| &it.summary));
+        lines.for_each(|line| print::line(format!("maintenance: {line}")));
+    }
     let word = match view.state {
         RunState::Converged => "converged",
         RunState::Converging => "converging",
