@@ -29,11 +29,38 @@ pub(crate) struct Global {
     pub(crate) driver: Attach,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+#[derive(Clone, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum OutputFormat {
     Text,
     Wide,
     Json,
+    /// Only a verb with [`OutputFile`] accepts this.
+    #[value(skip)]
+    File(PathBuf),
+}
+
+// Replaces the global `--output` in a verb that can write to a file. The parser shares one value
+// between both, so they have the same name and type.
+#[derive(Debug, Args)]
+pub(crate) struct OutputFile {
+    /// Write to this new file, with mode 0600. `text` and `json` choose a format instead.
+    #[arg(short = 'o', long = "output", value_name = "FILE", value_parser = format_or_file)]
+    #[arg(value_hint = clap::ValueHint::FilePath)]
+    output_format: Option<OutputFormat>,
+}
+
+impl OutputFile {
+    pub(crate) fn path(&self) -> Option<&Path> {
+        let Some(OutputFormat::File(path)) = &self.output_format else { return None };
+        Some(path)
+    }
+}
+
+fn format_or_file(text: &str) -> Result<OutputFormat, &'static str> {
+    if text.is_empty() {
+        return Err("expected the name of a new file");
+    }
+    Ok(OutputFormat::from_str(text, false).unwrap_or_else(|_file| OutputFormat::File(text.into())))
 }
 
 impl Global {
