@@ -12,6 +12,7 @@
 //! - [`service`]: runs a proxy for each service, and drains nodes before they are stopped.
 //! - [`agent`]: the program that runs a workload on a node and reports to the driver.
 //! - [`secret`]: reads secrets and redacts their values from all text.
+//! - [`supply`]: checks the signatures and attestations of images.
 //! - [`volume`]: declared volumes, with their snapshots and backups.
 //! - [`logs`]: merges the output of many nodes into lines that are safe to show.
 //! - [`output`]: reads the log files of local workloads.
@@ -46,6 +47,7 @@ mod registry;
 pub mod relay;
 pub mod secret;
 pub mod service;
+pub mod supply;
 #[doc(hidden)]
 pub mod token_bucket;
 #[doc(hidden)]

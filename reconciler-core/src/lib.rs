@@ -82,5 +82,6 @@ pub mod reconcile;
 pub mod redact;
 pub mod resource;
 pub mod saga;
+pub mod supply;
 pub mod time;
 mod util;

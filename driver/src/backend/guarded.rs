@@ -56,6 +56,14 @@ impl Provider for Guarded {
         self.0.provider.recognizes(lease)
     }
 
+    fn image_digests<'a>(
+        &'a self,
+        image: &'a str,
+        id: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<Vec<String>, EffectFailure>> {
+        self.0.provider.image_digests(image, id)
+    }
+
     fn image<'a>(&'a self, request: &'a ImageRequest) -> BoxFuture<'a, ImageResponse> {
         self.0.provider.image(request)
     }

@@ -36,7 +36,11 @@ use super::{
         provider::ThrottledProvider,
     },
 };
-use crate::{plugin::Provider, secret::Secrets};
+use crate::{
+    plugin::{Preflight, Provider},
+    provider::common::mutex::locked,
+    secret::Secrets,
+};
 
 /// Settings of a [`Dispatcher`].
 #[derive(Clone)]
@@ -97,7 +101,9 @@ impl Dispatcher {
             run: settings.run,
             fence,
             report: Arc::new(move |given| report(redact_report(&secrets, given))),
-            preflights: built_in(settings.secrets, settings.metered, settings.now),
+            preflights: Mutex::new(
+                built_in(settings.secrets, settings.metered, settings.now).into(),
+            ),
             providers,
             watched: Mutex::default(),
             parallelism,
@@ -113,6 +119,12 @@ impl Dispatcher {
             has_freed_permit: AtomicBool::new(false),
         };
         Self { shared: Arc::new(shared) }
+    }
+
+    /// Adds a check that every later effect must pass, after those that are there.
+    pub fn add_preflight(&self, check: Arc<dyn Preflight>) {
+        let mut all = locked(&self.shared.preflights);
+        *all = all.iter().cloned().chain([check]).collect();
     }
 
     /// Queues a durable intent without blocking. Its result arrives as a [`Report::Effect`].

@@ -87,7 +87,8 @@ async fn preflight(
     throttled: &ThrottledProvider,
     intent: &Intent,
 ) -> Option<EffectFailure> {
-    for check in &shared.preflights {
+    let checks = Arc::clone(&locked(&shared.preflights));
+    for check in checks.iter() {
         if let Err(refusal) = check.check(intent, throttled.provider.as_ref()).await {
             tracing::debug!(
                 slot = %intent.slot, check = check.name(),

@@ -30,7 +30,7 @@ pub(crate) struct Shared {
     pub(super) run: Uuid,
     pub(super) fence: FenceReader,
     pub(super) report: ReportSink,
-    pub(super) preflights: Vec<Arc<dyn Preflight>>,
+    pub(super) preflights: Mutex<Arc<[Arc<dyn Preflight>]>>,
     pub(super) providers: BTreeMap<ProviderName, Arc<ThrottledProvider>>,
     pub(super) watched: Mutex<HashSet<WatchKey>>,
     pub(super) parallelism: usize,

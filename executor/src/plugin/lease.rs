@@ -145,6 +145,16 @@ pub trait ProviderPlugin: Send + Sync {
         true
     }
 
+    /// The registry digests of `image`, given the id that [`image`](Self::image) returned for it.
+    /// Signatures are checked for these. By default, the id is the digest.
+    fn image_digests<'a>(
+        &'a self,
+        _image: &'a str,
+        id: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<Vec<String>, EffectFailure>> {
+        Box::pin(ready(Ok(id.map(str::to_owned).into_iter().collect())))
+    }
+
     /// Resolves, pulls or locks the image of a revision. The default knows no image ids.
     fn image<'a>(&'a self, _request: &'a ImageRequest) -> BoxFuture<'a, ImageResponse> {
         Box::pin(ready(Ok(None)))

@@ -21,4 +21,13 @@ pub trait Preflight: Send + Sync {
         intent: &'a Intent,
         provider: &'a dyn Provider,
     ) -> BoxFuture<'a, Result<(), EffectFailure>>;
+
+    /// Adds a check to the run's `[supply]` policy, and so runs only if there is one. `image` is
+    /// `NAME@DIGEST`. The default, `None`, has no opinion.
+    ///
+    /// `Ok` describes the evidence. It is part of a plan's hash, so it must not vary between calls.
+    /// `Err` gives the reason to refuse the image. The check needs its own timeout.
+    fn check_image<'a>(&'a self, _image: &'a str) -> BoxFuture<'a, Option<Result<String, String>>> {
+        Box::pin(std::future::ready(None))
+    }
 }

@@ -120,6 +120,16 @@ pub trait Provider: Send + Sync {
         Ok(Vec::new())
     }
 
+    /// The registry digests of `image`, given the id that [`image`](Self::image) returned for it.
+    /// Signatures are checked for these. By default, the id is the digest.
+    fn image_digests<'a>(
+        &'a self,
+        _image: &'a str,
+        id: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<Vec<String>, EffectFailure>> {
+        Box::pin(std::future::ready(Ok(id.map(str::to_owned).into_iter().collect())))
+    }
+
     /// Resolves, pulls or locks the image of a revision, under its own timeout. The default knows
     /// no image ids.
     fn image<'a>(&'a self, _request: &'a ImageRequest) -> BoxFuture<'a, ImageResponse> {

@@ -15,7 +15,7 @@ mod resources;
 pub mod revision;
 mod run_state;
 mod secret;
-mod settings;
+pub(crate) mod settings;
 mod shape;
 mod shape_error;
 mod update;

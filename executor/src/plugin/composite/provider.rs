@@ -85,6 +85,14 @@ impl<M: ProviderPlugin + ?Sized, W: ProvisionPlugin + ?Sized> Provider for Compo
         self.machines.recognizes(lease)
     }
 
+    fn image_digests<'a>(
+        &'a self,
+        image: &'a str,
+        id: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<Vec<String>, EffectFailure>> {
+        self.machines.image_digests(image, id)
+    }
+
     fn image<'a>(&'a self, request: &'a ImageRequest) -> BoxFuture<'a, ImageResponse> {
         self.machines.image(request)
     }

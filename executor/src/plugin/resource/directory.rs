@@ -48,6 +48,11 @@ impl ResourceDirectory {
         declared.or_else(|| self.graces.read().ok()?.get(group).copied())
     }
 
+    /// The desired shape.
+    pub(crate) fn live_shape(&self) -> Option<Arc<ClusterShape>> {
+        self.shape.read().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
     /// The current spec of a group.
     pub(crate) fn spec(&self, group: &GroupId) -> Option<Arc<NodeSpec>> {
         let shape = self.shape.read().unwrap_or_else(PoisonError::into_inner);

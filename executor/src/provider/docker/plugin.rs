@@ -102,6 +102,14 @@ impl ProviderPlugin for DockerPlugin {
         self.provider.resources.get_or_init(|| resources);
     }
 
+    fn image_digests<'a>(
+        &'a self,
+        image: &'a str,
+        id: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<Vec<String>, EffectFailure>> {
+        Box::pin(super::images::digests(&self.provider.engine, image, id))
+    }
+
     fn image<'a>(&'a self, request: &'a ImageRequest) -> BoxFuture<'a, ImageResponse> {
         let response = self.provider.images.handle(&self.provider.engine, request);
         Box::pin(async move { response.await.map_err(|problem| problem.failure()) })

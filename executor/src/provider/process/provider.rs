@@ -62,6 +62,9 @@ impl Provider for ProcessProvider {
         fn backend(&self) -> Option<&dyn Backend>;
         fn recognizes(&self, lease: &LeaseFacts) -> bool;
         fn image<'a>(&'a self, request: &'a ImageRequest) -> BoxFuture<'a, ImageResponse>;
+        fn image_digests<'a>(
+            &'a self, image: &'a str, id: Option<&'a str>
+        ) -> BoxFuture<'a, Result<Vec<String>, EffectFailure>>;
         fn confirm_sites(&self, force: bool) -> std::io::Result<Vec<String>>;
         fn pulls(&self) -> Vec<crate::plugin::PullProgress>;
         fn retain_images(&self, run: Uuid, in_use: &BTreeSet<RevisionDigest>);

@@ -17,3 +17,4 @@ pub(crate) mod run;
 pub(crate) mod shape;
 pub(crate) mod signal;
 mod stored;
+pub(crate) mod supply;

@@ -9,6 +9,7 @@ use alloc::{
 
 use serde::{Deserialize, Serialize};
 
+use super::supply::Supply;
 use crate::{
     desired::{Budget, ClusterShape, Maintenance, Placement, compact_serde::is_default},
     id::ProviderName,
@@ -26,6 +27,9 @@ pub struct RunSettings {
     /// The limits on cost and lifetime.
     #[serde(skip_serializing_if = "is_default")]
     pub budget: Budget,
+    /// The requirements for images.
+    #[serde(skip_serializing_if = "is_default")]
+    pub supply: Supply,
     /// For each provider that allows it, how long a host must be unreachable before its nodes are
     /// replaced elsewhere.
     #[serde(skip_serializing_if = "is_default")]
@@ -70,6 +74,7 @@ impl RunSettings {
         }
         keys.extend(limits.total.map(|total| ("parallelism".to_string(), total.to_string())));
         keys.extend(placement.keys());
+        keys.extend(supply.keys());
         keys.extend(maintenance.iter().flat_map(Maintenance::keys));
         let grace = destroy_orphans_after.map(|grace| format!("\"{}ms\"", grace.get()));
         keys.extend(grace.map(|grace| ("orphans.destroy_after".to_string(), grace)));
@@ -81,6 +86,7 @@ const DEFAULT: &RunSettings = &RunSettings {
     destroy_orphans_after: None,
     limits: EffectLimits { providers: BTreeMap::new(), total: None },
     budget: Budget::NONE,
+    supply: Supply::NONE,
     placement: Placement::NONE,
     maintenance: None,
     replace_after: BTreeMap::new(),
@@ -90,6 +96,11 @@ impl ClusterShape {
     /// The settings of the whole run.
     pub fn run_settings(&self) -> &RunSettings {
         self.run_settings.as_deref().unwrap_or(DEFAULT)
+    }
+
+    /// The requirements for the run's images.
+    pub fn supply(&self) -> &Supply {
+        &self.run_settings().supply
     }
 
     /// The same generation with other settings.

@@ -1,5 +1,6 @@
 //! Resolves, pulls and locks the image of each revision.
 
+mod digests;
 mod locks;
 mod login;
 mod pins;
@@ -8,6 +9,7 @@ mod progress;
 mod pull;
 
 pub(super) use self::{
+    digests::digests,
     locks::{Images, inspect},
     pins::Pins,
     platform::Platform,

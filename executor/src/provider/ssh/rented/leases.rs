@@ -337,6 +337,14 @@ impl ProviderPlugin for Leases {
         self.renter.recognizes(lease)
     }
 
+    fn image_digests<'a>(
+        &'a self,
+        image: &'a str,
+        id: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<Vec<String>, EffectFailure>> {
+        self.renter.image_digests(image, id)
+    }
+
     fn image<'a>(&'a self, request: &'a ImageRequest) -> BoxFuture<'a, ImageResponse> {
         self.renter.image(request)
     }

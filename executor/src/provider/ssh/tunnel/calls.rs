@@ -160,6 +160,14 @@ impl Provider for Tunnelled {
         self.remote.recognizes(lease)
     }
 
+    fn image_digests<'a>(
+        &'a self,
+        image: &'a str,
+        id: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<Vec<String>, EffectFailure>> {
+        self.remote.image_digests(image, id)
+    }
+
     fn image<'a>(&'a self, request: &'a ImageRequest) -> BoxFuture<'a, ImageResponse> {
         self.remote.image(request)
     }

@@ -1,0 +1,168 @@
+//! Collects the evidence for an image by running `cosign`.
+
+use std::{ffi::OsString, io, path::Path, process::Stdio, sync::Arc, time::Duration};
+
+use reconciler_core::supply::{Evidence, Identity, SignedBy, Supply};
+use tokio::{
+    process::Command,
+    sync::Semaphore,
+    task::{JoinSet, spawn_blocking},
+    time::timeout,
+};
+
+use super::parse;
+
+const TIMEOUT: Duration = Duration::from_secs(45);
+/// The most `cosign` processes for one image.
+const PARALLELISM: usize = 4;
+/// Parts of the messages with which `cosign` reports a problem of the network or the registry.
+const OUTAGES: [&str; 9] = [
+    "dial tcp",
+    "connection re",
+    "timeout",
+    "deadline exceeded",
+    ": EOF",
+    "unexpected EOF",
+    "TOOMANYREQUESTS",
+    "status code 5",
+    "UNAVAILABLE",
+];
+
+/// The reason that there is no evidence, or only a part of it.
+#[derive(Debug)]
+pub(super) struct Unchecked {
+    pub(super) why: String,
+    pub(super) is_transient: bool,
+}
+
+impl Unchecked {
+    pub(super) const fn new(why: String, is_transient: bool) -> Self {
+        Self { why, is_transient }
+    }
+}
+
+/// Collects what the signers of `policy` have signed about `image`, which names a digest. Key files
+/// are relative to `base`.
+pub(super) async fn collect(
+    policy: &Supply,
+    base: &Path,
+    image: &str,
+) -> Result<Evidence, Unchecked> {
+    let mut signers = Vec::new();
+    for file in &policy.key_files {
+        signers.push(key(base, file, policy.skips_log).await);
+    }
+    signers.extend(policy.identities.iter().map(identity));
+    let (mut calls, turns) = (JoinSet::new(), Arc::new(Semaphore::new(PARALLELISM)));
+    for (nth, (_, flags)) in signers.iter().enumerate().filter(|(_, it)| it.0.problem.is_none()) {
+        for kind in policy.predicate_types().into_iter().map(Some).chain([None]) {
+            let (command, turns) = (command(flags, kind, image), Arc::clone(&turns));
+            calls.spawn(async move {
+                let _turn = turns.acquire().await;
+                (nth, run(command, kind.is_some()).await)
+            });
+        }
+    }
+    let mut evidence = Evidence::default();
+    evidence.signers = signers.into_iter().map(|(signer, _)| signer).collect();
+    while let Some(ended) = calls.join_next().await {
+        let (nth, part) = ended.map_err(|error| Unchecked::new(error.to_string(), true))?;
+        let (mut part, signer) = (part?, &mut evidence.signers[nth]);
+        signer.claims.append(&mut part.claims);
+        signer.statements.append(&mut part.statements);
+        signer.problem = signer.problem.take().or(part.problem);
+    }
+    Ok(evidence)
+}
+
+/// A signer with a key, and its flags. A key that cannot be read has signed nothing.
+async fn key(base: &Path, file: &str, skips_log: bool) -> (SignedBy, Vec<OsString>) {
+    // With a leading directory, cosign never takes the name for the URL of a key service.
+    let path = Path::new(".").join(base).join(file);
+    let mut signer = SignedBy::default();
+    file.clone_into(&mut signer.name);
+    match tokio::fs::read_to_string(&path).await {
+        Ok(pem) => {
+            let body: String =
+                pem.split("-----").nth(2).unwrap_or(&pem).split_whitespace().collect();
+            signer.fingerprint = parse::sha256(body.as_bytes());
+        }
+        Err(error) => signer.problem = Some(format!("cannot read the file: {}", error.kind())),
+    }
+    let mut flags = vec!["--key".into(), path.into_os_string()];
+    flags.push(format!("--insecure-ignore-tlog={skips_log}").into());
+    (signer, flags)
+}
+
+fn identity(identity: &Identity) -> (SignedBy, Vec<OsString>) {
+    let Identity { issuer, subject, .. } = identity;
+    let mut signer = SignedBy::default();
+    signer.name.clone_from(subject);
+    signer.fingerprint = parse::sha256(format!("{issuer}\n{subject}").as_bytes());
+    let who = if identity.is_regexp {
+        format!("--certificate-identity-regexp=^(?:{subject})$")
+    } else {
+        format!("--certificate-identity={subject}")
+    };
+    (signer, vec![who.into(), format!("--certificate-oidc-issuer={issuer}").into()])
+}
+
+/// The command that verifies the attestations of type `kind`, or else the signatures.
+fn command(flags: &[OsString], kind: Option<&str>, image: &str) -> Command {
+    let mut command = Command::new("cosign");
+    match kind {
+        Some(kind) => command.args(["verify-attestation", "--type", kind]),
+        None => command.arg("verify"),
+    };
+    command.args(flags).args(["--output=json", "--", image]);
+    command.stdin(Stdio::null()).kill_on_drop(true);
+    command
+}
+
+/// Runs `command`, and returns what it has verified.
+async fn run(mut command: Command, is_attestation: bool) -> Result<SignedBy, Unchecked> {
+    let output = match timeout(TIMEOUT, command.output()).await {
+        Ok(Ok(output)) => output,
+        Ok(Err(error)) if error.kind() == io::ErrorKind::NotFound => {
+            return Err(Unchecked::new(
+                "`cosign` is not on the PATH; install it".to_owned(),
+                false,
+            ));
+        }
+        Ok(Err(error)) => {
+            return Err(Unchecked::new(format!("cannot run `cosign`: {error}"), true));
+        }
+        Err(_elapsed) => {
+            return Err(Unchecked::new(format!("`cosign` took longer than {TIMEOUT:?}"), true));
+        }
+    };
+    let mut part = SignedBy::default();
+    if !output.status.success() {
+        let why = reason(&String::from_utf8_lossy(&output.stderr));
+        if output.status.code().is_none() || OUTAGES.iter().any(|sign| why.contains(sign)) {
+            return Err(Unchecked::new(format!("`cosign` could not check it: {why}"), true));
+        }
+        // Most images lack most types of attestation.
+        part.problem = (!is_attestation).then_some(why);
+        return Ok(part);
+    }
+    let parsing = spawn_blocking(move || {
+        if is_attestation {
+            part.statements = parse::statements(&output.stdout);
+        } else {
+            part.claims = parse::claims(&output.stdout);
+        }
+        part
+    });
+    parsing.await.map_err(|error| Unchecked::new(error.to_string(), true))
+}
+
+/// The error in `stderr`. The rest of it is never shown, because it claims checks that did not run.
+fn reason(stderr: &str) -> String {
+    let line = stderr.lines().find_map(|line| line.strip_prefix("Error: "));
+    line.unwrap_or("it ended without a reason")
+        .trim_end_matches([' ', ':'])
+        .chars()
+        .take(300)
+        .collect()
+}
