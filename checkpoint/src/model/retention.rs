@@ -5,7 +5,7 @@
 //! rest scale with the fleet, which keeps a journal below 4 KiB per node from a few hundred nodes
 //! upwards.
 
-use reconciler_core::time::Millis;
+use reconciler_core::{desired::Retention, time::Millis};
 
 /// A kind of history row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -41,7 +41,7 @@ impl History {
         }
     }
 
-    /// The limits that a running driver applies.
+    /// The limits of a run without a `[retention]` table.
     pub const fn bound(self) -> Bound {
         match self {
             // One page of the console, and a few lines about each node's last problem.
@@ -61,6 +61,47 @@ impl History {
         }
     }
 }
+
+/// A [`Bound`], and the number of newest rows that are kept regardless of their age.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Limit {
+    pub(crate) bound: Bound,
+    pub(crate) always: u64,
+}
+
+impl From<Bound> for Limit {
+    fn from(bound: Bound) -> Self {
+        Self { bound, always: bound.always() }
+    }
+}
+
+impl Limit {
+    /// The limits on `kind` under a run's settings.
+    pub(crate) fn of(kind: History, retention: &Retention) -> Self {
+        let Self { mut bound, mut always } = kind.bound().into();
+        let set = match kind {
+            History::Events => retention.events,
+            History::Operations | History::Steps => retention.operations,
+            History::Passes | History::Shapes | History::UsedPlans => {
+                return Self { bound, always };
+            }
+        };
+        if let Some(age) = set.max_age {
+            (bound.age, always) = (Some(age), 1);
+        }
+        match set.max_size {
+            Some(rows) if kind == History::Steps => {
+                bound.least = rows.saturating_mul(STEPS_PER_OPERATION)
+            }
+            Some(rows) => (bound.least, bound.per_hundred) = (rows, 0),
+            None => {}
+        }
+        Self { bound, always }
+    }
+}
+
+/// The steps kept for each operation that a run asks to keep: enough to replace one node.
+const STEPS_PER_OPERATION: u64 = 8;
 
 const DAY: u64 = 24 * 60 * 60 * 1_000;
 

@@ -159,6 +159,7 @@ impl Journal {
         let found = (recovered.open_operations.as_slice(), taken.event_dedup);
         let writer = Writer {
             database: Database::new(conn, taken.holder, found, claim.started)
+                .pruning_as(recovered.shape.as_ref())
                 .logging_to(replication.map(|it| it.log)),
             locks: locks.map_err(|error| OpenError::io(&paths.operation_locks(), error))?,
             jobs: queue,

@@ -13,6 +13,8 @@ use reconciler_core::id::{AttemptOrdinal, LogicalNodeId};
 
 /// The number of previous attempts whose output is kept.
 const ATTEMPTS: usize = 3;
+/// The start of the name of a slot's archive.
+pub(super) const PREFIX: &str = ".last.";
 
 /// The archived output of one slot.
 #[derive(Debug)]
@@ -23,7 +25,7 @@ pub(crate) struct Archive {
 
 impl Archive {
     pub(crate) fn new(state_dir: &Path, slot: &LogicalNodeId) -> Self {
-        Self { dir: state_dir.join(format!(".last.{slot}")), slot: slot.to_string() }
+        Self { dir: state_dir.join(format!("{PREFIX}{slot}")), slot: slot.to_string() }
     }
 
     /// Adds an attempt and drops the oldest ones. `fill` puts the files into the directory that it
@@ -90,7 +92,7 @@ fn logs_in(dir: &Path) -> Vec<PathBuf> {
     logs.into_iter().map(|(_, path)| path).collect()
 }
 
-fn remove(dir: &Path) -> io::Result<()> {
+pub(super) fn remove(dir: &Path) -> io::Result<()> {
     match fs::remove_dir_all(dir) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         removed => removed,

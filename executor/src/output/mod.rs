@@ -3,12 +3,14 @@
 
 mod archive;
 mod reader;
+mod retention;
 pub(crate) mod rotate;
 pub(crate) mod times;
 mod writer;
 
 pub(crate) use archive::Archive;
 pub use reader::{More, OutputReader};
+pub use retention::{prune_archives, prune_daily_logs};
 pub use rotate::older;
 pub(crate) use rotate::{begins_within_a_line, rotate, turn_file};
 #[cfg(any(feature = "docker", feature = "kubernetes"))]

@@ -263,6 +263,11 @@ pub trait ProviderFactory: Send + Sync {
         false
     }
 
+    /// True if the provider takes the option `log_max_bytes`, so that `[retention.output]` can set it.
+    fn limits_output(&self) -> bool {
+        false
+    }
+
     /// Opens the provider's declared volumes; `None` if it has none that can be copied.
     ///
     /// # Errors

@@ -1,6 +1,6 @@
-//! The spend of a run, and the clocks of its `ttl` limits.
+//! The spend of a run, the clocks of its `ttl` limits, and the restarts of its restart budget.
 
-use alloc::collections::BTreeMap;
+use alloc::{collections::BTreeMap, vec::Vec};
 
 use serde::{Deserialize, Serialize};
 
@@ -30,6 +30,8 @@ pub struct Ledger {
     started: BTreeMap<GroupId, Timestamp>,
     /// The number of resets that have been carried out.
     resets: u32,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    restarts: Vec<Timestamp>,
 }
 
 /// An hourly price and the spend so far.
@@ -81,6 +83,7 @@ impl Ledger {
         let is_current = has_prices(&self.groups, &rate.groups)
             && has_prices(&self.orphans, &rate.orphans)
             && (unpriced, resets, &started) == (self.unpriced, self.resets, &self.started)
+            && self.restarts == state.restarts()
             && (now >= self.at || !self.has_prices());
         if is_current {
             return None;
@@ -88,7 +91,13 @@ impl Ledger {
         let elapsed = (resets == self.resets).then(|| now.since(self.at));
         let groups = repriced(&self.groups, elapsed, rate.groups);
         let orphans = repriced(&self.orphans, elapsed, rate.orphans);
-        Some(Self { at: now, groups, orphans, unpriced, started, resets })
+        let restarts = state.restarts().to_vec();
+        Some(Self { at: now, groups, orphans, unpriced, started, resets, restarts })
+    }
+
+    /// The times of the latest restarts under a restart budget, oldest first.
+    pub fn restarts(&self) -> &[Timestamp] {
+        &self.restarts
     }
 
     /// True if a lease has had a price since the last reset.

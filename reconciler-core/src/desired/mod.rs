@@ -58,6 +58,10 @@ pub use settings::{
         settings::{ContainerSettings, Entrypoint},
     },
     group::{GroupSettings, ProbeOptions},
+    limits::{
+        restart_budget::RestartBudget,
+        retention::{Retention, RetentionLimit},
+    },
     migration::{Migration, Migrations},
     node::{NodeSettings, StopTarget},
     origin::{AppliedInputs, ApplyOptions, DeclaredGroup, Origin},

@@ -215,6 +215,10 @@ fn retune(f: &mut NodeUpdate<'_>, spec: LogicalNodeSpec, side: AttemptSide) -> V
     probe::retuned(f, &spec.policy.probes, side);
     f.record.policy = spec.policy;
     if !f.record.may_run() {
+        if f.record.round < spec.round && f.record.awaits_restart_in_place() {
+            // A requested restart waits for neither the backoff nor the restart budget.
+            f.record.retry = None;
+        }
         // Only the next start satisfies a restart request, so a running workload keeps its round.
         f.record.round = spec.round;
     }

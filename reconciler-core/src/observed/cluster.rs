@@ -65,6 +65,8 @@ pub struct ClusterState {
     /// The providers on which crash loops are retried, each with whether it allows unlimited retries.
     pub(super) retry_providers: Arc<RetryProviders>,
     pub(super) prices: Arc<super::Prices>,
+    /// The times of the restarts that count towards the restart budget, oldest first.
+    pub(crate) restarts: Arc<Vec<Timestamp>>,
     pub(crate) outages: Arc<super::Outages>,
     /// When the driver took over the run.
     pub(crate) resumed_at: Timestamp,
@@ -149,6 +151,7 @@ impl ClusterState {
             mounts: Arc::clone(&self.mounts),
             retry_providers: Arc::clone(&self.retry_providers),
             prices: Arc::clone(&self.prices),
+            restarts: Arc::clone(&self.restarts),
             outages: Arc::clone(&self.outages),
             resumed_at: self.resumed_at,
             rollouts: self.rollouts.clone(),

@@ -7,11 +7,22 @@ use crate::{
     effect::CommandKind,
     observed::{AttemptSide, ClusterState},
     redact::Redacted,
+    time::Timestamp,
 };
 
 impl ReconcilePlan {
+    /// Applies the limits on restarts and on cost. Each blocks on its own.
+    pub(super) fn within_budgets(
+        self,
+        observed: &ClusterState,
+        desired: &ClusterShape,
+        now: Timestamp,
+    ) -> Self {
+        self.within_restart_budget(observed, desired, now).within_budget(observed, desired)
+    }
+
     /// Moves those creates to `waiting`. Repairs get the room before surge attempts do.
-    pub(super) fn within_budget(mut self, observed: &ClusterState, desired: &ClusterShape) -> Self {
+    fn within_budget(mut self, observed: &ClusterState, desired: &ClusterShape) -> Self {
         let Some(mut gate) = Gate::of(observed, desired) else { return self };
         for (steps, reasons, side) in [
             (&mut self.per_node, &mut self.reasons, AttemptSide::Present),

@@ -11,6 +11,7 @@ mod explain;
 pub(crate) mod node;
 mod pass;
 mod resources;
+mod restart_budget;
 mod rollout;
 
 pub use blocked::{Parked, Parking};

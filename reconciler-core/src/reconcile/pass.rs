@@ -292,7 +292,7 @@ pub fn reconcile(observed: &ClusterState, desired: &ClusterShape, now: Timestamp
             (Some((name, _)), Some((other, _))) => name.cmp(other),
             (Some(_), None) => Ordering::Less,
             (None, Some(_)) => Ordering::Greater,
-            (None, None) => return plan.within_budget(observed, desired),
+            (None, None) => return plan.within_budgets(observed, desired, now),
         };
         let spec = if order.is_le() { wanted.next() } else { None };
         let seen = if order.is_ge() { known.next() } else { None };
@@ -354,7 +354,7 @@ pub fn reconcile_some(
         }
         turns.for_each(decide);
     }
-    plan.within_budget(observed, desired)
+    plan.within_budgets(observed, desired, now)
 }
 
 fn whole_group(

@@ -24,6 +24,7 @@ use crate::{
         file_names::{WAL, with_suffix},
         make_dir,
         paths::StatePaths,
+        run_lock::RunLock,
     },
     model::{
         event::Subject,
@@ -33,7 +34,7 @@ use crate::{
     store::OpenError,
 };
 
-/// Why a compaction failed.
+/// Why a compaction or a repair failed.
 #[derive(Debug, thiserror::Error)]
 pub enum CompactError {
     /// The journal cannot be used, or a driver is running.
@@ -107,7 +108,7 @@ struct Locked {
     sha256: String,
     preview: Preview,
     /// Declared last, so that it is released last.
-    _lock: crate::local::run_lock::RunLock,
+    _lock: RunLock,
 }
 
 impl Compaction<'_> {
@@ -119,7 +120,7 @@ impl Compaction<'_> {
     pub fn preview(&self) -> Result<Preview, CompactError> {
         let locked = self.prepare()?;
         if self.backup.is_some() {
-            self.backed_up(&locked.sha256)?;
+            backed_up(self.dir, self.backup.clone(), &locked.sha256, self.now)?;
         }
         Ok(locked.preview)
     }
@@ -135,11 +136,11 @@ impl Compaction<'_> {
         if locked.preview.hash != confirmed {
             return Err(CompactError::Stale { confirmed, now: locked.preview.hash });
         }
-        let backup = self.backed_up(&locked.sha256)?;
+        let backup = backed_up(self.dir, self.backup.clone(), &locked.sha256, self.now)?;
         let path = StatePaths::new(self.dir).journal();
         let shrink = |conn: &mut Connection| {
             let tx = conn.transaction_with_behavior(TransactionBehavior::Immediate)?;
-            prune(&tx, self.now, |_kind| self.bound())?;
+            prune(&tx, self.now, |_kind| self.bound().into())?;
             self.log_event(&tx, &backup)?;
             tx.commit()?;
             conn.execute_batch("VACUUM")?;
@@ -159,21 +160,12 @@ impl Compaction<'_> {
     /// Locks the run, verifies the journal, and counts the rows to delete in a transaction that is
     /// rolled back.
     fn prepare(&self) -> Result<Locked, CompactError> {
-        let paths = StatePaths::new(self.dir);
-        check_modes(&paths)?;
-        let report = verify::journal(self.dir)?;
-        if report.integrity == Integrity::Unrecoverable {
-            return Err(CompactError::Unsound(Box::new(report)));
-        }
-        let lock = lock(&paths)?;
-        super::swap::finish(&paths)?;
-        let path = paths.journal();
-        let mut conn = open_existing(&paths)?;
-        schema::check(&conn).map_err(|error| OpenError::schema(&path, error))?;
+        let (mut conn, lock) = open_locked(self.dir)?;
+        let path = StatePaths::new(self.dir).journal();
         let mut count = || {
             let tx = conn.transaction_with_behavior(TransactionBehavior::Immediate)?;
             let (sha256, _counts) = digest::digest(&tx)?;
-            let deleted = prune(&tx, self.now, |_kind| self.bound())?;
+            let deleted = prune(&tx, self.now, |_kind| self.bound().into())?;
             tx.rollback()?;
             Ok((sha256, deleted))
         };
@@ -190,30 +182,6 @@ impl Compaction<'_> {
         Bound { least: self.keep, per_hundred: 0, age: Some(self.older_than) }
     }
 
-    /// Returns a verified backup of the current journal: the given one, or a new one.
-    fn backed_up(&self, sha256: &str) -> Result<PathBuf, CompactError> {
-        let path = self.backup.clone().map_or_else(|| self.back_up(sha256), Ok)?;
-        let report = verify::backup(&path)?;
-        if report.integrity == Integrity::Unrecoverable {
-            return Err(BackupError::Unsound(Box::new(report)).into());
-        }
-        let (_conn, manifest) = manifest_check::open(&path)?;
-        if manifest.sha256 == sha256 { Ok(path) } else { Err(CompactError::OtherContent(path)) }
-    }
-
-    fn back_up(&self, sha256: &str) -> Result<PathBuf, CompactError> {
-        let dir = StatePaths::new(self.dir).backups();
-        make_dir(&dir)?;
-        let seconds = (self.now.as_millis() / 1_000).cast_signed();
-        let stamp = stamp(seconds).map_err(|error| OpenError::sql(&dir, error))?;
-        let path = dir.join(format!("{stamp}-{}.db", sha256.get(..12).unwrap_or(sha256)));
-        // A backup with the same time and content can be reused.
-        if !path.exists() {
-            backup::make(self.dir, &path, self.now)?;
-        }
-        Ok(path)
-    }
-
     fn log_event(&self, conn: &Connection, backup: &Path) -> rusqlite::Result<()> {
         let text = format!(
             "the journal was compacted; the deleted history is in the backup {}",
@@ -221,6 +189,52 @@ impl Compaction<'_> {
         );
         event::append(conn, &Subject::Run, "compacted", &text, self.now)
     }
+}
+
+/// Locks the run in `dir` and opens its journal, unless that is unrecoverable.
+pub(super) fn open_locked(dir: &Path) -> Result<(Connection, RunLock), CompactError> {
+    let paths = StatePaths::new(dir);
+    check_modes(&paths)?;
+    let report = verify::journal(dir)?;
+    if report.integrity == Integrity::Unrecoverable {
+        return Err(CompactError::Unsound(Box::new(report)));
+    }
+    let lock = lock(&paths)?;
+    super::swap::finish(&paths)?;
+    let path = paths.journal();
+    let conn = open_existing(&paths)?;
+    schema::check(&conn).map_err(|error| OpenError::schema(&path, error))?;
+    Ok((conn, lock))
+}
+
+/// Returns a verified backup of the journal in `dir`, whose digest is `sha256`: the given one, or a
+/// new one.
+pub(super) fn backed_up(
+    dir: &Path,
+    given: Option<PathBuf>,
+    sha256: &str,
+    now: Timestamp,
+) -> Result<PathBuf, CompactError> {
+    let path = given.map_or_else(|| back_up(dir, sha256, now), Ok)?;
+    let report = verify::backup(&path)?;
+    if report.integrity == Integrity::Unrecoverable {
+        return Err(BackupError::Unsound(Box::new(report)).into());
+    }
+    let (_conn, manifest) = manifest_check::open(&path)?;
+    if manifest.sha256 == sha256 { Ok(path) } else { Err(CompactError::OtherContent(path)) }
+}
+
+fn back_up(dir: &Path, sha256: &str, now: Timestamp) -> Result<PathBuf, CompactError> {
+    let backups = StatePaths::new(dir).backups();
+    make_dir(&backups)?;
+    let seconds = (now.as_millis() / 1_000).cast_signed();
+    let stamp = stamp(seconds).map_err(|error| OpenError::sql(&backups, error))?;
+    let path = backups.join(format!("{stamp}-{}.db", sha256.get(..12).unwrap_or(sha256)));
+    // A backup with the same time and content can be reused.
+    if !path.exists() {
+        backup::make(dir, &path, now)?;
+    }
+    Ok(path)
 }
 
 /// The size of the journal with its log, in bytes.

@@ -1,4 +1,4 @@
-//! Journal maintenance: verify, inspect, back up, restore and compact.
+//! Journal maintenance: verify, inspect, back up, restore, repair and compact.
 //!
 //! Anything that changes a journal holds the run lock, so no driver can run at the same time. Each
 //! change is atomic: a process that is killed leaves either the old journal or the new one.
@@ -10,6 +10,7 @@ pub mod finding;
 pub mod inspect;
 pub mod manifest;
 mod manifest_check;
+pub mod repair;
 pub mod restore;
 pub(crate) mod swap;
 mod temp_file;

@@ -164,16 +164,25 @@ pub(crate) fn clear(conn: &Connection, known: &[NodeRecord]) -> rusqlite::Result
     for record in known {
         lost.remove(&record.slot.to_string());
     }
+    remove_unreadable(conn, |slot| !lost.contains(slot))?;
+    Ok(bad)
+}
+
+/// Deletes the unreadable rows of the slots that `is_chosen` accepts.
+pub(crate) fn remove_unreadable(
+    conn: &Connection,
+    is_chosen: impl Fn(&str) -> bool,
+) -> rusqlite::Result<()> {
     let mut statement = conn.prepare("SELECT * FROM ownership")?;
     let mut rows = statement.query([])?;
     while let Some(row) = rows.next()? {
-        if read(row).is_ok() || lost.contains(&unreadable::key(row, "slot")?) {
+        if read(row).is_ok() || !is_chosen(&unreadable::key(row, "slot")?) {
             continue;
         }
         let values: (Value, Value) = (row.get("slot")?, row.get("ordinal")?);
         conn.execute("DELETE FROM ownership WHERE slot IS ?1 AND ordinal IS ?2", values)?;
     }
-    Ok(bad)
+    Ok(())
 }
 
 fn key(row: &Ownership) -> (&LogicalNodeId, u64) {

@@ -3,11 +3,14 @@
 //! Open operations and steps with an unknown outcome are never pruned. Neither is the newest row of
 //! a table, so that no id is reused.
 
-use reconciler_core::time::{Millis, Timestamp};
+use reconciler_core::{
+    desired::Retention,
+    time::{Millis, Timestamp},
+};
 use rusqlite::{Connection, OptionalExtension, params};
 
 use crate::{
-    model::retention::{Bound, History},
+    model::retention::{History, Limit},
     sqlite::codec::time,
 };
 
@@ -15,7 +18,7 @@ use crate::{
 /// the file small without slowing commits.
 const PRUNE_ROWS: u64 = 48;
 
-/// How often to prune by age, which scans the whole table. The age limits are in days.
+/// How often to prune by age, which scans the whole table, unless the age limit is shorter.
 const AGE_PERIOD: Millis = Millis::from_secs(3_600);
 
 /// Prunes during commits, one kind of history at a time, so that no commit pays for all of them.
@@ -25,6 +28,9 @@ pub(crate) struct Pruner {
     left: u64,
     /// The kinds, with the next one first.
     turns: [Turn; 6],
+    retention: Retention,
+    /// True if the limits have changed since the last commit.
+    is_behind: bool,
 }
 
 /// The pruning state of one kind of history.
@@ -40,21 +46,36 @@ struct Turn {
 
 impl Turn {
     /// The limits to apply at `now`. `None` if there can be nothing to prune.
-    fn take(&mut self, now: Timestamp) -> Option<Bound> {
+    fn take(&mut self, retention: &Retention, now: Timestamp) -> Option<Limit> {
+        let mut limit = Limit::of(self.kind, retention);
+        let period = limit.bound.age.map_or(AGE_PERIOD, |age| age.min(AGE_PERIOD));
         let ended = std::mem::take(&mut self.ended);
-        if self.aged.is_none_or(|at| now < at || now.since(at) >= AGE_PERIOD) {
+        if self.aged.is_none_or(|at| now < at || now.since(at) >= period) {
             self.aged = Some(now);
-            return Some(self.kind.bound());
+            return Some(limit);
         }
         let has_grown = ended || !matches!(self.kind, History::Operations | History::Steps);
-        has_grown.then(|| Bound { age: None, ..self.kind.bound() })
+        limit.bound.age = None;
+        has_grown.then_some(limit)
     }
 }
 
 impl Pruner {
     pub(crate) fn new() -> Self {
         let turns = History::ALL.map(|kind| Turn { kind, aged: None, ended: false });
-        Self { left: PRUNE_ROWS, turns }
+        Self { left: PRUNE_ROWS, turns, retention: Retention::default(), is_behind: false }
+    }
+
+    /// Takes the limits of a new shape. If they differ, the next commit prunes every kind.
+    pub(crate) fn follow(&mut self, retention: &Retention) {
+        if self.retention != *retention {
+            *self = Self { retention: *retention, is_behind: true, ..Self::new() };
+        }
+    }
+
+    /// Prunes every kind.
+    pub(crate) fn all(&self, conn: &Connection, now: Timestamp) -> rusqlite::Result<()> {
+        prune(conn, now, |kind| Limit::of(kind, &self.retention)).map(drop)
     }
 
     /// Notes that an operation has ended.
@@ -62,14 +83,17 @@ impl Pruner {
         self.turns.iter_mut().for_each(|turn| turn.ended = true);
     }
 
-    /// Counts `rows` as written, and prunes the kinds that are due. Returns true if events were
-    /// deleted.
+    /// Counts `rows` as written, and prunes the kinds that are due. Returns true if events may have
+    /// been deleted.
     pub(crate) fn after(
         &mut self,
         conn: &Connection,
         rows: u64,
         now: Timestamp,
     ) -> rusqlite::Result<bool> {
+        if std::mem::take(&mut self.is_behind) {
+            return self.all(conn, now).map(|()| true);
+        }
         let Some(over) = rows.checked_sub(self.left) else {
             self.left = self.left.saturating_sub(rows);
             return Ok(false);
@@ -78,8 +102,8 @@ impl Pruner {
         self.left = (nodes / 2).max(PRUNE_ROWS);
         for _ in (0..=over.checked_div(self.left).unwrap_or(0)).take(History::ALL.len()) {
             let [turn, ..] = &mut self.turns;
-            if let Some(bound) = turn.take(now) {
-                let deleted = prune_kind(conn, turn.kind, bound, nodes, now)?;
+            if let Some(limit) = turn.take(&self.retention, now) {
+                let deleted = prune_kind(conn, turn.kind, limit, nodes, now)?;
                 events_deleted |= turn.kind == History::Events && deleted > 0;
             }
             self.turns.rotate_left(1);
@@ -99,12 +123,12 @@ pub(crate) fn nodes(conn: &Connection) -> rusqlite::Result<u64> {
 pub(crate) fn prune(
     conn: &Connection,
     now: Timestamp,
-    bound: impl Fn(History) -> Bound,
+    limit: impl Fn(History) -> Limit,
 ) -> rusqlite::Result<[u64; 6]> {
     let nodes = nodes(conn)?;
     let mut deleted = [0; 6];
     for (kind, deleted) in History::ALL.into_iter().zip(&mut deleted) {
-        *deleted = prune_kind(conn, kind, bound(kind), nodes, now)?;
+        *deleted = prune_kind(conn, kind, limit(kind), nodes, now)?;
     }
     Ok(deleted)
 }
@@ -112,12 +136,12 @@ pub(crate) fn prune(
 fn prune_kind(
     conn: &Connection,
     kind: History,
-    bound: Bound,
+    Limit { bound, always }: Limit,
     nodes: u64,
     now: Timestamp,
 ) -> rusqlite::Result<u64> {
     let too_many = cut(conn, kind, bound.most(nodes))?;
-    let too_old = if bound.age.is_some() { cut(conn, kind, bound.always())? } else { None };
+    let too_old = if bound.age.is_some() { cut(conn, kind, always)? } else { None };
     let Some(last) = too_many.max(too_old) else { return Ok(0) };
     let before = bound.age.map_or(0, |age| now.as_millis().saturating_sub(age.get()));
     delete(conn, kind, (too_many.unwrap_or(i64::MIN), last, time(Timestamp::from_millis(before))))

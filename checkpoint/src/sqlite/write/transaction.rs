@@ -16,11 +16,10 @@ use super::{
     commit::{Applied, Apply, Fault},
     event_dedup::EventDedup,
     latest_steps::LatestSteps,
-    prune,
     prune::Pruner,
 };
 use crate::{
-    model::{operation::OpenOperation, retention::History},
+    model::{operation::OpenOperation, record::ShapeRow},
     sqlite::{
         replica::{capture, capture::Log},
         rows::{operation_lease, operation_lease::Holder, owner},
@@ -62,6 +61,18 @@ impl Database {
     ) -> Self {
         let (current, pruner, written) = (LatestSteps::of(open), Pruner::new(), Written::default());
         Self { conn, holder, current, event_dedup, pruner, at, written, log: None }
+    }
+
+    /// Takes the retention limits from `shape`, if there is one.
+    pub(crate) fn pruning_as(mut self, shape: Option<&ShapeRow>) -> Self {
+        self.follow(shape);
+        self
+    }
+
+    fn follow(&mut self, shape: Option<&ShapeRow>) {
+        if let Some(row) = shape {
+            self.pruner.follow(&row.shape.run_settings().retention);
+        }
     }
 
     pub(crate) fn logging_to(self, log: Option<Box<dyn Log>>) -> Self {
@@ -130,6 +141,7 @@ impl Database {
         for commit in commits {
             records.extend(commit.records.iter().map(|write| (write.slot(), write)));
             now = now.max(commit.at);
+            self.follow(commit.shape.as_ref());
         }
         self.at = self.at.max(now);
         self.write(|apply| records.values().try_for_each(|write| apply.record(write)))?;
@@ -165,7 +177,7 @@ impl Database {
         self.begin()?;
         operation_lease::release_all(&self.conn, self.holder.fence, self.at).map_err(failure)?;
         if has_written {
-            prune::prune(&self.conn, self.at, History::bound).map_err(failure)?;
+            self.pruner.all(&self.conn, self.at).map_err(failure)?;
         }
         self.finish(&AtomicBool::new(true))
     }

@@ -121,6 +121,10 @@ impl ProviderFactory for DockerFactory {
         true
     }
 
+    fn limits_output(&self) -> bool {
+        true
+    }
+
     fn has_volumes(&self) -> bool {
         true
     }

@@ -60,6 +60,10 @@ impl ProviderFactory for KubernetesFactory {
         true
     }
 
+    fn limits_output(&self) -> bool {
+        true
+    }
+
     fn has_volumes(&self) -> bool {
         true
     }

@@ -90,6 +90,10 @@ impl ProviderFactory for ProcessFactory {
         group.spec.boot.workdir.is_none() || uses_data(&group.spec.boot)
     }
 
+    fn limits_output(&self) -> bool {
+        true
+    }
+
     fn has_volumes(&self) -> bool {
         true
     }

@@ -130,6 +130,10 @@ impl ProviderFactory for SshFactory {
         Ok(Some(Box::new(storage.slot_data(run, options.contains_key(SCRATCH)))))
     }
 
+    fn limits_output(&self) -> bool {
+        true
+    }
+
     fn has_volumes(&self) -> bool {
         true
     }

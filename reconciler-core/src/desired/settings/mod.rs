@@ -6,6 +6,7 @@ pub(crate) mod container;
 pub(crate) mod failed_updates;
 mod files;
 pub(crate) mod group;
+pub(super) mod limits;
 mod live_edits;
 pub(super) mod migration;
 pub(crate) mod node;

@@ -11,7 +11,10 @@ use serde::{Deserialize, Serialize};
 
 use super::supply::Supply;
 use crate::{
-    desired::{Budget, ClusterShape, Maintenance, Placement, compact_serde::is_default},
+    desired::{
+        Budget, ClusterShape, Maintenance, Placement, RestartBudget, Retention,
+        compact_serde::is_default,
+    },
     id::ProviderName,
     time::Millis,
 };
@@ -43,6 +46,12 @@ pub struct RunSettings {
     /// The times at which changes may disrupt nodes. By default they always may.
     #[serde(skip_serializing_if = "is_default")]
     pub maintenance: Option<Maintenance>,
+    /// The limit on automatic restarts. By default only each slot has one.
+    #[serde(skip_serializing_if = "is_default")]
+    pub restart_budget: Option<RestartBudget>,
+    /// The limits on history and logs.
+    #[serde(skip_serializing_if = "is_default")]
+    pub retention: Retention,
 }
 
 /// Limits on concurrent effects for providers that do not draw from the run's shared pool.
@@ -59,8 +68,16 @@ pub struct EffectLimits {
 impl RunSettings {
     /// Every setting that is not at its default, as a key and its value. Plans hash and show these.
     pub fn keys(&self) -> Vec<(String, String)> {
-        let Self { maintenance, limits, budget, placement, replace_after, destroy_orphans_after } =
-            self;
+        let Self {
+            restart_budget,
+            retention,
+            maintenance,
+            limits,
+            budget,
+            placement,
+            replace_after,
+            destroy_orphans_after,
+        } = self;
         let mut keys = budget.keys();
         for (name, limit) in &limits.providers {
             keys.push((format!("provider.{name}.parallelism"), limit.to_string()));
@@ -74,6 +91,8 @@ impl RunSettings {
         }
         keys.extend(limits.total.map(|total| ("parallelism".to_string(), total.to_string())));
         keys.extend(placement.keys());
+        keys.extend(restart_budget.iter().flat_map(RestartBudget::keys));
+        keys.extend(retention.keys().into_iter().map(|(key, it)| (format!("retention.{key}"), it)));
         keys.extend(supply.keys());
         keys.extend(maintenance.iter().flat_map(Maintenance::keys));
         let grace = destroy_orphans_after.map(|grace| format!("\"{}ms\"", grace.get()));
@@ -89,6 +108,8 @@ const DEFAULT: &RunSettings = &RunSettings {
     supply: Supply::NONE,
     placement: Placement::NONE,
     maintenance: None,
+    restart_budget: None,
+    retention: Retention::DEFAULT,
     replace_after: BTreeMap::new(),
 };
 

@@ -25,6 +25,18 @@ pub(crate) fn restart_or_fail(f: &mut NodeUpdate<'_>, failure: FailureFacts, rem
     f.enter(without_workload(f.record.stage.clone()));
 }
 
+impl NodeRecord {
+    /// True from a crash until the first step of the restart on the same lease has succeeded.
+    pub(crate) fn awaits_restart_in_place(&self) -> bool {
+        self.retry.as_ref().is_some_and(|retry| retry.tries == 1)
+            && self.backoff.failures > 0
+            && self.next_session.get() > 1
+            && self.is_live()
+            && !self.stage.has_workload()
+            && limit(self) > 0
+    }
+}
+
 /// The number of restarts in a row that the record's lease allows.
 pub(crate) fn limit(record: &NodeRecord) -> u64 {
     let entry =

@@ -284,6 +284,7 @@ impl Group<'_> {
                 Some(WaitsFor::Person)
             }
             Rule::Retry { .. } if rule.awaits_host_for_a_time() => Some(WaitsFor::Itself),
+            Rule::Retry { .. } if rule.awaits_restart_budget() => Some(WaitsFor::Itself),
             Rule::AwaitTurn { .. } if self.observes() => Some(WaitsFor::Itself),
             // Only the update's deadline limits these probes, and it does not run during a hold.
             Rule::AwaitProbe(ProbeKind::Readiness | ProbeKind::Liveness, ..) if self.is_held() => {

@@ -1,0 +1,63 @@
+//! The limits on the history and the logs that a run keeps.
+
+use alloc::{
+    format,
+    string::{String, ToString},
+    vec::Vec,
+};
+
+use serde::{Deserialize, Serialize};
+
+use crate::time::Millis;
+
+/// The `[retention]` table. A limit that is not set has its built-in value.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Retention {
+    /// Events, with a size in rows.
+    pub events: RetentionLimit,
+    /// Closed operations, with a size in rows.
+    pub operations: RetentionLimit,
+    /// The driver's log files, with their total size in bytes.
+    pub logs: RetentionLimit,
+    /// The output of nodes, with the size of one file in bytes. The age applies to ended attempts.
+    pub output: RetentionLimit,
+}
+
+/// The limits on one kind of history.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct RetentionLimit {
+    /// Older entries are deleted.
+    #[serde(rename = "max_age_ms")]
+    pub max_age: Option<Millis>,
+    /// The oldest entries beyond this size are deleted.
+    pub max_size: Option<u64>,
+}
+
+impl Retention {
+    pub(crate) const DEFAULT: Self = {
+        let unset = RetentionLimit { max_age: None, max_size: None };
+        Self { events: unset, operations: unset, logs: unset, output: unset }
+    };
+
+    /// The limits that are set, each as its key under `[retention]` and its value.
+    pub fn keys(&self) -> Vec<(String, String)> {
+        let Self { events, operations, logs, output } = self;
+        let (rows, bytes) = (("max_rows", ""), ("max_size", "B"));
+        let kinds = [
+            ("events", events, rows),
+            ("operations", operations, rows),
+            ("logs", logs, bytes),
+            ("output", output, bytes),
+        ];
+        let mut keys = Vec::new();
+        for (kind, limit, (key, unit)) in kinds {
+            keys.extend(limit.max_age.map(|age| (format!("{kind}.max_age"), age.to_string())));
+            keys.extend(limit.max_size.map(|n| (format!("{kind}.{key}"), format!("{n}{unit}"))));
+        }
+        keys
+    }
+}
