@@ -12,7 +12,8 @@ use checkpoint::{
 };
 use executor::{
     dispatch::{Dispatcher, FenceReader, Settings},
-    plugin::{BuildError, Provider, ProviderEnv, ResourceDirectory},
+    plugin::{BuildError, Preflight, Provider, ProviderEnv, ResourceDirectory},
+    supply::{SupplyGate, Verifier},
 };
 use reconciler_core::{
     cost::Ledger,
@@ -28,7 +29,10 @@ use crate::{
     controller::{
         Controller, Setup, capacity, plan::secrets, providers::ProviderInfo, state::Mode,
     },
-    mailbox::{handle::Handle, message::Message},
+    mailbox::{
+        handle::Handle,
+        message::{Message, Occasion},
+    },
     options::{Options, StartMode},
     runtime::{
         context::Context,
@@ -105,6 +109,14 @@ impl Driver {
     #[must_use]
     pub fn watching(mut self, path: PathBuf, inputs: Inputs) -> Self {
         self.event_loop.watch(path, inputs);
+        self
+    }
+
+    /// Adds a check that every effect must pass. Under a `[supply]` policy, each image must also
+    /// pass its [`check_image`](Preflight::check_image), in plans too.
+    #[must_use]
+    pub fn with_preflight(self, check: Arc<dyn Preflight>) -> Self {
+        self.event_loop.add_preflight(check);
         self
     }
 
@@ -287,13 +299,23 @@ fn assemble(
     directory.replace(controller.cluster().resources().cloned());
     directory.set_shape(Arc::clone(controller.shape()));
     let handlers = Handlers::new(&options, &providers, &directory);
+    let verifier =
+        Verifier::new(providers.clone(), options.base_dir.clone(), Arc::clone(&options.clock));
     let dispatcher = dispatcher(&options, providers, Arc::clone(&fence), mailbox.clone());
     dispatcher.set_services(handlers.services().clone());
+    let sender = mailbox.clone();
+    let report = move |verdicts| drop(sender.send(Message::Verified(Occasion::Effect, verdicts)));
+    dispatcher.add_preflight(Arc::new(SupplyGate::new(
+        verifier.clone(),
+        directory.clone(),
+        report,
+    )));
     let runner = ResourceRunner::new(handlers, fence);
     let cx = Context {
         controller,
         directory,
         dispatcher,
+        verifier,
         journal: JournalWriter::new(store),
         facts: FactQueue::default(),
         mailbox,

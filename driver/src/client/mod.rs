@@ -14,5 +14,6 @@ pub(crate) mod offline_inspect;
 mod offline_logs;
 pub(crate) mod offline_operations;
 mod orphans;
+mod supply;
 mod usage;
 pub(crate) mod watcher;

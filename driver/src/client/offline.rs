@@ -227,6 +227,10 @@ impl Offline {
         let mut job = state.prepare_plan(&change, (options.clock)())?;
         let found = images(&providers, job.image_requests()).await;
         job.set_images(found)?;
+        let (base_dir, clock) = (options.base_dir.clone(), std::sync::Arc::clone(&options.clock));
+        let verifier = executor::supply::Verifier::new(providers.clone(), base_dir, clock);
+        let (policy, subjects) = job.images.to_verify();
+        job.images.supply.verified(verifier.verify_all(&policy, &subjects).await)?;
         for provider in state
             .providers()
             .providers_with_warnings(state.cluster())

@@ -19,6 +19,7 @@ pub(super) fn read(
     let mut settings = RunSettings::default();
     settings.limits = limits::read(root, parallelism, providers, out);
     settings.budget = budget::read(root, out);
+    settings.supply = super::sections::supply::read(root, out);
     settings.maintenance = super::sections::maintenance::read(root, out);
     settings.replace_after = super::replace_after::read(root, providers, out);
     settings.destroy_orphans_after = super::orphans::destroy_after(root, out);

@@ -1,6 +1,6 @@
 //! Writes events and pass statistics into commits, and keeps them for the history and metrics.
 
-use std::{collections::BTreeSet, time::Instant};
+use std::{collections::BTreeSet, sync::Arc, time::Instant};
 
 use checkpoint::{
     model::{
@@ -11,11 +11,13 @@ use checkpoint::{
 };
 use executor::dispatch::Notice;
 use reconciler_core::{
+    desired::ClusterShape,
     fold::{About, Event, EventKind},
     hold::Hold,
     id::{Generation, GroupId, LogicalNodeId, PassNumber},
     reconcile::ConvergenceStatus,
     redact::Redacted,
+    supply::ImageVerdict,
     time::Timestamp,
 };
 use tracing::Level;
@@ -46,6 +48,8 @@ pub(crate) struct Recorder {
     log_events: Vec<LogEvent>,
     /// Events from the dispatcher that the next commit includes.
     notices: Vec<Notice>,
+    /// The last verdict on the image of each group.
+    verdicts: Arc<Vec<ImageVerdict>>,
     /// The generation at which the run converged, as long as it stays converged.
     converged_at: Option<Generation>,
     /// Slots whose record changed outside a pass, or whose commit was rejected.
@@ -103,6 +107,31 @@ impl Recorder {
 
     pub(crate) fn add_notices(&mut self, notices: impl IntoIterator<Item = Notice>) {
         self.notices.extend(notices);
+    }
+
+    pub(crate) const fn verdicts(&self) -> &Arc<Vec<ImageVerdict>> {
+        &self.verdicts
+    }
+
+    /// Records an event for each verdict, and keeps those on the revisions of `shape`.
+    pub(crate) fn record_verdicts(
+        &mut self,
+        occasion: &str,
+        verdicts: &[ImageVerdict],
+        shape: &ClusterShape,
+        commit: &mut Commit,
+    ) {
+        let is_wanted =
+            |it: &ImageVerdict| shape.group(&it.group).is_some_and(|of| of.revision == it.revision);
+        for new in verdicts {
+            let text = format!("{occasion}: {}", new.summary());
+            self.record(Subject::Group(new.group.clone()), "supply", &text, commit.at, commit);
+            if is_wanted(new) {
+                let kept = Arc::make_mut(&mut self.verdicts);
+                kept.retain(|it| is_wanted(it) && (it.group != new.group || it.image != new.image));
+                kept.push(new.clone());
+            }
+        }
     }
 
     /// Records the queued notices and the cluster's `events`. Returns the number of failures.

@@ -31,6 +31,8 @@ pub(crate) struct Worklist {
     shortages: BTreeMap<LogicalNodeId, Shortage>,
     /// When to retry the slots that wait for a provider.
     requeue_at: Option<Timestamp>,
+    /// Groups that are not decided, because the image of their update is being checked.
+    withheld: BTreeSet<GroupId>,
 }
 
 impl Worklist {
@@ -65,6 +67,12 @@ impl Worklist {
         any
     }
 
+    /// Replaces the withheld groups. Returns those that are free again, whose slots were dropped.
+    pub(crate) fn withhold(&mut self, groups: BTreeSet<GroupId>) -> Vec<GroupId> {
+        let before = std::mem::replace(&mut self.withheld, groups);
+        before.difference(&self.withheld).cloned().collect()
+    }
+
     /// Makes the next decision retry the slots that wait for capacity.
     pub(crate) fn retry_shortages(&mut self) {
         self.work.extend(std::mem::take(&mut self.shortages).into_keys());
@@ -91,6 +99,11 @@ impl Worklist {
         }
         self.parked.release(cluster, shape, &mut slots);
         self.queued.pop_into(&mut slots, permits);
+        if !self.withheld.is_empty() {
+            slots = slots.iter().filter(|slot| !self.withheld.contains(&slot.group)).collect();
+            // Their timer would otherwise stay in the past.
+            self.requeue_at = None;
+        }
         if slots.is_empty() {
             return None;
         }

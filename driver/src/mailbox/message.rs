@@ -4,6 +4,7 @@ use executor::{dispatch::Report, plugin::Warning};
 use reconciler_core::{
     id::{LogicalNodeId, PlanHash, ProviderName, ResourceId},
     resource::ResourceFact,
+    supply::ImageVerdict,
 };
 use tokio::sync::oneshot;
 
@@ -45,11 +46,31 @@ pub(crate) enum Message {
     /// The backends have been identified for this request.
     Refreshed(Request),
     Checked(Box<Checked>),
+    /// Images were checked against the supply policy.
+    Verified(Occasion, Vec<ImageVerdict>),
     /// The warnings of a provider changed.
     Warnings(ProviderName, Vec<Warning>),
     /// The space in etcd, if it could be read.
     Space(Option<checkpoint::etcd::Space>),
     Stop(StopReason),
+}
+
+/// The reason for a supply-chain check outside a plan.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Occasion {
+    Start,
+    Update,
+    Effect,
+}
+
+impl Occasion {
+    pub(crate) const fn as_str(self) -> &'static str {
+        match self {
+            Self::Start => "at the driver's start",
+            Self::Update => "before replacing nodes",
+            Self::Effect => "before starting a node",
+        }
+    }
 }
 
 /// The result of checking the images or secrets of a change.

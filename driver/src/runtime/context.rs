@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use checkpoint::store::{Commit, ResourceWrite, Ticket};
-use executor::{dispatch::Dispatcher, plugin::ResourceDirectory};
+use executor::{dispatch::Dispatcher, plugin::ResourceDirectory, supply::Verifier};
 use reconciler_core::{
     effect::{Certainty, EffectFailure, FailureClass},
     redact::Redacted,
@@ -19,6 +19,7 @@ use crate::{controller::Controller, mailbox::message::Message, util::clock::Cloc
 pub(crate) struct Context {
     pub(crate) controller: Controller,
     pub(crate) dispatcher: Dispatcher,
+    pub(crate) verifier: Verifier,
     pub(crate) journal: JournalWriter,
     pub(crate) facts: FactQueue,
     /// The resource records as of the last commit, shared with the providers.

@@ -19,4 +19,5 @@ pub(crate) mod requests;
 pub(crate) mod resources;
 pub(crate) mod shared;
 pub(crate) mod standby;
+pub(crate) mod supply;
 pub(crate) mod time_gap;

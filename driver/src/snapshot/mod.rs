@@ -9,3 +9,4 @@ pub(crate) mod orphans;
 pub(crate) mod published;
 pub(crate) mod resources;
 pub(crate) mod run_view;
+mod supply;

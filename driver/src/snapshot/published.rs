@@ -13,6 +13,7 @@ use reconciler_core::{
         ConvergenceStatus, Outlook, OutstandingResource, ReconcilePlan, WaitsFor, Why, outlook,
         resource_outlook, standing,
     },
+    supply::ImageVerdict,
     time::Timestamp,
 };
 
@@ -53,6 +54,7 @@ pub struct Snapshot {
     pub(crate) driving: bool,
     pub(crate) totals: Totals,
     pub(crate) ledger: Ledger,
+    pub(crate) verdicts: Arc<Vec<ImageVerdict>>,
     /// Without a driver, the orphans that the last driver reported.
     pub(crate) remembered: Vec<OrphanView>,
 }
@@ -82,6 +84,7 @@ impl Snapshot {
             driving: false,
             totals: recorder.totals().clone(),
             ledger: controller.ledger().clone(),
+            verdicts: Arc::clone(recorder.verdicts()),
             remembered: Vec::new(),
         }
     }
@@ -211,6 +214,9 @@ impl Snapshot {
 impl Snapshot {
     /// The warnings as drift.
     pub(crate) fn warning_drift(&self) -> Vec<DriftView> {
-        as_drift(self.warnings.values().flatten(), &self.cluster, (&self.shape, &self.shape))
+        let mut drift =
+            as_drift(self.warnings.values().flatten(), &self.cluster, (&self.shape, &self.shape));
+        drift.extend(self.supply_drift());
+        drift
     }
 }

@@ -3,7 +3,7 @@
 use alloc::{string::String, vec::Vec};
 
 use crate::{
-    desired::settings::supply::{SbomFormat, Severity},
+    desired::settings::supply::policy::{SbomFormat, Severity},
     time::Timestamp,
 };
 

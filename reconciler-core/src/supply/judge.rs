@@ -13,7 +13,7 @@ use super::{
     verdict::Finding,
 };
 use crate::{
-    desired::settings::supply::{
+    desired::settings::supply::policy::{
         PROVENANCE_TYPES, SCAN_TYPES, SbomFormat, Supply, VulnerabilityLimit,
     },
     time::{Millis, Timestamp},

@@ -27,7 +27,7 @@ pub fn replacing_groups<'a>(
 ) -> impl Iterator<Item = &'a Arc<RunNodeGroupSpec>> {
     checked_groups(shape).filter(move |wanted| {
         let is_frozen = observed.freeze(&wanted.group, wanted.revision).is_some();
-        let state = observed.group(&wanted.group).filter(|_| !is_frozen);
+        let state = observed.group(&wanted.group).filter(|it| !is_frozen && it.hold().is_none());
         state.is_some_and(|it| it.present_revisions().any(|revision| revision != wanted.revision))
     })
 }

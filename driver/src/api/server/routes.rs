@@ -74,6 +74,7 @@ pub(crate) fn router(api: Api, guard: Guard) -> Router {
         .route("/v1/release", post(release))
         .route("/v1/resources", get(resources))
         .route("/v1/snapshot", get(snapshot))
+        .route("/v1/supply", get(supply))
         .route("/v1/usage", get(usage))
         .route("/v1/watch", get(handler::watch))
         .fallback(not_found)
@@ -220,6 +221,11 @@ async fn cost(State(api): State<Api>) -> Response {
 async fn maintenance(State(api): State<Api>) -> Response {
     let maintenance = api.handle.published().borrow().maintenance((api.clock)());
     Json(crate::view::maintenance::model::MaintenanceBody { maintenance }).into_response()
+}
+
+async fn supply(State(api): State<Api>) -> Response {
+    let images = api.handle.published().borrow().supply();
+    Json(serde_json::json!({ "images": images })).into_response()
 }
 
 async fn hosts(State(api): State<Api>) -> Result<Response, Refused> {

@@ -39,6 +39,7 @@ pub(crate) const ROOT: TableSchema = TableSchema {
         "service",
         "dns",
         "orphans",
+        "supply",
         "store",
     ],
 };

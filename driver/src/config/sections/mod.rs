@@ -21,4 +21,5 @@ mod provider_settings;
 pub(crate) mod resources;
 pub(crate) mod shape;
 pub(crate) mod store;
+pub(crate) mod supply;
 pub(crate) mod update;

@@ -113,8 +113,11 @@ impl Controller {
     ) -> Result<Confirming, Refusal> {
         match approval {
             Approval::Needs(missing) => Ok(Confirming::Needs(missing)),
-            Approval::Approved { plan, resources, instead } => {
-                let commit = self.commit_plan(change, (&plan, &resources), source, now)?;
+            Approval::Approved { plan, verdicts, resources, instead } => {
+                let mut commit = self.commit_plan(change, (&plan, &resources), source, now)?;
+                let (occasion, shape) =
+                    (format!("for plan {}", plan.hash.short()), self.desired.shape());
+                self.recorder.record_verdicts(&occasion, &verdicts, shape, &mut commit);
                 let generation = self.shape().generation;
                 Ok(Confirming::Done(Box::new(Confirmed { generation, commit, instead })))
             }

@@ -10,6 +10,7 @@ mod pass;
 mod recover;
 mod resources;
 mod state;
+mod supply;
 
 pub(crate) use confirm::Confirming;
 pub(crate) use construct::Setup;

@@ -3,14 +3,19 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use executor::plugin::{ImageRequest, ImageResponse, ImageWant};
+use executor::{
+    plugin::{ImageRequest, ImageResponse, ImageWant},
+    supply::Subject,
+};
 use reconciler_core::{
     desired::RunNodeGroupSpec,
     effect::FailureClass,
     id::{GroupId, ProviderName},
     plan::ImageNeed,
+    supply::Supply,
 };
 
+use super::supply::SupplyCheck;
 use crate::view::{Refusal, RefusalKind, refusal::refuse};
 
 /// The images that a plan needs, with each provider's response.
@@ -19,16 +24,17 @@ pub(crate) struct Images {
     needs: Vec<ImageNeed>,
     /// In the order of `needs`. Empty until the lookup has run.
     answers: Vec<ImageResponse>,
+    pub(crate) supply: SupplyCheck,
 }
 
 impl Images {
-    pub(crate) const fn new(needs: Vec<ImageNeed>) -> Self {
-        Self { needs, answers: Vec::new() }
+    pub(crate) const fn new(needs: Vec<ImageNeed>, supply: SupplyCheck) -> Self {
+        Self { needs, answers: Vec::new(), supply }
     }
 
     /// True if both need the same images.
     pub(crate) fn is_about(&self, other: &Self) -> bool {
-        self.needs == other.needs
+        self.needs == other.needs && self.supply.is_about(&other.supply)
     }
 
     /// The requests that resolve the images without changing anything.
@@ -42,6 +48,16 @@ impl Images {
     pub(crate) fn found(&mut self, answers: Vec<ImageResponse>) -> Result<(), Refusal> {
         self.answers = answers;
         self.all().try_for_each(check_response)
+    }
+
+    /// The input of the verifier, with the images that [`Self::found`] has stored.
+    pub(crate) fn to_verify(&self) -> (Supply, Vec<Subject>) {
+        let (policy, mut subjects) = self.supply.request();
+        for subject in &mut subjects {
+            let answer = self.all().find(|(need, _)| need.group.group == subject.group);
+            subject.found = answer.map(|(_, answer)| answer.clone());
+        }
+        (policy, subjects)
     }
 
     /// The requests that lock each new revision to the image that was resolved.
@@ -62,6 +78,7 @@ impl Images {
 
     /// Adds the image ids to the provider texts that the plan's hash covers.
     pub(crate) fn bind(&self, texts: &mut BTreeMap<ProviderName, String>) {
+        self.supply.bind(texts);
         for (need, id) in self.ids() {
             let text = texts.entry(need.group.spec.provider.clone()).or_default();
             text.extend([" image.", need.group.group.as_str(), "=", id]);
@@ -75,6 +92,7 @@ impl Images {
 
     /// Says for each group why its image is not locked.
     pub(crate) fn add_notes(&self, notes: &mut BTreeMap<GroupId, Vec<String>>) {
+        self.supply.add_notes(notes);
         for (need, answer) in self.all() {
             if let Some(why) = answer.as_ref().err().filter(|it| ImageRequest::is_unlocked(it)) {
                 notes.entry(need.group.group.clone()).or_default().push(why.message.to_string());

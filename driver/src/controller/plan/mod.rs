@@ -15,5 +15,6 @@ pub(crate) mod recovery;
 pub(crate) mod resources;
 mod review;
 pub(crate) mod secrets;
+mod supply;
 pub(crate) mod to_view;
 pub(crate) mod update_control;

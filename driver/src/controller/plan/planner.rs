@@ -21,6 +21,7 @@ use reconciler_core::{
         Demanded, LifecyclePlan, PlanInput, ProjectError, Scope, image_needs, observation_text,
         project, project_placed,
     },
+    supply::ImageVerdict,
     time::Timestamp,
 };
 
@@ -35,6 +36,7 @@ use super::{
     recovery::RecoveryBinding,
     resources::ResourcePlan,
     secrets::SecretNeeds,
+    supply::SupplyCheck,
     to_view::{downtime_notes, note_lease_data, note_surge_data, plan_view},
     update_control::pauses,
 };
@@ -86,7 +88,7 @@ pub(crate) struct PlanJob {
     /// The providers at which slot data is destroyed with the lease.
     losing_data: std::collections::BTreeMap<ProviderName, bool>,
     /// The images that the plan needs. Their ids are part of its hash.
-    pub(super) images: Images,
+    pub(crate) images: Images,
     /// The warnings of the providers. They are shown as drift, and are not part of the hash.
     warnings: Vec<Warning>,
     /// The changes to resources. The deletions among them are part of the hash.
@@ -128,7 +130,8 @@ impl PlanJob {
         let needs = self.needs(&plan);
         if checked.is_complete || (needs.is_empty() && checked.images.locks().is_empty()) {
             let resources = self.resources.clone();
-            return Approval::Approved { plan: Box::new(plan), resources, instead };
+            let verdicts = self.images.supply.verdicts().to_vec();
+            return Approval::Approved { verdicts, plan: Box::new(plan), resources, instead };
         }
         Approval::Needs(MissingPrerequisite::LockAndSecrets(checked.images, needs))
     }
@@ -228,6 +231,7 @@ impl PlanJob {
         // A recovery changes its operation even if no step follows.
         view.empty &= self.recovers.is_none() && self.resources.is_empty();
         view.empty &= self.base.budget() == self.target.budget();
+        view.empty &= self.base.supply() == self.target.supply();
         view
     }
 }
@@ -235,7 +239,12 @@ impl PlanJob {
 /// The result of reviewing a request to confirm a plan.
 pub(crate) enum Approval {
     /// `plan` may be carried out. `instead` is its view, if the client was shown a different plan.
-    Approved { plan: Box<LifecyclePlan>, resources: ResourcePlan, instead: Option<Box<PlanView>> },
+    Approved {
+        plan: Box<LifecyclePlan>,
+        verdicts: Vec<ImageVerdict>,
+        resources: ResourcePlan,
+        instead: Option<Box<PlanView>>,
+    },
     /// A prerequisite must be checked outside the event loop first.
     Needs(MissingPrerequisite),
 }
@@ -325,7 +334,7 @@ impl Planner {
             ),
             claims,
             forgotten,
-            images: Images::new(needs),
+            images: Images::new(needs, SupplyCheck::new(state.shape, &target)),
             warnings: Vec::new(),
             placed: OnceLock::new(),
             target,

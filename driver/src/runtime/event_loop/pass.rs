@@ -23,6 +23,7 @@ impl EventLoop {
             self.cx.facts.set_trigger("budget");
         }
         let mut pass = self.begin_pass();
+        self.update_checks.before_decisions(&mut self.cx);
         let limits = &self.cx.controller.shape().run_settings().limits;
         let permits = self.cx.dispatcher.available_permits_under(limits);
         self.cx.controller.decide(&mut pass, permits);

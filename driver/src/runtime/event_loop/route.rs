@@ -36,6 +36,10 @@ impl EventLoop {
             Message::Request(request) => self.requests.postpone(request),
             Message::Refreshed(request) => self.observe_for(request),
             Message::Checked(checked) => self.handle_checked(*checked),
+            Message::Verified(occasion, verdicts) => {
+                self.update_checks.handle_verdicts(&mut self.cx, occasion, &verdicts);
+                self.publisher.mark_stale();
+            }
             Message::Warnings(provider, warnings) => {
                 self.inventory.set_warnings(provider, warnings);
                 self.publisher.mark_stale();
@@ -62,6 +66,7 @@ impl EventLoop {
                     self.requests.postpone(Request::Apply { change, consent, source, answer });
                 }
             }
+            Message::Verified(..) => self.handle_message(message),
             // An agent repeats to the next driver whatever this one did not journal.
             Message::Agent(_)
             | Message::ResourceSuspect(_)

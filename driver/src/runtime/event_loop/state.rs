@@ -14,7 +14,7 @@ use crate::{
         agents::registry::Agents, context::Context, election::health::StoreHealth,
         inventory::collect::Inventory, pacer::Pacer, probes::run::Probes, publisher::Publisher,
         reload::apply::Reload, requests::queue::RequestQueue, resources::runner::ResourceRunner,
-        time_gap::LastRun,
+        supply::UpdateChecks, time_gap::LastRun,
     },
     snapshot::published::Snapshot,
 };
@@ -31,6 +31,7 @@ pub(crate) struct EventLoop {
     pub(super) requests: RequestQueue,
     pub(super) publisher: Publisher,
     pub(super) pacer: Pacer,
+    pub(super) update_checks: UpdateChecks,
     pub(super) store: StoreHealth,
     pub(super) last_run: LastRun,
     /// True once the workloads from the journal are being watched.
@@ -58,6 +59,7 @@ impl EventLoop {
             requests: RequestQueue::default(),
             publisher: Publisher::new(&cx.controller, now),
             pacer: Pacer::new(options.pace),
+            update_checks: UpdateChecks::default(),
             store: StoreHealth::default(),
             last_run: LastRun::new(now),
             adopted: false,
@@ -88,6 +90,12 @@ impl EventLoop {
         if let Some(services) = self.cx.dispatcher.services() {
             services.also_drain(crate::runtime::standby::drains::at_standbys(cluster));
         }
+    }
+
+    /// See [`Driver::with_preflight`](crate::Driver::with_preflight).
+    pub(crate) fn add_preflight(&self, check: Arc<dyn executor::plugin::Preflight>) {
+        self.cx.verifier.add(Arc::clone(&check));
+        self.cx.dispatcher.add_preflight(check);
     }
 
     /// See [`Driver::watching`](crate::Driver::watching).

@@ -18,6 +18,7 @@ impl EventLoop {
     /// Lists every provider and publishes the journaled state.
     pub(crate) fn begin(&mut self) {
         self.inventory.list_all(&self.cx);
+        crate::runtime::supply::check_at_start(&self.cx);
         self.resources.poll(&self.cx);
         self.publish();
     }

@@ -50,20 +50,25 @@ pub(crate) fn plan(cx: &Context, change: &Change, responder: Responder<PlanView>
         Ok(job) => job,
         Err(refusal) => return drop(responder.send(Err(refusal))),
     };
-    let recent = controller.planner().recent().clone();
+    let (recent, verifier) = (controller.planner().recent().clone(), cx.verifier.clone());
     let with_warnings = providers.providers_with_warnings(controller.cluster());
     cx.dispatcher.images_and_warnings(
         job.image_requests(),
         with_warnings,
         move |found, warnings| {
-            drop(tokio::task::spawn_blocking(move || {
-                job.add_warnings(warnings);
-                let view = job.set_images(found).and_then(|()| job.view());
-                if let Ok(view) = &view {
-                    recent.keep(view);
-                }
-                drop(responder.send(view));
-            }));
+            job.add_warnings(warnings);
+            if let Err(refusal) = job.set_images(found) {
+                return drop(responder.send(Err(refusal)));
+            }
+            verifier.spawn(job.images.to_verify(), move |verdicts| {
+                drop(tokio::task::spawn_blocking(move || {
+                    let view = job.images.supply.verified(verdicts).and_then(|()| job.view());
+                    if let Ok(view) = &view {
+                        recent.keep(view);
+                    }
+                    drop(responder.send(view));
+                }));
+            });
         },
     );
 }
@@ -106,8 +111,15 @@ pub(crate) fn check_prerequisite(cx: &Context, missing: MissingPrerequisite, the
         move |result| drop(mailbox.send(Message::Checked(Box::new(Checked { then, result }))));
     match missing {
         MissingPrerequisite::Images(mut images) => {
+            let verifier = cx.verifier.clone();
             cx.dispatcher.images(images.lookups(), move |found| {
-                send(images.found(found).map(|()| Checks { images, is_complete: false }));
+                if let Err(refusal) = images.found(found) {
+                    return send(Err(refusal));
+                }
+                verifier.spawn(images.to_verify(), move |verdicts| {
+                    let result = images.supply.verified(verdicts);
+                    send(result.map(|()| Checks { images, is_complete: false }));
+                });
             });
         }
         MissingPrerequisite::LockAndSecrets(images, needs) => {

@@ -12,5 +12,6 @@ pub(crate) mod maintenance;
 pub(crate) mod orphans;
 pub(crate) mod repair;
 pub(crate) mod setup;
+pub(crate) mod supply;
 pub(crate) mod systemd;
 pub(crate) mod volume;

@@ -25,6 +25,7 @@ use crate::cli::{
             provider, recovery, release,
         },
         setup::token::{self, TokenVerb},
+        supply::SupplyVerb,
         systemd::SystemdVerb,
         volume::{self, VolumeVerb},
     },
@@ -63,6 +64,9 @@ pub(crate) enum ManageVerb {
     /// Show the maintenance windows, or cancel a deferred change.
     #[command(subcommand)]
     Maintenance(MaintenanceVerb),
+    /// Check the signatures and attestations of images.
+    #[command(subcommand)]
+    Supply(SupplyVerb),
     /// List, cordon or drain SSH hosts.
     #[command(subcommand)]
     Host(HostVerb),
@@ -165,6 +169,7 @@ impl ManageVerb {
                 verb.run(&target.lenient()?).await
             }
             Self::Maintenance(verb) => verb.run(&target.open()?).await,
+            Self::Supply(verb) => Box::pin(verb.run(&target.local("supply")?.open()?)).await,
             Self::Host(verb) => Box::pin(verb.run(&target.open()?)).await,
             Self::Orphans(verb) => verb.run(&target.open()?).await,
             Self::Release { subjects, confirm, yes, .. } => {

@@ -111,6 +111,7 @@ pub(crate) static COMMANDS: &[Command] = &[
     with("start", SUBJECT, Some(Edit(Verb::Start))),
     plain("status", Show(View::Overview)),
     with("stop", SUBJECT, Some(Edit(Verb::Stop))),
+    shell("supply"),
     shell("systemd"),
     plain("timestamps", Show(View::Log(Log::Times))),
     shell("token"),

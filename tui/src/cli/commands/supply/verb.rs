@@ -1,0 +1,65 @@
+//! The subcommands of `levelhead supply`. Doc comments here are help text.
+
+use std::time::Duration;
+
+use clap::Subcommand;
+use driver::{Offline, StartMode};
+use reconciler_core::supply::ImageVerdict;
+
+use crate::cli::{
+    args::flags::FileFlag,
+    output::{
+        escape,
+        exit::{Exit, Outcome},
+        print,
+    },
+    session::context::Context,
+};
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum SupplyVerb {
+    /// Check each image against the policy, and show the evidence.
+    Verify {
+        #[command(flatten)]
+        file: FileFlag,
+    },
+}
+
+impl SupplyVerb {
+    pub(crate) async fn run(self, context: &Context) -> Outcome {
+        let (Self::Verify { .. }, shape) = (self, &context.loaded.shape);
+        let (images, deployed) = if shape.supply().is_on() {
+            let options = context.options(StartMode::Waiting, Duration::ZERO);
+            Offline::open(&context.paths)?.verify_supply(&options, shape).await?
+        } else {
+            (Vec::new(), Vec::new())
+        };
+        let allowed = images.iter().chain(&deployed).all(ImageVerdict::is_allowed);
+        if context.global.json {
+            let all =
+                serde_json::json!({"allowed": allowed, "images": images, "deployed": deployed});
+            print::json(&all)?;
+        } else if !shape.supply().is_on() {
+            print::line("the file has no [supply] policy, so nothing was checked");
+        } else if images.is_empty() && deployed.is_empty() {
+            print::line("no group with nodes has an image, so nothing was checked");
+        } else {
+            for verdict in &images {
+                show(verdict, "");
+            }
+            for verdict in &deployed {
+                show(verdict, " (as deployed)");
+            }
+        }
+        Ok(if allowed { Exit::Done } else { Exit::Refused })
+    }
+}
+
+fn show(verdict: &ImageVerdict, remark: &str) {
+    let result = if verdict.is_allowed() { "allowed" } else { "refused" };
+    print::line(format!("{}{remark}: {result}: {}", verdict.group, escape::line(&verdict.name())));
+    for finding in &verdict.findings {
+        let mark = if finding.passed { "ok" } else { "FAILED" };
+        print::line(format!("  {mark:<6}  {:<15}  {}", finding.check, finding.text));
+    }
+}
