@@ -52,7 +52,7 @@ impl<'a> Calendar<'a> {
     /// `at` in the windows' time zone, as `Sat 2027-03-27 02:00 CET`.
     pub(crate) fn local(&self, at: Timestamp) -> String {
         let zone = self.zone.clone().unwrap_or(TimeZone::UTC);
-        let local = instant(at).unwrap_or(jiff::Timestamp::MAX).to_zoned(zone);
+        let local = instant(at).unwrap_or(jiff::Timestamp::MAX).to_zoned_datetime(zone);
         local.strftime("%a %Y-%m-%d %H:%M %Z").to_string()
     }
 
