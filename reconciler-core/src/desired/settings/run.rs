@@ -69,6 +69,7 @@ impl RunSettings {
     /// Every setting that is not at its default, as a key and its value. Plans hash and show these.
     pub fn keys(&self) -> Vec<(String, String)> {
         let Self {
+            supply,
             restart_budget,
             retention,
             maintenance,
