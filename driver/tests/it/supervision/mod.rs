@@ -10,6 +10,7 @@ mod maintenance;
 mod passes;
 mod permits;
 mod plans;
+mod preflights;
 mod reload;
 mod start_stop;
 mod updates;

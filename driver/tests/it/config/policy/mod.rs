@@ -4,4 +4,5 @@ mod gates;
 mod guardrails;
 mod hooks;
 mod probes;
+mod supply;
 mod update;

@@ -5,5 +5,6 @@ mod health;
 mod networks;
 mod registry;
 mod settings;
+mod supply;
 mod support;
 mod usage;
