@@ -82,6 +82,14 @@ pub(crate) async fn confirm_provider(
         let provider = provider.clone();
         return Ok(ConfirmedBackend { provider, backend, generation, changed: true });
     }
+    if let (Err(elsewhere), false) = (guard.check_machine(), force) {
+        let hint = Some(format!(
+            "only if that machine is gone for good, forget its nodes and volumes with \
+             `levelhead provider confirm {provider} --force`"
+        ));
+        let message = guard.reason(&elsewhere).to_string();
+        return Err(Refusal { hint, ..refuse(RefusalKind::Forbidden, message) });
+    }
     let count = count_leases(&guard, options).await.map_err(|why| {
         let why = options.secrets.cleaned(why.as_str());
         refuse(RefusalKind::Unavailable, format!("cannot reach provider `{provider}`: {why}"))

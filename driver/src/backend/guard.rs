@@ -23,7 +23,7 @@ use super::{
     machine::Tie,
     record::{Identity, Record, unstamped},
 };
-use crate::view::{Refusal, RefusalKind, refusal::refuse};
+use crate::view::{Refusal, RefusalKind, hosts::model::ON_OTHER_MACHINE, refusal::refuse};
 
 /// Leases that are inspected one by one when the listing is incomplete.
 const INSPECTED_MAX: usize = 8;
@@ -246,11 +246,8 @@ impl Guard {
     /// `mismatch` in one line, for the status of the provider.
     pub(super) fn reason(&self, mismatch: &Mismatch) -> Redacted {
         if let Mismatch::Elsewhere(place) = mismatch {
-            return Redacted::from(format!(
-                "provider `{}` runs its nodes on {place}; they are not supervised until the driver \
-                 there leads again",
-                self.name
-            ));
+            let name = &self.name;
+            return format!("provider `{name}` runs its nodes on {place}{ON_OTHER_MACHINE}").into();
         }
         Redacted::from(match self.refusal(mismatch) {
             Some(refusal) => one_line(&refusal),

@@ -12,7 +12,10 @@ use reconciler_core::{
 use super::published::Snapshot;
 use crate::{
     controller::hosts::{attempts_on, declared},
-    view::{HostPlacement, HostView, hosts::model::UNREACHABLE_SINCE},
+    view::{
+        HostPlacement, HostView,
+        hosts::model::{ON_OTHER_MACHINE, UNREACHABLE_SINCE},
+    },
 };
 
 impl Snapshot {
@@ -58,9 +61,16 @@ impl Snapshot {
         lines
     }
 
-    /// Adds the start of the outage to a `text` that names the unreachable host of `slot`.
+    /// Adds the start of the outage to a `text` that names the unreachable host of `slot`. For a
+    /// node on another driver's machine, it says that instead.
     pub(super) fn with_outage(&self, slot: &LogicalNodeId, text: String) -> String {
-        let record = self.cluster.record(slot).into_iter();
+        let record = self.cluster.record(slot);
+        let provider = record.and_then(|it| self.cluster.providers().get(&it.spec.provider));
+        let trouble = provider.and_then(|it| it.trouble.as_ref());
+        if let Some(why) = trouble.filter(|why| why.as_str().ends_with(ON_OTHER_MACHINE)) {
+            return format!("unknown: {why}");
+        }
+        let record = record.into_iter();
         let mut attempts = record.flat_map(|it| it.attempts().chain(it.left_behind()));
         let dated = attempts.find_map(|one| {
             let outage = one.outage()?;

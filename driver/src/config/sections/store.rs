@@ -143,7 +143,7 @@ pub(crate) fn require_key(root: &Section<'_>, has_private_key: bool, out: &mut R
     if has_private_key && kind(&section, &mut Report::default()) == StoreKind::Etcd {
         let hint = "the drivers share a private key for agents or rented machines; add \
                     `encryption_key = \"file:store.key\"`, and give every machine that file, \
-                    made with `openssl rand -hex 32`";
+                    made with `(umask 077; openssl rand -hex 32 > store.key)`";
         section.require("encryption_key", hint, out);
     }
 }

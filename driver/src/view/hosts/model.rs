@@ -81,6 +81,9 @@ pub(crate) struct HostsBody {
 
 /// Follows a host's name in a line of [`ProviderView::trouble`].
 pub(crate) const UNREACHABLE_SINCE: &str = " is unreachable since ";
+/// Ends the reason that a provider cannot be listed, if its nodes are on another driver's machine.
+pub(crate) const ON_OTHER_MACHINE: &str =
+    "; they are not supervised until the driver there leads again";
 
 impl ProviderView {
     /// The lines of its `trouble` that are about an unreachable host: `host NAME is unreachable

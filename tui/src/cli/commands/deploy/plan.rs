@@ -136,7 +136,8 @@ fn file_age(context: &Context, edit: &Edit) -> Option<String> {
 
 /// The file that the run was last applied from, if it is not the one that was named now.
 pub(crate) fn applied_elsewhere(context: &Context) -> Option<String> {
-    if context.remote.is_some() {
+    // Each machine of a run in etcd has a copy of its own.
+    if context.remote.is_some() || context.is_in_etcd() {
         return None;
     }
     let path = Offline::open(&context.paths).ok()?.applied_from()?.to_owned();
