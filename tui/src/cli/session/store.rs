@@ -73,7 +73,8 @@ pub(crate) fn accept_stale(
         let location = etcd::location(paths.dir()).ok();
         file?.store.mismatch(&location.filter(|it| matches!(it, Location::Etcd(_)))?)
     };
-    if let Some(failure) = failure.filter(|_| !paths.journal().exists()) {
+    let is_readable = || paths.journal().exists() && etcd::location(paths.dir()).is_ok();
+    if let Some(failure) = failure.filter(|_| !is_readable()) {
         return Err(failure.clone());
     }
     let Some(why) = failure.map(|it| it.message.clone()).or_else(mismatch) else { return Ok(()) };

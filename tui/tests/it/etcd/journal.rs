@@ -118,6 +118,7 @@ fn a_credential_in_the_history_stays_out_of_etcd() {
     rig.write(&machine, &body);
     choose(&machine, "etcd", "sqlite");
     up(&machine);
+    machine.expect(0, &["restart", "--rolling", "web", "--yes", "--file", "FILE"]);
     choose(&machine, "sqlite", "etcd");
     let refused = journal(&machine, 71, "move --to etcd");
     assert!(

@@ -93,7 +93,9 @@ fn change(socket: &Path, known: &mut Acknowledged) -> Option<()> {
 /// The body of a successful response.
 pub(super) fn call(socket: &Path, route: &str, body: &Value) -> Option<Value> {
     let mut stream = UnixStream::connect(socket).ok()?;
-    stream.set_read_timeout(Some(Duration::from_secs(1))).unwrap();
+    // A paused driver accepts the connection, and never answers.
+    let patience = if route.ends_with("apply") { 4 } else { 1 };
+    stream.set_read_timeout(Some(Duration::from_secs(patience))).unwrap();
     let body = if body.is_null() { String::new() } else { body.to_string() };
     let request = format!(
         "{route} HTTP/1.0\r\nhost: x\r\ncontent-type: application/json\r\n\

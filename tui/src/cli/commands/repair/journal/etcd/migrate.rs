@@ -66,9 +66,11 @@ fn to_etcd(run: &EtcdRun, here: &Location, journal: &JournalLocation) -> Result<
         let compact = journal.command("compact --older-than 0s --keep 1");
         credentials::check(journal.paths.dir()).map_err(|failure| {
             failure.hint(format!(
-                "with `store.kind = \"sqlite\"`, move it to `secret_env` and run `{}`; then delete \
-                 the history with `{compact}`",
-                run.context.command("up")
+                "with `store.kind = \"sqlite\"`, move it to `secret_env`, then run `{}`, `{}` and \
+                 `{compact}`",
+                run.context.command("up"),
+                // Compaction keeps the newest operation, which has the spec that it replaced.
+                run.context.command("restart --rolling GROUP"),
             ))
         })?;
     }
