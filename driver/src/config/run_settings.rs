@@ -22,6 +22,14 @@ pub(super) fn read(
     settings.supply = super::sections::supply::read(root, out);
     settings.maintenance = super::sections::maintenance::read(root, out);
     settings.replace_after = super::replace_after::read(root, providers, out);
+    settings.rented = (providers.0.valid.iter())
+        .filter(|(_, decl)| {
+            providers.1.get(&decl.kind).is_some_and(|factory| {
+                factory.runs_on_hosts(&decl.options) && factory.sites(&decl.options).is_empty()
+            })
+        })
+        .map(|(name, _)| name.clone())
+        .collect();
     settings.destroy_orphans_after = super::orphans::destroy_after(root, out);
     settings
 }

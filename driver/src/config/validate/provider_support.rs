@@ -89,6 +89,14 @@ impl ProviderSupport {
         (!host.starts_with("unix:")).then_some(host)
     }
 
+    /// Returns true if the provider's nodes use the ports of this machine.
+    pub(crate) fn is_local(&self, name: &ProviderName) -> bool {
+        let uses_ssh = self.providers.get(name).is_some_and(|decl| {
+            self.registry.get(&decl.kind).is_some_and(|it| it.runs_on_hosts(&decl.options))
+        });
+        !uses_ssh && self.remote_host(name).is_none()
+    }
+
     /// Returns true if one machine can have nodes of both providers.
     pub(crate) fn may_share_host(&self, one: &ProviderName, other: &ProviderName) -> bool {
         let hosts = |name: &ProviderName| {

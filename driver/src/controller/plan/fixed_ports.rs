@@ -31,7 +31,7 @@ type Stray = (PathBuf, ResourceName);
 impl NewPorts {
     pub(super) fn of(state: StateRef<'_>, target: &ClusterShape) -> Self {
         let changed = target.groups().filter(|group| {
-            let is_local = state.providers.fit().remote_host(&group.spec.provider).is_none();
+            let is_local = state.providers.fit().is_local(&group.spec.provider);
             is_local && group.count > 0 && state.shape.group(&group.group) != Some(group)
         });
         let of_groups = changed.flat_map(|group| {

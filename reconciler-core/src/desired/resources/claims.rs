@@ -65,7 +65,13 @@ impl NodeSpec {
 
 impl ClusterShape {
     /// What a node with `spec` needs for itself. An undeclared volume counts as single-writer.
+    /// The ports of a rented machine are no claims, since no other node runs there.
     pub fn claims_of(&self, spec: &NodeSpec) -> Vec<Claim> {
-        spec.claims(|name| self.volume(name).map(|volume| volume.access).unwrap_or_default())
+        let mut claims =
+            spec.claims(|name| self.volume(name).map(|volume| volume.access).unwrap_or_default());
+        if self.run_settings().rented.contains(&spec.provider) {
+            claims.retain(|claim| !matches!(claim, Claim::Port(_)));
+        }
+        claims
     }
 }

@@ -1,7 +1,7 @@
 //! Settings of a whole run. They never replace a node.
 
 use alloc::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     format,
     string::{String, ToString},
     vec::Vec,
@@ -37,6 +37,10 @@ pub struct RunSettings {
     /// replaced elsewhere.
     #[serde(skip_serializing_if = "is_default")]
     pub replace_after: BTreeMap<ProviderName, Millis>,
+    /// The providers that give each node a machine of its own. This follows from their kinds, so
+    /// it is no key.
+    #[serde(skip_serializing_if = "is_default")]
+    pub rented: BTreeSet<ProviderName>,
     /// The providers and hosts that nodes are placed on, and the rules of each group.
     #[serde(skip_serializing_if = "is_default")]
     pub placement: Placement,
@@ -69,6 +73,7 @@ impl RunSettings {
     /// Every setting that is not at its default, as a key and its value. Plans hash and show these.
     pub fn keys(&self) -> Vec<(String, String)> {
         let Self {
+            rented: _,
             supply,
             restart_budget,
             retention,
@@ -112,6 +117,7 @@ const DEFAULT: &RunSettings = &RunSettings {
     restart_budget: None,
     retention: Retention::DEFAULT,
     replace_after: BTreeMap::new(),
+    rented: BTreeSet::new(),
 };
 
 impl ClusterShape {

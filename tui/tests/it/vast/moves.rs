@@ -98,3 +98,12 @@ fn forty_machines_boot_side_by_side() {
     until_true("all are rented before one has booted", || vast.live().len() == 40);
     assert_eq!(vast.records()["calls"]["search"], 1);
 }
+
+#[test]
+fn every_rented_machine_may_use_a_port_that_is_taken_here() {
+    let Some(vast) = Vast::start() else { return };
+    let (world, taken) = (vast.world(), std::net::TcpListener::bind("127.0.0.1:0").unwrap());
+    let port = taken.local_addr().unwrap().port();
+    vast.write(&world, "", &format!("{SLEEPS}\ncount = 3\nboot.ports = {{ http = {port} }}"));
+    shows(&world, 0, "plan", "gpu-2");
+}
