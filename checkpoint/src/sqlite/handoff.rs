@@ -21,6 +21,7 @@ use super::{
     journal::lock,
     maintenance::swap,
     open::open_existing,
+    replica::position,
     rows::{event, operation_lease, ownership},
     schema,
 };
@@ -108,6 +109,10 @@ impl Handoff<'_> {
         let path = paths.journal();
         let mut conn = open_existing(&paths)?;
         schema::check(&conn).map_err(|error| OpenError::schema(&path, error))?;
+        if position::find(&conn).map_err(|error| OpenError::sql(&path, error))?.is_some() {
+            let why = "the run's journal is in etcd, where a new leader takes over every operation";
+            return Err(OpenError::Unsafe { path, why }.into());
+        }
         self.transact(&mut conn).map_err(|error| OpenError::sql(&path, error))?
     }
 

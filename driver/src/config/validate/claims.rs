@@ -30,7 +30,9 @@ pub(crate) fn conflicts<'s>(
             first = first
                 .or_else(|| within_group(group, &claim))
                 .or_else(|| other.map(|(name, ..)| shared(&claim, &format!("group `{name}`"))))
-                .or_else(|| with_service(shape, &claim).filter(|_| providers.is_local(&group.spec.provider)));
+                .or_else(|| {
+                    with_service(shape, &claim).filter(|_| providers.is_local(&group.spec.provider))
+                });
             others.push((&group.group, host, claim));
         }
         found.extend(first.map(|problem| (group.as_ref(), problem)));

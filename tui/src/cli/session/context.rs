@@ -268,6 +268,12 @@ impl Context {
         Ok(self.remote.is_some() || Offline::is_driven(&self.paths)?)
     }
 
+    /// True if a driver supervises the run, here or as the leader on another machine.
+    pub(crate) fn is_supervised(&self) -> Result<bool, Failure> {
+        let is_led = |cluster: Cluster| cluster.drivers().is_ok_and(|it| it.leader.is_some());
+        Ok(self.is_driven()? || self.cluster().ok().flatten().is_some_and(is_led))
+    }
+
     /// Connects to the run's driver and pings it. Returns `None` if no driver is running.
     ///
     /// A driver that is exiting holds its lock longer than its socket. After a kill, a child that

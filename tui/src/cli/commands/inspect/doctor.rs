@@ -62,7 +62,7 @@ fn check_environment(context: &Context) -> Outcome {
         StartError::Journal(OpenError::Io { path: dir.to_owned(), source: error.into() })
     })?;
     context.filesystem_warning().into_iter().for_each(print::note);
-    let driven = context.is_driven()?;
+    let driven = context.is_supervised()?;
     if context.global.json {
         let providers: Vec<_> = context
             .loaded

@@ -41,8 +41,7 @@ pub(super) async fn run(context: &Context) -> Outcome {
 /// The warning for a budget without a driver. It counts the listed orphans, which the journal may
 /// not know yet.
 fn unenforced(context: &Context, view: &OrphansView) -> Option<String> {
-    let is_driven = context.remote.is_some() || Offline::is_driven(&context.paths).ok()?;
-    if is_driven {
+    if context.is_supervised().ok()? {
         return None;
     }
     let mut cost = Offline::cost(&context.paths).ok()??;

@@ -47,7 +47,7 @@ async fn change(
 }
 
 fn list(context: &Context) -> Outcome {
-    let view = Offline::open(&context.paths)?.recovery(context.is_driven()?);
+    let view = Offline::open(&context.paths)?.recovery(context.is_supervised()?);
     if context.global.json {
         print::json(&view)?;
         return Ok(Exit::Done);

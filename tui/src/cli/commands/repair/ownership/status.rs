@@ -57,7 +57,7 @@ fn show_unreadable(context: &Context, unreadable: &[Unreadable]) -> Result<(), F
     if unreadable.is_empty() {
         return Ok(());
     }
-    if context.is_driven()? {
+    if context.is_supervised()? {
         print::line("restart the driver to rebuild the record");
     } else {
         print::line(format!("next: {}", context.command("driver")));
