@@ -14,7 +14,8 @@ const WITH_FILE: [&str; 12] = [
     "wait", "watch",
 ];
 /// Verbs that must be run on the driver's machine, and so never get `--attach`.
-const LOCAL_ONLY: [&str; 6] = ["driver", "doctor", "logs", "token", "ownership", "provider"];
+const LOCAL_ONLY: [&str; 7] =
+    ["driver", "doctor", "logs", "support", "token", "ownership", "provider"];
 /// Verbs that read variables from the environment instead of the journal.
 const APPLYING: [&str; 3] = ["apply", "plan", "up"];
 /// Verbs that do not operate on a run.

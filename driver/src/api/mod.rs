@@ -26,6 +26,7 @@ pub use security::{
     tokens::{Token, TokenError, Tokens},
 };
 pub(crate) use server::{
+    metrics::render as render_metrics,
     serve::{Serving, serve},
     standby::serve_standby,
 };

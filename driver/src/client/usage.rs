@@ -1,13 +1,16 @@
-//! Reads the usage of nodes, with or without a driver.
+//! Reads the usage of nodes and the metrics of a run, with or without a driver.
+
+use std::sync::Arc;
 
 use executor::plugin::AccessError;
 use reconciler_core::observed::NodeRecord;
 
 use super::{connection::DriverClient, offline::Offline};
 use crate::{
-    api::CallError,
+    api::{CallError, render_metrics},
     options::Options,
     usage::sampler::{RECENT, UsageSampler},
+    util::clock::system_clock,
     view::UsageView,
 };
 
@@ -24,9 +27,32 @@ impl DriverClient {
             Self::Attached(client) => client.usage().await,
         }
     }
+
+    /// Returns the text of `GET /metrics`.
+    ///
+    /// # Errors
+    /// Fails if the driver does not respond.
+    pub async fn metrics(&self) -> Result<String, CallError> {
+        match self {
+            Self::Embedded(handle) => {
+                let usage = handle.usage(RECENT).await.groups;
+                let snapshot = Arc::clone(&handle.published().borrow());
+                Ok(render_metrics(snapshot, usage, Arc::default(), system_clock()()))
+            }
+            Self::Attached(client) => client.get_text("/metrics").await,
+        }
+    }
 }
 
 impl Offline {
+    /// Like [`DriverClient::metrics`], from the journal and a quick inspection. The counters of a
+    /// driver's own work are zero.
+    pub async fn metrics(&self, options: &Options) -> String {
+        let usage = self.usage(options, &UsageSampler::default()).await.groups;
+        let snapshot = Arc::new(self.inspect(options).await.published);
+        render_metrics(snapshot, usage, Arc::default(), (options.clock)())
+    }
+
     /// Measures the nodes of providers that are cheap to ask. Takes no lock and writes nothing.
     pub async fn usage(&self, options: &Options, sampler: &UsageSampler) -> UsageView {
         let attempts = self.records().iter().flat_map(NodeRecord::attempts);

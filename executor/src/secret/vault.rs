@@ -233,6 +233,13 @@ impl Secrets {
         (!unknown.is_empty()).then(|| Missing::summary(&unknown))
     }
 
+    /// Redacts `values` too. Unlike secrets that were read, their number is not limited.
+    pub fn redact_also(&self, values: impl IntoIterator<Item = String>) {
+        let mut known = self.write();
+        known.values.extend(values.into_iter().map(Secret::new));
+        known.needles = Arc::new(Needles::of(known.values.iter().map(Secret::expose)));
+    }
+
     /// Redacts every known value in `text`.
     pub fn cleaned(&self, text: &str) -> String {
         self.needles().cleaned(text)

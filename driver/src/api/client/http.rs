@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
-use axum::body::Body;
+use axum::body::{Body, Bytes};
 use http_body_util::BodyExt as _;
 use hyper::{Method, Request, StatusCode, header};
 use hyper_util::rt::TokioIo;
@@ -322,6 +322,15 @@ impl Client {
         path: &str,
         body: Body,
     ) -> Result<T, CallError> {
+        serde_json::from_slice(&self.fetch(method, path, body).await?).map_err(CallError::Answer)
+    }
+
+    pub(super) async fn fetch(
+        &self,
+        method: Method,
+        path: &str,
+        body: Body,
+    ) -> Result<Bytes, CallError> {
         let stream = self.target.connect().await?;
         let handshake = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await;
         let (mut sender, connection) = handshake.map_err(CallError::Broken)?;
@@ -333,7 +342,7 @@ impl Client {
         };
         let (status, bytes) = drive(connection, reply).await.map_err(CallError::Broken)?;
         if status == StatusCode::OK {
-            return serde_json::from_slice(&bytes).map_err(CallError::Answer);
+            return Ok(bytes);
         }
         Err(CallError::refused(&bytes))
     }

@@ -21,7 +21,14 @@ pub(super) const FAILOVERS_MAX: u32 = 5;
 
 impl Client {
     pub(super) async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, CallError> {
-        self.read(Method::GET, path, Bytes::new()).await
+        let reply = self.read(Method::GET, path, Bytes::new()).await?;
+        serde_json::from_slice(&reply).map_err(CallError::Answer)
+    }
+
+    /// Gets a response that is not JSON.
+    pub(crate) async fn get_text(&self, path: &str) -> Result<String, CallError> {
+        let reply = self.read(Method::GET, path, Bytes::new()).await?;
+        Ok(String::from_utf8_lossy(&reply).into_owned())
     }
 
     /// Posts a call that changes nothing.
@@ -31,19 +38,15 @@ impl Client {
         call: &impl Serialize,
     ) -> Result<T, CallError> {
         let body = serde_json::to_vec(call).map_err(CallError::Answer)?;
-        self.read(Method::POST, path, body.into()).await
+        let reply = self.read(Method::POST, path, body.into()).await?;
+        serde_json::from_slice(&reply).map_err(CallError::Answer)
     }
 
-    async fn read<T: DeserializeOwned>(
-        &self,
-        method: Method,
-        path: &str,
-        body: Bytes,
-    ) -> Result<T, CallError> {
+    async fn read(&self, method: Method, path: &str, body: Bytes) -> Result<Bytes, CallError> {
         let mut failovers = 0;
         loop {
             let leader = Box::pin(self.leader()).await?;
-            let request = Box::pin(leader.exchange(method.clone(), path, body.clone().into()));
+            let request = Box::pin(leader.fetch(method.clone(), path, body.clone().into()));
             let reply = leader.while_leading(timeout(REQUEST_TIMEOUT, request)).await;
             match reply.and_then(|it| it.unwrap_or_else(|_late| Err(timed_out(leader.target())))) {
                 Err(error) if leader.lost_leader(&error) && failovers < FAILOVERS_MAX => {}

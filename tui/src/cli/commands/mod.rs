@@ -13,5 +13,6 @@ pub(crate) mod orphans;
 pub(crate) mod repair;
 pub(crate) mod setup;
 pub(crate) mod supply;
+pub(crate) mod support;
 pub(crate) mod systemd;
 pub(crate) mod volume;

@@ -13,8 +13,8 @@ use crate::cli::{
     commands::{
         deploy::wait,
         inspect::{
-            console, events, explain, explain_past, export, offers, port, status, status_all, top,
-            watch,
+            console, events, explain, explain_past, export, metrics, offers, port, status,
+            status_all, top, watch,
         },
         logs,
         setup::names,
@@ -61,6 +61,8 @@ pub(crate) enum InspectVerb {
     },
     /// Show the CPU, memory, restarts and uptime of nodes.
     Top(top::Top),
+    /// Print the run's Prometheus metrics.
+    Metrics(metrics::Metrics),
     /// Print the address of a service.
     Port(port::Port),
     /// List the machines for rent that match a group.
@@ -112,6 +114,7 @@ impl InspectVerb {
                 explain::run(&target.lenient()?, &subject, short).await
             }
             Self::Top(args) => top::run(&target.lenient()?, &args).await,
+            Self::Metrics(args) => metrics::run(&target.lenient()?, &args).await,
             Self::Port(args) => port::run(&target.lenient()?, &args).await,
             Self::Offers(args) => offers::run(&target.local("offers")?.open()?, &args).await,
             Self::Export { write, .. } => export::run(&target.open()?, write).await,

@@ -26,6 +26,7 @@ use crate::cli::{
         },
         setup::token::{self, TokenVerb},
         supply::SupplyVerb,
+        support::{self, SupportVerb},
         systemd::SystemdVerb,
         volume::{self, VolumeVerb},
     },
@@ -104,6 +105,9 @@ pub(crate) enum ManageVerb {
     /// Manage access tokens for the driver's network API.
     #[command(subcommand)]
     Token(TokenVerb),
+    /// Write a redacted archive for a bug report.
+    #[command(subcommand)]
+    Support(SupportVerb),
     /// Check the local setup, or test a provider.
     Doctor {
         #[command(flatten)]
@@ -182,6 +186,10 @@ impl ManageVerb {
             Self::Ownership(verb) => ownership::run(&target.local("ownership")?.lenient()?, &verb),
             Self::Provider(verb) => provider::run(&target.local("provider")?.open()?, &verb).await,
             Self::Token(verb) => token::run(&target.local("token")?.lenient()?, &verb),
+            Self::Support(verb) => {
+                let Target { global, catalogue, file, .. } = *target.local("support")?;
+                Box::pin(verb.run(&support::Run::find(global, catalogue, file)?)).await
+            }
             Self::Doctor { provider, .. } => {
                 doctor::run(&target.local("doctor")?.open()?, provider.as_deref()).await
             }

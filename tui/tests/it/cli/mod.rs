@@ -2,6 +2,7 @@
 
 pub(crate) mod agent;
 pub(crate) mod backend;
+mod bundle;
 pub(crate) mod commands;
 pub(crate) mod daemon;
 pub(crate) mod data;

@@ -88,6 +88,16 @@ pub(crate) async fn run(context: &Context, args: &Status) -> Outcome {
     Ok(Exit::Done)
 }
 
+/// The whole status, as `--json` prints it.
+pub(crate) async fn json(context: &Context) -> Result<serde_json::Value, Failure> {
+    let drivers = drivers(context).await;
+    let (view, stale) = inspected(context, leader(drivers.as_ref())).await?;
+    let (resources, extras) = (resources::list(context).await?, extras(context).await?);
+    let mut json = StatusJson::new(&view, &resources);
+    (json.extras, json.stale, json.drivers) = (extras, stale, drivers.and_then(Result::ok));
+    Ok(serde_json::json!(json))
+}
+
 /// The drivers of a run in etcd, or why they are unknown. `None` for another run.
 async fn drivers(context: &Context) -> Option<Result<Drivers, String>> {
     if let Some(remote) = &context.remote {

@@ -99,7 +99,7 @@ fn single_slot(context: &Context, subjects: &[String]) -> Option<LogicalNodeId> 
 /// Starts reading, and calls `found` with each slot that `query` names now.
 ///
 /// The driver is asked only if it is remote, or may know a secret that cannot be read here.
-async fn open(
+pub(crate) async fn open(
     context: &Context,
     query: LogQuery,
     mut found: impl FnMut(&LogicalNodeId),
