@@ -266,7 +266,7 @@ impl Client {
         &self,
     ) -> Result<Option<crate::view::MaintenanceView>, CallError> {
         type Reply = crate::view::maintenance::model::MaintenanceBody;
-        match self.call::<Reply>(Method::GET, "/v1/maintenance", Body::empty()).await {
+        match self.get::<Reply>("/v1/maintenance").await {
             // A driver of release 0.1 has neither the route nor windows.
             Err(CallError::Refused(refusal)) if refusal.kind == RefusalKind::Invalid => Ok(None),
             body => Ok(body?.maintenance),

@@ -188,6 +188,6 @@ fn exception(section: &Section<'_>, out: &mut Report) -> Exception {
 /// Midnight in UTC of a date without a time.
 fn start_of_day(text: &str) -> Option<Timestamp> {
     let date = text.parse::<Date>().ok().filter(|date| date.to_string() == text)?;
-    let at = date.to_zoned(TimeZone::UTC).ok()?.timestamp();
+    let at = date.to_zoned_datetime(TimeZone::UTC).ok()?.timestamp();
     u64::try_from(at.as_millisecond()).ok().map(Timestamp::from_millis)
 }
