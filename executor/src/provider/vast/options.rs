@@ -71,7 +71,7 @@ impl Options {
         let known =
             [&["api_key", "url", locks::OPTION, registries::KEY][..], &DURATIONS, &SSH_KEYS]
                 .concat();
-        (read, reader.finish(&known, |key| key))
+        (read, reader.finish(&known, registries::option_name))
     }
 
     /// The capabilities of the machines, without those of the SSH bootstrap.

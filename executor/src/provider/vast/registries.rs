@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use reconciler_core::desired::SecretRef;
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use super::api::{Api, ApiError, Kind};
 use crate::{
@@ -16,18 +16,33 @@ pub(super) const KEY: &str = "registries";
 const HINT: &str =
     r#"for example, registries."ghcr.io" = { username = "me", password = "env:GHCR_TOKEN" }"#;
 
+/// The option that a dotted key belongs to.
+pub(super) fn option_name(key: &str) -> &str {
+    if key.split('.').next() == Some(KEY) { KEY } else { key }
+}
+
 /// The user name and the password for each registry.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Registries(BTreeMap<String, (String, SecretRef)>);
 
 impl Registries {
     pub(super) fn read(reader: &mut OptionReader<'_>) -> Self {
-        let table = reader.value(KEY, "a table of registries", HINT, Value::as_object);
+        // The options have dotted keys, and a host has dots too.
+        let mut tables: BTreeMap<&str, Map<String, Value>> = BTreeMap::new();
+        let options = reader.options;
+        for (key, value) in options.iter().filter(|(key, _)| option_name(key) == KEY) {
+            match key.split_once('.').and_then(|(_, rest)| rest.rsplit_once('.')) {
+                Some((host, field)) => {
+                    tables.entry(host).or_default().insert(field.to_owned(), value.clone());
+                }
+                None => reader.report(key, "expected a table for each registry", HINT),
+            }
+        }
         let mut logins = BTreeMap::new();
-        for (host, login) in table.into_iter().flatten() {
-            match read_login(host, login) {
+        for (host, login) in tables {
+            match read_login(host, &Value::Object(login)) {
                 Ok((host, login)) => drop(logins.insert(host, login)),
-                Err(problem) => reader.report(KEY, format!("`{host}` {problem}"), HINT),
+                Err(problem) => reader.report(&format!("{KEY}.{host}"), problem, HINT),
             }
         }
         Self(logins)
