@@ -19,6 +19,7 @@ use driver::{
 };
 use reconciler_core::{
     desired::ClusterShape,
+    drift::DriftKind,
     id::{GroupId, LogicalNodeId},
 };
 
@@ -230,7 +231,9 @@ async fn inspected(
     }
     if let Some(leader) = leader {
         let (shape, offline) = (&context.loaded.shape, Offline::open(&context.paths)?);
-        let view = offline.led_by(leader, &shape.run, shape.uuid, system_clock()()).view();
+        let mut view = offline.led_by(leader, &shape.run, shape.uuid, system_clock()()).view();
+        // The leader lists the providers, and its listings are not journaled.
+        view.drift.retain(|drift| drift.kind != DriftKind::Unobserved);
         return Ok((with_local_context(context, view), BTreeSet::new()));
     }
     let options = context.options(StartMode::Waiting, Duration::ZERO);
