@@ -90,6 +90,7 @@ pub mod view;
 pub use backend::ConfirmedBackend;
 pub use client::{
     connection::DriverClient,
+    history::events::events_after,
     inspected::Inspected,
     logs::LogStream,
     offline::{Offline, OfflineError, events},

@@ -4,6 +4,7 @@ pub(crate) mod connection;
 mod cost;
 mod drivers;
 mod exec;
+pub(crate) mod history;
 mod hosts;
 pub(crate) mod inspected;
 pub(crate) mod logs;

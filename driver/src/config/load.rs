@@ -200,7 +200,8 @@ fn root_settings(
     let confirm = confirm(root, out);
     let parallelism = super::sections::limits::parallelism(root, out);
     let agents = agent::read(root, out);
-    let providers = provider::read(root, version, registry, out);
+    let mut providers = provider::read(root, version, registry, out);
+    super::sections::retention::limit_output(root, &mut providers, registry);
     let mut parsed = group::read(root, version, &providers, out);
     if supplied.is_some() {
         defaults::require_uuid(root, &providers, registry, out);

@@ -11,6 +11,7 @@ pub(crate) mod event_loop;
 pub(crate) mod fact_queue;
 pub(crate) mod inventory;
 pub(crate) mod journal_writer;
+pub(crate) mod log_sweep;
 pub(crate) mod pacer;
 pub(crate) mod probes;
 pub(crate) mod publisher;

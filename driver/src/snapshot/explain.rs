@@ -64,6 +64,9 @@ impl Snapshot {
                 one.facts.push(fact.clone());
             }
         }
+        for one in &mut found {
+            one.facts.extend(self.limit_facts(&one.node.slot.group));
+        }
         let known = |orphan: &OrphanView| found.iter().any(|one| one.node.slot == orphan.slot);
         let of = |orphan: &OrphanView| {
             orphan.slot.group.as_str() == subject || orphan.slot.to_string() == subject

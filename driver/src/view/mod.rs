@@ -12,6 +12,7 @@ mod explain;
 pub(crate) mod health;
 pub(crate) mod hosts;
 mod journal;
+mod limits;
 pub(crate) mod maintenance;
 mod orphans;
 pub(crate) mod plan;
@@ -41,6 +42,7 @@ pub use explain::{BlockerView, ExplainView, FactValue, FactView, Moment, PastVie
 pub use health::{HealthView, ReadyView};
 pub use hosts::model::{HostAction, HostPlacement, HostView};
 pub use journal::{EventsView, OperationStepView, OperationView};
+pub use limits::model::{LimitsView, RestartBudgetView};
 pub use maintenance::model::{DeferredView, MaintenanceView, OutsideWindow, WindowView};
 pub use orphans::model::{OrphanDetails, OrphansView};
 pub use plan::inputs::Basis;

@@ -16,6 +16,7 @@ mod plan;
 mod probes;
 mod properties;
 mod resources;
+mod restart_budget;
 mod retries;
 mod rollout;
 mod rules;

@@ -18,8 +18,8 @@ use super::{
 use crate::{
     api::wire::{ApplyCall, PlanCall, PullsBody, ReleaseCall},
     view::{
-        AcceptedView, Change, CostView, Drivers, Edit, EventsView, ExplainView, Moment, OutputView,
-        PastView, PlanView, Refusal, RefusalKind, ReleaseView, ResourceView, RunView,
+        AcceptedView, Change, CostView, Drivers, Edit, EventsView, ExplainView, LimitsView, Moment,
+        OutputView, PastView, PlanView, Refusal, RefusalKind, ReleaseView, ResourceView, RunView,
         consent::Consent,
         cost::run::CostBody,
         health::{DriversBody, not_leader},
@@ -133,6 +133,16 @@ impl Client {
             // A driver of release 0.1 has neither the route nor prices.
             Err(CallError::Refused(refusal)) if refusal.kind == RefusalKind::Invalid => Ok(None),
             body => Ok(body?.cost),
+        }
+    }
+
+    pub(crate) async fn limits(&self) -> Result<LimitsView, CallError> {
+        match self.get("/v1/limits").await {
+            // A driver of release 0.1 has neither the route nor limits.
+            Err(CallError::Refused(it)) if it.kind == RefusalKind::Invalid => {
+                Ok(LimitsView::default())
+            }
+            limits => limits,
         }
     }
 

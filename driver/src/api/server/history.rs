@@ -19,7 +19,7 @@ use checkpoint::{
     read_journal,
     store::{OpenError, ReadStore},
 };
-use reconciler_core::id::{OperationId, Uuid};
+use reconciler_core::id::OperationId;
 use tokio::time::{Instant, timeout_at};
 
 use super::{
@@ -29,11 +29,8 @@ use super::{
 };
 use crate::{
     api::wire::{EventsQuery, OperationsQuery, PastQuery},
-    controller::restore::event_view,
-    past::explain::explain_past,
-    view::{
-        EventsView, Moment, OperationStepView, OperationView, Refusal, RefusalKind, refusal::refuse,
-    },
+    past::{cursor::Cursor, explain::explain_past},
+    view::{Moment, OperationStepView, OperationView, Refusal, RefusalKind, refusal::refuse},
 };
 
 /// The page size if the request has no `limit`.
@@ -49,18 +46,20 @@ pub(crate) async fn events(
 ) -> Result<Response, Refused> {
     let Query(query) = query.map_err(|bad| refuse(RefusalKind::Invalid, bad.body_text()))?;
     let run = api.handle.published().borrow().shape().uuid;
-    let after = query.after.as_deref().map(|cursor| parse_cursor(cursor, run)).transpose()?;
+    let mut after =
+        query.after.as_deref().map_or(Ok(Cursor::Newest), |it| Cursor::parse(it, run))?;
     let limit = page_size(query.limit)?;
     let deadline =
         Instant::now() + if query.wait { LONG_POLL_WAIT } else { std::time::Duration::ZERO };
     let mut published = api.handle.published();
     loop {
         published.borrow_and_update();
-        let page = read(&api, move |reader| page(reader, after, limit, run)).await?;
+        let page = read(&api, move |reader| after.page(reader, limit, run)).await?;
         let gone = published.has_changed().is_err();
         if !page.events.is_empty() || page.gap.is_some() || gone || Instant::now() >= deadline {
             return Ok(Json(page).into_response());
         }
+        after = Cursor::parse(&page.cursor, run)?;
         let again = deadline.min(Instant::now() + SYNC_WAIT);
         drop(timeout_at(again, published.changed()).await);
     }
@@ -135,62 +134,6 @@ async fn read<T: Send + 'static>(
     }
 }
 
-fn page(
-    reader: &dyn ReadStore,
-    after: Option<u64>,
-    limit: u32,
-    run: Uuid,
-) -> Result<EventsView, OpenError> {
-    // Read this first, so that an event written between the two queries is never counted as
-    // missing.
-    let present = reader.events(None, 1)?.last().map_or(0, |row| row.seq);
-    let mut rows = reader.events(after, limit.saturating_add(1))?;
-    let more = after.is_some() && rows.len() > size(limit);
-    if after.is_some() {
-        rows.truncate(size(limit));
-    } else {
-        let over = rows.len().saturating_sub(size(limit));
-        rows.drain(..over);
-    }
-    let newest = rows.last().map_or(present, |row| row.seq);
-    // Sequence numbers are contiguous, so a missing one was pruned.
-    let missing = match after {
-        Some(after) => newest.saturating_sub(after).saturating_sub(count(rows.len())),
-        // A partial page starts at the first event, unless that was pruned.
-        None if rows.len() < size(limit) => newest.saturating_sub(count(rows.len())),
-        None => 0,
-    };
-    let gap = match after {
-        Some(after) if after > newest => {
-            Some("the cursor is ahead of the journal, which may have been restored".to_owned())
-        }
-        _ if missing > 0 => Some(format!("{missing} older events have been pruned")),
-        _ => None,
-    };
-    let events = rows.iter().map(event_view).collect();
-    Ok(EventsView { events, cursor: cursor(newest, run), more, gap })
-}
-
-/// Encodes the cursor of a page whose last event is `seq`.
-fn cursor(seq: u64, run: Uuid) -> String {
-    format!("{seq:x}-{}", run_tag(run))
-}
-
-/// Decodes a cursor into a sequence number.
-fn parse_cursor(cursor: &str, run: Uuid) -> Result<u64, Refusal> {
-    let parsed = cursor.split_once('-').filter(|(_, of)| *of == run_tag(run));
-    let parsed = parsed.and_then(|(seq, _)| u64::from_str_radix(seq, 16).ok());
-    parsed.ok_or_else(|| Refusal {
-        hint: Some("pass the `cursor` of an earlier response unchanged".to_owned()),
-        ..refuse(RefusalKind::Invalid, "the cursor does not belong to this run")
-    })
-}
-
-/// The part of a cursor that identifies the run.
-fn run_tag(run: Uuid) -> String {
-    run.to_string().chars().take(8).collect()
-}
-
 fn operation_view(row: &OperationRow) -> OperationView {
     OperationView {
         operation: row.id,
@@ -230,12 +173,4 @@ fn checkpoint_text<T: ToString, E: ToString>(checkpoint: &Result<T, E>) -> Strin
         Ok(mark) => mark.to_string(),
         Err(error) => format!("unknown: {}", error.to_string()),
     }
-}
-
-fn size(n: u32) -> usize {
-    usize::try_from(n).unwrap_or(usize::MAX)
-}
-
-fn count(n: usize) -> u64 {
-    u64::try_from(n).unwrap_or(u64::MAX)
 }

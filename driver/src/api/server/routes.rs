@@ -54,6 +54,7 @@ pub(crate) fn router(api: Api, guard: Guard) -> Router {
         .route("/metrics", get(metrics))
         .route("/v1/apply", post(apply))
         .route("/v1/cost", get(cost))
+        .route("/v1/limits", get(run_limits))
         .route("/v1/drivers", get(drivers))
         .route("/v1/endpoints", get(endpoints))
         .route("/v1/events", get(history::events))
@@ -211,6 +212,11 @@ async fn snapshot(
         Json(WithResources { released: latest.view(), resources }).into_response()
     })
     .await
+}
+
+async fn run_limits(State(api): State<Api>) -> Response {
+    let limits = api.handle.published().borrow().limits((api.clock)());
+    Json(limits).into_response()
 }
 
 async fn cost(State(api): State<Api>) -> Response {

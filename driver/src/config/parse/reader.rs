@@ -150,6 +150,17 @@ impl<'d> Section<'d> {
         self.quantity(key, "a duration such as \"8h\"", quantity::duration_with_unit, out)
     }
 
+    /// Reads a duration that has a unit and is more than zero.
+    pub(crate) fn period(&self, key: &str, out: &mut Report) -> Option<Millis> {
+        let wanted = "a duration such as \"10m\"";
+        let period = self.quantity(key, wanted, quantity::duration_with_unit, out)?;
+        if period.value == Millis::ZERO {
+            let message = format!("`{key}` must be more than zero");
+            out.push(Diagnostic::new(period.span, message).hint(format!("give {wanted}")));
+        }
+        Some(period.value)
+    }
+
     /// Reads a size in bytes.
     pub(crate) fn size(&self, key: &str, out: &mut Report) -> Option<At<u64>> {
         self.quantity(key, "a size such as \"512M\"", quantity::bytes, out)

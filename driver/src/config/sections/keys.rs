@@ -40,6 +40,8 @@ pub(crate) const ROOT: TableSchema = TableSchema {
         "dns",
         "orphans",
         "supply",
+        "restart_budget",
+        "retention",
         "store",
     ],
 };
@@ -80,6 +82,7 @@ pub(crate) const GROUP: TableSchema = TableSchema {
         "after",
         "power",
         "ttl",
+        "priority",
         "shape",
         "boot",
         "join",

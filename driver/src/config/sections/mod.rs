@@ -19,6 +19,7 @@ pub(crate) mod probes;
 pub(crate) mod provider;
 mod provider_settings;
 pub(crate) mod resources;
+pub(crate) mod retention;
 pub(crate) mod shape;
 pub(crate) mod store;
 pub(crate) mod supply;

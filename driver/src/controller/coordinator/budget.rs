@@ -13,6 +13,7 @@ use reconciler_core::{
     id::{Generation, GroupId, PlanHash},
     observed::ClusterState,
     placement::remember_data,
+    reconcile::ReconcilePlan,
     time::Timestamp,
 };
 
@@ -36,6 +37,7 @@ impl Spend {
         let mut prices = cluster.prices().clone();
         prices.last_orphans = ledger.orphan_prices();
         cluster.set_prices(prices);
+        cluster.set_restarts(ledger.restarts().to_vec());
         Self { ledger, is_unwritten: false, priced: None }
     }
 }
@@ -68,6 +70,21 @@ impl Controller {
         self.update_ledger(now);
         let is_unwritten = std::mem::take(&mut self.spend.is_unwritten);
         is_unwritten.then(|| ResourceWrite::Ledger(Arc::new(self.ledger().clone())))
+    }
+
+    /// Counts the restarts of `plan`, and adds an event if they use up the restart budget.
+    pub(super) fn spend_restarts(&mut self, plan: &ReconcilePlan, commit: &mut Commit) {
+        let (shape, now) = (self.desired.shape(), commit.at);
+        if self.cluster.spend_restarts(plan, shape, now) > 0
+            && let Some(budget) = &shape.run_settings().restart_budget
+            && budget.blocks_until(self.cluster.restarts(), 0, now).is_some()
+        {
+            let (attempts, window) = (budget.attempts, budget.window);
+            let text = format!(
+                "the restart budget of {attempts} per {window} is used up; further restarts wait"
+            );
+            self.recorder.record(Subject::Run, "budget", &text, now, commit);
+        }
     }
 
     /// The next time at which [`Self::enforce_budget`] has work.

@@ -163,6 +163,7 @@ impl Controller {
     ) {
         let Pass { commit, stats, output, .. } = pass;
         let now = commit.at;
+        self.spend_restarts(&plan, commit);
         let present = plan.looks.drain(..).map(|slot| (slot, AttemptSide::Present));
         let second = plan.second_looks.drain(..).map(|slot| (slot, AttemptSide::Second));
         output.inspections.extend(present.chain(second).filter_map(|(slot, side)| {

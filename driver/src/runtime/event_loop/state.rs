@@ -12,9 +12,9 @@ use crate::{
     options::Options,
     runtime::{
         agents::registry::Agents, context::Context, election::health::StoreHealth,
-        inventory::collect::Inventory, pacer::Pacer, probes::run::Probes, publisher::Publisher,
-        reload::apply::Reload, requests::queue::RequestQueue, resources::runner::ResourceRunner,
-        supply::UpdateChecks, time_gap::LastRun,
+        inventory::collect::Inventory, log_sweep::LogSweep, pacer::Pacer, probes::run::Probes,
+        publisher::Publisher, reload::apply::Reload, requests::queue::RequestQueue,
+        resources::runner::ResourceRunner, supply::UpdateChecks, time_gap::LastRun,
     },
     snapshot::published::Snapshot,
 };
@@ -32,6 +32,7 @@ pub(crate) struct EventLoop {
     pub(super) publisher: Publisher,
     pub(super) pacer: Pacer,
     pub(super) update_checks: UpdateChecks,
+    pub(super) log_sweep: LogSweep,
     pub(super) store: StoreHealth,
     pub(super) last_run: LastRun,
     /// True once the workloads from the journal are being watched.
@@ -58,6 +59,7 @@ impl EventLoop {
             reload: Reload::new(options),
             requests: RequestQueue::default(),
             publisher: Publisher::new(&cx.controller, now),
+            log_sweep: LogSweep::new(options.paths.clone()),
             pacer: Pacer::new(options.pace),
             update_checks: UpdateChecks::default(),
             store: StoreHealth::default(),

@@ -119,6 +119,7 @@ impl EventLoop {
                 self.cx.facts.set_trigger("audit");
                 self.cx.controller.mark_all();
             }
+            self.log_sweep.poll(self.cx.controller.shape().run_settings().retention, now);
             self.probes.run_due(&mut self.cx, &self.agents);
         }
         while self.may_pass() && self.has_work() {

@@ -2,13 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use driver::view::{CostView, MaintenanceView, ResourceView, RunView};
+use driver::view::{CostView, LimitsView, MaintenanceView, ResourceView, RunView};
 use reconciler_core::id::LogicalNodeId;
 use serde::Serialize;
 
 /// The state of the features that a run may not use.
 #[derive(Default, Serialize)]
 pub(crate) struct Extras {
+    #[serde(flatten)]
+    pub(crate) limits: LimitsView,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) cost: Option<CostView>,
     #[serde(skip_serializing_if = "Option::is_none")]

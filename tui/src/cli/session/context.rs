@@ -251,7 +251,7 @@ impl Context {
             return Ok(None);
         }
         self.filesystem_warning().into_iter().for_each(print::note);
-        logging::start(&self.paths, None).map(Some)
+        logging::start(&self.paths, &self.loaded.shape, None).map(Some)
     }
 
     /// A warning, if the state directory is on a network file system.

@@ -10,6 +10,7 @@ use std::{
 
 use checkpoint::local::{make_dir, paths::StatePaths};
 use driver::StartError;
+use reconciler_core::desired::ClusterShape;
 use tracing_appender::{
     non_blocking::{NonBlockingBuilder, WorkerGuard},
     rolling::{Builder, RollingFileAppender, Rotation},
@@ -26,7 +27,7 @@ use crate::cli::{
     },
 };
 
-/// The number of daily log files to keep.
+/// The number of daily log files to keep, unless `[retention.logs]` asks for more.
 const FILES_KEPT: usize = 7;
 const PREFIX: &str = "levelhead";
 const DAY_SECS: u64 = 86_400;
@@ -39,7 +40,15 @@ pub(crate) struct Guard {
 }
 
 /// Starts logging to `paths`, and to stderr if a format is given. Honours `RUST_LOG`.
-pub(crate) fn start(paths: &StatePaths, stderr: Option<LogFormat>) -> Result<Guard, Failure> {
+pub(crate) fn start(
+    paths: &StatePaths,
+    shape: &ClusterShape,
+    stderr: Option<LogFormat>,
+) -> Result<Guard, Failure> {
+    // The driver applies the age itself; the appender must only not delete a file before that.
+    let age = shape.run_settings().retention.logs.max_age;
+    let days = age.map(|age| age.get() / 1_000 / DAY_SECS + 3);
+    let kept = days.and_then(|days| usize::try_from(days).ok()).unwrap_or(0).max(FILES_KEPT);
     let dir = paths.logs();
     let fail = |error: &dyn std::error::Error| {
         let text = format!("cannot write logs to {}: {error}", dir.display());
@@ -52,7 +61,7 @@ pub(crate) fn start(paths: &StatePaths, stderr: Option<LogFormat>) -> Result<Gua
         .rotation(Rotation::DAILY)
         .filename_prefix(PREFIX)
         .filename_suffix("log")
-        .max_log_files(FILES_KEPT)
+        .max_log_files(kept)
         .build(&dir)
         .map_err(|error| fail(&error))?;
     let files = PrivateFiles::new(files, dir.clone()).map_err(|error| fail(&error))?;

@@ -1,5 +1,6 @@
-//! The limits on cost and lifetime.
+//! The limits on cost, lifetime and restarts.
 
+pub(crate) mod restarts;
 mod table;
 
 pub(crate) use table::read;

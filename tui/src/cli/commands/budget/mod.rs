@@ -1,5 +1,6 @@
 //! `levelhead budget`: shows the cost of a run, and clears an expiry.
 
+pub(crate) mod limits;
 mod status;
 mod verb;
 

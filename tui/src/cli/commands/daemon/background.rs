@@ -56,7 +56,7 @@ pub(crate) struct BackgroundFlags {
 pub(crate) async fn run(context: &Context, flags: BackgroundFlags, pace: Duration) -> Outcome {
     let failed = |error| Failure::internal("cannot move to the background", &error);
     rustix::process::setsid().map_err(|error| failed(io::Error::from(error)))?;
-    let _guard = logging::start(&context.paths, None)?;
+    let _guard = logging::start(&context.paths, &context.loaded.shape, None)?;
     let (stops, is_tied) = (StopSignals::listen()?, flags.tied);
     let parent = Parent { is_waiting: true, is_tied, wants_notice: flags.may_stand_by };
     let mut process = Background { context, stops, requests: None, parent, stop: None };

@@ -36,7 +36,7 @@ pub(crate) async fn run(
     copy_logs: bool,
     listening: &ListenFlags,
 ) -> Outcome {
-    let _guard = logging::start(&context.paths, Some(log_format))?;
+    let _guard = logging::start(&context.paths, &context.loaded.shape, Some(log_format))?;
     if let Some(warning) = context.filesystem_warning() {
         tracing::warn!("{warning}");
     }

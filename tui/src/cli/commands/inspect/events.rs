@@ -3,7 +3,10 @@
 use std::time::Duration;
 
 use clap::Args;
-use driver::{api::Client, view::EventView};
+use driver::{
+    api::Client,
+    view::{EventView, EventsView},
+};
 
 use super::status;
 use crate::cli::{
@@ -32,6 +35,9 @@ pub(crate) struct Events {
     /// Start after the event with this sequence number. Not available with --attach.
     #[arg(long, value_name = "SEQ")]
     after: Option<u64>,
+    /// Continue from the cursor of an earlier call, or from `start` or `end`, and print the next one.
+    #[arg(long, value_name = "CURSOR", conflicts_with = "after", value_parser = cursor)]
+    cursor: Option<String>,
     /// Maximum number of events to show (up to 1000 with --attach).
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..))]
     limit: u32,
@@ -40,7 +46,16 @@ pub(crate) struct Events {
     follow: bool,
 }
 
+/// A cursor goes into a URL as it is.
+fn cursor(text: &str) -> Result<String, &'static str> {
+    let is_plain = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
+    is_plain.then(|| text.to_owned()).ok_or("give the cursor of an earlier call, `start` or `end`")
+}
+
 pub(crate) async fn run(context: &Context, args: &Events) -> Outcome {
+    if let Some(cursor) = &args.cursor {
+        return run_from(context, cursor.clone(), args).await;
+    }
     let Events { after, limit, follow, ref selection, .. } = *args;
     if let Some(named) = &context.remote {
         if after.is_some() {
@@ -82,6 +97,53 @@ pub(crate) async fn run(context: &Context, args: &Events) -> Outcome {
         }
         page = driver::events(&context.paths, seen.or(Some(0)), PAGE).map_err(Failure::from)?;
     }
+}
+
+/// Prints the page of events after `cursor` with the next cursor, and with `--follow` every later one.
+async fn run_from(context: &Context, mut cursor: String, args: &Events) -> Outcome {
+    let (mut stops, mut is_first) = (StopSignals::listen()?, true);
+    loop {
+        let mut page = match &context.remote {
+            Some(named) => named.client.events(Some(&cursor), args.limit, false).await?,
+            None => driver::events_after(
+                &context.paths,
+                context.loaded.shape.uuid,
+                &cursor,
+                args.limit,
+            )?,
+        };
+        if is_first {
+            check_names(context, &args.selection, &page.events).await?;
+        }
+        page.events.retain(|event| args.selection.has(&event.subject));
+        if std::mem::take(&mut is_first) || page.gap.is_some() || !page.events.is_empty() {
+            print_with_cursor(context, &page)?;
+        }
+        if !args.follow || print::is_stdout_closed() {
+            return Ok(Exit::Done);
+        }
+        cursor = page.cursor;
+        tokio::select! {
+            reason = stops.requested() => return Ok(exit_of(reason)),
+            () = tokio::time::sleep(if page.more { Duration::ZERO } else { PERIOD }) => {}
+        }
+    }
+}
+
+fn print_with_cursor(context: &Context, page: &EventsView) -> Result<(), Failure> {
+    if context.global.json {
+        return print::json(page);
+    }
+    if let Some(gap) = &page.gap {
+        print::line(format!("gap: {gap}"));
+    }
+    page.events.iter().try_for_each(|event| print(context, event))?;
+    print::line(format!(
+        "cursor: {}{}",
+        page.cursor,
+        if page.more { " (more follow)" } else { "" }
+    ));
+    Ok(())
 }
 
 /// Prints the events of a remote driver through its API.

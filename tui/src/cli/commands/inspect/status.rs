@@ -117,6 +117,7 @@ fn leader(drivers: Option<&Result<Drivers, String>>) -> Option<&Member> {
 async fn extras(context: &Context) -> Result<Extras, Failure> {
     Ok(Extras {
         cost: budget::read(context).await?,
+        limits: budget::limits::read(context).await?,
         maintenance: maintenance::read(context).await?,
     })
 }

@@ -59,6 +59,7 @@ pub(super) fn show(
         .into_iter()
         .chain(resource_text::remarks(resources))
         .for_each(print::line);
+    crate::cli::commands::budget::limits::remarks(&extras.limits).for_each(print::line);
     extras.cost.iter().flat_map(cost_text::remarks).for_each(print::line);
     if let Some(view) = &extras.maintenance {
         let lines =

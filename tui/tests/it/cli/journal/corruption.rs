@@ -23,7 +23,7 @@ fn interrupted_update() -> World {
 }
 
 /// Modifies the journal directly with `sql`.
-fn corrupt(world: &World, sql: &str) {
+pub(super) fn corrupt(world: &World, sql: &str) {
     let db = rusqlite::Connection::open(world.state().join("journal.db")).unwrap();
     assert_eq!(db.execute(sql, []).unwrap(), 1, "{sql}");
 }

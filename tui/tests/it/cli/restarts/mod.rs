@@ -1,5 +1,6 @@
 //! Automatic restarts, and deadlines that survive a stopped driver.
 
+mod budget;
 mod crash_loop;
 mod exec_provider;
 pub(crate) mod failure;

@@ -60,6 +60,13 @@ pub(crate) enum JournalVerb {
         #[command(flatten)]
         at: JournalFlags,
     },
+    /// Rebuild damaged rows from what the providers have.
+    Repair {
+        #[command(flatten)]
+        how: JournalConfirmFlags,
+        #[command(flatten)]
+        at: JournalFlags,
+    },
     /// Move a damaged journal aside and start an empty one.
     Quarantine {
         #[command(flatten)]

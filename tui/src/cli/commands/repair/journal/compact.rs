@@ -97,7 +97,7 @@ fn show(preview: &Preview) {
     print::line(format!("journal size: {} bytes", preview.bytes));
 }
 
-fn failure(error: CompactError, journal: &JournalLocation, again: &str) -> Failure {
+pub(super) fn failure(error: CompactError, journal: &JournalLocation, again: &str) -> Failure {
     match error {
         CompactError::Journal(error) => lock_failure(error, journal),
         CompactError::Backup(error) => error.into(),

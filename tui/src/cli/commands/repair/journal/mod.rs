@@ -6,6 +6,7 @@ mod compact;
 mod etcd;
 mod inspect;
 mod location;
+mod rebuild;
 mod replace;
 mod run;
 mod verify;

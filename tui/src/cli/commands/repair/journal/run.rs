@@ -12,7 +12,7 @@ use super::{
     },
     inspect,
     location::JournalLocation,
-    replace, verify,
+    rebuild, replace, verify,
 };
 use crate::cli::{
     args::global::Global,
@@ -39,6 +39,9 @@ pub(crate) fn run(verb: JournalVerb, global: &Global, catalogue: &ProviderRegist
         }
         JournalVerb::Quarantine { how, at } => {
             write(at, &|it, etcd| replace::quarantine(it, etcd, how.confirm))
+        }
+        JournalVerb::Repair { how, at } => {
+            write(at, &|it, etcd| rebuild::run(it, etcd, how.confirm))
         }
         JournalVerb::Compact { older_than, keep, backup, how, at } => {
             let scope = compact::Scope { older_than, keep, backup };

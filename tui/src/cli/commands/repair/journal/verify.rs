@@ -53,6 +53,7 @@ fn check_journal(journal: &JournalLocation) -> Outcome {
             print::note(
                 "a driver can still use it: the damage affects only history or puts its subject on hold",
             );
+            print::note(format!("to see what can be repaired: {}", journal.command("repair")));
             Ok(Exit::NotConverged)
         }
         Integrity::Unrecoverable => {

@@ -1,0 +1,29 @@
+//! Shows a run's restart budget and retention.
+
+use reconciler_core::{id::GroupId, time::Timestamp};
+
+use super::published::Snapshot;
+use crate::view::{FactValue, FactView, LimitsView};
+
+impl Snapshot {
+    /// The restart budget as of `now`, and the retention limits.
+    pub fn limits(&self, now: Timestamp) -> LimitsView {
+        LimitsView::of(&self.shape, self.cluster.restarts(), now)
+    }
+
+    /// The facts that `explain` adds to a node of `group`.
+    pub(super) fn limit_facts(&self, group: &GroupId) -> impl Iterator<Item = FactView> {
+        let LimitsView { restart_budget, retention } = self.limits(self.at);
+        let budget = restart_budget.map(|it| {
+            let priority = it.priorities.get(group).copied().unwrap_or(0);
+            ("restart budget", format!("{it}; its group has priority {priority}"))
+        });
+        let output = retention.and_then(|it| it.output.max_age);
+        let output = output.map(|age| ("earlier output kept for", age.to_string()));
+        let fact = |(name, text): (&str, String)| FactView {
+            name: name.to_owned(),
+            value: FactValue::Text(text),
+        };
+        budget.into_iter().chain(output).map(fact)
+    }
+}

@@ -1,0 +1,74 @@
+//! `[retention]` limits the journal, the driver's logs and the archived output.
+
+use std::{
+    fs::{self, File},
+    path::Path,
+    time::{Duration, SystemTime},
+};
+
+use crate::{
+    cli::guides::follow,
+    support::world::{World, servers, until_true},
+};
+
+const PAGE: &str = include_str!("../../../../../docs/operating/retention.md");
+
+fn rows(world: &World, table: &str) -> i64 {
+    let db = rusqlite::Connection::open(world.state().join("journal.db")).unwrap();
+    db.query_row(&format!("SELECT count(*) FROM {table}"), [], |row| row.get(0)).unwrap()
+}
+
+fn age(path: &Path, days: u64) {
+    let time = SystemTime::now() - Duration::from_secs(days * 86_400);
+    File::open(path).unwrap().set_modified(time).unwrap();
+}
+
+#[test]
+fn the_example_limits_logs_and_archives() {
+    let example = PAGE.split("```").nth(1).unwrap().trim_start_matches("toml");
+    let (mut world, mut seen) =
+        (World::new(&format!("{}{example}", servers("web", 1))), String::new());
+    follow(&world, PAGE, |_, text| seen.push_str(text));
+    assert!(seen.contains("retention: events.max_age 90d, events.max_rows 10000"), "{seen}");
+
+    let log = |day: u64, days| {
+        let path = world.state().join(format!("logs/levelhead.2020-01-{day}.log"));
+        fs::write(&path, "a line\n").unwrap();
+        age(&path, days);
+        path
+    };
+    let (old, kept): (_, Vec<_>) = (log(10, 31), (11..20).map(|day| log(day, 29)).collect());
+    let [gone, recent] = [(1, 8), (2, 6)].map(|(attempt, days)| {
+        let dir = world.state().join(format!("providers/process/.last.web-0/web-0.{attempt}"));
+        fs::create_dir_all(&dir).unwrap();
+        age(&dir, days);
+        dir
+    });
+    world.drive();
+    until_true("the old files are deleted", || !old.exists() && !gone.exists());
+    assert!(recent.exists() && kept.iter().all(|path| path.exists()));
+}
+
+#[test]
+fn small_limits_prune_history_and_files_and_leave_the_run_intact() {
+    let limits = "[retention]\nevents.max_rows = 5\noperations.max_rows = 1\n\
+                  logs.max_size = \"4K\"\noutput.max_size = \"4K\"\n";
+    let chatty =
+        crate::support::world::group("web", 1, r#"["sh", "-c", "seq 20000; exec sleep 86394"]"#);
+    let mut world = World::new(&format!("{chatty}{limits}"));
+    world.expect(0, &["up", "--yes", "FILE"]);
+    world.expect(0, &["restart", "web", "--yes", "--file", "FILE"]);
+    assert_eq!((rows(&world, "event"), rows(&world, "operation")), (5, 1));
+    world.expect(0, &["journal", "verify"]);
+    until_true("the output is rotated", || {
+        let output = world.expect(0, &["logs", "web-0", "--tail", "100000", "--file", "FILE"]).out;
+        output.contains("20000") && output.lines().count() < 2_000
+    });
+
+    let (pids, log) = (world.pids(), world.state().join("logs/levelhead.2999-01-01.log"));
+    fs::write(&log, "a line\n".repeat(2_000)).unwrap();
+    world.drive();
+    until_true("the newest log is cut", || (1..4_096).contains(&fs::metadata(&log).unwrap().len()));
+    world.until_state("converged");
+    assert_eq!(world.pids(), pids);
+}
