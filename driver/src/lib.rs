@@ -99,7 +99,7 @@ pub use client::{
 pub use config::sections::agent::AgentListenConfig;
 pub use mailbox::{handle::Handle, message::StopReason};
 pub use options::{ConfigWatch, Content, Load, Options, OptionsBuilder, StartMode};
-pub use past::explain::explain_past;
+pub use past::{explain::explain_past, trace::read_trace};
 pub use runtime::{
     election::candidate::{Candidate, Duties, Role},
     event_loop::{DriveError, Ended},

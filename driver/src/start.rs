@@ -42,6 +42,7 @@ use crate::{
         journal_writer::JournalWriter,
         resources::{handlers::Handlers, runner::ResourceRunner},
         shared::files::Shared,
+        traces::tracer::Tracer,
     },
 };
 
@@ -260,8 +261,13 @@ fn on_journal(
         Holdings { nodes: &recovered.records, resources: &journal.recovered_resources() };
     let (providers, guards) = build_providers(&options, holdings, true)?;
     let fence = journal.fence_reader();
+    let tracer = Tracer::from_env(&options, &recovered.open_operations);
     let backends = Backends { store: Box::new(journal), recovered, fence, providers };
-    Ok(assemble(options, backends, guards, (mailbox, inbox)))
+    let mut driver = assemble(options, backends, guards, (mailbox, inbox));
+    if let Some(tracer) = tracer {
+        driver.event_loop.trace_with(tracer);
+    }
+    Ok(driver)
 }
 
 /// Like [`start`], but with the store and providers that `make` returns instead of the journal on

@@ -7,6 +7,7 @@ mod compat;
 pub mod console;
 mod explain_rows;
 mod node_status;
+mod timeline;
 mod usage_text;
 
 #[doc(hidden)]

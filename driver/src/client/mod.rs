@@ -16,5 +16,6 @@ mod offline_logs;
 pub(crate) mod offline_operations;
 mod orphans;
 mod supply;
+mod traces;
 mod usage;
 pub(crate) mod watcher;

@@ -41,6 +41,8 @@ pub(crate) struct Reach {
     pub(crate) usage: Arc<UsageSampler>,
     /// Set if the run is in etcd.
     pub(crate) cluster: Option<checkpoint::etcd::Cluster>,
+    /// Set if the environment names a collector.
+    pub(crate) traces: Option<super::traces::ExportState>,
 }
 
 impl Handle {
@@ -88,7 +90,16 @@ impl Handle {
     /// Fails if there is no such slot or group.
     pub fn explain(&self, subject: &str) -> Result<Vec<ExplainView>, Refusal> {
         let latest = self.published.borrow().clone();
-        latest.explain(subject)
+        let mut views = latest.explain(subject)?;
+        if let Some(traces) = &self.reach.traces {
+            traces.explain(&mut views);
+        }
+        Ok(views)
+    }
+
+    /// Returns the state of the trace export, or `None` if the environment names no collector.
+    pub fn trace_export(&self) -> Option<crate::view::TraceExportView> {
+        self.reach.traces.as_ref().map(super::traces::ExportState::view)
     }
 
     /// Confirms the plan of `edit` that has `hash`, and returns the new generation.

@@ -6,4 +6,5 @@ pub(crate) mod exec;
 pub(crate) mod handle;
 pub(crate) mod logs;
 pub(crate) mod message;
+pub(crate) mod traces;
 mod usage;

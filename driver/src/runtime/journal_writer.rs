@@ -9,6 +9,7 @@ use executor::dispatch::Dispatcher;
 use reconciler_core::{durable::Durable, id::PlanHash, resource::ResourceRecord};
 use tokio::time::Instant;
 
+use super::traces::tracer::{Changes, Tracer};
 use crate::{
     controller::log_event::{LogEvent, PendingLogEvents},
     mailbox::message::Responder,
@@ -29,6 +30,7 @@ pub(crate) struct JournalWriter {
     barrier: Option<Ticket>,
     replies: VecDeque<(Ticket, DeferredReply)>,
     log: PendingLogEvents,
+    tracer: Option<Tracer>,
 }
 
 impl JournalWriter {
@@ -40,6 +42,24 @@ impl JournalWriter {
             barrier: None,
             replies: VecDeque::new(),
             log: PendingLogEvents::default(),
+            tracer: None,
+        }
+    }
+
+    /// Shows every later commit to `tracer`.
+    pub(crate) fn set_tracer(&mut self, tracer: Tracer) {
+        self.tracer = Some(tracer);
+    }
+
+    pub(crate) const fn tracer(&self) -> Option<&Tracer> {
+        self.tracer.as_ref()
+    }
+
+    /// Closes the store, and then waits briefly for the export of traces.
+    pub(crate) async fn close(self) {
+        drop(self.store);
+        if let Some(tracer) = self.tracer {
+            tracer.flush().await;
         }
     }
 
@@ -64,10 +84,14 @@ impl JournalWriter {
             self.progressed = Instant::now();
         }
         self.open_commits += 1;
+        let traced = self.tracer.as_mut().map(|tracer| (tracer, Changes::of(&commit)));
         let ticket = match self.store.resources().filter(|_| !resources.is_empty()) {
             Some(store) => store.submit_with(commit, resources),
             None => self.store.submit(commit),
         };
+        if let Some((tracer, changes)) = traced {
+            tracer.submitted(ticket, changes);
+        }
         self.log.wait(ticket, events);
         ticket
     }
@@ -133,6 +157,9 @@ impl JournalWriter {
             });
         }
         self.log.settle(committed.ticket, committed.result.is_ok());
+        if let Some(tracer) = &mut self.tracer {
+            tracer.committed(&committed);
+        }
         Some(committed)
     }
 

@@ -22,3 +22,4 @@ pub(crate) mod shared;
 pub(crate) mod standby;
 pub(crate) mod supply;
 pub(crate) mod time_gap;
+pub(crate) mod traces;

@@ -22,6 +22,7 @@ mod request;
 pub(crate) mod requester;
 pub(crate) mod resource;
 mod run;
+pub(crate) mod trace;
 pub(crate) mod usage;
 mod watch;
 
@@ -62,6 +63,7 @@ pub use run::{
     DriverView, EventView, FileView, GroupView, HoldView, NodeView, OrphanView, OutstandingView,
     PassView, ProviderView, RunState, RunView, SurgeView, UpdateView, VIEW_SCHEMA, WaitsForView,
 };
+pub use trace::model::{TraceExportView, TraceStepView, TraceView};
 pub use usage::model::{GroupUsage, NodeUsage, UsageView};
 pub use watch::WatchLine;
 

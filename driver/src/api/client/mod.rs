@@ -6,5 +6,6 @@ mod leader;
 pub(crate) mod logs;
 mod send;
 pub(crate) mod tls;
+mod traces;
 pub(crate) mod transport;
 pub(crate) mod watch;

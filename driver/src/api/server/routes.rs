@@ -20,6 +20,7 @@ use super::{
     metrics,
     response::{Body, Refused, body},
     state::Api,
+    traces,
     watch::handler,
 };
 use crate::{
@@ -76,6 +77,8 @@ pub(crate) fn router(api: Api, guard: Guard) -> Router {
         .route("/v1/resources", get(resources))
         .route("/v1/snapshot", get(snapshot))
         .route("/v1/supply", get(supply))
+        .route("/v1/trace", get(traces::trace))
+        .route("/v1/trace/export", get(traces::export))
         .route("/v1/usage", get(usage))
         .route("/v1/watch", get(handler::watch))
         .fallback(not_found)
@@ -180,9 +183,10 @@ async fn metrics(State(api): State<Api>) -> Result<Response, Refused> {
     let usage = usage.map(|view| view.groups).unwrap_or_default();
     let published = api.handle.published().borrow().clone();
     let (counters, now) = (Arc::clone(&api.counters), (api.clock)());
+    let traces = traces::metrics(&api);
     let kind = [(header::CONTENT_TYPE, metrics::CONTENT_TYPE)];
     blocking(move || {
-        (kind, metrics::render(published, usage, counters, now) + &etcd).into_response()
+        (kind, metrics::render(published, usage, counters, now) + &etcd + &traces).into_response()
     })
     .await
 }

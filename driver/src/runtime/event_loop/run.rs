@@ -84,7 +84,7 @@ impl EventLoop {
         }
         // The run lock is released last, so that no other driver creates a socket before this
         // point.
-        drop(cx.journal);
+        cx.journal.close().await;
         ended
     }
 

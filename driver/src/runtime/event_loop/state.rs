@@ -15,6 +15,7 @@ use crate::{
         inventory::collect::Inventory, log_sweep::LogSweep, pacer::Pacer, probes::run::Probes,
         publisher::Publisher, reload::apply::Reload, requests::queue::RequestQueue,
         resources::runner::ResourceRunner, supply::UpdateChecks, time_gap::LastRun,
+        traces::tracer::Tracer,
     },
     snapshot::published::Snapshot,
 };
@@ -82,6 +83,7 @@ impl EventLoop {
             secrets: self.secrets.clone(),
             usage: std::sync::Arc::clone(&self.usage),
             cluster: self.cluster.clone(),
+            traces: self.cx.journal.tracer().map(Tracer::state),
         };
         Handle::new(self.cx.mailbox.clone(), self.publisher.subscribe(), reach)
     }
@@ -108,6 +110,11 @@ impl EventLoop {
     /// Watches the space and the responsiveness of the etcd cluster that has the journal.
     pub(crate) fn watch_store(&mut self, cluster: checkpoint::etcd::Cluster) {
         self.store = StoreHealth::of(cluster);
+    }
+
+    /// Exports operations as traces. Handles that were made earlier do not report on it.
+    pub(crate) fn trace_with(&mut self, tracer: Tracer) {
+        self.cx.journal.set_tracer(tracer);
     }
 
     /// Makes the next reload apply the config file again if the run was taken down.

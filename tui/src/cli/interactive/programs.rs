@@ -12,7 +12,7 @@ use tokio::{
 use super::{file_copy::FileCopy, line_diff, local_access::LocalAccess};
 use crate::{
     cli::{
-        commands::exec,
+        commands::{exec, inspect::trace},
         output::{exit::Failure, print},
         session::{
             config_file::{ConfigFile, Purpose},
@@ -35,6 +35,10 @@ pub(crate) async fn serve(
     while let Some((program, result)) = launches.recv().await {
         let finished = match program {
             Program::Shell(name) => Finished::Message(shell(context, link, &name).await),
+            Program::Trace(which) => match trace::read(context, which.as_deref()).await {
+                Ok(trace) => Finished::Trace(Box::new(trace)),
+                Err(failure) => Finished::Message(failure.message),
+            },
             Program::Editor { fresh } => {
                 edit(context, fresh).await.unwrap_or_else(Finished::Message)
             }

@@ -15,6 +15,8 @@ pub(crate) struct Extras {
     pub(crate) cost: Option<CostView>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) maintenance: Option<MaintenanceView>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) traces: Option<driver::view::TraceExportView>,
 }
 
 /// A run with its resources.

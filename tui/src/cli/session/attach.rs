@@ -6,7 +6,10 @@ use driver::{DriveError, DriverClient, Ended, Handle, StartMode, StopReason};
 use tokio::task::{JoinError, JoinHandle};
 
 use super::context::Context;
-use crate::cli::output::exit::{Exit, Failure};
+use crate::cli::output::{
+    exit::{Exit, Failure},
+    print,
+};
 
 /// A client for the driver, and the driver itself if it is embedded.
 pub(crate) struct Session {
@@ -53,6 +56,9 @@ impl Session {
         let Some(own) = self.own.0 else { return Ok(None) };
         own.handle.stop(reason);
         let ended = own.task.await.map_err(|error| crashed(&error))?;
+        if let Some(problem) = own.handle.trace_export().and_then(|view| view.problem) {
+            print::note(format!("warning: cannot export traces: {problem}"));
+        }
         Ok(Some(ended?))
     }
 }

@@ -14,7 +14,7 @@ use crate::cli::{
         deploy::wait,
         inspect::{
             console, events, explain, explain_past, export, metrics, offers, port, status,
-            status_all, top, watch,
+            status_all, top, trace, watch,
         },
         logs,
         setup::names,
@@ -63,6 +63,8 @@ pub(crate) enum InspectVerb {
     Top(top::Top),
     /// Print the run's Prometheus metrics.
     Metrics(metrics::Metrics),
+    /// Draw the timeline of an operation.
+    Trace(trace::Trace),
     /// Print the address of a service.
     Port(port::Port),
     /// List the machines for rent that match a group.
@@ -115,6 +117,7 @@ impl InspectVerb {
             }
             Self::Top(args) => top::run(&target.lenient()?, &args).await,
             Self::Metrics(args) => metrics::run(&target.lenient()?, &args).await,
+            Self::Trace(args) => trace::run(&target.lenient()?, &args).await,
             Self::Port(args) => port::run(&target.lenient()?, &args).await,
             Self::Offers(args) => offers::run(&target.local("offers")?.open()?, &args).await,
             Self::Export { write, .. } => export::run(&target.open()?, write).await,

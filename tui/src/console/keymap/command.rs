@@ -118,6 +118,7 @@ pub(crate) static COMMANDS: &[Command] = &[
     plain("timestamps", Show(View::Log(Log::Times))),
     shell("token"),
     shell("top"),
+    with("trace", "OPERATION", None),
     plain("undo", Edit(Verb::Undo)),
     shell("up"),
     with("update", UPDATE, None),

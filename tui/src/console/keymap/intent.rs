@@ -309,6 +309,7 @@ impl Context {
                 Popup::Help { .. }
                 | Popup::Detail { .. }
                 | Popup::Pass { .. }
+                | Popup::Trace { .. }
                 | Popup::Invalid { .. },
             ) => Self::Reading,
             Some(Popup::Operations(_)) => Self::Choice,

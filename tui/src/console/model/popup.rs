@@ -39,6 +39,11 @@ pub(crate) enum Popup {
         pass: PassNumber,
         top: usize,
     },
+    /// The timeline of an operation.
+    Trace {
+        trace: Box<driver::view::TraceView>,
+        top: usize,
+    },
     /// The errors in the edited cluster file.
     Invalid {
         errors: Vec<String>,
@@ -145,6 +150,7 @@ impl Popup {
             | Self::Plan { top, .. }
             | Self::Release { top, .. }
             | Self::Invalid { top, .. }
+            | Self::Trace { top, .. }
             | Self::Pass { top, .. } => Some(top),
             Self::Operations(_) | Self::WriteBack | Self::Quit => None,
         }

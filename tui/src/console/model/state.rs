@@ -341,6 +341,7 @@ impl Model {
                 | Popup::Release { .. }
                 | Popup::Operations(_)
                 | Popup::Pass { .. }
+                | Popup::Trace { .. }
                 | Popup::Invalid { .. }
                 | Popup::WriteBack
                 | Popup::Quit,

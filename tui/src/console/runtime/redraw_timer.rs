@@ -86,6 +86,7 @@ fn of_popup(model: &Model) -> Option<Millis> {
         Popup::Help { .. }
         | Popup::Operations(_)
         | Popup::Pass { .. }
+        | Popup::Trace { .. }
         | Popup::Invalid { .. }
         | Popup::WriteBack
         | Popup::Quit => None,

@@ -155,6 +155,10 @@ impl Console {
 
     /// Lends the terminal to `program`. An embedded driver keeps running meanwhile.
     async fn run_program(&mut self, program: Program) -> Result<Option<Farewell>, ConsoleError> {
+        if matches!(program, Program::Trace(_)) {
+            self.tools.start(program);
+            return Ok(None);
+        }
         self.tools.want(None);
         self.input.stop();
         Screen::leave()?;
@@ -209,7 +213,7 @@ impl Console {
         match woken {
             Woken::Time => {}
             Woken::Tool(Received::Logs(delivery)) => self.model.show_logs(delivery),
-            Woken::Tool(Received::Message(text)) => return self.finish(Finished::Message(text)),
+            Woken::Tool(Received::Finished(result)) => return self.finish(result),
             Woken::Usage(usage) => {
                 self.model.show_usage(usage.as_ref());
                 self.record(|recorder| recorder.note_usage(usage));

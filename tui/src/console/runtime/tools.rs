@@ -27,6 +27,8 @@ pub(crate) struct Tools {
     next_delivery: Instant,
     launches: mpsc::UnboundedSender<Launch>,
     messages: mpsc::UnboundedReceiver<String>,
+    /// The result of a program that runs without the terminal.
+    pending: Option<oneshot::Receiver<Finished>>,
 }
 
 /// The other ends.
@@ -40,7 +42,7 @@ pub(crate) struct ToolServer {
 
 pub(super) enum Received {
     Logs(Delivery),
-    Message(String),
+    Finished(Finished),
 }
 
 impl Tools {
@@ -56,7 +58,8 @@ impl Tools {
             messages: sender,
         };
         let next_delivery = Instant::now();
-        (Self { request, delivery, delivered, next_delivery, launches, messages }, server)
+        let pending = None;
+        (Self { request, delivery, delivered, next_delivery, launches, messages, pending }, server)
     }
 
     /// Asks for these logs, or for none.
@@ -74,8 +77,14 @@ impl Tools {
             }
             self.delivered.changed().await
         };
+        let finished = async {
+            let result = self.pending.as_mut()?.await;
+            self.pending = None;
+            result.ok()
+        };
         tokio::select! {
-            Some(message) = self.messages.recv() => return Received::Message(message),
+            Some(text) = self.messages.recv() => return Received::Finished(Finished::Message(text)),
+            Some(result) = finished => return Received::Finished(result),
             Ok(()) = arrived, if logs => {}
             else => std::future::pending().await,
         }
@@ -87,6 +96,14 @@ impl Tools {
             false
         });
         Received::Logs(taken)
+    }
+
+    /// Starts `program`. [`Self::next`] returns its result.
+    pub(super) fn start(&mut self, program: Program) {
+        let (sender, result) = oneshot::channel();
+        // If nobody receives the request, there is no result.
+        drop(self.launches.send((program, sender)));
+        self.pending = Some(result);
     }
 
     /// Runs `program` to its end.

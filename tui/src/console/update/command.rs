@@ -36,6 +36,10 @@ pub(super) fn run(model: &mut Model, text: &str) -> Vec<Cmd> {
     if command.in_shell || (command.name == "logs" && !model.options.keys.has_tools()) {
         return in_shell(model, command.name, rest);
     }
+    if command.name == "trace" {
+        model.program = Some(Program::Trace((!rest.is_empty()).then(|| rest.to_owned())));
+        return Vec::new();
+    }
     let Some(rest) = take_override(model, rest) else { return Vec::new() };
     match (rest.is_empty(), command.bare, command.takes) {
         (true, Some(intent), _) if model.logs.focused => return logs::act(model, intent),

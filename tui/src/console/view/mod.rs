@@ -13,6 +13,7 @@ mod popup;
 mod release;
 mod replay;
 mod screen;
+mod trace;
 
 pub(crate) use panes::header::due as header_due;
 pub(crate) use popup::{size as popup_size, text as popup_text};

@@ -54,6 +54,7 @@ fn scrolled(model: &Model, width: usize, height: usize) -> usize {
             | Popup::Plan { top, .. }
             | Popup::Release { top, .. }
             | Popup::Invalid { top, .. }
+            | Popup::Trace { top, .. }
             | Popup::Pass { top, .. },
         ) => *top,
         Some(Popup::Operations(list)) => {
@@ -114,6 +115,7 @@ fn content(model: &Model, popup: &Popup, width: usize) -> Content {
         Popup::Release { subject, stage, .. } => release::content(model, subject, stage, width),
         Popup::Operations(list) => operations::content(model, list, width),
         Popup::Invalid { errors, .. } => invalid(model, errors, width),
+        Popup::Trace { trace, .. } => super::trace::content(model, trace, width),
         Popup::WriteBack => write_back(model, width),
         Popup::Quit => quit(model, width),
         Popup::Plan { stage, .. } => match stage.as_ref() {

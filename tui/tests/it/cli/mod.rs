@@ -11,6 +11,7 @@ pub(crate) mod guides;
 pub(crate) mod import;
 pub(crate) mod inputs;
 pub(crate) mod journal;
+mod monitoring;
 pub(crate) mod moves;
 mod operator;
 pub(crate) mod output;

@@ -13,4 +13,5 @@ pub(crate) mod status;
 pub(crate) mod status_all;
 pub(crate) mod status_text;
 pub(crate) mod top;
+pub(crate) mod trace;
 pub(crate) mod watch;

@@ -48,6 +48,10 @@ pub(crate) fn finished(model: &mut Model, result: Finished) -> Vec<Cmd> {
     model.dirty = true;
     match result {
         Finished::Message(text) => model.flash(text),
+        Finished::Trace(trace) => {
+            // A popup that was opened meanwhile may be a prompt.
+            model.popup.get_or_insert(Popup::Trace { trace, top: 0 });
+        }
         Finished::Invalid(errors) => {
             model.file_diff = Some(Vec::new());
             model.popup = Some(Popup::Invalid { errors, top: 0 });

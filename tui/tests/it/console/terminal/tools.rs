@@ -42,6 +42,11 @@ fn logs_are_followed_and_searched_and_a_node_is_entered_and_stopped() {
         !terminal.screen().contains("Apply plan?")
     });
     terminal.shows(&["Stopped"]);
+    terminal.press(&[":"]);
+    terminal.enter("trace 1");
+    terminal.shows(&["operation 1 on web: succeeded", "web-0  create"]);
+    terminal.press(&["Escape"]);
+    until_true("the trace is closed", || !terminal.screen().contains("trace ID"));
     terminal.press(&["3"]);
     terminal.shows(&["[3] Passes"]);
     terminal.leave();

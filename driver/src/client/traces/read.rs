@@ -1,0 +1,16 @@
+//! Asks a driver whether its traces reach the collector.
+
+use crate::{api::CallError, client::connection::DriverClient, view::TraceExportView};
+
+impl DriverClient {
+    /// Returns the state of the export, or `None` if the driver's environment names no collector.
+    ///
+    /// # Errors
+    /// Fails if the driver does not respond.
+    pub async fn trace_export(&self) -> Result<Option<TraceExportView>, CallError> {
+        match self {
+            Self::Embedded(handle) => Ok(handle.trace_export()),
+            Self::Attached(client) => client.trace_export().await,
+        }
+    }
+}

@@ -1,0 +1,71 @@
+//! The state of the trace export, which its thread writes and clients read.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex},
+};
+
+use reconciler_core::id::GroupId;
+
+use crate::{
+    util::mutex::locked,
+    view::{ExplainView, FactValue, FactView, TraceExportView, TraceView},
+};
+
+/// A shared record of the export. Its lock is never held during I/O.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ExportState(Arc<Mutex<State>>);
+
+#[derive(Debug, Default)]
+struct State {
+    view: TraceExportView,
+    /// Names the latest trace of each group.
+    latest: BTreeMap<GroupId, String>,
+}
+
+impl ExportState {
+    pub(crate) fn view(&self) -> TraceExportView {
+        locked(&self.0).view.clone()
+    }
+
+    pub(crate) fn set_collector(&self, collector: String) {
+        locked(&self.0).view.collector = Some(collector);
+    }
+
+    pub(crate) fn exported(&self, spans: usize) {
+        let view = &mut locked(&self.0).view;
+        view.exported += spans as u64;
+        view.problem = None;
+    }
+
+    /// Counts lost spans. Only the first problem since the last success is logged.
+    pub(crate) fn dropped(&self, spans: usize, problem: &str) {
+        let earlier = {
+            let view = &mut locked(&self.0).view;
+            view.dropped += spans as u64;
+            view.problem.replace(problem.to_owned())
+        };
+        if earlier.is_none() {
+            tracing::warn!("cannot export traces: {problem}");
+        }
+    }
+
+    /// Records why nothing is exported, without logging it.
+    pub(crate) fn set_problem(&self, problem: String) {
+        locked(&self.0).view.problem = Some(problem);
+    }
+
+    pub(crate) fn opened(&self, trace: &TraceView) {
+        let text = format!("operation {}, ID {}", trace.operation, trace.trace_id);
+        locked(&self.0).latest.insert(trace.group.clone(), text);
+    }
+
+    /// Adds the latest trace of each node's group to its explanation.
+    pub(crate) fn explain(&self, views: &mut [ExplainView]) {
+        for view in views {
+            let text = locked(&self.0).latest.get(&view.node.slot.group).cloned();
+            let fact = |text| FactView { name: "trace".to_owned(), value: FactValue::Text(text) };
+            view.facts.extend(text.map(fact));
+        }
+    }
+}
