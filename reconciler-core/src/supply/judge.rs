@@ -77,9 +77,10 @@ fn signature(threshold: u32, digest: &str, evidence: &Evidence) -> Finding {
         claims.any(|claim| SIGNATURE_TYPES.contains(&claim.kind.as_str()))
     };
     let (signed, others): (Vec<_>, Vec<_>) = evidence.signers.iter().partition(has_signed);
-    let distinct: BTreeMap<_, _> = signed.iter().map(|it| (&it.fingerprint, &it.name)).collect();
+    let distinct: BTreeMap<_, _> =
+        signed.iter().map(|it| (it.fingerprint.clone(), it.name.clone())).collect();
     let result = if u32::try_from(distinct.len()).is_ok_and(|count| count >= threshold) {
-        Ok(format!("signed by {}", listed(distinct.values().map(|name| String::clone(name)))))
+        Ok(format!("signed by {}", listed(distinct.values().cloned())))
     } else {
         let why = |signer: &&SignedBy| {
             let problem = signer.problem.as_deref().unwrap_or("attestations, but no signature");
@@ -88,7 +89,7 @@ fn signature(threshold: u32, digest: &str, evidence: &Evidence) -> Finding {
         let reasons: String = others.iter().map(why).collect();
         Err(format!("{} of {threshold} required signatures{reasons}", distinct.len()))
     };
-    let evidence = distinct.keys().map(|it| String::clone(it)).collect();
+    let evidence = distinct.into_keys().collect();
     Finding { evidence, ..Finding::new("signature", result) }
 }
 

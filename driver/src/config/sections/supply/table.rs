@@ -1,6 +1,5 @@
 //! The `[supply]` table.
 
-use jiff::{civil::Date, tz::TimeZone};
 use reconciler_core::{
     supply::{Exception, Identity, SbomFormat, Severity, Supply, VulnerabilityLimit},
     time::{Millis, Timestamp},
@@ -187,7 +186,6 @@ fn exception(section: &Section<'_>, out: &mut Report) -> Exception {
 
 /// Midnight in UTC of a date without a time.
 fn start_of_day(text: &str) -> Option<Timestamp> {
-    let date = text.parse::<Date>().ok().filter(|date| date.to_string() == text)?;
-    let at = date.to_zoned_datetime(TimeZone::UTC).ok()?.timestamp();
+    let at: jiff::Timestamp = format!("{text}T00:00:00Z").parse().ok()?;
     u64::try_from(at.as_millisecond()).ok().map(Timestamp::from_millis)
 }
