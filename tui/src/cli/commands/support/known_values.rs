@@ -189,9 +189,12 @@ impl Search {
         }
     }
 
+    /// Notes the value in `NAME=value`. A bare name passes on a variable of the environment.
     fn assignment(&mut self, line: &str) {
         if let Some((name, value)) = line.split_once('=') {
             self.setting(name.trim(), value.trim().trim_matches(['"', '\'']));
+        } else if let Ok(value) = std::env::var(line) {
+            self.setting(line, &value);
         }
     }
 

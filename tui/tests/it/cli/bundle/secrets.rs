@@ -19,7 +19,7 @@ env_file = "top.env"
 
 [provider.unused]
 kind = "exec"
-command = ["sh", "-c", "echo {}", "--api-key", "Planted-option"]
+program = ["sh", "-c", "exit 1", "--api-key", "Planted-option"]
 
 [group.web]
 count = 1
