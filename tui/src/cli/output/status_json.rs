@@ -15,6 +15,8 @@ pub(crate) struct Extras {
     pub(crate) cost: Option<CostView>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) maintenance: Option<MaintenanceView>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) supply: Vec<reconciler_core::supply::ImageVerdict>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) traces: Option<driver::view::TraceExportView>,
 }

@@ -119,6 +119,7 @@ async fn extras(context: &Context) -> Result<Extras, Failure> {
         cost: budget::read(context).await?,
         limits: budget::limits::read(context).await?,
         maintenance: maintenance::read(context).await?,
+        supply: crate::cli::commands::supply::status::read(context).await?,
         traces: super::trace::export(context).await?,
     })
 }

@@ -62,6 +62,7 @@ pub(super) fn show(
     crate::cli::commands::budget::limits::remarks(&extras.limits).for_each(print::line);
     extras.cost.iter().flat_map(cost_text::remarks).for_each(print::line);
     extras.traces.iter().map(super::trace::export_line).for_each(print::line);
+    crate::cli::commands::supply::status::remark(&extras.supply).into_iter().for_each(print::line);
     if let Some(view) = &extras.maintenance {
         let lines =
             std::iter::once(&view.summary).chain(view.deferred.iter().map(|it| &it.summary));

@@ -239,6 +239,7 @@ fn a_revoked_key_holds_recovery_repair_and_rollback_and_stops_nothing() {
     rig.until_event(&["update.stalled", "is refused"]);
     let world = &rig.fleet.world;
     assert!(world.status()["drift"].to_string().contains("is refused by [supply]"));
+    assert_eq!(world.status()["supply"][0]["findings"][0]["passed"], false);
     assert!(rig.fleet.ids().values().eq(&during));
 
     rig.sh("mv cosign.pub cosign.revoked");
