@@ -70,6 +70,7 @@ pub mod fixture;
 pub mod fold;
 pub mod hold;
 pub mod id;
+pub mod image;
 pub mod limits;
 mod money;
 pub mod node_manager;

@@ -56,6 +56,10 @@ impl Provider for Guarded {
         self.0.provider.recognizes(lease)
     }
 
+    fn image_store(&self) -> Option<&dyn executor::plugin::ImageStore> {
+        self.0.provider.image_store()
+    }
+
     fn image_digests<'a>(
         &'a self,
         image: &'a str,

@@ -155,6 +155,11 @@ pub trait ProviderPlugin: Send + Sync {
         Box::pin(ready(Ok(id.map(str::to_owned).into_iter().collect())))
     }
 
+    /// The images on its engines. `None` if it runs no images, or if its backend owns them.
+    fn image_store(&self) -> Option<&dyn super::ImageStore> {
+        None
+    }
+
     /// Resolves, pulls or locks the image of a revision. The default knows no image ids.
     fn image<'a>(&'a self, _request: &'a ImageRequest) -> BoxFuture<'a, ImageResponse> {
         Box::pin(ready(Ok(None)))

@@ -26,8 +26,8 @@ mod session;
 mod warning;
 
 pub use access::{
-    AccessError, ChunkStart, ExecCall, ExecInput, ExecIo, ExecOutput, FailedProbe, LogChunk,
-    LogRequest, LogSender, NodeRef, Sites, TerminalSize, Tunnels, UsageSample,
+    AccessError, ChunkStart, ExecCall, ExecInput, ExecIo, ExecOutput, FailedProbe, ImageStore,
+    LogChunk, LogRequest, LogSender, NodeRef, Sites, TerminalSize, Tunnels, UsageSample,
 };
 pub use backend::Backend;
 pub use bootstrap::{ProvisionPlugin, WorkloadInspection, WorkloadQuery};

@@ -143,6 +143,11 @@ pub trait Provider: Send + Sync {
     /// begins.
     fn retain_images(&self, _run: Uuid, _in_use: &BTreeSet<RevisionDigest>) {}
 
+    /// The images on its engines. `None` if it runs no images, or if its backend owns them.
+    fn image_store(&self) -> Option<&dyn super::ImageStore> {
+        None
+    }
+
     /// The pulls in progress. Must return at once.
     fn pulls(&self) -> Vec<super::PullProgress> {
         Vec::new()

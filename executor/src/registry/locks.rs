@@ -114,6 +114,18 @@ impl Locks {
         Ok(pinned)
     }
 
+    /// The revisions that are locked to a digest, each with its [`name`](Self::name).
+    pub(crate) fn pinned(&self) -> Result<Vec<(RevisionDigest, String)>, EffectFailure> {
+        let named = |lock: Lock| {
+            Some((
+                lock.revision,
+                format!("{}@{}", Reference::parse(&lock.image).name, lock.digest?),
+            ))
+        };
+        let all = self.read().map_err(|error| self.file_error(&error))?;
+        Ok(all.into_iter().filter_map(named).collect())
+    }
+
     fn applies_to(&self, image: &str) -> bool {
         self.is_on && Reference::parse(image).digest.is_none()
     }

@@ -33,6 +33,13 @@ impl Access {
         Ok(Arc::clone(&shared.providers.get(name).ok_or_else(missing)?.provider))
     }
 
+    /// All providers. Empty once the dispatcher is gone.
+    pub fn providers(&self) -> std::collections::BTreeMap<ProviderName, Arc<dyn Provider>> {
+        let shared = self.0.upgrade();
+        let all = shared.iter().flat_map(|shared| shared.providers.iter());
+        all.map(|(name, it)| (name.clone(), Arc::clone(&it.provider))).collect()
+    }
+
     /// Prepares a command for a node, whose environment gets the addresses in `state`.
     /// The command starts when the result is polled, and does not need the dispatcher.
     ///

@@ -5,6 +5,7 @@
 
 mod error;
 mod exec;
+mod images;
 mod logs;
 mod node;
 mod sites;
@@ -14,6 +15,7 @@ mod usage;
 pub use error::AccessError;
 pub(super) use error::unsupported;
 pub use exec::{ExecCall, ExecInput, ExecIo, ExecOutput, TerminalSize};
+pub use images::ImageStore;
 pub use logs::{ChunkStart, LogChunk, LogRequest, LogSender};
 pub use node::NodeRef;
 pub use sites::Sites;

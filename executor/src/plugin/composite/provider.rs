@@ -85,6 +85,10 @@ impl<M: ProviderPlugin + ?Sized, W: ProvisionPlugin + ?Sized> Provider for Compo
         self.machines.recognizes(lease)
     }
 
+    fn image_store(&self) -> Option<&dyn crate::plugin::ImageStore> {
+        self.machines.image_store()
+    }
+
     fn image_digests<'a>(
         &'a self,
         image: &'a str,

@@ -102,6 +102,10 @@ impl ProviderPlugin for DockerPlugin {
         self.provider.resources.get_or_init(|| resources);
     }
 
+    fn image_store(&self) -> Option<&dyn crate::plugin::ImageStore> {
+        Some(self.provider.as_ref())
+    }
+
     fn image_digests<'a>(
         &'a self,
         image: &'a str,

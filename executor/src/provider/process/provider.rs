@@ -62,6 +62,7 @@ impl Provider for ProcessProvider {
         fn backend(&self) -> Option<&dyn Backend>;
         fn recognizes(&self, lease: &LeaseFacts) -> bool;
         fn image<'a>(&'a self, request: &'a ImageRequest) -> BoxFuture<'a, ImageResponse>;
+        fn image_store(&self) -> Option<&dyn crate::plugin::ImageStore>;
         fn image_digests<'a>(
             &'a self, image: &'a str, id: Option<&'a str>
         ) -> BoxFuture<'a, Result<Vec<String>, EffectFailure>>;

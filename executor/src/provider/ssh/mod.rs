@@ -9,6 +9,7 @@
 mod factory;
 mod gather;
 mod hosts;
+mod images;
 pub(crate) mod link;
 mod options;
 mod provider;

@@ -16,6 +16,7 @@ use reconciler_core::{
         NodeRequest,
     },
     id::{AttemptId, Fence, LogicalNodeId, ResourceKind, Uuid},
+    image::StoredImage,
     observed::{Endpoint, LeaseFacts, ProbeAnswer, ProviderMetadata},
     redact::Redacted,
 };
@@ -30,9 +31,9 @@ use super::{
 use crate::{
     plugin::{
         AccessError, BoxFuture, Capabilities, EffectContext, ExecCall, ExecIo, Exit, ImageRequest,
-        ImageResponse, Leased, LogRequest, LogSender, NodeRef, ProbeCall, Provider, ProviderEnv,
-        ResourceDirectory, ResourceHandler, SessionSink, Sites, StartRequest, Stopped, UsageSample,
-        Warning,
+        ImageResponse, ImageStore, Leased, LogRequest, LogSender, NodeRef, ProbeCall, Provider,
+        ProviderEnv, ResourceDirectory, ResourceHandler, SessionSink, Sites, StartRequest, Stopped,
+        UsageSample, Warning,
     },
     provider::common::fence_file::{FenceError, FenceFile},
     registry::locks::Locks,
@@ -118,6 +119,20 @@ impl Sites for SshProvider {
 
     fn locate(&self, attempt: AttemptId, site: &str) {
         self.hosts.locate(attempt.uuid, Some(site));
+    }
+}
+
+impl ImageStore for SshProvider {
+    fn images(&self, run: Uuid) -> BoxFuture<'_, Vec<Result<StoredImage, AccessError>>> {
+        Box::pin(super::images::list(&self.hosts, &self.images, run))
+    }
+
+    fn remove_image<'a>(
+        &'a self,
+        run: Uuid,
+        image: &'a StoredImage,
+    ) -> BoxFuture<'a, Result<(), AccessError>> {
+        Box::pin(super::images::remove(&self.hosts, run, image))
     }
 }
 
@@ -266,6 +281,10 @@ impl Provider for SshProvider {
 
     fn image<'a>(&'a self, request: &'a ImageRequest) -> BoxFuture<'a, ImageResponse> {
         Box::pin(self.images.handle(request))
+    }
+
+    fn image_store(&self) -> Option<&dyn ImageStore> {
+        Some(self)
     }
 
     fn probe<'a>(&'a self, call: &'a ProbeCall) -> BoxFuture<'a, ProbeAnswer> {

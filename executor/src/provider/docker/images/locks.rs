@@ -17,7 +17,12 @@ use reconciler_core::effect::NodeRequest;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Mutex as Turn;
 
-use super::{platform::Platform, progress::Pulls, pull};
+use super::{
+    platform::Platform,
+    progress::Pulls,
+    pull,
+    pulled::{Pulled, Stock},
+};
 use crate::{
     plugin::{ImageRequest, ImageWant, PullProgress},
     provider::{
@@ -83,6 +88,9 @@ pub(in crate::provider::docker) struct Images {
     platform: Option<String>,
     locks: Mutex<Option<Locks>>,
     pulls: Pulls,
+    pub(super) pulled: Pulled,
+    /// Held while an image is removed. True once one may have been.
+    pub(super) pruning: Turn<bool>,
     /// One mutex per revision that is being resolved, so that a slow pull delays no other revision.
     resolving: Mutex<BTreeMap<String, Arc<Turn<()>>>>,
 }
@@ -91,6 +99,8 @@ impl Images {
     pub(in crate::provider::docker) fn new(dir: PathBuf, options: &Options) -> Self {
         let (pull, platform) = (options.pull, options.platform.clone());
         Self {
+            pulled: Pulled::new(dir.clone()),
+            pruning: Turn::default(),
             dir,
             pull,
             platform,
@@ -125,6 +135,10 @@ impl Images {
             ImageWant::Locked => self.resolve(engine, wanted, self.known(&revision, image)?).await,
             ImageWant::Present => self.resolve(engine, wanted, None).await,
             ImageWant::Lock(id) => {
+                let has_pruned = self.pruning.lock().await;
+                if *has_pruned {
+                    self.resolve(engine, wanted, Some(id.clone())).await?;
+                }
                 if self.known(&revision, image)?.as_ref() != Some(id) {
                     self.unlock(&revision)?;
                 }
@@ -171,7 +185,7 @@ impl Images {
         }
     }
 
-    fn unlock(&self, revision: &str) -> Result<(), Problem> {
+    pub(super) fn unlock(&self, revision: &str) -> Result<(), Problem> {
         let mut locks = locked(&self.locks);
         let known = self.all(&mut locks)?;
         if known.remove(revision).is_some() {
@@ -261,8 +275,18 @@ impl Images {
             found.as_ref().map_or_else(EngineError::is_absence, |it| !wanted.matches(it));
         if is_missing && self.pull == Pull::Missing {
             let platform = wanted.platform.or(self.platform.as_deref());
-            pull::pull(engine, (image, platform), &self.pulls.begin(image), (limit, stall)).await?;
-            found = inspect(engine, image, soon()).await;
+            let known = self.pulled.read()?;
+            // If the engine does not say what it has, the image never counts as this run's.
+            let before = Stock::read(engine, soon()).await.ok();
+            before.iter().try_for_each(|before| self.pulled.begin(before, image, &known))?;
+            let pulling = self.pulls.begin(image);
+            let result = pull::pull(engine, (image, platform), &pulling, (limit, stall)).await;
+            if result.is_ok() {
+                found = inspect(engine, image, soon()).await;
+            }
+            let id = found.as_ref().ok().and_then(|it| it.id.as_deref()).filter(|_| result.is_ok());
+            before.iter().try_for_each(|before| self.pulled.end(before, image, id))?;
+            result?;
         }
         let found = match found {
             Err(error) if error.is_absence() => return Err(missing(image)),

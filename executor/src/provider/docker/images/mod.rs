@@ -1,4 +1,4 @@
-//! Resolves, pulls and locks the image of each revision.
+//! Resolves, pulls and locks the image of each revision, and removes unused ones.
 
 mod digests;
 mod locks;
@@ -7,6 +7,8 @@ mod pins;
 mod platform;
 mod progress;
 mod pull;
+mod pulled;
+mod store;
 
 pub(super) use self::{
     digests::digests,

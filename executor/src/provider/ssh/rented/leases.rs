@@ -337,6 +337,10 @@ impl ProviderPlugin for Leases {
         self.renter.recognizes(lease)
     }
 
+    fn image_store(&self) -> Option<&dyn crate::plugin::ImageStore> {
+        self.renter.image_store()
+    }
+
     fn image_digests<'a>(
         &'a self,
         image: &'a str,

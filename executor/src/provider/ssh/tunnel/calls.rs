@@ -160,6 +160,10 @@ impl Provider for Tunnelled {
         self.remote.recognizes(lease)
     }
 
+    fn image_store(&self) -> Option<&dyn crate::plugin::ImageStore> {
+        self.remote.image_store()
+    }
+
     fn image_digests<'a>(
         &'a self,
         image: &'a str,

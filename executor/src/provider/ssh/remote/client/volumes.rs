@@ -1,10 +1,11 @@
-//! The volumes and the slot data of a host.
+//! The volumes, the slot data and the images of a host.
 
 use std::{io, time::Instant};
 
 use reconciler_core::{
     effect::EffectFailure,
     id::{LogicalNodeId, Uuid},
+    image::StoredImage,
     observed::ProviderMetadata,
     resource::ResourceInspection,
 };
@@ -16,7 +17,7 @@ use super::{
     session::{finish, result_of},
 };
 use crate::{
-    plugin::{BoxFuture, ResourceCall, ResourceHandler, SlotData},
+    plugin::{AccessError, BoxFuture, ResourceCall, ResourceHandler, SlotData},
     provider::ssh::remote::wire::{
         calls::{Call, Query, ResourceStep, Stream, Supplies, VolumeCall},
         peer::Incoming,
@@ -52,6 +53,21 @@ impl RemoteProvider {
 
     pub(crate) async fn delete_data(&self, run: Uuid, data: Vec<SlotData>) -> io::Result<()> {
         self.plain(run, Call::DeleteData(data)).await
+    }
+
+    pub(crate) async fn list_images(
+        &self,
+        run: Uuid,
+    ) -> io::Result<Vec<Result<StoredImage, AccessError>>> {
+        self.plain(run, Call::Query(Query::ListImages)).await
+    }
+
+    pub(crate) async fn remove_image(
+        &self,
+        run: Uuid,
+        image: StoredImage,
+    ) -> io::Result<Result<(), AccessError>> {
+        self.plain(run, Call::RemoveImage(Box::new(image))).await
     }
 
     /// Deletes everything that the provider has stored on the host for `run`.

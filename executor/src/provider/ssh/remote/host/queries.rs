@@ -8,6 +8,7 @@ use std::{
 use reconciler_core::{
     effect::{Inspection, Listing},
     id::{AttemptId, LogicalNodeId},
+    image::StoredImage,
     observed::LeaseFacts,
     redact::Redacted,
 };
@@ -62,6 +63,15 @@ pub(super) async fn answer(host: &Host, query: Query) -> Result<Value, Refusal> 
             let mut all = Vec::new();
             for runner in host.in_use() {
                 all.extend(data_store(host, runner)?.list().await?);
+            }
+            reply(all)
+        }
+        Query::ListImages => {
+            let mut all = Vec::new();
+            for runner in host.in_use() {
+                if let Some(store) = runner.provider()?.image_store() {
+                    all.extend(store.images(host.hello.run).await);
+                }
             }
             reply(all)
         }
@@ -154,4 +164,17 @@ pub(super) async fn delete_data(host: &Host, data: &[SlotData]) -> io::Result<()
         store.delete(&own).await?;
     }
     Ok(())
+}
+
+pub(super) async fn remove_image(host: &Host, mut image: StoredImage) -> Result<(), AccessError> {
+    let provider = host.runner(true).and_then(Runner::provider).map_err(AccessError::failed)?;
+    let store = provider.image_store().ok_or(AccessError::Unsupported)?;
+    // Take back what the driver added to this host's listing.
+    let listed = store.images(host.hello.run).await;
+    let own = listed.into_iter().flatten().find(|it| it.id == image.id).unwrap_or_default();
+    image.site = None;
+    if own.revisions.iter().all(|revision| image.revisions.contains(revision)) {
+        image.revisions = own.revisions;
+    }
+    store.remove_image(host.hello.run, &image).await
 }

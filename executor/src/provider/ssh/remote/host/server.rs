@@ -143,6 +143,7 @@ async fn execute(
         Call::Query(query) => queries::answer(host, query).await,
         Call::Stream(stream) => streams::serve(host, stream, ends).await,
         Call::DeleteData(data) => reply(queries::delete_data(host, &data).await?),
+        Call::RemoveImage(image) => reply(queries::remove_image(host, *image).await),
         Call::Wipe => {
             let root = host.directory.root();
             crate::volume::error::if_found(fs::remove_dir_all(root))?;

@@ -9,6 +9,7 @@ use reconciler_core::{
         AttemptId, Fence, GroupId, IdempotencyKey, LogicalNodeId, OperationId, RunName, StepId,
         Uuid,
     },
+    image::StoredImage,
     observed::{Endpoint, LeaseFacts, ProviderMetadata},
     redact::Redacted,
     resource::ResourceRecord,
@@ -96,6 +97,7 @@ pub(crate) enum Call {
     Serves(LogicalNodeId, AttemptId),
     Forget(LogicalNodeId, Fence),
     DeleteData(Vec<SlotData>),
+    RemoveImage(Box<StoredImage>),
     /// Deletes the provider's directory.
     Wipe,
     /// Finishes the providers' background work.
@@ -149,6 +151,7 @@ pub(crate) enum Query {
     Usage(Vec<NodeRef>),
     Warnings,
     ListData,
+    ListImages,
     InspectVolume(Box<ResourceRecord>, RunName),
 }
 
