@@ -91,7 +91,7 @@ impl Limit {
         }
         match set.max_size {
             Some(rows) if kind == History::Steps => {
-                bound.least = rows.saturating_mul(STEPS_PER_OPERATION)
+                bound.least = rows.saturating_mul(STEPS_PER_OPERATION);
             }
             Some(rows) => (bound.least, bound.per_hundred) = (rows, 0),
             None => {}

@@ -13,7 +13,7 @@ use reconciler_core::{
 };
 use tokio::time::Instant;
 
-const PERIOD: Duration = Duration::from_secs(60);
+const PERIOD: Duration = Duration::from_mins(1);
 /// The start of the names of the driver's log files.
 const PREFIX: &str = "levelhead";
 

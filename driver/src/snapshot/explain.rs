@@ -59,12 +59,9 @@ impl Snapshot {
         let ribbons = self.history.ribbons();
         let found = nodes(self, &plan, &ribbons).into_iter().filter(is_subject);
         let mut found: Vec<ExplainView> = found.map(view).collect();
-        if let Some(fact) = self.maintenance_fact() {
-            for one in &mut found {
-                one.facts.push(fact.clone());
-            }
-        }
+        let maintenance = self.maintenance_fact();
         for one in &mut found {
+            one.facts.extend(maintenance.clone());
             one.facts.extend(self.limit_facts(&one.node.slot.group));
         }
         let known = |orphan: &OrphanView| found.iter().any(|one| one.node.slot == orphan.slot);
