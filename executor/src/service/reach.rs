@@ -27,7 +27,7 @@ use crate::plugin::{INDIRECT_PORTS, NodeRef, Provider};
 const PAUSES: [Duration; 2] = [Duration::from_secs(2), Duration::from_secs(30)];
 const CHECK_TIMEOUT: Duration = Duration::from_secs(30);
 
-struct Node {
+struct Target {
     node: NodeRef,
     is_reached: bool,
     /// When it is checked again. `None` during a check, and if the result is final.
@@ -39,7 +39,7 @@ struct Node {
 /// The nodes whose endpoints depend on the machine.
 pub(super) struct Reach {
     providers: BTreeMap<ProviderName, Arc<dyn Provider>>,
-    nodes: BTreeMap<Uuid, Node>,
+    nodes: BTreeMap<Uuid, Target>,
     checks: JoinSet<(Uuid, Result<(), String>)>,
     releases: JoinSet<()>,
 }
@@ -59,10 +59,10 @@ impl Reach {
                 continue;
             }
             let (due, pause) = (Some(Instant::now()), PAUSES[0]);
-            let new = Node { node, is_reached: false, due, pause, problem: None };
+            let new = Target { node, is_reached: false, due, pause, problem: None };
             self.nodes.insert(record.attempt.uuid, new);
         }
-        self.nodes.retain(|_, Node { node, .. }| {
+        self.nodes.retain(|_, Target { node, .. }| {
             let record = observed.record(&node.request.slot);
             let exists = record.is_some_and(|it| it.of_attempt(node.request.attempt).is_some());
             if let Some(provider) =
@@ -100,7 +100,7 @@ impl Reach {
 
     /// True while the first check of a node of `group` has no result.
     pub(super) fn is_checking(&self, group: &GroupId) -> bool {
-        let is_new = |it: &&Node| !it.is_reached && it.problem.is_none();
+        let is_new = |it: &&Target| !it.is_reached && it.problem.is_none();
         self.nodes.values().filter(is_new).any(|it| it.node.request.slot.group == *group)
     }
 

@@ -51,7 +51,6 @@ pub use run_state::DesiredRunState;
 pub use secret::{SecretRef, SecretRefError, is_variable_name};
 pub use settings::{
     attachments::{NetworkAttachment, VolumeMount},
-    budget::{Budget, ExpiredGroup, Expiry, ExpiryCause},
     container::{
         health::HealthCheck,
         mount::{ContainerMount, MountSource},
@@ -59,6 +58,7 @@ pub use settings::{
     },
     group::{GroupSettings, ProbeOptions},
     limits::{
+        budget::{Budget, ExpiredGroup, Expiry, ExpiryCause},
         restart_budget::RestartBudget,
         retention::{Retention, RetentionLimit},
     },

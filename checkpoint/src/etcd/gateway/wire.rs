@@ -69,11 +69,12 @@ impl Compare {
     }
 }
 
-/// The keys from `key` up to `range_end`, or `key` alone if that is empty.
+/// The keys from `key` up to `end`, or `key` alone if that is empty.
 #[derive(Clone, Debug, Default, Serialize)]
 pub(crate) struct Range {
     pub(crate) key: Bytes,
-    pub(crate) range_end: Bytes,
+    #[serde(rename = "range_end")]
+    pub(crate) end: Bytes,
     /// Zero for no limit.
     pub(crate) limit: Int,
     /// Zero for the latest.
@@ -86,7 +87,7 @@ impl Range {
     }
 
     pub(crate) fn between(start: &str, end: &str) -> Self {
-        Self { range_end: end.into(), ..Self::key(start) }
+        Self { end: end.into(), ..Self::key(start) }
     }
 
     /// Every key that starts with `folder` and a slash.
@@ -111,7 +112,7 @@ impl Op {
     }
 
     pub(crate) fn delete(range: Range) -> Self {
-        Self::Delete { key: range.key, range_end: range.range_end }
+        Self::Delete { key: range.key, range_end: range.end }
     }
 }
 

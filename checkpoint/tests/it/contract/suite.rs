@@ -60,7 +60,7 @@ fn etcd_meets_the_contract() {
     check(1, |name| {
         let mut settings = Settings::new(etcd.endpoints(), &format!("/{name}"));
         // No lease may run out on a busy machine.
-        settings.lease = Duration::from_secs(120);
+        settings.lease = Duration::from_mins(2);
         let machine = |side: &str| {
             let dir = home.path().join(format!("{name}-{side}"));
             Arc::new(Cluster::new(settings.clone(), RUN, &dir).unwrap())

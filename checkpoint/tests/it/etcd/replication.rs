@@ -80,7 +80,7 @@ fn old_entries_are_pruned_and_a_late_copy_still_catches_up() {
 fn writes_that_time_out_are_applied_once() {
     let etcd = Etcd::start(3, &[]);
     let mut settings = checkpoint::etcd::Settings::new(etcd.endpoints(), "/test");
-    settings.lease = std::time::Duration::from_secs(60);
+    settings.lease = std::time::Duration::from_mins(1);
     let leader = Machine::with(settings);
     let (mut journal, recovered) = leader.lead();
     persist(&mut journal, first_commit()).unwrap();

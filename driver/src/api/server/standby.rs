@@ -50,9 +50,9 @@ pub(crate) async fn serve_standby(
         .route("/v1/ready", get(ready))
         .fallback(refuse)
         .with_state(Standby { cluster, leader });
-    let router = guarded(routes, Guard::Tokens(tokens), Arc::clone(&counters), None);
+    let app = guarded(routes, Guard::Tokens(tokens), Arc::clone(&counters), None);
     let listener = Listener::Tls(TcpListener::from_std(listener)?, tls);
-    accept::serve(listener, router, counters, closed).await;
+    accept::serve(listener, app, counters, closed).await;
     Ok(())
 }
 

@@ -30,7 +30,7 @@ use super::{
 use crate::{
     plugin::{Backend, BoxFuture, ProviderEnv, ResourceDirectory},
     provider::common::fence_file::{FenceError, FenceFile},
-    registry::locks::Locks,
+    provider::common::image_locks::Locks,
 };
 
 /// The time after which a wait asks the server, in case the watch is down.

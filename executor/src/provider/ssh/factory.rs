@@ -16,8 +16,8 @@ use crate::{
         BuildError, Capabilities, DataStore, OptionProblem, Provider, ProviderEnv, ProviderFactory,
         ProviderOptions, SiteDecl,
     },
+    provider::common::image_locks::Locks,
     provider::common::{options::reject_invalid, template::uses_data},
-    registry::locks::Locks,
     volume::VolumeStore,
 };
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use reconciler_core::{id::Uuid, image::StoredImage};
 
 use super::hosts::{Host, Hosts};
-use crate::{plugin::AccessError, registry::locks::Locks};
+use crate::{plugin::AccessError, provider::common::image_locks::Locks};
 
 /// A silent host must not hide the images of the others.
 const LIST_TIMEOUT: Duration = Duration::from_secs(15);

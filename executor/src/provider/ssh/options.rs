@@ -11,12 +11,12 @@ use super::{
 };
 use crate::{
     plugin::{OptionProblem, ProviderOptions, SiteDecl},
+    provider::common::image_locks,
     provider::common::options::OptionReader,
-    registry::locks,
 };
 
 const KEYS: [&str; 6] =
-    ["hosts", "docker", locks::OPTION, "list_interval", "log_max_bytes", "replace_after"];
+    ["hosts", "docker", image_locks::OPTION, "list_interval", "log_max_bytes", "replace_after"];
 const HOST_KEYS: [&str; 4] = ["address", "name", "labels", "capacity"];
 const HOSTS_HINT: &str =
     "for example, hosts = [\"deploy@web1\", { address = \"deploy@10.0.0.7:2222\", name = \"db\" }]";
@@ -58,7 +58,7 @@ pub(super) fn read(options: &ProviderOptions) -> (Options, Vec<OptionProblem>) {
     // An image that is never pulled need not be the one that a registry has under its name.
     let pulls = docker.get("pull").is_some_and(|it| it != "never");
     let found = Options {
-        lock_images: locks::option(&mut reader).unwrap_or(pulls),
+        lock_images: image_locks::option(&mut reader).unwrap_or(pulls),
         hosts: hosts(&mut reader),
         ssh: SshOptions::read(&mut reader),
         remote: RemoteOptions { process, docker: Some(docker) },

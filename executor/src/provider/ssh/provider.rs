@@ -36,7 +36,7 @@ use crate::{
         UsageSample, Warning,
     },
     provider::common::fence_file::{FenceError, FenceFile},
-    registry::locks::Locks,
+    provider::common::image_locks::Locks,
     volume::create_private_dir,
 };
 

@@ -21,11 +21,11 @@ use super::{
     options::Options,
 };
 use crate::{
+    provider::common::image_locks::Locks,
     provider::common::{
         fence_file::{FenceError, FenceFile},
         mutex::locked,
     },
-    registry::locks::Locks,
 };
 
 /// The age of a listing that still shows that an instance exists.

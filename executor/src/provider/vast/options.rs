@@ -9,8 +9,8 @@ use serde_json::Value;
 use super::registries::{self, Registries};
 use crate::{
     plugin::{Capabilities, Fencing, OptionProblem, ProviderOptions},
+    provider::common::image_locks,
     provider::{common::options::OptionReader, ssh::link::SshOptions},
-    registry::locks,
 };
 
 const URL: &str = "https://console.vast.ai";
@@ -48,7 +48,7 @@ impl Options {
         let expected = "an https URL, or an http URL on this machine";
         let url = reader.value("url", expected, &format!("the default is \"{URL}\""), url);
         let url = if options.contains_key("url") { url } else { URL.parse().ok() };
-        let lock_images = locks::option(&mut reader).unwrap_or(true);
+        let lock_images = image_locks::option(&mut reader).unwrap_or(true);
         let mut duration = |key: &str, default: u64| {
             let hint = format!("the default is \"{default}s\"");
             let read = |value: &Value| {
@@ -69,7 +69,7 @@ impl Options {
             ssh: SshOptions::read_rented(&mut reader),
         };
         let known =
-            [&["api_key", "url", locks::OPTION, registries::KEY][..], &DURATIONS, &SSH_KEYS]
+            [&["api_key", "url", image_locks::OPTION, registries::KEY][..], &DURATIONS, &SSH_KEYS]
                 .concat();
         (read, reader.finish(&known, registries::option_name))
     }

@@ -1,7 +1,6 @@
 //! Settings of nodes, groups and the cluster that are stored outside the specification's types.
 
 pub(crate) mod attachments;
-pub(super) mod budget;
 pub(crate) mod container;
 pub(crate) mod failed_updates;
 mod files;

@@ -57,6 +57,8 @@ fn advice(error: &EtcdError) -> (Exit, &'static str) {
         }
         EtcdError::MovedAway(_) => (Exit::Refused, "manage the run on that machine"),
         EtcdError::Restored(_) => (Exit::Refused, "levelhead journal accept-restore"),
-        _other => (Exit::Unavailable, "check store.endpoints, and `etcdctl endpoint health`"),
+        EtcdError::Unreachable(_) | EtcdError::Refused(_) | EtcdError::Local(_) | _ => {
+            (Exit::Unavailable, "check store.endpoints, and `etcdctl endpoint health`")
+        }
     }
 }

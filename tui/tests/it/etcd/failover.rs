@@ -111,11 +111,11 @@ fn a_driver_outlasts_an_unreachable_etcd_and_keeps_its_nodes() {
     let before = pids();
     assert_eq!(before.len(), 1);
 
-    rig.etcd.kill(0);
+    rig.etcd.signal(0, "STOP");
     until_true("the driver steps down", || a.log().contains("no longer the leader"));
     assert!(a.expect(0, &["status"]).err.contains("may be out of date"));
     a.expect(69, &["scale", "web=2", "--yes"]);
-    rig.etcd.restart(0);
+    rig.etcd.signal(0, "CONT");
     rig.until_leader(&a);
     a.until_state("converged");
     assert_eq!(pids(), before);

@@ -86,12 +86,12 @@ fn a_killed_move_leaves_at_most_one_store_in_use_and_can_be_repeated() {
     let mut killed = 0;
     // Each move is killed as soon as one of its steps can be seen.
     for (step, to) in (0..3).flat_map(|step| [(step, "sqlite"), (step, "etcd")]) {
-        let (was_here, was_there) = (is_here(), cluster.holds_journal().unwrap());
+        let (was_here, was_in_etcd) = (is_here(), cluster.holds_journal().unwrap());
         let mut child = machine.spawn("move", &["journal", "move", "--to", to, "--file", "FILE"]);
         let is_due = || match step {
             0 => cluster.drivers().unwrap().leader.is_some(),
             1 => is_here() != was_here,
-            _ => cluster.holds_journal().unwrap() != was_there,
+            _ => cluster.holds_journal().unwrap() != was_in_etcd,
         };
         while !is_due() && child.try_wait().unwrap().is_none() {
             thread::sleep(Duration::from_micros(200));

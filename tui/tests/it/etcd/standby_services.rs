@@ -135,7 +135,7 @@ fn a_standby_serves_through_an_update_and_a_failover_until_the_run_is_down() {
     second.start(&[]);
     rig.until_standby(&second);
     assert_eq!([None, STANDBY].map(|host| hosts.get(host, WEB)), ["web-2", "web-2"]);
-    assert!(loads.map(|load| load.finish()).iter().all(|answers| *answers > 1));
+    assert!(loads.into_iter().all(|load| load.finish() > 1));
 
     first.expect(0, &["down", "--yes", "FILE"]);
     until_true("the standby has removed everything", || {

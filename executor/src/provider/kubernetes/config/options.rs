@@ -7,8 +7,8 @@ use serde_json::Value;
 use crate::{
     output::LOG_BYTES_DEFAULT,
     plugin::{OptionProblem, ProviderOptions},
+    provider::common::image_locks,
     provider::{common::options::OptionReader, kubernetes::access::usage::quantity},
-    registry::locks,
 };
 
 const KNOWN: [&str; 17] = [
@@ -19,7 +19,7 @@ const KNOWN: [&str; 17] = [
     "driver_address",
     "cluster_domain",
     "pull_secrets",
-    locks::OPTION,
+    image_locks::OPTION,
     "agent_path",
     "storage_class",
     "volume_size",
@@ -90,7 +90,7 @@ pub(crate) fn read(options: &ProviderOptions) -> (Options, Vec<OptionProblem>) {
             .text("cluster_domain", "for example, \"cluster.local\"")
             .unwrap_or_else(|| "cluster.local".to_owned()),
         pull_secrets: reader.texts("pull_secrets", "list the names of Secrets in the namespace"),
-        lock_images: locks::option(&mut reader).unwrap_or(true),
+        lock_images: image_locks::option(&mut reader).unwrap_or(true),
         agent_path: reader.text("agent_path", "give the path of levelhead in the image"),
         storage_class: reader.text("storage_class", "`kubectl get storageclass` lists them"),
         volume_size: size(&mut reader, "volume_size").unwrap_or_else(|| "1Gi".to_owned()),

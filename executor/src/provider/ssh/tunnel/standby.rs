@@ -22,8 +22,8 @@ impl StandbyTunnels {
     pub(super) async fn open(&self, host: &HostTunnels, node: &NodeRef) -> Result<(), LinkError> {
         let attempt = node.request.attempt.uuid;
         let record = Record::of(&node.lease).filter(|it| !it.to_node.is_empty());
-        let none = || LinkError::unusable("the journal has no tunnel for it".to_owned());
-        let (record, connection) = (record.ok_or_else(none)?, host.forwarder.connect().await?);
+        let missing = || LinkError::unusable("the journal has no tunnel for it".to_owned());
+        let (record, connection) = (record.ok_or_else(missing)?, host.forwarder.connect().await?);
         let mut open = self.0.lock().await;
         if open.get(&attempt) == Some(&connection) {
             return Ok(());

@@ -169,7 +169,7 @@ fn failure(error: &TokenError) -> Failure {
     let TokenError::File { source, .. } = error else {
         return Failure::new(Exit::Invalid, message);
     };
-    if source.get_ref().is_some_and(|cause| cause.is::<checkpoint::etcd::EtcdError>()) {
+    if matches!(source.get_ref(), Some(cause) if cause.is::<checkpoint::etcd::EtcdError>()) {
         let hint = "check the result with `levelhead token list`, and try again";
         return Failure::new(Exit::Unavailable, chain(error)).hint(hint);
     }

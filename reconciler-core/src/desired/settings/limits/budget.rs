@@ -79,7 +79,7 @@ impl ExpiryCause {
 }
 
 impl Budget {
-    pub(super) const NONE: Self = Self {
+    pub(crate) const NONE: Self = Self {
         max_per_hour: None,
         max_total: None,
         ttl: BTreeMap::new(),
@@ -96,7 +96,7 @@ impl Budget {
         self.max_total.is_some() || !self.ttl.is_empty()
     }
 
-    pub(super) fn keys(&self) -> Vec<(String, String)> {
+    pub(crate) fn keys(&self) -> Vec<(String, String)> {
         let Self { max_per_hour, max_total, ttl, expiry } = self;
         let run = [
             ("max_per_hour", max_per_hour.map(|limit| limit.to_string())),

@@ -13,8 +13,8 @@ use reconciler_core::{
 use serde::{Deserialize, Serialize};
 
 #[cfg(feature = "registry")]
-use super::client::digest;
-use super::reference::Reference;
+use crate::registry::client::digest;
+use crate::registry::reference::Reference;
 use crate::{
     plugin::{ImageRequest, ImageResponse, ImageWant},
     provider::common::{fence_file::write_atomically, mutex::locked, options::OptionReader},
