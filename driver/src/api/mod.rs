@@ -10,7 +10,7 @@ mod log_wire;
 mod pulls;
 pub(crate) mod security;
 mod server;
-mod wire;
+pub(crate) mod wire;
 
 pub use client::{
     error::CallError,

@@ -43,6 +43,14 @@ fn deletes_nothing(volumes: &DeleteVolumes) -> bool {
     *volumes == DeleteVolumes::None
 }
 
+/// `POST /v1/images/prune`.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct PruneCall {
+    pub(crate) hash: PlanHash,
+    pub(crate) who: String,
+}
+
 /// `POST /v1/release`.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -6,6 +6,7 @@ mod drivers;
 mod exec;
 pub(crate) mod history;
 mod hosts;
+mod images;
 pub(crate) mod inspected;
 pub(crate) mod logs;
 mod maintenance;

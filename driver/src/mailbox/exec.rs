@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use checkpoint::model::event::Subject;
 use executor::{
     plugin::{AccessError, BoxFuture, ExecCall, ExecIo, NodeRef},
     secret::Secrets,
@@ -57,7 +58,8 @@ impl Handle {
         };
         let state = (snapshot.cluster().snapshot(), Arc::clone(snapshot.shape()));
         let running = self.reach().access.exec(call, io, state).await.map_err(&failed)?;
-        self.request(|answer| Request::Exec { slot: slot.clone(), text, answer }).await?;
+        let subject = Subject::Slot(slot.clone());
+        self.request(|answer| Request::Record { subject, kind: "exec", text, answer }).await?;
         Ok((slot, Box::pin(async move { running.await.map_err(failed) })))
     }
 }

@@ -1,5 +1,6 @@
 //! The messages that the event loop receives.
 
+use checkpoint::model::event::Subject;
 use executor::{dispatch::Report, plugin::Warning};
 use reconciler_core::{
     id::{LogicalNodeId, PlanHash, ProviderName, ResourceId},
@@ -101,8 +102,8 @@ pub(crate) enum Request {
     Apply { change: Change, consent: Consent, source: Requester, answer: Responder<AcceptedView> },
     /// Gets the last output that a slot's agent reported.
     Output(LogicalNodeId, Responder<OutputView>),
-    /// Journals that a command is about to run in a slot.
-    Exec { slot: LogicalNodeId, text: String, answer: Responder<()> },
+    /// Journals an event about work outside the event loop.
+    Record { subject: Subject, kind: &'static str, text: String, answer: Responder<()> },
     /// Checks that the event loop is responsive and not blocked on the journal.
     Ping(Responder<()>),
     /// Inspects a slot or group, and ends its holds if `confirm` is their hash.
@@ -114,7 +115,7 @@ impl Request {
     pub(crate) const fn edit(&self) -> Option<&Edit> {
         match self {
             Self::Plan(change, _) | Self::Apply { change, .. } => Some(&change.edit),
-            Self::Output(..) | Self::Exec { .. } | Self::Ping(_) | Self::Release { .. } => None,
+            Self::Output(..) | Self::Record { .. } | Self::Ping(_) | Self::Release { .. } => None,
         }
     }
 
@@ -122,7 +123,7 @@ impl Request {
     pub(crate) const fn writes(&self) -> bool {
         matches!(
             self,
-            Self::Apply { .. } | Self::Exec { .. } | Self::Release { confirm: Some(_), .. }
+            Self::Apply { .. } | Self::Record { .. } | Self::Release { confirm: Some(_), .. }
         )
     }
 
@@ -132,7 +133,7 @@ impl Request {
         match self {
             Self::Plan(_, answer) => drop(answer.send(Err(refusal.clone()))),
             Self::Output(_, answer) => drop(answer.send(Err(refusal.clone()))),
-            Self::Ping(answer) | Self::Exec { answer, .. } => {
+            Self::Ping(answer) | Self::Record { answer, .. } => {
                 drop(answer.send(Err(refusal.clone())));
             }
             Self::Apply { answer, .. } => drop(answer.send(Err(refusal.clone()))),

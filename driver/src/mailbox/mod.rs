@@ -4,6 +4,7 @@ pub(crate) mod agent;
 pub(crate) mod drivers;
 pub(crate) mod exec;
 pub(crate) mod handle;
+mod images;
 pub(crate) mod logs;
 pub(crate) mod message;
 pub(crate) mod traces;

@@ -59,9 +59,10 @@ impl Snapshot {
         let ribbons = self.history.ribbons();
         let found = nodes(self, &plan, &ribbons).into_iter().filter(is_subject);
         let mut found: Vec<ExplainView> = found.map(view).collect();
-        let maintenance = self.maintenance_fact();
+        let (maintenance, leases) = (self.maintenance_fact(), self.image_leases());
         for one in &mut found {
             one.facts.extend(maintenance.clone());
+            one.facts.extend(super::images::image_facts(&leases, &one.node.slot.group));
             one.facts.extend(self.limit_facts(&one.node.slot.group));
         }
         let known = |orphan: &OrphanView| found.iter().any(|one| one.node.slot == orphan.slot);

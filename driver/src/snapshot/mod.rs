@@ -3,6 +3,7 @@
 pub(crate) mod cost;
 pub(crate) mod explain;
 mod hosts;
+mod images;
 mod limits;
 pub(crate) mod maintenance;
 pub(crate) mod node_view;

@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use checkpoint::model::record::ShapeSource;
 use reconciler_core::{
     cost::Ledger,
-    desired::ClusterShape,
+    desired::{ClusterShape, RunNodeGroupSpec},
     id::{Fence, LogicalNodeId, PassNumber},
     observed::{ClusterState, NodeRecord, Shared},
     reconcile::{
@@ -55,6 +55,8 @@ pub struct Snapshot {
     pub(crate) totals: Totals,
     pub(crate) ledger: Ledger,
     pub(crate) verdicts: Arc<Vec<ImageVerdict>>,
+    /// The groups as they were before the operations that are open.
+    pub(crate) undo: Vec<Arc<RunNodeGroupSpec>>,
     /// Without a driver, the orphans that the last driver reported.
     pub(crate) remembered: Vec<OrphanView>,
 }
@@ -85,6 +87,7 @@ impl Snapshot {
             totals: recorder.totals().clone(),
             ledger: controller.ledger().clone(),
             verdicts: Arc::clone(recorder.verdicts()),
+            undo: controller.operations().undo().cloned().collect(),
             remembered: Vec::new(),
         }
     }

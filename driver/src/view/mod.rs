@@ -11,6 +11,7 @@ mod drift;
 mod explain;
 pub(crate) mod health;
 pub(crate) mod hosts;
+pub(crate) mod images;
 mod journal;
 mod limits;
 pub(crate) mod maintenance;
@@ -42,6 +43,7 @@ pub use executor::logs::{
 pub use explain::{BlockerView, ExplainView, FactValue, FactView, Moment, PastView};
 pub use health::{HealthView, ReadyView};
 pub use hosts::model::{HostAction, HostPlacement, HostView};
+pub use images::model::{ImageView, ImagesView, PrunedView};
 pub use journal::{EventsView, OperationStepView, OperationView};
 pub use limits::model::{LimitsView, RestartBudgetView};
 pub use maintenance::model::{DeferredView, MaintenanceView, OutsideWindow, WindowView};

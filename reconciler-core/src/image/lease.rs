@@ -42,6 +42,18 @@ pub struct ImageLease {
     pub reason: LeaseReason,
 }
 
+impl ImageLease {
+    /// Describes a lease that exists only so that its group can go back. `None` for any other.
+    pub fn remark(&self) -> Option<String> {
+        let purpose = match self.reason {
+            LeaseReason::Wanted | LeaseReason::Nodes => return None,
+            LeaseReason::Rollback => "a rollback",
+            LeaseReason::Operation => "an open operation",
+        };
+        Some(alloc::format!("{} is kept for {purpose} of {}", self.image, self.group))
+    }
+}
+
 impl fmt::Display for ImageLease {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let reason = match self.reason {

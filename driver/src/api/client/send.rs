@@ -58,7 +58,7 @@ impl Client {
     }
 
     /// Posts a change. It is sent again only if a standby refused it.
-    pub(super) async fn change<T: DeserializeOwned>(
+    pub(crate) async fn change<T: DeserializeOwned>(
         &self,
         path: &str,
         call: &impl Serialize,

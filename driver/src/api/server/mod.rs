@@ -5,6 +5,7 @@ pub(crate) mod connection_limit;
 pub(crate) mod counters;
 mod endpoints;
 pub(crate) mod history;
+mod images;
 pub(crate) mod limits;
 mod logs;
 pub(crate) mod metrics;

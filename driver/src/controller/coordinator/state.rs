@@ -154,15 +154,16 @@ impl Controller {
         commit
     }
 
-    /// Returns a commit that holds only the event of a command in `slot`.
-    pub(crate) fn record_exec(
+    /// Returns a commit that holds only this event.
+    pub(crate) fn record_alone(
         &mut self,
-        slot: LogicalNodeId,
+        subject: Subject,
+        kind: &'static str,
         text: &str,
         now: Timestamp,
     ) -> Commit {
         let mut commit = Commit { at: now, ..Commit::default() };
-        self.recorder.record(Subject::Slot(slot), "exec", text, now, &mut commit);
+        self.recorder.record(subject, kind, text, now, &mut commit);
         commit
     }
 

@@ -199,6 +199,13 @@ impl Operations {
         self.get(group).map(|open| open.id)
     }
 
+    /// The groups as they were before their open operations.
+    pub(crate) fn undo(
+        &self,
+    ) -> impl Iterator<Item = &std::sync::Arc<reconciler_core::desired::RunNodeGroupSpec>> {
+        self.open.values().filter_map(|open| open.compensation.as_ref()?.before.as_ref())
+    }
+
     pub(crate) fn get(&self, group: &GroupId) -> Option<&Operation> {
         self.open.get(group)
     }

@@ -179,8 +179,8 @@ impl EventLoop {
             Request::Output(slot, responder) => {
                 drop(responder.send(self.agents.output(&self.cx, &slot)));
             }
-            Request::Exec { slot, text, answer } => {
-                let commit = self.cx.controller.record_exec(slot, &text, self.cx.now());
+            Request::Record { subject, kind, text, answer } => {
+                let commit = self.cx.controller.record_alone(subject, kind, &text, self.cx.now());
                 let ticket = self.cx.submit(commit);
                 self.cx.journal.defer(ticket, (), answer);
                 self.publisher.mark_stale();

@@ -118,7 +118,9 @@ impl Inventory {
         if !all.any(|(name, can)| can.images && self.unused.as_ref() != Some(name)) {
             return;
         }
-        let in_use = revisions_in_use(controller.cluster(), controller.shape()).collect();
+        let undo = controller.operations().undo().filter(|it| it.count > 0).map(|it| it.revision);
+        let in_use =
+            revisions_in_use(controller.cluster(), controller.shape()).chain(undo).collect();
         if self.retained.as_ref() != Some(&in_use) {
             cx.dispatcher.retain_images(self.retained.insert(in_use));
         }

@@ -6,6 +6,7 @@ pub(crate) mod default;
 pub(crate) mod deploy;
 pub(crate) mod exec;
 pub(crate) mod host;
+pub(crate) mod image;
 pub(crate) mod inspect;
 pub(crate) mod logs;
 pub(crate) mod maintenance;

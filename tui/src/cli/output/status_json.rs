@@ -13,6 +13,8 @@ pub(crate) struct Extras {
     pub(crate) limits: LimitsView,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) cost: Option<CostView>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) image_leases: Vec<reconciler_core::image::ImageLease>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) maintenance: Option<MaintenanceView>,
     #[serde(skip_serializing_if = "Vec::is_empty")]

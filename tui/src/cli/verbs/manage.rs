@@ -17,6 +17,7 @@ use crate::cli::{
         budget::BudgetVerb,
         daemon::{background, supervise},
         host::HostVerb,
+        image::ImageVerb,
         inspect::doctor,
         maintenance::MaintenanceVerb,
         orphans::OrphansVerb,
@@ -59,6 +60,9 @@ pub(crate) enum ManageVerb {
     /// List, back up, restore or delete volumes.
     #[command(subcommand)]
     Volume(VolumeVerb),
+    /// List images, or remove the unused ones that the run pulled.
+    #[command(subcommand)]
+    Image(ImageVerb),
     /// Show what the run costs, or clear an expired budget or ttl.
     #[command(subcommand)]
     Budget(BudgetVerb),
@@ -174,6 +178,7 @@ impl ManageVerb {
             }
             Self::Maintenance(verb) => verb.run(&target.open()?).await,
             Self::Supply(verb) => Box::pin(verb.run(&target.local("supply")?.open()?)).await,
+            Self::Image(verb) => Box::pin(verb.run(&target.open()?)).await,
             Self::Host(verb) => Box::pin(verb.run(&target.open()?)).await,
             Self::Orphans(verb) => verb.run(&target.open()?).await,
             Self::Release { subjects, confirm, yes, .. } => {

@@ -66,6 +66,7 @@ pub(crate) static COMMANDS: &[Command] = &[
     plain("holds", Show(View::Pane(Pane::Holds))),
     shell("host"),
     shell("exec"),
+    shell("image"),
     shell("import"),
     shell("init"),
     shell("journal"),

@@ -42,6 +42,8 @@ fn the_pods_of_a_revision_run_one_digest_although_the_tag_moves() {
         );
         let image = format!("127.0.0.1:{port}/app@{first}");
         assert_eq!(cluster.pod("web-1")["spec"]["containers"][0]["image"], image);
+        let listed = &world.json(&["image", "list"])["images"][0];
+        assert!(listed["kept"] == "backend" && listed["bytes"].is_null(), "{listed}");
 
         let plan = world.expect(0, &["plan"]).out;
         assert!(plan.contains(&second) && plan.contains("2 to replace"), "{plan}");

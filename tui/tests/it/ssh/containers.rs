@@ -68,7 +68,13 @@ listen = "127.0.0.1:8080"
         &format!("curl -s --unix-socket {}/d.sock http://d/containers/json", rig.dir().display()),
     );
     assert_eq!(images.matches(&format!("127.0.0.1:5000/app@{digest}")).count(), 2, "{images}");
+    let listed = &world.json(&["image", "list"])["images"][0];
+    assert!(listed["kept"] == "leased" && listed["site"].is_string(), "{listed}");
     world.expect(0, &["down", "--yes"]);
+    let pruned = world.json(&["image", "prune", "--yes"]);
+    assert_eq!(pruned["removed"][0]["names"][0], format!("127.0.0.1:5000/app@{digest}"));
+    let list = format!("curl -s --unix-socket {}/d.sock http://d/images/json", rig.dir().display());
+    assert!(!rig.on_host(1, &list).contains(&digest));
     assert_eq!(rig.tunnel_ports(), 0);
 }
 

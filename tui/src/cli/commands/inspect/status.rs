@@ -117,6 +117,7 @@ fn leader(drivers: Option<&Result<Drivers, String>>) -> Option<&Member> {
 async fn extras(context: &Context) -> Result<Extras, Failure> {
     Ok(Extras {
         cost: budget::read(context).await?,
+        image_leases: crate::cli::commands::image::kept_for_going_back(context).await?,
         limits: budget::limits::read(context).await?,
         maintenance: maintenance::read(context).await?,
         supply: crate::cli::commands::supply::status::read(context).await?,

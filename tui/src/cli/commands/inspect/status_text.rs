@@ -63,6 +63,8 @@ pub(super) fn show(
     extras.cost.iter().flat_map(cost_text::remarks).for_each(print::line);
     extras.traces.iter().map(super::trace::export_line).for_each(print::line);
     crate::cli::commands::supply::status::remark(&extras.supply).into_iter().for_each(print::line);
+    let kept = extras.image_leases.iter().filter_map(reconciler_core::image::ImageLease::remark);
+    kept.for_each(|line| print::line(format!("image: {line}")));
     if let Some(view) = &extras.maintenance {
         let lines =
             std::iter::once(&view.summary).chain(view.deferred.iter().map(|it| &it.summary));

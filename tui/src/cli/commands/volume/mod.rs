@@ -12,3 +12,4 @@ mod target;
 pub(crate) use args::VolumeVerb;
 pub(crate) use known::note_snapshots;
 pub(crate) use run::run;
+pub(crate) use save::size;

@@ -3,6 +3,7 @@
 mod errors;
 mod health;
 mod networks;
+mod prune;
 mod registry;
 mod settings;
 mod supply;
