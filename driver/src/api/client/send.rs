@@ -20,7 +20,7 @@ use crate::{
 pub(super) const FAILOVERS_MAX: u32 = 5;
 
 impl Client {
-    pub(super) async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, CallError> {
+    pub(crate) async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, CallError> {
         let reply = self.read(Method::GET, path, Bytes::new()).await?;
         serde_json::from_slice(&reply).map_err(CallError::Answer)
     }
