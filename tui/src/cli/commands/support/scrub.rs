@@ -12,11 +12,13 @@ use serde_json::Value;
 const LEFT_OUT: &str = "[node output left out]";
 /// The phrases after which a message quotes a workload, a hook or a probe command.
 const QUOTED_OUTPUT: &str = "(last output(?: [(]repeated[)])?|workload output|exit status is \
-    unknown|did not finish|exited with (?:status )?-?[0-9]+|killed by signal [0-9]+): .*";
+    unknown|did not finish|exited with (?:status )?-?[0-9]+|killed by signal [0-9]+): ";
+/// The rest of a message, and then the fields that the driver's log adds to an event.
+const REST: &str = r#".*?((?: subject=[a-z0-9.-]+ kind="[a-z-]+")?)$"#;
 const PRIVATE_KEY: &str =
     r"(?s)-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(?:-----END [A-Z ]*PRIVATE KEY-----|\z)";
 /// A plan shows the old and new value of a variable or a header like this.
-const CHANGED_VALUE: &str = "((?:env|headers)[.][A-Za-z0-9_.-]+): .*";
+const CHANGED_VALUE: &str = "((?:env|headers)[.][A-Za-z0-9_.-]+): ";
 const LONG_WORD: &str = "[A-Za-z0-9_.-]{20,}";
 /// The start of the tokens that `token add` makes.
 const TOKEN_PREFIX: &str = "lh_";
@@ -37,12 +39,12 @@ pub(super) struct Scrubber {
 
 impl Scrubber {
     pub(super) fn new(secrets: Secrets, keeps_output: bool) -> Self {
-        let regex = |pattern| Regex::new(pattern).expect("the literal is a valid pattern");
+        let regex = |pattern: &str| Regex::new(pattern).expect("the literal is a valid pattern");
         Self {
             secrets,
-            quoted_output: (!keeps_output).then(|| regex(QUOTED_OUTPUT)),
+            quoted_output: (!keeps_output).then(|| regex(&[QUOTED_OUTPUT, REST].concat())),
             private_key: regex(PRIVATE_KEY),
-            changed_value: regex(CHANGED_VALUE),
+            changed_value: regex(&[CHANGED_VALUE, REST].concat()),
             long_word: regex(LONG_WORD),
         }
     }
@@ -58,7 +60,7 @@ impl Scrubber {
         let rests = [(self.quoted_output.as_ref(), LEFT_OUT), (Some(&self.changed_value), MARK)];
         for (pattern, mark) in rests {
             if let Some(pattern) = pattern {
-                let cut = |found: &Captures<'_>| format!("{}: {mark}", &found[1]);
+                let cut = |found: &Captures<'_>| format!("{}: {mark}{}", &found[1], &found[2]);
                 line = pattern.replace(&line, cut).into_owned();
             }
         }
@@ -127,6 +129,7 @@ mod tests {
                 "the pre-stop hook was killed by signal 9: hi",
                 "the pre-stop hook was killed by signal 9: @",
             ),
+            ("last output: hi subject=a-0 kind=\"b\"", "last output: @ subject=a-0 kind=\"b\""),
             ("the command exited with 2: hi", "the command exited with 2: @"),
         ] {
             assert_eq!(scrubber.text(given).replace(MARK, "#").replace(LEFT_OUT, "@"), want);

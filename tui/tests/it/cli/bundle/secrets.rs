@@ -49,6 +49,12 @@ fn write(world: &World, name: &str, text: &str) {
     fs::set_permissions(path, fs::Permissions::from_mode(0o600)).unwrap();
 }
 
+/// Writes the file in version 2, which has variables and accepts literal credentials.
+fn declare(world: &World, more: &str) {
+    let uuid = world.uuid();
+    world.write_raw(&format!("version = 2\nrun = \"it\"\nuuid = \"{uuid}\"\n{FILE}{more}"));
+}
+
 fn log(world: &World, text: &str) {
     let path = world.state().join("logs/background.stderr");
     let file = fs::OpenOptions::new().create(true).append(true).mode(0o600).open(path);
@@ -67,8 +73,9 @@ fn plant(world: &World) {
 
 #[test]
 fn no_planted_secret_reaches_a_bundle() {
-    let mut world = World::new(FILE);
+    let mut world = World::new("");
     plant(&world);
+    declare(&world, "");
     world.drive();
     until_true("a failure quotes the node's output", || {
         world.run(&["events"]).out.contains("last output: ordinary output")
@@ -103,11 +110,11 @@ fn no_planted_secret_reaches_a_bundle() {
     log(&world, &format!("Planted-store Planted-pasted {agent_key}"));
     let store = "[store]\npassword = \"file:store.key\"\nencryption_key = \"Planted-pasted\"\n";
     for mistake in ["", "[group.new.boot.env]\nNEW = \"Planted-open\n"] {
-        world.write(&format!("{FILE}{store}{mistake}"));
+        declare(&world, &format!("{store}{mistake}"));
         let bundle = Unpacked::create(&world, &["--node-output"]);
         check(&bundle);
         assert!(bundle.leaves_out("cluster.toml"));
     }
     fs::remove_file(world.state().join("agents.json")).unwrap();
-    world.write(FILE);
+    declare(&world, "");
 }
