@@ -59,8 +59,8 @@ pub(super) fn time(text: &str) -> Result<(u8, u8), BadQuantity> {
 }
 
 fn hour_and_minute(text: &str) -> Option<(u8, u8)> {
-    let half = [("am", 0), ("pm", 12)].into_iter();
-    let half = half.filter_map(|(suffix, add)| Some((text.strip_suffix(suffix)?, add))).last();
+    let mut halves = [("am", 0), ("pm", 12)].into_iter();
+    let half = halves.find_map(|(suffix, add)| Some((text.strip_suffix(suffix)?, add)));
     let parts: Vec<&str> = half.map_or(text, |(rest, _)| rest.trim_end()).split(':').collect();
     let (hour, minute) = match parts.as_slice() {
         [hour] if half.is_some() => (*hour, "00"),
