@@ -81,7 +81,7 @@ impl Appender {
 
 impl Log for Appender {
     fn append(&mut self, rows: &[u8], last: &Position, closing: &AtomicBool) -> Option<Position> {
-        let mut failure: Option<String> = None;
+        let mut failure = None;
         while self.writer.term.is_running() {
             let error = match self.attempt(rows, last, failure.is_some()) {
                 Ok(stored) => {
@@ -93,13 +93,13 @@ impl Log for Appender {
                 Err(EtcdError::Deposed) => break,
                 Err(error) => error,
             };
-            let text = error.to_string();
-            if failure.as_ref() != Some(&text) {
+            let kind = std::mem::discriminant(&error);
+            if failure != Some(kind) {
                 tracing::warn!(
-                    "{text}; the nodes keep running, and no action starts until the journal can be written"
+                    "{error}; the nodes keep running, and no action starts until the journal can be written"
                 );
             }
-            if failure.replace(text).is_some() && closing.load(Ordering::Relaxed) {
+            if failure.replace(kind).is_some() && closing.load(Ordering::Relaxed) {
                 break;
             }
             let is_full = matches!(error, EtcdError::Full);
