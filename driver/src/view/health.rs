@@ -41,6 +41,9 @@ pub struct ReadyView {
 /// The start of the message with which a standby refuses a request.
 pub(crate) const NOT_LEADER: &str = "not the leader";
 
+/// The end of that message if the leader cannot be reached over the network.
+pub(crate) const NOT_LISTENING: &str = "without --listen";
+
 /// The response of a standby to `GET /v1/health`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct StandbyHealth {
@@ -64,7 +67,7 @@ pub(crate) fn not_leader(leader: Option<&Member>) -> Refusal {
             (format!("the leader is at {address}"), "list every driver, as in --attach URL,URL")
         }
         Some(Member { host, .. }) => (
-            format!("the leader runs on {host} without --listen"),
+            format!("the leader runs on {host} {NOT_LISTENING}"),
             "run the command on the leader's machine, without --attach",
         ),
         None => ("no leader is known".to_owned(), "retry in a few seconds"),

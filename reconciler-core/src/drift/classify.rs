@@ -206,8 +206,11 @@ fn unaccounted(
         }
         if fence.is_some_and(|ours| owned.fence > ours) {
             let ours = fence.map(|fence| fence.to_string()).unwrap_or_default();
-            let both = (format!("fence {ours} at most"), format!("{found}, fence {}", owned.fence));
-            let reason = "the lease was created by a newer driver";
+            let (theirs, lease) = (owned.fence, owned.description());
+            let found = format!("fence {theirs} on lease {lease} of provider {provider}");
+            let both = (format!("fence {ours} at most"), found);
+            let reason = "a driver that this journal does not know created the node; check that \
+                the state directory, and any [store] and its prefix, are those of the run";
             out.push(Drift::new(subject, DriftKind::Fence, both, reason));
         } else if !owned.site.unproven && (recorded.is_some() || copies > 1) {
             let expected = recorded

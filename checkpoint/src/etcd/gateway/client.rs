@@ -183,7 +183,7 @@ impl Client {
             post = post.header("Authorization", token);
         }
         let post = post.config().timeout_global(Some(timeout.saturating_add(extra))).build();
-        let failed = |why: ureq::Error| EtcdError::Unreachable(format!("{endpoint}: {why}"));
+        let failed = |why: ureq::Error| unreachable(endpoint, &why.to_string());
         let mut response = post.send(&body[..]).map_err(failed)?;
         let bytes = response.body_mut().with_config().limit(RESPONSE_MAX).read_to_vec();
         let (bytes, status) = (bytes.map_err(failed)?, response.status());
@@ -198,12 +198,32 @@ impl Client {
                 "with authentication enabled, the client certificate must have no common name"
                     .to_owned(),
             ),
+            Err(_) if bytes.starts_with(b"Client sent an HTTP request") => {
+                EtcdError::Unreachable(format!("{endpoint}: it uses TLS, so write https://"))
+            }
             Err(_) => EtcdError::Unreachable(format!(
                 "{endpoint}: unexpected response ({status}); is it etcd 3.4 or later, with its \
                  gRPC gateway enabled?"
             )),
         })
     }
+}
+
+/// A failed connection, with its likely cause if that is a TLS setting.
+fn unreachable(endpoint: &str, why: &str) -> EtcdError {
+    let has = |texts: &[&str]| texts.iter().any(|text| why.contains(text));
+    let cause = if has(&["UnknownIssuer", "BadSignature"]) {
+        " (`store.ca` must be the CA that signed etcd's certificate)"
+    } else if has(&["invalid peer certificate"]) {
+        " (etcd's certificate must be valid for this host, and signed by `store.ca`)"
+    } else if !has(&["end of file", "corrupt message", "reset by peer", "Peer disconnected"]) {
+        ""
+    } else if endpoint.starts_with("https:") {
+        " (if this etcd does not use TLS, write http://)"
+    } else {
+        " (if this etcd uses TLS, write https://)"
+    };
+    EtcdError::Unreachable(format!("{endpoint}: {why}{cause}"))
 }
 
 /// Sorts a failure by its gRPC code. etcd reuses codes, so some need the message too.

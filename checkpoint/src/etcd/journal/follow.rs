@@ -55,22 +55,32 @@ impl Cluster {
         Err(EtcdError::Contended)
     }
 
+    /// Fails unless etcd has the journal of a copy at `local`, at that position or a later one.
+    pub(in crate::etcd) fn check_not_behind(
+        &self,
+        local: Option<&Position>,
+        stored: &Stored,
+    ) -> Result<(), EtcdError> {
+        let Some(local) = local else { return Ok(()) };
+        let head = stored.head.as_ref().filter(|head| head.lineage == local.lineage);
+        let head = head.ok_or(EtcdError::OtherCluster)?;
+        if local != head && (local.epoch, local.seq) >= (head.epoch, head.seq) {
+            return Err(self.flag_restore("a driver has seen commits that etcd no longer has"));
+        }
+        Ok(())
+    }
+
     /// The rows that a copy at `local` lacks.
     fn missing(
         &self,
         local: Option<Position>,
         stored: &Stored,
     ) -> Result<Option<Update>, EtcdError> {
-        let head = match (&local, &stored.head) {
-            (local, head) if local == head => return Ok(None),
-            (None, Some(head)) => head,
-            (Some(local), Some(head)) if local.lineage == head.lineage => head,
-            _ => return Err(EtcdError::OtherCluster),
+        self.check_not_behind(local.as_ref(), stored)?;
+        let Some(head) = stored.head.as_ref().filter(|_| local != stored.head) else {
+            return Ok(None);
         };
         if let Some(local) = &local {
-            if (local.epoch, local.seq) >= (head.epoch, head.seq) {
-                return Err(self.flag_restore("a driver has seen commits that etcd no longer has"));
-            }
             let entries = self.entries(local, head, stored.revision)?;
             if local.epoch == head.epoch
                 && entries.len() as u64 == head.seq.saturating_sub(local.seq)

@@ -19,6 +19,8 @@ pub struct Restore {
     pub why: String,
     /// The journal that the run would continue from.
     pub kept: Kept,
+    /// True if this machine's copy has every commit that etcd has.
+    pub is_copy_complete: bool,
     /// Changes whenever either journal does.
     pub hash: PlanHash,
 }
@@ -31,6 +33,16 @@ impl Cluster {
     /// Fails if etcd is unreachable, or if the prefix belongs to another run.
     pub fn holds_journal(&self) -> Result<bool, EtcdError> {
         Ok(self.stored()?.run.is_some_and(|(run, _)| run.stage == Stage::Active))
+    }
+
+    /// The other state directory to which the journal was moved from etcd, if it was.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`holds_journal`](Self::holds_journal).
+    pub fn moved_to(&self) -> Result<Option<String>, EtcdError> {
+        let Err(EtcdError::MovedAway(to)) = self.stored()?.check_active() else { return Ok(None) };
+        Ok(Some(to).filter(|to| *to != self.place()))
     }
 
     /// Creates a new copy in the empty directory `dir`, from etcd alone. Returns false if the prefix
@@ -85,6 +97,7 @@ impl Cluster {
         let hash = PlanHash::of(format!("{local:?} {:?}", stored.head).as_bytes());
         let order = |at: &Option<Position>| at.as_ref().map(|at| (at.epoch, at.seq));
         let kept = if order(&local) > order(&stored.head) { Kept::LocalCopy } else { Kept::Etcd };
-        Ok(Some(Restore { why, kept, hash }))
+        let is_copy_complete = order(&local) >= order(&stored.head);
+        Ok(Some(Restore { why, kept, is_copy_complete, hash }))
     }
 }

@@ -23,7 +23,7 @@ impl Cluster {
     }
 
     /// Fails if the cluster is not the one that stored the run's mark.
-    pub(super) fn check_mark(&self, stored: &Stored) -> Result<(), EtcdError> {
+    pub(in crate::etcd) fn check_mark(&self, stored: &Stored) -> Result<(), EtcdError> {
         let Some(mark) = stored.run.as_ref().and_then(|(run, _)| run.mark) else { return Ok(()) };
         let status = match self.status() {
             Err(EtcdError::Denied(_)) => return Ok(()),

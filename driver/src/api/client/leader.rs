@@ -20,7 +20,7 @@ use super::{
 };
 use crate::view::{
     Refusal, RefusalKind,
-    health::{NOT_LEADER, StandbyHealth, not_leader},
+    health::{NOT_LEADER, NOT_LISTENING, StandbyHealth, not_leader},
     refusal::refuse,
 };
 
@@ -187,7 +187,11 @@ fn no_leader(targets: &[Target], mut errors: Vec<CallError>) -> CallError {
     };
     let answers: Vec<_> = targets.iter().zip(&errors).map(describe).collect();
     let message = format!("found no leader ({})", answers.join("; "));
-    let hint =
-        "check that the drivers are running and reach etcd, and that --attach lists them all";
+    let hint = if answers.iter().any(|answer| answer.contains(NOT_LISTENING)) {
+        "restart the leader with --listen, or stop it so that a standby takes over, or run the \
+         command on its machine without --attach"
+    } else {
+        "check that the drivers are running and reach etcd, and that --attach lists them all"
+    };
     Refusal { hint: Some(hint.to_owned()), ..refuse(RefusalKind::Unavailable, message) }.into()
 }

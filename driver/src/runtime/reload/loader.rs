@@ -30,8 +30,9 @@ impl Loader {
         let resolved =
             config::resolve(&source, inputs, registry).map_err(|error| describe(&error))?;
         if let Some(mismatch) = resolved.store.mismatch(location) {
+            let to = if matches!(location, Location::Etcd(_)) { "sqlite" } else { "etcd" };
             return Err(format!(
-                "{mismatch}; undo that, or stop the driver and use `levelhead journal move`"
+                "{mismatch}; undo that, or stop the driver and use `levelhead journal move --to {to}`"
             ));
         }
         let shape = resolved.shape_to_apply(inputs);

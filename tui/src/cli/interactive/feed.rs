@@ -82,10 +82,7 @@ impl Feed {
                 self.backoff.reset();
                 true
             }
-            FeedEvent::Silence => {
-                let lags = matches!(*self.shown.borrow(), LinkState::Lagging(_));
-                lags || self.shown.send(LinkState::Lagging(self.last_contact)).is_ok()
-            }
+            FeedEvent::Silence => self.shown.send(LinkState::Lagging(self.last_contact)).is_ok(),
             FeedEvent::Seen(Ok(seen)) if seen.is_failover() => {
                 self.retry("lost the leader; waiting for the next one".into(), false, false).await
             }
@@ -115,12 +112,18 @@ impl Feed {
     }
 
     async fn next_event(&mut self) -> FeedEvent {
-        // An embedded driver sends no heartbeats.
-        let lag = if matches!(self.link, DriverClient::Attached(_)) { LAG } else { Duration::MAX };
+        // An embedded driver sends no heartbeats. Once the link is in doubt, the watch must reach its
+        // own deadlines, which are longer, to report why it failed.
+        let may_lag = matches!(self.link, DriverClient::Attached(_)) && !self.is_in_doubt();
+        let lag = if may_lag { LAG } else { Duration::MAX };
         tokio::select! {
             seen = timeout(lag, self.watcher.next()) => seen.map_or(FeedEvent::Silence, FeedEvent::Seen),
             () = self.reconnect_now.notified() => FeedEvent::Reconnect,
         }
+    }
+
+    fn is_in_doubt(&self) -> bool {
+        matches!(*self.shown.borrow(), LinkState::Lagging(_) | LinkState::Lost(_))
     }
 
     async fn live(&mut self, view: Arc<RunView>) -> bool {
@@ -135,11 +138,11 @@ impl Feed {
         true
     }
 
-    /// Handles a heartbeat, which ends the lagging state.
+    /// Handles a heartbeat, which shows that the newest view is still current.
     fn alive(&mut self) -> bool {
-        self.last_contact = (self.clock)();
-        let lags = matches!(*self.shown.borrow(), LinkState::Lagging(_));
-        match self.newest.clone().filter(|_| lags) {
+        self.backoff.reset();
+        (self.lost, self.last_contact) = (None, (self.clock)());
+        match self.newest.clone().filter(|_| self.is_in_doubt()) {
             Some(newest) => self.shown.send(LinkState::Live(newest)).is_ok(),
             None => true,
         }

@@ -199,7 +199,8 @@ impl Context {
     /// Describes a wait for `thing`, which needs a first inspection of every provider.
     pub(crate) fn waiting_for(&self, thing: &str) -> String {
         let names: Vec<&str> = self.loaded.providers.keys().map(ProviderName::as_str).collect();
-        format!("{thing} (providers to inspect first: {})", names.join(", "))
+        let first = format!(" (providers to inspect first: {})", names.join(", "));
+        format!("{thing}{}", if names.is_empty() { "" } else { &first })
     }
 
     /// The directory against which relative paths in the file are resolved.

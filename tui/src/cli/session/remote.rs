@@ -28,6 +28,9 @@ pub(crate) fn from_flags(attach: &Attach) -> Result<Option<Remote>, Failure> {
         let client = if address.contains("://") {
             let known = credentials.take().map_or_else(|| self::credentials(attach), Ok)?;
             remote(address, credentials.insert(known))?
+        } else if lacks_scheme(address) {
+            let text = format!("--attach {address} is neither a URL nor an existing socket");
+            return Err(Failure::new(Exit::Usage, text).hint(format!("write https://{address}")));
         } else {
             Client::new(absolute(Path::new(address))?)
         };
@@ -37,6 +40,12 @@ pub(crate) fn from_flags(attach: &Attach) -> Result<Option<Remote>, Failure> {
         });
     }
     Ok(found.map(|client| Remote { client }))
+}
+
+/// True for `HOST:PORT`, unless a file has that name.
+fn lacks_scheme(address: &str) -> bool {
+    let has_port = address.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
+    has_port && !address.contains('/') && !Path::new(address).exists()
 }
 
 /// Splits a value at its commas, unless it is a path in a directory that has a comma in its name.

@@ -34,10 +34,21 @@ pub(super) fn cluster(
         return if matches!(location, Location::Etcd(_)) { Err(failure) } else { Ok(None) };
     };
     if let Some(mismatch) = file.store.mismatch(&location) {
+        if let Some(to) = moved_to(file, paths, &location) {
+            return Err(EtcdError::MovedAway(to).into());
+        }
         let failure = Failure::new(Exit::Refused, format!("{mismatch}; nothing was changed"));
         return Err(failure.hint(move_hint(&file.store, &location)));
     }
     if file.store.kind == StoreKind::Etcd { configured(file, paths) } else { Ok(None) }
+}
+
+/// Where another machine has moved the journal, if the file still says how to ask etcd.
+fn moved_to(file: &Resolved, paths: &StatePaths, location: &Location) -> Option<String> {
+    if file.store.kind == StoreKind::Etcd || !matches!(location, Location::Etcd(_)) {
+        return None;
+    }
+    configured(file, paths).ok()??.moved_to().ok()?
 }
 
 fn move_hint(store: &StoreConfig, location: &Location) -> &'static str {
@@ -46,7 +57,10 @@ fn move_hint(store: &StoreConfig, location: &Location) -> &'static str {
         (true, true) => {
             "restore the prefix; to change it, run `levelhead journal move --to sqlite` first"
         }
-        (false, _) => "undo the change of [store], or run `levelhead journal move --to sqlite`",
+        (false, _) => {
+            "undo the change of [store], or run `levelhead journal move --to sqlite`; if another \
+             machine has done that, manage the run there"
+        }
     }
 }
 
@@ -98,7 +112,11 @@ pub(super) fn lead(cluster: &Cluster) -> Result<Leadership, Failure> {
 /// Fails if a driver leads the run, and says how to reach it.
 pub(crate) fn refuse_if_led(cluster: &Cluster) -> Result<(), Failure> {
     let Some(Member { host, pid, address, .. }) = cluster.drivers()?.leader else { return Ok(()) };
-    let text = format!("the run's leader is process {pid} on {host}; nothing was changed");
+    let text = format!(
+        "the run's leader is process {pid} on {host} (if it has died, its lease ends within {} s); \
+         nothing was changed",
+        cluster.settings().lease.as_secs()
+    );
     let hint = address.map_or_else(
         || format!("run the command on {host}; for --attach, its driver needs --listen"),
         |at| {
@@ -107,7 +125,5 @@ pub(crate) fn refuse_if_led(cluster: &Cluster) -> Result<(), Failure> {
             )
         },
     );
-    let seconds = cluster.settings().lease.as_secs();
-    let details = vec![format!("if that process has died, its lease ends within {seconds} s")];
-    Err(Failure { details, ..Failure::new(Exit::Refused, text) }.hint(hint))
+    Err(Failure::new(Exit::Refused, text).hint(hint))
 }

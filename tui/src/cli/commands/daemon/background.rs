@@ -20,7 +20,8 @@ use crate::cli::{
     },
     session::{
         background::{
-            control::{self, BackgroundDriver, Request, Requests},
+            claim,
+            control::{BackgroundDriver, Request, Requests},
             launcher::Launcher,
         },
         context::Context,
@@ -28,6 +29,9 @@ use crate::cli::{
         signals::{StopSignals, exit_of},
     },
 };
+
+const STOP_HINT: &str =
+    "stop it where it was started: with Ctrl-C in its terminal, or with systemctl";
 
 #[derive(Clone, Copy, Debug, Args)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a separate flag")]
@@ -61,12 +65,7 @@ pub(crate) async fn run(context: &Context, flags: BackgroundFlags, pace: Duratio
     let parent = Parent { is_waiting: true, is_tied, wants_notice: flags.may_stand_by };
     let mut process = Background { context, stops, requests: None, parent, stop: None };
     let cluster = context.cluster()?;
-    let claim = cluster.as_ref().map(|_| control::claim(&context.paths));
-    let claim = claim.transpose().map_err(failed)?;
-    if claim.as_ref().is_some_and(Option::is_none) {
-        let text = "the run already has a background driver on this machine";
-        return Err(Failure::new(Exit::Refused, text));
-    }
+    let _claim = if cluster.is_some() { Some(claim::take(&context.paths).await?) } else { None };
     if !flags.may_stand_by {
         provider::check(context).await?;
         let begin = if flags.await_plan { StartMode::Waiting } else { StartMode::Driving };
@@ -240,15 +239,16 @@ async fn start_candidate(
     launcher: &Launcher,
     pace: Duration,
 ) -> Outcome {
-    let pid = if BackgroundDriver::find(&context.paths).is_some() {
+    let pid = if let Some(holder) = claim::holder(&context.paths) {
+        print::note(format!("this machine already has {holder}"));
         None
     } else {
-        Some(launcher.start_candidate(context, pace).await?)
+        let pid = launcher.start_candidate(context, pace).await?;
+        print::note(format!(
+            "process {pid} leads or stands by in the background, until `driver --stop`"
+        ));
+        Some(pid)
     };
-    print::note(pid.map_or_else(
-        || "this machine already has a background driver".to_owned(),
-        |pid| format!("process {pid} leads or stands by in the background, until `driver --stop`"),
-    ));
     match cluster.drivers().map(|drivers| drivers.leader) {
         Ok(Some(it)) => print::note(format!("the leader is process {} on {}", it.pid, it.host)),
         Ok(None) => print::note("the run has no leader yet"),
@@ -304,6 +304,11 @@ pub(crate) async fn stop(context: &Context) -> Outcome {
         }
     } else if context.is_driven()? {
         return Err(other_driver(context).await);
+    } else if let Some(holder) = claim::holder(&context.paths) {
+        let text = format!("{holder} stands by here in the foreground; nothing was changed");
+        return Err(Failure::new(Exit::Refused, text).hint(STOP_HINT));
+    } else if context.is_in_etcd() {
+        print::note("no driver is running on this machine");
     } else {
         print::note("no driver is running");
     }
@@ -319,6 +324,5 @@ pub(crate) async fn other_driver(context: &Context) -> Failure {
     let pid = view.ok().flatten().and_then(|view| Some(view.ok()?.driver.as_ref()?.pid));
     let pid = pid.map_or_else(String::new, |pid| format!(" (process {pid})"));
     let text = format!("the run's driver{pid} is not a background driver; nothing was changed");
-    Failure::new(Exit::Refused, text)
-        .hint("stop it where it was started: with Ctrl-C in its terminal, or with systemctl")
+    Failure::new(Exit::Refused, text).hint(STOP_HINT)
 }

@@ -18,6 +18,7 @@ use crate::cli::{
     commands::repair::provider,
     output::exit::{Exit, Failure, Outcome, chain},
     session::{
+        background::claim,
         context::Context,
         logging,
         signals::{StopSignals, exit_of},
@@ -44,6 +45,7 @@ pub(crate) async fn run(
     let notifier = Notifier::from_env()
         .map_err(|error| Failure::internal("cannot use NOTIFY_SOCKET", &error))?;
     let cluster = context.cluster()?;
+    let _claim = if cluster.is_some() { Some(claim::take(&context.paths).await?) } else { None };
     // Bind before locking the run, so that a bad listener changes nothing.
     let listen = listen(context, listening)?;
     let address = listen.as_ref().and_then(|listen| listen.address().ok());

@@ -33,8 +33,10 @@ pub(super) fn show(
     drivers: Option<&Result<Drivers, String>>,
     layout: Layout,
 ) {
+    let obstacle = store_obstacle(context);
     let absence = match drivers {
         Some(Err(_)) => Some("no driver leads on this machine"),
+        None if obstacle.is_some() => Some("no driver leads on this machine"),
         Some(Ok(it)) if !it.standbys.is_empty() => Some("waiting for a standby to take over"),
         Some(Ok(_)) | None => None,
     };
@@ -81,7 +83,9 @@ pub(super) fn show(
     // An expired run without nodes needs no driver, and its next step is shown above.
     let is_expired = view.outstanding.iter().any(OutstandingView::is_expiry);
     let needs_driver = absence.is_none() && !(is_expired && view.nodes.is_empty());
-    if view.state == RunState::Unattended && needs_driver {
+    if let Some(next) = obstacle.filter(|_| view.driver.is_none()) {
+        print::line(format!("next: {next}"));
+    } else if view.state == RunState::Unattended && needs_driver {
         // Starting a driver neither undoes `down` nor retries a rolled-back update.
         let is_down =
             view.want == 0 && !is_expired && view.file.iter().any(|file| !file.differs.is_empty());
@@ -95,6 +99,13 @@ pub(super) fn show(
         };
         print::line(format!("next: {next}"));
     }
+}
+
+/// What to do first, if no driver could use the store that the file names.
+fn store_obstacle(context: &Context) -> Option<String> {
+    let failure = context.cluster().err().or_else(|| context.config.stale.clone());
+    let hint = failure.filter(|_| context.remote.is_none())?.hint?;
+    Some(context.hints.text(&hint))
 }
 
 /// True if the node is ready, or is stopped on request.

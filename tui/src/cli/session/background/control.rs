@@ -36,24 +36,11 @@ fn path(paths: &StatePaths) -> PathBuf {
     paths.dir().join("background.fifo")
 }
 
-/// Locks out other background drivers, which the run's lock does not do for a standby. Returns
-/// `None` if there is one.
-pub(crate) fn claim(paths: &StatePaths) -> io::Result<Option<File>> {
-    let mut options = File::options();
-    options.create(true).append(true).mode(0o600);
-    let file = options.open(paths.dir().join("background.lock"))?;
-    match file.try_lock() {
-        Ok(()) => Ok(Some(file)),
-        Err(fs::TryLockError::WouldBlock) => Ok(None),
-        Err(fs::TryLockError::Error(error)) => Err(error),
-    }
-}
-
 /// The driver's end of the pipe.
 pub(crate) struct Requests(pipe::Receiver);
 
 impl Requests {
-    /// Creates a new pipe. The caller must hold the run's lock, or that of [`claim`].
+    /// Creates a new pipe. The caller must hold the run's lock, or a [claim](super::claim).
     pub(crate) fn listen(paths: &StatePaths) -> io::Result<Self> {
         let path = path(paths);
         // If the old pipe is still there, creating the new one reports it.

@@ -37,7 +37,9 @@ fn identity(model: &Model, gap: &str) -> Line {
         return line.and(role, format!("{gap}{word}")).and(Role::Plain, format!("{gap}{rights}"));
     };
     let led = model.drivers.as_ref().and_then(|it| Some((it.leader.as_ref()?, it.standbys.len())));
+    let is_lost = matches!(model.link, Link::Lost(_));
     let driver = match (&view.driver, led) {
+        _ if is_lost && model.drivers.is_some() => format!("{gap}no leader reachable"),
         (Some(driver), Some((leader, standbys))) if leader.pid == driver.pid => {
             let plural = if standbys == 1 { "" } else { "s" };
             format!("{gap}leader {} pid {}, {standbys} standby{plural}", leader.host, leader.pid)

@@ -34,8 +34,10 @@ pub(crate) fn run(
             let message = "the hash does not match the current preview; nothing was changed";
             return Err(Failure::new(Exit::Stale, message).hint(again));
         }
-        // A machine that never led may lack files that etcd still has.
-        if is_local && (journal.paths.lock().exists() || !run.cluster.holds_journal()?) {
+        // Files such as the tokens change without a commit, so they may be newer even if the copy is
+        // not. A machine that never led may lack files that etcd still has.
+        let has_led = journal.paths.lock().exists();
+        if (restore.is_copy_complete && has_led) || (is_local && !run.cluster.holds_journal()?) {
             run.files().upload(&leadership)?;
         }
         leadership.accept_restore()?;

@@ -102,13 +102,15 @@ impl EtcdRun {
         let (deadline, mut has_told) = (Instant::now() + patience, false);
         loop {
             let drivers = self.cluster.drivers()?;
-            let all: Vec<_> = drivers.leader.into_iter().chain(drivers.standbys).collect();
+            let leader = drivers.leader.iter().map(|it| describe("leader", it));
+            let standbys = drivers.standbys.iter().map(|it| describe("standby", it));
+            let all: Vec<_> = leader.chain(standbys).collect();
             let is_driven = self.context.is_driven()?;
             if all.is_empty() && !is_driven {
                 return Ok(());
             }
             if is_driven || Instant::now() >= deadline {
-                return Err(running(&all));
+                return Err(running(all));
             }
             if !std::mem::replace(&mut has_told, true) {
                 print::note(format!("waiting up to {patience:?} for the drivers' leases to end"));
@@ -121,12 +123,15 @@ impl EtcdRun {
     pub(super) fn lead(&self) -> Result<Leadership, Failure> {
         self.check_idle()?;
         let membership = self.cluster.join(Member::this_process(None, now()))?;
-        membership.campaign()?.ok_or_else(|| running(&[]))
+        membership.campaign()?.ok_or_else(|| running(Vec::new()))
     }
 }
 
-fn running(drivers: &[Member]) -> Failure {
-    let details = drivers.iter().map(|it| format!("pid {} on {}", it.pid, it.host)).collect();
+fn describe(role: &str, Member { pid, host, .. }: &Member) -> String {
+    format!("{role}: pid {pid} on {host}")
+}
+
+fn running(details: Vec<String>) -> Failure {
     let failure = Failure::new(Exit::Refused, "a driver is running; nothing was changed");
     Failure { details, ..failure }
         .hint("stop every driver, the standbys first; the nodes keep running")
