@@ -172,13 +172,15 @@ fn another_store_or_prefix_needs_a_move() {
     let declared = rig.store.clone();
     rig.store = format!("{declared}prefix = \"/other\"\n");
     rig.write(&a, &cloud.body());
-    until_true("the reload is refused", || a.log().contains("levelhead journal move"));
+    until_true("the reload is refused", || a.log().contains("journal move --to sqlite"));
     a.expect(71, &["up", "--yes"]);
     a.signal(Signal::TERM);
     a.exited();
     for store in [rig.store.clone(), String::new()] {
         rig.store = store;
         rig.write(&a, &cloud.body());
+        let status = a.expect(0, &["status"]).out;
+        assert!(status.contains("journal move") && !status.contains("not supervised"), "{status}");
         for words in [&["driver"][..], &["up", "--yes"], &["scale", "vm=2", "--yes"]] {
             assert!(a.expect(71, words).next().contains("journal move"), "{words:?}");
         }

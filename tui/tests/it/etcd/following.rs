@@ -6,7 +6,10 @@ use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, 
 use rustix::process::Signal;
 
 use super::rig::{Machine, Rig};
-use crate::support::world::{World, code, ended, send, servers, until_true};
+use crate::{
+    console::terminal::tmux::Terminal,
+    support::world::{World, code, ended, send, servers, until_true},
+};
 
 const COUNTER: &str = r#"
 [group.count]
@@ -166,4 +169,43 @@ fn clients_follow_when_the_leader_hangs_and_when_it_hands_back() {
     pair.machines[0].exited();
     let nobody = pair.client.expect(69, &pair.words(&["status"], &all));
     assert!(pair.urls.iter().all(|url| nobody.err.contains(url)), "{}", nobody.err);
+}
+
+#[test]
+fn the_console_is_disconnected_while_no_driver_leads() {
+    let mut pair = Pair::start(&servers("web", 0));
+    let Some(terminal) = Terminal::open(&pair.client, 200, 30) else { return };
+    let (all, leader) = (pair.urls.join(","), format!("pid {}", pair.machines[0].pid()));
+    let flags = "--ca ca --client-cert cert --client-key key";
+    terminal.console(&pair.client, &format!("--ascii --attach {all} {flags}"));
+    terminal.shows(&["LIVE", &leader, "1 standby"]);
+
+    // The search among the standbys takes longer than a silence that counts as lag.
+    pair.rig.etcd.kill(0);
+    let screen = terminal.shows(&["DISCONNECTED", "found no leader", "no leader reachable"]);
+    assert!(!screen.lines().next().unwrap().contains(&leader), "{screen}");
+    pair.rig.etcd.restart(0);
+    terminal.press(&["R"]);
+    terminal.shows(&["LIVE"]);
+}
+
+#[test]
+fn a_client_is_told_when_the_leader_does_not_listen() {
+    let mut pair = Pair::start(&servers("web", 0));
+    pair.machines[0].signal(Signal::TERM);
+    pair.machines[0].exited();
+    pair.rig.until_leader(&pair.machines[1]);
+    pair.machines[0].start(&[]);
+    pair.rig.until_standby(&pair.machines[0]);
+    // This makes the other driver the leader, and the one with a listener its standby.
+    pair.machines[1].signal(Signal::STOP);
+    pair.rig.until_leader(&pair.machines[0]);
+    pair.machines[1].signal(Signal::CONT);
+    pair.rig.until_standby(&pair.machines[1]);
+
+    let all = format!("{0},{0}", pair.urls[1]);
+    let refused = pair.client.expect(69, &pair.words(&["status"], &all));
+    assert!(refused.next().contains("restart the leader with --listen"), "{refused:?}");
+    let bare = pair.client.expect(64, &pair.words(&["status"], &all.replace("https://", "")));
+    assert!(bare.next().contains(&pair.urls[1]), "{bare:?}");
 }

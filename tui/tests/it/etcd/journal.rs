@@ -5,7 +5,7 @@ use std::{fs, thread, time::Duration};
 use checkpoint::etcd::{Cluster, Location, Settings, location};
 
 use super::rig::{Machine, PREFIX, Rig};
-use crate::support::world::{Done, servers};
+use crate::support::world::{Done, servers, until_true};
 
 fn rig() -> Rig {
     let mut rig = Rig::new(1);
@@ -68,6 +68,8 @@ fn a_run_moves_to_etcd_and_back_and_the_old_store_refuses_drivers() {
     assert!(journal(&first, 0, "move --to sqlite").next().contains("store.kind"));
     assert!(second.expect(71, &["driver", "FILE"]).err.contains("was moved"));
     journal(&second, 71, "move --to sqlite");
+    choose(&second, "etcd", "sqlite");
+    assert!(second.expect(71, &["plan", "FILE"]).err.contains("was moved"));
     choose(&first, "etcd", "sqlite");
     up(&first);
     assert_eq!((before.len(), nodes(&rig)), (1, before));
@@ -198,4 +200,81 @@ fn a_run_survives_a_restored_and_an_emptied_etcd() {
     journal(&first, 0, "resync");
     scale(&first, 0, 2);
     assert_eq!(nodes(&rig), before);
+}
+
+fn add_token(machine: &Machine, name: &str) {
+    machine.expect(0, &["token", "add", name, "--file", "FILE"]);
+}
+
+fn has_token(machine: &Machine, name: &str) -> bool {
+    let tokens = fs::read_to_string(machine.state().join("tokens.json"));
+    tokens.is_ok_and(|text| text.contains(&format!("\"{name}\"")))
+}
+
+#[test]
+fn drivers_keep_their_files_when_etcd_is_emptied_under_them() {
+    let rig = rig();
+    let [mut first, mut second, fresh] = [(); 3].map(|()| rig.machine(&servers("web", 0)));
+    first.start(&[]);
+    rig.until_leader(&first);
+    second.start(&[]);
+    rig.until_standby(&second);
+    add_token(&first, "ada");
+    until_true("the standby has the token", || has_token(&second, "ada"));
+
+    rig.etcd.ctl(&["del", "--prefix", PREFIX]);
+    for machine in [&mut first, &mut second] {
+        assert_eq!(machine.exited(), 71);
+        assert!(has_token(machine, "ada") && machine.state().join("applied.json").exists());
+    }
+    confirm(&first, "accept-restore");
+    fresh.status();
+    assert!(has_token(&fresh, "ada"));
+}
+
+#[test]
+fn a_restored_etcd_does_not_roll_back_a_file_that_changed_without_a_commit() {
+    let mut rig = rig();
+    let [first, fresh] = [(); 2].map(|()| rig.machine(&servers("web", 0)));
+    up(&first);
+    add_token(&first, "ada");
+    rig.etcd.save();
+    add_token(&first, "bob");
+    rig.etcd.kill(0);
+    rig.etcd.restore();
+
+    assert!(first.expect(0, &["status", "FILE"]).out.contains("journal accept-restore"));
+    assert!(has_token(&first, "bob"));
+    confirm(&first, "accept-restore");
+    for machine in [&first, &fresh] {
+        machine.status();
+        assert!(has_token(machine, "bob"));
+    }
+}
+
+#[test]
+fn a_foreground_standby_counts_as_the_driver_of_its_machine() {
+    let rig = rig();
+    let [mut first, mut second] = [(); 2].map(|()| rig.machine(&servers("web", 0)));
+    up(&first);
+    journal(&first, 0, "backup one.db");
+    first.start(&[]);
+    rig.until_leader(&first);
+    second.start(&[]);
+    rig.until_standby(&second);
+
+    let pid = second.pid();
+    for (code, words) in [
+        (0, &["up", "-d", "--yes"][..]),
+        (0, &["driver", "-d"]),
+        (71, &["driver"]),
+        (71, &["driver", "--stop"]),
+    ] {
+        let done = second.expect(code, words);
+        assert!(done.err.contains(&format!("a driver (process {pid})")), "{done:?}");
+    }
+    assert_eq!(rig.drivers().standbys.len(), 1);
+    let refused = journal(&first, 71, "restore one.db").err;
+    assert!(refused.contains(&format!("standby: pid {pid} ")), "{refused}");
+    assert!(refused.contains(&format!("leader: pid {} ", first.pid())), "{refused}");
 }
