@@ -40,7 +40,7 @@ fn file(env: &TestEnv, image: &str) -> Edit {
     let plain = env.shape(&[("web", 2)]);
     let web = plain.groups().next().unwrap();
     let table = [("image".to_owned(), format!("\"{image}\""))];
-    let spec = web.spec.clone().with_provider_settings("vast", table);
+    let spec = (*web.spec).clone().with_provider_settings("vast", table);
     let groups = [RunNodeGroupSpec::new(web.group.clone(), 2, spec, (*web.policy).clone())];
     let shape = ClusterShape::new(plain.run.clone(), plain.uuid, plain.generation, groups).unwrap();
     let mut settings = RunSettings::default();
