@@ -22,6 +22,8 @@ use crate::{
 const STOP_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long clients may take to read their last response before the socket is closed.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+/// How often the config file is read if it cannot be watched, such as at the limit of inotify.
+const FILE_POLL: Duration = Duration::from_secs(5);
 
 /// The result of a graceful shutdown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -102,7 +104,10 @@ impl EventLoop {
             tasks.spawn(async move {
                 let changed = || mailbox.send(Message::FileChanged).is_ok();
                 if let Err(error) = watch_files(files, changed).await {
-                    tracing::error!(%error, "cannot watch the config file");
+                    tracing::warn!(%error, "cannot watch the config file; reading it every 5 s");
+                    while changed() {
+                        tokio::time::sleep(FILE_POLL).await;
+                    }
                 }
             });
         }
