@@ -120,7 +120,11 @@ fn node(
         pending: record.pending.as_ref().map(|pending| pending.command),
         failures: record.backoff.failures,
         due: reason
-            .filter(|it| !it.rung.is_open_ended() || record.outage().is_some())
+            .filter(|it| {
+                !it.rung.is_open_ended()
+                    || it.rung.awaits_restart_budget()
+                    || record.outage().is_some()
+            })
             .and_then(|reason| reason.until),
         reason: why(snapshot, record, reason),
         last_error: last_error(record),

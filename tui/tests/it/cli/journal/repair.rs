@@ -33,6 +33,9 @@ fn damaged_records_are_rebuilt_without_restarting_a_node() {
     assert_eq!(world.pids(), pids);
     world.expect(71, &["journal", "repair"]);
     world.end_driver(Signal::TERM);
+    // An adopted node gets its ownership row when a driver next takes over.
+    world.drive();
+    world.until_state("converged");
     world.expect(0, &["journal", "verify"]);
     let owned = world.expect(0, &["journal", "export"]).out;
     assert_eq!(owned.lines().filter(|line| line.contains("\"ownership\"")).count(), 3, "{owned}");
