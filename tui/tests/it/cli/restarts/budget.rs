@@ -11,11 +11,7 @@ const PAGE: &str = include_str!("../../../../../docs/operating/restart-budget.md
 const SLEEP: &str = r#"["sleep", "86395"]"#;
 
 fn body(window: &str, web: &str) -> String {
-    let update = "[group.web.policy.update]\nprogress_deadline = \"2s\"\n";
-    format!(
-        "[restart_budget]\nattempts = 1\nwindow = \"{window}\"\n{}{update}",
-        group("web", 1, web)
-    )
+    format!("[restart_budget]\nattempts = 1\nwindow = \"{window}\"\n{}", group("web", 1, web))
 }
 
 /// Kills the node once it is ready, and returns its pid.
@@ -73,14 +69,23 @@ fn a_spent_budget_outlives_the_driver_and_blocks_only_automatic_restarts() {
     world.expect(0, &["restart", "web-0", "--yes", "--file", "FILE"]);
     until_replaced(&world, pid);
     assert_eq!(world.status()["restart_budget"]["spent"], 1);
+}
 
-    // The new revision exits and waits for the budget, which does not keep the update from failing.
-    let failing = body("1h", r#"["sleep", "0.2"]"#).replace("\"50ms\"", "\"1m\"");
-    world.write(&failing);
+/// No earlier revision was ready, so only the deadline can end this update.
+#[test]
+fn the_progress_deadline_fires_while_the_budget_blocks() {
+    let failing = |status: u8| {
+        let web = body("1h", &format!(r#"["sh", "-c", "sleep 0.2; exit {status}"]"#));
+        let update = "[group.web.policy.update]\nprogress_deadline = \"5s\"\n";
+        format!("{}{update}", web.replace("\"50ms\"", "\"4s\""))
+    };
+    let mut world = World::new(&failing(1));
+    world.drive();
+    until_blocked(&world);
+    world.write(&failing(2));
     until_true("the update fails", || {
-        world.events().iter().any(|it| it["text"].as_str().unwrap().contains("has failed"))
+        world.events().iter().any(|it| it["text"].as_str().unwrap().contains("ready in time"))
     });
-    until_true("it is rolled back", || world.status()["ready"] == 1);
     assert_eq!(world.status()["restart_budget"]["spent"], 1);
 }
 
