@@ -65,12 +65,12 @@ fn of_backend(
 ) -> Vec<Result<StoredImage, AccessError>> {
     let own = leases.iter().filter(|lease| lease.provider == *provider);
     let names: std::collections::BTreeSet<_> = own.map(|lease| lease.image.clone()).collect();
-    let named = |name| {
+    let unsized_image = |name| {
         let mut image = StoredImage::default();
         image.names.push(name);
         Ok(image)
     };
-    names.into_iter().map(named).collect()
+    names.into_iter().map(unsized_image).collect()
 }
 
 fn view(provider: &ProviderName, stored: StoredImage, leases: &[ImageLease]) -> ImageView {

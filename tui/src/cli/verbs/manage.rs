@@ -165,12 +165,7 @@ impl ManageVerb {
                 let context = target.local("driver")?.for_driver()?;
                 Box::pin(supervise::run(&context, pace, log_format, logs, &listening)).await
             }
-            Self::Volume(verb) => {
-                let is_plan = matches!(verb, VolumeVerb::Delete(_) | VolumeVerb::Prune(_));
-                let context = target.local_if(!is_plan, "volume")?.open()?;
-                let _shared = if is_plan { None } else { context.edit_shared()? };
-                volume::run(&context, verb).await
-            }
+            Self::Volume(verb) => run_volume(target, verb).await,
             Self::Budget(verb @ BudgetVerb::Status { .. }) => verb.run(&target.lenient()?).await,
             Self::Budget(verb) => verb.run(&target.open()?).await,
             Self::Maintenance(verb @ MaintenanceVerb::Status { .. }) => {
@@ -200,4 +195,11 @@ impl ManageVerb {
             }
         }
     }
+}
+
+async fn run_volume(target: &Target<'_>, verb: VolumeVerb) -> Outcome {
+    let is_plan = matches!(verb, VolumeVerb::Delete(_) | VolumeVerb::Prune(_));
+    let context = target.local_if(!is_plan, "volume")?.open()?;
+    let _shared = if is_plan { None } else { context.edit_shared()? };
+    volume::run(&context, verb).await
 }
