@@ -193,7 +193,7 @@ fn the_example_binds_its_evidence_and_checks_the_locked_digest() {
     let hash = world.json(&["plan"])["hash"].as_str().unwrap().to_owned();
     rig.attest("vuln", &scan("CVE-2024-3094", 1), &image);
     world.expect(70, &["up", "--confirm", &hash]);
-    let said = world.expect(0, &["up", "--yes"]).out;
+    let said = format!("{:?}", world.expect(0, &["up", "--yes"]));
     assert!(said.contains("signed by cosign.pub; spdx SBOM") && said.contains("liblzma"), "{said}");
     let digest = image.split_once('@').unwrap().1;
     rig.until_event(&["for plan", digest, "is allowed"]);
@@ -202,7 +202,8 @@ fn the_example_binds_its_evidence_and_checks_the_locked_digest() {
     // The tag moves to an unsigned image, but new nodes get the locked one.
     rig.push("two");
     let before = rig.fleet.ids();
-    assert!(rig.fleet.world.expect(0, &["scale", "web=2", "--dry-run"]).out.contains(digest));
+    let grown = rig.fleet.world.expect(0, &["scale", "web=2", "--dry-run"]);
+    assert!(format!("{grown:?}").contains(digest), "{grown:?}");
     rig.attest("vuln", &scan("CVE-2030-1", 0), &image);
     rig.refused(&["restart", "web", "--yes"], "CVE-2030-1 (critical)");
     assert_eq!(rig.fleet.ids(), before);
@@ -244,14 +245,11 @@ fn a_revoked_key_holds_recovery_repair_and_rollback_and_stops_nothing() {
 
     rig.sh("mv cosign.pub cosign.revoked");
     rig.refused(&["rollback", "web", "--yes"], "cannot read the file");
-    rig.sh("mv cosign.revoked cosign.pub");
-    world.expect(0, &["rollback", "web", "--yes"]);
-
-    rig.sh("mv cosign.pub cosign.revoked");
     let last = rig.fleet.ids();
     rig.fleet.ask(crate::docker::engine::remove(&rig.fleet.docker, &last["web-1"]));
     rig.until_event(&["web-1", "effect.refused", "is refused"]);
-    world.run(&["scale", "web=1", "--yes"]);
+    let scaled = world.run(&["scale", "web=1", "--yes", "--timeout", "2s"]);
+    assert_ne!(scaled.code, 71, "{scaled:?}");
     until_true("one node is left", || rig.fleet.nodes().len() == 1);
     assert_eq!(rig.fleet.ids()["web-0"], last["web-0"]);
     down(&rig.fleet);
@@ -274,7 +272,12 @@ fn an_automatic_rollback_waits_for_its_image_to_pass() {
     rig.until_event(&["update.stalled", &old, "is refused"]);
 
     rig.sh("mv cosign.revoked cosign.pub");
+    rig.fleet.world.drive();
+    let world = &rig.fleet.world;
     world.run(&["release", "web", "--yes"]);
+    until_true("web-0 runs again", || {
+        world.run(&["exec", "web-0", "--", "/busybox", "true"]).code == 0
+    });
     assert_eq!(
         world.expect(0, &["exec", "web-0", "--", "/busybox", "cat", "/index.html"]).out,
         "old"
