@@ -67,7 +67,7 @@ fn end_of(path: &Path) -> io::Result<(String, bool)> {
     file.take(LOG_BYTES_MAX).read_to_end(&mut bytes)?;
     let text = String::from_utf8_lossy(&bytes);
     // A partial line may have a secret without the key that marks it.
-    let whole = if start == 0 { &text } else { text.split_once('\n').unwrap_or_default().1 };
+    let whole = if start == 0 { &*text } else { text.split_once('\n').unwrap_or_default().1 };
     Ok((whole.to_owned(), start > 0))
 }
 
