@@ -137,7 +137,9 @@ impl Search {
     fn document(&mut self, name: &str, value: &Value) {
         match value {
             Value::Null | Value::Bool(_) | Value::Number(_) => {}
-            Value::String(text) if name == "env_file" => self.env_files.extend([PathBuf::from(text)]),
+            Value::String(text) if name == "env_file" => {
+                self.env_files.extend([PathBuf::from(text)])
+            }
             Value::String(text) if is_private_table(name) => self.assignment(text),
             Value::String(text) => self.credential(name, text),
             Value::Array(items) => {
@@ -157,7 +159,9 @@ impl Search {
                     match member.as_str() {
                         // A value of `secret_env` that is no reference was pasted by mistake.
                         Some(text) if name == "secret_env" => self.credential("secret", text),
-                        Some(path) if name == "env_file" => self.env_files.extend([PathBuf::from(path)]),
+                        Some(path) if name == "env_file" => {
+                            self.env_files.extend([PathBuf::from(path)])
+                        }
                         Some(text) if is_private_table(name) => self.setting(key, text),
                         Some(_) | None => self.document(key, member),
                     }

@@ -30,9 +30,8 @@ fn a_bundle_needs_no_file_and_no_journal() {
 #[test]
 fn the_status_comes_from_the_journal_if_the_driver_does_not_respond() {
     let mut world = World::new(&servers("web", 0));
+    world.expect(0, &["up", "--yes"]);
     let pid = Pid::from_raw(world.drive().try_into().unwrap()).unwrap();
-    world.until_state("converged");
-    world.until_written();
     kill_process(pid, Signal::STOP).unwrap();
     let bundle = Unpacked::create(&world, &[]);
     kill_process(pid, Signal::CONT).unwrap();
