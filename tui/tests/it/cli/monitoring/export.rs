@@ -104,7 +104,7 @@ fn a_trace_survives_a_killed_driver() {
     let before = until("the node is started", || {
         let done = world.run(&["trace", "--json", "--file", "FILE"]);
         let trace: Value = serde_json::from_str(&done.out).ok()?;
-        trace["steps"][2]["finished_at"].is_u64().then_some(trace)
+        trace["steps"][1]["finished_at"].is_u64().then_some(trace)
     });
     world.end_driver(Signal::KILL);
     world.drive();
