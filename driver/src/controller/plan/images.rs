@@ -24,12 +24,12 @@ pub(crate) struct Images {
     needs: Vec<ImageNeed>,
     /// In the order of `needs`. Empty until the lookup has run.
     answers: Vec<ImageResponse>,
-    pub(crate) supply: SupplyCheck,
+    pub(crate) supply: Box<SupplyCheck>,
 }
 
 impl Images {
-    pub(crate) const fn new(needs: Vec<ImageNeed>, supply: SupplyCheck) -> Self {
-        Self { needs, answers: Vec::new(), supply }
+    pub(crate) fn new(needs: Vec<ImageNeed>, supply: SupplyCheck) -> Self {
+        Self { needs, answers: Vec::new(), supply: Box::new(supply) }
     }
 
     /// True if both need the same images.
