@@ -255,7 +255,7 @@ fn a_restored_etcd_does_not_roll_back_a_file_that_changed_without_a_commit() {
 #[test]
 fn a_foreground_standby_counts_as_the_driver_of_its_machine() {
     let rig = rig();
-    let [mut first, mut second] = [(); 2].map(|()| rig.machine(&servers("web", 0)));
+    let [mut first, mut second] = [(); 2].map(|()| rig.machine(&servers("web", 1)));
     up(&first);
     journal(&first, 0, "backup one.db");
     first.start(&[]);

@@ -19,7 +19,7 @@ use crate::cli::{
         print, resource_text,
     },
     session::{
-        background::launcher::Launcher,
+        background::{claim, launcher::Launcher},
         context::Context,
         driver_gone::is_gone,
         signals::{StopSignals, exit_of},
@@ -53,7 +53,8 @@ pub(crate) async fn run(
             return background::start(&context, flags.pace).await;
         }
         let standby = "`levelhead driver -d` starts a standby without applying the file";
-        refusal.details.push(standby.to_owned());
+        let has_standby = claim::holder(&context.paths).is_some();
+        refusal.details.extend((!has_standby).then(|| standby.to_owned()));
         return Err(refusal);
     }
     if (background || logs) && context.remote.is_none() {
