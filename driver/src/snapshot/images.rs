@@ -64,13 +64,13 @@ fn of_backend(
     leases: &[ImageLease],
 ) -> Vec<Result<StoredImage, AccessError>> {
     let own = leases.iter().filter(|lease| lease.provider == *provider);
-    let names: std::collections::BTreeSet<_> = own.map(|lease| lease.image.clone()).collect();
+    let distinct: std::collections::BTreeSet<_> = own.map(|lease| lease.image.clone()).collect();
     let unsized_image = |name| {
         let mut image = StoredImage::default();
         image.names.push(name);
         Ok(image)
     };
-    names.into_iter().map(unsized_image).collect()
+    distinct.into_iter().map(unsized_image).collect()
 }
 
 fn view(provider: &ProviderName, stored: StoredImage, leases: &[ImageLease]) -> ImageView {

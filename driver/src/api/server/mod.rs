@@ -9,7 +9,6 @@ mod images;
 pub(crate) mod limits;
 mod logs;
 pub(crate) mod metrics;
-mod metrics_etcd;
 pub(crate) mod response;
 pub(crate) mod routes;
 pub(crate) mod serve;

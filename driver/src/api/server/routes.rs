@@ -181,7 +181,7 @@ async fn ready(State(api): State<Api>) -> Response {
 async fn metrics(State(api): State<Api>) -> Result<Response, Refused> {
     let (usage, etcd) = tokio::join!(
         timeout(metrics::USAGE_WAIT, api.handle.usage(metrics::RATE_INTERVAL_MAX)),
-        super::metrics_etcd::render(api.handle.reach().cluster.as_ref(), true)
+        super::metrics::etcd::render(api.handle.reach().cluster.as_ref(), true)
     );
     let usage = usage.map(|view| view.groups).unwrap_or_default();
     let published = api.handle.published().borrow().clone();

@@ -15,8 +15,8 @@ use tokio::{net::TcpListener, sync::watch};
 use super::{
     accept::{self, Listener},
     counters::ApiCounters,
+    metrics,
     metrics::CONTENT_TYPE,
-    metrics_etcd,
     response::Refused,
     routes::guarded,
 };
@@ -80,6 +80,6 @@ async fn refuse(State(standby): State<Standby>) -> Response {
 }
 
 async fn metrics(State(standby): State<Standby>) -> Response {
-    let text = metrics_etcd::render(Some(&standby.cluster), false).await;
+    let text = metrics::etcd::render(Some(&standby.cluster), false).await;
     ([(header::CONTENT_TYPE, CONTENT_TYPE)], text).into_response()
 }

@@ -40,7 +40,7 @@ pub(crate) struct Confirmed {
 pub(crate) enum Confirming {
     Done(Box<Confirmed>),
     /// Check this outside the event loop, then confirm again.
-    Needs(MissingPrerequisite),
+    Needs(Box<MissingPrerequisite>),
 }
 
 impl Controller {
@@ -112,7 +112,7 @@ impl Controller {
         now: Timestamp,
     ) -> Result<Confirming, Refusal> {
         match approval {
-            Approval::Needs(missing) => Ok(Confirming::Needs(missing)),
+            Approval::Needs(missing) => Ok(Confirming::Needs(Box::new(missing))),
             Approval::Approved { plan, verdicts, resources, instead } => {
                 let mut commit = self.commit_plan(change, (&plan, &resources), source, now)?;
                 let (occasion, shape) =

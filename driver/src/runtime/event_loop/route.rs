@@ -188,7 +188,7 @@ impl EventLoop {
             // A hanging journal must look like a hanging driver to the watchdog. A restart does not
             // help with etcd.
             Request::Ping(_) if self.cx.journal.has_barrier() && !self.store.is_etcd() => {
-                self.requests.postpone(request)
+                self.requests.postpone(request);
             }
             Request::Ping(responder) => drop(responder.send(Ok(()))),
         }

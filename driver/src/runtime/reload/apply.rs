@@ -233,7 +233,7 @@ impl Reload {
         match confirming.map_err(|refusal| refusal.message)? {
             Confirming::Needs(missing) => {
                 self.open_checks += 1;
-                check_prerequisite(cx, missing, DeferredApply::File(edit.clone()));
+                check_prerequisite(cx, *missing, DeferredApply::File(edit.clone()));
             }
             Confirming::Done(confirmed) => {
                 if !confirmed.commit.is_empty() {

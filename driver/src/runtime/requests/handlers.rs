@@ -87,7 +87,7 @@ pub(crate) fn apply(
         Ok(Confirming::Needs(missing)) => {
             check_prerequisite(
                 cx,
-                missing,
+                *missing,
                 DeferredApply::Apply { change, consent, source, answer },
             );
         }

@@ -152,15 +152,7 @@ impl ManageVerb {
                     if mode.await_plan { target.applying(reset) } else { target.for_driver() };
                 Box::pin(background::run(&context?, mode, pace)).await
             }
-            Self::Systemd(verb) => {
-                let target = target.local("systemd")?;
-                let context = if verb.starts_driver() {
-                    target.open_offline()
-                } else {
-                    target.lenient_offline()
-                };
-                Box::pin(verb.run(&context?)).await
-            }
+            Self::Systemd(verb) => run_systemd(target, verb).await,
             Self::Driver { pace, log_format, logs, listening, .. } => {
                 let context = target.local("driver")?.for_driver()?;
                 Box::pin(supervise::run(&context, pace, log_format, logs, &listening)).await
@@ -195,6 +187,13 @@ impl ManageVerb {
             }
         }
     }
+}
+
+async fn run_systemd(target: &Target<'_>, verb: SystemdVerb) -> Outcome {
+    let target = target.local("systemd")?;
+    let context =
+        if verb.starts_driver() { target.open_offline() } else { target.lenient_offline() };
+    Box::pin(verb.run(&context?)).await
 }
 
 async fn run_volume(target: &Target<'_>, verb: VolumeVerb) -> Outcome {

@@ -29,6 +29,8 @@ pub(crate) async fn run(context: &Context, offline: bool, detailed: bool) -> Out
     };
     let next = if offline {
         context.command("plan")
+    } else if plan.outside_window().is_some() {
+        context.command("maintenance status")
     } else {
         context.command(&format!("apply {}", plan_text::confirmation(&plan)))
     };

@@ -61,17 +61,7 @@ pub(super) fn show(
         .into_iter()
         .chain(resource_text::remarks(resources))
         .for_each(print::line);
-    crate::cli::commands::budget::limits::remarks(&extras.limits).for_each(print::line);
-    extras.cost.iter().flat_map(cost_text::remarks).for_each(print::line);
-    extras.traces.iter().map(super::trace::export_line).for_each(print::line);
-    crate::cli::commands::supply::status::remark(&extras.supply).into_iter().for_each(print::line);
-    let kept = extras.image_leases.iter().filter_map(reconciler_core::image::ImageLease::remark);
-    kept.for_each(|line| print::line(format!("image: {line}")));
-    if let Some(view) = &extras.maintenance {
-        let lines =
-            std::iter::once(&view.summary).chain(view.deferred.iter().map(|it| &it.summary));
-        lines.for_each(|line| print::line(format!("maintenance: {line}")));
-    }
+    print_extras(extras);
     let word = match view.state {
         RunState::Converged => "converged",
         RunState::Converging => "converging",
@@ -133,6 +123,21 @@ fn providers(view: &RunView, group: &GroupView) -> String {
         }
     }
     if names.is_empty() { group.provider.to_string() } else { names.join("+") }
+}
+
+/// Prints the lines of the features that the file turns on.
+fn print_extras(extras: &Extras) {
+    crate::cli::commands::budget::limits::remarks(&extras.limits).for_each(print::line);
+    extras.cost.iter().flat_map(cost_text::remarks).for_each(print::line);
+    extras.traces.iter().map(super::trace::export_line).for_each(print::line);
+    crate::cli::commands::supply::status::remark(&extras.supply).into_iter().for_each(print::line);
+    let kept = extras.image_leases.iter().filter_map(reconciler_core::image::ImageLease::remark);
+    kept.for_each(|line| print::line(format!("image: {line}")));
+    if let Some(view) = &extras.maintenance {
+        let lines =
+            std::iter::once(&view.summary).chain(view.deferred.iter().map(|it| &it.summary));
+        lines.for_each(|line| print::line(format!("maintenance: {line}")));
+    }
 }
 
 fn print_groups(view: &RunView, wide: bool) {

@@ -9,11 +9,11 @@ use prometheus_client::{
     registry::Registry,
 };
 
-use super::metrics::Encoder;
+use super::run::Encoder;
 use crate::mailbox::drivers::read_etcd;
 
 /// The metrics of a driver's role and of etcd. A run elsewhere has none.
-pub(super) async fn render(cluster: Option<&Cluster>, leads: bool) -> String {
+pub(crate) async fn render(cluster: Option<&Cluster>, leads: bool) -> String {
     let mut text = String::new();
     let Some(cluster) = cluster else { return text };
     let (run, space) = tokio::join!(

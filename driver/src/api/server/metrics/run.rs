@@ -15,7 +15,7 @@ use reconciler_core::{
     id::ResourceKind, observed::StageName, resource::ResourceStatus, time::Timestamp,
 };
 
-use super::counters::ApiCounters;
+use crate::api::server::counters::ApiCounters;
 use crate::{
     controller::metrics::{PASS_BOUNDS, Totals},
     snapshot::published::Snapshot,
