@@ -138,7 +138,7 @@ impl Search {
         match value {
             Value::Null | Value::Bool(_) | Value::Number(_) => {}
             Value::String(text) if name == "env_file" => {
-                self.env_files.extend([PathBuf::from(text)])
+                self.env_files.extend([PathBuf::from(text)]);
             }
             Value::String(text) if is_private_table(name) => self.assignment(text),
             Value::String(text) => self.credential(name, text),
@@ -160,7 +160,7 @@ impl Search {
                         // A value of `secret_env` that is no reference was pasted by mistake.
                         Some(text) if name == "secret_env" => self.credential("secret", text),
                         Some(path) if name == "env_file" => {
-                            self.env_files.extend([PathBuf::from(path)])
+                            self.env_files.extend([PathBuf::from(path)]);
                         }
                         Some(text) if is_private_table(name) => self.setting(key, text),
                         Some(_) | None => self.document(key, member),
