@@ -76,18 +76,22 @@ pub(super) fn show(
     if let Some(next) = obstacle.filter(|_| view.driver.is_none()) {
         print::line(format!("next: {next}"));
     } else if view.state == RunState::Unattended && needs_driver {
-        // Starting a driver neither undoes `down` nor retries a rolled-back update.
-        let is_down =
-            view.want == 0 && !is_expired && view.file.iter().any(|file| !file.differs.is_empty());
-        let needs_up = is_down || view.outstanding.iter().any(OutstandingView::is_rollback);
-        let next = if view.want == 0 && !view.orphans.is_empty() {
-            context.command("orphans list")
-        } else if needs_up {
-            context.command("up")
-        } else {
-            context.supervise_command()
-        };
-        print::line(format!("next: {next}"));
+        print::line(format!("next: {}", next_command(context, view, is_expired)));
+    }
+}
+
+/// The command to suggest for a run without a driver.
+fn next_command(context: &Context, view: &RunView, is_expired: bool) -> String {
+    // Starting a driver neither undoes `down` nor retries a rolled-back update.
+    let is_down =
+        view.want == 0 && !is_expired && view.file.iter().any(|file| !file.differs.is_empty());
+    let needs_up = is_down || view.outstanding.iter().any(OutstandingView::is_rollback);
+    if view.want == 0 && !view.orphans.is_empty() {
+        context.command("orphans list")
+    } else if needs_up {
+        context.command("up")
+    } else {
+        context.supervise_command()
     }
 }
 
