@@ -10,6 +10,10 @@ use crate::{
     shell::{Cmd, Shell},
 };
 
+/// Parts of the names of the tests that run a program from `xtask/tools.sh`.
+const NEED_TOOLS: [&str; 5] =
+    ["etcd", "containers::supply", "monitoring::alerts", "monitoring::export", "bundle::metrics"];
+
 /// How the binaries under test are linked.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Linking {
@@ -30,10 +34,21 @@ pub(crate) fn run(shell: &Shell, linking: Linking, args: &[String]) -> Result<()
     if runner != "test" && args.is_empty() {
         shell.run(&cargo(shell, "test --doc", linking)?)?;
     }
-    let tests = cargo(shell, runner, linking)?.args(["--no-fail-fast"]).args(args);
+    let mut tests = cargo(shell, runner, linking)?.args(["--no-fail-fast"]).args(args);
+    // The script installs Python last.
+    let lacks_tools = args.is_empty()
+        && std::env::var_os("CI").is_none()
+        && !shell.succeeds(&Cmd::new("xtask/tools.sh path python"));
+    if lacks_tools {
+        tests = tests.args(["--"]).args(NEED_TOOLS.map(|name| ["--skip", name]).concat());
+    }
     let tests = seed::seeded(shell, tests)?.env(skipped::LOG_VARIABLE, log.path().display());
     let result = shell.run(&tests);
     Shell::log(&skipped::summary(&fs::read_to_string(log.path())?))?;
+    if lacks_tools {
+        let names = NEED_TOOLS.join(", ");
+        Shell::log(&format!("Left out until you run `xtask/tools.sh install`: {names}"))?;
+    }
     result
 }
 

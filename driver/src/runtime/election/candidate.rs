@@ -50,13 +50,13 @@ pub trait Duties {
 /// A driver of a run in etcd, in either role.
 #[derive(Debug)]
 pub struct Candidate {
-    seat: Arc<Seat>,
+    elector: Arc<Elector>,
     role: watch::Sender<Role>,
 }
 
 /// The blocking side of a candidate.
 #[derive(Debug)]
-struct Seat {
+struct Elector {
     cluster: Cluster,
     member: Member,
     membership: Mutex<Option<Membership>>,
@@ -72,8 +72,8 @@ impl Candidate {
     /// Prepares a driver whose API is at `address`, if it serves one on the network.
     pub fn new(cluster: Cluster, address: Option<String>) -> Self {
         let member = Member::this_process(address, system_clock()());
-        let seat = Arc::new(Seat { cluster, member, membership: Mutex::new(None) });
-        Self { seat, role: watch::Sender::new(Role::Joining) }
+        let elector = Arc::new(Elector { cluster, member, membership: Mutex::new(None) });
+        Self { elector, role: watch::Sender::new(Role::Joining) }
     }
 
     /// Follows the role.
@@ -115,8 +115,8 @@ impl Candidate {
     async fn elected(&self, mut pause: Duration) -> Result<Leadership, EtcdError> {
         loop {
             tokio::time::sleep(std::mem::replace(&mut pause, POLL_PERIOD)).await;
-            let seat = Arc::clone(&self.seat);
-            let round = spawn_blocking(move || seat.round()).await;
+            let elector = Arc::clone(&self.elector);
+            let round = spawn_blocking(move || elector.round()).await;
             match round.unwrap_or_else(|crash| Err(EtcdError::Refused(crash.to_string()))) {
                 Ok(Round::Won(leadership)) => return Ok(leadership),
                 Ok(Round::Lost(Some(leader))) => self.enter(Role::Standby(leader)),
@@ -160,13 +160,13 @@ impl Candidate {
 
     /// Revokes the lease, so that a standby takes over at once.
     async fn leave(&self) {
-        let seat = Arc::clone(&self.seat);
-        let leave = move || drop(seat.membership().take());
+        let elector = Arc::clone(&self.elector);
+        let leave = move || drop(elector.membership().take());
         drop(spawn_blocking(leave).await);
     }
 }
 
-impl Seat {
+impl Elector {
     fn membership(&self) -> std::sync::MutexGuard<'_, Option<Membership>> {
         self.membership.lock().unwrap_or_else(PoisonError::into_inner)
     }
