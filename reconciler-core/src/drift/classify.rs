@@ -206,9 +206,7 @@ fn unaccounted(
         }
         if fence.is_some_and(|ours| owned.fence > ours) {
             let ours = fence.map(|fence| fence.to_string()).unwrap_or_default();
-            let (theirs, lease) = (owned.fence, owned.description());
-            let found = format!("fence {theirs} on lease {lease} of provider {provider}");
-            let both = (format!("fence {ours} at most"), found);
+            let both = (format!("fence {ours} at most"), format!("{found}, fence {}", owned.fence));
             let reason = "a driver that this journal does not know created the node; check that \
                 the state directory, and any [store] and its prefix, are those of the run";
             out.push(Drift::new(subject, DriftKind::Fence, both, reason));
