@@ -32,7 +32,7 @@ impl Handle {
     ) -> Result<PrunedView, Refusal> {
         let view = self.images().await?;
         if view.hash != hash {
-            let text = "the unused images are not those of that plan; nothing was removed";
+            let text = "the unused images are not those of that plan";
             let hint = Some("levelhead image prune --dry-run".to_owned());
             return Err(Refusal { hint, ..refuse(RefusalKind::Stale, text) });
         }

@@ -56,12 +56,13 @@ pub(crate) enum Message {
     Stop(StopReason),
 }
 
-/// The reason for a supply-chain check outside a plan.
+/// The reason for a supply-chain check that is not part of a confirmed plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Occasion {
     Start,
     Update,
     Effect,
+    RefusedPlan,
 }
 
 impl Occasion {
@@ -70,6 +71,7 @@ impl Occasion {
             Self::Start => "at the driver's start",
             Self::Update => "before replacing nodes",
             Self::Effect => "before starting a node",
+            Self::RefusedPlan => "for a refused plan",
         }
     }
 }

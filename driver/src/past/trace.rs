@@ -5,12 +5,16 @@ use checkpoint::{
     read_journal,
     store::{OpenError, ReadStore},
 };
-use reconciler_core::{id::OperationId, time::Timestamp};
+use reconciler_core::{
+    id::{LogicalNodeId, OperationId},
+    time::Timestamp,
+};
 
 use crate::view::{Refusal, RefusalKind, TraceView, refusal::refuse};
 
-/// Reads one operation with its steps. `which` is the operation's number, or a group for its latest
-/// operation. Without it, the run's latest operation is read. An open one lasts until `now`.
+/// Reads one operation with its steps. `which` is the operation's number, or a group or one of its
+/// nodes for the group's latest operation. Without it, the run's latest operation is read. An open
+/// one lasts until `now`.
 ///
 /// # Errors
 /// Fails if the journal has no such operation, or cannot be read.
@@ -41,7 +45,11 @@ fn find(
     let id = match which.map(|which| (which, which.parse())) {
         None => Some(newest.id),
         Some((_, Ok(number))) => Some(OperationId::new(number)),
-        Some((group, Err(_))) => all.iter().find(|it| it.group.as_str() == group).map(|it| it.id),
+        Some((name, Err(_))) => {
+            let latest =
+                |group: &str| all.iter().find(|it| it.group.as_str() == group).map(|it| it.id);
+            latest(name).or_else(|| latest(name.parse::<LogicalNodeId>().ok()?.group.as_str()))
+        }
     };
     let Some(operation) = id.map(|id| reader.operation(id)).transpose()?.flatten() else {
         let wanted = match id {

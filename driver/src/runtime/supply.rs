@@ -7,11 +7,13 @@ use std::collections::BTreeMap;
 use executor::supply::Subject;
 use reconciler_core::{
     id::{GroupId, RevisionDigest},
-    supply::{ImageVerdict, replacing_groups},
+    supply::{ImageVerdict, Supply, replacing_groups},
 };
 
 use super::context::Context;
 use crate::mailbox::message::{Message, Occasion};
+
+type Then = Box<dyn FnOnce(Vec<ImageVerdict>) + Send>;
 
 /// The progress of the check for one update.
 enum Check {
@@ -32,6 +34,34 @@ pub(crate) fn check_at_start(cx: &Context) {
         let groups = shape.groups().filter(|group| group.count > 0);
         let subjects = groups.flat_map(|group| Subject::of_group(shape, group));
         verify(cx, Occasion::Start, subjects.collect());
+    }
+}
+
+/// Verifies the images of a plan, and calls `then` with their verdicts.
+///
+/// A refused plan is never confirmed, so its verdicts on the run's own images are journaled here.
+/// Those under another policy say nothing about the run.
+pub(crate) fn plan_verifier(
+    cx: &Context,
+) -> impl FnOnce((Supply, Vec<Subject>), Then) + Send + use<> {
+    let (verifier, mailbox) = (cx.verifier.clone(), cx.mailbox.clone());
+    let shape = cx.controller.shape();
+    let live = (cx.controller.is_driving() && shape.supply().is_on()).then(|| {
+        let revisions = shape.groups().map(|group| (group.group.clone(), group.revision));
+        (shape.supply().clone(), revisions.collect::<BTreeMap<_, _>>())
+    });
+    move |request: (Supply, Vec<Subject>), then: Then| {
+        let live = live.filter(|(policy, _)| *policy == request.0);
+        verifier.spawn(request, move |verdicts| {
+            if let Some((_, revisions)) = live
+                && !verdicts.iter().all(ImageVerdict::is_allowed)
+            {
+                let mut used = verdicts.clone();
+                used.retain(|it| revisions.get(&it.group) == Some(&it.revision));
+                drop(mailbox.send(Message::Verified(Occasion::RefusedPlan, used)));
+            }
+            then(verdicts);
+        });
     }
 }
 

@@ -87,7 +87,11 @@ async fn key(base: &Path, file: &str, skips_log: bool) -> (SignedBy, Vec<OsStrin
                 pem.split("-----").nth(2).unwrap_or(&pem).split_whitespace().collect();
             signer.fingerprint = parse::sha256(body.as_bytes());
         }
-        Err(error) => signer.problem = Some(format!("cannot read the file: {}", error.kind())),
+        Err(error) => {
+            let is_missing = error.kind() == io::ErrorKind::NotFound;
+            let why = if is_missing { "it does not exist".to_owned() } else { error.to_string() };
+            signer.problem = Some(format!("cannot read the file {}, {why}", path.display()));
+        }
     }
     let mut flags = vec!["--key".into(), path.into_os_string()];
     flags.push(format!("--insecure-ignore-tlog={skips_log}").into());
@@ -143,7 +147,7 @@ async fn run(mut command: Command, is_attestation: bool) -> Result<SignedBy, Unc
             return Err(Unchecked::new(format!("`cosign` could not check it: {why}"), true));
         }
         // Most images lack most types of attestation.
-        part.problem = (!is_attestation).then_some(why);
+        part.problem = (!is_attestation).then(|| reworded(&why));
         return Ok(part);
     }
     let parsing = spawn_blocking(move || {
@@ -155,6 +159,14 @@ async fn run(mut command: Command, is_attestation: bool) -> Result<SignedBy, Unc
         part
     });
     parsing.await.map_err(|error| Unchecked::new(error.to_string(), true))
+}
+
+/// Rewords the messages of `cosign` that are unclear, or that redaction would take for a secret.
+fn reworded(why: &str) -> String {
+    if why.contains("accepted signatures do not match threshold") {
+        return "no signature or attestation matches this key".to_owned();
+    }
+    why.replace("public key: ", "public key, ")
 }
 
 /// The error in `stderr`. The rest of it is never shown, because it claims checks that did not run.

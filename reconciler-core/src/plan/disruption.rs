@@ -53,6 +53,7 @@ fn add_node(
     if new.power.is_off(index) {
         kinds.insert(Disruption::Stop);
     } else if new.power.round(index) > old.power.round(index) {
-        kinds.insert(Disruption::Restart);
+        // Restarting a node that is down disrupts nothing.
+        kinds.extend(record.attempts().any(NodeRecord::may_own).then_some(Disruption::Restart));
     }
 }

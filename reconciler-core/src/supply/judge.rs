@@ -38,7 +38,14 @@ impl Supply {
             findings.push(sbom(&self.sbom, digest, evidence));
         }
         if let Some(limit) = &self.vulnerabilities {
-            findings.push(vulnerabilities(limit, statements(evidence, digest, SCAN_TYPES), now));
+            let reports = statements(evidence, digest, SCAN_TYPES);
+            let is_unread = |it: &SignedBy| it.problem.is_some() && it.fingerprint.is_empty();
+            findings.push(if reports.is_empty() && evidence.signers.iter().any(is_unread) {
+                let text = "vulnerabilities not checked (a key file cannot be read)";
+                Finding::new("vulnerabilities", Err(text.to_owned()))
+            } else {
+                vulnerabilities(limit, reports, now)
+            });
         }
         if !self.builders.is_empty() {
             let all = statements(evidence, digest, PROVENANCE_TYPES);

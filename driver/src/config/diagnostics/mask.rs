@@ -59,7 +59,14 @@ fn secrets(line: &str) -> Vec<Range<usize>> {
         // The format's own keys never hold a secret, even if the name suggests one
         // (`max_lost_per_pass`).
         if is_secret_key(key) && !keys::is_known(key) {
-            spans.push(value_after(line, at + 1));
+            let span = value_after(line, at + 1);
+            let value = line.get(span.clone()).unwrap_or_default();
+            // The `keys` of [supply.signature] name files of public keys.
+            let end = value.trim_end_matches(['"', '\'', ']', ' ']).rsplit_once('.');
+            let names_files = value == "[" || matches!(end, Some((_, "pub" | "pem")));
+            if key != "keys" || !names_files {
+                spans.push(span);
+            }
         }
     }
     let lower = line.to_ascii_lowercase();
@@ -104,6 +111,8 @@ mod tests {
             ("TOKEN = \"open end", "TOKEN = \"********"),
             ("h = \"Authorization: Bearer abc\"", "h = \"Authorization: **********\""),
             ("SECRET = \"é\"", "SECRET = \"**\""),
+            ("keys = \"cosign.pub\"", "keys = \"cosign.pub\""),
+            ("keys = \"abc\"", "keys = \"***\""),
             ("greeting = \"hello\"", "greeting = \"hello\""),
         ];
         for (given, masked) in table {

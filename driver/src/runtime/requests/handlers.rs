@@ -9,7 +9,7 @@ use crate::{
         },
     },
     mailbox::message::{Checked, DeferredApply, Message, Request, Responder},
-    runtime::context::Context,
+    runtime::{context::Context, supply::plan_verifier},
     view::{AcceptedView, Change, Edit, PlanView, consent::Consent, requester::Requester},
 };
 
@@ -50,7 +50,7 @@ pub(crate) fn plan(cx: &Context, change: &Change, responder: Responder<PlanView>
         Ok(job) => job,
         Err(refusal) => return drop(responder.send(Err(refusal))),
     };
-    let (recent, verifier) = (controller.planner().recent().clone(), cx.verifier.clone());
+    let (recent, verify) = (controller.planner().recent().clone(), plan_verifier(cx));
     let with_warnings = providers.providers_with_warnings(controller.cluster());
     cx.dispatcher.images_and_warnings(
         job.image_requests(),
@@ -60,15 +60,18 @@ pub(crate) fn plan(cx: &Context, change: &Change, responder: Responder<PlanView>
             if let Err(refusal) = job.set_images(found) {
                 return drop(responder.send(Err(refusal)));
             }
-            verifier.spawn(job.images.to_verify(), move |verdicts| {
-                drop(tokio::task::spawn_blocking(move || {
-                    let view = job.images.supply.verified(verdicts).and_then(|()| job.view());
-                    if let Ok(view) = &view {
-                        recent.keep(view);
-                    }
-                    drop(responder.send(view));
-                }));
-            });
+            verify(
+                job.images.to_verify(),
+                Box::new(move |verdicts| {
+                    drop(tokio::task::spawn_blocking(move || {
+                        let view = job.images.supply.verified(verdicts).and_then(|()| job.view());
+                        if let Ok(view) = &view {
+                            recent.keep(view);
+                        }
+                        drop(responder.send(view));
+                    }));
+                }),
+            );
         },
     );
 }
@@ -111,15 +114,18 @@ pub(crate) fn check_prerequisite(cx: &Context, missing: MissingPrerequisite, the
         move |result| drop(mailbox.send(Message::Checked(Box::new(Checked { then, result }))));
     match missing {
         MissingPrerequisite::Images(mut images) => {
-            let verifier = cx.verifier.clone();
+            let verify = plan_verifier(cx);
             cx.dispatcher.images(images.lookups(), move |found| {
                 if let Err(refusal) = images.found(found) {
                     return send(Err(refusal));
                 }
-                verifier.spawn(images.to_verify(), move |verdicts| {
-                    let result = images.supply.verified(verdicts);
-                    send(result.map(|()| Checks { images, is_complete: false }));
-                });
+                verify(
+                    images.to_verify(),
+                    Box::new(move |verdicts| {
+                        let result = images.supply.verified(verdicts);
+                        send(result.map(|()| Checks { images, is_complete: false }));
+                    }),
+                );
             });
         }
         MissingPrerequisite::LockAndSecrets(images, needs) => {

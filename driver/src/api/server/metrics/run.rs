@@ -74,6 +74,7 @@ impl Collector for Scrape {
         usage(out, &self.usage)?;
         resources(out, &self.snapshot)?;
         self.snapshot.cost(self.now).map_or(Ok(()), |view| cost(out, &view))?;
+        limits(out, &self.snapshot, self.now)?;
         providers(out, &self.snapshot, self.now)?;
         passes(out, &self.snapshot.totals)?;
         api(out, &self.api)
@@ -196,6 +197,20 @@ fn resources(out: &mut Encoder<'_>, snapshot: &Snapshot) -> fmt::Result {
         }
     }
     Ok(())
+}
+
+/// The restart budget and the maintenance windows, if the run has them.
+fn limits(out: &mut Encoder<'_>, snapshot: &Snapshot, now: Timestamp) -> fmt::Result {
+    if let Some(budget) = snapshot.limits(now).restart_budget {
+        let help = "Restarts that the restart budget allows in a window.";
+        out.gauge("levelhead_restart_budget_attempts", help, &u64::from(budget.attempts))?;
+        let spent = u64::try_from(budget.spent).unwrap_or(u64::MAX);
+        out.gauge("levelhead_restart_budget_spent", "Restarts in the last window.", &spent)?;
+    }
+    let Some(view) = snapshot.maintenance(now) else { return Ok(()) };
+    let help = "1 if a change of the config file waits for a maintenance window.";
+    let waits = view.deferred.is_some_and(|it| !it.cancelled);
+    out.gauge("levelhead_change_deferred", help, &u64::from(waits))
 }
 
 fn providers(out: &mut Encoder<'_>, snapshot: &Snapshot, now: Timestamp) -> fmt::Result {

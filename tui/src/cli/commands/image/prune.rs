@@ -27,7 +27,7 @@ use crate::cli::{
 pub(super) async fn run(context: &Context, how: &ConfirmFlags, yes: bool) -> Outcome {
     let view = read(context).await?;
     let unused: Vec<_> = view.unused().collect();
-    let again = context.command(&format!("image prune --confirm {}", view.hash));
+    let again = format!("levelhead image prune --confirm {}", view.hash);
     if unused.is_empty() {
         print::note("nothing to prune: no image that this run pulled is unused");
     }
@@ -38,7 +38,7 @@ pub(super) async fn run(context: &Context, how: &ConfirmFlags, yes: bool) -> Out
             )?;
         } else if !unused.is_empty() {
             plan(&view).for_each(print::line);
-            print::note(format!("next: {again}"));
+            print::note(format!("next: {}", context.command(&again)));
         }
         return Ok(Exit::Done);
     }

@@ -47,9 +47,14 @@ pub(crate) struct Events {
 }
 
 /// A cursor goes into a URL as it is.
-fn cursor(text: &str) -> Result<String, &'static str> {
+fn cursor(text: &str) -> Result<String, String> {
+    if text.parse::<u64>().is_ok() {
+        return Err(format!("that is an event's number; use `--after {text}`"));
+    }
     let is_plain = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
-    is_plain.then(|| text.to_owned()).ok_or("give the cursor of an earlier call, `start` or `end`")
+    is_plain
+        .then(|| text.to_owned())
+        .ok_or_else(|| "give the cursor of an earlier call, `start` or `end`".to_owned())
 }
 
 pub(crate) async fn run(context: &Context, args: &Events) -> Outcome {

@@ -309,6 +309,9 @@ fn remarks(context: &Context, view: &RunView) -> Vec<String> {
     for hold in &view.holds {
         lines.push(format!("hold {}: {}: {}", hold.subject, hold.code.as_str(), hold.text));
         lines.extend(retry_line(view, &hold.subject));
+        if hold.code == HoldCode::Unrecognised {
+            lines.push("`journal verify` finds damage, and `journal repair` mends it".to_owned());
+        }
         lines.push(format!("next: {}", hold.way_out));
     }
     if let Some(file) = &view.file {

@@ -28,7 +28,7 @@ const WIDTH: usize = 80;
 
 #[derive(Debug, Args)]
 pub(crate) struct Trace {
-    /// An operation's number, or a group for its latest operation. By default the run's latest.
+    /// An operation's number, or a group or node for the group's latest. By default the run's latest.
     operation: Option<String>,
     #[command(flatten)]
     output: OutputFile,

@@ -291,6 +291,9 @@ fn info(model: &Model, node: &NodeView) -> String {
         return format!("* {}", command.as_str());
     }
     if let Some(left) = stage::retry_at(node).and_then(|due| clock::left(due, model.now.wall)) {
+        if node.reason.contains("waiting for the restart budget") {
+            return format!("restart budget: {left}");
+        }
         return format!("retry {} in {left}", node.failures);
     }
     node.hold.map_or_else(|| node.reason.clone(), |code| code.as_str().to_owned())

@@ -52,7 +52,10 @@ fn the_example_works_and_mistakes_in_it_are_explained() {
 
 #[test]
 fn a_spent_budget_outlives_the_driver_and_blocks_only_automatic_restarts() {
-    let mut world = World::new(&body("1h", SLEEP));
+    // No window allows a restart, but that of a node which is down needs none.
+    let windows = "[maintenance]\ntimezone = 'UTC'\n[[maintenance.window]]\nallow = ['remove']\n\
+                   at = '00:00'\nlength = '2d'\n";
+    let mut world = World::new(&(body("1h", SLEEP) + windows));
     world.drive();
     until_replaced(&world, crash(&world));
     world.until_state("converged");
@@ -65,6 +68,11 @@ fn a_spent_budget_outlives_the_driver_and_blocks_only_automatic_restarts() {
     assert_eq!(node(&world.status(), "web-0")["due"], until);
     let explained = world.expect(0, &["explain", "web-0", "--file", "FILE"]).out;
     assert!(explained.contains("1 of 1 restarts used"), "{explained}");
+    let metrics = world.expect(0, &["metrics", "--file", "FILE"]).out;
+    for line in ["levelhead_restart_budget_spent 1", "levelhead_change_deferred 0"] {
+        assert!(metrics.contains(line), "{metrics}");
+    }
+    world.expect(0, &["trace", "web-0", "--file", "FILE"]);
     world.expect(0, &["plan", "FILE"]);
     world.expect(0, &["restart", "web-0", "--yes", "--file", "FILE"]);
     until_replaced(&world, pid);

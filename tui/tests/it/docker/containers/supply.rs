@@ -204,8 +204,14 @@ fn the_example_binds_its_evidence_and_checks_the_locked_digest() {
     let before = rig.fleet.ids();
     let grown = rig.fleet.world.expect(0, &["scale", "web=2", "--dry-run"]);
     assert!(format!("{grown:?}").contains(digest), "{grown:?}");
+    rig.fleet.world.drive();
+    rig.until_event(&["at the driver's start", "is allowed"]);
     rig.attest("vuln", &scan("CVE-2030-1", 0), &image);
     rig.refused(&["restart", "web", "--yes"], "CVE-2030-1 (critical)");
+    rig.until_event(&["for a refused plan", "CVE-2030-1"]);
+    until_true("status shows the refusal", || {
+        rig.fleet.world.status()["supply"].to_string().contains("CVE-2030-1")
+    });
     assert_eq!(rig.fleet.ids(), before);
     down(&rig.fleet);
 }

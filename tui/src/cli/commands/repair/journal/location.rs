@@ -117,7 +117,11 @@ impl JournalLocation {
 /// The failure for a journal that cannot be locked or opened for writing.
 pub(crate) fn lock_failure(error: OpenError, journal: &JournalLocation) -> Failure {
     let here = journal.global.hints(journal.file());
-    Failure::from(driver::StartError::Journal(error)).with_run_flags(&here)
+    let is_held = matches!(error, OpenError::Held { .. });
+    let failure = Failure::from(driver::StartError::Journal(error));
+    let stop = "stop that driver first; for one in the background, run `levelhead driver --stop`";
+    let failure = if is_held { failure.hint(stop) } else { failure };
+    failure.with_run_flags(&here)
 }
 
 pub(crate) fn now() -> Timestamp {
