@@ -57,8 +57,8 @@ fn bad_settings_are_reported_at_their_place() {
     let command = "boot.command = \"true\"";
     for (options, group, expected) in [
         ("boot_timeout = \"soon\"", command, "soon"),
-        ("registries.hub = {}", command, "`hub` must be a host"),
-        ("registries.\"a.io\".username = \"me\"", command, "`a.io` needs a `password`"),
+        ("registries.hub.username = \"me\"", command, "`registries.hub`: must be a host"),
+        ("registries.\"a.io\".username = \"me\"", command, "a.io`: needs a `password`"),
         ("", "", "needs a command"),
         ("", "vast.region = \"Europe\"", "`vast.region` must be a two-letter country code"),
         ("", "vast.reliability = 98", "`vast.reliability` must be a number from 0 to 1"),

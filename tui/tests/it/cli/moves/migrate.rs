@@ -140,7 +140,7 @@ fn migrated_group_takes_the_defaults_of_its_new_provider() {
     world.write_raw(&format!("{head}{CLOUD}"));
     refused(&world, 65, "migrate web --to cloud --yes", "not applied");
     expect(&world, 0, "up --yes");
-    let plan = expect(&world, 0, "migrate web --to cloud --yes").out;
+    let plan = expect(&world, 0, "migrate web --to cloud --yes").err;
     assert!(plan.contains("boot.workdir"), "{plan}");
     let status = expect(&world, 0, "status").out;
     assert!(status.contains("web: moved to provider cloud by `migrate`"), "{status}");

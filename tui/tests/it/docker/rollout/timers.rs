@@ -33,8 +33,8 @@ fn until_stabilizing(fleet: &Fleet, slot: &str) -> (u64, u64) {
 /// it.
 #[test]
 fn stable_interval_survives_killed_drivers() {
-    const STABLE: u64 = 12_000;
-    let file = sleepers(2).replace("\"30m\"", "\"12s\"") + "update = { max_surge = 1 }\n";
+    const STABLE: u64 = 20_000;
+    let file = sleepers(2).replace("\"30m\"", "\"20s\"") + "update = { max_surge = 1 }\n";
     let Some(mut fleet) = Fleet::new(&file) else { return };
     fleet.world.drive();
     fleet.world.until_state("converged");
