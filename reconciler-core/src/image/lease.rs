@@ -98,7 +98,7 @@ pub fn leases(
     all
 }
 
-/// `vast.image`, which is stored as JSON, stands in for `shape.image`.
+/// `vast.image`, which is stored as JSON, replaces `shape.image`.
 fn image_of(spec: &NodeSpec) -> Option<&str> {
     let rented = spec.provider_settings("vast").find(|(key, _)| *key == "image");
     rented.map(|(_, json)| json.trim_matches('"')).or(spec.shape.image.as_deref())

@@ -310,7 +310,7 @@ fn remarks(context: &Context, view: &RunView) -> Vec<String> {
         lines.push(format!("hold {}: {}: {}", hold.subject, hold.code.as_str(), hold.text));
         lines.extend(retry_line(view, &hold.subject));
         if hold.code == HoldCode::Unrecognised {
-            lines.push("`journal verify` finds damage, and `journal repair` mends it".to_owned());
+            lines.push("`journal verify` finds damage, and `journal repair` fixes it".to_owned());
         }
         lines.push(format!("next: {}", hold.way_out));
     }

@@ -169,7 +169,7 @@ pub(super) async fn delete_data(host: &Host, data: &[SlotData]) -> io::Result<()
 pub(super) async fn remove_image(host: &Host, mut image: StoredImage) -> Result<(), AccessError> {
     let provider = host.runner(true).and_then(Runner::provider).map_err(AccessError::failed)?;
     let store = provider.image_store().ok_or(AccessError::Unsupported)?;
-    // Take back what the driver added to this host's listing.
+    // Remove what the driver added to this host's listing.
     let listed = store.images(host.hello.run).await;
     let own = listed.into_iter().flatten().find(|it| it.id == image.id).unwrap_or_default();
     image.site = None;
