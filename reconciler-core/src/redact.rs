@@ -287,6 +287,10 @@ fn push_announced<'a>(out: &mut String, word: &'a str) -> (&'a str, Next) {
         out.push_str(word);
         return ("", Next::Free);
     }
+    if word == "{" || is_reference(word) {
+        out.push_str(word);
+        return ("", Next::Free);
+    }
     out.push_str(MARK);
     if let Some(rest) = word.strip_prefix(MARK) {
         return (rest, Next::Free);
@@ -297,6 +301,13 @@ fn push_announced<'a>(out: &mut String, word: &'a str) -> (&'a str, Next) {
         Some(mark) => (opening.get(1..).unwrap_or_default(), Next::Quoted { mark, escaped }),
         None => ("", Next::Free),
     }
+}
+
+/// Whether a word is a quoted reference to a secret, such as `"file:db.key"` in a hint.
+fn is_reference(word: &str) -> bool {
+    let quoted = word.trim_end_matches(['`', ',']).strip_suffix('"');
+    let name = quoted.and_then(|it| it.strip_prefix("\"file:").or(it.strip_prefix("\"env:")));
+    name.is_some_and(|it| it.chars().all(|c| c.is_ascii_alphabetic() || "._/".contains(c)))
 }
 
 /// The offset after the quote that closes a value.

@@ -134,7 +134,7 @@ pub(super) fn read(options: &ProviderOptions) -> (Options, Vec<OptionProblem>) {
         ),
     };
     if found.agent.is_some() && !found.secrets && found.ssh.is_none() {
-        let hint = "add secrets = true; the agent's join token is passed as a secret";
+        let hint = "set `secrets` to true; the agent's join token is passed as a secret";
         reader.report("agent", "an agent needs a program that passes secrets to nodes", hint);
     }
     (found, reader.finish(&[KEYS.as_slice(), &SshOptions::RENTED_KEYS].concat(), |key| key))

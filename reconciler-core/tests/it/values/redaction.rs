@@ -75,6 +75,10 @@ fn text_around_a_secret_is_kept() {
         ("token=https://me:x@host/p", "token=[redacted]"),
         ("https://me:x@host/?token=y", "https://[redacted]@host/?token=[redacted]"),
         ("{\\\"token\\\":\\\"my x\\\",\\\"n\\\":1}", "{\\\"token\\\":[redacted] ,\\\"n\\\":1}"),
+        ("add `a_key = \"file:a.key\"`, then", "add `a_key = \"file:a.key\"`, then"),
+        ("secret_env = { TOKEN = \"env:T\" }", "secret_env = { TOKEN = \"env:T\" }"),
+        ("secret_env = { TOKEN = \"x\" }", "secret_env = { TOKEN = [redacted] }"),
+        ("token = \"file:db?pw=x\"", "token = [redacted]"),
         ("a\tb\nc\r\nd", "a b c  d"),
     ];
     for (text, want) in rows {

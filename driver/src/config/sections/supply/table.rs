@@ -115,7 +115,8 @@ fn signature(section: &Section<'_>, supply: &mut Supply, out: &mut Report) {
     }
     let signers = supply.key_files.len() + supply.identities.len();
     if signers == 0 && out.len() == before {
-        let hint = "add `keys = [\"cosign.pub\"]`, or a [[supply.signature.identity]]";
+        let hint =
+            "list files such as \"cosign.pub\" in `keys`, or add a [[supply.signature.identity]]";
         out.push(Diagnostic::new(section.span.clone(), "no signer is trusted").hint(hint));
     }
     let most = u32::try_from(signers).unwrap_or(u32::MAX).max(1);
