@@ -68,6 +68,18 @@ impl Cluster {
         Ok(())
     }
 
+    /// Like [`detach_to`](Self::detach_to), from a new download, which has none of the local
+    /// copy's damage. The download stays in a directory below `dir`.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`catch_up`](Self::catch_up), or if `dir` cannot be written.
+    pub fn detach_download_to(&self, dir: &Path) -> Result<(), EtcdError> {
+        let download = Self::new(self.settings().clone(), self.run(), &dir.join("download"))?;
+        download.catch_up()?;
+        download.detach_to(dir)
+    }
+
     /// Moves the state directory's journal to the quarantine, even if it is damaged, so that the
     /// next [`catch_up`](Self::catch_up) creates a new copy. Returns its new directory, if it existed.
     ///

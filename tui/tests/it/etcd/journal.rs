@@ -171,6 +171,23 @@ fn damage_to_a_copy_or_to_etcd_is_found_and_repaired() {
 }
 
 #[test]
+fn damage_to_a_row_of_a_copy_never_reaches_etcd() {
+    let rig = rig();
+    let machine = rig.machine(&servers("web", 1));
+    up(&machine);
+    let before = nodes(&rig);
+    let db = rusqlite::Connection::open(machine.state().join("journal.db")).unwrap();
+    assert_eq!(db.execute("UPDATE record SET record = CAST('junk' AS BLOB)", []).unwrap(), 1);
+    drop(db);
+    assert!(journal(&machine, 0, "repair").out.contains("nothing to repair"));
+    assert!(journal(&machine, 66, "move --to sqlite").next().contains("journal resync"));
+    confirm(&machine, "compact --older-than 0s --keep 1");
+    journal(&machine, 0, "verify");
+    up(&machine);
+    assert_eq!(nodes(&rig), before);
+}
+
+#[test]
 fn a_run_survives_a_restored_and_an_emptied_etcd() {
     let mut rig = rig();
     let (first, fresh) = (rig.machine(&servers("web", 1)), rig.machine(&servers("web", 1)));

@@ -9,7 +9,7 @@ use checkpoint::{
 use driver::config::ProviderRegistry;
 use serde_json::json;
 
-use super::{access::EtcdRun, credentials};
+use super::{access::EtcdRun, credentials, scratch::Scratch};
 use crate::cli::{
     commands::repair::journal::{
         args::StoreName,
@@ -37,7 +37,7 @@ pub(crate) fn run(
         StoreName::Sqlite => {
             let run = EtcdRun::configured(journal, catalogue)?;
             if here != Location::Sqlite {
-                to_sqlite(&run)?;
+                to_sqlite(&run, journal)?;
             }
             let start = format!("run `{}` on this machine", run.context.command("driver"));
             let edit = if run.is_chosen() { "set `store.kind = \"sqlite\"`, then " } else { "" };
@@ -88,21 +88,31 @@ fn to_etcd(run: &EtcdRun, here: &Location, journal: &JournalLocation) -> Result<
     Ok(leadership.move_to_etcd()?)
 }
 
-fn to_sqlite(run: &EtcdRun) -> Result<(), Failure> {
+fn to_sqlite(run: &EtcdRun, journal: &JournalLocation) -> Result<(), Failure> {
     let leadership = run.lead()?;
     if run.cluster.holds_journal()? {
         run.cluster.catch_up()?;
         // The copy becomes the only journal, so it must not have damage of its own.
-        check_sound(run)?;
+        if check_sound(run)? != Integrity::Healthy && is_healthy_in_etcd(run, journal)? {
+            let text = "this machine's copy is damaged, and the journal in etcd is not";
+            return Err(Failure::new(Exit::Journal, text).hint(journal.command("resync")));
+        }
         run.files().download()?;
     }
     Ok(leadership.move_to_sqlite()?)
 }
 
-fn check_sound(run: &EtcdRun) -> Result<(), Failure> {
+fn is_healthy_in_etcd(run: &EtcdRun, journal: &JournalLocation) -> Result<bool, Failure> {
+    let scratch = Scratch::new(&journal.paths)?;
+    run.cluster.download_to(scratch.dir())?;
+    Ok(verify::journal(scratch.dir()).map_err(read_failure)?.integrity == Integrity::Healthy)
+}
+
+/// Fails if a driver could not use the local journal.
+fn check_sound(run: &EtcdRun) -> Result<Integrity, Failure> {
     let report = verify::journal(run.cluster.paths().dir()).map_err(read_failure)?;
     match report.integrity {
-        Integrity::Healthy | Integrity::Degraded => Ok(()),
+        Integrity::Healthy | Integrity::Degraded => Ok(report.integrity),
         Integrity::Unrecoverable => Err(integrity_failure(&report)),
     }
 }

@@ -60,7 +60,9 @@ impl<'a> Rewrite<'a> {
             }
             (Err(error), _) => return Err(error.into()),
         }
-        if !is_copy_damaged {
+        if change == Change::Edits {
+            cluster.detach_download_to(scratch.dir())?;
+        } else if !is_copy_damaged {
             cluster.detach_to(scratch.dir())?;
         }
         Ok(Self { run, scratch, leadership, is_copy_damaged })
