@@ -13,6 +13,7 @@ use reconciler_core::{
         Action, Certainty, EffectFailure, FailureClass, Intent, NodeManagerCommand, NodeRequest,
     },
     id::{Generation, OperationId, ProviderName, RevisionDigest},
+    observed::ProviderMetadata,
     supply::ImageVerdict,
 };
 use tokio::time::Instant;
@@ -111,8 +112,13 @@ fn refusal(verdict: &ImageVerdict) -> EffectFailure {
     EffectFailure { certainty: Certainty::Definite, class, message: verdict.summary().into() }
 }
 
-/// The node that `intent` creates, starts or prepares.
+/// The node that `intent` creates, starts or prepares, if that puts its image to use.
 fn starting_node(intent: &Intent) -> Option<&NodeRequest> {
+    // A rented machine already runs its image, and a refused start would destroy it with its files.
+    let lease = intent.action.lease();
+    if lease.is_some_and(|it| it.handle.get(ProviderMetadata::RESTARTS_IN_PLACE).is_some()) {
+        return None;
+    }
     match &intent.action {
         Action::Command(NodeManagerCommand::CreateLease(request)) => Some(request),
         Action::Command(NodeManagerCommand::StartBootstrap { request, .. }) => Some(request),

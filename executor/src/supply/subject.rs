@@ -1,11 +1,12 @@
 //! Finds the images of a node.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use reconciler_core::{
     desired::{ClusterShape, NodeSpec, RunNodeGroupSpec},
     id::{GroupId, RevisionDigest},
 };
+use serde_json::Value;
 
 use crate::{
     plugin::{ImageRequest, ImageResponse, ImageWant},
@@ -53,7 +54,10 @@ impl Subject {
             let image = serde_json::from_str(json).unwrap_or_else(|_text| json.to_owned());
             subject(image, Some("plans do not lock `vast.image`"))
         });
-        own.into_iter().chain(rented).collect()
+        let in_pod = images_in_pod_spec(spec).into_iter();
+        let in_pod =
+            in_pod.map(|it| subject(it, Some("plans do not lock images in `kubernetes.spec`")));
+        own.into_iter().chain(rented).chain(in_pod).collect()
     }
 
     /// The image's name, without a platform.
@@ -65,4 +69,14 @@ impl Subject {
     pub(super) fn pinned(&self) -> Option<&str> {
         Reference::parse(self.image()).digest
     }
+}
+
+/// The images of the containers that `kubernetes.spec` adds to a Pod.
+fn images_in_pod_spec(spec: &NodeSpec) -> BTreeSet<String> {
+    let table = spec.provider_settings("kubernetes").find(|(key, _)| *key == "spec");
+    let pod: Value =
+        table.and_then(|(_, json)| serde_json::from_str(json).ok()).unwrap_or_default();
+    let lists = ["initContainers", "ephemeralContainers"].map(|field| pod[field].as_array());
+    let containers = lists.into_iter().flatten().flatten();
+    containers.filter_map(|it| it["image"].as_str()).map(str::to_owned).collect()
 }

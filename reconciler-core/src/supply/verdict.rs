@@ -74,7 +74,11 @@ impl ImageVerdict {
         let is_allowed = self.is_allowed();
         let shown = self.findings.iter().filter(|finding| finding.passed == is_allowed);
         let texts: Vec<_> = shown.map(|finding| finding.text.as_str()).collect();
-        let result = if is_allowed { "is allowed" } else { "is refused" };
+        let result = match (is_allowed, self.is_transient) {
+            (true, _) => "is allowed",
+            (false, true) => "cannot be checked now, and is refused",
+            (false, false) => "is refused",
+        };
         format!("image {} {result} by [supply]: {}", self.name(), texts.join("; "))
     }
 }
