@@ -10,6 +10,7 @@ mod writer;
 
 pub(crate) use archive::Archive;
 pub use reader::{More, OutputReader};
+pub(crate) use retention::OF_MACHINES;
 pub use retention::{prune_archives, prune_daily_logs};
 pub use rotate::older;
 pub(crate) use rotate::{begins_within_a_line, rotate, turn_file};

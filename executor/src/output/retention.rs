@@ -9,11 +9,16 @@ use std::{
 
 use super::archive::{self, PREFIX};
 
+/// The end of the output of destroyed machines, below a provider's directory: one file per slot.
+pub(crate) const OF_MACHINES: &str = "ssh/logs";
+
 /// Deletes the archived attempts in a provider's directory that ended before `before`.
 ///
 /// # Errors
 /// Fails if one cannot be deleted.
 pub fn prune_archives(provider_dir: &Path, before: SystemTime) -> io::Result<()> {
+    let of_machines = entries(&provider_dir.join(OF_MACHINES), |name| !name.starts_with('.'));
+    of_machines.iter().filter(|file| is_before(file, before)).try_for_each(fs::remove_file)?;
     let slots = entries(provider_dir, |name| name.starts_with(PREFIX));
     // An attempt whose name begins with a dot is still being archived.
     let attempts = slots.iter().flat_map(|slot| entries(slot, |name| !name.starts_with('.')));

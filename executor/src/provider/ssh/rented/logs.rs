@@ -15,7 +15,7 @@ use crate::{
 const LINES: usize = 1_000;
 
 fn path(machines: &Machines, slot: &LogicalNodeId) -> PathBuf {
-    machines.env.state_dir.join(format!("ssh/logs/{slot}.json"))
+    machines.env.state_dir.join(crate::output::OF_MACHINES).join(format!("{slot}.json"))
 }
 
 /// Saves the last lines of a machine's output in place of those of the slot's previous machine.

@@ -4,4 +4,5 @@ mod drain;
 mod faults;
 mod guide;
 mod orphans;
+mod retention;
 mod support;

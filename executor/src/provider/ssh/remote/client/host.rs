@@ -4,6 +4,7 @@ use std::{
     collections::BTreeMap,
     io,
     sync::{Arc, Mutex, OnceLock},
+    time::{Duration, Instant},
 };
 
 use reconciler_core::{
@@ -12,6 +13,7 @@ use reconciler_core::{
     id::{AttemptId, GroupId, LogicalNodeId, ResourceId, Uuid},
     observed::{LeaseFacts, ProviderMetadata},
     redact::Redacted,
+    time::Millis,
 };
 use serde::de::DeserializeOwned;
 use sha2::{Digest as _, Sha256};
@@ -43,6 +45,9 @@ use crate::{
         },
     },
 };
+
+/// How often `[retention]` is applied to the output on a host.
+const PRUNE_PERIOD: Duration = Duration::from_mins(1);
 
 /// The providers to run on a host.
 #[derive(Clone, Debug, Default)]
@@ -78,6 +83,8 @@ pub(super) struct Host {
     /// Ends the watches, which would keep the session open.
     pub(super) is_closed: watch::Sender<bool>,
     uploading: tokio::sync::Mutex<()>,
+    /// The age to which archived output was last pruned, and when.
+    pruned: Mutex<Option<(Millis, Instant)>>,
 }
 
 impl RemoteProvider {
@@ -108,6 +115,7 @@ impl RemoteProvider {
             agent_addresses: Mutex::default(),
             is_closed: watch::Sender::new(false),
             uploading: tokio::sync::Mutex::default(),
+            pruned: Mutex::default(),
         }))
     }
 
@@ -325,5 +333,25 @@ impl Host {
     ) -> Result<T, EffectFailure> {
         let session = self.session(self.run_of(lease)?, lease.map(|it| &it.handle)).await?;
         session.call(Call::Query(query), supplies).await.map_err(|error| self.failure(error))
+    }
+
+    /// Applies the run's `retention.output.max_age`, if that is due and the host is connected.
+    pub(super) async fn prune_output(&self) {
+        let shape = self.resources.get().and_then(ResourceDirectory::live_shape);
+        let Some(age) = shape.and_then(|it| it.run_settings().retention.output.max_age) else {
+            return;
+        };
+        let Some(Ok(session)) = self.connector.current() else { return };
+        let is_recent =
+            |(known, at): (Millis, Instant)| known == age && at.elapsed() < PRUNE_PERIOD;
+        if locked(&self.pruned).is_some_and(is_recent) {
+            return;
+        }
+        *locked(&self.pruned) = Some((age, Instant::now()));
+        let call = Call::Query(Query::PruneOutput(age));
+        if let Err(error) = session.call::<()>(call, Supplies::default()).await {
+            let why = self.failure(error).message;
+            tracing::warn!(host = self.name, "cannot apply [retention] to archived output: {why}");
+        }
     }
 }

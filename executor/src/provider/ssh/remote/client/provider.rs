@@ -136,7 +136,11 @@ impl Provider for RemoteProvider {
 
     fn list_owned(&self, run: Uuid) -> BoxFuture<'_, Listing> {
         Box::pin(async move {
-            self.0.list(run).await.unwrap_or_else(|failure| Listing::Unknown(failure.message))
+            let listing = self.0.list(run).await;
+            if listing.is_ok() {
+                self.0.prune_output().await;
+            }
+            listing.unwrap_or_else(|failure| Listing::Unknown(failure.message))
         })
     }
 

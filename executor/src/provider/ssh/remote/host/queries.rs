@@ -2,7 +2,7 @@
 
 use std::{
     io,
-    time::{Duration, Instant},
+    time::{Duration, Instant, SystemTime},
 };
 
 use reconciler_core::{
@@ -75,6 +75,13 @@ pub(super) async fn answer(host: &Host, query: Query) -> Result<Value, Refusal> 
             }
             reply(all)
         }
+        Query::PruneOutput(age) => {
+            let before = SystemTime::now().checked_sub(Duration::from_millis(age.get()));
+            for (runner, before) in host.in_use().zip(before.into_iter().cycle()) {
+                crate::output::prune_archives(&runner.env.state_dir, before)?;
+            }
+            reply(())
+        }
         Query::InspectVolume(record, name) => reply(volumes::inspect(host, *record, name).await?),
     }
 }
@@ -99,7 +106,8 @@ async fn list(host: &Host) -> io::Result<Listing> {
         gap = gap.or(why);
         for mut one in owned {
             host.stamp_lease(&mut one.lease, &one.slot, runner);
-            one.site.place = format!("host {}, {}", host.hello.host, one.site.place).into();
+            let place = format!("host {}, {}", host.hello.host, one.site.place);
+            one.site.place = place.trim_end_matches(", ").into();
             all.push(one);
         }
     }

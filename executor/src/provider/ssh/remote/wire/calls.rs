@@ -152,6 +152,8 @@ pub(crate) enum Query {
     Warnings,
     ListData,
     ListImages,
+    /// Deletes the archived output of attempts that ended longer ago than this.
+    PruneOutput(Millis),
     InspectVolume(Box<ResourceRecord>, RunName),
 }
 
