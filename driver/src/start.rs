@@ -326,6 +326,7 @@ fn assemble(
         facts: FactQueue::default(),
         mailbox,
         clock: Arc::clone(&options.clock),
+        paths: options.paths.clone(),
     };
     Driver {
         event_loop: EventLoop::new(&options, cx, runner, inbox),

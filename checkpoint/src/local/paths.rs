@@ -107,6 +107,11 @@ impl StatePaths {
         self.dir.join("backups")
     }
 
+    /// The receipts of support bundles.
+    pub fn receipts(&self) -> PathBuf {
+        self.dir().join("support")
+    }
+
     /// The file that a driver keeps locked while it runs.
     pub fn lock(&self) -> PathBuf {
         self.dir.join("lock")

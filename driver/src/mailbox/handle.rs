@@ -35,6 +35,7 @@ pub struct Handle {
 /// What a handle reaches without a message to the event loop.
 #[derive(Debug)]
 pub(crate) struct Reach {
+    pub(crate) paths: checkpoint::local::paths::StatePaths,
     pub(crate) pulls: Pulls,
     pub(crate) access: Access,
     pub(crate) secrets: executor::secret::Secrets,
@@ -94,6 +95,7 @@ impl Handle {
         if let Some(traces) = &self.reach.traces {
             traces.explain(&mut views);
         }
+        crate::view::BundleView::explain(&self.reach.paths, &mut views);
         Ok(views)
     }
 

@@ -9,7 +9,7 @@ use reconciler_core::id::GroupId;
 
 use crate::{
     util::mutex::locked,
-    view::{ExplainView, FactValue, FactView, TraceExportView, TraceView},
+    view::{ExplainView, FactView, TraceExportView, TraceView},
 };
 
 /// A shared record of the export. Its lock is never held during I/O.
@@ -64,8 +64,7 @@ impl ExportState {
     pub(crate) fn explain(&self, views: &mut [ExplainView]) {
         for view in views {
             let text = locked(&self.0).latest.get(&view.node.slot.group).cloned();
-            let fact = |text| FactView { name: "trace".to_owned(), value: FactValue::Text(text) };
-            view.facts.extend(text.map(fact));
+            view.facts.extend(text.map(|text| FactView::text("trace", text)));
         }
     }
 }

@@ -2,7 +2,10 @@
 
 use std::sync::Arc;
 
-use checkpoint::store::{Commit, ResourceWrite, Ticket};
+use checkpoint::{
+    local::paths::StatePaths,
+    store::{Commit, ResourceWrite, Ticket},
+};
 use executor::{dispatch::Dispatcher, plugin::ResourceDirectory, supply::Verifier};
 use reconciler_core::{
     effect::{Certainty, EffectFailure, FailureClass},
@@ -27,6 +30,7 @@ pub(crate) struct Context {
     /// Lets background work send its result to the event loop.
     pub(crate) mailbox: mpsc::UnboundedSender<Message>,
     pub(crate) clock: Clock,
+    pub(crate) paths: StatePaths,
 }
 
 impl Context {

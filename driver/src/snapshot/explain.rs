@@ -63,6 +63,7 @@ impl Snapshot {
         for one in &mut found {
             one.facts.extend(maintenance.clone());
             one.facts.extend(super::images::image_facts(&leases, &one.node.slot.group));
+            one.facts.extend(self.supply_facts(&one.node.slot.group));
             one.facts.extend(self.limit_facts(&one.node.slot.group));
         }
         let known = |orphan: &OrphanView| found.iter().any(|one| one.node.slot == orphan.slot);

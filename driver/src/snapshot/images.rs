@@ -12,7 +12,7 @@ use reconciler_core::{
 use super::published::Snapshot;
 use crate::{
     backend::Providers,
-    view::{FactValue, FactView, ImageView, ImagesView},
+    view::{FactView, ImageView, ImagesView},
 };
 
 /// Shorter than the timeout of a request, so that a silent engine hides no other.
@@ -28,11 +28,14 @@ impl Snapshot {
     pub(crate) async fn images(&self, providers: &Providers) -> ImagesView {
         let (run, leases) = (self.shape.uuid, self.image_leases());
         let mut listings = Vec::new();
-        for (name, provider) in providers {
+        // A group's `vast.image` says nothing about its nodes at a provider without images.
+        let providers: Vec<_> =
+            providers.iter().filter(|(_, it)| it.capabilities().images).collect();
+        for (name, provider) in &providers {
             listings.push(list(name, provider.image_store(), run, &leases));
         }
         let (mut images, mut unlisted) = (Vec::new(), Vec::new());
-        for (provider, listing) in providers.keys().zip(join_all(listings).await) {
+        for ((provider, _), listing) in providers.iter().zip(join_all(listings).await) {
             for found in listing {
                 match found {
                     Ok(stored) => images.push(view(provider, stored, &leases)),
@@ -81,6 +84,5 @@ fn view(provider: &ProviderName, stored: StoredImage, leases: &[ImageLease]) -> 
 /// The facts about the images that are kept so that `group` can go back.
 pub(super) fn image_facts(leases: &[ImageLease], group: &GroupId) -> Vec<FactView> {
     let own = leases.iter().filter(|lease| lease.group == *group);
-    let fact = |text| FactView { name: "image lease".to_owned(), value: FactValue::Text(text) };
-    own.filter_map(ImageLease::remark).map(fact).collect()
+    own.filter_map(ImageLease::remark).map(|text| FactView::text("image lease", text)).collect()
 }

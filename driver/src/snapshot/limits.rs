@@ -3,7 +3,7 @@
 use reconciler_core::{id::GroupId, time::Timestamp};
 
 use super::published::Snapshot;
-use crate::view::{FactValue, FactView, LimitsView};
+use crate::view::{FactView, LimitsView};
 
 impl Snapshot {
     /// The restart budget as of `now`, and the retention limits.
@@ -18,12 +18,7 @@ impl Snapshot {
             let priority = it.priorities.get(group).copied().unwrap_or(0);
             ("restart budget", format!("{it}; its group has priority {priority}"))
         });
-        let output = retention.and_then(|it| it.output.max_age);
-        let output = output.map(|age| ("earlier output kept for", age.to_string()));
-        let fact = |(name, text): (&str, String)| FactView {
-            name: name.to_owned(),
-            value: FactValue::Text(text),
-        };
-        budget.into_iter().chain(output).map(fact)
+        let retention = retention.map(|it| ("retention", it.to_string()));
+        budget.into_iter().chain(retention).map(|(name, text)| FactView::text(name, text))
     }
 }

@@ -8,7 +8,7 @@ use reconciler_core::{
 use super::published::Snapshot;
 use crate::{
     util::calendar::Calendar,
-    view::{DeferredView, FactValue, FactView, FileView, MaintenanceView, WindowView},
+    view::{DeferredView, FactView, FileView, MaintenanceView, WindowView},
 };
 
 impl Snapshot {
@@ -28,9 +28,10 @@ impl Snapshot {
         Some(FileView { problem: file.problem.or_else(|| self.deferral()), ..file })
     }
 
-    /// The fact that `explain` adds to each node while a change is deferred.
+    /// The fact that `explain` adds to each node: the deferred change, or else the windows' state.
     pub(super) fn maintenance_fact(&self) -> Option<FactView> {
-        Some(FactView { name: "maintenance".to_owned(), value: FactValue::Text(self.deferral()?) })
+        let view = self.maintenance(self.at)?;
+        Some(FactView::text("maintenance", view.deferred.map_or(view.summary, |it| it.summary)))
     }
 }
 

@@ -35,6 +35,12 @@ pub struct FactView {
     pub value: FactValue,
 }
 
+impl FactView {
+    pub(crate) fn text(name: &str, text: String) -> Self {
+        Self { name: name.to_owned(), value: FactValue::Text(text) }
+    }
+}
+
 /// Something that blocks a slot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BlockerView {

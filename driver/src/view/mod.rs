@@ -23,6 +23,7 @@ mod request;
 pub(crate) mod requester;
 pub(crate) mod resource;
 mod run;
+pub(crate) mod support;
 pub(crate) mod trace;
 pub(crate) mod usage;
 mod watch;
@@ -65,6 +66,7 @@ pub use run::{
     DriverView, EventView, FileView, GroupView, HoldView, NodeView, OrphanView, OutstandingView,
     PassView, ProviderView, RunState, RunView, SurgeView, UpdateView, VIEW_SCHEMA, WaitsForView,
 };
+pub use support::model::BundleView;
 pub use trace::model::{TraceExportView, TraceStepView, TraceView};
 pub use usage::model::{GroupUsage, NodeUsage, UsageView};
 pub use watch::WatchLine;

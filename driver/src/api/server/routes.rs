@@ -33,8 +33,8 @@ use crate::{
     },
     mailbox::handle::Handle,
     view::{
-        Change, HealthView, ReadyView, RefusalKind, consent::Consent, refusal::refuse,
-        resource::WithResources,
+        BundleView, Change, HealthView, ReadyView, RefusalKind, consent::Consent, refusal::refuse,
+        resource::WithResources, support::model::BundlesBody,
     },
 };
 
@@ -80,6 +80,7 @@ pub(crate) fn router(api: Api, guard: Guard) -> Router {
         .route("/v1/resources", get(resources))
         .route("/v1/snapshot", get(snapshot))
         .route("/v1/supply", get(supply))
+        .route("/v1/support", get(support))
         .route("/v1/trace", get(traces::trace))
         .route("/v1/trace/export", get(traces::export))
         .route("/v1/usage", get(usage))
@@ -241,6 +242,11 @@ async fn supply(State(api): State<Api>) -> Response {
     Json(serde_json::json!({ "images": images })).into_response()
 }
 
+async fn support(State(api): State<Api>) -> Result<Response, Refused> {
+    blocking(move || Json(BundlesBody { bundles: BundleView::all(&api.paths) }).into_response())
+        .await
+}
+
 async fn hosts(State(api): State<Api>) -> Result<Response, Refused> {
     let latest = api.handle.published().borrow().clone();
     blocking(move || Json(serde_json::json!({ "hosts": latest.hosts() })).into_response()).await
@@ -278,7 +284,10 @@ async fn explain(
     query: Result<Query<ExplainQuery>, QueryRejection>,
 ) -> Result<Response, Refused> {
     let query = query.map_err(|bad| refuse(RefusalKind::Invalid, bad.body_text()))?;
-    Ok(Json(api.handle.explain(&query.subject)?).into_response())
+    blocking(move || {
+        api.handle.explain(&query.subject).map(Json).map_err(Refused::from).into_response()
+    })
+    .await
 }
 
 async fn output(

@@ -78,6 +78,7 @@ impl EventLoop {
     pub(crate) fn handle(&self) -> Handle {
         let dispatcher = &self.cx.dispatcher;
         let reach = Reach {
+            paths: self.cx.paths.clone(),
             pulls: dispatcher.pulls(),
             access: dispatcher.access(),
             secrets: self.secrets.clone(),

@@ -7,3 +7,4 @@ mod line_diff;
 pub(crate) mod local_access;
 pub(crate) mod log_feed;
 pub(crate) mod programs;
+pub(crate) mod reports;

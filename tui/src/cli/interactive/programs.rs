@@ -1,4 +1,4 @@
-//! Runs a shell or an editor while the console has released the terminal.
+//! Runs the console's programs: a shell or an editor on its terminal, or the reading of a report.
 
 use std::{io, path::Path, process::ExitStatus};
 
@@ -9,7 +9,7 @@ use tokio::{
     sync::mpsc,
 };
 
-use super::{file_copy::FileCopy, line_diff, local_access::LocalAccess};
+use super::{file_copy::FileCopy, line_diff, local_access::LocalAccess, reports};
 use crate::{
     cli::{
         commands::{exec, inspect::trace},
@@ -39,6 +39,9 @@ pub(crate) async fn serve(
                 Ok(trace) => Finished::Trace(Box::new(trace)),
                 Err(failure) => Finished::Message(failure.message),
             },
+            Program::Report(report) => Box::pin(reports::read(context, link, report))
+                .await
+                .unwrap_or_else(|failure| Finished::Message(failure.message)),
             Program::Editor { fresh } => {
                 edit(context, fresh).await.unwrap_or_else(Finished::Message)
             }

@@ -5,6 +5,7 @@ pub(crate) mod drivers_text;
 pub(crate) mod escape;
 mod etcd_error;
 pub(crate) mod exit;
+pub(crate) mod features;
 pub(crate) mod journal_error;
 pub(crate) mod new_file;
 pub(crate) mod plan_text;

@@ -62,6 +62,17 @@ pub(crate) fn set_quiet() {
     QUIET.store(true, Ordering::Relaxed);
 }
 
+/// Suppresses notes until the result is dropped.
+pub(crate) fn mute() -> impl Drop {
+    struct Restore(bool);
+    impl Drop for Restore {
+        fn drop(&mut self) {
+            QUIET.store(self.0, Ordering::Relaxed);
+        }
+    }
+    Restore(QUIET.swap(true, Ordering::Relaxed))
+}
+
 /// True if notes are suppressed.
 pub(crate) fn is_quiet() -> bool {
     QUIET.load(Ordering::Relaxed)

@@ -2,25 +2,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use driver::view::{CostView, LimitsView, MaintenanceView, ResourceView, RunView};
+use driver::view::{CostView, ResourceView, RunView};
 use reconciler_core::id::LogicalNodeId;
 use serde::Serialize;
 
-/// The state of the features that a run may not use.
+use super::features::Features;
+
+/// The cost and the optional features.
 #[derive(Default, Serialize)]
 pub(crate) struct Extras {
-    #[serde(flatten)]
-    pub(crate) limits: LimitsView,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) cost: Option<CostView>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(crate) image_leases: Vec<reconciler_core::image::ImageLease>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) maintenance: Option<MaintenanceView>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(crate) supply: Vec<reconciler_core::supply::ImageVerdict>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) traces: Option<driver::view::TraceExportView>,
+    #[serde(flatten)]
+    pub(crate) features: Features,
 }
 
 /// A run with its resources.

@@ -14,7 +14,7 @@ pub(crate) struct Command {
     pub(crate) takes: &'static str,
     /// The action when no arguments are given, or `None` if they are required.
     pub(crate) bare: Option<Intent>,
-    /// True for CLI-only commands. The console copies their command line instead of running them.
+    /// True for commands whose command line is copied instead of run, unless they only show a report.
     pub(crate) in_shell: bool,
 }
 
@@ -68,6 +68,7 @@ pub(crate) static COMMANDS: &[Command] = &[
     shell("exec"),
     shell("image"),
     shell("import"),
+    with("info", "", None),
     shell("init"),
     shell("journal"),
     with("logs", SUBJECT, Some(Show(View::Log(Log::Focus)))),

@@ -310,6 +310,7 @@ impl Context {
                 | Popup::Detail { .. }
                 | Popup::Pass { .. }
                 | Popup::Trace { .. }
+                | Popup::Report { .. }
                 | Popup::Invalid { .. },
             ) => Self::Reading,
             Some(Popup::Operations(_)) => Self::Choice,

@@ -1,4 +1,4 @@
-//! Programs that take over the terminal while the console waits, and their results.
+//! Work that the console hands to the command line, such as a shell or a report, and its results.
 
 use driver::view::{Edit, TraceView};
 use serde::{Deserialize, Serialize};
@@ -12,6 +12,42 @@ pub(crate) enum Program {
     Editor { fresh: bool },
     /// Reads the trace of this operation, or of the latest. The console keeps the terminal.
     Trace(Option<String>),
+    /// Reads a report. The console keeps the terminal.
+    Report(Report),
+}
+
+/// A text about the run that a `:` command shows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Report {
+    /// The state of every optional feature in use.
+    Info,
+    Images,
+    Maintenance,
+    Metrics,
+    Supply,
+    Support,
+}
+
+impl Report {
+    /// The report that a command shows. `None` for a subcommand that changes something.
+    pub(crate) fn of(command: &str, arguments: &str) -> Option<Self> {
+        Some(match (command, arguments) {
+            ("info", _) => Self::Info,
+            ("image", "" | "list" | "ls") => Self::Images,
+            ("maintenance", "" | "status") => Self::Maintenance,
+            ("metrics", "") => Self::Metrics,
+            ("supply", "") => Self::Supply,
+            ("support", "" | "preview") => Self::Support,
+            _ => return None,
+        })
+    }
+}
+
+/// The state of one optional feature, in a few words.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Brief {
+    pub(crate) text: String,
+    pub(crate) is_problem: bool,
 }
 
 /// The result of a program. A recording leaves out the file's content.
@@ -21,6 +57,10 @@ pub(crate) enum Finished {
     Message(String),
     /// The trace that was asked for.
     Trace(Box<TraceView>),
+    /// The report that was asked for.
+    Report { title: String, lines: Vec<String> },
+    /// The state of the optional features has changed.
+    Features(Vec<Brief>),
     /// The edited file has these errors.
     Invalid(#[serde(skip)] Vec<String>),
     /// The edited file is valid.

@@ -44,6 +44,12 @@ pub(crate) enum Popup {
         trace: Box<driver::view::TraceView>,
         top: usize,
     },
+    /// The output of a command such as `:image`.
+    Report {
+        title: String,
+        lines: Vec<String>,
+        top: usize,
+    },
     /// The errors in the edited cluster file.
     Invalid {
         errors: Vec<String>,
@@ -151,6 +157,7 @@ impl Popup {
             | Self::Release { top, .. }
             | Self::Invalid { top, .. }
             | Self::Trace { top, .. }
+            | Self::Report { top, .. }
             | Self::Pass { top, .. } => Some(top),
             Self::Operations(_) | Self::WriteBack | Self::Quit => None,
         }

@@ -70,6 +70,8 @@ pub struct Model {
     pub(crate) shown: Option<Arc<RunView>>,
     /// The displayed volumes, networks and services.
     pub(crate) resources: Vec<ResourceView>,
+    /// The optional features that the run uses.
+    pub(crate) features: Vec<super::external::Brief>,
     pub(crate) usage: Usage,
     /// `None` for a run without prices or limits.
     pub(crate) cost: Option<CostView>,
@@ -135,6 +137,7 @@ impl Model {
             live: None,
             shown: None,
             resources: Vec::new(),
+            features: Vec::new(),
             usage: Usage::default(),
             cost: None,
             drivers: None,
@@ -285,7 +288,8 @@ impl Model {
     }
 
     pub(crate) fn resource_rows(&self) -> u16 {
-        u16::try_from(self.resource_kinds().count()).unwrap_or_default()
+        let features = u16::from(!self.features.is_empty());
+        u16::try_from(self.resource_kinds().count()).unwrap_or_default().saturating_add(features)
     }
 
     pub(crate) fn flash(&mut self, text: impl Into<String>) {
@@ -342,6 +346,7 @@ impl Model {
                 | Popup::Operations(_)
                 | Popup::Pass { .. }
                 | Popup::Trace { .. }
+                | Popup::Report { .. }
                 | Popup::Invalid { .. }
                 | Popup::WriteBack
                 | Popup::Quit,

@@ -87,6 +87,7 @@ fn of_popup(model: &Model) -> Option<Millis> {
         | Popup::Operations(_)
         | Popup::Pass { .. }
         | Popup::Trace { .. }
+        | Popup::Report { .. }
         | Popup::Invalid { .. }
         | Popup::WriteBack
         | Popup::Quit => None,

@@ -155,7 +155,7 @@ impl Console {
 
     /// Lends the terminal to `program`. An embedded driver keeps running meanwhile.
     async fn run_program(&mut self, program: Program) -> Result<Option<Farewell>, ConsoleError> {
-        if matches!(program, Program::Trace(_)) {
+        if matches!(program, Program::Trace(_) | Program::Report(_)) {
             self.tools.start(program);
             return Ok(None);
         }

@@ -26,7 +26,7 @@ pub(crate) struct Tools {
     delivered: watch::Receiver<Delivery>,
     next_delivery: Instant,
     launches: mpsc::UnboundedSender<Launch>,
-    messages: mpsc::UnboundedReceiver<String>,
+    messages: mpsc::UnboundedReceiver<Finished>,
     /// The result of a program that runs without the terminal.
     pending: Option<oneshot::Receiver<Finished>>,
 }
@@ -36,8 +36,8 @@ pub(crate) struct ToolServer {
     pub(crate) request: watch::Receiver<Option<Request>>,
     pub(crate) delivery: watch::Sender<Delivery>,
     pub(crate) launches: mpsc::UnboundedReceiver<Launch>,
-    /// Messages for the footer.
-    pub(crate) messages: mpsc::UnboundedSender<String>,
+    /// Results that no program was started for.
+    pub(crate) messages: mpsc::UnboundedSender<Finished>,
 }
 
 pub(super) enum Received {
@@ -83,7 +83,7 @@ impl Tools {
             result.ok()
         };
         tokio::select! {
-            Some(text) = self.messages.recv() => return Received::Finished(Finished::Message(text)),
+            Some(message) = self.messages.recv() => return Received::Finished(message),
             Some(result) = finished => return Received::Finished(result),
             Ok(()) = arrived, if logs => {}
             else => std::future::pending().await,

@@ -12,7 +12,10 @@ use crate::console::{
     keymap::{COMMANDS, COUNT, GROUP, SUBJECT, UPDATE, named},
     message::Cmd,
     model::{
-        Model, RowId, action, action::UPDATE_ACTIONS, external::Program, filter::Filter,
+        Model, RowId, action,
+        action::UPDATE_ACTIONS,
+        external::{Program, Report},
+        filter::Filter,
         sort::SortKey,
     },
     style::layout::Pane,
@@ -33,6 +36,15 @@ pub(super) fn run(model: &mut Model, text: &str) -> Vec<Cmd> {
         model.flash(format!("unknown command {name}; press {help} for help, or Tab to complete"));
         return Vec::new();
     };
+    if let Some(report) = Report::of(command.name, rest).filter(|_| model.options.keys.has_tools())
+    {
+        model.program = Some(Program::Report(report));
+        model.flash("loading...");
+        return Vec::new();
+    }
+    if command.name == "info" {
+        return in_shell(model, "status", "");
+    }
     if command.in_shell || (command.name == "logs" && !model.options.keys.has_tools()) {
         return in_shell(model, command.name, rest);
     }

@@ -55,6 +55,7 @@ fn scrolled(model: &Model, width: usize, height: usize) -> usize {
             | Popup::Release { top, .. }
             | Popup::Invalid { top, .. }
             | Popup::Trace { top, .. }
+            | Popup::Report { top, .. }
             | Popup::Pass { top, .. },
         ) => *top,
         Some(Popup::Operations(list)) => {
@@ -85,11 +86,18 @@ fn edge(area: Rect) -> Rect {
 
 fn lay_out(model: &Model, screen: Rect) -> Option<(Content, Rect)> {
     let popup = model.popup.as_ref()?;
-    let width = layout::centred(screen, WIDTH_MAX, 0).width;
+    // A table may be wider than prose.
+    let widest = if let Popup::Report { lines, .. } = popup {
+        lines.iter().map(|line| words::columns(line).saturating_add(4)).max()
+    } else {
+        None
+    };
+    let most = WIDTH_MAX.max(u16::try_from(widest.unwrap_or(0)).unwrap_or(u16::MAX));
+    let width = layout::centred(screen, most, 0).width;
     let content = content(model, popup, usize::from(width.saturating_sub(4)));
     let rows = content.body.len().saturating_add(content.foot.len()).saturating_add(2);
     let height = u16::try_from(rows).unwrap_or(u16::MAX);
-    Some((content, layout::centred(screen, WIDTH_MAX, height)))
+    Some((content, layout::centred(screen, most, height)))
 }
 
 /// Splits a popup into body and footer. The footer has priority, because it shows how to confirm
@@ -116,6 +124,11 @@ fn content(model: &Model, popup: &Popup, width: usize) -> Content {
         Popup::Operations(list) => operations::content(model, list, width),
         Popup::Invalid { errors, .. } => invalid(model, errors, width),
         Popup::Trace { trace, .. } => super::trace::content(model, trace, width),
+        Popup::Report { title, lines, .. } => Content {
+            title: title.clone(),
+            body: preformatted(model, lines, width),
+            foot: keys(model, &[("Esc", "close")]),
+        },
         Popup::WriteBack => write_back(model, width),
         Popup::Quit => quit(model, width),
         Popup::Plan { stage, .. } => match stage.as_ref() {
@@ -130,18 +143,24 @@ fn content(model: &Model, popup: &Popup, width: usize) -> Content {
     }
 }
 
-fn invalid(model: &Model, errors: &[String], width: usize) -> Content {
-    let rows = errors.iter().flat_map(|line| {
-        let role = if line.starts_with("error") { Role::Bad } else { Role::Plain };
+/// The lines of a command's output. Only those that do not fit are wrapped, which drops their
+/// alignment.
+fn preformatted(model: &Model, lines: &[String], width: usize) -> Vec<Line> {
+    let rows = lines.iter().flat_map(|line| {
+        let is_bad = line.starts_with("error") || line.trim_start().starts_with("FAILED");
+        let role = if is_bad { Role::Bad } else { Role::Plain };
         let line = Theme::of(model).clean(line);
-        // Wrapping would drop the indentation of an excerpt.
         let fits = words::columns(&line) <= width;
         let rows = if fits { vec![line] } else { words::wrap(&line, width) };
         rows.into_iter().map(move |row| Line::of(role, row))
     });
+    rows.collect()
+}
+
+fn invalid(model: &Model, errors: &[String], width: usize) -> Content {
     Content {
         title: "The edited file is not valid; nothing was changed".to_owned(),
-        body: rows.collect(),
+        body: preformatted(model, errors, width),
         foot: keys(model, &[("E", "continue editing"), ("Esc", "close and keep the edit")]),
     }
 }

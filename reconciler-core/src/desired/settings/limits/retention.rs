@@ -5,6 +5,7 @@ use alloc::{
     string::{String, ToString},
     vec::Vec,
 };
+use core::fmt;
 
 use serde::{Deserialize, Serialize};
 
@@ -59,5 +60,13 @@ impl Retention {
             keys.extend(limit.max_size.map(|n| (format!("{kind}.{key}"), format!("{n}{unit}"))));
         }
         keys
+    }
+}
+
+/// The limits that are set, on one line.
+impl fmt::Display for Retention {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let keys: Vec<_> = self.keys().iter().map(|(key, it)| format!("{key} {it}")).collect();
+        f.write_str(&keys.join(", "))
     }
 }

@@ -1,6 +1,5 @@
 //! `levelhead budget`: shows the cost of a run, and clears an expiry.
 
-pub(crate) mod limits;
 mod status;
 mod verb;
 

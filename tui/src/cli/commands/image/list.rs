@@ -1,4 +1,4 @@
-//! `levelhead image list`, and the image leases in `levelhead status`.
+//! `levelhead image list`.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use driver::{
     Offline, StartMode,
     view::{ImageView, ImagesView},
 };
-use reconciler_core::image::{ImageLease, Kept};
+use reconciler_core::image::Kept;
 
 use crate::cli::{
     commands::{inspect::status_text::table, volume::size},
@@ -25,8 +25,7 @@ pub(super) async fn run(context: &Context) -> Outcome {
     if context.global.json {
         print::json(&view)?;
     } else if !view.images.is_empty() {
-        let heading = "PROVIDER IMAGE ID SIZE USERS PRUNE";
-        table(heading, view.images.iter().map(row)).into_iter().for_each(print::line);
+        lines(&view).into_iter().for_each(print::line);
         if view.images.iter().any(|image| image.kept == Some(Kept::Backend)) {
             print::note("a backend that owns its images reports no sizes, and removes them itself");
         }
@@ -53,19 +52,8 @@ pub(super) async fn read(context: &Context) -> Result<ImagesView, Failure> {
     Ok(view)
 }
 
-/// The leases of rollback targets and open operations.
-pub(crate) async fn kept_for_going_back(context: &Context) -> Result<Vec<ImageLease>, Failure> {
-    let has_images = || context.loaded.shape.groups().any(|it| it.spec.shape.image.is_some());
-    let mut leases = match context.query_driver(async |link| link.image_leases().await).await? {
-        Some(leases) => leases?,
-        None if has_images() => {
-            let options = context.options(StartMode::Waiting, Duration::ZERO);
-            Offline::open(&context.paths)?.image_leases(&options)
-        }
-        None => Vec::new(),
-    };
-    leases.retain(|lease| lease.remark().is_some());
-    Ok(leases)
+pub(crate) fn lines(view: &ImagesView) -> Vec<String> {
+    table("PROVIDER IMAGE ID SIZE USERS PRUNE", view.images.iter().map(row))
 }
 
 pub(super) fn size_of_image(image: &ImageView) -> String {

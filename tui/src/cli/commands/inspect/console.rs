@@ -24,7 +24,7 @@ use crate::{
             global::Global,
             values::{ConsoleFlags, Palette},
         },
-        interactive::{accessible, feed, local_access::LocalAccess, log_feed, programs},
+        interactive::{accessible, feed, local_access::LocalAccess, log_feed, programs, reports},
         output::exit::{Exit, Failure, Outcome, chain},
         session::{
             context::{Context, who},
@@ -36,6 +36,7 @@ use crate::{
     console::{
         ConsoleError,
         keymap::Keymap,
+        model::external::Finished,
         options::{Color, Options, ascii_from_locale},
         runtime::{
             connection::{Ask, ConsoleLink, LinkState, Reply, Request},
@@ -226,6 +227,7 @@ async fn shown(
     let usage = UsageFeed::new(Some(link.clone()));
     let (tools, ToolServer { request, delivery, launches, messages }) = Tools::new();
     let mut logs = tokio::spawn(log_feed::feed(link.clone(), request, delivery));
+    let mut features = tokio::spawn(reports::feed(link.clone(), messages.clone()));
     let local = LocalAccess::of(context);
     let mut serve =
         tokio::spawn(serve(link.clone(), local, source, requests_rx, answers, messages));
@@ -238,11 +240,12 @@ async fn shown(
         // It ends only after the console has.
         () = Box::pin(programs::serve(context, &link, launches)) => Ok(()),
     };
+    features.abort();
     logs.abort();
     feed.abort();
     serve.abort();
     // The tasks were aborted, so their results do not matter.
-    drop(((&mut feed).await, (&mut serve).await, (&mut logs).await));
+    drop(((&mut feed).await, (&mut serve).await, (&mut logs).await, (&mut features).await));
     self::ended(ended)
 }
 
@@ -266,7 +269,7 @@ async fn serve(
     source: Requester,
     mut requests_rx: mpsc::UnboundedReceiver<Request>,
     answers: mpsc::UnboundedSender<Reply>,
-    messages: mpsc::UnboundedSender<String>,
+    messages: mpsc::UnboundedSender<Finished>,
 ) {
     while let Some(Request { id, ask }) = requests_rx.recv().await {
         let reply = match ask {
@@ -300,7 +303,7 @@ async fn apply(
     link: &DriverClient,
     local: &LocalAccess,
     (change, hash, source): (Change, PlanHash, Requester),
-    messages: &mpsc::UnboundedSender<String>,
+    messages: &mpsc::UnboundedSender<Finished>,
 ) -> Result<Generation, Refusal> {
     let accept = |change: Change| async move {
         let accepted = link.accept_change(change, Consent::to(hash), source).await;
@@ -317,7 +320,7 @@ async fn apply(
     let generation = accept(change).await?;
     if let Err(message) = copy.save(&text) {
         tracing::warn!("{message}");
-        drop(messages.send(message));
+        drop(messages.send(Finished::Message(message)));
     }
     Ok(generation)
 }

@@ -5,7 +5,7 @@
 use driver::{
     Offline, StartMode,
     api::CallError,
-    view::{ExplainView, Refusal},
+    view::{BundleView, ExplainView, Refusal},
 };
 use reconciler_core::id::ResourceId;
 
@@ -35,7 +35,7 @@ pub(crate) async fn run(context: &Context, subject: &str, short: bool) -> Outcom
         return Ok(Exit::Done);
     }
     if !views.iter().all(|view| view.driven) {
-        print::note("no driver is running; the nodes are not supervised");
+        print::note(status::no_driver_note(context));
     }
     for view in &views {
         let shown = if short { vec![line(view)] } else { lines(view) };
@@ -80,6 +80,7 @@ async fn explained(context: &Context, subject: &str) -> Result<Vec<ExplainView>,
     for view in &mut views {
         status::mark_stale(&mut view.node, &inspected.stale);
     }
+    BundleView::explain(&context.paths, &mut views);
     Ok(views)
 }
 

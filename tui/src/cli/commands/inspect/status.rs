@@ -23,10 +23,13 @@ use reconciler_core::{
     id::{GroupId, LogicalNodeId},
 };
 
-use super::status_text::{self, Layout};
+use super::{
+    features,
+    status_text::{self, Layout},
+};
 use crate::cli::{
     args::{flags::FileFlag, global::OutputFormat, selection::Selection},
-    commands::{budget, maintenance},
+    commands::budget,
     output::{
         exit::{Exit, Failure, Outcome},
         print,
@@ -115,14 +118,8 @@ fn leader(drivers: Option<&Result<Drivers, String>>) -> Option<&Member> {
 }
 
 async fn extras(context: &Context) -> Result<Extras, Failure> {
-    Ok(Extras {
-        cost: budget::read(context).await?,
-        image_leases: crate::cli::commands::image::kept_for_going_back(context).await?,
-        limits: budget::limits::read(context).await?,
-        maintenance: maintenance::read(context).await?,
-        supply: crate::cli::commands::supply::status::read(context).await?,
-        traces: super::trace::export(context).await?,
-    })
+    let (cost, features) = (budget::read(context).await?, features::read(context).await?);
+    Ok(Extras { cost, features })
 }
 
 /// Fails if `selection` has a name that neither the run nor its file knows.
@@ -156,10 +153,9 @@ fn show(
     }
     let wide = context.global.output_format == OutputFormat::Wide;
     let layout = Layout { problems: args.problems, wide, is_part: !selection.is_all() };
-    let deferred = extras.maintenance.as_ref().and_then(|it| it.deferred.as_ref());
-    if let Some((file, deferred)) = view.file.as_mut().zip(deferred) {
+    if let Some((file, deferral)) = view.file.as_mut().zip(extras.features.deferral()) {
         // A deferral has a line of its own.
-        file.problem.take_if(|problem| *problem == deferred.summary);
+        file.problem.take_if(|problem| problem == deferral);
     }
     status_text::show(context, &view, (&resources, &extras), drivers.as_ref(), layout);
     Ok(())
@@ -303,4 +299,13 @@ fn revised(context: &Context, view: &RunView) -> Vec<(GroupId, String, String)> 
     let file = &context.loaded.shape;
     let declared = config::file_revisions(file, context.config.applied().unwrap_or(file));
     config::revised(&declared, &live.collect())
+}
+
+/// Explains why a command has no driver on this machine to ask.
+pub(super) fn no_driver_note(context: &Context) -> &'static str {
+    if context.is_supervised().unwrap_or(false) {
+        "the leader is on another machine; use --attach for its view"
+    } else {
+        "no driver is running; the nodes are not supervised"
+    }
 }

@@ -1,5 +1,6 @@
 //! The tables and remarks that `levelhead status` prints.
 
+use checkpoint::etcd::EtcdError;
 use driver::view::{
     DriftView, Drivers, GroupView, NodeView, OutstandingView, ResourceView, RunState, RunView,
     SurgeView, UpdateView,
@@ -9,7 +10,8 @@ use reconciler_core::{drift::DriftKind, hold::HoldCode, id::GroupId, observed::S
 use crate::{
     cli::{
         output::{
-            cost_text, drivers_text, escape, print, resource_text, status_json::Extras, style,
+            cost_text, drivers_text, escape, exit::Failure, print, resource_text,
+            status_json::Extras, style,
         },
         session::context::Context,
     },
@@ -33,10 +35,14 @@ pub(super) fn show(
     drivers: Option<&Result<Drivers, String>>,
     layout: Layout,
 ) {
-    let obstacle = store_obstacle(context);
+    let is_leaderless = matches!(drivers, Some(Ok(it)) if it.leader.is_none());
+    let obstacle =
+        store_obstacle(context).or_else(|| is_leaderless.then(|| lack_of_space(context))?);
     let absence = match drivers {
         Some(Err(_)) => Some("no driver leads on this machine"),
-        None if obstacle.is_some() => Some("no driver leads on this machine"),
+        _ if obstacle.is_some() && (drivers.is_none() || is_leaderless) => {
+            Some("no driver leads on this machine")
+        }
         Some(Ok(it)) if !it.standbys.is_empty() => Some("waiting for a standby to take over"),
         Some(Ok(_)) | None => None,
     };
@@ -61,7 +67,12 @@ pub(super) fn show(
         .into_iter()
         .chain(resource_text::remarks(resources))
         .for_each(print::line);
-    print_extras(extras);
+    extras
+        .cost
+        .iter()
+        .flat_map(cost_text::remarks)
+        .chain(extras.features.lines())
+        .for_each(print::line);
     let word = match view.state {
         RunState::Converged => "converged",
         RunState::Converging => "converging",
@@ -102,6 +113,12 @@ fn store_obstacle(context: &Context) -> Option<String> {
     Some(context.hints.text(&hint))
 }
 
+/// The remedy if etcd is full. No driver can then lead, or even be listed as a standby.
+fn lack_of_space(context: &Context) -> Option<String> {
+    context.cluster().ok()??.space().ok().filter(|space| space.is_full)?;
+    Some(format!("etcd is out of space; {}", Failure::from(EtcdError::Full).hint?))
+}
+
 /// True if the node is ready, or is stopped on request.
 fn is_healthy(node: &NodeView) -> bool {
     let leased = [StageName::New, StageName::LeaseCreated, StageName::EndpointKnown];
@@ -127,21 +144,6 @@ fn providers(view: &RunView, group: &GroupView) -> String {
         }
     }
     if names.is_empty() { group.provider.to_string() } else { names.join("+") }
-}
-
-/// Prints the lines of the features that the file turns on.
-fn print_extras(extras: &Extras) {
-    crate::cli::commands::budget::limits::remarks(&extras.limits).for_each(print::line);
-    extras.cost.iter().flat_map(cost_text::remarks).for_each(print::line);
-    extras.traces.iter().map(super::trace::export_line).for_each(print::line);
-    crate::cli::commands::supply::status::remark(&extras.supply).into_iter().for_each(print::line);
-    let kept = extras.image_leases.iter().filter_map(reconciler_core::image::ImageLease::remark);
-    kept.for_each(|line| print::line(format!("image: {line}")));
-    if let Some(view) = &extras.maintenance {
-        let lines =
-            std::iter::once(&view.summary).chain(view.deferred.iter().map(|it| &it.summary));
-        lines.for_each(|line| print::line(format!("maintenance: {line}")));
-    }
 }
 
 fn print_groups(view: &RunView, wide: bool) {

@@ -28,8 +28,6 @@ use crate::{
     usage_text,
 };
 
-const UNSUPERVISED: &str = "no driver is running; the nodes are not supervised";
-
 #[derive(Debug, clap::Args)]
 pub(crate) struct Top {
     #[command(flatten)]
@@ -78,7 +76,7 @@ pub(crate) async fn run(context: &Context, args: &Top) -> Outcome {
             }
             view.groups.retain(|it| args.selection.has(it.group.as_str()));
             view.nodes.retain(|it| args.selection.has(&it.slot.to_string()));
-            let notes = notes(&view, is_driven);
+            let notes = notes(context, &view, is_driven);
             if redraws {
                 redraw(&notes, &tables(&view, args.sort), is_first);
             } else if context.global.json {
@@ -116,11 +114,15 @@ async fn read(context: &Context, sampler: &UsageSampler) -> Result<(UsageView, b
     }
 }
 
-fn notes(view: &UsageView, is_driven: bool) -> Vec<String> {
+fn notes(context: &Context, view: &UsageView, is_driven: bool) -> Vec<String> {
     let missing = view.unavailable.iter();
     let missing = missing.map(|(name, why)| format!("no CPU or memory from `{name}`: {why}"));
     let unsupervised = !is_driven && !view.nodes.is_empty();
-    unsupervised.then(|| UNSUPERVISED.to_owned()).into_iter().chain(missing).collect()
+    unsupervised
+        .then(|| super::status::no_driver_note(context).to_owned())
+        .into_iter()
+        .chain(missing)
+        .collect()
 }
 
 /// A group or a node.

@@ -6,7 +6,7 @@ use clap::Args;
 use driver::{
     api::CallError,
     system_clock,
-    view::{Refusal, RefusalKind, TraceExportView, TraceView},
+    view::{Refusal, RefusalKind, TraceView},
 };
 
 use crate::{
@@ -77,20 +77,4 @@ pub(crate) async fn read(context: &Context, which: Option<&str>) -> Result<Trace
         }
         trace => Ok(trace?),
     }
-}
-
-/// The state of the running driver's export, if it has one.
-pub(super) async fn export(context: &Context) -> Result<Option<TraceExportView>, Failure> {
-    let view = context.query_driver(async |link| link.trace_export().await).await?;
-    Ok(view.transpose()?.flatten())
-}
-
-/// The line of `status`.
-pub(super) fn export_line(view: &TraceExportView) -> String {
-    let counts = view.collector.as_ref().map_or_else(
-        || "not exported".to_owned(),
-        |to| format!("{} spans exported to {to}, {} dropped", view.exported, view.dropped),
-    );
-    let problem = view.problem.as_ref().map(|it| format!("; {it}")).unwrap_or_default();
-    format!("traces: {counts}{problem}")
 }

@@ -16,7 +16,7 @@ use crate::cli::{
 };
 
 /// The run's windows: from its driver or, if none is running, from the journal.
-pub(crate) async fn read(context: &Context) -> Result<Option<MaintenanceView>, Failure> {
+pub(super) async fn read(context: &Context) -> Result<Option<MaintenanceView>, Failure> {
     Ok(match context.query_driver(async |link| link.maintenance().await).await? {
         Some(view) => view?,
         None => Offline::maintenance(&context.paths)?,
@@ -29,21 +29,25 @@ pub(super) async fn run(context: &Context) -> Outcome {
         print::json(&serde_json::json!({ "maintenance": view }))?;
         return Ok(Exit::Done);
     }
-    let Some(view) = view else {
-        print::line("no maintenance windows are in force, so changes are applied at any time");
-        return Ok(Exit::Done);
-    };
-    let rows = view.windows.iter().map(row);
-    table("DAYS AT LENGTH ALLOW STATE", rows).into_iter().for_each(print::line);
-    print::line("");
-    print::line(format!("time zone: {}", view.timezone));
-    print::line(view.deferred.as_ref().map_or("no change is deferred", |it| it.summary.as_str()));
-    let waits = view.deferred.is_some_and(|deferred| !deferred.cancelled);
-    if waits && context.remote.is_none() && !context.is_driven()? {
+    lines(view.as_ref()).into_iter().for_each(print::line);
+    let waits = view.and_then(|it| it.deferred).is_some_and(|deferred| !deferred.cancelled);
+    if waits && !context.is_supervised()? {
         print::line("no driver is running, so the change will not be applied");
         print::line(format!("next: {}", context.command("driver -d")));
     }
     Ok(Exit::Done)
+}
+
+pub(crate) fn lines(view: Option<&MaintenanceView>) -> Vec<String> {
+    let Some(view) = view else {
+        return vec![
+            "no maintenance windows are in force, so changes are applied at any time".into(),
+        ];
+    };
+    let mut lines = table("DAYS AT LENGTH ALLOW STATE", view.windows.iter().map(row));
+    let deferred = view.deferred.as_ref().map_or("no change is deferred", |it| it.summary.as_str());
+    lines.extend([String::new(), format!("time zone: {}", view.timezone), deferred.to_owned()]);
+    lines
 }
 
 fn row(window: &WindowView) -> Vec<String> {

@@ -44,22 +44,22 @@ impl SupplyVerb {
         } else if images.is_empty() && deployed.is_empty() {
             print::line("no group with nodes has an image, so nothing was checked");
         } else {
-            for verdict in &images {
-                show(verdict, "");
-            }
-            for verdict in &deployed {
-                show(verdict, " (as deployed)");
-            }
+            let named = images.iter().flat_map(|it| lines(it, ""));
+            named
+                .chain(deployed.iter().flat_map(|it| lines(it, " (as deployed)")))
+                .for_each(print::line);
         }
         Ok(if allowed { Exit::Done } else { Exit::Refused })
     }
 }
 
-fn show(verdict: &ImageVerdict, remark: &str) {
+/// A heading with `remark` after the group, and one line for each check.
+pub(crate) fn lines(verdict: &ImageVerdict, remark: &str) -> Vec<String> {
     let result = if verdict.is_allowed() { "allowed" } else { "refused" };
-    print::line(format!("{}{remark}: {result}: {}", verdict.group, escape::line(&verdict.name())));
-    for finding in &verdict.findings {
+    let heading = format!("{}{remark}: {result}: {}", verdict.group, escape::line(&verdict.name()));
+    let checks = verdict.findings.iter().map(|finding| {
         let mark = if finding.passed { "ok" } else { "FAILED" };
-        print::line(format!("  {mark:<6}  {:<15}  {}", finding.check, finding.text));
-    }
+        format!("  {mark:<6}  {:<15}  {}", finding.check, finding.text)
+    });
+    std::iter::once(heading).chain(checks).collect()
 }

@@ -10,4 +10,4 @@ mod scrub;
 mod verb;
 
 pub(crate) use run::Run;
-pub(crate) use verb::SupportVerb;
+pub(crate) use verb::{SupportVerb, preview};

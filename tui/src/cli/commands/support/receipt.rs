@@ -7,30 +7,18 @@ use std::{
     fs::{self, File, Metadata},
     io::{self, Read as _},
     os::unix::fs::MetadataExt as _,
-    path::{Path, PathBuf},
+    path::Path,
 };
 
-use checkpoint::local::{make_dir, paths::StatePaths};
-use driver::StartError;
+use checkpoint::local::{Receipt, make_dir, paths::StatePaths};
+use driver::{StartError, system_clock};
 use reconciler_core::id::RevisionDigest;
 use rustix::fs::{Mode, OFlags};
-use serde::{Deserialize, Serialize};
 
 use crate::cli::output::{
     exit::{Exit, Failure},
     new_file::NewFile,
 };
-
-/// The identity of a bundle.
-#[derive(Serialize, Deserialize)]
-pub(super) struct Receipt {
-    /// The absolute path, with the links in its directory resolved.
-    path: String,
-    device: u64,
-    inode: u64,
-    pub(super) bytes: u64,
-    pub(super) sha256: String,
-}
 
 /// The reason that a file is not deleted.
 #[derive(Clone, Copy)]
@@ -56,10 +44,6 @@ impl Mismatch {
     }
 }
 
-fn dir(paths: &StatePaths) -> PathBuf {
-    paths.dir().join("support")
-}
-
 fn resolved(path: &Path) -> String {
     let path = std::path::absolute(path).unwrap_or_else(|_empty| path.to_owned());
     let inside = || Some(path.parent()?.canonicalize().ok()?.join(path.file_name()?));
@@ -70,42 +54,28 @@ fn sha256(content: &[u8]) -> String {
     RevisionDigest::of(content).to_string()
 }
 
-impl Receipt {
-    /// Describes the file that will appear at `path`.
-    pub(super) fn new(path: &Path, file: &Metadata, content: &[u8]) -> Self {
-        let (device, inode, bytes) = (file.dev(), file.ino(), file.len());
-        Self { path: resolved(path), device, inode, bytes, sha256: sha256(content) }
-    }
+/// Describes the file that will appear at `path`.
+pub(super) fn of(path: &Path, file: &Metadata, content: &[u8]) -> Receipt {
+    Receipt::new(resolved(path), file, sha256(content), system_clock()())
+}
 
-    fn location(&self, paths: &StatePaths) -> PathBuf {
-        dir(paths).join(format!("{}.json", self.sha256))
-    }
+pub(super) fn save(receipt: &Receipt, paths: &StatePaths) -> Result<(), Failure> {
+    make_dir(paths.dir())
+        .and_then(|()| make_dir(&paths.receipts()))
+        .map_err(StartError::Journal)?;
+    let text = serde_json::json!(receipt).to_string();
+    NewFile::write_whole(&receipt.location(paths), text.as_bytes())
+}
 
-    pub(super) fn save(&self, paths: &StatePaths) -> Result<(), Failure> {
-        make_dir(paths.dir()).and_then(|()| make_dir(&dir(paths))).map_err(StartError::Journal)?;
-        NewFile::write_whole(&self.location(paths), serde_json::json!(self).to_string().as_bytes())
-    }
-
-    /// Removes the receipt. One that stays does no harm, since it matches no file.
-    pub(super) fn discard(&self, paths: &StatePaths) {
-        drop(fs::remove_file(self.location(paths)));
-    }
-
-    /// The receipts of all bundles that were made at `path`.
-    fn all(paths: &StatePaths, path: &Path) -> Vec<Self> {
-        let (entries, path) = (fs::read_dir(dir(paths)).into_iter().flatten(), resolved(path));
-        let read = |entry: fs::DirEntry| serde_json::from_slice(&fs::read(entry.path()).ok()?).ok();
-        entries.flatten().filter_map(read).filter(|it: &Self| it.path == path).collect()
-    }
-
-    fn is_for(&self, file: &Metadata) -> bool {
-        file.is_file() && (file.dev(), file.ino()) == (self.device, self.inode)
-    }
+/// Removes a receipt. One that stays does no harm, since it matches no file.
+pub(super) fn discard(receipt: &Receipt, paths: &StatePaths) {
+    drop(fs::remove_file(receipt.location(paths)));
 }
 
 /// Deletes the bundle at `path`. Returns false if it was already gone.
 pub(super) fn delete(paths: &StatePaths, path: &Path) -> Result<bool, Failure> {
-    let receipts = Receipt::all(paths, path);
+    let (mut receipts, place) = (Receipt::all(paths), resolved(path));
+    receipts.retain(|it| it.path == place);
     let deleted = match remove_exactly(path, &receipts) {
         Ok(Ok(())) => true,
         Ok(Err(mismatch)) => return Err(mismatch.refuse(path)),
@@ -117,7 +87,7 @@ pub(super) fn delete(paths: &StatePaths, path: &Path) -> Result<bool, Failure> {
         }
     };
     for receipt in receipts {
-        receipt.discard(paths);
+        discard(&receipt, paths);
     }
     Ok(deleted)
 }

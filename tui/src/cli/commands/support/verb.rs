@@ -2,13 +2,13 @@
 
 use std::path::{Path, PathBuf};
 
+use checkpoint::local::Receipt;
 use clap::{Args, Subcommand};
 use serde_json::json;
 
 use super::{
     bundle::{Bundle, MANIFEST},
-    collect,
-    receipt::{self, Receipt},
+    collect, receipt,
     run::Run,
 };
 use crate::cli::{
@@ -88,6 +88,11 @@ impl SupportVerb {
     }
 }
 
+/// The lines of `support preview`.
+pub(crate) async fn preview(run: &Run<'_>) -> Vec<String> {
+    summary(&collect::bundle(run, false).await)
+}
+
 fn show_file(run: &Run<'_>, bundle: &Bundle, name: &str) -> Result<(), Failure> {
     let file = bundle.files.iter().find(|file| file.name == name).map(|file| file.text.clone());
     let Some(text) = file.or_else(|| (name == MANIFEST).then(|| bundle.manifest())) else {
@@ -117,10 +122,10 @@ fn create(run: &Run<'_>, bundle: &Bundle, path: &Path) -> Result<(), Failure> {
         bundle.archive().map_err(|error| Failure::internal("cannot pack the bundle", &error))?;
     let mut file = NewFile::create(path)?;
     file.append(&archive)?;
-    let receipt = Receipt::new(path, &file.metadata()?, &archive);
+    let receipt = receipt::of(path, &file.metadata()?, &archive);
     // A full or read-only state directory is a reason to want a bundle, so it must not prevent one.
-    let saved = receipt.save(&run.paths);
-    file.finish().inspect_err(|_| receipt.discard(&run.paths))?;
+    let saved = receipt::save(&receipt, &run.paths);
+    file.finish().inspect_err(|_| receipt::discard(&receipt, &run.paths))?;
     if let Err(failure) = &saved {
         let why = &failure.message;
         print::note(format!("warning: `support delete` will not know this bundle: {why}"));

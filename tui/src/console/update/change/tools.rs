@@ -52,6 +52,14 @@ pub(crate) fn finished(model: &mut Model, result: Finished) -> Vec<Cmd> {
             // A popup that was opened meanwhile may be a prompt.
             model.popup.get_or_insert(Popup::Trace { trace, top: 0 });
         }
+        Finished::Report { title, lines } => {
+            model.flash = None;
+            model.popup.get_or_insert(Popup::Report { title, lines, top: 0 });
+        }
+        Finished::Features(features) => {
+            model.features = features;
+            model.sync_cursors();
+        }
         Finished::Invalid(errors) => {
             model.file_diff = Some(Vec::new());
             model.popup = Some(Popup::Invalid { errors, top: 0 });

@@ -1,39 +1,49 @@
-//! The strip of resources above the footer: one row each for services, volumes and networks.
+//! The strip above the footer: one row each for services, volumes, networks and optional features.
 
 use driver::view::ResourceView;
 use ratatui::{buffer::Buffer, layout::Rect};
 use reconciler_core::{id::ResourceKind, resource::ResourceStatus};
 
 use crate::console::{
-    model::Model,
+    model::{Model, external::Brief},
     style::{palette::Role, text},
     view::paint::{Line, Pen, Theme},
 };
 
 /// The columns kept free for the count of entries that do not fit.
 const MORE_WIDTH: usize = "+99 more".len();
+const LABEL_WIDTH: usize = " networks ".len();
 
 pub(crate) fn draw(model: &Model, buf: &mut Buffer, area: Rect) {
     for (at, kind) in model.resource_kinds().enumerate() {
         let Some(mut pen) = Pen::new(buf, Theme::of(model), area, at) else { break };
         let plural = if kind == ResourceKind::Dns { "" } else { "s" };
-        pen.cell(Role::Strong, &format!(" {}{plural}", kind.as_str()), " networks ".len());
-        row(&mut pen, &model.resources, kind);
+        pen.cell(Role::Strong, &format!(" {}{plural}", kind.as_str()), LABEL_WIDTH);
+        let own = model.resources.iter().filter(|it| it.id.kind == kind);
+        row(&mut pen, own.map(|it| (has_problem(it), entry(it))).collect());
+    }
+    if !model.features.is_empty()
+        && let Some(mut pen) = Pen::new(buf, Theme::of(model), area, model.resource_kinds().count())
+    {
+        pen.cell(Role::Strong, " :info", LABEL_WIDTH);
+        let entry = |it: &Brief| {
+            (it.is_problem, Line::of(if it.is_problem { Role::Bad } else { Role::Plain }, &it.text))
+        };
+        row(&mut pen, model.features.iter().map(entry).collect());
     }
 }
 
-/// Draws the resources of one kind, those with a problem first.
-fn row(pen: &mut Pen<'_>, resources: &[ResourceView], kind: ResourceKind) {
-    let mut entries: Vec<_> = resources.iter().filter(|it| it.id.kind == kind).collect();
-    entries.sort_by_key(|it| !has_problem(it));
-    for (at, it) in entries.iter().enumerate() {
-        let (line, left) = (entry(it), entries.len().saturating_sub(at));
+/// Draws as many entries as fit. Those that are marked as a problem come first.
+fn row(pen: &mut Pen<'_>, mut entries: Vec<(bool, Line)>) {
+    entries.sort_by_key(|(is_problem, _)| !is_problem);
+    for (at, (_, line)) in entries.iter().enumerate() {
+        let left = entries.len().saturating_sub(at);
         let width: usize = line.0.iter().map(|(_, span)| text::columns(span)).sum();
         let reserved = if left > 1 { MORE_WIDTH.saturating_add(3) } else { 0 };
         if at > 0 && width.saturating_add(reserved) > pen.room() {
             return pen.put(Role::Faint, &format!("+{left} more"));
         }
-        pen.line(&line);
+        pen.line(line);
         pen.put(Role::Plain, "   ");
     }
 }

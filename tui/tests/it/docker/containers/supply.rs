@@ -206,6 +206,13 @@ fn the_example_binds_its_evidence_and_checks_the_locked_digest() {
     assert!(format!("{grown:?}").contains(digest), "{grown:?}");
     rig.fleet.world.drive();
     rig.until_event(&["at the driver's start", "is allowed"]);
+    until_true("explain shows the verdict", || {
+        rig.fleet
+            .world
+            .expect(0, &["explain", "web-0"])
+            .out
+            .contains("passed the checks of signature")
+    });
     rig.attest("vuln", &scan("CVE-2030-1", 0), &image);
     rig.refused(&["restart", "web", "--yes"], "CVE-2030-1 (critical)");
     rig.until_event(&["for a refused plan", "CVE-2030-1"]);

@@ -1,0 +1,3 @@
+//! The view of a run's support bundles.
+
+pub(crate) mod model;
