@@ -81,10 +81,21 @@ impl Controller {
     }
 
     /// Forgets a deferred change if the file has other content by now, which has `digest`.
-    pub(crate) fn withdraw_deferred(&mut self, digest: &str, now: Timestamp) -> Option<Commit> {
+    /// `is_lost` is true if that is because of a takeover, and not because of an edit.
+    pub(crate) fn withdraw_deferred(
+        &mut self,
+        digest: &str,
+        is_lost: bool,
+        now: Timestamp,
+    ) -> Option<Commit> {
         self.desired.deferred().filter(|deferred| deferred.digest != digest)?;
         let mut commit = Commit { at: now, ..Commit::default() };
         self.desired.set_deferred(None, &mut commit);
+        if is_lost {
+            let text = "dropped the deferred change, because the leader's copy of the config file \
+                        does not have it; make the edit there too";
+            self.recorder.record(Subject::Run, "maintenance", text, now, &mut commit);
+        }
         Some(commit)
     }
 

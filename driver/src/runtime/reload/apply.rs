@@ -205,16 +205,25 @@ impl Reload {
         if let FileChange::Reformatted(commit) = change {
             cx.submit(*commit);
         }
-        let (live, applied) = (cx.controller.shape(), cx.controller.desired().file_digest());
-        if self.copy.as_mut().is_some_and(|copy| copy.is_behind(&content.shape, is_new, applied)) {
+        let is_inherited = self.copy.as_mut().is_some_and(|it| it.is_inherited(&content.digest));
+        let applied = cx.controller.desired().file_digest();
+        let is_behind =
+            self.copy.as_mut().is_some_and(|it| it.is_behind(&content.shape, is_new, applied));
+        // Copies may differ by a comment, so only an edit under this driver ends a cancellation.
+        if !(is_inherited && cx.controller.is_file_cancelled()) {
+            let is_lost = is_inherited && (is_behind || !is_new);
+            if let Some(commit) =
+                cx.controller.withdraw_deferred(&content.digest, is_lost, cx.now())
+            {
+                self.window_at = None;
+                cx.submit(commit);
+            }
+        }
+        if is_behind {
             if let Some(file) = &mut self.file {
-                file.note(&content, false, live);
+                file.note(&content, false, cx.controller.shape());
             }
             return Err(BEHIND.to_owned());
-        }
-        if let Some(commit) = cx.controller.withdraw_deferred(&content.digest, cx.now()) {
-            self.window_at = None;
-            cx.submit(commit);
         }
         let (live, is_new) = (cx.controller.shape(), is_new && !cx.controller.is_file_cancelled());
         if !self.file.as_mut().is_some_and(|file| file.note(&content, is_new, live)) {

@@ -33,6 +33,8 @@ pub(super) struct FileCopy {
     base: Option<ClusterShape>,
     /// True once the copy has had valid content.
     was_read: bool,
+    /// The digest of that content, until the copy is edited.
+    inherited: Option<String>,
 }
 
 impl FileCopy {
@@ -45,12 +47,23 @@ impl FileCopy {
             matched: None,
             base: None,
             was_read: false,
+            inherited: None,
         })
     }
 
     /// True if the copy is unread, and never had the content with the digest `applied`.
     pub(super) fn may_be_older(&self, applied: Option<&str>) -> bool {
         !self.was_read && applied.is_some_and(|digest| !matched(&self.dir, digest))
+    }
+
+    /// True if the copy, which has `digest`, was not edited since this driver first read it. Call
+    /// it before [`Self::is_behind`].
+    pub(super) fn is_inherited(&mut self, digest: &str) -> bool {
+        if !self.was_read {
+            self.inherited = Some(digest.to_owned());
+        }
+        self.inherited.take_if(|first| first != digest);
+        self.inherited.is_some()
     }
 
     /// Records that the copy declares `shape`. Returns true if that must not be applied.

@@ -10,7 +10,7 @@ use crate::{
 const PAGE: &str = include_str!("../../../../../docs/operating/maintenance.md");
 
 /// A window that opens in about twelve hours.
-fn closed() -> String {
+pub(crate) fn closed() -> String {
     let hour = (driver::system_clock()().as_millis() / 3_600_000 + 12) % 24;
     format!(
         "[maintenance]\ntimezone = \"UTC\"\n[[maintenance.window]]\nat = \"{hour}:00\"\nlength = \"1h\"\n"

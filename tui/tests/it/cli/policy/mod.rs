@@ -5,7 +5,7 @@ pub(crate) mod capacity;
 pub(crate) mod gates;
 pub(crate) mod guardrails;
 pub(crate) mod hooks;
-mod maintenance;
+pub(crate) mod maintenance;
 mod parallelism;
 mod placement;
 pub(crate) mod rollout;

@@ -1,0 +1,58 @@
+//! A deferred change, when another machine takes over.
+
+use rustix::process::Signal;
+
+use super::rig::{Machine, Rig};
+use crate::{
+    cli::policy::maintenance::closed,
+    support::world::{servers, until_true},
+};
+
+fn file(value: u32) -> String {
+    format!("{}{}boot.env.VALUE = '{value}'\n", closed(), servers("web", 1))
+}
+
+fn deferred(machine: &Machine) -> serde_json::Value {
+    machine.json(&["maintenance", "status"])["maintenance"]["deferred"].take()
+}
+
+/// A leader that has deferred an edit of its file, and a standby whose file has the value 1.
+fn deferring(rig: &Rig) -> [Machine; 2] {
+    let mut machines = [rig.machine(&file(1)), rig.machine(&file(1))];
+    machines[0].start(&[]);
+    rig.until_leader(&machines[0]);
+    machines[0].until_state("converged");
+    machines[1].start(&[]);
+    rig.until_standby(&machines[1]);
+    rig.write(&machines[0], &file(2));
+    until_true("the standby sees the deferral", || !deferred(&machines[1]).is_null());
+    machines
+}
+
+#[test]
+fn a_cancellation_holds_although_the_copies_differ_by_a_comment() {
+    let rig = Rig::new(1);
+    let [first, second] = deferring(&rig);
+    for words in [&["maintenance", "status"][..], &["explain", "web"]] {
+        let done = second.expect(0, words);
+        assert!(!format!("{done:?}").contains("no driver is running"), "{done:?}");
+    }
+    rig.write(&second, &(file(2) + "# A comment.\n"));
+    first.expect(0, &["maintenance", "cancel"]);
+    first.signal(Signal::TERM);
+    rig.until_leader(&second);
+    second.until_state("converged");
+    assert_eq!(deferred(&second)["cancelled"], true);
+    rig.write(&second, &file(3));
+    until_true("an edit is deferred again", || deferred(&second)["cancelled"] == false);
+}
+
+#[test]
+fn a_successor_without_the_edit_drops_it_and_says_so() {
+    let rig = Rig::new(1);
+    let [first, second] = deferring(&rig);
+    first.signal(Signal::TERM);
+    rig.until_leader(&second);
+    until_true("the deferral is dropped", || deferred(&second).is_null());
+    assert!(format!("{:?}", second.events()).contains("dropped the deferred change"));
+}
