@@ -7,10 +7,13 @@ use std::{
     time::{Duration, Instant},
 };
 
-use executor::plugin::{BoxFuture, EffectContext, FailedProbe, Leased, Tunnels};
+use executor::plugin::{
+    AccessError, BoxFuture, EffectContext, FailedProbe, ImageStore, Leased, Tunnels,
+};
 use reconciler_core::{
     effect::{Certainty, EffectFailure, FailureClass, Listing, NodeRequest},
     id::Uuid,
+    image::StoredImage,
     observed::LeaseFacts,
     redact::Redacted,
     time::Millis,
@@ -23,6 +26,8 @@ use super::guard::Guard;
 const ID_MAX_AGE: Duration = Duration::from_millis(500);
 /// How long a provider that points elsewhere is paused before the next try.
 pub(super) const PAUSE: Millis = Millis::from_secs(2);
+
+const ELSEWHERE: &str = "its engine is on another driver's machine";
 
 pub(super) struct Guarded(pub(super) Arc<Guard>);
 
@@ -140,4 +145,19 @@ pub(super) const fn paused(message: Redacted) -> EffectFailure {
 
 pub(super) const fn unknown_outcome(message: Redacted) -> EffectFailure {
     EffectFailure { certainty: Certainty::Ambiguous, class: FailureClass::Unavailable, message }
+}
+
+/// Stands in for the images of an engine on another driver's machine.
+impl ImageStore for Guarded {
+    fn images(&self, _run: Uuid) -> BoxFuture<'_, Vec<Result<StoredImage, AccessError>>> {
+        Box::pin(ready(vec![Err(AccessError::failed(ELSEWHERE))]))
+    }
+
+    fn remove_image<'a>(
+        &'a self,
+        _run: Uuid,
+        _image: &'a StoredImage,
+    ) -> BoxFuture<'a, Result<(), AccessError>> {
+        Box::pin(ready(Err(AccessError::failed(ELSEWHERE))))
+    }
 }

@@ -57,7 +57,8 @@ impl Provider for Guarded {
     }
 
     fn image_store(&self) -> Option<&dyn executor::plugin::ImageStore> {
-        self.0.provider.image_store()
+        let store = self.0.provider.image_store()?;
+        Some(if self.0.check_machine().is_ok() { store } else { self })
     }
 
     fn image_digests<'a>(
