@@ -78,6 +78,13 @@ impl Controller {
             output: PassOutput { now, ..PassOutput::default() },
         };
         for fact in facts {
+            if let Fact::Reported(report) = &fact
+                && let Some(inspection) = &report.look
+                && let Some(record) =
+                    self.cluster.record(&report.slot).and_then(|it| it.of_attempt(report.attempt))
+            {
+                self.operations.note_report(&record.spec.provider, inspection);
+            }
             self.fold(fact, now);
         }
         self.cluster.mark_due(now);

@@ -98,7 +98,10 @@ impl Controller {
     ) -> bool {
         self.operations.note_inspected(target);
         let check = Check { slot: target.0.clone(), attempt: target.1, probe: None };
-        self.operations.check_inspected(&check, inspection, now)
+        let record = self.cluster.record(&target.0).and_then(|it| it.of_attempt(target.1));
+        let Some(record) = record else { return false };
+        self.operations.note_report(&record.spec.provider, inspection);
+        self.operations.check_inspected(&check, (&record.spec.provider, inspection), now)
     }
 
     /// Passes a probe result to the rollback that waits for it. Returns true if a pass is needed.

@@ -14,7 +14,7 @@ use checkpoint::model::{
 };
 use reconciler_core::{
     checkpoint::Direction,
-    id::{AttemptId, Fence, GroupId, LogicalNodeId, OperationId, PlanHash, StepId},
+    id::{AttemptId, Fence, GroupId, LogicalNodeId, OperationId, PlanHash, ProviderName, StepId},
     redact::Redacted,
     saga::Compensation,
     time::Timestamp,
@@ -116,6 +116,8 @@ pub(crate) struct Operations {
     pub(super) sent: SentSteps,
     /// Checks of restored nodes that the event loop has yet to start.
     pub(super) checks: Vec<Check>,
+    /// The providers that have reported a running workload to this driver.
+    pub(super) reporting: BTreeSet<ProviderName>,
     /// True if a rollback has ended or an operation was abandoned since this was last read.
     pub(super) unblocked: bool,
 }
@@ -137,6 +139,7 @@ impl Operations {
             next_step: recovered.next_step,
             sent: SentSteps::of(&recovered.records),
             checks: Vec::new(),
+            reporting: BTreeSet::new(),
             unblocked: false,
         }
     }

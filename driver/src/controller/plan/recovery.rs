@@ -48,7 +48,8 @@ impl StateRef<'_> {
             ..refuse(RefusalKind::Forbidden, message)
         };
         let unknown_progress = || {
-            let message = format!("the progress of operation {id} is unknown");
+            let code = HoldCode::PlanningIncomplete.as_str();
+            let message = format!("{code}: the progress of operation {id} is unknown");
             let hint = format!("run `levelhead recovery release {id}` to close it unfinished");
             Err(forbid(message, &hint))
         };

@@ -52,6 +52,26 @@ fn failed_probe_holds_the_group_and_keeps_the_restored_nodes() {
 }
 
 #[test]
+fn an_unknown_workload_passes_only_at_a_provider_that_never_reports_one() {
+    for has_reported in [true, false] {
+        let mut env = update_env();
+        // No listing shows the workloads either.
+        env.listing_period = std::time::Duration::from_hours(1);
+        env.world.with(|state| state.hides_workloads = !has_reported);
+        let run = env.up(&[("web", 2)]);
+        env.world.with(|state| state.hides_workloads = true);
+        fail_update(&env, &run);
+        if has_reported {
+            let text = held(&run, "web", HoldCode::RestoredHealthFailed);
+            assert!(text.contains("cannot tell whether it is running"), "{text}");
+            env.world.with(|state| state.hides_workloads = false);
+        }
+        operation_reaches(&env, "compensated");
+        run.stop();
+    }
+}
+
+#[test]
 fn held_rollback_repairs_its_nodes_and_finishes_once_they_pass() {
     let env = with_probes(100);
     let run = env.up(&[("web", 2)]);

@@ -124,15 +124,23 @@ impl Health {
     }
 
     /// Records an inspection. Returns true if a check was waiting for it.
+    ///
+    /// `is_reported` is false if the provider has never reported the state of a workload. The lease
+    /// is then the only evidence there is.
     pub(crate) fn inspected(
         &mut self,
         check: &Check,
         inspection: &Inspection,
+        is_reported: bool,
         now: Timestamp,
     ) -> bool {
         let Some(checks) = self.open_mut() else { return false };
         let Some(progress) = checks.get_mut(check) else { return false };
         match inspection {
+            Inspection::Present { workload: WorkloadState::Unknown, .. } if is_reported => {
+                let error = "its provider cannot tell whether it is running".to_owned();
+                progress.fail(error, limits::EFFECT_TRIES_MAX);
+            }
             Inspection::Present {
                 workload: WorkloadState::Running { .. } | WorkloadState::Unknown,
                 ..

@@ -12,10 +12,10 @@ use checkpoint::{
 use reconciler_core::{
     checkpoint::OperationCheckpoint,
     desired::{ClusterShape, Probe},
-    effect::Inspection,
+    effect::{Inspection, WorkloadState},
     fold::Fact,
     hold::HoldCode,
-    id::GroupId,
+    id::{GroupId, ProviderName},
     observed::{ClusterState, GroupState, NodeRecord, ProbeAnswer},
     reconcile::{RolloutChange, nodes_converged},
     redact::Redacted,
@@ -46,15 +46,25 @@ impl Operations {
         std::mem::take(&mut self.checks)
     }
 
+    /// Notes whether `provider` reports the state of workloads.
+    pub(crate) fn note_report(&mut self, provider: &ProviderName, inspection: &Inspection) {
+        if let Inspection::Present { workload: WorkloadState::Running { .. }, .. } = inspection
+            && !self.reporting.contains(provider)
+        {
+            self.reporting.insert(provider.clone());
+        }
+    }
+
     /// Passes an inspection to the rollback of its group. Returns true if that was waiting for it.
     pub(crate) fn check_inspected(
         &mut self,
         check: &Check,
-        inspection: &Inspection,
+        (provider, inspection): (&ProviderName, &Inspection),
         now: Timestamp,
     ) -> bool {
+        let is_reported = self.reporting.contains(provider);
         let open = self.get_mut(&check.slot.group);
-        open.is_some_and(|open| open.health.inspected(check, inspection, now))
+        open.is_some_and(|open| open.health.inspected(check, inspection, is_reported, now))
     }
 
     /// Passes a probe result to the rollback of its group. Returns true if that was waiting for it.

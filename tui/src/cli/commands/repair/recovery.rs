@@ -8,6 +8,7 @@ use driver::{
     },
 };
 use reconciler_core::id::OperationId;
+use serde_json::{Value, json};
 
 use crate::cli::{
     args::{flags::ChangeFlags, recovery::RecoveryCommand},
@@ -49,7 +50,10 @@ async fn change(
 fn list(context: &Context) -> Outcome {
     let view = Offline::open(&context.paths)?.recovery(context.is_supervised()?);
     if context.global.json {
-        print::json(&view)?;
+        let mut json = json!(view);
+        json["operations"] =
+            view.operations.iter().map(|one| operation_json(context, one)).collect();
+        print::json(&json)?;
         return Ok(Exit::Done);
     }
     for line in listed(&view) {
@@ -61,6 +65,20 @@ fn list(context: &Context) -> Outcome {
     };
     print::line(format!("next: {}", context.command(&format!("recovery show {first}"))));
     Ok(Exit::Done)
+}
+
+/// An operation, with the parts of its holds and the commands that recover it.
+fn operation_json(context: &Context, one: &RecoveryOperationView) -> Value {
+    let hold = |line: &String| {
+        let mut parts = line.splitn(3, ": ");
+        json!({"subject": parts.next(), "code": parts.next(), "text": parts.next()})
+    };
+    let command =
+        |mode: &RecoveryVerb| context.command(&format!("recovery {} {}", mode.as_str(), one.id));
+    let mut json = json!(one);
+    json["hold_details"] = one.holds.iter().map(hold).collect();
+    json["commands"] = one.modes.iter().map(command).collect();
+    json
 }
 
 fn listed(view: &RecoveryView) -> Vec<String> {
@@ -142,7 +160,10 @@ fn checkpoint(view: &CheckpointView) -> String {
 fn show(context: &Context, id: OperationId) -> Outcome {
     let view = Offline::operation(&context.paths, id)?;
     if context.global.json {
-        print::json(&view)?;
+        print::json(&match &view {
+            ShownOperationView::Read(one) => operation_json(context, one),
+            ShownOperationView::Unread(one) => json!(one),
+        })?;
         return Ok(Exit::Done);
     }
     let (lines, modes) = match &view {

@@ -179,3 +179,24 @@ fn release_closes_the_operation_as_it_is() {
         world.run(&["recovery", "show", &newer, "--file", "FILE"]).code == 0
     });
 }
+
+#[test]
+fn an_unknown_checkpoint_has_its_code_and_a_command_that_works() {
+    let world = interrupted_update();
+    let id = only(&world);
+    let db = rusqlite::Connection::open(world.state().join("journal.db")).unwrap();
+    db.execute("UPDATE operation SET checkpoint = 'half-done' WHERE id = ?1", [&id]).unwrap();
+    drop(db);
+    let refused = world.expect(71, &["recovery", "resume", &id, "--yes"]).err;
+    assert!(refused.contains("rollback.planning-incomplete"), "{refused}");
+
+    let operation = &listed(&world)["operations"][0];
+    let hold = &operation["hold_details"][0];
+    assert_eq!(
+        (&hold["subject"], &hold["code"]),
+        (&"web".into(), &"rollback.planning-incomplete".into())
+    );
+    let command = operation["commands"][0].as_str().unwrap();
+    assert!(command.contains(&format!("recovery release {id}")), "{operation}");
+    assert_eq!(world.paste(&format!("{command} --yes")).code, 0);
+}
