@@ -100,6 +100,15 @@ impl Limit {
     }
 }
 
+/// True if the journal keeps less of some history under `new` than under `old`, with `nodes` nodes.
+pub fn keeps_less(old: &Retention, new: &Retention, nodes: u64) -> bool {
+    History::ALL.into_iter().any(|kind| {
+        let (old, new) = (Limit::of(kind, old), Limit::of(kind, new));
+        let is_younger = new.bound.age.zip(old.bound.age).is_some_and(|(new, old)| new < old);
+        is_younger || new.bound.most(nodes) < old.bound.most(nodes)
+    })
+}
+
 /// The steps kept for each operation that a run asks to keep: enough to replace one node.
 const STEPS_PER_OPERATION: u64 = 8;
 

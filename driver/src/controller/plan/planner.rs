@@ -120,20 +120,30 @@ impl PlanJob {
         &self.resources
     }
 
-    /// Approves `plan`, unless images must be locked or secrets checked first.
+    /// Approves `plan`, unless images must be locked, secrets checked or the journal backed up first.
     pub(super) fn approve(
         &self,
         plan: LifecyclePlan,
         instead: Option<Box<PlanView>>,
         checked: Checks,
     ) -> Approval {
-        let needs = self.needs(&plan);
-        if checked.is_complete || (needs.is_empty() && checked.images.locks().is_empty()) {
+        let (secrets, backs_up) = (self.needs(&plan), self.loses_history());
+        let is_ready = secrets.is_empty() && checked.images.locks().is_empty() && !backs_up;
+        if checked.is_complete || is_ready {
             let resources = self.resources.clone();
             let verdicts = self.images.supply.verdicts().to_vec();
             return Approval::Approved { verdicts, plan: Box::new(plan), resources, instead };
         }
-        Approval::Needs(MissingPrerequisite::LockAndSecrets(checked.images, needs))
+        let images = checked.images;
+        Approval::Needs(MissingPrerequisite::LockAndSecrets { images, secrets, backs_up })
+    }
+
+    /// True if the run has a history, and the plan lowers `[retention]` for it.
+    fn loses_history(&self) -> bool {
+        let [old, new] = [&self.base, &self.target].map(|it| it.run_settings().retention);
+        let nodes = self.base.groups().map(|group| u64::from(group.count)).sum();
+        self.base.generation.get() > 0
+            && checkpoint::model::retention::keeps_less(&old, &new, nodes)
     }
 
     /// Makes the plan. Takes time proportional to the number of nodes.

@@ -1,4 +1,5 @@
-//! The checks of images and secrets that run outside the event loop before a plan is confirmed.
+//! The work on images, secrets and backups that runs outside the event loop before a plan is
+//! confirmed.
 
 use super::{images::Images, secrets::SecretNeeds};
 
@@ -7,7 +8,7 @@ use super::{images::Images, secrets::SecretNeeds};
 pub(crate) struct Checks {
     /// The images that were resolved.
     pub(crate) images: Images,
-    /// True if the images are locked, and all secrets were readable a moment ago.
+    /// True if the images are locked, all secrets were readable a moment ago, and any backup is made.
     pub(crate) is_complete: bool,
 }
 
@@ -17,5 +18,6 @@ pub(crate) enum MissingPrerequisite {
     /// Resolve these images. The plan's hash depends on them.
     Images(Images),
     /// The plan is approved. Lock these images, and check that these secrets are readable.
-    LockAndSecrets(Images, SecretNeeds),
+    /// If `backs_up`, also back up the journal, because the plan lowers its retention.
+    LockAndSecrets { images: Images, secrets: SecretNeeds, backs_up: bool },
 }

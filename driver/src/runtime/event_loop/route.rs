@@ -1,6 +1,6 @@
 //! Routes each message to the component that handles it.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 
 use executor::dispatch::Report;
 use reconciler_core::fold::Fact;
@@ -9,10 +9,13 @@ use super::state::EventLoop;
 use crate::{
     controller::plan::prerequisites::Checks,
     mailbox::message::{Checked, DeferredApply, Message, Request, Responder},
-    runtime::requests::handlers,
+    runtime::requests::{handlers, refresh::Refresh},
     util::clock::millis,
     view::{AcceptedView, Change, consent::Consent, requester::Requester},
 };
+
+/// A confirmation relies on a listing of this age, such as the one for its plan with `--yes`.
+const RECENT: Duration = Duration::from_secs(1);
 
 impl EventLoop {
     pub(super) fn handle_message(&mut self, message: Message) {
@@ -143,7 +146,7 @@ impl EventLoop {
             self.inventory.inspect(&self.cx, slot, *attempt);
         }
         let mut inspections: BTreeSet<_> = attempts.into_iter().collect();
-        let mut listings = BTreeSet::new();
+        let (mut listings, mut fresh) = (BTreeSet::new(), BTreeSet::new());
         if !self.cx.controller.is_driving() {
             // A plan that was made without a driver includes the inspections that follow the
             // listings. Its hash matches only if this plan does too.
@@ -151,9 +154,15 @@ impl EventLoop {
             inspections.extend(self.inventory.inspecting().cloned());
         } else if let Request::Plan(change, _) = &request {
             listings = self.inventory.list_for_plan(&self.cx, change);
+            fresh = self.inventory.list_again(&self.cx, Duration::ZERO);
+        } else {
+            fresh = self.inventory.list_again(&self.cx, RECENT);
         }
-        let resources = self.resources.inspect_lost_data(&self.cx);
-        if let Some(request) = self.requests.push_plan(request, inspections, listings, resources) {
+        let (resources, refresh) =
+            (self.resources.inspect_lost_data(&self.cx), Refresh::new(fresh));
+        if let Some(request) =
+            self.requests.push_plan(request, inspections, listings, resources, refresh)
+        {
             self.answer(request);
         }
     }

@@ -132,6 +132,10 @@ impl EventLoop {
         }
         self.answer_releases();
         self.advance_handoffs();
+        if !self.cx.journal.has_barrier() && self.requests.has_listed_plans() {
+            self.catch_up();
+            self.requests.await_inspections(&self.inventory);
+        }
         if !self.cx.journal.has_barrier() {
             for request in self.requests.take_ready_plans() {
                 self.answer(request);
@@ -199,7 +203,7 @@ impl EventLoop {
             at,
             &[self.reload.reread_at(), self.agents.next_at(), self.probes.next_timeout()],
         );
-        let at = first(at, &[self.reload.window_opens(self.cx.now())]);
+        let at = first(at, &[self.reload.window_opens(self.cx.now()), self.requests.next_at()]);
         if let Some(until) = self.agents.listener_starting_until() {
             return at.min(until);
         }

@@ -185,6 +185,18 @@ impl Inventory {
         holders
     }
 
+    /// Lists the providers that respond, and returns their names. Those that were asked less than
+    /// `recent` ago are left out.
+    pub(crate) fn list_again(&mut self, cx: &Context, recent: Duration) -> BTreeSet<ProviderName> {
+        let mut names = self.listings.not_asked_within(recent);
+        names.retain(|name| responds(cx, name));
+        for name in &names {
+            self.listings.bring_forward(name, Duration::ZERO);
+        }
+        self.list_due(cx);
+        names
+    }
+
     fn list(&mut self, cx: &Context, name: &ProviderName) {
         let now = cx.now();
         if self.listings.begin(name, now) {
@@ -298,17 +310,17 @@ pub(crate) fn notify_provider(cx: &Context, slot: &LogicalNodeId) {
     }
 }
 
-/// The providers that have orphans, except those that are unreachable or asked for a pause.
+/// False for a provider that is unreachable or asked for a pause.
+fn responds(cx: &Context, name: &ProviderName) -> bool {
+    cx.controller.cluster().providers().get(name).is_some_and(|one| {
+        !one.is_blind() && one.paused_until.is_none_or(|until| until <= cx.now())
+    })
+}
+
+/// The providers that have orphans and respond.
 fn providers_with_orphans(cx: &Context) -> BTreeSet<ProviderName> {
-    let cluster = cx.controller.cluster();
-    let responds = |name: &&ProviderName| {
-        let known = cluster.providers().get(*name);
-        known.is_some_and(|one| {
-            !one.is_blind() && one.paused_until.is_none_or(|until| until <= cx.now())
-        })
-    };
-    let orphans = cluster.groups().flat_map(|(_, group)| group.orphans());
-    orphans.map(|(name, _)| name).filter(responds).cloned().collect()
+    let orphans = cx.controller.cluster().groups().flat_map(|(_, group)| group.orphans());
+    orphans.map(|(name, _)| name).filter(|name| responds(cx, name)).cloned().collect()
 }
 
 /// Watches the workloads of `slot`, so that their exits are reported.

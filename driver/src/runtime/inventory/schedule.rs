@@ -27,6 +27,8 @@ struct Round {
     period: Duration,
     next_at: Instant,
     asked_at: Timestamp,
+    /// The same on the monotonic clock.
+    asked: Option<Instant>,
     in_flight: bool,
     seen: bool,
 }
@@ -46,6 +48,7 @@ impl Listings {
             period: can.listing_period,
             next_at: Instant::now(),
             asked_at: Timestamp::ZERO,
+            asked: None,
             in_flight: false,
             seen: !is_awaited,
         };
@@ -91,6 +94,12 @@ impl Listings {
         due.map(|(name, _)| name.clone()).collect()
     }
 
+    /// The providers whose last listing was requested at least `age` ago.
+    pub(super) fn not_asked_within(&self, age: Duration) -> BTreeSet<ProviderName> {
+        let is_old = |round: &Round| round.asked.is_none_or(|at| at.elapsed() >= age);
+        self.rounds.iter().filter(|(_, it)| is_old(it)).map(|(name, _)| name.clone()).collect()
+    }
+
     /// Brings the next listing of a provider forward to at most `within` from now.
     pub(super) fn bring_forward(&mut self, name: &ProviderName, within: Duration) {
         if let Some(round) = self.rounds.get_mut(name) {
@@ -102,7 +111,7 @@ impl Listings {
     pub(super) fn begin(&mut self, name: &ProviderName, now: Timestamp) -> bool {
         let Some(round) = self.rounds.get_mut(name) else { return false };
         round.in_flight = true;
-        round.asked_at = now;
+        (round.asked_at, round.asked) = (now, Some(Instant::now()));
         round.next_at = Instant::now() + round.period;
         true
     }

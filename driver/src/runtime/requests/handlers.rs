@@ -1,5 +1,11 @@
 //! Answers requests to plan and apply. Slow work runs outside the event loop.
 
+use checkpoint::{
+    local::{make_dir, paths::StatePaths},
+    sqlite::maintenance::backup::{self, BackupError},
+};
+use reconciler_core::time::Timestamp;
+
 use crate::{
     controller::{
         Confirming,
@@ -10,7 +16,10 @@ use crate::{
     },
     mailbox::message::{Checked, DeferredApply, Message, Request, Responder},
     runtime::{context::Context, supply::plan_verifier},
-    view::{AcceptedView, Change, Edit, PlanView, consent::Consent, requester::Requester},
+    view::{
+        AcceptedView, Change, Edit, PlanView, Refusal, RefusalKind, consent::Consent,
+        refusal::refuse, requester::Requester,
+    },
 };
 
 /// Before a plan is made, asks the backends in the background which image tags have moved, and to
@@ -128,13 +137,30 @@ pub(crate) fn check_prerequisite(cx: &Context, missing: MissingPrerequisite, the
                 );
             });
         }
-        MissingPrerequisite::LockAndSecrets(images, needs) => {
+        MissingPrerequisite::LockAndSecrets { images, secrets: needs, backs_up } => {
+            let backup = backs_up.then(|| (cx.paths.clone(), cx.now()));
             cx.dispatcher.images(images.locks(), move |locked| {
                 drop(tokio::task::spawn_blocking(move || {
                     let result = images.locked(&locked).and_then(|()| needs.check(&secrets));
+                    let result = result.and_then(|()| backup.map_or(Ok(()), back_up));
                     send(result.map(|()| Checks { images, is_complete: true }));
                 }));
             });
         }
     }
+}
+
+/// Backs up the journal, unless another request has just done so.
+fn back_up((paths, now): (StatePaths, Timestamp)) -> Result<(), Refusal> {
+    let file = paths.backups().join(format!("before-retention-{}.db", now.as_millis() / 1_000));
+    if file.exists() {
+        return Ok(());
+    }
+    let made = make_dir(&paths.backups()).map_err(BackupError::from);
+    made.and_then(|()| backup::make(paths.dir(), &file, now)).map_err(|error| {
+        let text = format!("cannot back up the journal before lowering [retention]: {error}");
+        refuse(RefusalKind::Journal, text)
+    })?;
+    tracing::info!("backed up the journal to {}", file.display());
+    Ok(())
 }

@@ -4,3 +4,4 @@
 
 pub(crate) mod handlers;
 pub(crate) mod queue;
+pub(crate) mod refresh;

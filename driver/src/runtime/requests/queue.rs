@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 
 use reconciler_core::id::{AttemptId, LogicalNodeId, PlanHash, ProviderName, ResourceId};
+use tokio::time::Instant;
 
+use super::refresh::Refresh;
 use crate::{
     controller::operation::release_hold::ReleaseTarget,
     mailbox::message::{Request, Responder},
@@ -16,12 +18,16 @@ struct PendingPlan {
     inspections: BTreeSet<(LogicalNodeId, AttemptId)>,
     listings: BTreeSet<ProviderName>,
     resources: BTreeSet<ResourceId>,
+    refresh: Refresh,
     request: Request,
 }
 
 impl PendingPlan {
     fn is_ready(&self) -> bool {
-        self.inspections.is_empty() && self.listings.is_empty() && self.resources.is_empty()
+        self.inspections.is_empty()
+            && self.listings.is_empty()
+            && self.resources.is_empty()
+            && self.refresh.deadline().is_none()
     }
 }
 
@@ -52,15 +58,17 @@ impl RequestQueue {
     }
 
     /// Queues a request to plan or apply until `inspections`, `listings` and the inspections of
-    /// `resources` have arrived. Returns the request if there is nothing to wait for.
+    /// `resources` have arrived, and `refresh` is over. Returns the request if there is nothing to
+    /// wait for.
     pub(crate) fn push_plan(
         &mut self,
         request: Request,
         inspections: BTreeSet<(LogicalNodeId, AttemptId)>,
         listings: BTreeSet<ProviderName>,
         resources: BTreeSet<ResourceId>,
+        refresh: Refresh,
     ) -> Option<Request> {
-        let pending = PendingPlan { inspections, listings, resources, request };
+        let pending = PendingPlan { inspections, listings, resources, refresh, request };
         if pending.is_ready() {
             return Some(pending.request);
         }
@@ -95,12 +103,14 @@ impl RequestQueue {
         }
         for plan in &mut self.plans {
             plan.inspections.remove(target);
+            plan.refresh.note_inspection(target);
         }
     }
 
     pub(crate) fn note_listing(&mut self, provider: &ProviderName) {
         for plan in &mut self.plans {
             plan.listings.remove(provider);
+            plan.refresh.note_listing(provider);
         }
     }
 
@@ -108,6 +118,25 @@ impl RequestQueue {
         for plan in &mut self.plans {
             plan.resources.remove(id);
         }
+    }
+
+    /// True if a request has its listings. Fold them, and then call [`Self::await_inspections`].
+    pub(crate) fn has_listed_plans(&self) -> bool {
+        self.plans.iter().any(|plan| plan.refresh.is_listed())
+    }
+
+    /// Makes the requests that have their listings wait for the inspections in progress.
+    pub(crate) fn await_inspections(&mut self, inventory: &Inventory) {
+        for plan in self.plans.iter_mut().filter(|plan| plan.refresh.is_listed()) {
+            plan.refresh.await_inspections(inventory.inspecting().cloned());
+        }
+    }
+
+    /// When a request stops waiting for a slow provider.
+    pub(crate) fn next_at(&self) -> Option<Instant> {
+        let at =
+            |plan: &PendingPlan| plan.is_ready().then(Instant::now).or(plan.refresh.deadline());
+        self.plans.iter().filter_map(at).min()
     }
 
     pub(crate) fn take_ready_plans(&mut self) -> Vec<Request> {

@@ -5,6 +5,7 @@ mod ambiguity;
 mod clock_jump;
 mod drift;
 mod failures;
+mod fresh_plans;
 mod guardrails;
 mod maintenance;
 mod passes;

@@ -72,3 +72,50 @@ fn small_limits_prune_history_and_files_and_leave_the_run_intact() {
     world.until_state("converged");
     assert_eq!(world.pids(), pids);
 }
+
+#[test]
+fn lowering_a_limit_backs_up_the_journal_first() {
+    let file = |limits: &str| format!("{}[retention]\n{limits}\n", servers("web", 1));
+    let mut world = World::new(&file("events.max_rows = 100"));
+    let backups = world.state().join("backups");
+    world.expect(0, &["up", "--yes"]);
+    world.write(&file("events.max_rows = 200\nlogs.max_age = '1d'"));
+    world.expect(0, &["up", "--yes"]);
+    assert!(!backups.exists(), "nothing was lowered in the journal");
+
+    let before = rows(&world, "event");
+    world.write(&file("events.max_rows = 2"));
+    fs::write(&backups, "in the way").unwrap();
+    let refused = world.expect(66, &["up", "--yes"]).err;
+    assert!(refused.contains("cannot back up the journal before lowering"), "{refused}");
+    assert!(rows(&world, "event") >= before);
+
+    fs::remove_file(&backups).unwrap();
+    world.drive();
+    until_true("the driver applies the file", || rows(&world, "event") < before);
+    let backup = fs::read_dir(&backups).unwrap().next().unwrap().unwrap().path();
+    world.expect(0, &["journal", "verify", backup.to_str().unwrap()]);
+    let db = rusqlite::Connection::open(backup).unwrap();
+    let kept: i64 = db.query_row("SELECT count(*) FROM event", [], |row| row.get(0)).unwrap();
+    assert!(kept >= before, "{kept} of {before} events");
+}
+
+#[test]
+fn events_and_operations_expire_by_age() {
+    let limits = "[retention]\nevents.max_age = '1d'\noperations.max_age = '1d'\n";
+    let world = World::new(&(servers("web", 1) + limits));
+    world.expect(0, &["up", "--yes"]);
+    let db = rusqlite::Connection::open(world.state().join("journal.db")).unwrap();
+    let first = |column: &str, table: &str| -> i64 {
+        db.query_row(&format!("SELECT min({column}) FROM {table}"), [], |row| row.get(0)).unwrap()
+    };
+    world.expect(0, &["restart", "web", "--yes"]);
+    assert_eq!((first("seq", "event"), first("id", "operation")), (1, 1));
+    world.write(&(servers("web", 1) + &limits.replace("1d", "1s")));
+    world.expect(0, &["up", "--yes"]);
+    until_true("the first event and operation have expired", || {
+        world.expect(0, &["restart", "web", "--yes"]);
+        first("seq", "event") > 1 && first("id", "operation") > 1
+    });
+    world.expect(0, &["journal", "verify"]);
+}
