@@ -261,10 +261,18 @@ async fn apply_current_plan(
     edit: &Edit,
     consent: Consent,
 ) -> Result<Generation, Failure> {
-    let accepted = match accept(request, session, edit, consent).await? {
+    let ChangeRequest { context, flags, .. } = request;
+    let mut answer = accept(request, session, edit, consent).await?;
+    let was_cut = answer.as_ref().is_err_and(driver_gone::is_gone);
+    if was_cut && !session.is_own() && context.remote.is_none() {
+        // The consent is tied to a generation, so a successor refuses a change that was applied.
+        *session = Session::open(context, StartMode::Waiting, flags.pace).await?;
+        answer = accept(request, session, edit, consent).await?;
+    }
+    let accepted = match answer {
         Ok(accepted) => accepted,
-        Err(error) if driver_gone::is_gone(&error) => {
-            // The new plan's hash is unknown, so it cannot be looked up in the journal.
+        // The new plan's hash is unknown, so it cannot be looked up in the journal.
+        Err(_) if was_cut => {
             let text =
                 "the driver exited before responding; the change may or may not have been applied";
             return Err(Failure::new(Exit::Unavailable, text).hint("levelhead status"));
