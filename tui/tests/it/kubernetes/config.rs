@@ -1,6 +1,11 @@
-//! Invalid options and groups are reported without a cluster.
+//! The behaviour that needs no cluster: invalid settings, the supply policy and proxies.
+
+use std::net::TcpListener;
+
+use serde_json::json;
 
 use super::support::{POD, world};
+use crate::support::world::until_true;
 
 #[test]
 fn settings_that_a_pod_cannot_have_are_explained() {
@@ -19,5 +24,42 @@ fn settings_that_a_pod_cannot_have_are_explained() {
     for (rest, expected) in rows {
         let done = world(&rest).run(&["validate", "FILE"]);
         assert!(done.code != 0 && done.err.contains(expected), "{rest}: {done:?}");
+    }
+}
+
+#[test]
+fn the_supply_policy_covers_init_containers() {
+    let pinned = format!("app@sha256:{}", "0".repeat(64));
+    let file = |init: &str| {
+        format!(
+            "[supply]\nimages = 'digests'\n[group.web]\nprovider = 'k8s'\nshape.image = '{pinned}'\n\
+             kubernetes.spec.initContainers = [{{ name = 'first', image = '{init}' }}]\n"
+        )
+    };
+    let refused = world(&file("setup:1")).expect(71, &["supply", "verify"]).out;
+    assert!(refused.contains("web: refused: setup:1"), "{refused}");
+    world(&file(&format!("setup-{pinned}"))).expect(0, &["supply", "verify"]);
+}
+
+#[test]
+fn a_proxy_is_used_unless_no_proxy_names_the_server() {
+    let [server, proxy] = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
+    let mut world = world(&format!("kubeconfig = 'kubeconfig'\n[group.web]\n{POD}\n"));
+    let cluster = json!({"server": format!("https://{}", server.local_addr().unwrap())});
+    let config = json!({
+        "current-context": "it",
+        "contexts": [{"name": "it", "context": {"cluster": "it", "user": "it"}}],
+        "clusters": [{"name": "it", "cluster": cluster}],
+        "users": [{"name": "it", "user": {}}],
+    });
+    std::fs::write(world.dir().join("kubeconfig"), config.to_string()).unwrap();
+    for (exempt, reached) in [("127.0.0.1", &server), ("localhost", &proxy)] {
+        let address = format!("HTTPS_PROXY=http://{}", proxy.local_addr().unwrap());
+        world.run_under(vec!["env".to_owned(), address, format!("NO_PROXY={exempt}")]);
+        let mut plan = world.spawn("plan", &["plan"]);
+        reached.set_nonblocking(true).unwrap();
+        until_true("the request arrives", || reached.accept().is_ok());
+        plan.kill().unwrap();
+        plan.wait().unwrap();
     }
 }
