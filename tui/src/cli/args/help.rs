@@ -145,12 +145,13 @@ mod tests {
 
     #[test]
     fn every_example_parses() {
+        let (unparsed, mut parser) = (command(), command());
         for entry in groups().flat_map(|(_, entries)| entries) {
             for line in entry.examples.replace("\\\n", "").lines() {
                 let words = line.split(['#', '>', '|']).next().unwrap().split_whitespace();
                 assert!(line.starts_with(&format!("  levelhead {}", entry.path)), "{line}");
-                let words = normalize(&command(), words.map(Into::into).collect());
-                if let Err(error) = command().try_get_matches_from(words) {
+                let words = normalize(&unparsed, words.map(Into::into).collect());
+                if let Err(error) = parser.try_get_matches_from_mut(words) {
                     assert_eq!(
                         (entry.path, error.kind()),
                         ("help", ErrorKind::DisplayHelp),
