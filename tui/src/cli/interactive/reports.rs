@@ -7,7 +7,7 @@ use tokio::sync::mpsc;
 
 use crate::{
     cli::{
-        commands::{image, inspect::features, maintenance, supply, support},
+        commands::{features, image, maintenance, supply, support},
         output::{exit::Failure, features::Features, print},
         session::context::Context,
     },

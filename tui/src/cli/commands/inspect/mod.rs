@@ -6,7 +6,6 @@ pub(crate) mod events;
 pub(crate) mod explain;
 pub(crate) mod explain_past;
 pub(crate) mod export;
-pub(crate) mod features;
 pub(crate) mod metrics;
 pub(crate) mod offers;
 pub(crate) mod port;

@@ -23,13 +23,10 @@ use reconciler_core::{
     id::{GroupId, LogicalNodeId},
 };
 
-use super::{
-    features,
-    status_text::{self, Layout},
-};
+use super::status_text::{self, Layout};
 use crate::cli::{
     args::{flags::FileFlag, global::OutputFormat, selection::Selection},
-    commands::budget,
+    commands::{budget, features},
     output::{
         exit::{Exit, Failure, Outcome},
         print,
