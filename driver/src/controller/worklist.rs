@@ -9,6 +9,7 @@ use reconciler_core::{
     observed::{ClusterState, Slots},
     ownership::Shortage,
     reconcile::{Parked, ReconcilePlan, reconcile_some},
+    supply::awaits_restart,
     time::Timestamp,
 };
 
@@ -31,8 +32,16 @@ pub(crate) struct Worklist {
     shortages: BTreeMap<LogicalNodeId, Shortage>,
     /// When to retry the slots that wait for a provider.
     requeue_at: Option<Timestamp>,
-    /// Groups that are not decided, because the image of their update is being checked.
-    withheld: BTreeSet<GroupId>,
+    withheld: Withheld,
+}
+
+/// The groups whose images have yet to pass a supply-chain check.
+#[derive(Default)]
+pub(crate) struct Withheld {
+    /// None of their slots is decided.
+    pub(crate) updating: BTreeSet<GroupId>,
+    /// Their slots that await a restart are not decided.
+    pub(crate) restarting: BTreeSet<GroupId>,
 }
 
 impl Worklist {
@@ -68,9 +77,10 @@ impl Worklist {
     }
 
     /// Replaces the withheld groups. Returns those that are free again, whose slots were dropped.
-    pub(crate) fn withhold(&mut self, groups: BTreeSet<GroupId>) -> Vec<GroupId> {
-        let before = std::mem::replace(&mut self.withheld, groups);
-        before.difference(&self.withheld).cloned().collect()
+    pub(crate) fn withhold(&mut self, now: Withheld) -> Vec<GroupId> {
+        let before = std::mem::replace(&mut self.withheld, now);
+        let updated = before.updating.difference(&self.withheld.updating);
+        updated.chain(before.restarting.difference(&self.withheld.restarting)).cloned().collect()
     }
 
     /// Makes the next decision retry the slots that wait for capacity.
@@ -99,8 +109,13 @@ impl Worklist {
         }
         self.parked.release(cluster, shape, &mut slots);
         self.queued.pop_into(&mut slots, permits);
-        if !self.withheld.is_empty() {
-            slots = slots.iter().filter(|slot| !self.withheld.contains(&slot.group)).collect();
+        let Withheld { updating, restarting } = &self.withheld;
+        if !updating.is_empty() || !restarting.is_empty() {
+            let waits = |slot: &LogicalNodeId| {
+                updating.contains(&slot.group)
+                    || (restarting.contains(&slot.group) && awaits_restart(cluster, shape, slot))
+            };
+            slots = slots.iter().filter(|slot| !waits(slot)).collect();
             // Their timer would otherwise stay in the past.
             self.requeue_at = None;
         }

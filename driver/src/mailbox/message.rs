@@ -61,6 +61,7 @@ pub(crate) enum Message {
 pub(crate) enum Occasion {
     Start,
     Update,
+    Restart,
     Effect,
     RefusedPlan,
 }
@@ -70,6 +71,7 @@ impl Occasion {
         match self {
             Self::Start => "at the driver's start",
             Self::Update => "before replacing nodes",
+            Self::Restart => "before restarting nodes",
             Self::Effect => "before starting a node",
             Self::RefusedPlan => "for a refused plan",
         }

@@ -4,6 +4,7 @@ use alloc::sync::Arc;
 
 use crate::{
     desired::{ClusterShape, RunNodeGroupSpec},
+    id::LogicalNodeId,
     observed::ClusterState,
 };
 
@@ -29,6 +30,26 @@ pub fn replacing_groups<'a>(
         let is_frozen = observed.freeze(&wanted.group, wanted.revision).is_some();
         let state = observed.group(&wanted.group).filter(|it| !is_frozen && it.hold().is_none());
         state.is_some_and(|it| it.present_revisions().any(|revision| revision != wanted.revision))
+    })
+}
+
+/// The groups in which a restart may stop a node next. Their image must be checked first, or the
+/// node could not start again.
+pub fn restarting_groups<'a>(
+    observed: &'a ClusterState,
+    shape: &'a ClusterShape,
+) -> impl Iterator<Item = &'a Arc<RunNodeGroupSpec>> {
+    checked_groups(shape).filter(move |wanted| {
+        observed.group(&wanted.group).is_some_and(|state| state.is_behind(&wanted.power))
+    })
+}
+
+/// True if `slot` has a ready node that is to be stopped only so that it starts again.
+pub fn awaits_restart(observed: &ClusterState, shape: &ClusterShape, slot: &LogicalNodeId) -> bool {
+    observed.record(slot).zip(shape.group(&slot.group)).is_some_and(|(record, wanted)| {
+        let stays = slot.index < wanted.count && !wanted.power.is_off(slot.index);
+        let is_current = record.revision == wanted.revision && record.deletion.is_none();
+        stays && is_current && record.is_ready() && record.round < wanted.power.round(slot.index)
     })
 }
 

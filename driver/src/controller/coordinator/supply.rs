@@ -1,12 +1,10 @@
 //! The controller's share of the supply-chain checks: it journals verdicts, and holds updates.
 
-use std::collections::BTreeSet;
-
 use checkpoint::store::Commit;
 use reconciler_core::{
     fold::Fact,
     hold::HoldCode,
-    id::{GroupId, LogicalNodeId},
+    id::LogicalNodeId,
     reconcile::{RolloutChange, reconcile_some},
     redact::Redacted,
     supply::ImageVerdict,
@@ -14,6 +12,7 @@ use reconciler_core::{
 };
 
 use super::state::Controller;
+use crate::controller::worklist::Withheld;
 
 impl Controller {
     /// Returns a commit that holds only the events of `verdicts`.
@@ -29,7 +28,7 @@ impl Controller {
     }
 
     /// Leaves `groups` out of the decisions until a later call no longer names them.
-    pub(crate) fn withhold(&mut self, groups: BTreeSet<GroupId>) {
+    pub(crate) fn withhold(&mut self, groups: Withheld) {
         for group in self.worklist.withhold(groups) {
             let count = self.shape().group(&group).map_or(0, |wanted| wanted.count);
             self.cluster.mark_group(&group, count);
