@@ -95,6 +95,7 @@ pub(crate) struct PlanJob {
     resources: ResourcePlan,
     /// Set if no maintenance window allows the change now.
     outside_window: Option<crate::view::OutsideWindow>,
+    face: Frontend,
     /// The orphans that the plan gives records to.
     claims: Claims,
     /// Where the nodes are after the plan, once that has been made.
@@ -127,7 +128,8 @@ impl PlanJob {
         instead: Option<Box<PlanView>>,
         checked: Checks,
     ) -> Approval {
-        let (secrets, backs_up) = (self.needs(&plan), self.loses_history());
+        let is_deferred = self.face == Frontend::File && self.outside_window.is_some();
+        let (secrets, backs_up) = (self.needs(&plan), self.loses_history() && !is_deferred);
         let is_ready = secrets.is_empty() && checked.images.locks().is_empty() && !backs_up;
         if checked.is_complete || is_ready {
             let resources = self.resources.clone();
@@ -229,6 +231,7 @@ impl PlanJob {
             config_changes: config_changes(plan, &self.cluster, &self.base, &self.target),
             resources: self.resources.views().to_vec(),
             outside_window: self.outside_window.clone(),
+            deletes_history: self.loses_history(),
             notes: placement::with_notes(notes, self.placed.get()),
             cost: self.forecast.get().and_then(|it| cost::view(it, self.spent, &self.target)),
         };
@@ -338,6 +341,7 @@ impl Planner {
             with_data: with_data.map(|group| group.group.clone()).collect(),
             losing_data: state.providers.fit().losing_data(),
             outside_window: state.outside_window(change, &target, now),
+            face,
             goes_back: matches!(
                 edit,
                 Edit::Rollback { .. } | Edit::Recover { verb: RecoveryVerb::Rollback, .. }

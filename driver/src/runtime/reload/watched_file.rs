@@ -107,9 +107,24 @@ impl WatchedConfig {
         }
         let changed =
             content.providers.iter().filter(|(name, new)| self.providers.get(*name) != Some(new));
+        // A log limit cannot point a provider to another backend.
+        let (limited, moved): (Vec<_>, Vec<_>) = changed.partition(|(name, new)| {
+            self.providers
+                .get(*name)
+                .is_some_and(|old| without_log_limit(old) == without_log_limit(new))
+        });
+        let what = if limited.is_empty() || !moved.is_empty() {
+            ""
+        } else {
+            " (`retention.output.max_size` or `log_max_bytes`)"
+        };
         let backends = controller.providers().backends();
-        let hint = backends.reload_hint(changed.map(|(name, _)| name), controller.cluster());
-        Err(format!("its providers changed; restart the driver to use them{hint}"))
+        let hint =
+            backends.reload_hint(moved.into_iter().map(|(name, _)| name), controller.cluster());
+        Err(format!(
+            "its providers changed{what}; restart the driver to use them, and to have further edits \
+             applied: `levelhead driver --stop`, then `levelhead driver -d`{hint}"
+        ))
     }
 
     pub(super) fn new(
@@ -230,4 +245,10 @@ impl WatchedConfig {
             revised: config::revised(&revisions, &config::revisions(live)),
         }
     }
+}
+
+fn without_log_limit(decl: &ProviderDecl) -> ProviderDecl {
+    let mut decl = decl.clone();
+    decl.options.remove("log_max_bytes");
+    decl
 }

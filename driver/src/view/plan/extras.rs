@@ -36,6 +36,8 @@ pub(crate) struct PlanExtras {
     pub(crate) cost: Option<PlanCostView>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) outside_window: Option<OutsideWindow>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) deletes_history: bool,
 }
 
 impl PlanView {
@@ -63,6 +65,14 @@ impl PlanView {
     /// Set if the plan needs a maintenance window that was not open when it was made.
     pub fn outside_window(&self) -> Option<OutsideWindow> {
         self.bound.extras().outside_window
+    }
+
+    /// A sentence to show if the plan lowers `[retention]` for the journal.
+    pub fn history_note(&self) -> Option<&'static str> {
+        self.bound.extras().deletes_history.then_some(
+            "History beyond the new [retention] is deleted, after a backup to backups/ in the state \
+             directory.",
+        )
     }
 
     /// True if the plan deletes a volume.

@@ -202,6 +202,13 @@ fn summary(
         "{word}: {} of {} nodes ready, generation {}, pass {}",
         view.ready, view.want, view.generation, view.pass
     ));
+    let problem = view.file.as_ref().and_then(|file| file.problem.as_deref());
+    let problem = problem.filter(|it| it.starts_with("its providers changed"));
+    if let (Some(problem), Edit::File { .. }) = (problem, edit) {
+        print::note(
+            context.hints.text(&format!("warning: the file is not fully in use: {problem}")),
+        );
+    }
     resource_text::outcome(edit, resources).iter().for_each(print::note);
     let has_kept = resources.iter().any(|it| it.status == ResourceStatus::Kept);
     if has_kept && matches!(edit, Edit::Down | Edit::File { .. }) {

@@ -26,7 +26,13 @@ pub(crate) fn lines(plan: &PlanView) -> Vec<String> {
     let drift = plan.drift.iter().filter(|drift| drift.needs_a_person());
     let drift = drift.map(|drift| format!("drift: {}", drift.line()));
     let window = plan.outside_window().map(|outside| outside.summary);
-    paragraphs.push(drift.chain(guardrails(plan)).chain(window).collect());
+    paragraphs.push(
+        drift
+            .chain(guardrails(plan))
+            .chain(window)
+            .chain(plan.history_note().map(str::to_owned))
+            .collect(),
+    );
     let cost = plan.cost().map(|cost| cost.to_string());
     let totals = [Some(summary(plan)), resource_totals(&resources), cost, Some(footer(plan))];
     paragraphs.push(totals.into_iter().flatten().collect());

@@ -28,6 +28,8 @@ pub(super) fn content(model: &Model, prompt: &Prompt, width: usize) -> Content {
     body.extend(identity(model, plan, width));
     body.extend(guardrails(theme, plan, width));
     body.extend(maintenance(theme, prompt, width));
+    let history = plan.history_note().into_iter().flat_map(|note| text::wrap(note, width));
+    body.extend(history.map(|line| Line::of(Role::Strong, line)));
     body.extend(plan.resources().iter().flat_map(|it| resource(theme, it, width)));
     if matches!(prompt.edit(), Edit::File { .. }) {
         body.extend(file_diff(model, width));

@@ -47,7 +47,7 @@ impl Retention {
     /// The limits that are set, each as its key under `[retention]` and its value.
     pub fn keys(&self) -> Vec<(String, String)> {
         let Self { events, operations, logs, output } = self;
-        let (rows, bytes) = (("max_rows", ""), ("max_size", "B"));
+        let (rows, bytes) = (("max_rows", false), ("max_size", true));
         let kinds = [
             ("events", events, rows),
             ("operations", operations, rows),
@@ -55,12 +55,21 @@ impl Retention {
             ("output", output, bytes),
         ];
         let mut keys = Vec::new();
-        for (kind, limit, (key, unit)) in kinds {
+        for (kind, limit, (key, is_bytes)) in kinds {
+            let size = |n: u64| if is_bytes { size_text(n) } else { n.to_string() };
             keys.extend(limit.max_age.map(|age| (format!("{kind}.max_age"), age.to_string())));
-            keys.extend(limit.max_size.map(|n| (format!("{kind}.{key}"), format!("{n}{unit}"))));
+            keys.extend(limit.max_size.map(|n| (format!("{kind}.{key}"), size(n))));
         }
         keys
     }
+}
+
+/// A size as the file spells it, in the largest unit that divides it.
+fn size_text(bytes: u64) -> String {
+    let mut units = [(30, 'G'), (20, 'M'), (10, 'K')].into_iter();
+    let (shift, unit) =
+        units.find(|(shift, _)| bytes.trailing_zeros() >= *shift).unwrap_or((0, 'B'));
+    format!("{}{unit}", bytes.checked_shr(shift).unwrap_or(bytes))
 }
 
 /// The limits that are set, on one line.

@@ -88,6 +88,7 @@ fn lowering_a_limit_backs_up_the_journal_first() {
     fs::write(&backups, "in the way").unwrap();
     let refused = world.expect(66, &["up", "--yes"]).err;
     assert!(refused.contains("cannot back up the journal before lowering"), "{refused}");
+    assert!(refused.contains("History beyond the new [retention] is deleted"), "{refused}");
     assert!(rows(&world, "event") >= before);
 
     fs::remove_file(&backups).unwrap();
@@ -118,4 +119,19 @@ fn events_and_operations_expire_by_age() {
         first("seq", "event") > 1 && first("id", "operation") > 1
     });
     world.expect(0, &["journal", "verify"]);
+}
+
+#[test]
+fn a_new_size_of_output_asks_for_a_restart_of_the_driver() {
+    let mut world = World::new(&servers("web", 1));
+    world.expect(0, &["up", "--yes"]);
+    world.drive();
+    world.until_state("converged");
+    world.write(&(servers("web", 1) + "[retention]\noutput.max_size = '2M'\n"));
+    until_true("the driver has read the file", || world.status()["file"]["problem"].is_string());
+    let said = world.expect(0, &["up", "--yes"]).err;
+    for part in ["output.max_size: 2M", "`retention.output.max_size`", "levelhead driver --stop"] {
+        assert!(said.replace('"', "").contains(part), "{part}: {said}");
+    }
+    assert!(!said.contains("provider confirm"), "{said}");
 }
