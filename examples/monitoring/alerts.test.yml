@@ -80,6 +80,29 @@ tests:
               description: "They may cost money. Run `levelhead orphans list`."
   - interval: 1m
     input_series:
+      - { series: 'levelhead_images_refused{job="levelhead",instance="good"}', values: 0x60 }
+      - { series: 'levelhead_images_refused{job="levelhead",instance="bad"}', values: 1x60 }
+      - { series: 'levelhead_restart_budget_attempts{job="levelhead",instance="good"}', values: 5x60 }
+      - { series: 'levelhead_restart_budget_attempts{job="levelhead",instance="bad"}', values: 5x60 }
+      - { series: 'levelhead_restart_budget_spent{job="levelhead",instance="good"}', values: 4x60 }
+      - { series: 'levelhead_restart_budget_spent{job="levelhead",instance="bad"}', values: 5x60 }
+    alert_rule_test:
+      - eval_time: 1h
+        alertname: LevelheadImageRefused
+        exp_alerts:
+          - exp_labels: { job: levelhead, instance: bad, severity: warning }
+            exp_annotations:
+              summary: "An image fails the supply-chain policy, so its nodes cannot be replaced."
+              description: "Run `levelhead supply verify`."
+      - eval_time: 1h
+        alertname: LevelheadRestartBudgetSpent
+        exp_alerts:
+          - exp_labels: { job: levelhead, instance: bad, severity: warning }
+            exp_annotations:
+              summary: "The restart budget is used up, so failed nodes wait."
+              description: "Run `levelhead status --problems`."
+  - interval: 1m
+    input_series:
       - { series: 'levelhead_spans_dropped_total{job="levelhead",instance="good"}', values: 9x60 }
       - { series: 'levelhead_spans_dropped_total{job="levelhead",instance="bad"}', values: 0+1x60 }
     alert_rule_test:

@@ -45,6 +45,20 @@ groups:
         annotations:
           summary: "Group {{ $labels.group }} has leases without a record."
           description: "They may cost money. Run `levelhead orphans list`."
+      - alert: LevelheadImageRefused
+        expr: levelhead_images_refused > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "An image fails the supply-chain policy, so its nodes cannot be replaced."
+          description: "Run `levelhead supply verify`."
+      - alert: LevelheadRestartBudgetSpent
+        expr: levelhead_restart_budget_spent >= levelhead_restart_budget_attempts
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The restart budget is used up, so failed nodes wait."
+          description: "Run `levelhead status --problems`."
       - alert: LevelheadSpansDropped
         expr: increase(levelhead_spans_dropped_total[15m]) > 0
         labels: { severity: info }

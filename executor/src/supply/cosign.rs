@@ -82,15 +82,19 @@ async fn key(base: &Path, file: &str, skips_log: bool) -> (SignedBy, Vec<OsStrin
     let mut signer = SignedBy::default();
     file.clone_into(&mut signer.name);
     match tokio::fs::read_to_string(&path).await {
+        Ok(pem) if pem.contains("PRIVATE KEY-----") => {
+            signer.problem = Some("this is a private key; name the public one".to_owned());
+        }
         Ok(pem) => {
             let body: String =
                 pem.split("-----").nth(2).unwrap_or(&pem).split_whitespace().collect();
             signer.fingerprint = parse::sha256(body.as_bytes());
         }
         Err(error) => {
+            let shown = std::path::absolute(&path).unwrap_or_else(|_unknown| path.clone());
             let is_missing = error.kind() == io::ErrorKind::NotFound;
             let why = if is_missing { "it does not exist".to_owned() } else { error.to_string() };
-            signer.problem = Some(format!("cannot read the file {}, {why}", path.display()));
+            signer.problem = Some(format!("cannot read the file {}, {why}", shown.display()));
         }
     }
     let mut flags = vec!["--key".into(), path.into_os_string()];
@@ -165,6 +169,10 @@ async fn run(mut command: Command, is_attestation: bool) -> Result<SignedBy, Unc
 fn reworded(why: &str) -> String {
     if why.contains("accepted signatures do not match threshold") {
         return "no signature or attestation matches this key".to_owned();
+    }
+    if why.contains("trusted root is required") {
+        return "Sigstore cannot be reached to check its transparency log; for signatures that are \
+                in no log, set `transparency_log = false`".to_owned();
     }
     why.replace("public key: ", "public key, ")
 }

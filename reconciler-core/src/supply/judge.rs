@@ -38,18 +38,19 @@ impl Supply {
             findings.push(sbom(&self.sbom, digest, evidence));
         }
         if let Some(limit) = &self.vulnerabilities {
-            let reports = statements(evidence, digest, SCAN_TYPES);
-            let is_unread = |it: &SignedBy| it.problem.is_some() && it.fingerprint.is_empty();
-            findings.push(if reports.is_empty() && evidence.signers.iter().any(is_unread) {
-                let text = "vulnerabilities not checked (a key file cannot be read)";
-                Finding::new("vulnerabilities", Err(text.to_owned()))
-            } else {
-                vulnerabilities(limit, reports, now)
-            });
+            findings.push(vulnerabilities(limit, statements(evidence, digest, SCAN_TYPES), now));
         }
         if !self.builders.is_empty() {
             let all = statements(evidence, digest, PROVENANCE_TYPES);
             findings.push(provenance(&self.builders, &all));
+        }
+        // The missing attestations may be those of the key that is missing.
+        if evidence.signers.iter().any(|it| it.problem.is_some() && it.fingerprint.is_empty()) {
+            let lacks = |it: &&mut Finding| !it.passed && it.evidence.is_empty();
+            for finding in findings.iter_mut().filter(|it| it.check != "signature").filter(lacks) {
+                finding.text =
+                    format!("{} not checked (a key file cannot be used)", finding.check).into();
+            }
         }
         findings
     }

@@ -41,7 +41,9 @@ pub(super) async fn read(
         Report::Images => ("Images", images(context, link).await?),
         Report::Maintenance => ("Maintenance windows", windows(context, link).await?),
         Report::Metrics => ("Metrics", link.metrics().await?.lines().map(str::to_owned).collect()),
-        Report::Supply => ("Supply chain: the last checks", verdicts(context, link).await?),
+        Report::Supply => {
+            ("Supply chain: the driver's last checks", verdicts(context, link).await?)
+        }
         Report::Support => ("Support bundle: a preview", Box::pin(bundle(context, link)).await?),
     };
     Ok(Finished::Report { title: title.to_owned(), lines })
@@ -73,7 +75,8 @@ async fn windows(context: &Context, link: &DriverClient) -> Result<Vec<String>, 
 async fn verdicts(context: &Context, link: &DriverClient) -> Result<Vec<String>, Failure> {
     let lines = link.supply().await?.iter().flat_map(|it| supply::lines(it, "")).collect();
     let lines = or(lines, "the driver has checked no image");
-    let verify = context.remote.is_none().then_some(("To check now", "supply verify"));
+    let verify =
+        context.remote.is_none().then_some(("For a separate, current check", "supply verify"));
     Ok(with_command(context, lines, verify))
 }
 

@@ -100,7 +100,7 @@ fn supply(verdicts: &[ImageVerdict], is_unchecked: bool) -> Option<Entry> {
         return Some(Entry::new([line.to_owned()], "supply unchecked".to_owned(), false));
     }
     let (all, allowed) = (verdicts.len(), verdicts.iter().filter(|it| it.is_allowed()).count());
-    let line = format!("supply: {allowed} of {all} images passed their last check");
+    let line = format!("supply: {allowed} of {all} images passed the driver's last check");
     (all > 0).then(|| Entry::new([line], format!("supply {allowed}/{all} passed"), allowed < all))
 }
 

@@ -199,13 +199,18 @@ fn resources(out: &mut Encoder<'_>, snapshot: &Snapshot) -> fmt::Result {
     Ok(())
 }
 
-/// The restart budget and the maintenance windows, if the run has them.
+/// The restart budget, the supply checks and the maintenance windows, if the run has them.
 fn limits(out: &mut Encoder<'_>, snapshot: &Snapshot, now: Timestamp) -> fmt::Result {
     if let Some(budget) = snapshot.limits(now).restart_budget {
         let help = "Restarts that the restart budget allows in a window.";
         out.gauge("levelhead_restart_budget_attempts", help, &u64::from(budget.attempts))?;
         let spent = u64::try_from(budget.spent).unwrap_or(u64::MAX);
         out.gauge("levelhead_restart_budget_spent", "Restarts in the last window.", &spent)?;
+    }
+    if snapshot.shape.supply().is_on() {
+        let refused = snapshot.supply().iter().filter(|it| !it.is_allowed()).count();
+        let help = "Images that failed the driver's last supply-chain check.";
+        out.gauge("levelhead_images_refused", help, &u64::try_from(refused).unwrap_or(u64::MAX))?;
     }
     let Some(view) = snapshot.maintenance(now) else { return Ok(()) };
     let help = "1 if a change of the config file waits for a maintenance window.";

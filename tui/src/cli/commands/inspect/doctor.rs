@@ -55,6 +55,11 @@ fn address(context: &Context, name: &ProviderName) -> Option<String> {
     context.catalogue.get(&decl.kind)?.address(&decl.options, &place)
 }
 
+fn is_on_path(program: &str) -> bool {
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    std::env::split_paths(&path).any(|dir| access(dir.join(program), Access::EXEC_OK).is_ok())
+}
+
 fn check_environment(context: &Context) -> Outcome {
     let dir = context.paths.dir();
     check_modes(&context.paths).map_err(StartError::Journal)?;
@@ -62,6 +67,9 @@ fn check_environment(context: &Context) -> Outcome {
         StartError::Journal(OpenError::Io { path: dir.to_owned(), source: error.into() })
     })?;
     context.filesystem_warning().into_iter().for_each(print::note);
+    if context.loaded.shape.supply().threshold > 0 && !is_on_path("cosign") {
+        print::note("warning: [supply] needs `cosign`, which is not on the PATH");
+    }
     let driven = context.is_supervised()?;
     if context.global.json {
         let providers: Vec<_> = context

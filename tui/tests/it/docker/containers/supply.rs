@@ -166,6 +166,10 @@ fn only_a_signature_of_a_trusted_key_allows_an_image() {
         String::from_utf8_lossy(&done.stderr).contains("`cosign` is not on the PATH");
     assert!(done.status.code() == Some(71) && is_explained, "{done:?}");
 
+    write(world, &(group("web", current, "") + &trusting("'cosign.key'") + "[supply.sbom]\n"));
+    rig.refused(&["supply", "verify"], "this is a private key");
+    rig.refused(&["supply", "verify"], "sbom not checked");
+
     write(world, &(group("web", &rig.tag(), "") + "[supply]\nimages = 'digests'\n"));
     rig.refused(&["plan"], "allows no tag");
 }
@@ -219,6 +223,7 @@ fn the_example_binds_its_evidence_and_checks_the_locked_digest() {
     until_true("status shows the refusal", || {
         rig.fleet.world.status()["supply"].to_string().contains("CVE-2030-1")
     });
+    assert!(rig.fleet.world.expect(0, &["metrics"]).out.contains("\nlevelhead_images_refused 1\n"));
     assert_eq!(rig.fleet.ids(), before);
     down(&rig.fleet);
 }
@@ -295,5 +300,46 @@ fn an_automatic_rollback_waits_for_its_image_to_pass() {
         world.expect(0, &["exec", "web-0", "--", "/busybox", "cat", "/index.html"]).out,
         "old"
     );
+    down(&rig.fleet);
+}
+
+#[test]
+fn a_recovered_restart_stops_no_node_until_its_image_passes() {
+    let Some(mut rig) = Rig::new() else { return };
+    let image = rig.push("one");
+    rig.sign("cosign", "", &image);
+    let file = group("web", &image, "count = 2").replace("'50ms'", "'6s'");
+    write(&rig.fleet.world, &(file + &trusting("'cosign.pub'")));
+    rig.fleet.world.drive();
+    rig.fleet.world.until_state("converged");
+    let stops = |rig: &Rig| {
+        let steps = rig.fleet.world.json(&["trace", "web"])["steps"].take();
+        steps.as_array().unwrap().iter().filter(|it| it["action"] == "CancelBootstrap").count()
+    };
+
+    // The driver ends while web-0 settles, before it is the turn of web-1.
+    rig.fleet.world.expect(0, &["restart", "web", "--yes", "--detach"]);
+    until_true("web-0 starts again", || {
+        rig.fleet.world.status()["nodes"][0]["stage"] == "bootstrap-running"
+    });
+    rig.fleet.world.stop_drivers();
+    rig.sh("mv cosign.pub cosign.revoked");
+    rig.fleet.world.drive();
+    rig.until_event(&["before restarting nodes", "is refused"]);
+    until_true("both are ready", || rig.fleet.world.status()["ready"] == 2);
+    let refusals = |rig: &Rig| {
+        let events = rig.fleet.world.events();
+        let is_refusal = |it: &&Value| {
+            ["before restarting", "is refused"].iter().all(|part| it.to_string().contains(part))
+        };
+        events.iter().filter(is_refusal).map(|it| it["count"].as_u64().unwrap()).sum::<u64>()
+    };
+    let seen = refusals(&rig);
+    until_true("the image is checked again", || refusals(&rig) > seen);
+    assert_eq!((stops(&rig), &rig.fleet.world.status()["ready"]), (1, &json!(2)));
+
+    rig.sh("mv cosign.revoked cosign.pub");
+    rig.fleet.world.until_state("converged");
+    assert_eq!(stops(&rig), 2);
     down(&rig.fleet);
 }
