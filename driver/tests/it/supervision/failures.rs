@@ -164,9 +164,10 @@ fn reported_exit_is_repaired_without_a_listing() {
     let mut env = TestEnv::new(3);
     env.listing_period = Duration::from_hours(1);
     let run = env.up(&[("web", 3)]);
+    let listings = env.world.with(|state| state.listings);
     env.world.exit("web-1", 1);
     assert_replaced(&env, &run);
-    assert_eq!(env.world.with(|state| state.listings), 1);
+    assert_eq!(env.world.with(|state| state.listings), listings);
     run.stop();
     env.world.assert_invariants();
 }

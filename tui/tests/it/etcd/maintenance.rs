@@ -9,7 +9,7 @@ use crate::{
 };
 
 fn file(value: u32) -> String {
-    format!("{}{}boot.env.VALUE = '{value}'\n", closed(), servers("web", 1))
+    format!("{}{}[group.web.boot.env]\nVALUE = '{value}'\n", closed(), servers("web", 1))
 }
 
 fn deferred(machine: &Machine) -> serde_json::Value {
@@ -41,7 +41,9 @@ fn a_cancellation_holds_although_the_copies_differ_by_a_comment() {
     first.expect(0, &["maintenance", "cancel"]);
     first.signal(Signal::TERM);
     rig.until_leader(&second);
-    second.until_state("converged");
+    until_true("the successor has read its file", || {
+        second.status()["file"]["revised"][0].is_array()
+    });
     assert_eq!(deferred(&second)["cancelled"], true);
     rig.write(&second, &file(3));
     until_true("an edit is deferred again", || deferred(&second)["cancelled"] == false);

@@ -1,11 +1,11 @@
 //! The behaviour that needs no cluster: invalid settings, the supply policy and proxies.
 
-use std::net::TcpListener;
+use std::net::{SocketAddr, TcpListener};
 
 use serde_json::json;
 
 use super::support::{POD, world};
-use crate::support::world::until_true;
+use crate::support::world::{World, until_true};
 
 #[test]
 fn settings_that_a_pod_cannot_have_are_explained() {
@@ -27,6 +27,19 @@ fn settings_that_a_pod_cannot_have_are_explained() {
     }
 }
 
+/// A run whose kubeconfig names `server`.
+fn world_at(server: SocketAddr, rest: &str) -> World {
+    let world = world(&format!("kubeconfig = 'kubeconfig'\n{rest}"));
+    let config = json!({
+        "current-context": "it",
+        "contexts": [{"name": "it", "context": {"cluster": "it", "user": "it"}}],
+        "clusters": [{"name": "it", "cluster": {"server": format!("https://{server}")}}],
+        "users": [{"name": "it", "user": {}}],
+    });
+    std::fs::write(world.dir().join("kubeconfig"), config.to_string()).unwrap();
+    world
+}
+
 #[test]
 fn the_supply_policy_covers_init_containers() {
     let pinned = format!("app@sha256:{}", "0".repeat(64));
@@ -36,23 +49,18 @@ fn the_supply_policy_covers_init_containers() {
              kubernetes.spec.initContainers = [{{ name = 'first', image = '{init}' }}]\n"
         )
     };
-    let refused = world(&file("setup:1")).expect(71, &["supply", "verify"]).out;
+    let unused = TcpListener::bind("127.0.0.1:0").unwrap();
+    let world = |init: &str| world_at(unused.local_addr().unwrap(), &file(init));
+    let refused = world("setup:1").expect(71, &["supply", "verify"]).out;
     assert!(refused.contains("web: refused: setup:1"), "{refused}");
-    world(&file(&format!("setup-{pinned}"))).expect(0, &["supply", "verify"]);
+    world(&format!("setup-{pinned}")).expect(0, &["supply", "verify"]);
 }
 
 #[test]
 fn a_proxy_is_used_unless_no_proxy_names_the_server() {
     let [server, proxy] = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-    let mut world = world(&format!("kubeconfig = 'kubeconfig'\n[group.web]\n{POD}\n"));
-    let cluster = json!({"server": format!("https://{}", server.local_addr().unwrap())});
-    let config = json!({
-        "current-context": "it",
-        "contexts": [{"name": "it", "context": {"cluster": "it", "user": "it"}}],
-        "clusters": [{"name": "it", "cluster": cluster}],
-        "users": [{"name": "it", "user": {}}],
-    });
-    std::fs::write(world.dir().join("kubeconfig"), config.to_string()).unwrap();
+    let address = server.local_addr().unwrap();
+    let mut world = world_at(address, &format!("[group.web]\n{POD}\n"));
     for (exempt, reached) in [("127.0.0.1", &server), ("localhost", &proxy)] {
         let address = format!("HTTPS_PROXY=http://{}", proxy.local_addr().unwrap());
         world.run_under(vec!["env".to_owned(), address, format!("NO_PROXY={exempt}")]);
