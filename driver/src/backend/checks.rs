@@ -147,7 +147,7 @@ pub(super) const fn unknown_outcome(message: Redacted) -> EffectFailure {
     EffectFailure { certainty: Certainty::Ambiguous, class: FailureClass::Unavailable, message }
 }
 
-/// Stands in for the images of an engine on another driver's machine.
+/// Refuses every call about the images of an engine on another driver's machine.
 impl ImageStore for Guarded {
     fn images(&self, _run: Uuid) -> BoxFuture<'_, Vec<Result<StoredImage, AccessError>>> {
         Box::pin(ready(vec![Err(AccessError::failed(ELSEWHERE))]))

@@ -54,7 +54,10 @@ fn find(
     let Some(operation) = id.map(|id| reader.operation(id)).transpose()?.flatten() else {
         let wanted = match id {
             Some(id) => id.to_string(),
-            None => format!("of a group `{}`", which.unwrap_or_default()),
+            None => format!(
+                "of `{}`, which is unknown or has only pruned ones",
+                which.unwrap_or_default()
+            ),
         };
         let text = format!(
             "the journal has no operation {wanted}; its oldest is {} and its newest is {}",

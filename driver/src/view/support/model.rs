@@ -40,10 +40,10 @@ impl BundleView {
         Receipt::all(paths).into_iter().filter(is_there).map(view).collect()
     }
 
-    /// Names the newest bundle in the explanation of each node that last changed before it was made.
+    /// Names the newest bundle in each explanation.
     pub fn explain(paths: &StatePaths, views: &mut [ExplainView]) {
         let Some(newest) = Self::all(paths).pop() else { return };
-        for view in views.iter_mut().filter(|view| view.node.since <= newest.created) {
+        for view in views {
             view.facts.push(FactView::text("support bundle", newest.path.clone()));
         }
     }

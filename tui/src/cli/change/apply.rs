@@ -60,7 +60,7 @@ pub(crate) async fn change(
         if !request.is_step {
             deletion.lines(&plan).iter().for_each(print::note);
         }
-        request.check_window(&plan)?;
+        request.check_window(&plan).map_err(|failure| request.with_deferral(failure, &edit))?;
         let mut confirmation = request.flags.confirmation();
         if !request.flags.yes && !plan.empty {
             let started = Instant::now();

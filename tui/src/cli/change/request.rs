@@ -56,6 +56,21 @@ impl<'c> ChangeRequest<'c> {
         outside.map_or(Ok(()), |outside| Err(outside.refusal().into()))
     }
 
+    /// Adds to the refusal of a file that its driver still applies it later.
+    pub(crate) fn with_deferral(&self, mut failure: Failure, edit: &Edit) -> Failure {
+        let is_local = self.context.remote.is_none();
+        if matches!(edit, Edit::File { .. })
+            && is_local
+            && self.context.is_driven().unwrap_or(false)
+        {
+            let cancel = self.context.command("maintenance cancel");
+            failure.details.push(format!(
+                "The driver applies an edit of its file when a window opens, unless you run `{cancel}`."
+            ));
+        }
+        failure
+    }
+
     /// Plans `edit` within the deadline.
     pub(crate) async fn planned(&self, edit: &Edit) -> Result<PlanView, Failure> {
         let change = self.change(edit);

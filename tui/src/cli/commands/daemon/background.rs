@@ -268,6 +268,11 @@ pub(crate) fn announce(context: &Context, pid: u32) {
         ));
     } else {
         print::note(format!("supervised by the driver that was already running, process {pid}"));
+        if std::env::vars_os().any(|(name, _)| name.as_encoded_bytes().starts_with(b"OTEL_")) {
+            print::note(
+                "it keeps its own OTEL_* variables; to change them, run `driver --stop` first",
+            );
+        }
     }
 }
 

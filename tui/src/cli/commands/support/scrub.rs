@@ -8,6 +8,8 @@ use reconciler_core::redact::{MARK, arguments, output_line};
 use regex::{Captures, Regex};
 use serde_json::Value;
 
+/// The only field of the object that a TOML date is read as.
+const TOML_DATE: &str = "$__toml_private_datetime";
 /// The text that replaces the output of a node.
 const LEFT_OUT: &str = "[node output left out]";
 /// The phrases after which a message quotes a workload, a hook or a probe command.
@@ -94,6 +96,9 @@ impl Scrubber {
     fn field(&self, name: &str, value: &mut Value) {
         // A record keeps the last output of a node, and of its probes, in these fields.
         let is_output = matches!(name, "said" | "tail") && self.quoted_output.is_some();
+        if let Some(date) = value.get(TOML_DATE).cloned() {
+            *value = date;
+        }
         if is_output && value.as_str().is_some_and(|text| !text.is_empty()) {
             *value = LEFT_OUT.into();
         } else if let Some(table) = value.as_object_mut().filter(|_| is_private_table(name)) {
@@ -110,6 +115,13 @@ impl Scrubber {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_toml_date_stays_readable() {
+        let mut file: Value = toml::from_str("expires = 2027-02-01").unwrap();
+        Scrubber::new(Secrets::default(), false).json(&mut file);
+        assert_eq!(file, serde_json::json!({"expires": "2027-02-01"}));
+    }
 
     #[test]
     fn secrets_of_unknown_value_and_quoted_output_are_removed() {
