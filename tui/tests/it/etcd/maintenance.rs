@@ -35,7 +35,11 @@ fn a_cancellation_holds_although_the_copies_differ_by_a_comment() {
     let [first, second] = deferring(&rig);
     for words in [&["maintenance", "status"][..], &["explain", "web"]] {
         let done = second.expect(0, words);
-        assert!(!format!("{done:?}").contains("no driver is running"), "{done:?}");
+        let text = format!("{done:?}");
+        assert!(
+            !text.contains("no driver is running") && !text.contains("not supervised"),
+            "{text}"
+        );
     }
     rig.write(&second, &(file(2) + "# A comment.\n"));
     first.expect(0, &["maintenance", "cancel"]);

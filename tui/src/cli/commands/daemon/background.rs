@@ -8,7 +8,7 @@ use std::{
 };
 
 use clap::Args;
-use driver::{Driver, Handle, Role, StartMode, StopReason, view::RunState};
+use driver::{Driver, DriverClient, Handle, Role, StartMode, StopReason, view::RunState};
 use tokio::sync::watch;
 
 use super::standby::{self, Process};
@@ -223,8 +223,8 @@ pub(crate) async fn start(context: &Context, pace: Duration) -> Outcome {
     if let Some(cluster) = context.cluster()? {
         return start_candidate(context, &cluster, &launcher, pace).await;
     }
-    let (_link, pid) = launcher.connect_lasting(context, pace).await?;
-    announce(context, pid);
+    let (link, pid) = launcher.connect_lasting(context, pace).await?;
+    announce(context, &link, pid).await;
     launcher.release().await;
     if context.global.json {
         print::json(&serde_json::json!({ "pid": pid }))?;
@@ -261,18 +261,21 @@ async fn start_candidate(
 }
 
 /// Reports the driver, and keeps it running if `up --logs` started it.
-pub(crate) fn announce(context: &Context, pid: u32) {
+pub(crate) async fn announce(context: &Context, link: &DriverClient, pid: u32) {
     if BackgroundDriver::find(&context.paths).is_some_and(|driver| driver.send(Request::Stay)) {
         print::note(format!(
             "supervised in the background by process {pid}, until `down` or `driver --stop`"
         ));
     } else {
         print::note(format!("supervised by the driver that was already running, process {pid}"));
-        if std::env::vars_os().any(|(name, _)| name.as_encoded_bytes().starts_with(b"OTEL_")) {
-            print::note(
-                "it keeps its own OTEL_* variables; to change them, run `driver --stop` first",
-            );
-        }
+    }
+    let endpoints = ["OTEL_EXPORTER_OTLP_ENDPOINT", "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT"];
+    let wants_traces =
+        endpoints.iter().any(|name| std::env::var_os(name).is_some_and(|it| !it.is_empty()));
+    if wants_traces && matches!(link.trace_export().await, Ok(None)) {
+        print::note(
+            "it exports no traces; a driver reads the OTEL_* variables only when it starts",
+        );
     }
 }
 

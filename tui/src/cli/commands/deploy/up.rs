@@ -99,7 +99,7 @@ async fn apply(
         let (link, pid) =
             deadline.wait("the driver that will supervise the run", lasting).await??;
         if background {
-            announce(context, pid);
+            announce(context, &link, pid).await;
         }
         if logs { follow(context, &link, &edit).await } else { Ok(applied) }
     };

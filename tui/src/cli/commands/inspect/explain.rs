@@ -5,6 +5,7 @@
 use driver::{
     Offline, StartMode,
     api::CallError,
+    system_clock,
     view::{BundleView, ExplainView, Refusal},
 };
 use reconciler_core::id::ResourceId;
@@ -35,7 +36,7 @@ pub(crate) async fn run(context: &Context, subject: &str, short: bool) -> Outcom
         return Ok(Exit::Done);
     }
     if !views.iter().all(|view| view.driven) {
-        print::note(status::no_driver_note(context));
+        print::note("no driver is running; the nodes are not supervised");
     }
     for view in &views {
         let shown = if short { vec![line(view)] } else { lines(view) };
@@ -74,12 +75,19 @@ async fn explained(context: &Context, subject: &str) -> Result<Vec<ExplainView>,
             | CallError::Call(_) => error.into(),
         });
     }
-    let options = context.options(StartMode::Waiting, std::time::Duration::ZERO);
-    let inspected = Offline::open(&context.paths)?.inspect(&options).await;
-    let mut views = inspected.published.explain(subject).map_err(unknown)?;
-    for view in &mut views {
-        status::mark_stale(&mut view.node, &inspected.stale);
-    }
+    let (offline, shape) = (Offline::open(&context.paths)?, &context.loaded.shape);
+    let mut views = if let Some(leader) = status::leader(status::drivers(context).await.as_ref()) {
+        let journaled = offline.led_by(leader, &shape.run, shape.uuid, system_clock()());
+        journaled.explain(subject).map_err(unknown)?
+    } else {
+        let options = context.options(StartMode::Waiting, std::time::Duration::ZERO);
+        let inspected = offline.inspect(&options).await;
+        let mut views = inspected.published.explain(subject).map_err(unknown)?;
+        for view in &mut views {
+            status::mark_stale(&mut view.node, &inspected.stale);
+        }
+        views
+    };
     BundleView::explain(&context.paths, &mut views);
     Ok(views)
 }

@@ -100,7 +100,7 @@ pub(crate) async fn json(context: &Context) -> Result<serde_json::Value, Failure
 }
 
 /// The drivers of a run in etcd, or why they are unknown. `None` for another run.
-async fn drivers(context: &Context) -> Option<Result<Drivers, String>> {
+pub(super) async fn drivers(context: &Context) -> Option<Result<Drivers, String>> {
     if let Some(remote) = &context.remote {
         let link = driver::DriverClient::Attached(remote.client.clone());
         return link.drivers().await.map_err(|error| error.to_string()).transpose();
@@ -110,7 +110,7 @@ async fn drivers(context: &Context) -> Option<Result<Drivers, String>> {
     Some(read.map_err(|error| error.to_string()))
 }
 
-fn leader(drivers: Option<&Result<Drivers, String>>) -> Option<&Member> {
+pub(super) fn leader(drivers: Option<&Result<Drivers, String>>) -> Option<&Member> {
     drivers?.as_ref().ok()?.leader.as_ref()
 }
 
@@ -296,13 +296,4 @@ fn revised(context: &Context, view: &RunView) -> Vec<(GroupId, String, String)> 
     let file = &context.loaded.shape;
     let declared = config::file_revisions(file, context.config.applied().unwrap_or(file));
     config::revised(&declared, &live.collect())
-}
-
-/// Explains why a command has no driver on this machine to ask.
-pub(super) fn no_driver_note(context: &Context) -> &'static str {
-    if context.is_supervised().unwrap_or(false) {
-        "the leader is on another machine; use --attach for its view"
-    } else {
-        "no driver is running; the nodes are not supervised"
-    }
 }

@@ -118,11 +118,15 @@ fn notes(context: &Context, view: &UsageView, is_driven: bool) -> Vec<String> {
     let missing = view.unavailable.iter();
     let missing = missing.map(|(name, why)| format!("no CPU or memory from `{name}`: {why}"));
     let unsupervised = !is_driven && !view.nodes.is_empty();
-    unsupervised
-        .then(|| super::status::no_driver_note(context).to_owned())
-        .into_iter()
-        .chain(missing)
-        .collect()
+    unsupervised.then(|| no_driver_note(context).to_owned()).into_iter().chain(missing).collect()
+}
+
+fn no_driver_note(context: &Context) -> &'static str {
+    if context.is_supervised().unwrap_or(false) {
+        "the leader is on another machine; use --attach for its view"
+    } else {
+        "no driver is running; the nodes are not supervised"
+    }
 }
 
 /// A group or a node.
