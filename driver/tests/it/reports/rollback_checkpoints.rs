@@ -125,14 +125,22 @@ fn irreversible_effect_safe_hold_lasts_as_long_as_the_hold() {
 
 #[test]
 fn restored_health_safe_hold_of_node_and_rollback() {
-    let mut env = update_env();
-    env.policy.probes.startup = Some(probe(100));
-    let run = env.up(&[("web", 2)]);
-    env.world.with(|state| state.failing.insert(ProbeKind::Startup));
-    fail_update(&env, &run);
-    operation_reaches(&env, "rollback-restored-health-safe-hold");
-    step_reaches(&env, "web-0:restored-health-safe-hold");
-    run.stop();
+    // The node whose probe fails first begins the hold, and only web-0 has a step to mark.
+    for _try in 0..20 {
+        let mut env = update_env();
+        env.policy.probes.startup = Some(probe(100));
+        let run = env.up(&[("web", 2)]);
+        env.world.with(|state| state.failing.insert(ProbeKind::Startup));
+        fail_update(&env, &run);
+        operation_reaches(&env, "rollback-restored-health-safe-hold");
+        if held(&run, "web", HoldCode::RestoredHealthFailed).starts_with("web-0") {
+            step_reaches(&env, "web-0:restored-health-safe-hold");
+            run.stop();
+            return;
+        }
+        run.stop();
+    }
+    panic!("web-0 never failed its probe first");
 }
 
 #[test]
