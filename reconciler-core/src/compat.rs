@@ -4,17 +4,19 @@
 //! that programs written against the release still compile. New code uses the new names.
 //! Renamed methods forward to their new names.
 
-use alloc::{string::String, vec::Vec};
+use alloc::{boxed::Box, string::String, sync::Arc, vec::Vec};
 
 use crate::{
     checkpoint::CheckpointClass,
-    desired::{DesiredRunState, ProbeKind},
-    effect::{Listing, OwnedLease, WorkloadState},
+    desired::{DesiredRunState, ProbeKind, RunNodeGroupSpec},
+    effect::{HookRun, Listing, NodeManagerCommand, OwnedLease, WorkloadState},
+    fold::Transition,
     id::{AttemptId, LogicalNodeId, ProviderName, RevisionDigest, SessionId},
     observed::{
         ClusterState, NodeRecord, Prior, ProbeStatus, ProviderMetadata, RollbackUnavailable,
         Rollout,
     },
+    reconcile::{Reason, Rule},
     time::Timestamp,
 };
 
@@ -51,6 +53,36 @@ pub(crate) mod saga {
         EffectEvidence as Sight, ManualRecoveryReason as LeftToPerson,
         manual_recovery_reason as left_to_person,
     };
+}
+
+/// The decision for a slot in one pass. A [`Pass`](crate::reconcile::Pass) lists the decisions of
+/// all slots by kind.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Decision {
+    /// The slot needs nothing.
+    Steady,
+    /// The slot waits.
+    Wait(Reason),
+    /// A command is dispatched.
+    Command(NodeManagerCommand),
+    /// A hook runs.
+    Hook(Box<HookRun>),
+    /// The slot gets its first record.
+    Start(Arc<RunNodeGroupSpec>),
+    /// The slot's record changes.
+    Move(Transition),
+}
+
+impl Rule {
+    /// The words before the name of the host that a slot waits for.
+    pub const UNREACHABLE_HOST: &str = "unreachable host ";
+
+    /// True if the slot waits for the restart budget. A rule has only the text of its wait, so
+    /// prefer [`Wait::RestartBudget`](crate::reconcile::Wait::RestartBudget).
+    pub fn awaits_restart_budget(&self) -> bool {
+        let Self::Retry { tries: 0, message } = self else { return false };
+        message.as_str().starts_with("the restart budget")
+    }
 }
 
 impl CheckpointClass {

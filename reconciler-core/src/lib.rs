@@ -13,8 +13,8 @@
 //! 1. A [`ClusterShape`](desired::ClusterShape) is the **desired** state: groups of identical
 //!    nodes. Each node fills a *slot* such as `web-0`, and each try at filling it is an *attempt*.
 //! 2. A [`ClusterState`](observed::ClusterState) is the **observed** state: one record per slot.
-//! 3. [`reconcile`](reconcile::reconcile) compares the two and returns at most one step per
-//!    attempt. One call is a *pass*. It is level-triggered: the result depends on the two states
+//! 3. [`decide`](reconcile::decide) compares the two and returns at most one step per attempt, and
+//!    a [`Wait`](reconcile::Wait) for each that cannot proceed. One call is a *pass*. It is level-triggered: the result depends on the two states
 //!    and the time, never on the event that prompted the pass.
 //! 4. A step is either a change to a record or an **effect**: a
 //!    [command](effect::NodeManagerCommand) or hook that the caller sends to a provider.

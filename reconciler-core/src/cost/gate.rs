@@ -1,12 +1,11 @@
 //! Holds back leases that the budget has no room for.
 
-use alloc::{format, string::String};
-
 use super::{Rate, price};
 use crate::{
     desired::{Budget, ClusterShape},
     money::Money,
     observed::{ClusterState, NodeRecord},
+    reconcile::MoneyWait,
 };
 
 /// Admits the leases of one pass.
@@ -26,24 +25,21 @@ impl<'a> Gate<'a> {
     }
 
     /// Reserves the highest price of the attempt's lease, or says what the attempt waits for.
-    pub(crate) fn refusal(&mut self, attempt: &NodeRecord) -> Option<String> {
+    pub(crate) fn refusal(&mut self, attempt: &NodeRecord) -> Option<MoneyWait> {
         let price = price::of_attempt(attempt, self.state.prices());
         if price == Some(Money::ZERO) {
             return None;
         }
         if self.budget.expiry.exhausted_at.is_some() {
-            return Some("`levelhead budget clear`, because max_total was reached".into());
+            return Some(MoneyWait::TotalReached);
         }
         let limit = self.budget.max_per_hour?;
         let Some(price) = price else {
-            let provider = &attempt.spec.provider;
-            return Some(format!("a max_price at provider {provider}, which max_per_hour needs"));
+            return Some(MoneyWait::NoPrice(attempt.spec.provider.clone()));
         };
         let taken = self.taken.get_or_insert_with(|| Rate::of(self.state).total());
         if taken.plus(price) > limit {
-            return Some(format!(
-                "room in the budget: {taken}/h plus up to {price}/h would exceed max_per_hour of {limit}"
-            ));
+            return Some(MoneyWait::HourlyLimit { taken: *taken, price, limit });
         }
         *taken = taken.plus(price);
         None

@@ -8,12 +8,12 @@ use crate::{
     desired::ClusterShape,
     id::LogicalNodeId,
     observed::ClusterState,
-    reconcile::{DependencyStatus, Rule},
+    reconcile::{DependencyStatus, Rule, Wait},
 };
 
 /// True for rules that keep applying even if every effect succeeds.
-pub(super) fn is_blocking(rule: &Rule) -> bool {
-    rule.awaits_host()
+pub(super) fn is_blocking(rule: &Rule, wait: Option<&Wait>) -> bool {
+    matches!(wait, Some(Wait::Host(_)))
         || matches!(
             rule,
             Rule::Held(..)

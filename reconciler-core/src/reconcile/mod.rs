@@ -1,8 +1,10 @@
 //! The reconciler: compares observed with desired state and decides at most one step per attempt.
 //!
 //! It is pure and level-triggered: the same state, shape and time give the same plan, whatever
-//! triggered the pass. [`reconcile`] decides every slot. [`reconcile_some`] decides only the given
-//! slots, and a property test checks that the two agree.
+//! triggered the pass. [`decide`] decides every slot. [`decide_some`] decides only the given
+//! slots, and a property test checks that the two agree. Both return a [`Pass`]: the steps, and a
+//! typed [`Wait`] for each node that waits for something outside itself. [`reconcile`] and
+//! [`reconcile_some`] return only the steps.
 
 mod blocked;
 mod budget;
@@ -13,6 +15,7 @@ mod pass;
 mod resources;
 mod restart_budget;
 mod rollout;
+mod wait;
 
 pub use blocked::{Parked, Parking};
 pub(crate) use dependencies::DependencyStatus;
@@ -25,15 +28,16 @@ pub use explain::{
     node::{Explanation, explain},
     reason::{Reason, Rule},
 };
-pub use node::{decision::Decision, rules::reconcile_node};
-pub use pass::{ReconcilePlan, Start, reconcile, reconcile_some};
+pub use node::rules::reconcile_node;
+pub use pass::{Pass, ReconcilePlan, Start, decide, decide_some, reconcile, reconcile_some};
 pub use resources::{
     demand::{resource_demand, resource_steps},
     outlook::{OutstandingResource, resource_outlook},
     routing::{connection_wait, serving},
 };
 pub use rollout::migration::{MigrationObstacle, check_migration, is_migrated};
+pub use wait::{HostNeed, HostWait, MoneyWait, PlaceWait, Wait, WaitCode, Waits};
 
 #[doc(hidden)]
 pub use crate::compat::reconcile::*;
-pub use crate::fold::RolloutChange;
+pub use crate::{compat::Decision, fold::RolloutChange};

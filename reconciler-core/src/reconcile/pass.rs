@@ -15,6 +15,7 @@ use super::{
         rules,
     },
     rollout::{deadline, moves, progress, surge},
+    wait::{Obstacle, Waits},
 };
 use crate::{
     desired::{ClusterShape, LogicalNodeSpec, RunNodeGroupSpec},
@@ -133,36 +134,6 @@ impl ReconcilePlan {
         }
     }
 
-    /// Decides both attempts of a slot. A promotion excludes any other decision for the slot.
-    fn decide(
-        &mut self,
-        name: &GroupId,
-        index: u32,
-        record: Option<&NodeRecord>,
-        group: &mut GroupContext<'_>,
-        now: Timestamp,
-    ) {
-        let shape = group.shape;
-        let slot = || LogicalNodeId::new(name.clone(), index);
-        if let Some(record) = record
-            && let Some(second) = &record.second
-        {
-            let surge_decision = surge::decide(record, second, group, now);
-            if matches!(surge_decision, Decision::Move(Transition::Promote)) {
-                return self.add(slot(), surge_decision, shape, now);
-            }
-            self.add_second(&slot(), surge_decision, now);
-        }
-        let decision = match group.returned.remove(&index) {
-            Some(returned) => Decision::Move(Transition::ComeBack(returned)),
-            None if group.moves.is_empty() => rules::decide(index, record, group, now),
-            None => moves::or_rules(index, record, group, now),
-        };
-        if !matches!(decision, Decision::Steady) {
-            self.add(slot(), decision, shape, now);
-        }
-    }
-
     fn add_rollout(&mut self, group: &GroupContext<'_>, now: Timestamp) {
         let change = progress::decide(group, now);
         let clock = deadline::decide(group, change.as_ref(), now);
@@ -196,7 +167,7 @@ impl ReconcilePlan {
         self.requeue(reason.until, now);
         match decision {
             Decision::Steady | Decision::Start(_) => {}
-            Decision::Wait(Reason { rung: rule, until }) => {
+            Decision::Wait(Reason { rung: rule, until }, _) => {
                 let needs_inspection = matches!(rule, Rule::Ambiguous(_) | Rule::Verifying);
                 if needs_inspection && until.is_none_or(|at| at <= now) {
                     self.second_looks.push(slot.clone());
@@ -228,7 +199,7 @@ impl ReconcilePlan {
     ) {
         match decision {
             Decision::Steady => {}
-            Decision::Wait(reason) => self.add_wait(slot, reason, now),
+            Decision::Wait(reason, _) => self.add_wait(slot, reason, now),
             Decision::Start(group) => {
                 let (run, born) = (shape.uuid, shape.generation);
                 self.add_reason(&slot, || Rule::Insert);
@@ -273,6 +244,64 @@ impl ReconcilePlan {
     }
 }
 
+/// The result of one pass: the steps to take, and the reasons that other nodes wait.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[must_use = "a plan does nothing until it is journaled and carried out"]
+#[non_exhaustive]
+pub struct Pass {
+    /// The steps, and the rule that decided each slot.
+    pub plan: ReconcilePlan,
+    /// The attempts that wait for something outside themselves.
+    pub waits: Waits,
+}
+
+impl Pass {
+    /// Decides both attempts of a slot. A promotion excludes any other decision for the slot.
+    fn decide(
+        &mut self,
+        name: &GroupId,
+        index: u32,
+        record: Option<&NodeRecord>,
+        group: &mut GroupContext<'_>,
+        now: Timestamp,
+    ) {
+        let shape = group.shape;
+        let slot = || LogicalNodeId::new(name.clone(), index);
+        if let Some(record) = record
+            && let Some(second) = &record.second
+        {
+            let surge_decision = surge::decide(record, second, group, now);
+            if matches!(surge_decision, Decision::Move(Transition::Promote)) {
+                return self.plan.add(slot(), surge_decision, shape, now);
+            }
+            self.note_wait(slot, AttemptSide::Second, &surge_decision);
+            self.plan.add_second(&slot(), surge_decision, now);
+        }
+        let decision = match group.returned.remove(&index) {
+            Some(returned) => Decision::Move(Transition::ComeBack(returned)),
+            None if group.moves.is_empty() => rules::decide(index, record, group, now),
+            None => moves::or_rules(index, record, group, now),
+        };
+        if !matches!(decision, Decision::Steady) {
+            self.note_wait(slot, AttemptSide::Present, &decision);
+            self.plan.add(slot(), decision, shape, now);
+        }
+    }
+
+    #[inline]
+    fn note_wait(
+        &mut self,
+        slot: impl Fn() -> LogicalNodeId,
+        side: AttemptSide,
+        decision: &Decision,
+    ) {
+        if let Decision::Wait(reason, wait @ Some(_)) = decision {
+            let obstacle = Obstacle { rule: reason.rung.clone(), wait: wait.clone() };
+            self.waits.insert(slot(), side, obstacle);
+        }
+    }
+}
+
 /// Appends to `list`. If it is full, it grows by the number of slots still to be decided.
 fn append<T, R>(list: &mut Vec<T>, reasons: &Vec<R>, make: impl FnOnce() -> T) {
     if list.len() == list.capacity() {
@@ -282,8 +311,8 @@ fn append<T, R>(list: &mut Vec<T>, reasons: &Vec<R>, make: impl FnOnce() -> T) {
 }
 
 /// Decides every slot that is desired or has a record.
-pub fn reconcile(observed: &ClusterState, desired: &ClusterShape, now: Timestamp) -> ReconcilePlan {
-    let (mut plan, placer) = (ReconcilePlan::default(), Placer::new(observed, desired));
+pub fn decide(observed: &ClusterState, desired: &ClusterShape, now: Timestamp) -> Pass {
+    let (mut pass, placer) = (Pass::default(), Placer::new(observed, desired));
     let mut wanted = desired.summaries().iter().peekable();
     let mut known = observed.summaries().peekable();
     let (mut reserved, with_rules) = (false, &desired.placement().groups);
@@ -292,7 +321,7 @@ pub fn reconcile(observed: &ClusterState, desired: &ClusterShape, now: Timestamp
             (Some((name, _)), Some((other, _))) => name.cmp(other),
             (Some(_), None) => Ordering::Less,
             (None, Some(_)) => Ordering::Greater,
-            (None, None) => return plan.within_budgets(observed, desired, now),
+            (None, None) => return pass.within_budgets(observed, desired, now),
         };
         let spec = if order.is_le() { wanted.next() } else { None };
         let seen = if order.is_ge() { known.next() } else { None };
@@ -312,34 +341,34 @@ pub fn reconcile(observed: &ClusterState, desired: &ClusterShape, now: Timestamp
             continue;
         }
         let mut context = GroupContext::of(&placer, group, now);
-        plan.add_rollout(&context, now);
+        pass.plan.add_rollout(&context, now);
         if !whole {
             if !core::mem::replace(&mut reserved, true) {
-                plan.reserve(observed, desired);
+                pass.plan.reserve(observed, desired);
             }
-            whole_group(&mut plan, group, spec, state, &mut context, now);
+            whole_group(&mut pass, group, spec, state, &mut context, now);
         }
     }
 }
 
-/// Decides only `slots`. The result equals that of [`reconcile`] if no other slot needs a decision.
-pub fn reconcile_some(
+/// Decides only `slots`. The result equals that of [`decide`] if no other slot needs a decision.
+pub fn decide_some(
     observed: &ClusterState,
     desired: &ClusterShape,
     now: Timestamp,
     slots: &Slots,
-) -> ReconcilePlan {
-    let (mut plan, placer) = (ReconcilePlan::default(), Placer::new(observed, desired));
-    plan.reasons.reserve(slots.len());
+) -> Pass {
+    let (mut pass, placer) = (Pass::default(), Placer::new(observed, desired));
+    pass.plan.reasons.reserve(slots.len());
     let mut rows = slots.rows().peekable();
     while let Some(&(name, _)) = rows.peek() {
         let mut group = GroupContext::of(&placer, name, now);
-        plan.add_rollout(&group, now);
+        pass.plan.add_rollout(&group, now);
         let mut turns = group.extra_slots(true).into_iter().peekable();
         let state = observed.group(name);
         let mut decide = |index: u32| {
             let record = state.and_then(|state| state.record(index)).map(Shared::as_ref);
-            plan.decide(name, index, record, &mut group, now);
+            pass.decide(name, index, record, &mut group, now);
         };
         // Merge in the slots that changes to other slots have unblocked.
         while let Some((_, row)) = rows.next_if(|(group, _)| *group == name) {
@@ -354,11 +383,26 @@ pub fn reconcile_some(
         }
         turns.for_each(decide);
     }
-    plan.within_budgets(observed, desired, now)
+    pass.within_budgets(observed, desired, now)
+}
+
+/// The steps that [`decide`] returns.
+pub fn reconcile(observed: &ClusterState, desired: &ClusterShape, now: Timestamp) -> ReconcilePlan {
+    decide(observed, desired, now).plan
+}
+
+/// The steps that [`decide_some`] returns.
+pub fn reconcile_some(
+    observed: &ClusterState,
+    desired: &ClusterShape,
+    now: Timestamp,
+    slots: &Slots,
+) -> ReconcilePlan {
+    decide_some(observed, desired, now, slots).plan
 }
 
 fn whole_group(
-    plan: &mut ReconcilePlan,
+    pass: &mut Pass,
     group: &GroupId,
     spec: Option<&Arc<RunNodeGroupSpec>>,
     state: Option<&Shared<GroupState>>,
@@ -368,7 +412,7 @@ fn whole_group(
     let extra_slots = context.extra_slots(false);
     let is_extra = |index: u32| extra_slots.binary_search(&index).is_ok();
     let mut decide = |index: u32, record: Option<&NodeRecord>| {
-        plan.decide(group, index, record, context, now);
+        pass.decide(group, index, record, context, now);
     };
     let count = spec.map_or(0, |spec| spec.count);
     let mut next = 0;

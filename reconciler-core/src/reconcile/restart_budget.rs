@@ -5,16 +5,16 @@
 
 use alloc::{
     collections::{BTreeMap, BTreeSet},
-    format,
     sync::Arc,
     vec::Vec,
 };
 use core::cmp::Reverse;
 
 use super::{
-    explain::reason::{Reason, Rule},
+    explain::reason::Reason,
     node::run_state::is_behind,
-    pass::ReconcilePlan,
+    pass::{Pass, ReconcilePlan},
+    wait::{Obstacle, Wait},
 };
 use crate::{
     desired::{ClusterShape, HookPoint, RestartBudget, RunNodeGroupSpec},
@@ -22,22 +22,12 @@ use crate::{
     fold::Transition,
     id::LogicalNodeId,
     observed::{AttemptSide, ClusterState, NodeRecord, NodeStage},
-    redact::Redacted,
     time::Timestamp,
 };
 
-const AWAITED: &str = "the restart budget";
-
 type Attempt = (LogicalNodeId, AttemptSide);
 
-impl Rule {
-    /// True if the slot waits for the restart budget.
-    pub fn awaits_restart_budget(&self) -> bool {
-        matches!(self, Self::Retry { tries: 0, message } if message.as_str().starts_with(AWAITED))
-    }
-}
-
-impl ReconcilePlan {
+impl Pass {
     /// Moves those restarts to `waiting`. A dry run has no budget, so a plan shows the whole way.
     pub(super) fn within_restart_budget(
         mut self,
@@ -47,28 +37,34 @@ impl ReconcilePlan {
     ) -> Self {
         let budget = desired.run_settings().restart_budget.as_ref();
         let Some(budget) = budget.filter(|_| !observed.quiet) else { return self };
-        let blocked = blocked(budget, &self.restarts(observed, desired), (observed, desired), now);
+        let plan = &mut self.plan;
+        let blocked = blocked(budget, &plan.restarts(observed, desired), (observed, desired), now);
         let allowed = |slot: &LogicalNodeId, side| !blocked.contains_key(&(slot.clone(), side));
-        self.transitions.retain(|(slot, transition)| allowed(slot, unwrapped(transition).1));
-        self.per_node.retain(|(slot, _)| allowed(slot, AttemptSide::Present));
-        self.per_second.retain(|(slot, _)| allowed(slot, AttemptSide::Second));
-        let text = format!("{AWAITED} of {} per {}", budget.attempts, budget.window);
+        plan.transitions.retain(|(slot, transition)| allowed(slot, unwrapped(transition).1));
+        plan.per_node.retain(|(slot, _)| allowed(slot, AttemptSide::Present));
+        plan.per_second.retain(|(slot, _)| allowed(slot, AttemptSide::Second));
+        let obstacle = Obstacle::from(Wait::RestartBudget {
+            attempts: budget.attempts,
+            window: budget.window,
+        });
         for (reasons, side) in [
-            (&mut self.reasons, AttemptSide::Present),
-            (&mut self.second_reasons, AttemptSide::Second),
+            (&mut plan.reasons, AttemptSide::Present),
+            (&mut plan.second_reasons, AttemptSide::Second),
         ] {
             for (slot, reason) in reasons {
                 if let Some(until) = blocked.get(&(slot.clone(), side)).copied() {
-                    let rung = Rule::awaiting(Redacted::new(&text));
-                    *reason = Reason { rung, until: Some(until) };
-                    self.waiting.push(slot.clone());
+                    *reason = Reason { rung: obstacle.rule.clone(), until: Some(until) };
+                    self.waits.insert(slot.clone(), side, obstacle.clone());
+                    plan.waiting.push(slot.clone());
                 }
             }
         }
-        self.requeue_at = self.requeue_at.into_iter().chain(blocked.into_values()).min();
+        plan.requeue_at = plan.requeue_at.into_iter().chain(blocked.into_values()).min();
         self
     }
+}
 
+impl ReconcilePlan {
     /// The attempts that this plan restarts.
     fn restarts(&self, observed: &ClusterState, desired: &ClusterShape) -> BTreeSet<Attempt> {
         let failed = |slot: &LogicalNodeId, side| {

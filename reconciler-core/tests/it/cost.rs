@@ -11,9 +11,9 @@ use reconciler_core::{
     fold::Fact,
     hold::{Hold, HoldCode},
     id::PlanSerial,
-    observed::{ClusterState, NodeRecord, NodeStage, Prices, StageName},
+    observed::{AttemptSide, ClusterState, NodeRecord, NodeStage, Prices, StageName},
     plan::{PlanInput, project_placed},
-    reconcile::reconcile,
+    reconcile::{MoneyWait, Pass, Wait, decide, reconcile},
     redact::Redacted,
     time::{Millis, Timestamp},
 };
@@ -114,7 +114,10 @@ fn a_lease_counts_from_its_request_until_it_is_gone() {
 fn creates_share_the_room_in_the_budget() {
     let shape = hourly(&shape(&[("a", 2), ("b", 1)]), "2");
     let records = [ready(&shape, "a-0", "0.5"), record(&shape, "a-1"), record(&shape, "b-0")];
-    let plan = reconcile(&renting(&[&shape], records), &shape, T0);
+    let Pass { plan, waits, .. } = decide(&renting(&[&shape], records), &shape, T0);
+    let (taken, price, limit) = (dollars("1.5"), dollars("1"), dollars("2"));
+    let wait = Wait::Money(MoneyWait::HourlyLimit { taken, price, limit });
+    assert_eq!(waits.of(&slot("b-0"), AttemptSide::Present), Some(&wait));
     assert_eq!(kinds(&plan.per_node), [("a-1".to_owned(), CommandKind::CreateLease)]);
     assert_eq!(plan.waiting, [slot("b-0")]);
     let reason = plan.reasons.last().unwrap().1.to_string();

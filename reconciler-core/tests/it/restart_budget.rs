@@ -8,7 +8,7 @@ use reconciler_core::{
     effect::FailureClass,
     id::SessionId,
     observed::{NodeRecord, NodeStage, ProviderMetadata, Retry, StageName},
-    reconcile::{ReconcilePlan, reconcile},
+    reconcile::{ReconcilePlan, Wait, decide, reconcile},
     redact::Redacted,
     time::{Millis, Timestamp},
 };
@@ -100,4 +100,16 @@ fn a_lowered_budget_waits_until_enough_restarts_have_left_the_window() {
     let spent = [at(1), at(2), at(3)];
     let turns = [0, 1, 2].map(|ahead| budget.blocks_until(&spent, ahead, at(10)).unwrap());
     assert_eq!(turns, [at(2 + WINDOW), at(3 + WINDOW), at(2 + 2 * WINDOW)]);
+}
+
+#[test]
+fn a_blocked_restart_has_a_wait_that_ends_by_itself() {
+    let shape = budgeted(1);
+    let mut observed = state([crashed(&shape, "web-0")]);
+    observed.set_restarts(vec![at(5)]);
+    let pass = decide(&observed, &shape, at(10));
+    let waits: Vec<_> = pass.waits.iter().map(|(slot, _, wait)| (slot.to_string(), wait)).collect();
+    let expected = Wait::RestartBudget { attempts: 1, window: Millis::new(WINDOW) };
+    assert_eq!(waits, [("web-0".into(), &expected)]);
+    assert!(expected.ends_by_itself());
 }

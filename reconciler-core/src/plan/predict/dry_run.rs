@@ -28,7 +28,7 @@ use crate::{
         step::{Condition, PlanStep, inverse},
         stored::{Specs, hash_plan},
     },
-    reconcile::{Parked, Reason, reconcile_some, standing},
+    reconcile::{Parked, Pass, Reason, decide_some, standing},
     redact::Redacted,
     time::{Millis, Timestamp},
 };
@@ -195,11 +195,12 @@ impl<'a> DryRun<'a> {
     /// Runs one pass on the predicted state. Returns true if anything changed.
     fn round(&mut self, now: Timestamp) -> bool {
         self.parked.release(&self.state, self.input.target, &mut self.work);
-        let mut plan = reconcile_some(&self.state, self.input.target, now, &self.work);
+        let Pass { mut plan, waits, .. } =
+            decide_some(&self.state, self.input.target, now, &self.work);
         self.work = plan.waiting.drain(..).collect();
         self.parked.park(&mut plan.parked);
         for (slot, reason) in &plan.reasons {
-            if is_blocking(&reason.rung) {
+            if is_blocking(&reason.rung, waits.behind(slot, &reason.rung)) {
                 self.blocked.insert(slot.clone(), reason.clone());
             } else {
                 self.blocked.remove(slot);

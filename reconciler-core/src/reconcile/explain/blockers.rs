@@ -13,7 +13,7 @@ use crate::{
     hold::Hold,
     id::{LogicalNodeId, ProviderName},
     observed::GroupState,
-    reconcile::dependencies::Lack,
+    reconcile::{dependencies::Lack, wait::Wait},
 };
 
 /// The command that shows what can be done with an orphan.
@@ -63,14 +63,16 @@ impl Rule {
     }
 
     /// The command that unblocks a slot under this rule, if there is one.
-    pub(crate) fn way_out(&self, slot: &LogicalNodeId) -> Option<String> {
+    pub(crate) fn way_out(&self, slot: &LogicalNodeId, wait: Option<&Wait>) -> Option<String> {
         match self {
             Self::GroupHeld(_) => Some(Hold::way_out(slot.group.as_str())),
             Self::Held(..) => Some(Hold::way_out(&slot.to_string())),
             Self::UpdatePaused => Some(format!("levelhead update {} --resume", slot.group)),
             Self::Off => Some(format!("levelhead start {slot}")),
             Self::Gate(lacks) => start_command(lacks),
-            Self::Retry { .. } if self.awaits_host() => Some("levelhead host list".into()),
+            Self::Retry { .. } if matches!(wait, Some(Wait::Host(_))) => {
+                Some("levelhead host list".into())
+            }
             Self::Steady
             | Self::Step(_)
             | Self::Insert
@@ -150,16 +152,16 @@ impl ExplainInputs<'_> {
         named.into_iter().map(|what| Blocker { what, way_out: Some(LIST_ORPHANS.into()) }).collect()
     }
 
-    /// `awaited`, followed by its last failure if it is the id of a resource.
-    fn with_failure(&self, awaited: &str) -> String {
-        let record = awaited.parse().ok().and_then(|id| self.observed.resource(&id));
-        let failure = record.and_then(|record| record.failure.as_ref());
+    /// `awaited`, followed by its last failure if it is a resource.
+    fn with_failure(&self, awaited: &str, wait: Option<&Wait>) -> String {
+        let Some(Wait::Resource { id, .. }) = wait else { return awaited.into() };
+        let failure = self.observed.resource(id).and_then(|record| record.failure.as_ref());
         failure.map_or_else(|| awaited.into(), |failure| format!("{awaited}: {}", failure.message))
     }
 
     /// The things that block the slot under `rule`.
-    pub(crate) fn blockers(&self, rule: &Rule) -> Vec<Blocker> {
-        let single = |what: String| vec![Blocker { what, way_out: rule.way_out(self.slot) }];
+    pub(crate) fn blockers(&self, rule: &Rule, wait: Option<&Wait>) -> Vec<Blocker> {
+        let single = |what: String| vec![Blocker { what, way_out: rule.way_out(self.slot, wait) }];
         match rule {
             Rule::GroupHeld(code) => single(format!("{} on the group", code.as_str())),
             Rule::Held(code, _) => single(code.as_str().to_string()),
@@ -182,7 +184,7 @@ impl ExplainInputs<'_> {
                 let named = groups.iter().map(|group| format!("the nodes of {group} to stop"));
                 named.map(Blocker::only).collect()
             }
-            Rule::Retry { tries: 0, message } => single(self.with_failure(message.as_str())),
+            Rule::Retry { tries: 0, message } => single(self.with_failure(message.as_str(), wait)),
             Rule::Off => single(String::from("a start request")),
             Rule::AwaitAgent => single(String::from("its agent")),
             Rule::AwaitProbe(kind, ..) => single(format!("its {} probe", kind.as_str())),

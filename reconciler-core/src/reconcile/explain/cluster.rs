@@ -10,7 +10,7 @@ use core::fmt;
 use super::blockers::LIST_ORPHANS;
 use super::{
     converged::group_converged,
-    reason::{Reason, Rule},
+    reason::{Reason, Rule, reason_of},
 };
 use crate::{
     desired::{ClusterShape, ProbeKind, RunNodeGroupSpec},
@@ -20,7 +20,11 @@ use crate::{
     observed::{ClusterState, Freeze, GroupState, NodeRecord},
     placement::misplaced,
     reconcile::{
-        dependencies::lacks, node::probes, pass::ReconcilePlan, rollout::budget::unproven,
+        dependencies::lacks,
+        node::probes,
+        pass::{Pass, ReconcilePlan, decide},
+        rollout::budget::unproven,
+        wait::{Wait, Waits},
     },
     time::Timestamp,
 };
@@ -93,11 +97,39 @@ impl Outlook {
 /// Lists the reasons that the run has not converged. `plan` must have been decided on the same
 /// state at the same time.
 ///
-/// The cost is linear in the groups for a converged run, and otherwise in the plan's reasons.
+/// The cost is linear in the groups for a converged run, and otherwise in the plan's reasons. A
+/// plan does not carry its waits, so this takes another pass if it has any; [`Pass::outlook`] does
+/// not.
 pub fn outlook(
     observed: &ClusterState,
     desired: &ClusterShape,
     plan: &ReconcilePlan,
+    now: Timestamp,
+) -> Outlook {
+    let mut reasons = plan.reasons.iter().chain(&plan.second_reasons);
+    let has_waits = reasons.any(|(_, reason)| reason.rung.is_wait());
+    let waits = if has_waits { decide(observed, desired, now).waits } else { Waits::default() };
+    outlook_with(observed, desired, plan, &waits, now)
+}
+
+impl Pass {
+    /// Lists the reasons that the run has not converged. The pass must have been decided on the
+    /// same state at the same time.
+    pub fn outlook(
+        &self,
+        observed: &ClusterState,
+        desired: &ClusterShape,
+        now: Timestamp,
+    ) -> Outlook {
+        outlook_with(observed, desired, &self.plan, &self.waits, now)
+    }
+}
+
+fn outlook_with(
+    observed: &ClusterState,
+    desired: &ClusterShape,
+    plan: &ReconcilePlan,
+    waits: &Waits,
     now: Timestamp,
 ) -> Outlook {
     let mut outlook = Outlook::default();
@@ -107,7 +139,7 @@ pub fn outlook(
     for name in declared.chain(gone) {
         let seen = observed.group(name).map(AsRef::as_ref);
         let wanted = desired.group(name).map(AsRef::as_ref);
-        let group = Group { name, seen, wanted, observed, desired, now };
+        let group = Group { name, seen, wanted, observed, desired, waits, now };
         outlook.outstanding.extend(group.outstanding(plan));
     }
     outlook.outstanding.sort_by(|a, b| (&a.group, &a.slot).cmp(&(&b.group, &b.slot)));
@@ -121,6 +153,7 @@ struct Group<'a> {
     wanted: Option<&'a RunNodeGroupSpec>,
     observed: &'a ClusterState,
     desired: &'a ClusterShape,
+    waits: &'a Waits,
     now: Timestamp,
 }
 
@@ -146,7 +179,7 @@ impl Group<'_> {
                 self.still_crashing(slot).or_else(|| self.stopped_and_outdated(slot, &reason.rung));
             let rule = kept.as_ref().unwrap_or(&reason.rung);
             let second = reason_of(&plan.second_reasons, slot).map(|second| &second.rung);
-            let second = second.filter(|second| self.represents_slot(second, rule));
+            let second = second.filter(|second| self.represents_slot(slot, second, rule));
             let rule = second.unwrap_or(rule);
             self.add(&mut rows, slot, self.stalled(slot, rule).as_ref().unwrap_or(rule));
         }
@@ -189,11 +222,11 @@ impl Group<'_> {
 
     /// True if the slot is reported by its surge attempt: that one progresses, or is all that the
     /// current attempt waits for.
-    fn represents_slot(&self, second: &Rule, present: &Rule) -> bool {
+    fn represents_slot(&self, slot: &LogicalNodeId, second: &Rule, present: &Rule) -> bool {
         let awaited = matches!(present, Rule::AwaitCandidate(_) | Rule::AwaitSecondGone(_));
-        let party = self.waits_for(second).filter(|_| !matches!(second, Rule::GroupHeld(_)));
+        let party = self.waits_for(slot, second).filter(|_| !matches!(second, Rule::GroupHeld(_)));
         party.is_some_and(|party| {
-            party == WaitsFor::Itself || awaited || self.waits_for(present).is_none()
+            party == WaitsFor::Itself || awaited || self.waits_for(slot, present).is_none()
         })
     }
 
@@ -255,7 +288,8 @@ impl Group<'_> {
 
     fn add(&self, rows: &mut Vec<Outstanding>, slot: &LogicalNodeId, rule: &Rule) {
         // A group hold has its own row.
-        let Some(waits_for) = self.waits_for(rule).filter(|_| !matches!(rule, Rule::GroupHeld(_)))
+        let Some(waits_for) =
+            self.waits_for(slot, rule).filter(|_| !matches!(rule, Rule::GroupHeld(_)))
         else {
             return;
         };
@@ -271,20 +305,21 @@ impl Group<'_> {
         }
         rows.push(Outstanding {
             slot: Some(slot.clone()),
-            way_out: rule.way_out(slot),
+            way_out: rule.way_out(slot, self.waits.behind(slot, rule)),
             ..self.about(Why::Rung(rule.clone()), waits_for, 1)
         });
     }
 
     /// The party that a slot under `rule` waits for, or `None` if it has converged.
-    fn waits_for(&self, rule: &Rule) -> Option<WaitsFor> {
+    fn waits_for(&self, slot: &LogicalNodeId, rule: &Rule) -> Option<WaitsFor> {
+        if self.waits.behind(slot, rule).is_some_and(Wait::ends_by_itself) {
+            return Some(WaitsFor::Itself);
+        }
         match rule {
             Rule::Steady | Rule::Stabilising | Rule::Off | Rule::Completed => None,
             Rule::Held(..) | Rule::GroupHeld(_) | Rule::UpdatePaused | Rule::Occupied(..) => {
                 Some(WaitsFor::Person)
             }
-            Rule::Retry { .. } if rule.awaits_host_for_a_time() => Some(WaitsFor::Itself),
-            Rule::Retry { .. } if rule.awaits_restart_budget() => Some(WaitsFor::Itself),
             Rule::AwaitTurn { .. } if self.observes() => Some(WaitsFor::Itself),
             // Only the update's deadline limits these probes, and it does not run during a hold.
             Rule::AwaitProbe(ProbeKind::Readiness | ProbeKind::Liveness, ..) if self.is_held() => {
@@ -340,15 +375,6 @@ impl Group<'_> {
             .zip(self.wanted)
             .is_some_and(|(seen, wanted)| unproven(seen, wanted, self.now) > 0)
     }
-}
-
-/// Looks up a slot in `reasons`, which are sorted by slot.
-fn reason_of<'p>(
-    reasons: &'p [(LogicalNodeId, Reason)],
-    slot: &LogicalNodeId,
-) -> Option<&'p Reason> {
-    let at = reasons.binary_search_by(|(known, _)| known.cmp(slot)).ok()?;
-    reasons.get(at).map(|(_, reason)| reason)
 }
 
 impl fmt::Display for Why {

@@ -14,7 +14,7 @@ use super::{
     context::Known,
     inputs::ExplainInputs,
     probes,
-    reason::{Reason, Rule},
+    reason::{Reason, Rule, reason_of},
 };
 use crate::{
     desired::{ClusterShape, ProbeKind},
@@ -24,6 +24,11 @@ use crate::{
     observed::{
         AttemptSide, ClusterState, DeleteReason, Failing, GroupState, HookFacts, Hooked, NodeStage,
         next_due,
+    },
+    reconcile::{
+        pass::{Pass, decide},
+        resources::gate,
+        wait::Wait,
     },
     redact::Redacted,
     time::Timestamp,
@@ -48,9 +53,46 @@ pub struct Explanation {
 
 /// Explains a slot. `reason` must come from a pass on the same state; `None` means that the slot is
 /// steady.
+///
+/// A reason does not carry its [`Wait`], so this takes another pass for a slot that has one. Use
+/// [`Pass::explain`] to explain many slots.
 pub fn explain(
     slot: &LogicalNodeId,
     reason: Option<&Reason>,
+    observed: &ClusterState,
+    desired: &ClusterShape,
+    now: Timestamp,
+) -> Explanation {
+    let waits = reason.filter(|reason| reason.rung.is_wait());
+    let pass = waits.map(|_| decide(observed, desired, now)).unwrap_or_default();
+    let wait = waits.and_then(|reason| pass.waits.behind(slot, &reason.rung));
+    explain_present(slot, reason, wait, observed, desired, now)
+}
+
+impl Pass {
+    /// Explains both attempts of a slot. The pass must have been decided on the same state.
+    pub fn explain(
+        &self,
+        slot: &LogicalNodeId,
+        observed: &ClusterState,
+        desired: &ClusterShape,
+        now: Timestamp,
+    ) -> Explanation {
+        let reason = reason_of(&self.plan.reasons, slot);
+        let wait = self.waits.of(slot, AttemptSide::Present);
+        let mut explanation = explain_present(slot, reason, wait, observed, desired, now);
+        if let Some(reason) = reason_of(&self.plan.second_reasons, slot) {
+            let wait = self.waits.of(slot, AttemptSide::Second);
+            explanation.add_second(reason, wait, observed, desired);
+        }
+        explanation
+    }
+}
+
+fn explain_present(
+    slot: &LogicalNodeId,
+    reason: Option<&Reason>,
+    wait: Option<&Wait>,
     observed: &ClusterState,
     desired: &ClusterShape,
     now: Timestamp,
@@ -70,7 +112,7 @@ pub fn explain(
         rung: reason.rung.name(),
         line: reason.to_string(),
         facts,
-        blockers: inputs.blockers(&reason.rung),
+        blockers: inputs.blockers(&reason.rung, wait),
         due: reason.until.or(next_timer),
     }
 }
@@ -78,6 +120,21 @@ pub fn explain(
 impl Explanation {
     /// Adds the reason and the blockers of the slot's surge attempt.
     pub fn add_beside(&mut self, reason: &Reason, observed: &ClusterState, desired: &ClusterShape) {
+        // Of the waits that a surge attempt can have, only that for a resource adds to a blocker.
+        let second =
+            observed.record(&self.slot).and_then(|record| record.side(AttemptSide::Second));
+        let wait = second.and_then(|second| gate::awaited(observed, desired, &second.spec));
+        let wait = wait.filter(|wait| Rule::from(wait) == reason.rung);
+        self.add_second(reason, wait.as_ref(), observed, desired);
+    }
+
+    fn add_second(
+        &mut self,
+        reason: &Reason,
+        wait: Option<&Wait>,
+        observed: &ClusterState,
+        desired: &ClusterShape,
+    ) {
         self.facts.push(("beside because", text(reason)));
         if let (Rule::Observing, Some(end)) = (&reason.rung, reason.until) {
             self.facts.push(("observed until", Known::At(end)));
@@ -88,7 +145,7 @@ impl Explanation {
             }
         }
         let inputs = ExplainInputs::of(&self.slot, AttemptSide::Second, observed, desired);
-        let mut more = inputs.blockers(&reason.rung);
+        let mut more = inputs.blockers(&reason.rung, wait);
         more.retain(|blocker| !self.blockers.contains(blocker));
         self.blockers.append(&mut more);
     }

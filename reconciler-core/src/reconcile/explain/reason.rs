@@ -9,7 +9,7 @@ use crate::{
     effect::ActionKind,
     fold::Transition,
     hold::HoldCode,
-    id::{AttemptOrdinal, GroupId, ProviderName},
+    id::{AttemptOrdinal, GroupId, LogicalNodeId, ProviderName},
     observed::{DeleteReason, Freeze, NodeRecord, ProbeVerdict},
     reconcile::dependencies::Lack,
     redact::Redacted,
@@ -59,7 +59,7 @@ pub enum Rule {
         attempts: u32,
     },
     /// An effect failed and will be retried. With no failed try, the step has not been sent, and
-    /// waits for the resource that the message names.
+    /// the message is the text of a [`Wait`](crate::reconcile::Wait).
     Retry {
         /// The number of failed tries.
         tries: u32,
@@ -164,12 +164,12 @@ impl Rule {
 
     /// True if the wait can end without any change to the slot, so that every pass decides it again.
     pub(crate) const fn is_rechecked(&self) -> bool {
-        matches!(self, Self::Overshoot { .. } | Self::ProviderPaused | Self::Retry { tries: 0, .. })
+        matches!(self, Self::Overshoot { .. } | Self::ProviderPaused) || self.is_wait()
     }
 
-    /// The rule for a step that waits for `what`, such as `volume.data`.
-    pub(crate) const fn awaiting(what: Redacted) -> Self {
-        Self::Retry { tries: 0, message: what }
+    /// True if the rule was made from a [`Wait`](crate::reconcile::Wait).
+    pub(crate) const fn is_wait(&self) -> bool {
+        matches!(self, Self::Retry { tries: 0, .. })
     }
 
     /// The rule for a record that needs no action.
@@ -238,6 +238,15 @@ impl Rule {
             Self::CameBack(_) => "came-back",
         }
     }
+}
+
+/// Looks up a slot in `reasons`, which are sorted by slot.
+pub(super) fn reason_of<'p>(
+    reasons: &'p [(LogicalNodeId, Reason)],
+    slot: &LogicalNodeId,
+) -> Option<&'p Reason> {
+    let at = reasons.binary_search_by(|(known, _)| known.cmp(slot)).ok()?;
+    reasons.get(at).map(|(_, reason)| reason)
 }
 
 /// The rule behind a transition.

@@ -11,7 +11,7 @@ use crate::{
     desired::HookPoint,
     effect::CommandKind,
     observed::{AttemptSide, NodeRecord},
-    reconcile::explain::reason::Rule,
+    reconcile::{explain::reason::Rule, wait::Obstacle},
 };
 
 /// The rule that blocks `step` of the attempt on `side`, if any.
@@ -19,15 +19,16 @@ pub(crate) fn obstacle(
     step: &Decision,
     (record, side): (&NodeRecord, AttemptSide),
     group: &mut GroupContext<'_>,
-) -> Option<Rule> {
+) -> Option<Obstacle> {
     // Dependencies delay new leases and starts. They never affect a running workload.
     match step {
         Decision::Command(command) => match command.kind() {
             CommandKind::CreateLease => stalled(record, group)
+                .map(Obstacle::from)
                 .or_else(|| group.unmet_dependencies(record))
                 .or_else(|| occupied(record, group))
-                .or_else(|| exclusive::taken(record, group))
-                .or_else(|| take_room(side, group)),
+                .or_else(|| exclusive::taken(record, group).map(Obstacle::from))
+                .or_else(|| take_room(side, group).map(Obstacle::from)),
             CommandKind::StartBootstrap => group.unmet_dependencies(record),
             CommandKind::LookupEndpoint
             | CommandKind::BootstrapConvergenceObserved
@@ -39,7 +40,7 @@ pub(crate) fn obstacle(
         }
         Decision::Hook(_)
         | Decision::Steady
-        | Decision::Wait(_)
+        | Decision::Wait(..)
         | Decision::Start(_)
         | Decision::Move(_) => None,
     }
@@ -61,9 +62,9 @@ fn take_room(side: AttemptSide, group: &mut GroupContext<'_>) -> Option<Rule> {
 
 /// Blocks a lease whose name an orphan has: the provider would refuse it, or create a duplicate.
 /// Other slots of the group are not affected.
-pub(crate) fn occupied(record: &NodeRecord, group: &GroupContext<'_>) -> Option<Rule> {
+pub(crate) fn occupied(record: &NodeRecord, group: &GroupContext<'_>) -> Option<Obstacle> {
     let orphan = group.observed.group(&group.name)?.squatter(record)?;
-    Some(Rule::Occupied(record.spec.provider.clone(), orphan.description()))
+    Some(Rule::Occupied(record.spec.provider.clone(), orphan.description()).into())
 }
 
 /// Blocks new leases at the revision of a stalled update. Existing ones continue.

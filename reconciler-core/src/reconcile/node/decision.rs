@@ -17,17 +17,18 @@ use crate::{
         explain::reason::{Reason, Rule, rule_of},
         resources::gate::ResourceGate,
         rollout::{budget::Budget, moves},
+        wait::{Obstacle, Wait},
     },
     time::Timestamp,
 };
 
 /// The decision for a slot in one pass.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Decision {
+pub(crate) enum Decision {
     /// The slot needs nothing.
     Steady,
-    /// The slot waits.
-    Wait(Reason),
+    /// The slot waits, possibly for something outside itself.
+    Wait(Reason, Option<Arc<Wait>>),
     /// A command is dispatched.
     Command(NodeManagerCommand),
     /// A hook runs.
@@ -175,13 +176,15 @@ impl<'a> GroupContext<'a> {
     }
 
     /// The groups or resources that keep an attempt from getting a lease or starting, if any.
-    pub(crate) fn unmet_dependencies(&mut self, record: &NodeRecord) -> Option<Rule> {
+    pub(crate) fn unmet_dependencies(&mut self, record: &NodeRecord) -> Option<Obstacle> {
         let (run, attempt) = ((self.observed, self.shape), (&record.revision, &*record.spec));
-        self.unmet_groups(record).or_else(|| self.resources.closed(run, attempt))
+        self.unmet_groups(record)
+            .map(Obstacle::from)
+            .or_else(|| self.resources.closed(run, attempt))
     }
 
-    /// The rule for a resource that the desired revision lists and that is not ready, if any.
-    fn missing_resource(&mut self) -> Option<Rule> {
+    /// The wait for a resource that the desired revision lists and that is not ready, if any.
+    fn missing_resource(&mut self) -> Option<Obstacle> {
         let wanted = self.desired?;
         self.resources.closed((self.observed, self.shape), (&wanted.revision, &wanted.spec))
     }
@@ -228,10 +231,11 @@ impl<'a> GroupContext<'a> {
 
     /// The reason that a node removed now would get no successor: an unmet dependency, a resource
     /// that is not ready, or no room.
-    pub(crate) fn successor_blocked(&mut self) -> Option<Rule> {
+    pub(crate) fn successor_blocked(&mut self) -> Option<Obstacle> {
         self.closed(true)
+            .map(Obstacle::from)
             .or_else(|| self.missing_resource())
-            .or_else(|| self.crowded.then(|| self.no_room(0)))
+            .or_else(|| self.crowded.then(|| self.no_room(0).into()))
     }
 
     pub(crate) fn dependents(&mut self) -> &Arc<[GroupId]> {
@@ -245,15 +249,16 @@ fn is_calm(observed: &ClusterState, spec: &RunNodeGroupSpec, now: Timestamp) -> 
     !held && spec.power.is_plain() && observed.pause_of(&spec.spec.provider, now).is_none()
 }
 
-pub(crate) fn wait(rule: Rule, until: Option<Timestamp>) -> Decision {
-    Decision::Wait(Reason { rung: rule, until })
+pub(crate) fn wait(obstacle: impl Into<Obstacle>, until: Option<Timestamp>) -> Decision {
+    let Obstacle { rule, wait } = obstacle.into();
+    Decision::Wait(Reason { rung: rule, until }, wait)
 }
 
 /// The reason behind a decision, or `None` for a steady slot.
 pub(crate) fn reason(decision: &Decision) -> Option<Reason> {
     let rule = match decision {
         Decision::Steady => return None,
-        Decision::Wait(reason) => return Some(reason.clone()),
+        Decision::Wait(reason, _) => return Some(reason.clone()),
         Decision::Command(command) => Rule::Step(command.kind().into()),
         Decision::Hook(hook) => Rule::Step(ActionKind::Hook(hook.point)),
         Decision::Start(_) => Rule::Insert,

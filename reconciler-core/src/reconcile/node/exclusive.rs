@@ -4,25 +4,24 @@
 //! The reservation is the node's record: it names the claim, and is journaled with the request for
 //! the lease. It ends when the lease is proven absent.
 
-use alloc::{format, sync::Arc};
+use alloc::sync::Arc;
 
 use super::decision::GroupContext;
 use crate::{
     desired::Claim,
     observed::{NodeRecord, NodeStage},
     ownership::holds,
-    reconcile::explain::reason::Rule,
-    redact::Redacted,
+    reconcile::wait::Wait,
 };
 
 /// Blocks the lease of `record` while another attempt has one of its claims.
 #[inline]
-pub(super) fn taken(record: &NodeRecord, group: &GroupContext<'_>) -> Option<Rule> {
+pub(super) fn taken(record: &NodeRecord, group: &GroupContext<'_>) -> Option<Wait> {
     if record.spec.shape.labels.is_empty() { None } else { find_holder(record, group) }
 }
 
 #[cold]
-fn find_holder(record: &NodeRecord, group: &GroupContext<'_>) -> Option<Rule> {
+fn find_holder(record: &NodeRecord, group: &GroupContext<'_>) -> Option<Wait> {
     let ours = group.shape.claims_of(&record.spec);
     // A large group may have per-slot volumes, and only the slot's other attempt can hold those.
     let is_run_wide = ours.iter().any(|claim| !matches!(claim, Claim::SlotVolume(_)));
@@ -42,8 +41,8 @@ fn find_holder(record: &NodeRecord, group: &GroupContext<'_>) -> Option<Rule> {
             theirs.iter().any(|it| claim.clashes_with(it, other.slot == record.slot))
                 && (!is_port || may_share_host(other, record, group))
         };
-        let claim = ours.iter().find(clashes)?.describe();
-        Some(Rule::awaiting(Redacted::new(&format!("{claim}, which {} has", other.slot))))
+        let claim = ours.iter().find(clashes)?;
+        Some(Wait::for_claim(claim.clone(), other.slot.clone()))
     })
 }
 

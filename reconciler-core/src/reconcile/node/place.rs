@@ -1,6 +1,6 @@
 //! Gives each new attempt its location, and checks that location again before the lease is created.
 
-use alloc::{boxed::Box, format, sync::Arc};
+use alloc::{boxed::Box, sync::Arc};
 
 use super::decision::{Decision, GroupContext, wait};
 use crate::{
@@ -9,8 +9,7 @@ use crate::{
     id::LogicalNodeId,
     observed::{DeleteReason, NodeRecord, NodeStage},
     placement::Request,
-    reconcile::explain::reason::Rule,
-    redact::Redacted,
+    reconcile::wait::{PlaceWait, Wait},
 };
 
 /// The group to stamp the first attempt of a slot from.
@@ -49,7 +48,7 @@ pub(super) fn before_create(record: &NodeRecord, group: &GroupContext<'_>) -> Op
         let request = Request { slot, spec: &declared, revision, follows: Some(record) };
         let spec = match placer.place(request) {
             Ok(spec) => spec,
-            Err(answer) => return Some(wait(Rule::awaiting(answer.what), None)),
+            Err(answer) => return Some(wait(Wait::Place(PlaceWait::NoFit(answer.what)), None)),
         };
         if record.spec.awaits_place() {
             let (attempt, born, round) = (record.attempt, record.born, record.round);
@@ -63,5 +62,5 @@ pub(super) fn before_create(record: &NodeRecord, group: &GroupContext<'_>) -> Op
         }
     }
     let here = here.filter(|here| placer.is_crowded(here))?;
-    Some(wait(Rule::awaiting(Redacted::new(&format!("other nodes to leave {here}"))), None))
+    Some(wait(Wait::Place(PlaceWait::Crowded(here)), None))
 }

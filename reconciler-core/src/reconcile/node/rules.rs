@@ -43,7 +43,7 @@ pub fn reconcile_node(
     match unresolved(record, now).unwrap_or_else(|| by_stage(record, run, now)) {
         Decision::Command(command) => Some(command.into()),
         Decision::Hook(hook) => Some(Action::Hook(hook)),
-        Decision::Steady | Decision::Wait(_) | Decision::Start(_) | Decision::Move(_) => None,
+        Decision::Steady | Decision::Wait(..) | Decision::Start(_) | Decision::Move(_) => None,
     }
 }
 
@@ -293,7 +293,7 @@ fn begins_delete(
     }
     if let Some(again) = runs_again(record, wanted, group) {
         return match again {
-            Decision::Wait(_) => unresolved(record, now).or(Some(again)),
+            Decision::Wait(..) => unresolved(record, now).or(Some(again)),
             Decision::Steady
             | Decision::Command(_)
             | Decision::Hook(_)

@@ -4,8 +4,6 @@
 //! its slot goes on without it, only if that cannot duplicate a node or if the user allowed it.
 //! `Transition::TimeOut` is the transition that leaves it behind.
 
-use alloc::format;
-
 use super::{
     decision::{Decision, GroupContext, wait},
     rules::unresolved,
@@ -16,33 +14,19 @@ use crate::{
     fold::Transition,
     observed::{DeleteReason, NodeRecord},
     placement::{Request, has_data},
-    reconcile::explain::reason::Rule,
-    redact::Redacted,
+    reconcile::{
+        explain::reason::Rule,
+        wait::{HostNeed, HostWait, Wait},
+    },
     time::Timestamp,
 };
 
 const LEAVE_BEHIND: Decision = Decision::Move(Transition::TimeOut);
-const UNTIL_REPLACED: &str = ", until replace_after is over";
 
-impl Rule {
-    /// The words before the name of the host that a slot waits for.
-    pub const UNREACHABLE_HOST: &str = "unreachable host ";
-
-    /// True if the slot waits for an unreachable host.
-    pub(crate) fn awaits_host(&self) -> bool {
-        matches!(self, Self::Retry { tries: 0, message } if message.as_str().starts_with(Self::UNREACHABLE_HOST))
-    }
-
-    /// True if that wait ends by itself.
-    pub(crate) fn awaits_host_for_a_time(&self) -> bool {
-        matches!(self, Self::Retry { tries: 0, message } if message.as_str().ends_with(UNTIL_REPLACED))
-    }
-}
-
-fn awaits(record: &NodeRecord, remark: &str, until: Option<Timestamp>) -> Decision {
-    let site = record.spec.site().unwrap_or_default();
-    let text = format!("{}{site}{remark}", Rule::UNREACHABLE_HOST);
-    wait(Rule::awaiting(Redacted::new(&text)), until)
+fn awaits(record: &NodeRecord, because: HostNeed, until: Option<Timestamp>) -> Decision {
+    let host = record.spec.site().unwrap_or_default().into();
+    let since = record.outage().map_or(record.since, |outage| outage.since);
+    wait(Wait::Host(HostWait { host, since, because }), until)
 }
 
 fn mark_of(record: &NodeRecord, group: &GroupContext<'_>) -> Option<SiteMark> {
@@ -71,7 +55,7 @@ pub(super) fn present(
     }
     let (mark, provider) = (mark_of(record, group), &record.spec.provider);
     if has_data(group.shape, record) && mark != Some(SiteMark::Abandoned) {
-        return Some(awaits(record, ", which has its data", None));
+        return Some(awaits(record, HostNeed::Data, None));
     }
     let is_idle = !record.may_run()
         && !matches!(record.under_way(), Some(ActionKind::Hook(_)))
@@ -84,10 +68,10 @@ pub(super) fn present(
     // An outage that only the journal knows of may be long over.
     let is_certain = group.hold.is_none() && group.observed.knows_sites_of(provider);
     Some(match due.filter(|_| is_certain) {
-        None => awaits(record, "", None),
-        Some(due) if due > now => awaits(record, UNTIL_REPLACED, Some(due)),
+        None => awaits(record, HostNeed::MayRun, None),
+        Some(due) if due > now => awaits(record, HostNeed::ReplaceAfter, Some(due)),
         Some(_) if fits_elsewhere(record, wanted, group) => LEAVE_BEHIND,
-        Some(_) => awaits(record, "; no other host can take the node", None),
+        Some(_) => awaits(record, HostNeed::NoOtherHost, None),
     })
 }
 
@@ -127,7 +111,7 @@ pub(super) fn awaits_old_copy(
     }
     let old = record.left_behind().iter().find(blocks)?;
     Some(match old.outage() {
-        Some(_) => awaits(old, ", to stop its old copy there", None),
+        Some(_) => awaits(old, HostNeed::OldCopy, None),
         // The next listing settles it.
         None => wait(Rule::EffectPending(CommandKind::CreateLease.into()), None),
     })

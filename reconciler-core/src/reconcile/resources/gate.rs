@@ -1,14 +1,11 @@
 //! Keeps a node from being created or started before its resources are ready.
 
-use alloc::{format, string::ToString};
-
 use super::demand::declared;
 use crate::{
     desired::{ClusterShape, NodeSpec},
     id::{ResourceId, RevisionDigest},
     observed::ClusterState,
-    reconcile::explain::reason::Rule,
-    redact::Redacted,
+    reconcile::wait::{Obstacle, Wait},
 };
 
 /// Checks the resources of a group's attempts during one pass.
@@ -16,7 +13,7 @@ pub(crate) struct ResourceGate {
     /// False if the run has no resources, and in a dry run, which assumes that they become ready.
     applies: bool,
     /// The result for the revision that was checked last.
-    last: Option<(RevisionDigest, Option<Rule>)>,
+    last: Option<(RevisionDigest, Option<Obstacle>)>,
 }
 
 impl ResourceGate {
@@ -25,13 +22,13 @@ impl ResourceGate {
         Self { applies: any && !observed.quiet, last: None }
     }
 
-    /// The rule that makes nodes of `revision` wait, if one of their resources is not ready.
+    /// The wait of the nodes of `revision`, if one of their resources is not ready.
     #[inline]
     pub(crate) fn closed(
         &mut self,
         run: (&ClusterState, &ClusterShape),
         (revision, spec): (&RevisionDigest, &NodeSpec),
-    ) -> Option<Rule> {
+    ) -> Option<Obstacle> {
         if self.applies { self.check(run, *revision, spec) } else { None }
     }
 
@@ -41,23 +38,22 @@ impl ResourceGate {
         (observed, desired): (&ClusterState, &ClusterShape),
         revision: RevisionDigest,
         spec: &NodeSpec,
-    ) -> Option<Rule> {
+    ) -> Option<Obstacle> {
         self.last.take_if(|(known, _)| *known != revision);
-        let check = || (revision, awaited(observed, desired, spec));
+        let check = || (revision, awaited(observed, desired, spec).map(Obstacle::from));
         self.last.get_or_insert_with(check).1.clone()
     }
 }
 
-/// The rule for the first resource of `spec` that is not ready.
-fn awaited(observed: &ClusterState, desired: &ClusterShape, spec: &NodeSpec) -> Option<Rule> {
+/// The wait for the first resource of `spec` that is not ready.
+pub(crate) fn awaited(
+    observed: &ClusterState,
+    desired: &ClusterShape,
+    spec: &NodeSpec,
+) -> Option<Wait> {
     let id = spec.resources().into_iter().find(|id| !admits(observed, desired, id))?;
-    let record = observed.resource(&id);
-    let text = if record.is_none() && !desired.resources().contains_key(&id) {
-        format!("{id}, which is not declared")
-    } else {
-        id.to_string()
-    };
-    Some(Rule::awaiting(Redacted::new(&text)))
+    let is_known = observed.resource(&id).is_some() || desired.resources().contains_key(&id);
+    Some(Wait::Resource { id, is_known })
 }
 
 fn admits(observed: &ClusterState, desired: &ClusterShape, id: &ResourceId) -> bool {

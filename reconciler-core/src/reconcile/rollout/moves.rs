@@ -12,11 +12,11 @@ use crate::{
     observed::{DeleteReason, NodeRecord},
     placement::{Request, has_data, misplaced},
     reconcile::{
-        explain::reason::Rule,
         node::{
             decision::{Decision, GroupContext, wait},
             rules,
         },
+        wait::{PlaceWait, Wait},
     },
     time::Timestamp,
 };
@@ -43,12 +43,14 @@ pub(crate) fn decide(group: &mut GroupContext<'_>) -> BTreeMap<u32, Decision> {
         let request =
             Request { slot, spec: &wanted.spec, revision: wanted.revision, follows: None };
         let found = match group.successor_blocked() {
-            Some(rule) => Err(rule),
-            None => placer.place(request).map_err(|answer| Rule::awaiting(answer.what)),
+            Some(obstacle) => Err(obstacle),
+            None => placer
+                .place(request)
+                .map_err(|answer| Wait::Place(PlaceWait::NoFit(answer.what)).into()),
         };
         let transition = match found {
-            Err(rule) => {
-                moves.insert(slot.index, wait(rule, None));
+            Err(obstacle) => {
+                moves.insert(slot.index, wait(obstacle, None));
                 continue;
             }
             Ok(spec) if surges => {
@@ -82,7 +84,7 @@ pub(crate) fn or_rules(
         Some(decision @ Decision::Move(_)) => decision,
         waits => match rules::decide(index, record, group, now) {
             Decision::Steady => waits.unwrap_or(Decision::Steady),
-            decision @ (Decision::Wait(_)
+            decision @ (Decision::Wait(..)
             | Decision::Command(_)
             | Decision::Hook(_)
             | Decision::Start(_)

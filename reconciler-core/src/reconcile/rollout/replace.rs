@@ -114,12 +114,13 @@ pub(crate) fn awaited(
     let budget = group.budget.as_ref()?;
     let idle = matches!(
         decision,
-        Decision::Steady | Decision::Wait(Reason { rung: Rule::Stabilising | Rule::Working, .. })
+        Decision::Steady
+            | Decision::Wait(Reason { rung: Rule::Stabilising | Rule::Working, .. }, _)
     );
     let outdated = wanted.is_some_and(|wanted| wanted.revision != record.revision);
-    let waits = (idle && outdated).then(|| budget.waits())?;
+    let waits = (idle && outdated).then(|| budget.waits())?.into();
     let until = match decision {
-        Decision::Wait(reason) => reason.until,
+        Decision::Wait(reason, _) => reason.until,
         Decision::Steady
         | Decision::Start(_)
         | Decision::Command(_)
@@ -127,10 +128,10 @@ pub(crate) fn awaited(
         | Decision::Move(_) => None,
     };
     let live = record.second.as_deref().filter(|second| second.record.is_live());
-    let rule = match live {
-        Some(second) => Rule::AwaitCandidate(second.record.attempt.ordinal),
+    let obstacle = match live {
+        Some(second) => Rule::AwaitCandidate(second.record.attempt.ordinal).into(),
         None if group.freeze.is_some() => waits,
         None => occupied(record, group).or_else(|| group.successor_blocked()).unwrap_or(waits),
     };
-    Some(wait(rule, until))
+    Some(wait(obstacle, until))
 }

@@ -7,9 +7,11 @@ use reconciler_core::{
     effect::{CommandKind, FailureClass},
     fold::Fact,
     id::PlanSerial,
-    observed::{ClusterState, StageName},
+    observed::{AttemptSide, ClusterState, StageName},
     plan::{PlanInput, Scope, project},
-    reconcile::{WaitsFor, explain, reconcile, resource_outlook, resource_steps, standing},
+    reconcile::{
+        Wait, WaitsFor, decide, explain, reconcile, resource_outlook, resource_steps, standing,
+    },
     resource::{ResourceAction, ResourceFact, ResourceRecord, ResourceStep},
 };
 
@@ -57,6 +59,10 @@ fn node_is_created_and_started_only_once_its_resources_are_ready() {
             let why = explain(&slot("web-0"), Some(&plan.reasons[0].1), &state, &shape, T0);
             assert_eq!((why.rung, why.line.as_str()), ("await-resource", "waiting for network.a"));
             assert!(plan.is_empty());
+            let (pass, slot) = (decide(&state, &shape, T0), slot("web-0"));
+            let wait = Wait::Resource { id: id("network.a"), is_known: true };
+            assert_eq!(pass.waits.of(&slot, AttemptSide::Present), Some(&wait));
+            assert_eq!(pass.explain(&slot, &state, &shape, T0), why);
             assert!(state.fold_resource(&id("network.a"), fact, T0));
         }
         assert_eq!(state.take_dirty(), [slot("web-0")].into());
