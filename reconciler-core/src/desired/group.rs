@@ -66,6 +66,35 @@ pub struct BootSpec {
     pub verify: Vec<VerifyCommand>,
 }
 
+impl BootSpec {
+    /// The texts in which every placeholder is filled: the command, the values of the environment
+    /// and the verify commands.
+    #[doc(hidden)]
+    pub fn texts(&self) -> impl Iterator<Item = &String> {
+        let verify = self.verify.iter().flat_map(|command| &command.argv);
+        self.command.iter().chain(self.env.values()).chain(verify)
+    }
+
+    /// True if the command, the environment, a verify command or the working directory uses
+    /// `{data}`, the slot's data directory.
+    pub fn uses_data(&self) -> bool {
+        self.texts().chain(&self.workdir).any(|text| Self::names_data(text))
+    }
+
+    /// True if `text` has the placeholder `{data}`. The shell's `${data}` and the escaped
+    /// `{{data}}` are plain text.
+    #[doc(hidden)]
+    pub fn names_data(text: &str) -> bool {
+        let mut pieces = text.split("{data}");
+        let mut before = pieces.next().unwrap_or_default();
+        pieces.any(|after| {
+            let before = core::mem::replace(&mut before, after);
+            let is_escaped = before.ends_with('{') && after.starts_with('}');
+            !is_escaped && !before.ends_with('$')
+        })
+    }
+}
+
 /// When a node counts as joined.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use reconciler_core::{
-    desired::{ClusterShape, Policy, RunNodeGroupSpec, ShapeError},
+    desired::{BootSpec, ClusterShape, Policy, RunNodeGroupSpec, ShapeError, VerifyCommand},
     id::{Generation, Uuid},
     limits,
     observed::StageName,
@@ -172,4 +172,32 @@ fn steady_group_is_skipped_only_while_its_spec_is_unchanged() {
     let text = serde_json::to_string(&wanted).unwrap();
     let read: ClusterShape = serde_json::from_str(&text).unwrap();
     assert_eq!((&read, moves(&read).len()), (&wanted, 0));
+}
+
+#[test]
+fn every_text_of_a_boot_spec_can_use_the_data_directory() {
+    let places: [fn(&mut BootSpec, String); 4] = [
+        |boot, text| boot.command.push(text),
+        |boot, text| drop(boot.env.insert("DIR".to_owned(), text)),
+        |boot, text| boot.workdir = Some(text),
+        |boot, text| boot.verify.push(VerifyCommand { argv: vec![text], timeout: Millis::ZERO }),
+    ];
+    let texts = [
+        ("{data}", true),
+        ("--dir={data}/pg", true),
+        ("{{data}", true),
+        ("${data}{data}", true),
+        ("{{data}} {data}", true),
+        ("data", false),
+        ("${data}", false),
+        ("{{data}}", false),
+        ("{database}", false),
+    ];
+    for (nth, put) in places.into_iter().enumerate() {
+        for (text, expected) in texts {
+            let mut boot = BootSpec::default();
+            put(&mut boot, text.to_owned());
+            assert_eq!(boot.uses_data(), expected, "{text} in place {nth}");
+        }
+    }
 }
