@@ -44,6 +44,7 @@
 //!
 //! - `examples/converge.rs` runs the whole loop against a pretend provider.
 //! - [`NodeManager`](node_manager::NodeManager) wraps the loop for a single node.
+//! - [`run`] makes the decisions about a whole run, such as expiry and orphan cleanup.
 //! - [`plan`] predicts the steps of a change, and [`drift`] lists the current differences.
 //! - [`hold`] lists the reasons for which a node or group waits for an operator.
 //! - [`checkpoint`], [`saga`] and [`ownership`] hold the rules for crash recovery and rollback.
@@ -82,6 +83,7 @@ pub mod plan;
 pub mod reconcile;
 pub mod redact;
 pub mod resource;
+pub mod run;
 pub mod saga;
 pub mod supply;
 pub mod time;

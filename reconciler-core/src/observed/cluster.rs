@@ -31,6 +31,7 @@ use crate::{
     hold::Hold,
     id::{GroupId, LogicalNodeId, ProviderName, RevisionDigest},
     redact::Redacted,
+    run::images::ImageChecks,
     time::Timestamp,
     util::list::emplace,
 };
@@ -68,6 +69,8 @@ pub struct ClusterState {
     /// The times of the restarts that count towards the restart budget, oldest first.
     pub(crate) restarts: Arc<Vec<Timestamp>>,
     pub(crate) outages: Arc<super::Outages>,
+    /// The supply checks of the updates and restarts in progress.
+    pub(crate) image_checks: Arc<ImageChecks>,
     /// When the driver took over the run.
     pub(crate) resumed_at: Timestamp,
     pub(crate) rollouts: BTreeMap<GroupId, Rollout>,
@@ -153,6 +156,7 @@ impl ClusterState {
             prices: Arc::clone(&self.prices),
             restarts: Arc::clone(&self.restarts),
             outages: Arc::clone(&self.outages),
+            image_checks: Arc::clone(&self.image_checks),
             resumed_at: self.resumed_at,
             rollouts: self.rollouts.clone(),
             resources: self.resources.snapshot(),
@@ -186,10 +190,10 @@ impl ClusterState {
         take_keeping_capacity(&mut self.settled)
     }
 
-    /// A copy for a dry run, with timers only for `slots`. Rate limits and update deadlines are
-    /// dropped.
+    /// A copy for a dry run, with timers only for `slots`. Rate limits, update deadlines and
+    /// supply checks are dropped.
     pub(crate) fn predicted(&self, slots: &Slots) -> Self {
-        let mut state = Self { quiet: true, ..self.snapshot() };
+        let mut state = Self { quiet: true, image_checks: Arc::default(), ..self.snapshot() };
         for provider in state.providers.values_mut() {
             provider.paused_until = None;
         }

@@ -13,7 +13,7 @@ const LOST_GENERATIONS: u64 = 1024;
 const ORDINAL_MAX: u64 = 64;
 
 /// The attempt of `owned`, if its UUID derives from this run and its slot.
-pub(super) fn derived(shape: &ClusterShape, owned: &OwnedLease) -> Option<AttemptId> {
+pub(crate) fn derived(shape: &ClusterShape, owned: &OwnedLease) -> Option<AttemptId> {
     let ordinals = reported(owned).map_or(1..=ORDINAL_MAX, |ordinal| ordinal..=ordinal);
     let last = shape.generation.get().saturating_add(LOST_GENERATIONS);
     let mut ids = ordinals.flat_map(|ordinal| {

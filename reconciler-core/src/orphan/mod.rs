@@ -5,7 +5,7 @@
 
 mod claim;
 mod cleanup;
-mod identity;
+pub(crate) mod identity;
 
 pub use claim::{Claim, Obstacle, OrphanAction};
 pub use cleanup::overdue;

@@ -29,7 +29,7 @@ pub use images::{ImageNeed, image_needs, revisions_in_use};
 pub use impact::Impact;
 pub use key::StepKey;
 pub use lifecycle::LifecyclePlan;
-pub use placed::project_placed;
+pub use placed::{Projection, project_placed, project_run};
 pub use predict::{dry_run::project, error::ProjectError};
 pub use resources::{
     change::{ResourceChange, ResourceChangeKind, ResourceRefusal, project_resources},

@@ -36,6 +36,7 @@ pub use resources::{
     routing::{connection_wait, serving},
 };
 pub use rollout::migration::{MigrationObstacle, check_migration, is_migrated};
+pub(crate) use rollout::progress::next_update_change;
 pub use wait::{HostNeed, HostWait, MoneyWait, PlaceWait, Wait, WaitCode, Waits};
 
 #[doc(hidden)]

@@ -12,10 +12,10 @@ use super::{
     node::{
         decision,
         decision::{Decision, GroupContext},
-        rules,
+        rules, withheld,
     },
     rollout::{deadline, moves, progress, surge},
-    wait::{Obstacle, Waits},
+    wait::{Obstacle, Wait, Waits},
 };
 use crate::{
     desired::{ClusterShape, LogicalNodeSpec, RunNodeGroupSpec},
@@ -27,6 +27,7 @@ use crate::{
         StageName,
     },
     placement::{Placer, misplaced},
+    run::images::Withheld,
     time::Timestamp,
     util::list::emplace,
 };
@@ -135,6 +136,9 @@ impl ReconcilePlan {
     }
 
     fn add_rollout(&mut self, group: &GroupContext<'_>, now: Timestamp) {
+        if group.withheld == Some(Withheld::All) {
+            return;
+        }
         let change = progress::decide(group, now);
         let clock = deadline::decide(group, change.as_ref(), now);
         for change in change.into_iter().chain(clock) {
@@ -199,6 +203,10 @@ impl ReconcilePlan {
     ) {
         match decision {
             Decision::Steady => {}
+            // The end of the check marks the slot, so no pass needs to decide it before that.
+            Decision::Wait(reason, Some(wait)) if *wait == Wait::SupplyCheck => {
+                self.reasons.push((slot, reason));
+            }
             Decision::Wait(reason, _) => self.add_wait(slot, reason, now),
             Decision::Start(group) => {
                 let (run, born) = (shape.uuid, shape.generation);
@@ -267,6 +275,12 @@ impl Pass {
     ) {
         let shape = group.shape;
         let slot = || LogicalNodeId::new(name.clone(), index);
+        if let Some((withheld, record)) = group.withheld.zip(record)
+            && let Some(decision) = withheld::decide(withheld, record, group, now)
+        {
+            self.note_wait(slot, AttemptSide::Present, &decision);
+            return self.plan.add(slot(), decision, shape, now);
+        }
         if let Some(record) = record
             && let Some(second) = &record.second
         {

@@ -26,13 +26,13 @@ use crate::support::{
     world::GRACE,
 };
 
-const HOUR: u64 = 3_600_000;
+pub(crate) const HOUR: u64 = 3_600_000;
 
-fn dollars(text: &str) -> Money {
+pub(crate) fn dollars(text: &str) -> Money {
     Money::parse(text).unwrap()
 }
 
-fn budgeted(shape: &ClusterShape, set: impl FnOnce(&mut Budget)) -> ClusterShape {
+pub(crate) fn budgeted(shape: &ClusterShape, set: impl FnOnce(&mut Budget)) -> ClusterShape {
     let mut settings = shape.run_settings().clone();
     set(&mut settings.budget);
     shape.clone().with_run_settings(settings)
@@ -43,7 +43,7 @@ fn hourly(shape: &ClusterShape, limit: &str) -> ClusterShape {
 }
 
 /// A ready node whose lease has a price.
-fn ready(shape: &ClusterShape, name: &str, price: &str) -> NodeRecord {
+pub(crate) fn ready(shape: &ClusterShape, name: &str, price: &str) -> NodeRecord {
     let mut ready = stage(StageName::Dormant);
     let NodeStage::Dormant { lease, .. } = &mut ready else { unreachable!() };
     *lease = lease.with_price(Some(dollars(price)));
@@ -51,7 +51,7 @@ fn ready(shape: &ClusterShape, name: &str, price: &str) -> NodeRecord {
 }
 
 /// A state in which a lease of any group of `shapes` costs at most one dollar.
-fn renting(
+pub(crate) fn renting(
     shapes: &[&ClusterShape],
     records: impl IntoIterator<Item = NodeRecord>,
 ) -> ClusterState {

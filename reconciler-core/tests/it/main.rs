@@ -20,6 +20,7 @@ mod restart_budget;
 mod retries;
 mod rollout;
 mod rules;
+mod run;
 mod saga;
 mod support;
 mod values;

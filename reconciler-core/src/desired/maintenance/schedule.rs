@@ -4,7 +4,7 @@
 use alloc::vec::Vec;
 
 use super::settings::{Disruptions, Window};
-use crate::time::Timestamp;
+use crate::{reconcile::Wait, time::Timestamp};
 
 /// One occurrence of a window.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,6 +46,12 @@ impl<'a> Schedule<'a> {
     /// The current or else the next occurrence of `window`.
     pub fn next_of(&self, window: &Window) -> Option<&Opening<'a>> {
         self.openings.iter().find(|opening| opening.window == window)
+    }
+
+    /// The wait of a change of `kinds`, unless the windows allow it now.
+    pub fn wait_of(&self, kinds: &Disruptions) -> Option<Wait> {
+        let is_allowed = self.first_allowing(kinds) == Some(self.now);
+        (!is_allowed).then(|| Wait::MaintenanceWindow { kinds: kinds.clone() })
     }
 
     /// The first time, from now on, at which each of `kinds` is allowed by some open window.

@@ -110,6 +110,16 @@ impl ClusterShape {
         })
     }
 
+    /// The same generation, in which the migration of `group` to `generation` is committed.
+    #[must_use]
+    pub fn with_migration_committed(&self, group: &GroupId, generation: u64) -> Self {
+        let mut origin = self.origin().clone();
+        if let Some(migration) = origin.migrations.get_mut(group) {
+            migration.committed = generation;
+        }
+        self.with_origin(origin)
+    }
+
     /// The migrations once `file` is applied. One stops overriding the file when that names another
     /// provider than before, or after `down`.
     pub fn migrations_under(&self, file: &Self) -> Migrations {

@@ -47,28 +47,26 @@ impl ClusterState {
         }
     }
 
-    /// The orphans that two complete listings have shown at least `grace` apart. Their time starts
-    /// again.
-    pub(crate) fn take_lasting_orphans(
-        &mut self,
+    /// The orphans that two complete listings have shown at least `grace` apart.
+    pub(crate) fn lasting_orphans(
+        &self,
         grace: Millis,
-    ) -> Vec<(ProviderName, OwnedLease)> {
-        let mut lasting = Vec::new();
-        for (_, group) in self.groups() {
-            let lasts = |(provider, owned): &(&ProviderName, &OwnedLease)| {
-                let listed = group.sighting(provider, owned).and_then(|it| it.listed);
+    ) -> impl Iterator<Item = (&ProviderName, &OwnedLease)> {
+        self.groups().flat_map(move |(_, group)| {
+            group.orphans().filter(move |(provider, owned)| {
+                let listed = group.sighting(provider, owned).and_then(|sighting| sighting.listed);
                 listed.is_some_and(|(first, last)| last > first && last.since(first) >= grace)
-            };
-            lasting.extend(group.orphans().filter(lasts).map(|(at, it)| (at.clone(), it.clone())));
+            })
+        })
+    }
+
+    /// Counts the time for which `owned` has been listed from its next listing.
+    pub(crate) fn restart_grace(&mut self, provider: &ProviderName, owned: &OwnedLease) {
+        let key = (provider.clone(), owned.lease.id.clone());
+        let group = self.group_mut(&owned.slot.group);
+        if let Some(sighting) = group.and_then(|group| group.sightings.get_mut(&key)) {
+            sighting.listed = None;
         }
-        for (provider, owned) in &lasting {
-            let key = (provider.clone(), owned.lease.id.clone());
-            let group = self.group_mut(&owned.slot.group);
-            if let Some(sighting) = group.and_then(|group| group.sightings.get_mut(&key)) {
-                sighting.listed = None;
-            }
-        }
-        lasting
     }
 
     /// Makes an orphan the current attempt of its slot.

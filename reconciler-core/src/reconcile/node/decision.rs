@@ -19,6 +19,7 @@ use crate::{
         rollout::{budget::Budget, moves},
         wait::{Obstacle, Wait},
     },
+    run::images::Withheld,
     time::Timestamp,
 };
 
@@ -50,6 +51,8 @@ pub(crate) struct GroupContext<'a> {
     pub(crate) hold: Option<&'a Hold>,
     /// The reason that the group's update cannot proceed, if any.
     pub(crate) freeze: Option<Freeze>,
+    /// The slots that wait for a supply check, if any do.
+    pub(crate) withheld: Option<Withheld>,
     /// True if no hold, rate limit, or stop or restart request affects the group.
     pub(crate) calm: bool,
     pub(crate) owning: u32,
@@ -119,6 +122,7 @@ impl<'a> GroupContext<'a> {
             desired: spec,
             hold: state.and_then(|g| g.hold()).filter(blocks),
             freeze,
+            withheld: observed.image_checks.withheld(desired, group),
             calm: spec.is_some_and(|spec| is_calm(observed, spec, now)),
             owning,
             orphans,

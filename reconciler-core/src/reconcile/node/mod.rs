@@ -12,3 +12,4 @@ pub(crate) mod rules;
 pub(crate) mod run_state;
 pub(crate) mod serving_count;
 pub(crate) mod unreachable;
+pub(crate) mod withheld;

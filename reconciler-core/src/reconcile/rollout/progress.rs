@@ -4,15 +4,27 @@ use alloc::{boxed::Box, format, string::String};
 
 use super::budget::unproven;
 use crate::{
-    desired::{GroupKind, OnFailure, RunNodeGroupSpec},
+    desired::{ClusterShape, GroupKind, OnFailure, RunNodeGroupSpec},
     fold::RolloutChange,
     hold::HoldCode,
-    observed::{Failing, GroupState, Hooked, Prior, RollbackUnavailable, Rollout},
+    id::GroupId,
+    observed::{ClusterState, Failing, GroupState, Hooked, Prior, RollbackUnavailable, Rollout},
+    placement::Placer,
     reconcile::node::decision::GroupContext,
     redact::Redacted,
     saga::{Decision, HoldMark, of_wave},
     time::Timestamp,
 };
+
+/// Decides the next change to the update of `group`, without deciding its slots.
+pub(crate) fn next_update_change(
+    observed: &ClusterState,
+    desired: &ClusterShape,
+    group: &GroupId,
+    now: Timestamp,
+) -> Option<RolloutChange> {
+    decide(&GroupContext::of(&Placer::new(observed, desired), group, now), now)
+}
 
 /// Decides the next change to a group's update.
 pub(crate) fn decide(group: &GroupContext<'_>, now: Timestamp) -> Option<RolloutChange> {

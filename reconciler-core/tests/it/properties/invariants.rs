@@ -11,7 +11,7 @@ use reconciler_core::{
     observed::{
         AttemptSide, ClusterState, GroupState, NodeRecord, Shared, Slots, StageName, next_due,
     },
-    reconcile::{ReconcilePlan, outlook, reconcile, reconcile_some, standing},
+    reconcile::{Pass, ReconcilePlan, Wait, outlook, reconcile, reconcile_some, standing},
     time::Timestamp,
 };
 
@@ -29,9 +29,12 @@ pub(crate) fn decide(
     slots: &Slots,
 ) -> ReconcilePlan {
     let before = records(state);
-    let full = reconcile(state, shape, now);
+    let Pass { plan: full, waits, .. } = reconciler_core::reconcile::decide(state, shape, now);
     assert_eq!(reconcile(state, shape, now), full, "reconciling is deterministic");
-    agrees(state, shape, now, &full);
+    // The model knows no supply checks. The world has an invariant of its own for them.
+    if waits.iter().all(|(.., wait)| *wait != Wait::SupplyCheck) {
+        agrees(state, shape, now, &full);
+    }
     let mut all: Slots = before.iter().map(|r| r.slot.clone()).collect();
     all.extend(shape.expand().into_iter().map(|spec| spec.slot));
     assert_eq!(

@@ -3,4 +3,4 @@
 mod contract;
 pub(crate) mod invariants;
 mod state_machine;
-mod traces;
+pub(crate) mod traces;

@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// Runs `cases` cases, unless `PROPTEST_CASES` is set.
-fn config(cases: u32) -> Config {
+pub(crate) fn config(cases: u32) -> Config {
     let asked = std::env::var_os("PROPTEST_CASES").map(|_| Config::default().cases);
     Config { cases: asked.unwrap_or(cases), failure_persistence: None, ..Config::default() }
 }

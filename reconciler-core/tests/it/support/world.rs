@@ -19,6 +19,7 @@ use reconciler_core::{
 
 use super::{
     builders::{FENCE, ambiguous, definite, lease, pending, provider, state},
+    checks::{Checks, checked},
     resource::SimResource,
 };
 use crate::properties::invariants;
@@ -70,6 +71,7 @@ pub(crate) struct World {
     pub(crate) surges: bool,
     /// The number of rollbacks.
     pub(crate) reverts: u32,
+    pub(crate) checks: Checks,
     /// The identities of all attempts so far.
     used: BTreeSet<Uuid>,
     waiting: Slots,
@@ -92,6 +94,7 @@ impl World {
             endpoints_late: false,
             surges: false,
             reverts: 0,
+            checks: Checks::default(),
             used: BTreeSet::new(),
             waiting: Slots::default(),
             parked: Parked::default(),
@@ -104,6 +107,7 @@ impl World {
     /// Changes the desired shape.
     pub(crate) fn reshape(&mut self, shape: ClusterShape) {
         self.surges |= shape.groups().any(|group| group.policy.update.surge(group.count) > 0);
+        let shape = if self.checks.is_on { checked(shape) } else { shape };
         let before = core::mem::replace(&mut self.shape, shape);
         for group in before.groups().chain(self.shape.groups()) {
             self.state.mark_group(&group.group, group.count);
@@ -119,10 +123,12 @@ impl World {
     pub(crate) fn admitting(&mut self, free: usize) -> ReconcilePlan {
         self.give_up_expired();
         self.state.mark_due(self.now);
+        self.follow_checks();
         let mut slots = self.state.take_dirty();
         slots.merge(std::mem::take(&mut self.waiting));
         self.parked.release(&self.state, &self.shape, &mut slots);
         let mut plan = invariants::decide(&self.state, &self.shape, self.now, &slots);
+        self.assert_checked(&plan);
         plan.admit(free);
         let whole = plan.clone();
         self.waiting = plan.waiting.drain(..).collect();
@@ -318,6 +324,7 @@ impl World {
         }
         self.state = invariants::journaled(&self.state, self.seen);
         self.parked = Parked::default();
+        self.checks = self.checks.restarted();
         let _none_at_times = self.state.fold(Fact::Resumed, self.now);
         let shape = self.shape.clone();
         self.reshape(shape);

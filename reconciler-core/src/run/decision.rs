@@ -1,0 +1,122 @@
+//! The decisions about a whole run, and their effect on the observed state.
+
+use alloc::{boxed::Box, vec::Vec};
+
+use super::{expiry::Expiration, images::ImageCheck, orphans::Spared};
+use crate::{
+    effect::OwnedLease,
+    fold::{Fact, RolloutChange},
+    id::{GroupId, LogicalNodeId, ProviderName, RevisionDigest},
+    observed::ClusterState,
+    redact::Redacted,
+    time::Timestamp,
+};
+
+/// A rule that decides about a whole run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum RunRule {
+    /// Empties the groups that have reached their `ttl` or the run's `max_total`. Apply it before a
+    /// pass.
+    Expiry,
+    /// Has images checked against `[supply]` before an update or a restart stops a node. Apply it
+    /// between folding the facts of a pass and deciding its slots.
+    SupplyCheck,
+    /// Commits the migrations that have finished. Apply it after a pass, and persist its decisions
+    /// together with the records of that pass.
+    Migration,
+    /// Destroys the orphans that have outlasted `orphans.destroy_after`. Apply it after a listing.
+    OrphanCleanup,
+}
+
+impl RunRule {
+    /// Every rule, in the order in which a pass applies them.
+    pub const ALL: &[Self] =
+        &[Self::Expiry, Self::SupplyCheck, Self::Migration, Self::OrphanCleanup];
+
+    /// The stable name of the rule, as it appears among the facts of an explanation.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Expiry => "expiry",
+            Self::SupplyCheck => "supply check",
+            Self::Migration => "migration",
+            Self::OrphanCleanup => "orphan cleanup",
+        }
+    }
+}
+
+/// A decision about a whole run. Each variant says what remains to be done after
+/// [`ClusterState::fold_run`], if anything.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum RunDecision {
+    /// Groups have reached a limit. Make the expiration's target the live shape.
+    Expire(Box<Expiration>),
+    /// The provider refused to destroy this slot of an expired group, and is asked again.
+    RetryCleanup(LogicalNodeId),
+    /// The slots that the check protects wait from now on. Check the images of its group, and pass
+    /// the verdicts to [`ClusterState::fold_verdicts`].
+    CheckImages(ImageCheck),
+    /// The update or restart of the check is over or interrupted. It is checked again if it continues.
+    ForgetCheck(ImageCheck),
+    /// An image of an update or a rollback was refused. The group is held, and keeps its nodes.
+    HoldUpdate {
+        /// The group.
+        group: GroupId,
+        /// The revision that was refused.
+        revision: RevisionDigest,
+        /// The start of the update, if it has not begun. Without an update, the hold would also
+        /// block removals.
+        begin: Option<RolloutChange>,
+        /// The text of the hold.
+        why: Redacted,
+    },
+    /// The new nodes of a migration are verified, and the old ones are gone. Make the result of
+    /// [`ClusterShape::with_migration_committed`](crate::desired::ClusterShape::with_migration_committed)
+    /// the live shape.
+    CommitMigration {
+        /// The group.
+        group: GroupId,
+        /// Its new provider.
+        provider: ProviderName,
+        /// Its new provider generation.
+        generation: u64,
+    },
+    /// These orphans are overdue. Destroy each through a [`Claim`](crate::orphan::Claim). Their
+    /// grace period starts again, so that a refusal is not repeated in every pass.
+    DestroyOrphans(Vec<(ProviderName, OwnedLease)>),
+    /// This orphan is overdue but stays, and its grace period starts again.
+    SpareOrphan {
+        /// The provider that has it.
+        provider: ProviderName,
+        /// The orphan.
+        orphan: Box<OwnedLease>,
+        /// The reason that it stays.
+        why: Spared,
+    },
+}
+
+impl ClusterState {
+    /// Applies the effect of `decision` on the observed state.
+    pub fn fold_run(&mut self, decision: &RunDecision, now: Timestamp) {
+        match decision {
+            RunDecision::Expire(_) | RunDecision::CommitMigration { .. } => {}
+            RunDecision::RetryCleanup(slot) => {
+                let _unchanged_at_times = self.fold(Fact::ReleasedSlot(slot.clone()), now);
+            }
+            RunDecision::CheckImages(check) => self.begin_check(check),
+            RunDecision::ForgetCheck(check) => self.forget_check(check),
+            RunDecision::HoldUpdate { group, revision, begin, why } => {
+                self.hold_update(group, *revision, begin.as_ref(), why, now);
+            }
+            RunDecision::DestroyOrphans(orphans) => {
+                for (provider, orphan) in orphans {
+                    self.restart_grace(provider, orphan);
+                }
+            }
+            RunDecision::SpareOrphan { provider, orphan, .. } => {
+                self.restart_grace(provider, orphan);
+            }
+        }
+    }
+}
