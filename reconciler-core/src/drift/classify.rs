@@ -8,6 +8,7 @@ use alloc::{
 };
 
 use super::{
+    detail::Value,
     kind::{Drift, DriftKind, DriftSubject},
     slot,
     spec::mounts,
@@ -143,7 +144,10 @@ fn group(
             )),
         };
         if let Some((kind, reason)) = doubt {
-            let both = ("a plausible observation", hold.text.to_string());
+            let both = (
+                Value::reworded("a plausible observation", "a believable observation"),
+                hold.text.to_string(),
+            );
             out.push(Drift::new(subject(), kind, both, reason).of_hold());
         }
     }
@@ -193,7 +197,8 @@ fn unaccounted(
     }
     for (provider, owned) in state.orphans() {
         let subject = DriftSubject::Slot(owned.slot.clone());
-        let found = format!("{provider} has {}", owned.description());
+        let found = Value::reworded(format!("{provider} has "), format!("{provider} holds "))
+            .and(&owned.description());
         let copies = locations.get(&(owned.slot.index, owned.attempt)).map_or(0, BTreeSet::len);
         let record = state.record(owned.slot.index);
         let recorded = record.filter(|record| record.attempt.uuid == owned.attempt);
@@ -206,17 +211,26 @@ fn unaccounted(
         }
         if fence.is_some_and(|ours| owned.fence > ours) {
             let ours = fence.map(|fence| fence.to_string()).unwrap_or_default();
-            let both = (format!("fence {ours} at most"), format!("{found}, fence {}", owned.fence));
+            let both =
+                (format!("fence {ours} at most"), found.and(&format!(", fence {}", owned.fence)));
             let reason = "a driver that this journal does not know created the node; check that \
                 the state directory, and any [store] and its prefix, are those of the run";
             out.push(Drift::new(subject, DriftKind::Fence, both, reason));
         } else if !owned.site.unproven && (recorded.is_some() || copies > 1) {
-            let expected = recorded
-                .map_or_else(|| String::from("one lease"), |l| format!("only lease {}", l.id));
+            let expected = recorded.map_or_else(
+                || "one lease".into(),
+                |lease| {
+                    Value::reworded(
+                        format!("only lease {}", lease.id),
+                        format!("lease {} alone", lease.id),
+                    )
+                },
+            );
             let reason = "two leases have the same attempt id";
             out.push(Drift::new(subject, DriftKind::DuplicateIdentity, (expected, found), reason));
         } else {
-            let both = ("only tracked leases", found);
+            let both =
+                (Value::reworded("only tracked leases", "only what a record accounts for"), found);
             let wanted = desired.and_then(|desired| desired.wanted(&owned.slot));
             let other = wanted.is_some_and(|wanted| owned.is_other_than(wanted.revision));
             let reason = if !other && desired.is_some_and(|it| is_awaited(state, it, owned)) {

@@ -1,86 +1,52 @@
-//! Builds the `detail` of a drift. Scripts may compare it, so it keeps the wording of release 0.1
-//! where the expected and found values have since been reworded.
+//! The expected and found values of a drift. Scripts may compare a drift's `detail`, so a value
+//! that was reworded for people keeps its wording of release 0.1 there.
 
-use alloc::{borrow::ToOwned, format, string::String};
+use alloc::{format, string::String};
 
-/// Pairs of a current text and its released form. A pair that ends with a space is a prefix.
-type Wording = [(&'static str, &'static str)];
-
-const EXPECTED: &Wording = &[
-    ("a plausible observation", "a believable observation"),
-    ("only tracked leases", "only what a record accounts for"),
-    ("a consistent record", "a record that makes sense"),
-    ("this driver's fence or an older one", "no newer fence than ours"),
-    ("one lease per attempt", "one lease of the attempt"),
-    ("no hold", "a node that may move"),
-    ("a restarted workload", "a workload begun anew"),
-    ("no dependencies", "no dependency"),
-    ("no others", "nothing more"),
-];
-
-const FOUND: &Wording = &[
-    ("a listing that reports an exit", "a listing that says that it ended"),
-    ("no node", "nothing"),
-    ("no node; last failure: ", "nothing, after: "),
-    ("could not run: ", "not asked: "),
-    ("too few results so far", "too few answers"),
-    ("different ", "other "),
-    ("no dependencies", "no dependency"),
-    ("no others", "nothing more"),
-];
-
-pub(super) fn format(expected: &str, found: &str) -> String {
-    format!("desired={};observed={}", released_expected(expected), released_found(found, expected))
+/// An expected or found value.
+pub(super) struct Value {
+    pub(super) text: String,
+    /// The wording in `detail`, if it differs.
+    stable: Option<String>,
 }
 
-fn released_expected(text: &str) -> String {
-    if let Some(lease) = text.strip_prefix("only lease ") {
-        format!("lease {lease} alone")
-    } else if let Some(probe) = text.strip_suffix(" on the replacement node") {
-        format!("{probe} of its candidate")
-    } else {
-        translate(text, EXPECTED)
+impl Value {
+    /// A value that reads `text` for people and `stable` in `detail`.
+    pub(super) fn reworded(text: impl Into<String>, stable: impl Into<String>) -> Self {
+        Self { text: text.into(), stable: Some(stable.into()) }
     }
-}
 
-fn released_found(text: &str, expected: &str) -> String {
-    // A resource without a record is described as `PROVIDER has LEASE`.
-    let is_lease = ["only ", "one lease", "fence "].iter().any(|start| expected.starts_with(start));
-    let lease = text.split_once(" has ").filter(|(name, _)| is_lease && !name.contains(' '));
-    if let Some((provider, lease)) = lease {
-        format!("{provider} holds {lease}")
-    } else if let Some(command) = text.strip_prefix("no response to ") {
-        format!("{command} without an answer")
-    } else {
-        translate(text, FOUND)
-    }
-}
-
-fn translate(text: &str, wording: &Wording) -> String {
-    let released = wording.iter().find_map(|(current, released)| {
-        let rest = text.strip_prefix(*current)?;
-        (rest.is_empty() || current.ends_with(' ')).then(|| format!("{released}{rest}"))
-    });
-    released.unwrap_or_else(|| text.to_owned())
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn detail_has_the_wording_of_release_0_1() {
-        let cases = [
-            (("no node", "a record"), "desired=no node;observed=a record"),
-            (("a node", "no node"), "desired=a node;observed=nothing"),
-            (("a node", "no node; last failure: x"), "desired=a node;observed=nothing, after: x"),
-            (("only lease a", "p has b"), "desired=lease a alone;observed=p holds b"),
-            (("x", "no response to Stop"), "desired=x;observed=Stop without an answer"),
-            (
-                ("no hold", "disk has failed"),
-                "desired=a node that may move;observed=disk has failed",
-            ),
-        ];
-        for ((expected, found), detail) in cases {
-            assert_eq!(super::format(expected, found), detail);
+    /// Adds `suffix` to both wordings.
+    pub(super) fn and(mut self, suffix: &str) -> Self {
+        self.text.push_str(suffix);
+        if let Some(stable) = &mut self.stable {
+            stable.push_str(suffix);
         }
+        self
     }
+
+    /// The names of the parts of a spec or policy that differ.
+    pub(super) fn different(parts: &[&str]) -> Self {
+        Self::reworded("different ", "other ").and(&parts.join(", "))
+    }
+
+    fn stable(&self) -> &str {
+        self.stable.as_deref().unwrap_or(&self.text)
+    }
+}
+
+impl From<String> for Value {
+    fn from(text: String) -> Self {
+        Self { text, stable: None }
+    }
+}
+
+impl From<&str> for Value {
+    fn from(text: &str) -> Self {
+        String::from(text).into()
+    }
+}
+
+pub(super) fn format(expected: &Value, found: &Value) -> String {
+    format!("desired={};observed={}", expected.stable(), found.stable())
 }

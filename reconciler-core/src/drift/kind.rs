@@ -5,6 +5,7 @@ use core::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use super::detail::{self, Value};
 use crate::{
     hold::Hold,
     id::{GroupId, LogicalNodeId, ProviderName},
@@ -118,6 +119,7 @@ pub struct Drift {
     pub reason: &'static str,
     /// Whether the drift comes from a hold, which can be released.
     is_held: bool,
+    detail: String,
 }
 
 impl DriftKind {
@@ -244,12 +246,14 @@ impl Drift {
     pub(super) fn new(
         subject: DriftSubject,
         kind: DriftKind,
-        (expected, found): (impl Into<String>, impl Into<String>),
+        (expected, found): (impl Into<Value>, impl Into<Value>),
         reason: &'static str,
     ) -> Self {
         let (severity, repair) = (kind.severity(), kind.repair());
         let (expected, found) = (expected.into(), found.into());
-        Self { subject, kind, severity, repair, expected, found, reason, is_held: false }
+        let detail = detail::format(&expected, &found);
+        let (expected, found) = (expected.text, found.text);
+        Self { subject, kind, severity, repair, expected, found, reason, is_held: false, detail }
     }
 
     /// Marks the drift as coming from a hold.
@@ -267,7 +271,7 @@ impl Drift {
 
     /// The desired and observed values in the stable form `desired=…;observed=…`.
     pub fn detail(&self) -> String {
-        super::detail::format(&self.expected, &self.found)
+        self.detail.clone()
     }
 
     /// The command that an operator should run next, if the driver cannot repair the drift.

@@ -2,9 +2,12 @@
 //!
 //! Probes and hooks are named but not shown, because their commands may contain secrets.
 
-use alloc::{format, string::String, vec::Vec};
+use alloc::{format, vec::Vec};
 
-use super::kind::{Drift, DriftKind, DriftSubject};
+use super::{
+    detail::Value,
+    kind::{Drift, DriftKind, DriftSubject},
+};
 use crate::{
     desired::{Gates, Policy, Probes},
     id::LogicalNodeId,
@@ -16,7 +19,7 @@ pub(super) fn differences(
     present: &Policy,
     out: &mut Vec<Drift>,
 ) {
-    let mut add = |both: (String, String), reason| {
+    let mut add = |both: (Value, Value), reason| {
         out.push(Drift::new(DriftSubject::Slot(slot.clone()), DriftKind::Policy, both, reason));
     };
     if wanted.after != present.after {
@@ -27,17 +30,17 @@ pub(super) fn differences(
     }
     let others = other_parts(wanted, present);
     if !others.is_empty() {
-        let both = ("the declared policy".into(), format!("different {}", others.join(", ")));
+        let both = ("the declared policy".into(), Value::different(&others));
         add(both, "the node still has its group's previous policy");
     }
 }
 
-fn gates(after: &Gates) -> String {
+fn gates(after: &Gates) -> Value {
     if after.is_empty() {
-        return "no dependencies".into();
+        return Value::reworded("no dependencies", "no dependency");
     }
     let each: Vec<_> = after.iter().map(|(on, until)| format!("{on} {}", until.as_str())).collect();
-    format!("after {}", each.join(", "))
+    format!("after {}", each.join(", ")).into()
 }
 
 /// The names of the fields that differ, apart from the dependencies.

@@ -7,6 +7,7 @@ use alloc::{
 };
 
 use super::{
+    detail::Value,
     kind::{Drift, DriftKind, DriftSubject},
     policy, spec,
 };
@@ -15,7 +16,7 @@ use crate::{
     effect::FailureClass,
     hold::{Hold, HoldCode},
     id::LogicalNodeId,
-    observed::{FailureFacts, NodeRecord, NodeStage, ProbeVerdict},
+    observed::{AttemptSide, FailureFacts, NodeRecord, NodeStage, ProbeVerdict},
 };
 
 /// The drift of a desired slot that has no record.
@@ -28,17 +29,19 @@ pub(super) fn missing(slot: LogicalNodeId) -> Drift {
 pub(super) fn forbidden(record: &NodeRecord) -> Option<Drift> {
     let hold = record.hold.as_ref()?;
     let (kind, expected, reason) = match hold.code {
-        HoldCode::Unrecognised => {
-            (DriftKind::UnknownState, "a consistent record", "the node's record is inconsistent")
-        }
+        HoldCode::Unrecognised => (
+            DriftKind::UnknownState,
+            Value::reworded("a consistent record", "a record that makes sense"),
+            "the node's record is inconsistent",
+        ),
         HoldCode::NewerFence => (
             DriftKind::Fence,
-            "this driver's fence or an older one",
+            Value::reworded("this driver's fence or an older one", "no newer fence than ours"),
             "a newer driver may own the node",
         ),
         HoldCode::DuplicateIdentity => (
             DriftKind::DuplicateIdentity,
-            "one lease per attempt",
+            Value::reworded("one lease per attempt", "one lease of the attempt"),
             "two leases have the same attempt id",
         ),
         HoldCode::CrashLoop
@@ -96,7 +99,10 @@ pub(super) fn of_record(
         out.push(Drift::new(subject(), DriftKind::ReportedMissing, both, reason));
     }
     if record.suspect_since.is_some() {
-        let both = ("a running workload", "a listing that reports an exit");
+        let both = (
+            "a running workload",
+            Value::reworded("a listing that reports an exit", "a listing that says that it ended"),
+        );
         let reason = "too many workloads were reported as exited at once to trust the listing";
         out.push(Drift::new(subject(), DriftKind::Unhealthy, both, reason));
     }
@@ -109,7 +115,10 @@ pub(super) fn of_record(
 /// hold itself.
 fn mark_held(subject: &DriftSubject, hold: &Hold, start: usize, out: &mut Vec<Drift>) {
     if out.len() == start {
-        let both = ("no hold", format!("hold {}", hold.code.as_str()));
+        let both = (
+            Value::reworded("no hold", "a node that may move"),
+            format!("hold {}", hold.code.as_str()),
+        );
         out.push(Drift::new(subject.clone(), DriftKind::Failed, both, "the node is on hold"));
     }
     let own = out.split_off(start);
@@ -133,11 +142,11 @@ fn of_wanted(record: &NodeRecord, wanted: &RunNodeGroupSpec, out: &mut Vec<Drift
         // A slot that is stopped, or about to stop or restart, has no other drift to report.
         return;
     }
-    for (one, suffix) in record.attempts().zip(["", " on the replacement node"]) {
+    for (one, side) in record.attempts().zip([AttemptSide::Present, AttemptSide::Second]) {
         // Probes apply only to running workloads that are not being deleted.
         if one.stage.session().is_some() && one.deletion.is_none() {
             let probes = one.policy.probes.declared().filter(|(_, probe)| one.needs(probe));
-            out.extend(probes.filter_map(|(kind, _)| of_probe(one, kind, suffix)));
+            out.extend(probes.filter_map(|(kind, _)| of_probe(one, kind, side)));
         }
     }
     match &record.stage {
@@ -158,8 +167,9 @@ fn of_wanted(record: &NodeRecord, wanted: &RunNodeGroupSpec, out: &mut Vec<Drift
         NodeStage::Failed { failure, .. } => out.push(failed(record, failure)),
         NodeStage::Destroyed { failure, .. } => {
             let found = match failure {
-                Some(failure) => format!("no node; last failure: {}", failure.message),
-                None => "no node".to_string(),
+                Some(failure) => Value::reworded("no node; last failure: ", "nothing, after: ")
+                    .and(failure.message.as_str()),
+                None => Value::reworded("no node", "nothing"),
             };
             let reason = "the node was destroyed and has not been replaced yet";
             out.push(Drift::new(subject(), DriftKind::Missing, ("a node", found), reason));
@@ -173,19 +183,33 @@ fn of_wanted(record: &NodeRecord, wanted: &RunNodeGroupSpec, out: &mut Vec<Drift
 }
 
 /// The drift of a declared probe that is not known to pass.
-fn of_probe(record: &NodeRecord, probe: ProbeKind, suffix: &str) -> Option<Drift> {
+fn of_probe(record: &NodeRecord, probe: ProbeKind, side: AttemptSide) -> Option<Drift> {
     let status = record.probe_status(probe);
     let unknown = |found| (DriftKind::HealthUnknown, found, "the node's health is unknown");
     let (kind, found, reason) =
         match (record.verdict(probe), status.and_then(|t| t.trouble.as_ref())) {
-            (ProbeVerdict::Failing, _) => {
-                (DriftKind::Unhealthy, format!("failing: {}", status?.said), "a probe is failing")
+            (ProbeVerdict::Failing, _) => (
+                DriftKind::Unhealthy,
+                format!("failing: {}", status?.said).into(),
+                "a probe is failing",
+            ),
+            (_, Some(why)) => {
+                unknown(Value::reworded("could not run: ", "not asked: ").and(why.as_str()))
             }
-            (_, Some(why)) => unknown(format!("could not run: {why}")),
-            (ProbeVerdict::Unproven, None) => unknown("too few results so far".to_string()),
+            (ProbeVerdict::Unproven, None) => {
+                unknown(Value::reworded("too few results so far", "too few answers"))
+            }
             (ProbeVerdict::Passing, None) => return None,
         };
-    let both = (format!("a passing {} probe{suffix}", probe.as_str()), found);
+    let passing = format!("a passing {} probe", probe.as_str());
+    let expected = match side {
+        AttemptSide::Present => passing.into(),
+        AttemptSide::Second => Value::reworded(
+            format!("{passing} on the replacement node"),
+            format!("{passing} of its candidate"),
+        ),
+    };
+    let both = (expected, found);
     Some(Drift::new(DriftSubject::Slot(record.slot.clone()), kind, both, reason))
 }
 
@@ -197,9 +221,12 @@ fn is_behind(record: &NodeRecord, wanted: &RunNodeGroupSpec) -> bool {
 /// The drift of a running workload that should be stopped or restarted.
 fn of_run_state(record: &NodeRecord, off: bool) -> Drift {
     let (expected, reason) = if off {
-        ("no workload", "the workload should be stopped, but is still running")
+        ("no workload".into(), "the workload should be stopped, but is still running")
     } else {
-        ("a restarted workload", "a restart was requested and has not happened yet")
+        (
+            Value::reworded("a restarted workload", "a workload begun anew"),
+            "a restart was requested and has not happened yet",
+        )
     };
     let subject = DriftSubject::Slot(record.slot.clone());
     Drift::new(subject, DriftKind::Policy, (expected, "a running workload"), reason)

@@ -2,14 +2,12 @@
 //!
 //! Variables and commands are named but not shown, because they may contain secrets.
 
-use alloc::{
-    collections::BTreeSet,
-    format,
-    string::{String, ToString},
-    vec::Vec,
-};
+use alloc::{collections::BTreeSet, string::String, vec::Vec};
 
-use super::kind::{Drift, DriftKind, DriftSubject};
+use super::{
+    detail::Value,
+    kind::{Drift, DriftKind, DriftSubject},
+};
 use crate::{
     desired::{DesiredNodeShape, NodeSpec},
     id::LogicalNodeId,
@@ -23,7 +21,7 @@ pub(super) fn differences(
     out: &mut Vec<Drift>,
 ) {
     let subject = DriftSubject::Slot(slot.clone());
-    let mut add = |kind, both: (String, String), reason| {
+    let mut add = |kind, both: (Value, Value), reason| {
         out.push(Drift::new(subject.clone(), kind, both, reason));
     };
     if wanted.shape.image != present.shape.image {
@@ -37,7 +35,7 @@ pub(super) fn differences(
     }
     let others = other_parts(wanted, present);
     if !others.is_empty() {
-        let both = ("the declared spec".to_string(), format!("different {}", others.join(", ")));
+        let both = ("the declared spec".into(), Value::different(&others));
         add(
             DriftKind::Revision,
             both,
@@ -84,16 +82,20 @@ fn names(all: &[String]) -> BTreeSet<&str> {
 }
 
 /// The items that only `wanted` has, and those that only `present` has.
-fn set_difference(wanted: &BTreeSet<&str>, present: &BTreeSet<&str>) -> (String, String) {
+fn set_difference(wanted: &BTreeSet<&str>, present: &BTreeSet<&str>) -> (Value, Value) {
     let only = |a: &BTreeSet<&str>, b: &BTreeSet<&str>| {
         let only: Vec<&str> = a.difference(b).copied().collect();
-        if only.is_empty() { "no others".to_string() } else { only.join(",") }
+        if only.is_empty() {
+            Value::reworded("no others", "nothing more")
+        } else {
+            only.join(",").into()
+        }
     };
     (only(wanted, present), only(present, wanted))
 }
 
-fn text(value: Option<&str>) -> String {
-    value.unwrap_or("none").to_string()
+fn text(value: Option<&str>) -> Value {
+    value.unwrap_or("none").into()
 }
 
 /// The names of the fields that differ, apart from the image and the ports.

@@ -371,3 +371,12 @@ fn stopped_node_drifts_only_if_it_still_runs() {
     let asked = (DriftKind::Policy, "a restarted workload", "a running workload");
     assert_eq!(of_slot(&drifts), [asked]);
 }
+
+#[test]
+fn detail_keeps_the_wording_of_release_0_1() {
+    let (shape, record) = one_node(NodeStage::Destroyed { at: T0, failure: None });
+    let drifts = classify(&observed_state([record]), &shape, None);
+    let missing = drifts.iter().find(|drift| drift.kind == DriftKind::Missing).unwrap();
+    assert_eq!(missing.found, "no node");
+    assert_eq!(missing.detail(), "desired=a node;observed=nothing");
+}

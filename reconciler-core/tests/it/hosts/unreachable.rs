@@ -24,7 +24,8 @@ fn replacing(shape: ClusterShape) -> ClusterShape {
 fn waits(fleet: &Fleet, why: &str) {
     assert_eq!(fleet.outlook(), (vec![format!("waiting for unreachable host {why}")], true));
     let pass = decide(&fleet.state, &fleet.shape, fleet.now);
-    let (slot, _, wait) = pass.waits.iter().next().unwrap();
+    let waits: Vec<_> = pass.waits.iter().collect();
+    let (slot, _, wait) = waits[0];
     assert_eq!(wait.code(), WaitCode::Host);
     let blockers = pass.explain(slot, &fleet.state, &fleet.shape, fleet.now).blockers;
     assert_eq!(blockers[0].way_out.as_deref(), Some("levelhead host list"));
