@@ -13,7 +13,7 @@ use reconciler_core::{
 use super::store::MemoryStore;
 use crate::{
     model::{
-        event::{EventRow, PassRow},
+        event::{EventDetails, EventRow, PassRow},
         operation::{OpenOperation, OperationRow, OperationStatus, Outcome},
         operation_lease::LeaseRow,
         owner::{OwnerClaim, OwnerRecord},
@@ -162,6 +162,10 @@ impl ReadStore for Reader {
             events.partition_point(|row| row.seq <= after)
         });
         Ok(events.iter().skip(first).take(limit).map(|row| EventRow::clone(row)).collect())
+    }
+
+    fn event_details(&self, _after: u64) -> Result<EventDetails, OpenError> {
+        Ok(EventDetails::clone(&self.0.lock().store.state.event_details))
     }
 
     fn passes(&self, limit: u32) -> Result<Vec<PassRow>, OpenError> {

@@ -18,14 +18,14 @@ use reconciler_core::{
 
 use crate::{
     model::{
-        event::{EventRow, EventWrite, PassRow},
+        event::{EventDetails, EventRow, EventWrite, PassRow},
         operation::{OpenOperation, OperationRow, OperationStatus},
         operation_lease::LeaseRow,
         record::{GroupWrite, RecordWrite, RolloutWrite, ShapeRow, UsedPlan},
         recovered::{EVENTS_TAIL, Recovered},
         step::StepRow,
     },
-    store::{Commit, StoreError, rules, rules::commit::CommitRows},
+    store::{Commit, ResourceWrite, StoreError, event_data, rules, rules::commit::CommitRows},
 };
 
 #[derive(Clone, Debug, Default)]
@@ -43,12 +43,26 @@ pub(crate) struct State {
     /// By attempt.
     pub(crate) ownership: BTreeMap<Uuid, Ownership>,
     pub(crate) events: Vec<Arc<EventRow>>,
+    pub(crate) event_details: Arc<EventDetails>,
+    /// The new row of each event of the commit being applied, or `None` for a repeat.
+    event_rows: Vec<Option<u64>>,
     pub(crate) passes: BTreeMap<PassNumber, PassRow>,
 }
 
 impl State {
-    pub(super) fn apply(&mut self, commit: &Commit, fence: Fence) -> Result<(), StoreError> {
+    pub(super) fn apply(
+        &mut self,
+        commit: &Commit,
+        writes: &[ResourceWrite],
+        fence: Fence,
+    ) -> Result<(), StoreError> {
         rules::commit::apply(self, commit, &ControllerId::of_process(0, "memory"), fence)?;
+        let rows = std::mem::take(&mut self.event_rows);
+        for (index, data) in event_data(writes) {
+            if let (Some(Some(seq)), Some(event)) = (rows.get(*index), commit.events.get(*index)) {
+                Arc::make_mut(&mut self.event_details).0.insert((*seq, event.at), data.clone());
+            }
+        }
         for write in &commit.records {
             match write {
                 RecordWrite::Put(record) => {
@@ -156,10 +170,13 @@ impl CommitRows for State {
             row.count = row.count.saturating_add(1);
             row.at = event.at;
             row.pass = event.pass;
+            self.event_rows.push(None);
             return Ok(());
         }
+        let seq = self.events.last().map_or(1, |row| row.seq.saturating_add(1));
+        self.event_rows.push(Some(seq));
         self.events.push(Arc::new(EventRow {
-            seq: self.events.last().map_or(1, |row| row.seq.saturating_add(1)),
+            seq,
             first_at: event.at,
             at: event.at,
             pass: event.pass,

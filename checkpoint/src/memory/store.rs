@@ -151,7 +151,7 @@ impl MemoryStore {
             return Err(error);
         }
         let mut next = self.state.clone();
-        next.apply(&commit, mine)?;
+        next.apply(&commit, writes, mine)?;
         for write in writes {
             match write {
                 ResourceWrite::Put(record) | ResourceWrite::Begin(record) => {
@@ -159,6 +159,7 @@ impl MemoryStore {
                 }
                 ResourceWrite::Remove(id) => drop(next.resources.remove(id)),
                 ResourceWrite::Ledger(ledger) => next.ledger = Arc::clone(ledger),
+                ResourceWrite::EventData(_) => {}
             }
         }
         self.state = next;

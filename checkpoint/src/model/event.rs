@@ -3,13 +3,17 @@
 //! An event that repeats the latest one of its subject increments that row's count instead of
 //! adding a row.
 
-use std::{borrow::Cow, fmt, str::FromStr};
+use std::{borrow::Cow, collections::BTreeMap, fmt, str::FromStr};
 
 use reconciler_core::{
+    desired::ProbeKind,
+    hold::HoldCode,
     id::{GroupId, IdError, LogicalNodeId, PassNumber, ProviderName},
+    observed::{ProbeVerdict, StageName},
     redact::Redacted,
     time::Timestamp,
 };
+use serde::{Deserialize, Serialize};
 
 /// The object that an event is about.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -82,6 +86,71 @@ pub struct EventRow {
     pub text: Redacted,
     /// How many times it happened in a row.
     pub count: u64,
+}
+
+/// The fields of an event that changes the state of a slot or group. The event's text says the same
+/// for people, and may be reworded.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum EventData {
+    /// A record was created or changed its stage.
+    Stage {
+        /// The previous stage, or `None` for a new record.
+        from: Option<StageName>,
+        /// The new stage.
+        to: StageName,
+    },
+    /// The workload of a job exited successfully.
+    Completed,
+    /// The record was removed.
+    Removed,
+    /// The slot's second attempt replaced its current one.
+    Promoted,
+    /// A hold began.
+    Held(HoldCode),
+    /// A hold ended.
+    Released,
+    /// The verdict of a probe changed.
+    Probe {
+        /// The probe.
+        kind: ProbeKind,
+        /// The new verdict.
+        verdict: ProbeVerdict,
+    },
+    /// A lease without a record was found.
+    Orphan {
+        /// The provider that has it.
+        provider: ProviderName,
+        /// The provider's ID for it.
+        lease: String,
+        /// Where to find it at the provider, if the ID is not enough.
+        place: Option<String>,
+    },
+    /// A lease without a record is gone or has been adopted.
+    OrphanGone {
+        /// The provider that had it.
+        provider: ProviderName,
+        /// The provider's ID for it.
+        lease: String,
+    },
+    /// The event concerns the slot's second attempt.
+    Second(Box<EventData>),
+}
+
+/// The stored [`EventData`] of a journal's events.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct EventDetails(
+    /// By sequence number and time. An earlier release may delete the newest event without its
+    /// data, and use its number again.
+    pub(crate) BTreeMap<(u64, Timestamp), EventData>,
+);
+
+impl EventDetails {
+    /// The data of `event`. It has none if it changes no state, or if an earlier release wrote it.
+    pub fn of(&self, event: &EventRow) -> Option<&EventData> {
+        self.0.get(&(event.seq, event.first_at))
+    }
 }
 
 /// Statistics of one pass, for the console's history.

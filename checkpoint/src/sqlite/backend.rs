@@ -15,7 +15,7 @@ use super::{
 };
 use crate::{
     model::{
-        event::{EventRow, PassRow},
+        event::{EventDetails, EventRow, PassRow},
         operation::{OpenOperation, OperationRow},
         operation_lease::LeaseRow,
         owner::{OwnerClaim, OwnerRecord},
@@ -92,6 +92,10 @@ impl ReadStore for Reader {
 
     fn events(&self, after: Option<u64>, limit: u32) -> Result<Vec<EventRow>, OpenError> {
         Self::events(self, after, limit)
+    }
+
+    fn event_details(&self, after: u64) -> Result<EventDetails, OpenError> {
+        Self::event_details(self, after)
     }
 
     fn passes(&self, limit: u32) -> Result<Vec<PassRow>, OpenError> {

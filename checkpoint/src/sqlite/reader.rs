@@ -13,13 +13,13 @@ use rusqlite::{Connection, Params, Row};
 use super::{
     open::Sidecars,
     open_read_only::open_reading,
-    rows::{ledger, operation_lease, ownership, recovered, resource},
+    rows::{event_data, ledger, operation_lease, ownership, recovered, resource},
     scan_operations, schema,
 };
 use crate::{
     local::{paths::StatePaths, run_lock::RunLock},
     model::{
-        event::{EventRow, PassRow},
+        event::{EventDetails, EventRow, PassRow},
         operation::{OpenOperation, OperationRow},
         operation_lease::LeaseRow,
         owner::OwnerRecord,
@@ -126,6 +126,10 @@ impl Reader {
         let sql = format!("SELECT {columns} FROM event WHERE seq > ?1 ORDER BY seq LIMIT ?2");
         let after = i64::try_from(after).unwrap_or(i64::MAX);
         self.rows(&sql, (after, limit), EventRow::read)
+    }
+
+    pub(super) fn event_details(&self, after: u64) -> Result<EventDetails, OpenError> {
+        event_data::find(&self.conn, after).map_err(|error| self.to_error(error))
     }
 
     /// The latest passes, newest first.

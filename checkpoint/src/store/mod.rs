@@ -20,6 +20,7 @@ pub use commit::Commit;
 pub use error::{Shortfall, StoreError};
 pub use open_error::OpenError;
 pub use read::ReadStore;
+pub(crate) use resources::event_data;
 pub use resources::{ResourceStore, ResourceWrite};
 pub use write::{Committed, Store, StoreStats, Ticket};
 

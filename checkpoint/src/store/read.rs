@@ -9,7 +9,7 @@ use reconciler_core::{
 
 use super::open_error::OpenError;
 use crate::model::{
-    event::{EventRow, PassRow},
+    event::{EventDetails, EventRow, PassRow},
     operation::{OpenOperation, OperationRow},
     operation_lease::LeaseRow,
     owner::OwnerRecord,
@@ -52,6 +52,16 @@ pub trait ReadStore: Send + std::fmt::Debug {
     /// # Errors
     /// Fails if the journal is damaged or cannot be read.
     fn events(&self, after: Option<u64>, limit: u32) -> Result<Vec<EventRow>, OpenError>;
+
+    /// The data of the events after `after`, and possibly of some before. Read it after the events,
+    /// so that it covers them. The default is none.
+    ///
+    /// # Errors
+    /// Fails if the journal is damaged or cannot be read.
+    fn event_details(&self, after: u64) -> Result<EventDetails, OpenError> {
+        let _ = after;
+        Ok(EventDetails::default())
+    }
 
     /// The latest passes, newest first.
     ///

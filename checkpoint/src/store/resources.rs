@@ -5,8 +5,9 @@ use std::sync::Arc;
 use reconciler_core::{cost::Ledger, durable::Durable, id::ResourceId, resource::ResourceRecord};
 
 use super::{commit::Commit, write::Ticket};
+use crate::model::event::EventData;
 
-/// A change to the record of one resource, or to the spend.
+/// A change to the record of one resource or to the spend, or the data of events.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ResourceWrite {
@@ -18,6 +19,16 @@ pub enum ResourceWrite {
     Remove(ResourceId),
     /// Replaces the ledger.
     Ledger(Arc<Ledger>),
+    /// Stores data with the commit's events, each given by its index in [`Commit::events`]. An event
+    /// that is counted as a repeat keeps the data that it has.
+    EventData(Vec<(usize, EventData)>),
+}
+
+/// The event data among `writes`.
+pub(crate) fn event_data(writes: &[ResourceWrite]) -> impl Iterator<Item = &(usize, EventData)> {
+    writes.iter().flat_map(|write| {
+        if let ResourceWrite::EventData(data) = write { data.as_slice() } else { &[] }
+    })
 }
 
 /// Stores resource records together with commits; see [`Store::resources`](super::Store::resources).

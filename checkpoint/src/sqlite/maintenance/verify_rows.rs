@@ -14,7 +14,7 @@ use crate::{
     },
     sqlite::{
         codec::{decode_error, is_row_error, why},
-        rows::{ledger, operation_lease, ownership, recovered, resource, unreadable},
+        rows::{event_data, ledger, operation_lease, ownership, recovered, resource, unreadable},
     },
 };
 
@@ -136,6 +136,8 @@ pub(crate) fn check(conn: &Connection, findings: &mut Vec<Finding>) -> rusqlite:
                 table.name == "shape" && newest.map(|n| n.to_string()).as_ref() == Some(&key);
             let (integrity, then) = if is_present_shape {
                 (Integrity::Unrecoverable, "a driver cannot start without the current shape")
+            } else if key.starts_with(event_data::PREFIX) {
+                HISTORY
             } else {
                 table.bad
             };

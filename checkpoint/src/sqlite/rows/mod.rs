@@ -1,6 +1,7 @@
 //! Converts the types of [`crate::model`] to and from table rows.
 
 pub(crate) mod event;
+pub(crate) mod event_data;
 pub(crate) mod ledger;
 pub(crate) mod operation;
 pub(crate) mod operation_lease;

@@ -23,10 +23,10 @@ use crate::{
     sqlite::{
         checksum::sum,
         codec::{num, time},
-        rows::{ledger, operation_lease::Holder, ownership, recovered},
+        rows::{event_data, ledger, operation_lease::Holder, ownership, recovered},
     },
     store::{
-        Commit, ResourceWrite, StoreError, rules,
+        Commit, ResourceWrite, StoreError, event_data, rules,
         rules::{commit::CommitRows, ownership::OwnershipRows},
     },
 };
@@ -62,6 +62,8 @@ pub(crate) struct Apply<'a> {
     pub(crate) holder: &'a Holder,
     pub(crate) current: &'a mut LatestSteps,
     event_dedup: &'a mut EventDedup,
+    /// The new row of each event of the commit, or `None` for a repeat.
+    event_rows: Vec<Option<u64>>,
     pub(crate) rows: u64,
     /// Caches the resources held at the provider that was last queried.
     pub(crate) taken: Option<(ProviderName, Demand)>,
@@ -76,13 +78,32 @@ impl<'a> Apply<'a> {
         current: &'a mut LatestSteps,
         event_dedup: &'a mut EventDedup,
     ) -> Self {
-        Self { conn, holder, current, event_dedup, rows: 0, taken: None, ended: Vec::new() }
+        Self {
+            conn,
+            holder,
+            current,
+            event_dedup,
+            event_rows: Vec::new(),
+            rows: 0,
+            taken: None,
+            ended: Vec::new(),
+        }
     }
 
-    /// Applies one commit, except for its record rows; see [`record`](Self::record).
-    pub(crate) fn commit(&mut self, commit: &Commit) -> Applied {
+    /// Applies one commit with the event data among `writes`, except for its record rows; see
+    /// [`record`](Self::record).
+    pub(crate) fn commit(&mut self, commit: &Commit, writes: &[ResourceWrite]) -> Applied {
         let Holder { controller, fence, .. } = self.holder;
-        rules::commit::apply(self, commit, controller, *fence)
+        rules::commit::apply(self, commit, controller, *fence)?;
+        let rows = std::mem::take(&mut self.event_rows);
+        let events: Vec<_> = event_data(writes)
+            .filter_map(|(index, data)| {
+                Some(((*rows.get(*index)?)?, commit.events.get(*index)?.at, data))
+            })
+            .collect();
+        let Some(last) = events.iter().map(|(seq, ..)| *seq).max() else { return Ok(()) };
+        let json = encode("the data of events", &event_data::Record { events })?;
+        self.put_json("ledger", &event_data::key(last), &json)
     }
 
     /// Writes the row of a record.
@@ -112,8 +133,14 @@ impl<'a> Apply<'a> {
             ResourceWrite::Remove(id) => {
                 return self.run("DELETE FROM resource WHERE id = ?1", [id.to_string()]).map(drop);
             }
+            // Written with its commit.
+            ResourceWrite::EventData(_) => return Ok(()),
         };
-        let values = params![id, json, sum(&[id.as_bytes(), &json])];
+        self.put_json(table, &id, &json)
+    }
+
+    fn put_json(&mut self, table: &str, id: &str, json: &[u8]) -> Applied {
+        let values = params![id, json, sum(&[id.as_bytes(), json])];
         self.run(&format!("INSERT OR REPLACE INTO {table} VALUES (?1, ?2, ?3)"), values).map(drop)
     }
 
@@ -211,12 +238,15 @@ impl CommitRows for Apply<'_> {
         if let Some(seq) = self.event_dedup.of(key)
             && self.run(again, params![subject, kind, text, at, pass, seq])? > 0
         {
+            self.event_rows.push(None);
             return Ok(());
         }
         let sql = "INSERT INTO event (first_at, at, pass, subject, kind, text, count) \
                    VALUES (?4, ?4, ?5, ?1, ?2, ?3, 1)";
         self.run(sql, values)?;
-        self.event_dedup.note(key, self.conn.last_insert_rowid());
+        let seq = self.conn.last_insert_rowid();
+        self.event_dedup.note(key, seq);
+        self.event_rows.push(Some(seq.cast_unsigned()));
         Ok(())
     }
 }

@@ -12,6 +12,7 @@ use rusqlite::{Connection, OptionalExtension, params};
 use crate::{
     model::retention::{History, Limit},
     sqlite::codec::time,
+    sqlite::rows::event_data,
 };
 
 /// Rows written between pruning turns, or half the number of records if that is more. This keeps
@@ -174,8 +175,10 @@ fn delete(conn: &Connection, kind: History, cuts: (i64, i64, i64)) -> rusqlite::
         Ok(deleted as u64)
     };
     match kind {
-        History::Events => run("DELETE FROM event \
-             WHERE seq <= ?2 AND (seq <= ?1 OR at < ?3)"),
+        History::Events => {
+            let deleted = run("DELETE FROM event WHERE seq <= ?2 AND (seq <= ?1 OR at < ?3)")?;
+            event_data::prune(conn).map(|()| deleted)
+        }
         History::Passes => run("DELETE FROM pass \
              WHERE number <= ?2 AND (number <= ?1 OR at < ?3)"),
         History::Shapes => run("DELETE FROM shape \

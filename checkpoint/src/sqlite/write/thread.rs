@@ -275,15 +275,15 @@ impl Writer {
     /// and synced once.
     fn transact(&mut self, batch: &mut Batch) -> Result<Written, StoreError> {
         self.begin()?;
-        while let Some((_, commit, _)) = &batch.next {
+        while let Some((_, commit, writes)) = &batch.next {
             lock(&mut self.locks, commit)?;
-            let result = self.database.apply(commit);
+            let result = self.database.apply(commit, writes);
             match &result {
                 Ok(()) => {}
                 Err(error) if error.is_refusal() => {
                     self.database.roll_back()?;
                     self.begin()?;
-                    self.database.redo(batch.applied())?;
+                    self.database.redo(batch.accepted())?;
                 }
                 Err(error) => return Err(error.clone()),
             }

@@ -17,6 +17,7 @@ use super::{
     event_dedup::EventDedup,
     latest_steps::LatestSteps,
     prune::Pruner,
+    thread::Job,
 };
 use crate::{
     model::{operation::OpenOperation, record::ShapeRow},
@@ -88,8 +89,12 @@ impl Database {
 
     /// Writes the rows of a commit. A rejected commit may be partly applied, so roll back and
     /// [`redo`](Self::redo).
-    pub(crate) fn apply(&mut self, commit: &Commit) -> Result<(), StoreError> {
-        self.write(|apply| apply.commit(commit))
+    pub(crate) fn apply(
+        &mut self,
+        commit: &Commit,
+        writes: &[ResourceWrite],
+    ) -> Result<(), StoreError> {
+        self.write(|apply| apply.commit(commit, writes))
     }
 
     fn write(&mut self, rows: impl FnOnce(&mut Apply<'_>) -> Applied) -> Result<(), StoreError> {
@@ -112,12 +117,12 @@ impl Database {
     /// Applies these commits again, in a fresh transaction after a rollback.
     pub(crate) fn redo<'a>(
         &mut self,
-        mut commits: impl Iterator<Item = &'a Commit>,
+        mut jobs: impl Iterator<Item = &'a Job>,
     ) -> Result<(), StoreError> {
         self.current =
             LatestSteps::of(&open_operations(&self.conn, &mut Vec::new()).map_err(failure)?);
         self.event_dedup = EventDedup::read(&self.conn).map_err(failure)?;
-        commits.try_for_each(|commit| self.apply(commit))
+        jobs.try_for_each(|(_, commit, writes)| self.apply(commit, writes))
     }
 
     /// Writes the rows of resources, in order.
