@@ -13,8 +13,8 @@ use crate::{
     fold::Transition,
     id::{AttemptId, LogicalNodeId, ProviderName, RevisionDigest, SessionId},
     observed::{
-        ClusterState, NodeRecord, Prior, ProbeStatus, ProviderMetadata, RollbackUnavailable,
-        Rollout,
+        ClusterState, EventKind, NodeRecord, Prior, ProbeStatus, ProviderMetadata,
+        RollbackUnavailable, Rollout,
     },
     reconcile::{Reason, Rule},
     time::Timestamp,
@@ -80,6 +80,7 @@ impl Rule {
     /// True if the slot waits for the restart budget. A rule has only the text of its wait, so
     /// prefer [`Wait::RestartBudget`](crate::reconcile::Wait::RestartBudget).
     pub fn awaits_restart_budget(&self) -> bool {
+        // tidy: reads a released type that has no other field for it
         let Self::Retry { tries: 0, message } = self else { return false };
         message.as_str().starts_with("the restart budget")
     }
@@ -114,6 +115,29 @@ impl DesiredRunState {
     #[must_use]
     pub fn anew_slot(&self, index: u32) -> Self {
         self.restarted_slot(index)
+    }
+}
+
+impl EventKind {
+    /// Parses the message of an orphan event, as releases up to 0c5449bb wrote it. A journal now
+    /// stores the fields of such an event.
+    pub fn read_orphan(text: &str) -> Option<Self> {
+        let forms = [
+            [
+                " lease ",
+                " is an orphan that no node record tracks; leaving it alone",
+                " is no longer an orphan",
+            ],
+            [" holds ", ", which no record accounts for; left alone", " as an orphan no more"],
+        ];
+        forms.into_iter().find_map(|[infix, found, gone]| {
+            let read = |suffix| {
+                let (provider, lease) = text.strip_suffix(suffix)?.split_once(infix)?;
+                Some((provider.parse().ok()?, String::from(lease)))
+            };
+            let found = read(found).map(|(provider, lease)| Self::Orphan(provider, lease));
+            found.or_else(|| read(gone).map(|(provider, lease)| Self::OrphanGone(provider, lease)))
+        })
     }
 }
 

@@ -1,12 +1,50 @@
 //! Holds back leases that the budget has no room for.
 
+use core::fmt;
+
 use super::{Rate, price};
 use crate::{
     desired::{Budget, ClusterShape},
+    id::ProviderName,
     money::Money,
     observed::{ClusterState, NodeRecord},
-    reconcile::MoneyWait,
 };
+
+/// A wait for the cost budget.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum MoneyWait {
+    /// The run has reached `max_total`.
+    TotalReached,
+    /// This provider states no highest price, so `max_per_hour` cannot be kept.
+    NoPrice(ProviderName),
+    /// The lease could take the run above `max_per_hour`.
+    HourlyLimit {
+        /// The hourly price of the other leases.
+        taken: Money,
+        /// The highest hourly price of this lease.
+        price: Money,
+        /// The value of `max_per_hour`.
+        limit: Money,
+    },
+}
+
+impl fmt::Display for MoneyWait {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::TotalReached => {
+                f.write_str("`levelhead budget clear`, because max_total was reached")
+            }
+            Self::NoPrice(provider) => {
+                write!(f, "a max_price at provider {provider}, which max_per_hour needs")
+            }
+            Self::HourlyLimit { taken, price, limit } => write!(
+                f,
+                "room in the budget: {taken}/h plus up to {price}/h would exceed max_per_hour of {limit}"
+            ),
+        }
+    }
+}
 
 /// Admits the leases of one pass.
 pub(crate) struct Gate<'a> {

@@ -7,7 +7,7 @@
 
 mod expiry;
 mod forecast;
-mod gate;
+pub(crate) mod gate;
 mod ledger;
 mod price;
 mod rate;

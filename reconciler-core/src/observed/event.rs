@@ -191,15 +191,6 @@ pub enum EventKind {
     },
 }
 
-// The parts of the orphan messages, which `read_orphan` parses from the journal.
-const ORPHAN_INFIX: &str = " lease ";
-const ORPHAN_FOUND: &str = " is an orphan that no node record tracks; leaving it alone";
-const ORPHAN_GONE: &str = " is no longer an orphan";
-
-/// The same parts as release 0.1 wrote them.
-const ORPHAN_PARTS_0_1: [&str; 3] =
-    [" holds ", ", which no record accounts for; left alone", " as an orphan no more"];
-
 impl EventKind {
     /// Whether the event reports a failure.
     pub fn is_failure(&self) -> bool {
@@ -228,21 +219,6 @@ impl EventKind {
 
     /// The [kind](Self::word) of events about resources without a record.
     pub const ORPHAN: &str = "orphan";
-
-    /// Parses the message of an orphan event, as this version or release 0.1 wrote it.
-    ///
-    /// Without a running driver, the event log is the only source of orphans.
-    pub fn read_orphan(text: &str) -> Option<Self> {
-        let forms = [[ORPHAN_INFIX, ORPHAN_FOUND, ORPHAN_GONE], ORPHAN_PARTS_0_1];
-        forms.into_iter().find_map(|[infix, found, gone]| {
-            let read = |suffix| {
-                let (provider, lease) = text.strip_suffix(suffix)?.split_once(infix)?;
-                Some((provider.parse().ok()?, String::from(lease)))
-            };
-            let found = read(found).map(|(provider, lease)| Self::Orphan(provider, lease));
-            found.or_else(|| read(gone).map(|(provider, lease)| Self::OrphanGone(provider, lease)))
-        })
-    }
 
     /// The stable name of the event's kind.
     pub const fn word(&self) -> &'static str {
@@ -303,10 +279,13 @@ impl fmt::Display for EventKind {
             Self::Held(code, text) => write!(f, "on hold ({}): {text}", code.as_str()),
             Self::Released(code) => write!(f, "no longer on hold ({})", code.as_str()),
             Self::Orphan(provider, lease) => {
-                write!(f, "{provider}{ORPHAN_INFIX}{lease}{ORPHAN_FOUND}")
+                write!(
+                    f,
+                    "{provider} lease {lease} is an orphan that no node record tracks; leaving it alone"
+                )
             }
             Self::OrphanGone(provider, lease) => {
-                write!(f, "{provider}{ORPHAN_INFIX}{lease}{ORPHAN_GONE}")
+                write!(f, "{provider} lease {lease} is no longer an orphan")
             }
             Self::Blind(provider, why) => {
                 write!(f, "provider {provider} could not be listed: {why}")

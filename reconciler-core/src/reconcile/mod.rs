@@ -37,8 +37,8 @@ pub use resources::{
 };
 pub use rollout::migration::{MigrationObstacle, check_migration, is_migrated};
 pub(crate) use rollout::progress::next_update_change;
-pub use wait::{HostNeed, HostWait, MoneyWait, PlaceWait, Wait, WaitCode, Waits};
+pub use wait::{HostNeed, HostWait, PlaceWait, Wait, WaitCode, Waits};
 
 #[doc(hidden)]
 pub use crate::compat::reconcile::*;
-pub use crate::{compat::Decision, fold::RolloutChange};
+pub use crate::{compat::Decision, cost::gate::MoneyWait, fold::RolloutChange};

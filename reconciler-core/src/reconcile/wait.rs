@@ -7,9 +7,9 @@ use serde::{Deserialize, Serialize};
 
 use super::explain::reason::Rule;
 use crate::{
+    cost::gate::MoneyWait,
     desired::{Claim, Disruption, Disruptions, Location, PortSpec},
-    id::{LogicalNodeId, ProviderName, ResourceId},
-    money::Money,
+    id::{LogicalNodeId, ResourceId},
     observed::AttemptSide,
     redact::Redacted,
     time::{Millis, Timestamp},
@@ -101,25 +101,6 @@ pub enum PlaceWait {
     NoFit(Redacted),
     /// The node's location has room once the nodes that leave it are gone.
     Crowded(Location),
-}
-
-/// A wait for the cost budget.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum MoneyWait {
-    /// The run has reached `max_total`.
-    TotalReached,
-    /// This provider states no highest price, so `max_per_hour` cannot be kept.
-    NoPrice(ProviderName),
-    /// The lease could take the run above `max_per_hour`.
-    HourlyLimit {
-        /// The hourly price of the other leases.
-        taken: Money,
-        /// The highest hourly price of this lease.
-        price: Money,
-        /// The value of `max_per_hour`.
-        limit: Money,
-    },
 }
 
 /// The kind of a [`Wait`], as it appears in JSON.
@@ -234,23 +215,6 @@ impl fmt::Display for HostNeed {
             Self::NoOtherHost => "; no other host can take the node",
             Self::OldCopy => ", to stop its old copy there",
         })
-    }
-}
-
-impl fmt::Display for MoneyWait {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::TotalReached => {
-                f.write_str("`levelhead budget clear`, because max_total was reached")
-            }
-            Self::NoPrice(provider) => {
-                write!(f, "a max_price at provider {provider}, which max_per_hour needs")
-            }
-            Self::HourlyLimit { taken, price, limit } => write!(
-                f,
-                "room in the budget: {taken}/h plus up to {price}/h would exceed max_per_hour of {limit}"
-            ),
-        }
     }
 }
 

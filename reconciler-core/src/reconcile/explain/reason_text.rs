@@ -58,7 +58,6 @@ impl fmt::Display for Rule {
             Self::AwaitTurn { unavailable, unavailable_max, surge, surge_max } => {
                 update_budget(f, [*unavailable, *unavailable_max, *surge, *surge_max])
             }
-            // The CLI matches the end of this text.
             Self::UpdatePaused => f.write_str("outdated; the update is paused"),
             Self::AwaitOthersGone { left } => write!(f, "waiting for {left} old node(s) to stop"),
             Self::AwaitCandidate(n) => write!(f, "outdated; serving until attempt {n} takes over"),
