@@ -10,7 +10,7 @@ use rustix::process::Signal;
 
 use crate::support::world::{World, code, ended, kill, send, servers, until, until_true};
 
-const PROCESS: &str = include_str!("../../../../docs/guides/process.md");
+const TUTORIAL: &str = include_str!("../../../../docs/tutorial.md");
 const REMOTE: &str = include_str!("../../../../docs/operating/remote-access.md");
 
 /// A shell in the run's directory, with `levelhead` on its `PATH`.
@@ -23,6 +23,12 @@ pub(crate) fn shell(world: &World, line: &str) -> Command {
     shell.env_remove("LEVELHEAD_FILE").env_remove("RUST_LOG").stdin(Stdio::null());
     shell.current_dir(world.dir()).args(["-c", line]);
     shell
+}
+
+/// The text of a page from a second-level heading to the next one.
+pub(crate) fn section<'a>(page: &'a str, heading: &str) -> &'a str {
+    let (_, rest) = page.split_once(&format!("\n## {heading}\n")).unwrap();
+    rest.split_once("\n## ").map_or(rest, |(text, _)| text)
 }
 
 /// Runs a guide's commands in order, and passes each one and its output to `seen`. A driver that
@@ -60,11 +66,11 @@ fn adopt(world: &World) {
 }
 
 #[test]
-fn process_guide_works() {
+fn starter_file_of_the_tutorial_works() {
     let world = World::new("");
     fs::remove_file(world.file()).unwrap();
     let mut nodes = [5, 7].into_iter();
-    follow(&world, PROCESS, |line, text| match line {
+    follow(&world, section(TUTORIAL, "The starter file"), |line, text| match line {
         "levelhead init" => adopt(&world),
         "levelhead plan" => assert!(text.contains("Plan: "), "{text}"),
         "levelhead up --yes" => {

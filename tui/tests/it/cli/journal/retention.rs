@@ -7,11 +7,11 @@ use std::{
 };
 
 use crate::{
-    cli::guides::follow,
+    cli::guides::{follow, section},
     support::world::{World, servers, until_true},
 };
 
-const PAGE: &str = include_str!("../../../../../docs/operating/retention.md");
+const PAGE: &str = include_str!("../../../../../docs/operating/journal.md");
 
 fn rows(world: &World, table: &str) -> i64 {
     let db = rusqlite::Connection::open(world.state().join("journal.db")).unwrap();
@@ -25,10 +25,11 @@ fn age(path: &Path, days: u64) {
 
 #[test]
 fn the_example_limits_logs_and_archives() {
-    let example = PAGE.split("```").nth(1).unwrap().trim_start_matches("toml");
+    let page = section(PAGE, "Retention");
+    let example = page.split("```").nth(1).unwrap().trim_start_matches("toml");
     let (mut world, mut seen) =
         (World::new(&format!("{}{example}", servers("web", 1))), String::new());
-    follow(&world, PAGE, |_, text| seen.push_str(text));
+    follow(&world, page, |_, text| seen.push_str(text));
     assert!(seen.contains("retention: events.max_age 90d, events.max_rows 10000"), "{seen}");
 
     let log = |day: u64, days| {

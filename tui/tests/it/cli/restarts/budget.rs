@@ -3,11 +3,11 @@
 use rustix::process::Signal;
 
 use crate::{
-    cli::guides::follow,
+    cli::guides::{follow, section},
     support::world::{World, group, kill, node, until_true},
 };
 
-const PAGE: &str = include_str!("../../../../../docs/operating/restart-budget.md");
+const PAGE: &str = include_str!("../../../../../docs/operating/health.md");
 const SLEEP: &str = r#"["sleep", "86395"]"#;
 
 fn body(window: &str, web: &str) -> String {
@@ -34,9 +34,10 @@ fn until_blocked(world: &World) {
 
 #[test]
 fn the_example_works_and_mistakes_in_it_are_explained() {
-    let example = PAGE.split("```").nth(1).unwrap().trim_start_matches("toml");
+    let page = section(PAGE, "Restart budget");
+    let example = page.split("```").nth(1).unwrap().trim_start_matches("toml");
     let (world, mut seen) = (World::new(example), String::new());
-    follow(&world, PAGE, |_, text| seen.push_str(text));
+    follow(&world, page, |_, text| seen.push_str(text));
     assert!(seen.contains("restart budget: 0 of 10 restarts used in the last 10m"), "{seen}");
     for (right, wrong, message) in [
         ("attempts = 10 ", "attempts = 0 ", "`attempts` is too small"),
