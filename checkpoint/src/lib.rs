@@ -22,6 +22,8 @@
 //! - [`etcd`]: the same journal, replicated through etcd for several drivers.
 //! - [`memory`]: a store for tests and the simulator.
 //! - [`local`]: the state directory, its permissions and its file locks.
+//!
+//! May depend on: `reconciler-core`.
 #![deny(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
 mod compat;

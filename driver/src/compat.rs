@@ -26,33 +26,3 @@ pub(crate) mod sim {
 pub(crate) mod view {
     pub use crate::view::SurgeView as SecondView;
 }
-
-impl crate::DriverClient {
-    #[doc(hidden)]
-    pub fn look(&self) -> crate::Watcher {
-        self.watch()
-    }
-}
-
-impl crate::Snapshot {
-    #[doc(hidden)]
-    pub const fn has_looked(&self) -> bool {
-        self.has_observed()
-    }
-}
-
-impl crate::Offline {
-    #[doc(hidden)]
-    pub fn news(&self) -> Vec<String> {
-        self.recent_events()
-    }
-
-    #[doc(hidden)]
-    pub fn plan_unseen(
-        &self,
-        options: &crate::Options,
-        edit: &crate::view::Edit,
-    ) -> Result<crate::view::PlanView, crate::OfflineError> {
-        self.plan_from_journal(options, edit)
-    }
-}

@@ -1,7 +1,11 @@
 //! The driver: the stateful loop that keeps a run at its desired shape.
 //!
 //! It connects the pure decider (`reconciler-core`) to the journal (`checkpoint`) and the providers
-//! (`executor`), and serves the result to front ends.
+//! (`executor`), and serves the result to front ends. This crate is a facade over the internal
+//! crates in its folder.
+//!
+//! May depend on: `driver-api`, `driver-config`, `driver-controller`, `driver-import`,
+//! `driver-protocol`, `driver-runtime`, `driver-sim`.
 //!
 //! # Embedding
 //!
@@ -26,27 +30,6 @@
 //! # }
 //! ```
 //!
-//! # Layers
-//!
-//! Each module uses only those below it, except that `backend` writes its files with a helper from
-//! `api`.
-//!
-//! ```text
-//! sim          the deterministic simulator
-//! client       how front ends reach a run: in process, over the API, or from the journal alone
-//! start        builds a driver
-//! runtime      the event loop, with agents, probes, inventory, reload and requests
-//! api          the HTTP server and client, and the agent listener
-//! mailbox      messages to the event loop, and the handle that sends them
-//! usage        measures the CPU and memory of nodes while a client asks
-//! past         rebuilds earlier states of a slot from the journal
-//! snapshot     the immutable state that clients read
-//! controller   synchronous state: passes, plans and operations
-//! backend      ties each provider to the backend of its leases
-//! options      the settings of a driver
-//! config, view, util
-//! ```
-//!
 //! # One pass
 //!
 //! ```text
@@ -68,54 +51,99 @@
 //! Only the event loop starts a pass. Before it answers a request to plan or apply, it applies the
 //! queued facts without deciding, so that the plan reflects everything that is known.
 
-pub mod api;
-mod backend;
-mod client;
 mod compat;
-pub mod config;
-mod controller;
-mod mailbox;
-mod options;
-mod past;
-mod runtime;
-#[cfg(feature = "sim")]
-pub mod sim;
-mod snapshot;
-mod standby;
-mod start;
-mod usage;
-mod util;
-pub mod view;
 
-pub use backend::ConfirmedBackend;
-pub use client::{
-    connection::DriverClient,
-    history::events::events_after,
-    inspected::Inspected,
-    logs::LogStream,
-    offline::{Offline, OfflineError, events},
-    watcher::Watcher,
+pub use driver_api::{Handle, StopReason, UsageSampler};
+pub use driver_config::AgentListenConfig;
+pub use driver_controller::{
+    Clock, ConfigWatch, ConfirmedBackend, Content, Load, Options, OptionsBuilder, Snapshot,
+    StartMode, explain_past, read_trace, system_clock,
 };
-pub use config::sections::agent::AgentListenConfig;
-pub use mailbox::{handle::Handle, message::StopReason};
-pub use options::{ConfigWatch, Content, Load, Options, OptionsBuilder, StartMode};
-pub use past::{explain::explain_past, trace::read_trace};
-pub use runtime::{
-    election::candidate::{Candidate, Duties, Role},
-    event_loop::{DriveError, Ended},
-    shared::{applied::Applied, files::Shared, sharing::Sharing},
-};
-pub use snapshot::published::Snapshot;
-pub use standby::Standby;
-pub use start::{
-    Backends, Driver, LeadError, StartError, StoreWake, start, start_leading, start_on,
-};
-pub use usage::sampler::UsageSampler;
-pub use util::clock::{Clock, system_clock};
-pub use view::{
-    consent::Consent,
-    requester::{Frontend, Requester},
+pub use driver_protocol::{Consent, Frontend, Requester};
+pub use driver_runtime::{
+    Applied, Backends, Candidate, DriveError, Driver, DriverClient, Duties, Ended, Inspected,
+    LeadError, LogStream, Offline, OfflineError, Role, Shared, Sharing, Standby, StartError,
+    StoreWake, Watcher, events, events_after, start, start_leading, start_on,
 };
 
 #[doc(hidden)]
 pub use crate::compat::root::*;
+
+/// The control API: HTTP/1.1 and JSON under `/v1`, with a client for it.
+///
+/// The driver always serves it on an owner-only Unix socket. It can also serve it over TLS, where
+/// clients authenticate with a token or a certificate.
+pub mod api {
+    pub use driver_api::{
+        CallError, Client, Credentials, ExecSession, Grant, Grantee, Listen, ListenError,
+        ListenFiles, RemoteError, Seen, Token, TokenError, Tokens,
+    };
+}
+
+/// Loads and validates the config file (`cluster.toml`).
+///
+/// [`load`] turns a file into a shape, or reports every problem with its location. This is the only
+/// module that parses the user's TOML. `reconciler-core` decides what a shape means, and the event
+/// loop decides when to apply it.
+pub mod config {
+    pub use driver_config::{
+        ConfigError, Confirm, Diagnostic, FILE_BYTES_MAX, FORMAT_VERSION, Inputs, Loaded, OnEdit,
+        PlaceView, ProblemView, Problems, ProviderDecl, ProviderRegistry, ReadError, Resolved,
+        SHOWN_MAX, Source, StoreConfig, StoreKind, UpgradeError, WriteBackError, absolute_path,
+        check, differs, file_revisions, identify, identify_with, load, parse_duration,
+        providers_for, read, render, resolve, revised, revisions, starter, upgrade, with_counts,
+        with_counts_for,
+    };
+
+    /// Converts a Compose file or a Procfile to a version 2 config file.
+    pub mod import {
+        pub use driver_import::{ImportError, Imported, Note, find_files, import};
+    }
+
+    #[doc(hidden)]
+    pub use crate::compat::config::*;
+}
+
+/// A deterministic simulator. It runs the real event loop, dispatcher and fold on virtual time,
+/// with a simulated journal, providers and clock that inject faults.
+///
+/// [`generate`] builds a [`Scenario`] from a seed. [`run`] runs it and checks [`INVARIANTS`] after
+/// every event. [`shrink`] minimizes a failing scenario. [`Bug`] lists seeded defects that the
+/// simulator must find.
+///
+/// None of this is part of the `levelhead` program.
+#[cfg(feature = "sim")]
+pub mod sim {
+    pub use driver_sim::{
+        Broken, Bug, Group, INVARIANTS, Input, Invariant, Outcome, Scenario, ScenarioError, Timed,
+        generate, run, shrink,
+    };
+
+    #[doc(hidden)]
+    pub use crate::compat::sim::*;
+}
+
+/// The data types shared by the console, the CLI and the control API.
+///
+/// They are plain data with stable JSON names. Free text in them is already redacted.
+pub mod view {
+    pub use driver_protocol::{
+        AcceptedView, Basis, BlockerView, BoundView, BundleView, Change, ChangeKind, ChangeView,
+        CheckpointView, CostView, DeferredView, DemandView, Difference, Dollars, DriftView,
+        DriverView, Drivers, Edit, EventView, EventsView, ExecRequest, ExplainView, FactValue,
+        FactView, FileView, FleetEdit, GroupCostView, GroupUsage, GroupView, HealthView, HoldView,
+        HostAction, HostPlacement, HostView, ImageView, ImagesView, ImpactView, LimitsView,
+        LogBatch, LogLine, LogNotice, LogNoticeKind, LogOrigin, LogQuery, LogRun, MaintenanceView,
+        Member, Moment, NodeUsage, NodeView, OperationStepView, OperationView, OrphanDetails,
+        OrphanView, OrphansView, OutputView, OutsideWindow, OutstandingView, OwnerView, PassView,
+        PastView, PlanCostView, PlanGroupView, PlanView, ProviderView, PrunedView, ReadyView,
+        RecoveryOperationView, RecoveryStepView, RecoveryVerb, RecoveryView, Refusal, RefusalKind,
+        ReleaseView, ResourceChangeView, ResourceView, RestartBudgetView, RunDelta, RunState,
+        RunView, ServiceNodesView, ShownOperationView, StepView, SurgeView, TraceExportView,
+        TraceStepView, TraceView, UnreadOperationView, UpdateView, UsageView, VIEW_SCHEMA,
+        WaitsForView, WatchLine, WindowView, diff,
+    };
+
+    #[doc(hidden)]
+    pub use crate::compat::view::*;
+}

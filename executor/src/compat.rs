@@ -3,34 +3,6 @@
 //! Each module here is re-exported, hidden from the docs, by the public module of the same name, so
 //! that programs written against the release still compile. New code uses the new names.
 
-use reconciler_core::{effect::Inspection, id::GroupId};
-
-use crate::{
-    dispatch::{AvailablePermits, Dispatcher},
-    secret::{Missing, Secrets},
-};
-
-impl Dispatcher {
-    #[doc(hidden)]
-    pub fn room(&self) -> AvailablePermits {
-        self.available_permits()
-    }
-}
-
-impl Missing {
-    #[doc(hidden)]
-    pub fn told(all: &[Self]) -> String {
-        Self::summary(all)
-    }
-}
-
-impl Secrets {
-    #[doc(hidden)]
-    pub fn look(&self, group: &GroupId, look: Inspection) -> Inspection {
-        self.redact_inspection(group, look)
-    }
-}
-
 pub(crate) mod root {
     pub use crate::plugin as seam;
 }

@@ -17,42 +17,145 @@
 //! - [`logs`]: merges the output of many nodes into lines that are safe to show.
 //! - [`output`]: reads the log files of local workloads.
 //!
+//! This crate is a facade over the internal crates in its folder.
+//!
 //! The features `docker`, `kubernetes` and `vast` enable the providers of those names.
+//!
+//! May depend on: `executor-agent`, `executor-dispatch`, `executor-docker`, `executor-exec`,
+//! `executor-host`, `executor-kit`, `executor-kubernetes`, `executor-os`, `executor-plugin`,
+//! `executor-process`, `executor-proxy`, `executor-ssh`, `executor-vast`.
 
-pub mod agent;
-mod agent_api;
-#[doc(hidden)]
-pub mod boot_files;
 mod compat;
-pub mod conformance;
-mod descendants;
-pub mod dispatch;
-#[doc(hidden)]
-pub mod host_port;
-pub mod logs;
-#[doc(hidden)]
-pub mod mirror;
-pub mod offer;
-pub mod output;
-mod pause;
-#[doc(hidden)]
-pub mod placeholder;
-pub mod plugin;
-mod probe;
-mod program;
+mod internal;
 pub mod provider;
-mod proxy;
-mod registry;
-#[doc(hidden)]
-pub mod relay;
-pub mod secret;
-pub mod service;
-pub mod supply;
-#[doc(hidden)]
-pub mod token_bucket;
-#[doc(hidden)]
-pub mod variables;
-pub mod volume;
 
 #[doc(hidden)]
-pub use crate::{compat::root::*, provider::ssh::remote::serve as serve_host};
+pub use executor_host::serve as serve_host;
+
+#[doc(hidden)]
+pub use crate::{compat::root::*, internal::*};
+
+/// The agent, which runs a workload on its node and reports to the driver.
+///
+/// [`run()`] is the agent's main loop, configured by [`Settings`] from the environment. [`protocol`]
+/// defines the messages and those environment variables, and [`Grants`] issues join tokens on the
+/// driver's side. `reconciler-core` decides whether an agent may join; the listener is in `driver`.
+pub mod agent {
+    pub use executor_agent::{
+        AgentError, Ended, Settings, SettingsError, exec_as_agent_child, run,
+    };
+    pub use executor_plugin::agent_api::join_token::Grants;
+
+    /// The protocol between an agent and its driver: newline-delimited JSON over TLS.
+    ///
+    /// The agent sends a [`Greeting`] first. A frame that cannot be parsed ends the connection, and the
+    /// agent reconnects.
+    pub mod protocol {
+        pub use executor_plugin::agent_api::protocol::{
+            ATTEMPT_VAR, Answer, CERT_VAR, DRIVER_NAME, DRIVER_VAR, FENCE_VAR, Frames, FromAgent,
+            Greeting, Hello, PORTS_VAR, ProbeRequest, RUN_VAR, SLOT_VAR, TAIL_BYTES, TOKEN_VAR,
+            ToAgent, VERSION, Welcome, send,
+        };
+    }
+
+    #[doc(hidden)]
+    pub use crate::compat::agent::*;
+}
+
+/// The conformance suite, which every provider must pass, including third-party ones.
+///
+/// [`run()`] creates a few real nodes, exercises each provider method, and cleans up.
+pub mod conformance {
+    pub use executor_kit::conformance::{Check, Outcome, Report, SuiteOptions, run};
+
+    #[doc(hidden)]
+    pub use crate::compat::conformance::*;
+}
+
+/// Sends durable intents to providers, and reports the results to the driver. See [`Dispatcher`].
+pub mod dispatch {
+    pub use executor_dispatch::{
+        Access, AvailablePermits, Dispatcher, FenceReader, Notice, Now, Probing, Pulls, Report,
+        ReportSink, Settings,
+    };
+
+    #[doc(hidden)]
+    pub use crate::compat::dispatch::*;
+}
+
+/// Merges the output of many slots into one stream of lines that are safe to show.
+pub mod logs {
+    pub use executor_plugin::logs::{
+        LogBatch, LogLine, LogNotice, LogNoticeKind, LogOrigin, LogQuery, LogReader, LogRun,
+        LogSlot, LogSource, from_factory, from_tail, without_colours,
+    };
+}
+
+/// A machine that a provider has for rent.
+pub mod offer {
+    pub use executor_plugin::offer::Offer;
+}
+
+/// Output files on this machine: rotation, reading across rotations, and the archive of previous
+/// attempts.
+pub mod output {
+    pub use executor_plugin::output::{
+        More, OutputReader, older, prune_archives, prune_daily_logs,
+    };
+}
+
+/// The traits that a provider implements, and the types that they use.
+///
+/// To add a provider:
+///
+/// 1. Implement [`ProviderPlugin`], which gets a machine, and [`ProvisionPlugin`], which runs the
+///    workload on it.
+/// 2. Implement [`ProviderFactory`]. Its `build` joins the two in a [`CompositeProvider`].
+/// 3. Test the result with the conformance suite, `executor::conformance`.
+pub mod plugin {
+    pub use executor_plugin::{
+        AccessError, Backend, BoxFuture, BuildError, Capabilities, ChunkStart, CompositeProvider,
+        DataStore, EffectContext, ExecCall, ExecInput, ExecIo, ExecOutput, Exit, FENCE_FILE,
+        FailedProbe, Fencing, ImageRequest, ImageResponse, ImageStore, ImageWant, Leased, LogChunk,
+        LogRequest, LogSender, NodeRef, OptionProblem, OutputRequest, OutputSink, Preflight,
+        ProbeCall, Provider, ProviderEnv, ProviderFactory, ProviderOptions, ProviderPlugin,
+        ProvisionPlugin, PullProgress, Rate, ResourceCall, ResourceDirectory, ResourceHandler,
+        SessionObservation, SessionSink, SiteDecl, Sites, SlotData, StartRequest, Stopped,
+        TerminalSize, Tunnels, UsageSample, Warning, WorkloadInspection, WorkloadQuery,
+        highest_fence,
+    };
+
+    #[doc(hidden)]
+    pub use crate::compat::plugin::*;
+}
+
+/// Reads the secrets of nodes, and redacts their values from all text that is stored or shown.
+pub mod secret {
+    pub use executor_plugin::secret::{Lines, Missing, Secret, SecretEnv, Secrets};
+
+    /// Detects plaintext credentials in commands and values.
+    #[doc(hidden)]
+    pub mod credential {
+        pub use executor_plugin::secret::credential::{
+            any_in, find, has_token, is_credential_variable, is_in_header, is_setting, values,
+        };
+    }
+}
+
+/// Runs the services of a run: one proxy process for each, fed with the nodes that get traffic.
+pub mod service {
+    pub use executor_proxy::service::{RemoteDrain, Services, StandbyServices};
+}
+
+/// Checks images against the run's [supply policy](reconciler_core::supply::Supply).
+pub mod supply {
+    pub use executor_dispatch::supply::{Subject, SupplyGate, Verifier};
+}
+
+/// Declared volumes: their lifecycle, and snapshots, backups and restores of their content.
+pub mod volume {
+    pub use executor_plugin::volume::{
+        Manifest, Restored, SavedCopy, Snapshots, Volume, VolumeError, VolumeReport, VolumeStore,
+        VolumeUser,
+    };
+}

@@ -25,6 +25,8 @@
 //! Time is always an argument called `now`, so the same inputs always give the same plan.
 //!
 //! ```
+//! May depend on: no other crate of the workspace.
+//!
 //! # use reconciler_core::{desired::*, observed::ClusterState, reconcile::*, time::Timestamp};
 //! fn pass(observed: &ClusterState, desired: &ClusterShape, now: Timestamp) -> ReconcilePlan {
 //!     reconcile(observed, desired, now)

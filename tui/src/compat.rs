@@ -11,9 +11,6 @@ pub(crate) mod root {
 }
 
 pub(crate) mod console {
-    use driver::view::NodeView;
-    use reconciler_core::time::Timestamp;
-
     pub use crate::console::{
         model::filter,
         runtime::{connection as link, recording as tape},
@@ -22,19 +19,5 @@ pub(crate) mod console {
     /// The old path of [`crate::console::style::stage`].
     pub mod stage {
         pub use crate::console::style::stage::{letter_name as told, *};
-    }
-
-    impl filter::Filter {
-        #[doc(hidden)]
-        pub fn lets(&self, node: &NodeView, now: Timestamp) -> bool {
-            self.matches(node, now)
-        }
-    }
-
-    impl tape::Player {
-        #[doc(hidden)]
-        pub fn told(&self) -> String {
-            self.last_event()
-        }
     }
 }

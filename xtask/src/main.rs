@@ -2,6 +2,8 @@
 //!
 //! This crate depends on no product crate, so its checks run even when the product does not
 //! compile.
+//!
+//! May depend on: no other crate of the workspace.
 
 mod bench;
 mod ci;

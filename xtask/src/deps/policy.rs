@@ -1,12 +1,59 @@
 //! The dependencies and licenses that the workspace allows.
+//!
+//! Each crate's first doc comment lists the workspace crates that it may depend on. The rules here
+//! hold whatever those lists say.
 
-/// The dependencies that one workspace crate may have. Dev-dependencies on libraries are free.
-pub(super) struct CratePolicy {
-    pub(super) name: &'static str,
-    /// The workspace crates that it may depend on.
-    pub(super) internal: &'static [&'static str],
-    pub(super) libraries: Libraries,
+/// The start of that list. Names follow in backticks, up to the end of the paragraph.
+pub(super) const LIST_PREFIX: &str = "May depend on:";
+/// The start of the first line of a nested crate.
+pub(super) const INTERNAL_PREFIX: &str = "//! Internal: ";
+
+/// Crates that must not reach certain others, even through further crates.
+pub(super) struct Barrier {
+    /// Prefixes of package names.
+    pub(super) from: &'static [&'static str],
+    pub(super) to: &'static [&'static str],
+    pub(super) reason: &'static str,
 }
+
+const PROVIDERS: &[&str] = &[
+    "executor-docker",
+    "executor-exec",
+    "executor-kubernetes",
+    "executor-process",
+    "executor-ssh",
+    "executor-vast",
+];
+
+pub(super) const BARRIERS: [Barrier; 4] = [
+    Barrier {
+        from: &["driver", "tui-", "executor-agent", "executor-dispatch", "executor-remote"],
+        to: PROVIDERS,
+        reason: "an edit to a provider must not rebuild the driver or the front ends",
+    },
+    Barrier {
+        // An SSH host runs the `process` and `docker` providers, so `executor-ssh` is not listed.
+        from: &[
+            "executor-docker",
+            "executor-exec",
+            "executor-kubernetes",
+            "executor-process",
+            "executor-vast",
+        ],
+        to: PROVIDERS,
+        reason: "providers share code through `executor-kit`, `executor-os` and `executor-remote`",
+    },
+    Barrier {
+        from: &["executor"],
+        to: &["checkpoint"],
+        reason: "effects reach the journal only through the driver",
+    },
+    Barrier {
+        from: &["checkpoint"],
+        to: &["executor-plugin"],
+        reason: "the journal stores only the core's types",
+    },
+];
 
 pub(super) enum Libraries {
     /// Only these, and without their default features or `std`.
@@ -15,33 +62,16 @@ pub(super) enum Libraries {
     Except(&'static [&'static str]),
 }
 
-const FRONT_END_AND_SQL: Libraries =
-    Libraries::Except(&["anyhow", "clap", "crossterm", "ratatui", "rusqlite"]);
-
-pub(super) const CRATES: [CratePolicy; 6] = [
-    CratePolicy {
-        name: "tui",
-        internal: &["driver", "checkpoint", "executor", "reconciler-core"],
-        libraries: Libraries::Except(&["rusqlite"]),
-    },
-    CratePolicy {
-        name: "driver",
-        internal: &["checkpoint", "executor", "reconciler-core"],
-        libraries: FRONT_END_AND_SQL,
-    },
-    CratePolicy {
-        name: "checkpoint",
-        internal: &["reconciler-core"],
-        libraries: Libraries::Except(&["anyhow", "axum", "clap", "ratatui", "tokio"]),
-    },
-    CratePolicy { name: "executor", internal: &["reconciler-core"], libraries: FRONT_END_AND_SQL },
-    CratePolicy {
-        name: "reconciler-core",
-        internal: &[],
-        libraries: Libraries::Only(&["hex", "serde", "sha2", "thiserror", "triomphe"]),
-    },
-    CratePolicy { name: "xtask", internal: &[], libraries: Libraries::Except(&[]) },
-];
+/// The libraries that `package` may depend on. Dev-dependencies are free.
+pub(super) fn libraries(package: &str) -> Libraries {
+    match package.split('-').next() {
+        Some("reconciler") => Libraries::Only(&["hex", "serde", "sha2", "thiserror", "triomphe"]),
+        Some("checkpoint") => Libraries::Except(&["anyhow", "axum", "clap", "ratatui", "tokio"]),
+        Some("tui") => Libraries::Except(&["rusqlite"]),
+        Some("xtask") => Libraries::Except(&[]),
+        _ => Libraries::Except(&["anyhow", "clap", "crossterm", "ratatui", "rusqlite"]),
+    }
+}
 
 /// Permissive licenses only.
 pub(super) const LICENSES: [&str; 12] = [

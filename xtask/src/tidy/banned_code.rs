@@ -31,10 +31,14 @@ const BANS: [Ban; 10] = [
     },
     Ban {
         within: &[""],
-        except: &["executor/src/provider/process/sys/"],
+        except: &[
+            "executor/os/src/sys/",
+            "executor/process/src/entry.rs",
+            "executor/proxy/src/entry.rs",
+        ],
         tests_too: true,
         patterns: &["unsafe_code"],
-        reason: "unsafe code belongs in executor/src/provider/process/sys/",
+        reason: "unsafe code belongs in executor/os/src/sys/",
     },
     Ban {
         within: &[""],
@@ -52,28 +56,29 @@ const BANS: [Ban; 10] = [
         reason: "SQL belongs in checkpoint/src/sqlite/",
     },
     Ban {
-        within: &["driver/src/"],
-        except: &["driver/src/api/", "driver/src/runtime/", "driver/src/sim/"],
+        within: &["driver/"],
+        except: &["driver/api/", "driver/runtime/", "driver/sim/"],
         tests_too: false,
         patterns: &["tokio::spawn", "task::spawn", "select!"],
         reason: "tasks belong to the event loop or the API server",
     },
     Ban {
-        within: &["driver/src/controller/"],
-        except: &[],
+        within: &["driver/controller/"],
+        // These wrap providers, or read them for a client.
+        except: &["driver/controller/src/backend/", "driver/controller/src/snapshot/"],
         tests_too: false,
         patterns: &["async"],
-        reason: "the controller is synchronous; waiting belongs in driver/src/runtime/",
+        reason: "the controller is synchronous; waiting belongs in driver/runtime/",
     },
     Ban {
-        within: &["tui/src/"],
-        except: &["tui/src/cli/"],
+        within: &["tui/"],
+        except: &["tui/session/src/output/"],
         tests_too: false,
         patterns: &["print!", "println!", "eprint!", "eprintln!"],
         reason: "printing would corrupt the console's screen",
     },
     Ban {
-        within: &["driver/src/", "tui/src/"],
+        within: &["driver/", "tui/"],
         except: &["tui/src/main.rs"],
         tests_too: false,
         patterns: &["executor::provider"],
@@ -111,8 +116,8 @@ mod tests {
     use super::{File, check};
 
     const CORE: &str = "reconciler-core/src/fold/apply.rs";
-    const PASS: &str = "driver/src/controller/pass.rs";
-    const LOOP: &str = "driver/src/runtime/run.rs";
+    const PASS: &str = "driver/controller/src/pass.rs";
+    const LOOP: &str = "driver/runtime/src/run.rs";
 
     fn findings(path: &str, text: &str) -> Vec<String> {
         check(&[File::new(path, text).unwrap()])
@@ -126,12 +131,12 @@ mod tests {
             ("#[cfg(test)] mod tests {} static N: u8 = 0;", CORE, PASS),
             ("use core::{fmt, cell::Cell};", CORE, PASS),
             ("async fn f() {}", PASS, LOOP),
-            ("#[expect(unsafe_code)] fn f() {}", CORE, "executor/src/provider/process/sys/a.rs"),
+            ("#[expect(unsafe_code)] fn f() {}", CORE, "executor/os/src/sys/a.rs"),
             ("fn f() { vec![Durable::seal(a)]; }", PASS, "checkpoint/src/store/seal.rs"),
             ("use rusqlite::Row;", "checkpoint/src/model/a.rs", "checkpoint/src/sqlite/a.rs"),
             ("use tokio::{time, spawn as go};", PASS, LOOP),
             ("fn f() { tokio::select! {} }", PASS, LOOP),
-            ("fn f() { println!(); }", "tui/src/console/a.rs", "tui/src/cli/a.rs"),
+            ("fn f() { println!(); }", "tui/console/src/a.rs", "tui/session/src/output/a.rs"),
             ("use executor::{plugin, provider::exec};", LOOP, "tui/src/main.rs"),
         ] {
             assert_eq!(findings(banned, text).len(), 1, "{banned}: {text}");

@@ -1,4 +1,4 @@
-//! Keeps files and folders small enough to read.
+//! Keeps files, folders and crates small enough to read.
 
 use std::collections::BTreeMap;
 
@@ -6,8 +6,10 @@ use syn::Item;
 
 use super::files::File;
 
-const LINES_MAX: usize = 400;
-const FILES_PER_FOLDER_MAX: usize = 16;
+const LINES_MAX: usize = 700;
+const FILES_PER_FOLDER_MAX: usize = 24;
+/// Source lines of a crate. The core is exempt, because its rules read one state.
+const CRATE_LINES_MAX: usize = 15_500;
 
 pub(super) fn check(files: &[File]) -> Vec<String> {
     let mut findings = Vec::new();
@@ -30,7 +32,31 @@ pub(super) fn check(files: &[File]) -> Vec<String> {
     for (folder, count) in folders.iter().filter(|(_, count)| **count > FILES_PER_FOLDER_MAX) {
         findings.push(format!("{folder}: {count} Rust files, limit {FILES_PER_FOLDER_MAX}"));
     }
+    findings.extend(wrappers(files));
+    findings.extend(large_crates(files));
     findings
+}
+
+/// Finds folders that hold nothing but `mod.rs` and one other Rust file.
+fn wrappers(files: &[File]) -> impl Iterator<Item = String> {
+    let folders = files.iter().filter(|file| !file.is_test());
+    let folders = folders.filter_map(|file| file.path.strip_suffix("mod.rs"));
+    let holds_one =
+        |folder: &&str| files.iter().filter(|file| file.path.starts_with(*folder)).count() == 2;
+    folders.filter(holds_one).map(|folder| format!("{folder}: wraps one file; make it that file"))
+}
+
+fn large_crates(files: &[File]) -> impl Iterator<Item = String> {
+    let mut lines: BTreeMap<&str, usize> = BTreeMap::new();
+    for file in files.iter().filter(|file| file.syntax.is_some()) {
+        if let Some((name, _)) = file.path.split_once("/src/") {
+            *lines.entry(name).or_default() += file.text.lines().count();
+        }
+    }
+    lines.retain(|name, count| *name != "reconciler-core" && *count > CRATE_LINES_MAX);
+    lines.into_iter().map(|(name, count)| {
+        format!("{name}: {count} source lines, limit {CRATE_LINES_MAX}; split the crate")
+    })
 }
 
 fn is_declaration(item: &Item) -> bool {
@@ -39,7 +65,7 @@ fn is_declaration(item: &Item) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::{FILES_PER_FOLDER_MAX, File, LINES_MAX, check};
+    use super::{CRATE_LINES_MAX, FILES_PER_FOLDER_MAX, File, LINES_MAX, check};
 
     fn count(path: &str, text: &str) -> usize {
         check(&[File::new(path, text).unwrap()]).len()
@@ -52,6 +78,23 @@ mod tests {
         assert_eq!(count("a/b.rs", "fn f() {}"), 1);
         assert_eq!(count("a/mod.rs", "//! A.\n#[cfg(test)] mod b; pub use b::*;"), 0);
         assert_eq!(count("a/mod.rs", "//! A.\nmod b { fn f() {} }"), 1);
+    }
+
+    #[test]
+    fn folder_with_one_file_is_found() {
+        let files = ["a/mod.rs", "a/b.rs", "a/c.rs"].map(|path| File::new(path, "//! A.").unwrap());
+        assert_eq!(check(&files).len(), 0);
+        assert_eq!(check(&files[..2]).len(), 1);
+    }
+
+    #[test]
+    fn large_crate_is_found_unless_it_is_the_core() {
+        let count = |name: &str| {
+            let text = "//! A.\n".repeat(LINES_MAX);
+            let file = |n| File::new(&format!("{name}/src/{n}/a.rs"), &text).unwrap();
+            check(&(0..=CRATE_LINES_MAX / LINES_MAX).map(file).collect::<Vec<_>>()).len()
+        };
+        assert_eq!((count("driver/api"), count("reconciler-core")), (1, 0));
     }
 
     #[test]

@@ -1,0 +1,92 @@
+//! Sends a request to the leader, and decides whether it may be repeated after a failover.
+
+use axum::body::{Body, Bytes};
+use driver_protocol::{Refusal, RefusalKind, health::NOT_LEADER, refusal::refuse};
+use hyper::Method;
+use serde::{Serialize, de::DeserializeOwned};
+use tokio::time::{sleep, timeout};
+
+use super::{
+    error::CallError,
+    http::{Client, REQUEST_TIMEOUT},
+    leader::{RETRY_PAUSE, is_refusal},
+    transport::timed_out,
+};
+use crate::pulls::timeout_unless_pulling;
+
+/// How many times a leader may be lost during one request.
+pub(super) const FAILOVERS_MAX: u32 = 5;
+
+impl Client {
+    #[doc(hidden)]
+    pub async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, CallError> {
+        let reply = self.read(Method::GET, path, Bytes::new()).await?;
+        serde_json::from_slice(&reply).map_err(CallError::Answer)
+    }
+
+    /// Gets a response that is not JSON.
+    #[doc(hidden)]
+    pub async fn get_text(&self, path: &str) -> Result<String, CallError> {
+        let reply = self.read(Method::GET, path, Bytes::new()).await?;
+        Ok(String::from_utf8_lossy(&reply).into_owned())
+    }
+
+    /// Posts a call that changes nothing.
+    pub(super) async fn post<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        call: &impl Serialize,
+    ) -> Result<T, CallError> {
+        let body = serde_json::to_vec(call).map_err(CallError::Answer)?;
+        let reply = self.read(Method::POST, path, body.into()).await?;
+        serde_json::from_slice(&reply).map_err(CallError::Answer)
+    }
+
+    async fn read(&self, method: Method, path: &str, body: Bytes) -> Result<Bytes, CallError> {
+        let mut failovers = 0;
+        loop {
+            let leader = Box::pin(self.leader()).await?;
+            let request = Box::pin(leader.fetch(method.clone(), path, body.clone().into()));
+            let reply = leader.while_leading(timeout(REQUEST_TIMEOUT, request)).await;
+            match reply.and_then(|it| it.unwrap_or_else(|_late| Err(timed_out(leader.target())))) {
+                Err(error) if leader.lost_leader(&error) && failovers < FAILOVERS_MAX => {}
+                reply => return reply,
+            }
+            failovers += 1;
+            sleep(RETRY_PAUSE * failovers).await;
+        }
+    }
+
+    /// Posts a change. It is sent again only if a standby refused it.
+    #[doc(hidden)]
+    pub async fn change<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        call: &impl Serialize,
+    ) -> Result<T, CallError> {
+        let body = Bytes::from(serde_json::to_vec(call).map_err(CallError::Answer)?);
+        let mut failovers = 0;
+        loop {
+            let leader = Box::pin(self.find_leader()).await?;
+            let request = Box::pin(leader.exchange(Method::POST, path, Body::from(body.clone())));
+            let is_pulling = || async { leader.pulls().await.is_ok_and(|all| !all.is_empty()) };
+            let request = Box::pin(timeout_unless_pulling(REQUEST_TIMEOUT, request, is_pulling));
+            let reply = leader.while_leading(request).await;
+            match reply.and_then(|it| it.unwrap_or_else(|| Err(timed_out(leader.target())))) {
+                Err(error) if !leader.lost_leader(&error) => return Err(error),
+                Err(error) if !is_refusal(&error, NOT_LEADER) => return Err(unknown(&leader)),
+                Err(_) if failovers < FAILOVERS_MAX => failovers += 1,
+                reply => return reply,
+            }
+        }
+    }
+}
+
+fn unknown(leader: &Client) -> CallError {
+    let message = format!(
+        "lost the leader at {} before it responded; the change may or may not have been applied",
+        leader.target()
+    );
+    let hint = Some("levelhead status".to_owned());
+    Refusal { hint, ..refuse(RefusalKind::Unavailable, message) }.into()
+}

@@ -1,0 +1,40 @@
+//! Internal: the control API with its client, and the event loop's mailbox.
+//!
+//! The driver always serves it on an owner-only Unix socket. It can also serve it over TLS, where
+//! clients authenticate with a token or a certificate.
+//!
+//! May depend on: `checkpoint`, `driver-config`, `driver-controller`, `driver-protocol`,
+//! `executor-agent`, `executor-dispatch`, `executor-kit`, `executor-plugin`, `reconciler-core`.
+#![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
+
+mod agents;
+mod client;
+mod exec;
+mod log_wire;
+pub mod mailbox;
+mod pulls;
+mod security;
+mod server;
+pub mod usage;
+pub mod wire;
+
+pub use client::{
+    error::CallError,
+    http::Client,
+    logs::RemoteLogs,
+    tls::{Credentials, RemoteError},
+    watch::{Seen, Watch},
+};
+pub use exec::client::ExecSession;
+pub use mailbox::{handle::Handle, message::StopReason};
+pub use security::{
+    grants::{Grant, Grantee},
+    tls_listener::{Listen, ListenError, ListenFiles},
+    tokens::{Token, TokenError, Tokens},
+};
+pub use server::{
+    metrics::render as render_metrics,
+    serve::{Serving, serve},
+    standby::serve_standby,
+};
+pub use usage::sampler::UsageSampler;

@@ -1,0 +1,101 @@
+//! Prepares a command for a node: chooses the node, and journals the event.
+
+use std::sync::Arc;
+
+use checkpoint::model::event::Subject;
+use driver_controller::snapshot::published::Snapshot;
+use driver_protocol::{ExecRequest, Refusal, RefusalKind, refusal::refuse};
+use executor_plugin::{AccessError, BoxFuture, ExecCall, ExecIo, NodeRef, secret::Secrets};
+use reconciler_core::{
+    effect::ExitStatus,
+    id::{GroupId, LogicalNodeId},
+    observed::NodeRecord,
+};
+
+use super::{handle::Handle, message::Request};
+
+/// The command that opens the best shell that a node has.
+const SHELL: [&str; 3] = ["sh", "-c", "command -v bash >/dev/null && exec bash; exec sh"];
+/// The most characters of a requester's name. A longer one could push the command out of the event.
+const WHO_MAX: usize = 160;
+
+/// A command that starts when it is first polled.
+pub(crate) type Running = BoxFuture<'static, Result<ExitStatus, Refusal>>;
+
+impl Handle {
+    /// Journals `request`, and returns its slot and the command. The command outlives the driver.
+    #[doc(hidden)]
+    pub async fn exec(
+        &self,
+        request: ExecRequest,
+        io: ExecIo,
+    ) -> Result<(LogicalNodeId, Running), Refusal> {
+        // This waits until the providers have been listed.
+        self.ping().await?;
+        let snapshot = self.published().borrow().clone();
+        let node = choose(&snapshot, &request.subject)?;
+        let (slot, provider) = (node.request.slot.clone(), node.request.spec.provider.clone());
+        let text = describe(&request, &slot.group, &self.reach().secrets);
+        let is_shell = request.command.is_empty();
+        let argv = if is_shell { SHELL.map(str::to_owned).to_vec() } else { request.command };
+        let mut call = ExecCall::new(node, argv);
+        call.terminal = request.terminal;
+        let term = request.terminal.map(|_| request.term.unwrap_or_else(|| "xterm".to_owned()));
+        call.env.extend(term.map(|term| ("TERM".to_owned(), term)));
+        let name = slot.to_string();
+        let failed = move |error: AccessError| {
+            let (kind, why) = if error == AccessError::Unsupported {
+                (RefusalKind::Invalid, format!("its provider `{provider}` does not support exec"))
+            } else {
+                (RefusalKind::Unavailable, error.to_string())
+            };
+            let hint = Some(format!("levelhead explain {name}"));
+            Refusal { hint, ..refuse(kind, format!("cannot run a command in {name}: {why}")) }
+        };
+        let state = (snapshot.cluster().snapshot(), Arc::clone(snapshot.shape()));
+        let running = self.reach().access.exec(call, io, state).await.map_err(&failed)?;
+        let subject = Subject::Slot(slot.clone());
+        self.request(|answer| Request::Record { subject, kind: "exec", text, answer }).await?;
+        Ok((slot, Box::pin(async move { running.await.map_err(failed) })))
+    }
+}
+
+/// The attempt of the slot or group `subject` to run in. A ready one is preferred.
+fn choose(snapshot: &Snapshot, subject: &str) -> Result<NodeRef, Refusal> {
+    let cluster = snapshot.cluster();
+    let group = subject.parse::<GroupId>().ok();
+    let group = group.filter(|it| snapshot.shape().group(it).is_some());
+    let records: Vec<&NodeRecord> = if let Some(group) = &group {
+        cluster.group(group).into_iter().flat_map(|it| it.records()).map(|it| &**it).collect()
+    } else if let Some(record) = subject.parse().ok().and_then(|slot| cluster.record(&slot)) {
+        vec![record]
+    } else {
+        let refusal =
+            refuse(RefusalKind::Invalid, format!("there is no node or group `{subject}`"));
+        return Err(Refusal { hint: Some("`levelhead status` lists them".to_owned()), ..refusal });
+    };
+    let attempts = records.iter().flat_map(|record| record.attempts());
+    let running = attempts.filter(|it| it.stage.workload().is_some() && !it.is_completed());
+    let best = running.min_by_key(|it| (it.is_stopping(), !it.is_ready()));
+    best.and_then(|record| NodeRef::of(record, snapshot.shape().uuid)).ok_or_else(|| {
+        let text = match group {
+            Some(group) => format!("no node of {group} is running"),
+            None => format!("{subject} is not running"),
+        };
+        let hint = Some(format!("levelhead explain {subject}"));
+        Refusal { hint, ..refuse(RefusalKind::Unavailable, text) }
+    })
+}
+
+/// The text of the event. Secrets are redacted before quoting, which could change them.
+fn describe(request: &ExecRequest, group: &GroupId, secrets: &Secrets) -> String {
+    let who: String = request.who.chars().take(WHO_MAX).collect();
+    if request.command.is_empty() {
+        return format!("{who} opened a shell");
+    }
+    if secrets.withheld(group).is_some() {
+        return format!("{who} ran a command, which is withheld because a secret cannot be read");
+    }
+    let words = request.command.iter().map(|word| secrets.cleaned(word));
+    format!("{who} ran: {}", shell_words::join(words))
+}

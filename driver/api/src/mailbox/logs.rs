@@ -1,0 +1,125 @@
+//! Reads the output of a running driver's nodes. The event loop takes no part in that, except to
+//! hand over what agents have reported.
+
+use std::sync::Arc;
+
+use driver_controller::snapshot::published::Snapshot;
+use driver_protocol::{OutputView, Refusal, RefusalKind, refusal::refuse};
+use executor_plugin::{
+    AccessError, BoxFuture, LogRequest, LogSender, NodeRef,
+    logs::{LogQuery, LogReader, LogSlot, LogSource, from_tail},
+    secret::Secrets,
+};
+use reconciler_core::id::{LogicalNodeId, ProviderName, Uuid};
+use tokio::sync::watch;
+
+use super::handle::Handle;
+
+struct Live {
+    handle: Handle,
+    published: watch::Receiver<Arc<Snapshot>>,
+    subjects: Vec<String>,
+}
+
+impl Handle {
+    #[doc(hidden)]
+    pub fn logs(&self, query: LogQuery) -> Result<LogReader, Refusal> {
+        let (mut published, subjects) = (self.published(), query.subjects.clone());
+        published.mark_changed();
+        let latest = published.borrow().clone();
+        start(&latest, Live { handle: self.clone(), published, subjects }, query)
+    }
+}
+
+/// Checks the subjects of `query` against `snapshot`, and starts reading.
+pub fn start(
+    snapshot: &Snapshot,
+    source: impl LogSource,
+    query: LogQuery,
+) -> Result<LogReader, Refusal> {
+    let invalid = |message, hint: &str| Refusal {
+        hint: Some(hint.to_owned()),
+        ..refuse(RefusalKind::Invalid, message)
+    };
+    for subject in &query.subjects {
+        let is_group = subject.parse().is_ok_and(|group| snapshot.shape.group(&group).is_some());
+        // A slot may appear while it is followed.
+        let is_awaited = query.follow && subject.parse::<LogicalNodeId>().is_ok();
+        if !is_group && !is_awaited && slots(snapshot, std::slice::from_ref(subject)).is_empty() {
+            return Err(invalid(
+                format!("there is no slot or group `{subject}`"),
+                "levelhead status",
+            ));
+        }
+    }
+    LogReader::start(source, query).map_err(|why| invalid(why, "see `levelhead logs --help`"))
+}
+
+/// The slots that `subjects` name, once for each provider that they have an attempt at.
+pub fn slots(snapshot: &Snapshot, subjects: &[String]) -> Vec<LogSlot> {
+    let named: Vec<LogicalNodeId> = subjects.iter().filter_map(|it| it.parse().ok()).collect();
+    let mut slots: Vec<LogSlot> = Vec::new();
+    for (name, group) in snapshot.cluster.groups() {
+        let is_named = subjects.is_empty() || subjects.iter().any(|it| it == name.as_str());
+        let records = group.records().filter(|it| is_named || named.contains(&it.slot));
+        for one in records.flat_map(|record| record.attempts()) {
+            if slots.last().is_none_or(|it| it.slot != one.slot || it.provider != one.spec.provider)
+            {
+                slots.push(LogSlot::new(one.slot.clone(), one.spec.provider.clone()));
+            }
+            if let Some(slot) = slots.last_mut() {
+                slot.attempts.extend(NodeRef::of(one, snapshot.shape.uuid));
+            }
+        }
+    }
+    // A provider may have output of a slot that the journal does not know.
+    for slot in named.into_iter().filter(|slot| snapshot.cluster.record(slot).is_none()) {
+        let provider = snapshot.shape.group(&slot.group).map(|it| it.spec.provider.clone());
+        slots.extend(provider.map(|provider| LogSlot::new(slot, provider)));
+    }
+    slots
+}
+
+/// An agent's output, as [`from_tail`] takes it.
+pub fn tail(output: OutputView) -> (u32, Vec<String>) {
+    (output.attempt.get().try_into().unwrap_or(u32::MAX), output.lines)
+}
+
+impl LogSource for Live {
+    fn run(&self) -> Uuid {
+        self.published.borrow().shape.uuid
+    }
+
+    fn secrets(&self) -> &Secrets {
+        &self.handle.reach().secrets
+    }
+
+    fn slots(&mut self) -> Option<Vec<LogSlot>> {
+        self.published.has_changed().ok().filter(|changed| *changed)?;
+        let latest = self.published.borrow_and_update().clone();
+        Some(slots(&latest, &self.subjects))
+    }
+
+    fn is_closed(&self) -> bool {
+        self.published.has_changed().is_err()
+    }
+
+    fn read(
+        &self,
+        provider: &ProviderName,
+        request: LogRequest,
+        sink: LogSender,
+    ) -> BoxFuture<'static, Result<(), AccessError>> {
+        let (provider, handle) =
+            (self.handle.reach().access.provider(provider), self.handle.clone());
+        Box::pin(async move {
+            let result = provider?.logs(&request, sink.clone()).await;
+            if result != Err(AccessError::Unsupported) {
+                return result;
+            }
+            let fetch = || async { handle.output(request.slot.clone()).await.ok().map(tail) };
+            from_tail(fetch, &request, &sink).await;
+            Ok(())
+        })
+    }
+}

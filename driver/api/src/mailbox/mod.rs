@@ -1,0 +1,11 @@
+//! Messages to the event loop, and the handle that sends them.
+
+pub mod agent;
+pub mod drivers;
+pub(crate) mod exec;
+pub mod handle;
+mod images;
+pub mod logs;
+pub mod message;
+pub mod traces;
+mod usage;

@@ -1,0 +1,152 @@
+//! API tokens for network clients. Only their hashes are stored.
+
+use std::{fs, io, path::PathBuf};
+
+use checkpoint::local::paths::StatePaths;
+use driver_controller::private_file;
+use reconciler_core::time::Timestamp;
+use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
+
+/// The maximum number of tokens per run.
+const TOKENS_MAX: usize = 64;
+/// The maximum length of a token name, in bytes.
+const NAME_MAX: usize = 64;
+
+/// A stored token.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Token {
+    /// The token's name. The journal records it with each change made with the token.
+    pub name: String,
+    /// The SHA-256 of the secret, in hexadecimal.
+    pub hash: String,
+    /// True if the token can only read and plan.
+    pub read_only: bool,
+    /// When the token was created.
+    pub created_at: Timestamp,
+}
+
+/// An error from reading or changing the tokens.
+#[derive(Debug, thiserror::Error)]
+pub enum TokenError {
+    /// The token file cannot be read or written.
+    #[error("cannot use {}", path.display())]
+    File {
+        /// The path of the file.
+        path: PathBuf,
+        /// The underlying error.
+        #[source]
+        source: io::Error,
+    },
+    /// The request is invalid. Nothing was changed.
+    #[error("{0}")]
+    Refused(String),
+}
+
+/// The token store of a run.
+#[derive(Clone, Debug)]
+pub struct Tokens {
+    pub(super) path: PathBuf,
+}
+
+impl Tokens {
+    /// Returns the token store of the run in `paths`.
+    pub fn of(paths: &StatePaths) -> Self {
+        Self { path: paths.dir().join("tokens.json") }
+    }
+
+    /// Returns all tokens, oldest first.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the file exists but cannot be read.
+    pub fn all(&self) -> Result<Vec<Token>, TokenError> {
+        match fs::read(&self.path) {
+            Ok(bytes) => serde_json::from_slice(&bytes).map_err(|error| self.failed(error.into())),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
+            Err(error) => Err(self.failed(error)),
+        }
+    }
+
+    /// Adds a token. Only the hash of `secret` is stored.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the name is invalid or taken, the token limit is reached, or the file cannot be
+    /// updated.
+    pub fn add(
+        &self,
+        name: &str,
+        secret: &str,
+        read_only: bool,
+        now: Timestamp,
+    ) -> Result<(), TokenError> {
+        check_name(name)?;
+        let mut all = self.all()?;
+        if all.iter().any(|token| token.name == name) {
+            return Err(TokenError::Refused(format!("a token named `{name}` already exists")));
+        }
+        if self.grantees().is_ok_and(|all| all.iter().any(|it| it.certificate && it.name == name)) {
+            return Err(TokenError::Refused(format!("`{name}` is the name of a certificate")));
+        }
+        if all.len() >= TOKENS_MAX {
+            return Err(TokenError::Refused(format!(
+                "the limit of {TOKENS_MAX} tokens is reached"
+            )));
+        }
+        let (name, hash) = (name.to_owned(), hash(secret));
+        all.push(Token { name, hash, read_only, created_at: now });
+        self.write(&all)
+    }
+
+    /// Revokes a token, or the grants of a certificate, effective from the next request.
+    ///
+    /// # Errors
+    ///
+    /// Fails if no token has that name, or the file cannot be updated.
+    pub fn revoke(&self, name: &str) -> Result<(), TokenError> {
+        let mut all = self.all()?;
+        let before = all.len();
+        all.retain(|token| token.name != name);
+        if all.len() < before {
+            self.write(&all)?;
+            // Grants without their token have no effect, so this may fail.
+            drop(self.revoke_grants(name));
+        } else if !self.revoke_grants(name)? {
+            return Err(TokenError::Refused(format!("there is no token named `{name}`")));
+        }
+        Ok(())
+    }
+
+    /// Looks up the token for `secret`. It reads the file each time, so a revocation applies
+    /// immediately.
+    pub(crate) fn find(&self, secret: &str) -> Option<Token> {
+        let all = self.all().inspect_err(|error| tracing::error!(%error, "rejecting all tokens"));
+        let hash = hash(secret);
+        all.ok()?.into_iter().find(|token| token.hash == hash)
+    }
+
+    fn write(&self, all: &[Token]) -> Result<(), TokenError> {
+        let bytes = serde_json::to_vec(all).map_err(|error| self.failed(error.into()))?;
+        private_file::replace(&self.path, &bytes).map_err(|error| self.failed(error))
+    }
+
+    fn failed(&self, source: io::Error) -> TokenError {
+        TokenError::File { path: self.path.clone(), source }
+    }
+}
+
+/// Hashes a secret. Secrets are long and random, so one round of SHA-256 is enough.
+fn hash(secret: &str) -> String {
+    hex::encode(Sha256::digest(secret))
+}
+
+pub(super) fn check_name(name: &str) -> Result<(), TokenError> {
+    let plain = |c: char| c.is_ascii_alphanumeric() || "-_.@".contains(c);
+    if name.is_empty() || name.len() > NAME_MAX || !name.chars().all(plain) {
+        let text = format!("invalid name: use 1 to {NAME_MAX} letters, digits or `-_.@`");
+        return Err(TokenError::Refused(text));
+    }
+    Ok(())
+}

@@ -1,0 +1,343 @@
+//! The API's routes and their handlers.
+
+use std::{sync::Arc, time::Instant};
+
+use axum::{
+    Extension, Json, Router,
+    extract::{DefaultBodyLimit, Query, Request, State, rejection::QueryRejection},
+    http::{Method, StatusCode, header},
+    middleware::{self, Next},
+    response::{IntoResponse, Response},
+    routing::{get, post},
+};
+use driver_protocol::{
+    BundleView, Change, HealthView, ReadyView, RefusalKind, consent::Consent, refusal::refuse,
+    resource::WithResources, support::BundlesBody,
+};
+use tokio::time::timeout;
+
+use super::{
+    counters::ApiCounters,
+    endpoints::endpoints,
+    history,
+    limits::{BODY_BYTES, HEAD_BYTES, LONG_POLL_WAIT, REQUEST_TIME, Rate, WORK_COST},
+    metrics,
+    response::{Body, Refused, body},
+    state::Api,
+    traces,
+    watch::handler,
+};
+use crate::{
+    mailbox::handle::Handle,
+    pulls::timeout_unless_pulling,
+    security::auth::{Caller, Guard},
+    wire::{ApplyCall, ExplainQuery, OutputQuery, PlanCall, PullsBody, ReleaseCall, SnapshotQuery},
+};
+
+/// The per-listener state of the request middleware.
+#[derive(Clone)]
+struct Middleware {
+    guard: Guard,
+    rate: Arc<Rate>,
+    counters: Arc<ApiCounters>,
+    /// `None` on a standby.
+    handle: Option<Handle>,
+}
+
+/// Builds the router for one listener.
+pub(crate) fn router(api: Api, guard: Guard) -> Router {
+    let (counters, handle) = (Arc::clone(&api.counters), api.handle.clone());
+    let routes = Router::new()
+        .route("/metrics", get(metrics))
+        .route("/v1/apply", post(apply))
+        .route("/v1/cost", get(cost))
+        .route("/v1/limits", get(run_limits))
+        .route("/v1/drivers", get(drivers))
+        .route("/v1/endpoints", get(endpoints))
+        .route("/v1/events", get(history::events))
+        .route("/v1/exec", crate::exec::server::route())
+        .route("/v1/explain", get(explain))
+        .route("/v1/explain/past", get(history::past))
+        .route("/v1/health", get(health))
+        .route("/v1/images", get(super::images::list))
+        .route("/v1/images/leases", get(super::images::leases))
+        .route("/v1/images/prune", post(super::images::prune))
+        .route("/v1/logs", get(super::logs::logs))
+        .route("/v1/maintenance", get(maintenance))
+        .route("/v1/operations", get(history::operations))
+        .route("/v1/operations/{id}", get(history::operation))
+        .route("/v1/output", get(output))
+        .route("/v1/plan", post(plan))
+        .route("/v1/hosts", get(hosts))
+        .route("/v1/pulls", get(pulls))
+        .route("/v1/ready", get(ready))
+        .route("/v1/orphans", get(orphans))
+        .route("/v1/release", post(release))
+        .route("/v1/resources", get(resources))
+        .route("/v1/snapshot", get(snapshot))
+        .route("/v1/supply", get(supply))
+        .route("/v1/support", get(support))
+        .route("/v1/trace", get(traces::trace))
+        .route("/v1/trace/export", get(traces::export))
+        .route("/v1/usage", get(usage))
+        .route("/v1/watch", get(handler::watch))
+        .fallback(not_found)
+        .method_not_allowed_fallback(wrong_method)
+        .with_state(api);
+    guarded(routes, guard, counters, Some(handle))
+}
+
+/// Puts the limits and the authorization in front of `routes`.
+pub(super) fn guarded(
+    routes: Router,
+    guard: Guard,
+    counters: Arc<ApiCounters>,
+    handle: Option<Handle>,
+) -> Router {
+    let layer = Middleware { guard, rate: Arc::new(Rate::new(Instant::now())), counters, handle };
+    routes
+        .layer(DefaultBodyLimit::max(BODY_BYTES))
+        .layer(middleware::from_fn_with_state(layer, handle_request))
+}
+
+/// Applies the rate limit, header size limit, authorization and timeout to a request, and counts
+/// the response.
+async fn handle_request(
+    State(layer): State<Middleware>,
+    mut request: Request,
+    next: Next,
+) -> Response {
+    let cost = if request.method() == Method::POST { WORK_COST } else { 1 };
+    let response = if layer.rate.take(cost, Instant::now()).is_err() {
+        let text = "too many requests; retry shortly";
+        Refused::from(refuse(RefusalKind::Busy, text)).into_response()
+    } else if head_bytes(&request) > HEAD_BYTES {
+        let text = format!("the request headers exceed {HEAD_BYTES} bytes");
+        let refusal = refuse(RefusalKind::Invalid, text);
+        Refused::with(StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE, refusal).into_response()
+    } else if let Err(refused) = layer.guard.admit(&mut request) {
+        refused.into_response()
+    } else {
+        let is_apply = request.uri().path() == "/v1/apply";
+        let handle = layer.handle.as_ref().filter(|_| is_apply);
+        let is_pulling = || std::future::ready(handle.is_some_and(|it| !it.pulls().is_empty()));
+        timeout_unless_pulling(REQUEST_TIME, next.run(request), is_pulling).await.unwrap_or_else(
+            || {
+                let text =
+                    "the request timed out; a requested change may or may not have been applied";
+                Refused::with(StatusCode::REQUEST_TIMEOUT, refuse(RefusalKind::Unavailable, text))
+                    .into_response()
+            },
+        )
+    };
+    layer.counters.record_response(response.status());
+    response
+}
+
+/// Returns the minimum size of the request line and headers. hyper's own limit applies per read, so
+/// it admits up to twice as much.
+fn head_bytes(request: &Request) -> usize {
+    let target = request.uri().path_and_query().map_or(0, |target| target.as_str().len());
+    let line = request.method().as_str().len().saturating_add(target);
+    let headers = request.headers().iter();
+    headers
+        .map(|(name, value)| name.as_str().len().saturating_add(value.len()))
+        // A colon and a line end.
+        .fold(line, |sum, header| sum.saturating_add(header).saturating_add(3))
+}
+
+async fn health(State(api): State<Api>) -> Response {
+    let published = api.handle.published().borrow().clone();
+    let status = published.standing();
+    Json(HealthView {
+        state: published.state(),
+        pass: published.pass(),
+        generation: published.generation(),
+        want: status.want,
+        ready: status.ready,
+        held: status.held,
+        gated: status.gated,
+    })
+    .into_response()
+}
+
+async fn ready(State(api): State<Api>) -> Response {
+    let published = api.handle.published();
+    let why = if published.has_changed().is_err() {
+        Some("the driver is shutting down")
+    } else if published.borrow().observed {
+        None
+    } else {
+        Some("not every provider has been listed yet")
+    };
+    let status = if why.is_none() { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
+    let view = ReadyView { ready: why.is_none(), why: why.map(str::to_owned) };
+    (status, Json(view)).into_response()
+}
+
+async fn metrics(State(api): State<Api>) -> Result<Response, Refused> {
+    let (usage, etcd) = tokio::join!(
+        timeout(metrics::USAGE_WAIT, api.handle.usage(metrics::RATE_INTERVAL_MAX)),
+        super::metrics::etcd::render(api.handle.reach().cluster.as_ref(), true)
+    );
+    let usage = usage.map(|view| view.groups).unwrap_or_default();
+    let published = api.handle.published().borrow().clone();
+    let (counters, now) = (Arc::clone(&api.counters), (api.clock)());
+    let traces = traces::metrics(&api);
+    let kind = [(header::CONTENT_TYPE, metrics::CONTENT_TYPE)];
+    blocking(move || {
+        (kind, metrics::render(published, usage, counters, now) + &etcd + &traces).into_response()
+    })
+    .await
+}
+
+async fn drivers(State(api): State<Api>) -> Result<Response, Refused> {
+    let drivers = api.handle.drivers().await?;
+    Ok(Json(driver_protocol::health::DriversBody { drivers }).into_response())
+}
+
+async fn snapshot(
+    State(api): State<Api>,
+    query: Result<Query<SnapshotQuery>, QueryRejection>,
+) -> Result<Response, Refused> {
+    let query = query.map_err(|bad| refuse(RefusalKind::Invalid, bad.body_text()))?;
+    let mut published = api.handle.published();
+    if let Some(after) = query.after {
+        // On timeout, return the current state. The client compares pass numbers.
+        let changed = timeout(LONG_POLL_WAIT, published.wait_for(|p| p.pass() != after)).await;
+        if let Ok(Err(_closed)) = changed {
+            return Err(refuse(RefusalKind::Unavailable, "the driver has stopped").into());
+        }
+    }
+    let latest = published.borrow().clone();
+    blocking(move || {
+        let resources = latest.resources();
+        let resources = (!resources.is_empty()).then_some(resources.as_slice());
+        Json(WithResources { released: latest.view(), resources }).into_response()
+    })
+    .await
+}
+
+async fn run_limits(State(api): State<Api>) -> Response {
+    let limits = api.handle.published().borrow().limits((api.clock)());
+    Json(limits).into_response()
+}
+
+async fn cost(State(api): State<Api>) -> Response {
+    let cost = api.handle.published().borrow().cost((api.clock)());
+    Json(driver_protocol::cost::run::CostBody { cost }).into_response()
+}
+
+async fn maintenance(State(api): State<Api>) -> Response {
+    let maintenance = api.handle.published().borrow().maintenance((api.clock)());
+    Json(driver_protocol::maintenance::MaintenanceBody { maintenance }).into_response()
+}
+
+async fn supply(State(api): State<Api>) -> Response {
+    let images = api.handle.published().borrow().supply();
+    Json(serde_json::json!({ "images": images })).into_response()
+}
+
+async fn support(State(api): State<Api>) -> Result<Response, Refused> {
+    blocking(move || Json(BundlesBody { bundles: BundleView::all(&api.paths) }).into_response())
+        .await
+}
+
+async fn hosts(State(api): State<Api>) -> Result<Response, Refused> {
+    let latest = api.handle.published().borrow().clone();
+    blocking(move || Json(serde_json::json!({ "hosts": latest.hosts() })).into_response()).await
+}
+
+async fn pulls(State(api): State<Api>) -> Response {
+    Json(PullsBody { pulls: api.handle.pulls() }).into_response()
+}
+
+async fn orphans(State(api): State<Api>) -> Response {
+    let latest = api.handle.published().borrow().clone();
+    Json(latest.orphan_details((api.clock)(), |_| None)).into_response()
+}
+
+async fn resources(State(api): State<Api>) -> Response {
+    let latest = api.handle.published().borrow().clone();
+    Json(serde_json::json!({ "resources": latest.resources() })).into_response()
+}
+
+async fn usage(State(api): State<Api>) -> Result<Response, Refused> {
+    let view = api.handle.usage(crate::usage::sampler::RECENT).await;
+    blocking(move || Json(view).into_response()).await
+}
+
+/// Builds a response on a blocking thread, because that is slow for a large fleet.
+pub(super) async fn blocking(
+    make: impl FnOnce() -> Response + Send + 'static,
+) -> Result<Response, Refused> {
+    let response = tokio::task::spawn_blocking(make).await;
+    response.map_err(|_panic| refuse(RefusalKind::Unavailable, "cannot build the response").into())
+}
+
+async fn explain(
+    State(api): State<Api>,
+    query: Result<Query<ExplainQuery>, QueryRejection>,
+) -> Result<Response, Refused> {
+    let query = query.map_err(|bad| refuse(RefusalKind::Invalid, bad.body_text()))?;
+    blocking(move || {
+        api.handle.explain(&query.subject).map(Json).map_err(Refused::from).into_response()
+    })
+    .await
+}
+
+async fn output(
+    State(api): State<Api>,
+    query: Result<Query<OutputQuery>, QueryRejection>,
+) -> Result<Response, Refused> {
+    let Query(query) = query.map_err(|bad| refuse(RefusalKind::Invalid, bad.body_text()))?;
+    Ok(Json(api.handle.output(query.slot).await?).into_response())
+}
+
+async fn plan(State(api): State<Api>, call: Body<PlanCall>) -> Result<Response, Refused> {
+    let PlanCall { edit, delete_volumes, fleet, override_maintenance } = body(call)?;
+    Ok(Json(
+        api.handle
+            .plan_change(Change {
+                edit,
+                delete_volumes,
+                fleet,
+                override_maintenance,
+                non_exhaustive: (),
+            })
+            .await?,
+    )
+    .into_response())
+}
+
+async fn apply(
+    State(api): State<Api>,
+    caller: Option<Extension<Caller>>,
+    call: Body<ApplyCall>,
+) -> Result<Response, Refused> {
+    let ApplyCall { edit, delete_volumes, fleet, override_maintenance, hash, since, mut source } =
+        body(call)?;
+    if let Some(Extension(Caller(caller))) = caller {
+        // The client chooses `who` freely, so prefix it with the authenticated identity.
+        source.who = format!("{caller}: {}", source.who);
+    }
+    let (change, consent) = (
+        Change { edit, delete_volumes, fleet, override_maintenance, non_exhaustive: () },
+        Consent { hash, since },
+    );
+    Ok(Json(api.handle.accept_change(change, consent, source).await?).into_response())
+}
+
+async fn release(State(api): State<Api>, call: Body<ReleaseCall>) -> Result<Response, Refused> {
+    let ReleaseCall { subject, confirm } = body(call)?;
+    Ok(Json(api.handle.release(subject, confirm).await?).into_response())
+}
+
+async fn not_found() -> Refused {
+    Refused::with(StatusCode::NOT_FOUND, refuse(RefusalKind::Invalid, "no such API route"))
+}
+
+async fn wrong_method() -> Refused {
+    let text = "method not allowed for this route";
+    Refused::with(StatusCode::METHOD_NOT_ALLOWED, refuse(RefusalKind::Invalid, text))
+}

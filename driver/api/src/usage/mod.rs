@@ -1,0 +1,4 @@
+//! Measures the CPU and memory of nodes, only while a client asks.
+
+mod report;
+pub mod sampler;

@@ -1,0 +1,207 @@
+//! Builds a group's `env` and `secret_env` from those tables, its env files and its credentials.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+};
+
+use executor_plugin::variables::{EnvReference, Piece};
+use reconciler_core::desired::is_variable_name;
+use toml::{
+    Spanned,
+    de::{DeTable, DeValue},
+};
+
+use super::{
+    braces::Mixed,
+    env_files::EnvFile,
+    fill::{Filler, Place, Problem, holds_credential},
+    scope::Use,
+    tree::{self, Value},
+};
+use crate::diagnostics::diagnostic::Report;
+
+/// The secrets of one group.
+#[derive(Clone, Default)]
+pub(super) struct NodeEnv {
+    /// The names in the `secret_env` that the file has.
+    declared: BTreeSet<String>,
+    /// The references to add to it, with the places that need them.
+    added: BTreeMap<String, (String, Range<usize>)>,
+}
+
+impl NodeEnv {
+    pub(super) fn declares(&self, name: &str) -> bool {
+        self.declared.contains(name)
+    }
+
+    pub(super) fn add_secret(&mut self, name: String, reference: String, span: &Range<usize>) {
+        self.added.entry(name).or_insert_with(|| (reference, span.clone()));
+    }
+}
+
+impl Filler {
+    /// Fills the table of the group at `path`.
+    pub(super) fn group(&mut self, group: &mut DeTable<'_>, path: &[&str], out: &mut Report) {
+        let names = |key| -> BTreeSet<String> {
+            let table = group.get("boot").and_then(|boot| boot.get_ref().get(key));
+            let keys = table.and_then(|it| it.get_ref().as_table()).into_iter().flatten();
+            keys.map(|(name, _)| name.get_ref().to_string()).collect()
+        };
+        let (declared, mut taken) = (names("secret_env"), names("env"));
+        taken.extend(declared.iter().cloned());
+        self.node = NodeEnv { declared, added: BTreeMap::new() };
+        for (key, member) in group.iter_mut() {
+            self.walk(member, &[path, &[key.get_ref().as_ref()]].concat(), out);
+        }
+        if let Some(boot) = group.get_mut("boot").and_then(|it| tree::table_mut(it.get_mut())) {
+            self.each_in(boot, "secret_env", Self::secret, out);
+            self.each_in(boot, "secret_files", Self::secret, out);
+            self.each_in(boot, "env", Self::variable, out);
+            if let Some(files) = boot.remove("env_file") {
+                self.env_files(&files, &taken, boot, out);
+            }
+        }
+        for (name, (reference, span)) in std::mem::take(&mut self.node.added) {
+            if let Some(boot) = tree::ensure_table(group, "boot", &span) {
+                insert(boot, "secret_env", name, tree::string(span, reference));
+            }
+        }
+    }
+
+    /// Replaces each member of the table `key` by what `fill` makes of it, or removes it.
+    fn each_in(
+        &mut self,
+        boot: &mut DeTable<'_>,
+        key: &str,
+        fill: fn(&mut Self, &str, &Value<'_>, &mut Report) -> Result<Filled, Problem>,
+        out: &mut Report,
+    ) {
+        let Some(table) = boot.get_mut(key).and_then(|it| tree::table_mut(it.get_mut())) else {
+            return;
+        };
+        for (name, mut value) in std::mem::take(table) {
+            match fill(self, name.get_ref(), &value, out) {
+                Ok(Filled::Text(text)) => *value.get_mut() = DeValue::String(text.into()),
+                Ok(Filled::Unchanged) => {}
+                Ok(Filled::Removed) => continue,
+                Err(problem) => self.fail(value.span(), problem, out),
+            }
+            table.insert(name, value);
+        }
+    }
+
+    /// Makes a secret reference name the env files that have its variable.
+    fn secret(&mut self, _: &str, value: &Value<'_>, out: &mut Report) -> Result<Filled, Problem> {
+        let Some(text) = value.get_ref().as_str() else { return Ok(Filled::Unchanged) };
+        let pieces = self.pieces(text)?;
+        if let [Piece::Variable(name)] = *pieces {
+            self.scope.used_as_credentials.insert(name.to_owned());
+            return Ok(Filled::Text(self.reference(name)));
+        }
+        let text = self.join(&pieces, Place::Other, &value.span(), out)?;
+        let Some(name) = text.strip_prefix("env:").filter(|name| is_variable_name(name)) else {
+            return Ok(Filled::Text(text));
+        };
+        if self.scope.variables.get(name).is_some_and(|variable| !variable.is_empty()) {
+            self.scope.used_as_credentials.insert(name.to_owned());
+        }
+        Ok(Filled::Text(EnvReference::to(&self.scope.variables, name).to_string()))
+    }
+
+    /// Fills a value of `env`. One that is only a credential moves to `secret_env`.
+    fn variable(
+        &mut self,
+        key: &str,
+        value: &Value<'_>,
+        out: &mut Report,
+    ) -> Result<Filled, Problem> {
+        let pieces = match value.get_ref().as_str() {
+            Some(text) => self.pieces(text)?,
+            None if !is_optional(value) => return Ok(Filled::Unchanged),
+            None if self.scope.variables.get(key).is_some() => vec![Piece::Variable(key)],
+            None => return Ok(Filled::Removed),
+        };
+        if let ([Piece::Variable(name)], false) = (&*pieces, self.node.declares(key)) {
+            let text = self.value(name)?;
+            if self.is_secret(name, &text, Place::Env(key), false, out)? {
+                let reference = self.reference(name);
+                self.node.add_secret(key.to_owned(), reference, &value.span());
+                return Ok(Filled::Removed);
+            }
+        }
+        self.join(&pieces, Place::Env(key), &value.span(), out).map(Filled::Text)
+    }
+
+    /// Adds the variables of `boot.env_file` whose names are not `taken`.
+    fn env_files(
+        &mut self,
+        files: &Value<'_>,
+        taken: &BTreeSet<String>,
+        boot: &mut DeTable<'_>,
+        out: &mut Report,
+    ) {
+        let (mut variables, mut listed) = (self.scope.variables.clone(), BTreeMap::new());
+        for file in EnvFile::list(files, out) {
+            self.files.push(self.base_dir.join(&file.path));
+            let names = file.read(&self.base_dir, &mut variables, out);
+            listed.extend(names.into_iter().map(|name| (name, file.span.clone())));
+        }
+        // The files' own variables count only for this group.
+        let outer = std::mem::replace(&mut self.scope.variables, variables);
+        for (name, span) in listed.into_iter().filter(|(name, _)| !taken.contains(name)) {
+            match self.file_variable(&name, &span, out) {
+                Ok(Some(text)) => insert(boot, "env", name, tree::string(span, text)),
+                Ok(None) => {}
+                Err(problem) => self.fail(span, problem, out),
+            }
+        }
+        self.scope.variables = outer;
+    }
+
+    /// The text for `env` of a variable of the group's files, unless it is a credential or unset.
+    fn file_variable(
+        &mut self,
+        name: &str,
+        span: &Range<usize>,
+        out: &Report,
+    ) -> Result<Option<String>, Problem> {
+        let Some(variable) = self.scope.variables.in_files(name).cloned() else { return Ok(None) };
+        let value = self.accept(name, variable.value.clone())?;
+        let parts = || variable.uses.iter().map(String::as_str);
+        let is_used = parts().chain([name]).any(|it| self.scope.used_as_credentials.contains(it));
+        let is_secret = !value.is_empty()
+            && (is_used
+                || self.scope.is_credential(name, &variable)
+                || holds_credential(name, &value, out));
+        self.scope.record(parts(), if is_secret { Use::Referenced } else { Use::Copied });
+        if is_secret {
+            let reference = EnvReference::to_files(&self.scope.variables, name);
+            self.node.add_secret(name.to_owned(), reference.to_string(), span);
+            return Ok(None);
+        }
+        let mut text = Mixed::default();
+        text.push_value(&value);
+        Ok(Some(text.template(true)))
+    }
+}
+
+/// The new state of a member of `env` or `secret_env`.
+enum Filled {
+    Text(String),
+    /// It has the wrong type, which its reader reports.
+    Unchanged,
+    Removed,
+}
+
+/// True for `{ optional = true }`, which passes on a variable only if it is set.
+fn is_optional(value: &Value<'_>) -> bool {
+    let table = value.get_ref().as_table().filter(|table| table.len() == 1);
+    table.and_then(|table| table.get("optional")?.get_ref().as_bool()) == Some(true)
+}
+
+fn insert<'d>(boot: &mut DeTable<'d>, table: &'static str, name: String, value: Value<'d>) {
+    if let Some(table) = tree::ensure_table(boot, table, &value.span()) {
+        table.insert(Spanned::new(value.span(), name.into()), value);
+    }
+}

@@ -1,0 +1,39 @@
+//! Everything besides the file's own text that decides what it declares.
+
+use std::{collections::BTreeMap, fmt, path::PathBuf};
+
+use executor_plugin::variables::Variables;
+use reconciler_core::id::Uuid;
+
+/// The overlays, env files and variables with which a config file is loaded.
+#[derive(Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Inputs {
+    /// Files that are merged over the config file, in order.
+    pub overlays: Vec<PathBuf>,
+    /// Env files that are read after those of `env_file`. A later file wins.
+    pub env_files: Vec<PathBuf>,
+    /// Values for `${NAME}`. They win over all env files.
+    pub variables: BTreeMap<String, String>,
+    /// The run's UUID, if the file does not declare one.
+    pub uuid: Option<Uuid>,
+}
+
+impl Inputs {
+    /// The variables of this process, with no overlays or env files.
+    pub fn from_environment() -> Self {
+        Self { variables: Variables::of_process().collect(), ..Self::default() }
+    }
+}
+
+/// Omits the values of variables, which may be credentials.
+impl fmt::Debug for Inputs {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Inputs")
+            .field("overlays", &self.overlays)
+            .field("env_files", &self.env_files)
+            .field("variables", &self.variables.keys())
+            .field("uuid", &self.uuid)
+            .finish()
+    }
+}

@@ -1,0 +1,60 @@
+//! Internal: loads and validates the config file (`cluster.toml`).
+//!
+//! [`load`] turns a file into a shape, or reports every problem with its location. This is the only
+//! module that parses the user's TOML. `reconciler-core` decides what a shape means, and the event
+//! loop decides when to apply it.
+//!
+//! May depend on: `checkpoint`, `executor-plugin`, `reconciler-core`.
+#![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
+
+mod applied;
+mod assemble;
+pub mod calendar;
+mod compare;
+mod convert;
+mod declared;
+mod defaults;
+mod diagnostics;
+pub mod inputs;
+mod load;
+mod orphans;
+pub mod parse;
+mod registry;
+mod replace_after;
+mod run_settings;
+mod salvage;
+pub mod sections;
+mod starter;
+pub mod validate;
+pub mod watch_file;
+mod writeback;
+
+pub use applied::absolute_path;
+pub use compare::{differs, file_revisions, revised, revisions};
+pub use convert::{
+    render::render,
+    upgrade::{UpgradeError, upgrade},
+};
+pub use diagnostics::{
+    diagnostic::Diagnostic,
+    render::{ConfigError, PlaceView, ProblemView, Problems, SHOWN_MAX},
+};
+pub use inputs::Inputs;
+pub use load::{
+    Confirm, FORMAT_VERSION, Loaded, OnEdit, Resolved, check, identify, identify_with, load,
+    resolve,
+};
+pub use parse::{
+    duration::parse_duration,
+    source::{FILE_BYTES_MAX, ReadError, Source, read},
+};
+pub use registry::ProviderRegistry;
+pub use salvage::providers_for;
+pub use sections::{
+    agent::AgentListenConfig,
+    provider::ProviderDecl,
+    store::{StoreConfig, StoreKind},
+};
+pub use starter::starter;
+pub use validate::provider_support::ProviderSupport;
+pub use writeback::{WriteBackError, with_counts, with_counts_for};

@@ -1,0 +1,333 @@
+//! Loads a config file into a shape, its providers and the run's settings, or reports every problem
+//! in it.
+
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+};
+
+use reconciler_core::{
+    desired::{ClusterShape, JoinMode},
+    id::{Generation, ProviderName, RunName, Uuid},
+    limits,
+};
+use serde::{Deserialize, Serialize};
+use toml::de::DeTable;
+
+use super::{
+    assemble::document::{Document, Texts},
+    defaults,
+    diagnostics::{
+        diagnostic::{Diagnostic, Report},
+        render::{ConfigError, ProblemView, Problems},
+    },
+    inputs::Inputs,
+    parse::{
+        reader::Section,
+        source::{self, Source},
+        version::FileVersion,
+    },
+    registry::ProviderRegistry,
+    sections::{
+        agent, capacity, group, guardrail, placement,
+        provider::{self, ProviderDecl},
+        resources::read::{self as resources, Declarations},
+        store::{self, StoreConfig},
+    },
+    validate::{claims, provider_errors, provider_support::ProviderSupport},
+};
+use crate::sections::agent::AgentListenConfig;
+
+/// The oldest version of the config file format. This program also reads version 2.
+pub const FORMAT_VERSION: u32 = 1;
+
+/// Whether the driver applies changes to the config file without asking.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Confirm {
+    /// The driver applies them immediately.
+    #[default]
+    Auto,
+    /// An operator must confirm each plan.
+    Manual,
+}
+
+/// The content of a valid config file.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Loaded {
+    /// The path of the file.
+    pub path: PathBuf,
+    /// The SHA-256 of the file's bytes, in hexadecimal.
+    pub digest: String,
+    /// The desired shape. Its generation is 1; the driver assigns the real one.
+    pub shape: ClusterShape,
+    /// The providers that groups can use, by name.
+    pub providers: BTreeMap<ProviderName, ProviderDecl>,
+    /// The address on which the driver accepts agent connections.
+    pub agents: AgentListenConfig,
+    /// Whether changes to the file need confirmation.
+    pub confirm: Confirm,
+    /// The maximum number of concurrent effects.
+    pub parallelism: u32,
+}
+
+/// What an edit of the config file does to live edits, such as `levelhead scale`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum OnEdit {
+    /// Only the values that the edit changes are reset.
+    Merge,
+    /// All live edits are reset.
+    Reset,
+}
+
+/// A valid config file, with the inputs that it turned out to need.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Resolved {
+    /// The content. Its digest also covers the overlays and the variables that were used.
+    pub loaded: Loaded,
+    /// The entries of [`Inputs::variables`] that were used. A credential's value is replaced by a
+    /// marker, so the map is safe to store, and loading with it gives the same result.
+    pub variables: BTreeMap<String, String>,
+    /// Every file that was read: the config file, its overlays and all env files.
+    pub files: Vec<PathBuf>,
+    /// The value of `on_edit`.
+    pub on_edit: OnEdit,
+    /// The `[store]` table.
+    pub store: StoreConfig,
+    /// The problems that leave the file valid, such as a literal credential.
+    pub warnings: Vec<ProblemView>,
+}
+
+/// Reads and validates a config file, with the variables of this process.
+///
+/// # Errors
+///
+/// Fails if the file cannot be read or is invalid. The error lists every problem found.
+pub fn load(path: &Path, registry: &ProviderRegistry) -> Result<Loaded, ConfigError> {
+    check(&source::read(path)?, registry)
+}
+
+/// Validates a config file that is already in memory.
+///
+/// # Errors
+///
+/// Fails if the content is invalid. The error lists every problem found.
+pub fn check(source: &Source, registry: &ProviderRegistry) -> Result<Loaded, ConfigError> {
+    resolve(source, &Inputs::from_environment(), registry).map(|resolved| resolved.loaded)
+}
+
+/// Validates a config file together with its overlays and variables.
+///
+/// # Errors
+///
+/// Fails if an input cannot be read or the result is invalid. The error lists every problem found.
+pub fn resolve(
+    source: &Source,
+    inputs: &Inputs,
+    registry: &ProviderRegistry,
+) -> Result<Resolved, ConfigError> {
+    let texts = Texts::read(source, inputs)?;
+    let document = Document::new(&texts);
+    validate(&texts, &document, source, inputs, registry).map(|(resolved, _)| resolved)
+}
+
+/// Validates a document that was made from `texts`. Also returns the tree as it was accepted.
+pub(super) fn validate<'d>(
+    texts: &Texts<'_>,
+    document: &'d Document<'_>,
+    source: &Source,
+    inputs: &Inputs,
+    registry: &ProviderRegistry,
+) -> Result<(Resolved, DeTable<'d>), ConfigError> {
+    let version = document.version;
+    let ((loaded, on_edit, store), tree, out) = document.read(|tree, out| {
+        let root = Section::root(tree, out);
+        let loaded = root_settings(&root, version, source, inputs, registry, out);
+        let has_key = loaded.as_ref().is_some_and(|loaded| has_private_key(loaded, registry));
+        store::require_key(&root, has_key, out);
+        (loaded, on_edit(&root, version, out), store::read(&root, &source.path, out))
+    });
+    let files = texts.files.clone();
+    match loaded {
+        Some(loaded) if out.is_empty() && document.syntax.is_empty() => Ok((
+            Resolved {
+                loaded: Loaded { digest: document.digest(), ..loaded },
+                variables: document.variables(),
+                files: document.files(),
+                on_edit,
+                store,
+                warnings: Problems::new(files, out.into_warnings(), Vec::new()).views(),
+            },
+            tree,
+        )),
+        Some(_) | None => Err(Problems::new(files, out, document.syntax.clone()).into()),
+    }
+}
+
+/// Returns the run's name and UUID even if the rest of the file is invalid. They are enough to
+/// inspect the run.
+pub fn identify(source: &Source) -> Option<(RunName, Uuid)> {
+    let (run, uuid) = identify_with(source, &Inputs::from_environment())?;
+    Some((run, uuid?))
+}
+
+/// Like [`identify`], with overlays and variables. The UUID is `None` if the file leaves it to
+/// [`Inputs::uuid`].
+pub fn identify_with(source: &Source, inputs: &Inputs) -> Option<(RunName, Option<Uuid>)> {
+    let texts = Texts::read(source, inputs).ok()?;
+    let (document, mut ignored) = (Document::new(&texts), Report::default());
+    let root = Section::root(&document.root, &mut ignored);
+    let is_optional = document.version == FileVersion::V2;
+    let uuid = match root.raw("uuid") {
+        None if is_optional => None,
+        Some(_) | None => Some(uuid(&root, &mut ignored)?),
+    };
+    Some((run(&root, &mut ignored)?, uuid))
+}
+
+fn root_settings(
+    root: &Section<'_>,
+    version: FileVersion,
+    source: &Source,
+    inputs: &Inputs,
+    registry: &ProviderRegistry,
+    out: &mut Report,
+) -> Option<Loaded> {
+    let run = run(root, out);
+    let supplied = inputs.uuid.filter(|_| version == FileVersion::V2 && root.raw("uuid").is_none());
+    // A caller cannot supply a UUID without the run's name, which is then the one problem.
+    let is_moot = run.is_none() && version == FileVersion::V2 && root.raw("uuid").is_none();
+    let uuid = if is_moot { None } else { supplied.or_else(|| uuid(root, out)) };
+    let confirm = confirm(root, out);
+    let parallelism = super::sections::limits::parallelism(root, out);
+    let agents = agent::read(root, out);
+    let mut providers = provider::read(root, version, registry, out);
+    super::sections::retention::limit_output(root, &mut providers, registry);
+    let mut parsed = group::read(root, version, &providers, out);
+    if supplied.is_some() {
+        defaults::require_uuid(root, &providers, registry, out);
+    }
+    defaults::workdirs(version, &providers, &mut parsed);
+    defaults::boot_times(&providers, registry, &mut parsed);
+    let file = Declarations { root, version, providers: &providers };
+    let resources = resources::read(&file, &mut parsed, out);
+    let base_dir = source.path.parent().unwrap_or(Path::new(""));
+    super::sections::boot::files::apply(base_dir, &mut parsed, out);
+    let mut origin = super::declared::origin(root, version, &parsed, out);
+    origin.defaults = defaults::by_provider(&file, registry, &parsed, &resources, out);
+    let placement = placement::pools::read(root, &parsed, (&providers, registry), out);
+    let (settings, groups): (Vec<_>, Vec<_>) =
+        parsed.into_iter().map(|p| ((p.group.group.clone(), p.settings), p.group)).unzip();
+    let declared = providers.valid.iter();
+    let declared = declared.filter_map(|(name, decl)| Some((name.clone(), decl.capacity?)));
+    capacity::check(root, declared, (&groups, &placement), out);
+    provider_errors::check(root, &groups, &providers, registry, &agents, out);
+    let guardrails = guardrail::read(root, &groups, out);
+    let mut run_settings =
+        super::run_settings::read(root, parallelism, (&providers, registry), out);
+    run_settings.placement = placement;
+    let shape = ClusterShape::new(run?, uuid?, Generation::new(1), groups);
+    let shape = shape.map(|shape| shape.with_run_settings(run_settings));
+    let set = |shape: ClusterShape, (group, settings)| shape.with_settings(&group, settings);
+    let declare = |shape: ClusterShape, (name, spec)| shape.with_resource(name, spec);
+    let shape = shape.map(|shape| resources.into_iter().fold(shape.with_origin(origin), declare));
+    if let Ok(shape) = &shape {
+        let support = ProviderSupport::new(&providers.valid, registry);
+        provider_errors::report(root, claims::conflicts(shape, &support), out);
+        provider_errors::report(root, support.overflow_problems(shape, agents.is_loopback()), out);
+    }
+    match shape.map(|shape| settings.into_iter().fold(shape.guarded(guardrails), set)) {
+        Ok(shape) => Some(Loaded {
+            path: source.path.clone(),
+            digest: source.digest.clone(),
+            providers: providers.into_used(&shape),
+            shape,
+            agents,
+            confirm,
+            parallelism: parallelism.unwrap_or(limits::PARALLELISM_DEFAULT),
+        }),
+        Err(error) => {
+            // Every known cause has already been reported at its own location. This is a fallback
+            // for new ones.
+            if out.is_empty() {
+                let hint = "declare fewer nodes or groups";
+                out.push(Diagnostic::new(root.span.clone(), error.to_string()).hint(hint));
+            }
+            None
+        }
+    }
+}
+
+/// True if the run has a key for its agents, or a provider that creates one.
+fn has_private_key(loaded: &Loaded, registry: &ProviderRegistry) -> bool {
+    let mut factories = loaded.providers.values().filter_map(|decl| registry.get(&decl.kind));
+    factories.any(|factory| factory.keeps_private_key())
+        || loaded.shape.groups().any(|group| group.spec.join == JoinMode::Agent)
+}
+
+fn run(root: &Section<'_>, out: &mut Report) -> Option<RunName> {
+    root.require("run", "add a name for the run, such as `run = \"local\"`", out);
+    let text = root.text("run", out)?;
+    match text.value.parse() {
+        Ok(run) => Some(run),
+        Err(error) => {
+            let error: reconciler_core::id::IdError = error;
+            let hint =
+                "use up to 63 letters, digits, hyphens and underscores, starting with a letter";
+            out.push(Diagnostic::new(text.span, error.to_string()).hint(hint));
+            None
+        }
+    }
+}
+
+fn uuid(root: &Section<'_>, out: &mut Report) -> Option<Uuid> {
+    let hint = "generate one with `levelhead init --uuid`";
+    root.require("uuid", &format!("every run needs a unique ID; {hint}"), out);
+    let text = root.text("uuid", out)?;
+    match text.value.parse::<Uuid>() {
+        Ok(uuid) if uuid.as_bytes().iter().any(|byte| *byte != 0) => Some(uuid),
+        Ok(_) => {
+            let message = "the UUID must not be all zeros";
+            out.push(Diagnostic::new(text.span, message).hint(hint));
+            None
+        }
+        Err(error) => {
+            out.push(Diagnostic::new(text.span, error.to_string()).hint(hint));
+            None
+        }
+    }
+}
+
+fn confirm(root: &Section<'_>, out: &mut Report) -> Confirm {
+    let Some(text) = root.text("confirm", out) else { return Confirm::default() };
+    match text.value {
+        "auto" => Confirm::Auto,
+        "manual" => Confirm::Manual,
+        other => {
+            let message = format!("unknown value `{other}` for `confirm`");
+            let hint =
+                "use \"auto\" to apply file changes immediately, or \"manual\" to confirm each";
+            out.push(Diagnostic::new(text.span, message).hint(hint));
+            Confirm::default()
+        }
+    }
+}
+
+fn on_edit(root: &Section<'_>, version: FileVersion, out: &mut Report) -> OnEdit {
+    let default = if version == FileVersion::V1 { OnEdit::Reset } else { OnEdit::Merge };
+    let Some(text) = root.text("on_edit", out) else { return default };
+    match text.value {
+        "merge" => OnEdit::Merge,
+        "reset" => OnEdit::Reset,
+        other => {
+            let message = format!("unknown value `{other}` for `on_edit`");
+            let hint =
+                "use \"merge\" to keep live edits that the file does not change, or \"reset\"";
+            out.push(Diagnostic::new(text.span, message).hint(hint));
+            default
+        }
+    }
+}

@@ -1,0 +1,26 @@
+//! One file per table of the config file.
+
+pub mod agent;
+pub(crate) mod boot;
+pub(crate) mod budget;
+pub(crate) mod capacity;
+pub(crate) mod container;
+pub(crate) mod dependencies;
+pub(crate) mod group;
+pub(crate) mod guardrail;
+pub(crate) mod hooks;
+pub(crate) mod keys;
+pub(crate) mod limits;
+pub(crate) mod maintenance;
+pub(crate) mod parsed_group;
+pub(crate) mod placement;
+pub(crate) mod policy;
+pub(crate) mod probes;
+pub mod provider;
+mod provider_settings;
+pub(crate) mod resources;
+pub(crate) mod retention;
+pub(crate) mod shape;
+pub(crate) mod store;
+pub(crate) mod supply;
+pub(crate) mod update;

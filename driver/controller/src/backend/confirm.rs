@@ -1,0 +1,113 @@
+//! Confirms that a provider's current backend is the one on which its leases were made.
+
+use std::time::Instant;
+
+use driver_protocol::{Refusal, RefusalKind, refusal::refuse};
+use reconciler_core::{id::ProviderName, redact::Redacted};
+use serde::Serialize;
+
+use super::{
+    guard::{Guard, force_hint},
+    set::{Holdings, Providers, guard_of},
+};
+use crate::options::Options;
+
+/// The result of `Offline::confirm_backend`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct ConfirmedBackend {
+    /// The provider.
+    pub provider: ProviderName,
+    /// Describes the backend that it points to.
+    pub backend: String,
+    /// The provider generation.
+    pub generation: u64,
+    /// False if it already pointed to the backend of its leases.
+    pub changed: bool,
+}
+
+/// Identifies the present backend and counts the leases that it has.
+async fn count_leases(guard: &Guard, options: &Options) -> Result<usize, Redacted> {
+    let began = Instant::now();
+    let listing = guard.provider.list_owned(options.uuid).await;
+    guard.seek_proof(&listing).await;
+    let count = guard.count_leases(&listing).await?;
+    if !guard.note_reported(began) {
+        guard.identify(began).await?;
+    }
+    Ok(count)
+}
+
+/// Accepts the hosts that have become other machines, and describes them if there are any.
+async fn confirm_sites(
+    guard: &Guard,
+    options: &Options,
+    force: bool,
+) -> Result<Option<String>, Refusal> {
+    if guard.provider.backend().is_some() {
+        return Ok(None);
+    }
+    guard.provider.list_owned(options.uuid).await;
+    let changed = guard.provider.confirm_sites(force).map_err(|error| {
+        refuse(RefusalKind::Journal, format!("cannot record the hosts: {error}"))
+    })?;
+    let (name, hosts) = (&guard.name, changed.join(", "));
+    if changed.is_empty() || force {
+        return Ok((!changed.is_empty()).then(|| format!("the new {hosts}")));
+    }
+    let message =
+        format!("provider `{name}` had nodes on {hosts}, which has no record of them now");
+    Err(Refusal { hint: Some(force_hint(name)), ..refuse(RefusalKind::Forbidden, message) })
+}
+
+/// Records that `provider` now points to the backend of its leases and resources.
+pub async fn confirm_provider(
+    options: &Options,
+    mut providers: Providers,
+    holdings: Holdings<'_>,
+    provider: &ProviderName,
+    force: bool,
+) -> Result<ConfirmedBackend, Refusal> {
+    let Some(found) = providers.remove_entry(provider) else {
+        let known: Vec<_> = providers.keys().map(ProviderName::as_str).collect();
+        let hint = Some(format!("the providers are: {}", known.join(", ")));
+        let message = format!("there is no provider `{provider}`");
+        return Err(Refusal { hint, ..refuse(RefusalKind::Invalid, message) });
+    };
+    let guard = guard_of(options, found, holdings, true);
+    if let Some(backend) = confirm_sites(&guard, options, force).await? {
+        let generation = guard.binding().wanted_record().generation;
+        let provider = provider.clone();
+        return Ok(ConfirmedBackend { provider, backend, generation, changed: true });
+    }
+    if let (Err(elsewhere), false) = (guard.check_machine(), force) {
+        let hint = Some(format!(
+            "only if that machine is gone for good, forget its nodes and volumes with \
+             `levelhead provider confirm {provider} --force`"
+        ));
+        let message = guard.reason(&elsewhere).to_string();
+        return Err(Refusal { hint, ..refuse(RefusalKind::Forbidden, message) });
+    }
+    let count = count_leases(&guard, options).await.map_err(|why| {
+        let why = options.secrets.cleaned(why.as_str());
+        refuse(RefusalKind::Unavailable, format!("cannot reach provider `{provider}`: {why}"))
+    })?;
+    let (changed, backend) = (guard.check().is_err(), guard.binding().current.to_string());
+    if changed && count == 0 && !force {
+        let leases = guard.binding().holdings();
+        let message = format!(
+            "provider `{provider}` has {leases}, and {backend} has none of them, so it looks like \
+             another backend"
+        );
+        let hint = Some(force_hint(provider));
+        return Err(Refusal { hint, ..refuse(RefusalKind::Forbidden, message) });
+    }
+    let generation = if changed {
+        guard.confirm().map_err(|error| {
+            refuse(RefusalKind::Journal, format!("cannot record the backend: {error}"))
+        })?
+    } else {
+        guard.binding().wanted_record().generation
+    };
+    Ok(ConfirmedBackend { provider: provider.clone(), backend, generation, changed })
+}

@@ -1,0 +1,182 @@
+//! Confirms plans. This is the only way in which the desired state changes.
+
+use checkpoint::{model::event::Subject, store::Commit};
+use driver_protocol::{
+    Change, Edit, PlanView, Refusal,
+    consent::Consent,
+    requester::{Frontend, Requester},
+};
+use reconciler_core::{
+    id::Generation, plan::LifecyclePlan, resource::ResourceFact, time::Timestamp,
+};
+
+use super::state::Controller;
+use crate::{
+    hosts,
+    plan::{
+        planner::{Approval, PlanJob},
+        prerequisites::{Checks, MissingPrerequisite},
+        recovery::closes_only,
+        resources::ResourcePlan,
+        update_control::pauses,
+    },
+    state::Mode,
+    worklist::mark_changed,
+};
+
+/// A confirmed plan.
+pub struct Confirmed {
+    /// The generation that is now live.
+    pub generation: Generation,
+    /// The reply to the client must wait until this is durable.
+    pub commit: Commit,
+    /// The confirmed plan, if the client was shown a different one.
+    pub instead: Option<Box<PlanView>>,
+}
+
+/// The result of an attempt to confirm a plan.
+pub enum Confirming {
+    Done(Box<Confirmed>),
+    /// Check this outside the event loop, then confirm again.
+    Needs(Box<MissingPrerequisite>),
+}
+
+impl Controller {
+    /// Captures the inputs for a plan that a person reviews. The job can then run on any thread.
+    pub fn prepare_plan(&self, change: &Change, now: Timestamp) -> Result<PlanJob, Refusal> {
+        self.planner.prepare(self.state(), (change, Frontend::Cli), now)
+    }
+
+    /// Confirms the plan of `change` if `consent` covers it. `used` is true if the journal already
+    /// has the hash.
+    pub fn confirm(
+        &mut self,
+        change: &Change,
+        consent: Consent,
+        source: &Requester,
+        (used, checks): (bool, Checks),
+        now: Timestamp,
+    ) -> Result<Confirming, Refusal> {
+        let overridden = if used { None } else { self.admit(change, &source.who, now)? };
+        let inputs = (self.state(), self.recorder.history());
+        let approval =
+            self.planner.review(inputs, change, (consent, source), (used, checks), now)?;
+        let mut confirming = self.accept(approval, change, source, now)?;
+        if let Confirming::Done(confirmed) = &mut confirming {
+            let commit = &mut confirmed.commit;
+            self.record_maintenance((change, &source.who), overridden.as_deref(), commit);
+        }
+        Ok(confirming)
+    }
+
+    /// Plans and confirms `edit` in one step, for a config file that is applied automatically.
+    /// Outside a maintenance window, the commit may only record that the file is deferred.
+    pub fn confirm_file(
+        &mut self,
+        edit: &Edit,
+        source: &Requester,
+        checks: Checks,
+        now: Timestamp,
+    ) -> Result<Confirming, Refusal> {
+        let approval = self.planner.review_file(self.state(), edit, source, checks, now)?;
+        // Every other check comes first, so that a fault is reported long before the window opens.
+        if matches!(approval, Approval::Approved { .. })
+            && let Some(commit) = self.defer_file(edit, now)
+        {
+            let generation = self.shape().generation;
+            return Ok(Confirming::Done(Box::new(Confirmed { generation, commit, instead: None })));
+        }
+        self.accept(approval, &edit.clone().into(), source, now)
+    }
+
+    /// Plans and confirms an edit that the driver makes itself. Secrets are not checked in advance,
+    /// only before each effect.
+    pub(super) fn confirm_own(
+        &mut self,
+        change: &Change,
+        who: String,
+        now: Timestamp,
+    ) -> Result<Commit, Refusal> {
+        let source = Requester { face: Frontend::Driver, who, typed: None };
+        let job = self.planner.prepare(self.state(), (change, source.face), now)?;
+        self.commit_plan(change, (&job.plan()?, job.resources()), &source, now)
+    }
+
+    fn accept(
+        &mut self,
+        approval: Approval,
+        change: &Change,
+        source: &Requester,
+        now: Timestamp,
+    ) -> Result<Confirming, Refusal> {
+        match approval {
+            Approval::Needs(missing) => Ok(Confirming::Needs(Box::new(missing))),
+            Approval::Approved { plan, verdicts, resources, instead } => {
+                let mut commit = self.commit_plan(change, (&plan, &resources), source, now)?;
+                let (occasion, shape) =
+                    (format!("for plan {}", plan.hash.short()), self.desired.shape());
+                self.recorder.record_verdicts(&occasion, &verdicts, shape, &mut commit);
+                let generation = self.shape().generation;
+                Ok(Confirming::Done(Box::new(Confirmed { generation, commit, instead })))
+            }
+        }
+    }
+
+    /// Makes the target of `change` the live shape, and opens the operations of `plan`.
+    fn commit_plan(
+        &mut self,
+        change: &Change,
+        (plan, resources): (&LifecyclePlan, &ResourcePlan),
+        source: &Requester,
+        now: Timestamp,
+    ) -> Result<Commit, Refusal> {
+        let (edit, target) = (&change.edit, self.state().target(change)?);
+        let claims = self.state().claim_orphans(change, &mut self.cluster.snapshot(), now)?;
+        let mut commit = Commit { at: now, ..Commit::default() };
+        let was_driving = self.is_driving();
+        if !closes_only(edit) {
+            self.mode = Mode::Driving;
+        }
+        let old = self.desired.replace(edit, &target, plan.hash, source, &mut commit);
+        let (from, to) = (old.generation, target.generation);
+        let changes = !plan.is_empty() || resources.facts().next().is_some();
+        if from != to || changes || matches!(edit, Edit::Recover { .. }) {
+            commit.used_plan = Some(self.planner.consume(plan.hash));
+        }
+        if from != to {
+            let text =
+                format!("generation {from} -> {to} by {}, plan {}", source.who, plan.hash.short());
+            self.recorder.record(Subject::Run, "shape", &text, now, &mut commit);
+        }
+        for fact in self.state().recovery_facts(edit) {
+            self.fold(fact, now);
+        }
+        self.recorder.mark_unwritten(hosts::forget(&mut self.cluster, &target, change, now));
+        for (id, fact) in resources.facts() {
+            self.cluster.fold_resource(id, fact.clone(), now);
+        }
+        let (operations, mut cx) = self.operations_mut();
+        if !operations.apply_recovery(&mut cx, edit, plan.hash, source, &mut commit) {
+            operations.open_for(&mut cx, edit, plan, &old, &mut commit);
+        }
+        self.record_claims(&claims, &source.who, &mut commit);
+        let mut pause_changed = false;
+        for fact in pauses(edit) {
+            pause_changed |= self.fold(fact, now);
+        }
+        if pause_changed {
+            // A pause must be durable before the reply. The next pass decides the slots it marked.
+            self.write_changes(&[], self.is_driving(), &mut commit);
+        }
+        // The operator may have fixed the cause of a failure, and waits for the result.
+        self.fold_all_resources(&ResourceFact::Retry, now);
+        self.schedule_resources(false, now);
+        // Slots that wait for a resource are woken only by changes of its record.
+        if was_driving && claims.taken.is_empty() && old.resources() == self.shape().resources() {
+            mark_changed(&mut self.cluster, self.desired.shape(), &old);
+        } else {
+            self.mark_all();
+        }
+        Ok(commit)
+    }
+}

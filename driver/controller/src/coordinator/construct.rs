@@ -1,0 +1,88 @@
+//! Builds a controller from the contents of the journal.
+
+use checkpoint::model::recovered::Recovered;
+use reconciler_core::{
+    cost::Ledger,
+    fold::Fact,
+    id::{Fence, RunName, Uuid},
+    observed::ClusterState,
+    resource::{ResourceFact, ResourceRecord},
+    time::Timestamp,
+};
+
+use super::{budget::Spend, resources::ResourceWork, state::Controller};
+use crate::{
+    desired::Desired,
+    operation::table::Operations,
+    plan::planner::Planner,
+    providers::ProviderInfo,
+    recorder::Recorder,
+    restore::{group_holds, mounts, note_unreadable},
+    state::{Mode, fold},
+    worklist::Worklist,
+};
+
+/// The settings of a controller that do not come from the journal.
+pub struct Setup {
+    pub run: RunName,
+    pub uuid: Uuid,
+    pub providers: ProviderInfo,
+    /// The fence that plan hashes include.
+    pub plan_fence: Fence,
+    pub mode: Mode,
+}
+
+impl Controller {
+    /// Restores the journaled state. With `take_over`, every pending effect becomes ambiguous,
+    /// because the previous driver may or may not have carried it out.
+    pub fn restore(
+        setup: Setup,
+        (recovered, resources, ledger): (Recovered, Vec<ResourceRecord>, Ledger),
+        take_over: bool,
+        now: Timestamp,
+    ) -> Self {
+        let Setup { run, uuid, providers, plan_fence, mode } = setup;
+        let holds = group_holds(&recovered, now);
+        let desired = Desired::restore(&recovered, run, uuid);
+        let operations = Operations::restore(&recovered);
+        let mut recorder = Recorder::restore(&recovered, &holds);
+        let mut cluster = ClusterState::restore(recovered.records, holds, now)
+            .with_mounts(mounts(providers.capabilities()))
+            .with_retries(providers.fit().unlimited_retries(), now)
+            .with_resources(resources)
+            .with_rollouts(recovered.rollouts, now)
+            .with_targets_of(recovered.shape.as_ref().map(|row| row.shape.as_ref()));
+        note_unreadable(&mut cluster, desired.shape(), &recovered.unreadable, now);
+        if take_over {
+            drop(cluster.take_dirty());
+            fold(&mut cluster, Fact::Resumed, now);
+            recorder.mark_unwritten(cluster.take_dirty().iter());
+        }
+        let (worklist, planner) = (Worklist::default(), Planner::new(plan_fence, recovered.serial));
+        let resources = ResourceWork::default();
+        let spend = Spend::restore(ledger, &mut cluster);
+        let mut controller = Self {
+            cluster,
+            desired,
+            providers,
+            worklist,
+            resources,
+            spend,
+            planner,
+            operations,
+            recorder,
+            mode,
+        };
+        if take_over {
+            controller.fold_all_resources(&ResourceFact::Interrupted, now);
+            controller.fold_all_resources(&ResourceFact::Retry, now);
+        }
+        controller.schedule_resources(false, now);
+        if controller.state().converged().is_some() {
+            controller.recorder.assume_converged(controller.desired.shape().generation);
+        }
+        controller.update_prices();
+        controller.mark_all();
+        controller
+    }
+}

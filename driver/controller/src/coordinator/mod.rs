@@ -1,0 +1,18 @@
+//! The [`Controller`]. Only these files can reach its fields, and they only call its components.
+
+mod budget;
+mod confirm;
+mod construct;
+mod hosts;
+mod maintenance;
+mod moves;
+mod pass;
+mod recover;
+mod resources;
+mod state;
+mod supply;
+
+pub use confirm::Confirming;
+pub use construct::Setup;
+pub use pass::Pass;
+pub use state::Controller;

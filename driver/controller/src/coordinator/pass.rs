@@ -1,0 +1,265 @@
+//! One pass: [`Controller::apply_facts`], [`Controller::decide`], [`Controller::finish_pass`].
+//!
+//! A pass is synchronous and produces at most one commit. The event loop leaves out `decide` when
+//! it only needs the observed state to be current.
+
+use std::{collections::BTreeSet, time::Instant};
+
+use checkpoint::{
+    model::record::{GroupWrite, RecordWrite, RolloutWrite},
+    store::Commit,
+};
+use executor_dispatch::AvailablePermits;
+use reconciler_core::{
+    fold::Fact,
+    id::{AttemptId, GroupId, LogicalNodeId, ResourceId},
+    observed::{AttemptSide, ClusterState, Shared},
+    reconcile::{ReconcilePlan, RolloutChange},
+    redact::Redacted,
+    time::Timestamp,
+};
+
+use super::state::Controller;
+use crate::{
+    capacity::Admissions, history::letter, operation::rollback::Check, recorder::PassStats,
+    state::StateRef,
+};
+
+/// A pass in progress.
+#[must_use = "a pass changes the state, so it must be finished and journaled"]
+pub struct Pass {
+    before: ClusterState,
+    commit: Commit,
+    stats: PassStats,
+    /// True once `decide` has run.
+    decided: bool,
+    output: PassOutput,
+}
+
+/// The work that a finished pass leaves to the event loop.
+#[derive(Default)]
+pub struct PassOutput {
+    /// The time of the pass.
+    pub now: Timestamp,
+    /// `None` if nothing changed.
+    pub commit: Option<Commit>,
+    /// Attempts to inspect.
+    pub inspections: Vec<(LogicalNodeId, AttemptId)>,
+    /// Resources to inspect.
+    pub resource_inspections: Vec<ResourceId>,
+    /// Slots whose record changed or was removed, sorted.
+    pub changed: Vec<LogicalNodeId>,
+    /// Groups whose update must be rolled back, with the reason.
+    pub failed_updates: Vec<(GroupId, Redacted)>,
+    /// True if the next pass already has something to decide.
+    pub again: bool,
+}
+
+impl Controller {
+    /// Begins a pass by folding `facts` into the observed state. `trigger` names the cause of the
+    /// pass for the history; no decision depends on it.
+    pub fn apply_facts(&mut self, facts: Vec<Fact>, trigger: &'static str, now: Timestamp) -> Pass {
+        let mut pass = Pass {
+            stats: PassStats {
+                trigger,
+                began: Instant::now(),
+                facts: facts.len(),
+                transitions: 0,
+                failures: 0,
+            },
+            before: self.cluster.snapshot(),
+            commit: Commit { at: now, ..Commit::default() },
+            decided: false,
+            output: PassOutput { now, ..PassOutput::default() },
+        };
+        for fact in facts {
+            if let Fact::Reported(report) = &fact
+                && let Some(inspection) = &report.look
+                && let Some(record) =
+                    self.cluster.record(&report.slot).and_then(|it| it.of_attempt(report.attempt))
+            {
+                self.operations.note_report(&record.spec.provider, inspection);
+            }
+            self.fold(fact, now);
+        }
+        self.cluster.mark_due(now);
+        if self.worklist.collect_dirty(&mut self.cluster, &mut pass.output.changed) {
+            // Any change may have freed capacity.
+            self.worklist.retry_shortages();
+        }
+        pass
+    }
+
+    /// Decides the slots on the worklist, and adds an intent for each command that gets one of
+    /// `permits`. Does nothing while the driver only observes.
+    pub fn decide(&mut self, pass: &mut Pass, mut permits: AvailablePermits) {
+        if !self.is_driving() {
+            return;
+        }
+        // Resources come first, so that no node is created with one that this pass removes.
+        pass.output.resource_inspections = self.decide_resources(pass.commit.at);
+        let state = StateRef {
+            cluster: &self.cluster,
+            shape: self.desired.shape(),
+            operations: &self.operations,
+            providers: &self.providers,
+            ledger: &self.spend.ledger,
+            mode: self.mode,
+        };
+        if let Some((plan, admissions)) =
+            self.worklist.reconcile(state, &mut permits, pass.commit.at)
+        {
+            self.apply_decisions(plan, admissions, pass);
+        }
+        let changed = self.worklist.collect_dirty(&mut self.cluster, &mut pass.output.changed);
+        // A permit that one slot did not use can go to the next one.
+        pass.output.again = self.worklist.can_advance(&permits) || changed;
+        pass.decided = true;
+    }
+
+    /// Ends a pass by collecting everything that it changed into one commit.
+    pub fn finish_pass(&mut self, pass: Pass) -> PassOutput {
+        let Pass { before, mut commit, mut stats, decided, mut output } = pass;
+        let changed = &mut output.changed;
+        changed.retain(|slot| !same_record(&before, &self.cluster, slot));
+        // Records that were migrated from an older format are written although they did not change.
+        changed.extend(self.cluster.take_migrated());
+        changed.extend(self.recorder.take_unwritten_slots());
+        changed.sort();
+        changed.dedup();
+        stats.failures = self.write_changes(changed, decided, &mut commit);
+        if decided {
+            self.commit_migrations(&mut commit);
+        }
+        stats.failures += self.record_resource_events(&mut commit);
+        self.schedule_resources(decided, commit.at);
+        let (status, generation) = (self.state().converged(), self.shape().generation);
+        self.recorder.record_convergence(status, generation, &mut commit);
+        if !changed.is_empty() || !commit.intents.is_empty() || self.cluster.has_dirty_resources() {
+            let previous = |slot: &LogicalNodeId| {
+                (slot.clone(), letter(before.record(slot).map(AsRef::as_ref)))
+            };
+            self.recorder.record_pass(&stats, changed.iter().map(previous).collect(), &mut commit);
+        }
+        output.again |= decided && self.operations.any_verified();
+        output.commit = (!commit.is_empty()).then_some(commit);
+        output
+    }
+
+    /// Takes the checks of restored nodes that are due.
+    pub fn take_checks(&mut self) -> Vec<Check> {
+        self.operations.take_checks()
+    }
+
+    /// True once after a rollback has ended, because edits that it blocked may now be accepted.
+    pub fn take_unblocked(&mut self) -> bool {
+        self.operations.take_unblocked()
+    }
+
+    /// Folds the transitions of `plan`, and turns its commands into intents.
+    fn apply_decisions(
+        &mut self,
+        mut plan: ReconcilePlan,
+        mut admissions: Admissions,
+        pass: &mut Pass,
+    ) {
+        let Pass { commit, stats, output, .. } = pass;
+        let now = commit.at;
+        self.spend_restarts(&plan, commit);
+        let present = plan.looks.drain(..).map(|slot| (slot, AttemptSide::Present));
+        let second = plan.second_looks.drain(..).map(|slot| (slot, AttemptSide::Second));
+        output.inspections.extend(present.chain(second).filter_map(|(slot, side)| {
+            let attempt = self.cluster.record(&slot)?.side(side)?.attempt;
+            Some((slot, attempt))
+        }));
+        for (group, change) in std::mem::take(&mut plan.rollouts) {
+            let change = change.under(self.operations.is_rolling_back(&group));
+            if let RolloutChange::Revert { text, .. } = &change {
+                output.failed_updates.push((group.clone(), text.clone()));
+            }
+            self.fold(Fact::Rollout { group, change }, now);
+        }
+        for (slot, transition) in plan.take_transitions() {
+            stats.transitions += usize::from(self.fold(Fact::Decided { slot, transition }, now));
+        }
+        self.ensure_operations(&plan, commit);
+        let (operations, mut cx) = self.operations_mut();
+        for (side, actions) in
+            [(AttemptSide::Present, plan.per_node), (AttemptSide::Second, plan.per_second)]
+        {
+            commit.intents.reserve(actions.len());
+            for (slot, action) in actions {
+                let at = (slot, side);
+                let admission = admissions.remove(&at).map(Box::new);
+                commit.intents.extend(operations.begin_step(&mut cx, at, action, admission, now));
+            }
+        }
+    }
+
+    /// Opens a repair operation for each group that has a command in `plan` but no open operation.
+    fn ensure_operations(&mut self, plan: &ReconcilePlan, commit: &mut Commit) {
+        let commanded = plan.per_node.iter().chain(&plan.per_second).map(|(slot, _)| slot);
+        let slots = self.operations.uncovered(commanded);
+        if slots.is_empty() {
+            return;
+        }
+        let hash = match self.planner.plan_slots(self.state(), (&slots, self.shape()), commit.at) {
+            Ok(plan) => plan.hash,
+            // This is a bug in the decider. Without an operation, the commands are not sent.
+            Err(error) => return tracing::error!(%error, "cannot plan a repair"),
+        };
+        let (operations, mut cx) = self.operations_mut();
+        for group in slots.into_iter().map(|slot| slot.group).collect::<BTreeSet<_>>() {
+            // A repair restores the live shape, so it has no rollback target.
+            operations.open_operation(&mut cx, &group, hash, None, &mut commit.operations);
+        }
+    }
+
+    /// Adds everything that changed to `commit`, and closes the operations that are done.
+    ///
+    /// A failed rollback check holds its group only if `may_hold`, because that is a decision.
+    /// Returns the number of failure events.
+    pub(super) fn write_changes(
+        &mut self,
+        changed: &[LogicalNodeId],
+        may_hold: bool,
+        commit: &mut Commit,
+    ) -> usize {
+        let now = commit.at;
+        let (operations, mut cx) = self.operations_mut();
+        commit.records.extend(changed.iter().map(|slot| match cx.cluster.record(slot) {
+            Some(record) => RecordWrite::Put(record.clone()),
+            None => RecordWrite::Remove(slot.clone()),
+        }));
+        for settlement in cx.cluster.take_settled() {
+            commit.steps.push(operations.step_write(&mut cx, settlement, now));
+        }
+        operations.check_rollbacks(&mut cx, may_hold, now);
+        let mut holds = cx.cluster.take_dirty_groups();
+        holds.append(&mut cx.recorder.take_unwritten_holds());
+        for group in holds {
+            let hold = cx.cluster.group(&group).and_then(|g| g.hold().cloned());
+            operations.note_health(&mut cx, &group, commit);
+            operations.mark_steps(&mut cx, &group, now, commit);
+            commit.groups.push(GroupWrite { group, hold });
+        }
+        for group in cx.cluster.take_dirty_rollouts() {
+            let rollout = cx.cluster.rollout(&group).cloned();
+            commit.rollouts.push(RolloutWrite { group, rollout });
+        }
+        let failures = cx.recorder.record_all(cx.cluster.take_notes(), commit);
+        let firsts = changed.chunk_by(|a, b| a.group == b.group).filter_map(<[_]>::first);
+        let groups = firsts.map(|slot| &slot.group).chain(operations.rolling_back());
+        let groups: BTreeSet<GroupId> = groups.cloned().collect();
+        operations.close_operations(&mut cx, &groups, now, commit);
+        failures
+    }
+}
+
+fn same_record(before: &ClusterState, after: &ClusterState, slot: &LogicalNodeId) -> bool {
+    match (before.record(slot), after.record(slot)) {
+        (Some(before), Some(after)) => Shared::ptr_eq(before, after) || before == after,
+        (None, None) => true,
+        (Some(_), None) | (None, Some(_)) => false,
+    }
+}

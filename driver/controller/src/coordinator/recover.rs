@@ -1,0 +1,136 @@
+//! Rolls back failed updates and handed-off operations, and releases holds.
+
+use checkpoint::store::Commit;
+use driver_protocol::{Edit, RecoveryVerb, Refusal, ReleaseView};
+use reconciler_core::{
+    desired::Probe,
+    effect::Inspection,
+    fold::Fact,
+    hold::HoldCode,
+    id::{AttemptId, GroupId, LogicalNodeId, PlanHash},
+    observed::ProbeAnswer,
+    reconcile::RolloutChange,
+    redact::Redacted,
+    saga,
+    time::Timestamp,
+};
+
+use super::state::Controller;
+use crate::operation::{
+    handoff::{HandoffBlocker, ambiguous_slot},
+    release_hold::ReleaseTarget,
+    rollback::Check,
+};
+
+impl Controller {
+    /// Rolls back the `failed` updates under a plan that the driver confirms itself.
+    ///
+    /// The updates stay failed until the commit is durable, so the next driver repeats the rollback
+    /// after a crash. If a rollback is impossible, returns the facts that hold the groups instead.
+    pub fn roll_back_updates(
+        &mut self,
+        failed: &[(GroupId, Redacted)],
+        now: Timestamp,
+    ) -> Result<Commit, Vec<Fact>> {
+        let reasons = failed.iter().map(|(group, text)| format!("{group}: {text}"));
+        let who = format!(
+            "the driver (automatic rollback of {})",
+            reasons.collect::<Vec<_>>().join("; ")
+        );
+        let groups = || failed.iter().map(|(group, _)| group.clone());
+        let edit = Edit::Rollback { groups: groups().collect() };
+        let mut commit = self.confirm_own(&edit.into(), who, now).map_err(|refusal| {
+            let text = format!("the update failed and cannot be rolled back: {}", refusal.message);
+            let (code, text) = (HoldCode::UpdateStalled, Redacted::new(&text));
+            let hold = |group| Fact::Rollout {
+                group,
+                change: RolloutChange::Fail { code, text: text.clone() },
+            };
+            groups().map(hold).collect::<Vec<_>>()
+        })?;
+        self.desired.note_failed_updates(failed, &mut commit);
+        Ok(commit)
+    }
+
+    /// Starts the handoff of `group` if it is new, and returns the attempts to inspect first.
+    pub fn begin_handoff(&mut self, group: &GroupId) -> Vec<(LogicalNodeId, AttemptId)> {
+        self.operations.begin_handoff(&self.cluster, group)
+    }
+
+    /// Rolls back the handed-off operation of `group`. If that is impossible, returns the fact that
+    /// holds the group, unless it is already held for that reason.
+    pub fn roll_back_handoff(
+        &mut self,
+        group: &GroupId,
+        now: Timestamp,
+    ) -> Result<Commit, Option<Box<Fact>>> {
+        let result = self.try_roll_back(group, now);
+        result.map_err(|blocker| {
+            self.operations.block_handoff(&self.cluster, group, blocker).map(Box::new)
+        })
+    }
+
+    fn try_roll_back(&mut self, group: &GroupId, now: Timestamp) -> Result<Commit, HandoffBlocker> {
+        let state = self.cluster.group(group).map(AsRef::as_ref);
+        if let Some(reason) = saga::left_to_person(state, self.cluster.rollout(group)) {
+            return Err(HandoffBlocker::NeedsOperator(reason.code, reason.text));
+        }
+        let Some(operation) = self.operations.of(group) else { return Ok(Commit::default()) };
+        let who = format!("the driver (handoff of operation {operation})");
+        let edit = Edit::Recover { operation, verb: RecoveryVerb::Rollback };
+        self.confirm_own(&edit.into(), who, now).map_err(|refusal| {
+            match ambiguous_slot(&self.cluster, group) {
+                Some(_) => HandoffBlocker::Ambiguous(refusal.message),
+                None => HandoffBlocker::NeedsOperator(HoldCode::HandedOver, refusal.message),
+            }
+        })
+    }
+
+    /// Passes an inspection to the handoffs and rollbacks that wait for it. Returns true if a pass
+    /// is needed.
+    pub fn note_inspection(
+        &mut self,
+        target: &(LogicalNodeId, AttemptId),
+        inspection: &Inspection,
+        now: Timestamp,
+    ) -> bool {
+        self.operations.note_inspected(target);
+        let check = Check { slot: target.0.clone(), attempt: target.1, probe: None };
+        let record = self.cluster.record(&target.0).and_then(|it| it.of_attempt(target.1));
+        let Some(record) = record else { return false };
+        self.operations.note_report(&record.spec.provider, inspection);
+        self.operations.check_inspected(&check, (&record.spec.provider, inspection), now)
+    }
+
+    /// Passes a probe result to the rollback that waits for it. Returns true if a pass is needed.
+    pub fn note_probe(
+        &mut self,
+        check: &Check,
+        probe: &Probe,
+        answer: &ProbeAnswer,
+        now: Timestamp,
+    ) -> bool {
+        self.operations.check_probed(check, probe, answer, now)
+    }
+
+    /// Describes the holds on `subject`, and ends them if `confirm` is their hash.
+    pub fn release(
+        &mut self,
+        subject: &ReleaseTarget,
+        confirm: Option<PlanHash>,
+        now: Timestamp,
+    ) -> Result<(ReleaseView, Option<Commit>), Refusal> {
+        let view = self.state().check_release(subject, confirm)?;
+        if !view.released {
+            return Ok((view, None));
+        }
+        let mut commit = Commit { at: now, ..Commit::default() };
+        let (operations, mut cx) = self.operations_mut();
+        operations.release_holds(&mut cx, subject, &view, &mut commit);
+        // The release and the records that it changed are one commit, so the reply covers both.
+        let changed: Vec<_> = self.cluster.take_dirty().iter().collect();
+        self.write_changes(&changed, self.is_driving(), &mut commit);
+        self.worklist.extend(changed);
+        Ok((view, Some(commit)))
+    }
+}

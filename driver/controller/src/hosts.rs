@@ -1,0 +1,168 @@
+//! The target shapes of `host cordon`, `uncordon`, `drain` and `forget`.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use driver_protocol::{Change, FleetEdit, HostAction, Refusal, RefusalKind, refusal::refuse};
+use reconciler_core::{
+    desired::{ClusterShape, SiteMark},
+    id::{GroupId, LogicalNodeId, ProviderName},
+    observed::{ClusterState, NodeRecord},
+    placement::has_data,
+    time::Timestamp,
+};
+
+use super::state::StateRef;
+
+/// The most nodes that a message names.
+const NAMED_MAX: usize = 5;
+
+/// Every declared host with its provider.
+pub fn declared(shape: &ClusterShape) -> impl Iterator<Item = (&ProviderName, &str)> {
+    let pools = shape.placement().pools.iter();
+    pools.flat_map(|(provider, pool)| pool.sites.keys().map(move |host| (provider, host.as_str())))
+}
+
+/// The attempts on a host that are not destroyed.
+pub(crate) fn attempts_on<'a>(
+    cluster: &'a ClusterState,
+    (provider, host): (&'a ProviderName, &'a str),
+) -> impl Iterator<Item = &'a NodeRecord> {
+    let records = cluster.groups().flat_map(|(_, group)| group.records());
+    let attempts = records.flat_map(|record| record.attempts());
+    attempts.filter(move |one| one.is_on(provider, host) && !one.is_destroyed())
+}
+
+/// Drops the attempts on the hosts that `change` forgets. Returns their slots.
+pub(crate) fn forget(
+    cluster: &mut ClusterState,
+    shape: &ClusterShape,
+    change: &Change,
+    now: Timestamp,
+) -> Vec<LogicalNodeId> {
+    let Some(FleetEdit::Hosts { action: HostAction::Forget, hosts, .. }) = &change.fleet else {
+        return Vec::new();
+    };
+    let named = declared(shape).filter(|(_, host)| hosts.iter().any(|name| name == host));
+    named.flat_map(|(provider, host)| cluster.forget_site(provider, host, now)).collect()
+}
+
+/// Warns in a plan about the nodes that [`forget`] drops.
+pub(crate) fn note_forgotten(notes: &mut BTreeMap<GroupId, Vec<String>>, slots: &[LogicalNodeId]) {
+    for group in slots.iter().map(|slot| &slot.group).collect::<BTreeSet<_>>() {
+        let slots = named(slots.iter().filter(|slot| slot.group == *group));
+        let note = format!("Forgotten without being stopped, and may still run there: {slots}");
+        notes.entry(group.clone()).or_default().push(note);
+    }
+}
+
+fn named<'a>(mut slots: impl Iterator<Item = &'a LogicalNodeId>) -> String {
+    let first: Vec<_> = slots.by_ref().take(NAMED_MAX).map(ToString::to_string).collect();
+    match slots.count() {
+        0 => first.join(", "),
+        more => format!("{} and {more} more", first.join(", ")),
+    }
+}
+
+/// True if `change` may replace nodes, so that guardrails apply to it.
+pub(crate) const fn moves_nodes(change: &Change) -> bool {
+    matches!(
+        change.fleet,
+        Some(FleetEdit::Hosts { action: HostAction::Drain | HostAction::Forget, .. })
+    )
+}
+
+impl StateRef<'_> {
+    /// The next generation with `action` applied to the hosts `names`. A name covers the hosts of
+    /// that name in all providers, unless it is `PROVIDER/HOST`.
+    pub(crate) fn with_hosts(
+        &self,
+        action: HostAction,
+        names: &[String],
+        abandon_data: bool,
+    ) -> Result<ClusterShape, Refusal> {
+        let is_named = |(provider, host): (&ProviderName, &str), name: &str| {
+            name == host || name.split_once('/') == Some((provider.as_str(), host))
+        };
+        let is_unknown = |name: &&String| !declared(self.shape).any(|host| is_named(host, name));
+        if let Some(name) = names.iter().find(is_unknown) {
+            return Err(self.unknown_host(name));
+        }
+        let mut target = ClusterShape::clone(self.shape);
+        for host in declared(self.shape).filter(|host| names.iter().any(|it| is_named(*host, it))) {
+            if action == HostAction::Forget {
+                self.refuse_reachable(host)?;
+            }
+            if matches!(action, HostAction::Drain | HostAction::Forget) {
+                self.refuse_volumes(host)?;
+                if !abandon_data {
+                    self.refuse_data(host)?;
+                }
+            }
+            let mark = match action {
+                HostAction::Uncordon => None,
+                HostAction::Cordon => Some(SiteMark::Cordoned),
+                HostAction::Drain if !abandon_data => Some(SiteMark::Draining),
+                HostAction::Drain | HostAction::Forget => Some(SiteMark::Abandoned),
+            };
+            target = target.with_site_mark(host.0, host.1, mark);
+        }
+        Ok(target.at_generation(self.shape.generation.next()))
+    }
+
+    fn unknown_host(&self, name: &str) -> Refusal {
+        let known: BTreeSet<&str> = declared(self.shape).map(|(_, host)| host).collect();
+        let hint = if known.is_empty() {
+            "declare it in a provider of kind `ssh`, and run `levelhead up`".to_owned()
+        } else {
+            format!("the hosts are: {}", Vec::from_iter(known).join(", "))
+        };
+        let message = format!("the run has no host `{name}`");
+        Refusal { hint: Some(hint), ..refuse(RefusalKind::Invalid, message) }
+    }
+
+    fn refuse_reachable(&self, host: (&ProviderName, &str)) -> Result<(), Refusal> {
+        if self.cluster.outages().contains_key(&host) {
+            return Ok(());
+        }
+        let message = format!("host {} is reachable, so its nodes can be stopped", host.1);
+        let hint = Some(format!("levelhead host drain {}", host.1));
+        Err(Refusal { hint, ..refuse(RefusalKind::Forbidden, message) })
+    }
+
+    /// Refuses while the file ties a group to the host, since a volume names its host.
+    fn refuse_volumes(&self, (provider, host): (&ProviderName, &str)) -> Result<(), Refusal> {
+        for group in self.shape.groups().filter(|group| group.count > 0) {
+            for name in group.spec.volume_mounts().into_iter().map(|mount| mount.name) {
+                let volume = self.shape.volume(&name).filter(|it| it.provider == *provider);
+                if volume.is_some_and(|volume| volume.site.as_deref() == Some(host)) {
+                    let group = &group.group;
+                    let message =
+                        format!("group `{group}` mounts volume `{name}`, which is on host {host}");
+                    let hint = format!(
+                        "give [volume.{name}] a new name and another `host`, apply the file and \
+                         try again; the old volume is kept, and `volume backup` and `volume \
+                         restore` copy its data. Or run `levelhead scale {group}=0`"
+                    );
+                    let refusal = refuse(RefusalKind::Forbidden, message);
+                    return Err(Refusal { hint: Some(hint), ..refusal });
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn refuse_data(&self, host: (&ProviderName, &str)) -> Result<(), Refusal> {
+        let records = self.cluster.groups().flat_map(|(_, group)| group.records());
+        let wanted = records.filter(|record| self.shape.wanted(&record.slot).is_some());
+        let there = wanted.filter(|it| it.is_on(host.0, host.1) && has_data(self.shape, it));
+        let named = named(there.map(|record| &record.slot));
+        if named.is_empty() {
+            return Ok(());
+        }
+        let message =
+            format!("host {} has the data of {named}, and data does not move with a node", host.1);
+        let hint =
+            "pass --abandon-data to start them empty on other hosts; the data stays where it is";
+        Err(Refusal { hint: Some(hint.to_owned()), ..refuse(RefusalKind::Forbidden, message) })
+    }
+}

@@ -1,0 +1,9 @@
+//! Open operations, with their rollback and recovery.
+
+pub(crate) mod context;
+pub mod handoff;
+pub(crate) mod lifecycle;
+pub(crate) mod manual_recovery;
+pub mod release_hold;
+pub mod rollback;
+pub(crate) mod table;

@@ -1,0 +1,136 @@
+//! The target shapes of the edits that deploy something: a file, and a rolling restart.
+
+use driver_protocol::{Edit, Refusal, RefusalKind, refusal::refuse};
+use executor_plugin::{ImageRequest, ImageResponse, ImageWant};
+use reconciler_core::{
+    desired::{
+        ClusterShape, GroupKind, GuardedAction, Guardrail, NodeSpec, Origin, RunNodeGroupSpec,
+    },
+    effect::FailureClass,
+    id::{GroupId, LogicalNodeId},
+    redact::Redacted,
+};
+
+use super::{edit::invalid, images};
+use crate::state::StateRef;
+
+impl StateRef<'_> {
+    /// The next generation with the content of `file`, and with the live edits that outlast it.
+    pub(super) fn with_file(&self, file: &ClusterShape) -> Result<ClusterShape, Refusal> {
+        let live = self.shape;
+        // A client on another machine cannot know the UUID of a file that declares none.
+        let is_anonymous = file.uuid.as_bytes() == &[0; 16] && file.run == live.run;
+        if file.uuid != live.uuid && !is_anonymous {
+            let text = format!("the config file belongs to run {} ({})", file.run, file.uuid);
+            let here = format!("this driver supervises {} ({})", live.run, live.uuid);
+            return Err(refuse(RefusalKind::Invalid, format!("{text}; {here}")));
+        }
+        file.check().map_err(|error| invalid(&error))?;
+        refuse_lost_inputs(live.origin(), file.origin())?;
+        // A client of another version may compute digests differently, so recompute them.
+        let shape = file.redigested().with_live_edits_of(live);
+        let mut shape = shape.at_generation(live.generation.next());
+        shape.uuid = live.uuid;
+        shape.check().map_err(|error| invalid(&error))?;
+        Ok(shape.redeployed(file.origin().options.moved_images.keys()))
+    }
+
+    /// The next generation, in which an update replaces the nodes of the groups `names`.
+    pub(super) fn restarted_rolling(&self, names: &[&str]) -> Result<ClusterShape, Refusal> {
+        let groups: Result<Vec<_>, _> = names.iter().map(|name| self.restartable(name)).collect();
+        Ok(self.shape.restarted_rolling(&groups?))
+    }
+
+    fn restartable(&self, name: &str) -> Result<GroupId, Refusal> {
+        let Some(group) = name.parse().ok().filter(|group| self.shape.group(group).is_some())
+        else {
+            let slot = name.parse::<LogicalNodeId>().ok();
+            let Some(slot) = slot.filter(|slot| self.shape.wanted(slot).is_some()) else {
+                return Err(self.unknown("group", name));
+            };
+            let message = format!("a rolling restart replaces whole groups, and {slot} is a node");
+            let hint = Some(format!("levelhead restart --rolling {}", slot.group));
+            return Err(Refusal { hint, ..refuse(RefusalKind::Invalid, message) });
+        };
+        // The plan has only replacements, so its own check would miss this action.
+        let denies = |rail: &&Guardrail| {
+            rail.is_about(&group) && rail.deny.contains(&GuardedAction::Restart)
+        };
+        let Some(rail) = self.shape.guardrails().iter().find(denies) else { return Ok(group) };
+        let reason = Redacted::new(&rail.reason);
+        let message = format!("a guardrail forbids restarting group `{group}`: {reason}");
+        let hint = Some("first apply a config file that only relaxes the guardrail".to_owned());
+        Err(Refusal { hint, ..refuse(RefusalKind::Forbidden, message) })
+    }
+}
+
+/// Refuses a file that lacks the overlays or env files of the last one, which would usually put
+/// development settings into production.
+fn refuse_lost_inputs(live: &Origin, file: &Origin) -> Result<(), Refusal> {
+    let kinds = [
+        ("--overlay", &live.inputs.overlays, &file.inputs.overlays),
+        ("--env-file", &live.inputs.env_files, &file.inputs.env_files),
+    ];
+    let lost = kinds.into_iter().find(|(_, before, now)| !before.is_empty() && now.is_empty());
+    let Some((flag, before, _)) = lost.filter(|_| !file.options.reset_inputs) else {
+        return Ok(());
+    };
+    let message = format!("the run was last applied with {flag} {}", before.join(", "));
+    let hint = format!("pass {flag} again, or --reset-inputs to apply the file without it");
+    Err(Refusal { hint: Some(hint), ..refuse(RefusalKind::Invalid, message) })
+}
+
+/// True if `target` begins a rolling restart of a service that neither surges nor has an image, so
+/// that a rollback would run the new code too.
+pub(super) fn restarts_unprotected(target: &ClusterShape, name: &GroupId) -> bool {
+    let mark = target.generation.to_string();
+    target.group(name).is_some_and(|group| {
+        group.spec.stored_settings().any(|setting| setting == (NodeSpec::REDEPLOY, &mark))
+            && group.policy.kind == GroupKind::Service
+            && group.policy.update.surge(group.count) == 0
+            && group.spec.shape.image.is_none()
+    })
+}
+
+/// The groups of a file that keep their revision, unless their image tag has moved.
+pub struct FollowedTags(Vec<RunNodeGroupSpec>);
+
+impl FollowedTags {
+    /// Finds the groups. There are none unless `edit` applies a file.
+    pub fn of(edit: &Edit, live: &ClusterShape) -> Self {
+        let Edit::File { shape, .. } = edit else { return Self(Vec::new()) };
+        let file = shape.with_live_edits_of(live);
+        let followed = live.groups().filter(|group| {
+            let keeps_nodes =
+                |new: &RunNodeGroupSpec| new.spec == group.spec && new.count.min(group.count) > 0;
+            file.origin().follows_image(&group.group)
+                && file.group(&group.group).is_some_and(|new| keeps_nodes(new))
+        });
+        Self(followed.map(|group| RunNodeGroupSpec::clone(group)).collect())
+    }
+
+    /// Two lookups for each group: the image that it runs, and the one that its tag names.
+    pub fn lookups(&self) -> Vec<ImageRequest> {
+        let both =
+            |group| [ImageWant::Locked, ImageWant::Present].map(|it| images::request(group, it));
+        self.0.iter().flat_map(both).collect()
+    }
+
+    /// Notes in `edit` which tags have moved, given the responses to [`Self::lookups`].
+    pub fn note_moved(&self, found: &[ImageResponse], edit: &mut Edit) {
+        let Edit::File { shape, .. } = edit else { return };
+        let mut origin = shape.origin().clone();
+        for (group, pair) in self.0.iter().zip(found.chunks(2)) {
+            let ids = match pair {
+                [Ok(Some(old)), Ok(Some(new))] if old != new => (old.clone(), new.clone()),
+                // The old image has been deleted.
+                [Err(gone), Ok(Some(new))] if gone.class == FailureClass::Invalid => {
+                    (String::new(), new.clone())
+                }
+                _ => continue,
+            };
+            origin.options.moved_images.insert(group.group.clone(), ids);
+        }
+        **shape = shape.with_origin(origin);
+    }
+}

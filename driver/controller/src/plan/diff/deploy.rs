@@ -1,0 +1,78 @@
+//! Describes the changes that are not keys of the file: redeploys, and the file's inputs.
+
+use std::collections::BTreeMap;
+
+use driver_protocol::plan::config_change::ConfigChange;
+use reconciler_core::{
+    desired::{ClusterShape, NodeSpec, Origin},
+    id::GroupId,
+};
+
+use super::{
+    keys::{Entry, Keys},
+    value::{Value, format_pair},
+};
+
+/// The length of an abbreviated image id, as `docker images` shows it.
+const SHORT_ID: usize = 12;
+
+/// Replaces the mark of a redeploy, which means nothing to the user, by its cause.
+pub(super) fn describe_redeploy(old: &mut Keys, new: &mut Keys, file: &Origin, group: &GroupId) {
+    for keys in [&mut *old, &mut *new] {
+        // The plan's notes give the provider generation of a migration.
+        keys.0.remove(&format!("boot.{}", NodeSpec::PROVIDER_GENERATION));
+    }
+    let key = format!("boot.{}", NodeSpec::REDEPLOY);
+    let [before, after] = [&mut *old, &mut *new].map(|it| it.0.remove(&key).map(|it| it.value));
+    let set = |keys: &mut Keys, key: &str, text: &str| {
+        let entry = Entry { value: Value::Literal(text.to_owned()), is_default: false };
+        keys.0.insert(key.to_owned(), entry);
+    };
+    if let Some((from, to)) = file.options.moved_images.get(group) {
+        for (keys, id) in [(old, from), (new, to)] {
+            let short: String = id.trim_start_matches("sha256:").chars().take(SHORT_ID).collect();
+            set(keys, "image id", if short.is_empty() { "deleted" } else { &short });
+        }
+    } else if before != after {
+        // The mark is a generation, so a rollback lowers it.
+        let generation = |mark: &Option<Value>| {
+            if let Some(Value::Text(mark)) = mark { mark.parse::<u64>().ok() } else { None }
+        };
+        let keys = if generation(&before) < generation(&after) { new } else { old };
+        set(keys, "rolling restart", "same configuration, new nodes");
+    }
+}
+
+/// Drops the update budget if the file does not set it. It then differs only by the surge that a
+/// rolling restart adds.
+pub(super) fn hide_added_surge(keys: [&mut Keys; 2], shapes: [&ClusterShape; 2], group: &GroupId) {
+    if shapes.iter().all(|shape| shape.origin().may_surge(group)) {
+        for keys in keys {
+            keys.0.remove("policy.update.max_surge");
+            keys.0.remove("policy.update.max_unavailable");
+        }
+    }
+}
+
+/// The overlays, env files and variables that differ between two applications of a file.
+pub(super) fn input_changes(base: &Origin, target: &Origin) -> Vec<ConfigChange> {
+    if base.path.is_none() || target.path.is_none() {
+        return Vec::new();
+    }
+    let mut pairs: BTreeMap<String, [Option<Value>; 2]> = BTreeMap::new();
+    for (side, inputs) in [&base.inputs, &target.inputs].into_iter().enumerate() {
+        let files = [("--overlay", &inputs.overlays), ("--env-file", &inputs.env_files)];
+        let files = files.into_iter().filter(|(_, paths)| !paths.is_empty());
+        let files = files.map(|(flag, paths)| (flag.to_owned(), Value::List(paths.clone())));
+        let variables = inputs.variables.iter();
+        let variables = variables.map(|(name, it)| (format!("${name}"), Value::named(name, it)));
+        for (key, value) in files.chain(variables) {
+            pairs.entry(key).or_default()[side] = Some(value);
+        }
+    }
+    let differing = pairs.into_iter().filter(|(_, [old, new])| old != new);
+    let change = |(key, [old, new]): (String, [Option<Value>; 2])| {
+        ConfigChange::new(None, &key, format_pair(old.as_ref(), new.as_ref()), false)
+    };
+    differing.map(change).collect()
+}

@@ -1,0 +1,274 @@
+//! Flattens a group into the dotted keys of its `[group.NAME]` table.
+//!
+//! Structs are destructured in full, so that a new field does not compile until it has a key here.
+
+use std::collections::BTreeMap;
+
+use driver_config::parse::quantity;
+use reconciler_core::{
+    desired::{
+        Amount, BootSpec, DesiredNodeShape, GroupSettings, Hook, Hooks, JoinMode, LivenessBudget,
+        NodeSpec, OnFailure, Policy, Probe, ProbeCheck, ProbeOptions, RestartPolicy,
+        RunNodeGroupSpec, Timeouts, UpdateMode, UpdatePolicy,
+    },
+    limits,
+    time::Millis,
+};
+
+use super::value::{Value, quoted};
+
+/// The value of one key.
+pub(super) struct Entry {
+    pub(super) value: Value,
+    /// True for a default inside an optional table. It is not listed when the table is added or
+    /// removed.
+    pub(super) is_default: bool,
+}
+
+/// Config keys and their values.
+#[derive(Default)]
+pub(super) struct Keys(pub(super) BTreeMap<String, Entry>);
+
+impl Keys {
+    /// The keys that are part of the revision: changing one replaces the group's nodes.
+    pub(super) fn of_spec(spec: &NodeSpec) -> Self {
+        let NodeSpec { role, provider, shape, boot, join } = spec;
+        let mut keys = Self::default();
+        keys.set("role", text(role));
+        keys.set("provider", text(provider.as_str()));
+        let join = match join {
+            JoinMode::None => "none",
+            JoinMode::Probe => "probe",
+            JoinMode::Agent => "agent",
+        };
+        keys.set("join.mode", text(join));
+        keys.shape(shape);
+        keys.table("shape.labels", spec.declared_labels());
+        keys.boot(boot);
+        for (key, value) in spec.stored_settings() {
+            if let Some(key) = key.strip_prefix("for.") {
+                keys.set(key, Value::Literal(value.to_owned()));
+                continue;
+            }
+            let table = if key == "platform" { "shape" } else { "boot" };
+            let is_secret = key.starts_with("secret_files.");
+            let value = if is_secret { Value::Reference(value.to_owned()) } else { text(value) };
+            keys.set(&format!("{table}.{key}"), value);
+        }
+        let settings = spec.settings();
+        keys.set("boot.stop_signal", settings.stop_signal.map(|signal| text(&signal.to_string())));
+        keys.set("boot.stop_target", settings.stop_target.map(|target| text(target.as_str())));
+        keys.set("boot.stdin", text(if settings.open_stdin { "open" } else { "closed" }));
+        keys.set("boot.user", settings.user.as_deref().map(text));
+        keys
+    }
+
+    /// The keys that take effect without replacing a node, apart from `count`.
+    pub(super) fn of_policy(group: &RunNodeGroupSpec, settings: Option<&GroupSettings>) -> Self {
+        let Policy {
+            restart,
+            timeouts,
+            settle,
+            stable,
+            stop_grace,
+            max_lost_per_pass,
+            kind,
+            after,
+            update,
+            hooks,
+            probes,
+        } = &*group.policy;
+        let mut keys = Self::default();
+        keys.set("kind", text(kind.as_str()));
+        keys.set("power", text(if group.power.is_all_off() { "off" } else { "on" }));
+        for (dependency, condition) in after {
+            keys.set(&format!("after.{dependency}"), text(condition.as_str()));
+        }
+        keys.set("boot.settle", duration(*settle));
+        keys.set("boot.stop_grace", duration(*stop_grace));
+        keys.set("policy.stable", duration(*stable));
+        keys.set("policy.max_lost_per_pass", max_lost_per_pass.map(number));
+        keys.restart(restart, settings.is_some_and(|settings| settings.limit_attempts));
+        keys.timeouts(timeouts);
+        keys.update(update);
+        keys.hooks(hooks);
+        for (kind, probe) in probes.declared().filter(|(_, probe)| !probe.is_engine_health()) {
+            let table = format!("policy.probes.{}", kind.as_str());
+            keys.probe(&table, probe);
+            if let Some(options) = settings.and_then(|settings| settings.probes.get(&kind)) {
+                keys.probe_options(&table, options);
+            }
+        }
+        let LivenessBudget { restarts, window } = probes.budget;
+        keys.set("policy.probes.liveness_restarts", number(restarts));
+        keys.set("policy.probes.liveness_window", duration(window));
+        keys
+    }
+
+    fn set(&mut self, key: &str, value: impl Into<Option<Value>>) {
+        if let Some(value) = value.into() {
+            self.0.insert(key.to_owned(), Entry { value, is_default: false });
+        }
+    }
+
+    fn set_with_default(&mut self, key: String, value: Value, default: &Value) {
+        self.0.insert(key, Entry { is_default: value == *default, value });
+    }
+
+    fn table<'a>(&mut self, table: &str, pairs: impl Iterator<Item = (&'a String, &'a String)>) {
+        for (name, value) in pairs {
+            self.set(&member(table, name), Value::named(name, value));
+        }
+    }
+
+    fn shape(&mut self, shape: &DesiredNodeShape) {
+        let DesiredNodeShape { image, cpu_millis, memory_mib, disk_gib, gpus, labels: _ } = shape;
+        self.set("shape.image", image.as_deref().map(image_name));
+        let cpus = |millis: u32| text(&(f64::from(millis) / 1000.0).to_string());
+        self.set("shape.cpus", cpu_millis.map(cpus));
+        let memory = |mib: u32| match mib % 1024 {
+            0 => text(&format!("{} GiB", mib / 1024)),
+            _ => text(&format!("{mib} MiB")),
+        };
+        self.set("shape.memory", memory_mib.map(memory));
+        self.set("shape.disk", disk_gib.map(|gib| text(&format!("{gib} GiB"))));
+        self.set("shape.gpus", gpus.map(number));
+    }
+
+    fn boot(&mut self, boot: &BootSpec) {
+        let BootSpec { command, env, secret_env, workdir, ports, verify } = boot;
+        self.set("boot.command", list(command));
+        self.table("boot.env", env.iter());
+        for (name, source) in secret_env {
+            self.set(&member("boot.secret_env", name), Value::Reference(source.to_string()));
+        }
+        self.set("boot.workdir", workdir.as_deref().map(text));
+        self.set("boot.ports", list(ports));
+        for (index, check) in verify.iter().enumerate() {
+            self.set(&format!("boot.verify[{index}].command"), list(&check.argv));
+            self.set(&format!("boot.verify[{index}].timeout"), duration(check.timeout));
+        }
+    }
+
+    fn restart(&mut self, restart: &RestartPolicy, limit_attempts: bool) {
+        let RestartPolicy { attempts, initial, cap, jitter_percent } = *restart;
+        // Writing the default number of attempts differs from leaving it out: it sets a limit.
+        let is_set = limit_attempts || attempts != RestartPolicy::default().attempts;
+        self.set("policy.restart.attempts", is_set.then(|| number(attempts)));
+        self.set("policy.restart.initial", duration(initial));
+        self.set("policy.restart.cap", duration(cap));
+        self.set("policy.restart.jitter", number(jitter_percent));
+    }
+
+    fn timeouts(&mut self, timeouts: &Timeouts) {
+        let Timeouts { create, endpoint, bootstrap, cancel, destroy } = *timeouts;
+        self.set("policy.timeouts.create", duration(create));
+        self.set("policy.timeouts.endpoint", duration(endpoint));
+        self.set("policy.timeouts.bootstrap", duration(bootstrap));
+        self.set("policy.timeouts.cancel", duration(cancel));
+        self.set("policy.timeouts.destroy", duration(destroy));
+    }
+
+    fn update(&mut self, update: &UpdatePolicy) {
+        let UpdatePolicy {
+            mode,
+            max_surge,
+            max_unavailable,
+            progress_deadline,
+            observation,
+            on_failure,
+        } = *update;
+        let amount = |amount| match amount {
+            Amount::Nodes(nodes) => number(nodes),
+            Amount::Percent(percent) => text(&format!("{percent}%")),
+        };
+        let mode = match mode {
+            UpdateMode::Rolling => "rolling",
+            UpdateMode::Recreate => "recreate",
+        };
+        let on_failure = match on_failure {
+            OnFailure::Rollback => "rollback",
+            OnFailure::Hold => "hold",
+        };
+        self.set("policy.update.mode", text(mode));
+        self.set("policy.update.max_surge", amount(max_surge));
+        self.set("policy.update.max_unavailable", amount(max_unavailable));
+        self.set("policy.update.progress_deadline", duration(progress_deadline));
+        self.set("policy.update.observation", duration(observation));
+        self.set("policy.update.on_failure", text(on_failure));
+    }
+
+    fn hooks(&mut self, hooks: &Hooks) {
+        for (point, Hook { argv, timeout }) in hooks.declared() {
+            let table = format!("policy.hooks.{}", point.as_str().replace('-', "_"));
+            self.set(&format!("{table}.command"), list(argv));
+            let default = duration(limits::HOOK_TIMEOUT);
+            self.set_with_default(format!("{table}.timeout"), duration(*timeout), &default);
+        }
+    }
+
+    fn probe(&mut self, table: &str, probe: &Probe) {
+        let Probe { check, initial_delay, interval, timeout, successes, failures } = probe;
+        let port_value = |port: &str| port.parse().map_or_else(|_name| text(port), number);
+        match check {
+            ProbeCheck::Exec { argv } => self.set(&format!("{table}.exec"), list(argv)),
+            ProbeCheck::Http { port, path } => {
+                self.set(&format!("{table}.http"), text(path));
+                self.set(&format!("{table}.port"), port_value(port));
+            }
+            ProbeCheck::Tcp { port } => self.set(&format!("{table}.tcp"), port_value(port)),
+        }
+        let default = Probe::new(check.clone());
+        for (key, value, default) in [
+            ("initial_delay", duration(*initial_delay), duration(default.initial_delay)),
+            ("interval", duration(*interval), duration(default.interval)),
+            ("timeout", duration(*timeout), duration(default.timeout)),
+            ("successes", number(*successes), number(default.successes)),
+            ("failures", number(*failures), number(default.failures)),
+        ] {
+            self.set_with_default(format!("{table}.{key}"), value, &default);
+        }
+    }
+
+    fn probe_options(&mut self, table: &str, options: &ProbeOptions) {
+        self.set(&format!("{table}.host"), options.host.as_deref().map(text));
+        self.set(&format!("{table}.scheme"), options.https.then(|| text("https")));
+        self.table(&format!("{table}.headers"), options.headers.iter());
+        let range = |(first, last): &(u16, u16)| {
+            if first == last { first.to_string() } else { format!("\"{first}-{last}\"") }
+        };
+        let ranges: Vec<_> = options.statuses.iter().map(range).collect();
+        if !ranges.is_empty() {
+            let statuses = Value::Literal(format!("[{}]", ranges.join(", ")));
+            self.set(&format!("{table}.statuses"), statuses);
+        }
+    }
+}
+
+/// The key of `name` in `table`, quoted if TOML requires it.
+fn member(table: &str, name: &str) -> String {
+    let is_bare = name.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '_' | '-'));
+    if is_bare { format!("{table}.{name}") } else { format!("{table}.{}", quoted(name)) }
+}
+
+/// Redaction would take the tag of `auth-server:2` for a credential. An image name has none,
+/// unless it is a URL.
+fn image_name(name: &str) -> Value {
+    if name.contains("://") { text(name) } else { Value::Literal(quoted(name)) }
+}
+
+fn text(text: &str) -> Value {
+    Value::Text(text.to_owned())
+}
+
+fn number(number: u32) -> Value {
+    Value::Literal(number.to_string())
+}
+
+fn duration(length: Millis) -> Value {
+    text(&quantity::show(length))
+}
+
+fn list(items: &[String]) -> Option<Value> {
+    (!items.is_empty()).then(|| Value::List(items.to_vec()))
+}

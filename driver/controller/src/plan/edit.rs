@@ -1,0 +1,253 @@
+//! Turns an edit into a target shape. From here on, every kind of edit is planned in the same way.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use driver_config::validate::claims;
+use driver_protocol::{Change, Edit, FleetEdit, Refusal, RefusalKind, refusal::refuse};
+use reconciler_core::{
+    desired::{ClusterShape, DesiredRunState, GroupKind, RunNodeGroupSpec, ShapeError},
+    id::{GroupId, LogicalNodeId, RevisionDigest},
+};
+
+use crate::{desired::is_down_after, state::StateRef};
+
+/// A group or slot that an edit names.
+enum Subject {
+    Group(GroupId),
+    Slot(LogicalNodeId),
+}
+
+/// A requested change of a workload's run state.
+#[derive(Clone, Copy)]
+enum RunStateChange {
+    Stop,
+    Start,
+    Restart,
+}
+
+impl StateRef<'_> {
+    /// Like [`Self::target`], for a live shape in which nothing is expired.
+    pub(super) fn edited(&self, change: &Change) -> Result<Arc<ClusterShape>, Refusal> {
+        let (live, edit) = (self.shape, &change.edit);
+        if change.fleet.is_some() && *edit != Edit::None {
+            return Err(refuse(RefusalKind::Invalid, "`fleet` needs the edit `none`"));
+        }
+        let target = match edit {
+            Edit::None => match &change.fleet {
+                Some(edit) => self.with_fleet_edit(edit)?,
+                None => return Ok(Arc::clone(live)),
+            },
+            Edit::Pause { groups } => return self.may_pause(groups, true),
+            Edit::Resume { groups } => return self.may_pause(groups, false),
+            Edit::Rollback { groups } => self.rolled_back(groups)?,
+            Edit::Recover { operation, verb } => match self.recovered(*operation, *verb)? {
+                Some(target) => target,
+                None => return Ok(Arc::clone(live)),
+            },
+            Edit::Down => live.emptied(),
+            Edit::Counts { counts } => {
+                self.all_known(counts.keys())?;
+                live.with_counts(counts).map_err(|error| invalid(&error))?
+            }
+            Edit::File { shape, .. } => self.with_file(shape)?,
+            Edit::Stop { subjects } => self.with_run_state(subjects, RunStateChange::Stop)?,
+            Edit::Start { subjects } => self.with_run_state(subjects, RunStateChange::Start)?,
+            Edit::Restart { subjects } => match edit.rolling_subjects() {
+                Some(names) => self.restarted_rolling(&names)?,
+                None => self.with_run_state(subjects, RunStateChange::Restart)?,
+            },
+            Edit::Run { groups } => self.run_again(groups)?,
+            Edit::Remove { groups } => {
+                self.all_known(groups)?;
+                let names: BTreeSet<GroupId> = groups.iter().cloned().collect();
+                live.without(&names).map_err(|error| still_needed(&error))?
+            }
+        };
+        let target =
+            target.with_settings_history(live, |group, revision| self.may_run(group, revision));
+        self.refuse_stranding(&target)?;
+        let target = self.with_placement_checked(target, edit)?;
+        // Other edits, and rollbacks in particular, must never be blocked by this check.
+        if matches!(edit, Edit::Counts { .. } | Edit::File { .. }) {
+            self.refuse_unsupported(&target)?;
+        }
+        live.may_become(&target).map_err(|error| invalid(&error))?;
+        // Resources exist unless the run is down, so for them that is a change of its own.
+        let mut origin = target.origin().clone();
+        origin.down = is_down_after(edit, live);
+        let is_same = live.same_content(&target)
+            && (origin.down == live.origin().down || target.resources().is_empty());
+        Ok(if is_same { Arc::clone(live) } else { Arc::new(target.with_origin(origin)) })
+    }
+
+    /// The next generation after a change to the machines.
+    fn with_fleet_edit(&self, edit: &FleetEdit) -> Result<ClusterShape, Refusal> {
+        match edit {
+            FleetEdit::CancelDeferred
+            | FleetEdit::Orphans { .. }
+            | FleetEdit::ClearExpiry { .. } => Ok(ClusterShape::clone(self.shape)),
+            FleetEdit::Migrate { group, to } => self.migrated(group, to),
+            FleetEdit::Hosts { action, hosts, abandon_data } => {
+                self.with_hosts(*action, hosts, *abandon_data)
+            }
+        }
+    }
+
+    /// True if nodes of `group` run `revision`, or a rollback may restore it.
+    fn may_run(&self, group: &GroupId, revision: RevisionDigest) -> bool {
+        let declared = self.shape.group(group).map(|declared| declared.revision);
+        let prior = self.cluster.rollout(group).and_then(|rollout| rollout.prior.as_ref());
+        let compensation = self.operations.get(group).and_then(|open| open.compensation.as_ref());
+        let before = compensation.and_then(|compensation| compensation.before.as_ref());
+        let records = self.cluster.group(group).into_iter().flat_map(|group| group.records());
+        let mut attempts = records.flat_map(|record| record.attempts());
+        [declared, prior.map(|prior| prior.revision), before.map(|before| before.revision)]
+            .contains(&Some(revision))
+            || attempts.any(|attempt| attempt.revision == revision)
+    }
+
+    /// Validates the groups that grow or change against their providers, as for a config file. A
+    /// group that is already invalid may still shrink.
+    pub(crate) fn refuse_unsupported(&self, target: &ClusterShape) -> Result<(), Refusal> {
+        let grows_or_changes = |group: &RunNodeGroupSpec| {
+            let live = self.shape.group(&group.group);
+            live.is_none_or(|live| live.count < group.count || live.revision != group.revision)
+        };
+        let (growing, others): (Vec<_>, Vec<_>) =
+            target.groups().partition(|group| grows_or_changes(group));
+        let found = self
+            .providers
+            .fit()
+            .problems(others.into_iter().chain(growing).map(Arc::as_ref), false);
+        let found = found.into_iter().chain(self.providers.fit().overflow_problems(target, false));
+        let mut found = found.filter(|(group, _)| grows_or_changes(group));
+        let conflict = || claims::conflicts(target, self.providers.fit()).into_iter().next();
+        let Some((group, problem)) = found.next().or_else(conflict) else {
+            return Ok(());
+        };
+        let message = format!("group `{}`: {}", group.group, problem.message);
+        Err(Refusal { hint: problem.hint, ..refuse(RefusalKind::Invalid, message) })
+    }
+
+    /// Refuses to change a group that has nodes at an undeclared provider, which could not be
+    /// removed.
+    fn refuse_stranding(&self, target: &ClusterShape) -> Result<(), Refusal> {
+        let changed =
+            self.cluster.groups().filter(|(name, _)| self.shape.group(name) != target.group(name));
+        let records = changed.flat_map(|(_, group)| group.records());
+        let mut owning = records.flat_map(|record| record.attempts()).filter(|one| one.may_own());
+        let Some(one) =
+            owning.find(|one| !self.providers.capabilities().contains_key(&one.spec.provider))
+        else {
+            return Ok(());
+        };
+        let (slot, provider) = (&one.slot, &one.spec.provider);
+        let message = format!("{slot} runs on provider `{provider}`, which is not declared");
+        let hint = format!("keep [provider.{provider}] in the file until its nodes are gone");
+        Err(Refusal { hint: Some(hint), ..refuse(RefusalKind::Forbidden, message) })
+    }
+
+    pub(crate) fn all_known<'a>(
+        &self,
+        groups: impl IntoIterator<Item = &'a GroupId>,
+    ) -> Result<(), Refusal> {
+        let unknown = groups.into_iter().find(|group| self.shape.group(group).is_none());
+        unknown.map_or(Ok(()), |unknown| Err(self.unknown("group", unknown.as_str())))
+    }
+
+    pub(crate) fn unknown(&self, what: &str, name: &str) -> Refusal {
+        let known: Vec<&str> = self.shape.groups().map(|g| g.group.as_str()).collect();
+        Refusal {
+            hint: Some(format!("the groups are: {}", known.join(", "))),
+            ..refuse(RefusalKind::Invalid, format!("there is no {what} `{name}`"))
+        }
+    }
+
+    /// The live shape with `change` applied to each of `subjects`.
+    fn with_run_state(
+        &self,
+        subjects: &[String],
+        change: RunStateChange,
+    ) -> Result<ClusterShape, Refusal> {
+        let mut powers: BTreeMap<GroupId, DesiredRunState> = BTreeMap::new();
+        for name in subjects {
+            let subject = self.subject(name)?;
+            let group = match &subject {
+                Subject::Group(group) => group,
+                Subject::Slot(slot) => &slot.group,
+            };
+            let Some(spec) = self.shape.group(group) else {
+                return Err(self.unknown("group", group.as_str()));
+            };
+            let power = powers.entry(group.clone()).or_insert_with(|| spec.power.clone());
+            *power = match (&subject, change) {
+                (Subject::Group(_), RunStateChange::Stop) => power.switched(true),
+                (Subject::Group(_), RunStateChange::Start) => power.switched(false),
+                (Subject::Group(_), RunStateChange::Restart) => power.restarted(),
+                (Subject::Slot(slot), RunStateChange::Stop) => {
+                    power.switched_slot(slot.index, true, spec.count)
+                }
+                (Subject::Slot(slot), RunStateChange::Start) => {
+                    power.switched_slot(slot.index, false, spec.count)
+                }
+                (Subject::Slot(slot), RunStateChange::Restart) => power.restarted_slot(slot.index),
+            };
+        }
+        Ok(self.shape.with_power(powers))
+    }
+
+    /// Resolves `name` to a declared group or slot.
+    fn subject(&self, name: &str) -> Result<Subject, Refusal> {
+        if let Ok(group) = name.parse::<GroupId>()
+            && self.shape.group(&group).is_some()
+        {
+            return Ok(Subject::Group(group));
+        }
+        match name.parse::<LogicalNodeId>() {
+            Ok(slot) if self.shape.wanted(&slot).is_some() => Ok(Subject::Slot(slot)),
+            Ok(_) | Err(_) => Err(self.unknown("declared slot or group", name)),
+        }
+    }
+
+    /// The live shape with each of the named jobs set to run again.
+    fn run_again(&self, groups: &[GroupId]) -> Result<ClusterShape, Refusal> {
+        self.all_known(groups)?;
+        let mut powers = BTreeMap::new();
+        for name in groups {
+            let Some(spec) = self.shape.group(name).map(AsRef::as_ref) else { continue };
+            powers.insert(name.clone(), job(spec)?.power.restarted());
+        }
+        Ok(self.shape.with_power(powers))
+    }
+}
+
+/// Returns `spec` if it is a job that is not stopped.
+fn job(spec: &RunNodeGroupSpec) -> Result<&RunNodeGroupSpec, Refusal> {
+    let name = &spec.group;
+    if spec.power.is_all_off() {
+        return Err(Refusal {
+            hint: Some(format!("run `levelhead start {name}` first")),
+            ..refuse(RefusalKind::Invalid, format!("group `{name}` is stopped"))
+        });
+    }
+    if spec.policy.kind == GroupKind::Job {
+        return Ok(spec);
+    }
+    Err(Refusal {
+        hint: Some(format!("to restart a service, run `levelhead restart {name}`")),
+        ..refuse(RefusalKind::Invalid, format!("group `{name}` is not a job"))
+    })
+}
+
+/// The refusal to remove a group that another one depends on.
+fn still_needed(error: &ShapeError) -> Refusal {
+    let hint = "remove the groups that depend on it too, or first edit their `after` lists";
+    Refusal { hint: Some(hint.to_owned()), ..invalid(error) }
+}
+
+pub(super) fn invalid(error: &ShapeError) -> Refusal {
+    refuse(RefusalKind::Invalid, error.to_string())
+}

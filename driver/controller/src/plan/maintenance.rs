@@ -1,0 +1,62 @@
+//! Checks a change against the windows of the live shape. Those of the target do not count, so a
+//! change cannot open a window for itself.
+
+use driver_config::calendar::Calendar;
+use driver_protocol::{Change, Edit, FleetEdit, HostAction, OutsideWindow};
+use reconciler_core::{
+    desired::{ClusterShape, Disruption, Disruptions},
+    plan::disruptions,
+    time::Timestamp,
+};
+
+use crate::state::StateRef;
+
+impl StateRef<'_> {
+    /// The reason that `change`, which leads to `target`, may not begin at `now`.
+    pub(crate) fn outside_window(
+        &self,
+        change: &Change,
+        target: &ClusterShape,
+        now: Timestamp,
+    ) -> Option<OutsideWindow> {
+        let calendar = Calendar::of(self.shape, now)?;
+        let kinds = self.disruptions(change, target);
+        let until = calendar.schedule.first_allowing(&kinds);
+        if until == Some(now) {
+            return None;
+        }
+        let (names, when) = (Disruption::list(&kinds), calendar.until(&kinds));
+        let mut summary = format!("the maintenance windows block this change ({names}) {when}");
+        if target.run_settings().maintenance.as_ref() != Some(calendar.settings) {
+            summary.push_str("; to change [maintenance] first, apply that edit alone");
+        }
+        Some(OutsideWindow { kinds, until, summary, non_exhaustive: () })
+    }
+
+    fn disruptions(&self, change: &Change, target: &ClusterShape) -> Disruptions {
+        let found = || disruptions(self.cluster, self.shape, target);
+        match &change.edit {
+            Edit::Rollback { .. } | Edit::Recover { .. } | Edit::Pause { .. } => Disruptions::new(),
+            // This replaces nodes that are lost.
+            Edit::None
+                if matches!(
+                    change.fleet,
+                    Some(FleetEdit::Hosts { action: HostAction::Forget, .. })
+                ) =>
+            {
+                Disruptions::new()
+            }
+            Edit::Resume { .. } => [Disruption::Update].into(),
+            // A rolling restart is carried out as an update.
+            Edit::Restart { .. } => found().iter().map(|_| Disruption::Restart).collect(),
+            Edit::None
+            | Edit::Counts { .. }
+            | Edit::File { .. }
+            | Edit::Down
+            | Edit::Stop { .. }
+            | Edit::Start { .. }
+            | Edit::Run { .. }
+            | Edit::Remove { .. } => found(),
+        }
+    }
+}

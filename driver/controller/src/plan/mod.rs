@@ -1,0 +1,20 @@
+//! Turns an edit into a plan, and confirms it.
+
+pub(crate) mod budget;
+pub mod deploy;
+pub(crate) mod diff;
+pub(crate) mod edit;
+mod fixed_ports;
+mod guardrails;
+pub(crate) mod images;
+mod maintenance;
+pub(crate) mod planner;
+pub mod prerequisites;
+pub mod recent_plans;
+pub(crate) mod recovery;
+pub(crate) mod resources;
+mod review;
+pub mod secrets;
+mod supply;
+pub(crate) mod to_view;
+pub(crate) mod update_control;

@@ -1,0 +1,367 @@
+//! Makes plans from edits.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{Arc, OnceLock},
+};
+
+use checkpoint::model::record::UsedPlan;
+use driver_protocol::{
+    Change, DriftView, Edit, PlanView, RecoveryVerb, Refusal, RefusalKind,
+    plan::extras::PlanExtras, refusal::refuse, requester::Frontend,
+};
+use executor_plugin::{ImageRequest, ImageResponse, Warning, secret::Secrets};
+use reconciler_core::{
+    cost::{Forecast, Money},
+    desired::ClusterShape,
+    drift::{Drift, classify},
+    id::{Fence, GroupId, LogicalNodeId, PlanHash, PlanSerial, ProviderName},
+    observed::ClusterState,
+    orphan::Claim,
+    plan::{
+        Demanded, LifecyclePlan, PlanInput, ProjectError, Scope, image_needs, observation_text,
+        project, project_placed,
+    },
+    supply::ImageVerdict,
+    time::Timestamp,
+};
+
+use super::{
+    budget::cost,
+    diff::compare::config_changes,
+    fixed_ports::NewPorts,
+    guardrails,
+    images::Images,
+    prerequisites::{Checks, MissingPrerequisite},
+    recent_plans::RecentPlans,
+    recovery::RecoveryBinding,
+    resources::ResourcePlan,
+    secrets::SecretNeeds,
+    supply::SupplyCheck,
+    to_view::{downtime_notes, note_lease_data, note_surge_data, plan_view},
+    update_control::pauses,
+};
+use crate::{
+    capacity::{self, Declared},
+    hosts,
+    moves::{migrate, orphans::Claims},
+    placement,
+    state::StateRef,
+    warnings,
+};
+
+/// The inputs of one plan, captured at one moment. The records are shared with the controller.
+pub struct PlanJob {
+    cluster: ClusterState,
+    secrets: Secrets,
+    declared: Declared,
+    new_ports: NewPorts,
+    base: Arc<ClusterShape>,
+    target: Arc<ClusterShape>,
+    capabilities: BTreeMap<ProviderName, String>,
+    fence: Fence,
+    serial: PlanSerial,
+    parallelism: u32,
+    now: Timestamp,
+    /// For a recovery, the operation that the hash also covers.
+    recovers: Option<RecoveryBinding>,
+    /// True if guardrails apply.
+    is_judged: bool,
+    /// True if `max_per_hour` applies.
+    is_budgeted: bool,
+    /// The spend so far.
+    spent: Money,
+    /// The cost of the plan, once that is made.
+    forecast: OnceLock<Forecast>,
+    /// The slots whose nodes on a forgotten host are dropped.
+    forgotten: Vec<LogicalNodeId>,
+    /// True for a rollback.
+    goes_back: bool,
+    /// The groups whose nodes may have slot data.
+    with_data: BTreeSet<GroupId>,
+    /// The providers at which slot data is destroyed with the lease.
+    losing_data: std::collections::BTreeMap<ProviderName, bool>,
+    /// The images that the plan needs. Their ids are part of its hash.
+    pub images: Images,
+    /// The warnings of the providers. They are shown as drift, and are not part of the hash.
+    warnings: Vec<Warning>,
+    /// The changes to resources. The deletions among them are part of the hash.
+    resources: ResourcePlan,
+    /// Set if no maintenance window allows the change now.
+    outside_window: Option<driver_protocol::OutsideWindow>,
+    face: Frontend,
+    /// The orphans that the plan gives records to.
+    claims: Claims,
+    /// Where the nodes are after the plan, once that has been made.
+    placed: OnceLock<reconciler_core::placement::Forecast>,
+}
+
+impl PlanJob {
+    /// The image lookups to run before [`Self::view`].
+    pub fn image_requests(&self) -> Vec<ImageRequest> {
+        self.images.lookups()
+    }
+
+    /// Stores the responses to [`Self::image_requests`]. Refuses an image that is unavailable.
+    pub fn set_images(&mut self, found: Vec<ImageResponse>) -> Result<(), Refusal> {
+        self.images.found(found)
+    }
+
+    pub fn add_warnings(&mut self, warnings: Vec<Warning>) {
+        self.warnings.extend(warnings);
+    }
+
+    pub const fn resources(&self) -> &ResourcePlan {
+        &self.resources
+    }
+
+    /// Approves `plan`, unless images must be locked, secrets checked or the journal backed up first.
+    pub(super) fn approve(
+        &self,
+        plan: LifecyclePlan,
+        instead: Option<Box<PlanView>>,
+        checked: Checks,
+    ) -> Approval {
+        let is_deferred = self.face == Frontend::File && self.outside_window.is_some();
+        let (secrets, backs_up) = (self.needs(&plan), self.loses_history() && !is_deferred);
+        let is_ready = secrets.is_empty() && checked.images.locks().is_empty() && !backs_up;
+        if checked.is_complete || is_ready {
+            let resources = self.resources.clone();
+            let verdicts = self.images.supply.verdicts().to_vec();
+            return Approval::Approved { verdicts, plan: Box::new(plan), resources, instead };
+        }
+        let images = checked.images;
+        Approval::Needs(MissingPrerequisite::LockAndSecrets { images, secrets, backs_up })
+    }
+
+    /// True if the run has a history, and the plan lowers `[retention]` for it.
+    fn loses_history(&self) -> bool {
+        let [old, new] = [&self.base, &self.target].map(|it| it.run_settings().retention);
+        let nodes = self.base.groups().map(|group| u64::from(group.count)).sum();
+        self.base.generation.get() > 0
+            && checkpoint::model::retention::keeps_less(&old, &new, nodes)
+    }
+
+    /// Makes the plan. Takes time proportional to the number of nodes.
+    pub fn plan(&self) -> Result<LifecyclePlan, Refusal> {
+        let mut capabilities = self.capabilities.clone();
+        self.images.bind(&mut capabilities);
+        self.resources.bind(&self.cluster, &mut capabilities);
+        let input = PlanInput {
+            base: &self.base,
+            target: &self.target,
+            capabilities: &capabilities,
+            fence: self.fence,
+            serial: self.serial,
+            parallelism: self.parallelism,
+        };
+        let run = |input: &PlanInput<'_>| project_placed(&self.cluster, input, self.now);
+        let (mut plan, forecast, placed) = run(&input).map_err(|error| {
+            let hint = match &error {
+                ProjectError::Refused { drifts } => drifts.first().and_then(Drift::way_out),
+                ProjectError::NeverSettles { .. } | ProjectError::Graph(_) => None,
+            };
+            Refusal { hint, ..refuse(RefusalKind::Forbidden, error.to_string()) }
+        })?;
+        Claim::describe(&self.claims.taken, &mut plan, &self.target);
+        self.new_ports.check()?;
+        placement::check(&placed)?;
+        capacity::check_capacity(
+            (&plan, self.placed.get_or_init(|| placed)),
+            &self.target,
+            &self.declared,
+        )?;
+        let forecast = self.forecast.get_or_init(|| forecast);
+        if self.is_budgeted {
+            let unchanged = || Some(run(&PlanInput { target: &self.base, ..input }).ok()?.1);
+            let fits = forecast.check((&self.base, &self.target), unchanged);
+            fits.map_err(|over| cost::refusal(&over))?;
+        }
+        plan.hash = self.recovers.as_ref().map_or(plan.hash, |recovers| recovers.hash(plan.hash));
+        Ok(plan)
+    }
+
+    /// Adopts the images that were resolved. Returns false if this plan needs different ones.
+    pub(super) fn adopt_images(&mut self, checked: &Checks) -> bool {
+        let same = self.images.is_about(&checked.images);
+        if same {
+            self.images.clone_from(&checked.images);
+        }
+        same
+    }
+
+    /// The secrets that `plan` needs.
+    fn needs(&self, plan: &LifecyclePlan) -> SecretNeeds {
+        SecretNeeds::of(plan, &self.cluster, &self.target)
+    }
+
+    /// The extra confirmation that guardrails require for `plan`.
+    pub(super) fn demanded(&self, plan: &LifecyclePlan) -> Result<Option<Demanded>, Refusal> {
+        let deleted = self.resources.deleted();
+        guardrails::demanded(self.is_judged, plan, &deleted, &self.base, &self.target)
+    }
+
+    /// Makes the plan, checks its guardrails and secrets, and returns its view. Reads files.
+    pub fn view(&self) -> Result<PlanView, Refusal> {
+        let plan = self.plan()?;
+        let demanded = self.demanded(&plan)?;
+        self.needs(&plan).check(&self.secrets)?;
+        let demand = demanded.as_ref().map(guardrails::demand_view);
+        Ok(PlanView { demand, ..self.view_of(&plan) })
+    }
+
+    pub(super) fn view_of(&self, plan: &LifecyclePlan) -> PlanView {
+        let drift = classify(&self.cluster, &self.target, None);
+        let warnings =
+            warnings::as_drift(&self.warnings, &self.cluster, (&self.base, &self.target));
+        let drift = drift.iter().map(DriftView::from).chain(warnings).collect();
+        let mut view = PlanView { drift, images: self.images.view(), ..plan_view(plan) };
+        note_surge_data(&mut view, plan, &self.with_data, self.goes_back);
+        view.bound.observed = observation_text(&self.cluster);
+        let mut notes = downtime_notes(plan, &self.target);
+        note_lease_data(&mut notes, plan, (&self.cluster, &self.target), &self.losing_data);
+        cost::note_ttls(&mut notes, [&self.base, &self.target]);
+        let mut extras = PlanExtras {
+            config_changes: config_changes(plan, &self.cluster, &self.base, &self.target),
+            resources: self.resources.views().to_vec(),
+            outside_window: self.outside_window.clone(),
+            deletes_history: self.loses_history(),
+            notes: placement::with_notes(notes, self.placed.get()),
+            cost: self.forecast.get().and_then(|it| cost::view(it, self.spent, &self.target)),
+        };
+        self.images.add_notes(&mut extras.notes);
+        self.claims.add_notes(&mut extras.notes);
+        migrate::add_notes(&mut extras.notes, &self.base, &self.target);
+        hosts::note_forgotten(&mut extras.notes, &self.forgotten);
+        view.bound.set_extras(&extras);
+        view.empty &= self.forgotten.is_empty();
+        // A recovery changes its operation even if no step follows.
+        view.empty &= self.recovers.is_none() && self.resources.is_empty();
+        view.empty &= self.base.budget() == self.target.budget();
+        view.empty &= self.base.supply() == self.target.supply();
+        view
+    }
+}
+
+/// The result of reviewing a request to confirm a plan.
+pub(crate) enum Approval {
+    /// `plan` may be carried out. `instead` is its view, if the client was shown a different plan.
+    Approved {
+        plan: Box<LifecyclePlan>,
+        verdicts: Vec<ImageVerdict>,
+        resources: ResourcePlan,
+        instead: Option<Box<PlanView>>,
+    },
+    /// A prerequisite must be checked outside the event loop first.
+    Needs(MissingPrerequisite),
+}
+
+/// Makes plans and checks confirmations. It changes no state but its own.
+pub struct Planner {
+    /// The fence in plan hashes: the last one that was durable when a plan could be made.
+    fence: Fence,
+    /// The number of confirmed plans.
+    serial: PlanSerial,
+    recent: RecentPlans,
+}
+
+impl Planner {
+    pub fn new(fence: Fence, serial: PlanSerial) -> Self {
+        Self { fence, serial, recent: RecentPlans::default() }
+    }
+
+    pub const fn recent(&self) -> &RecentPlans {
+        &self.recent
+    }
+
+    /// Marks the plan with `hash` as used, which makes every other outstanding plan stale.
+    pub fn consume(&mut self, hash: PlanHash) -> UsedPlan {
+        let used = UsedPlan { hash, serial: self.serial };
+        self.serial = self.serial.next();
+        used
+    }
+
+    /// The plan that brings `slots` to `target`. No drift, guardrail or limit refuses it.
+    pub(crate) fn plan_slots(
+        &self,
+        state: StateRef<'_>,
+        (slots, target): (&BTreeSet<LogicalNodeId>, &ClusterShape),
+        now: Timestamp,
+    ) -> Result<LifecyclePlan, ProjectError> {
+        let input = PlanInput {
+            base: state.shape,
+            target,
+            capabilities: &state.providers.provider_texts(),
+            fence: state.operations.fence(),
+            serial: self.serial,
+            parallelism: state.providers.parallelism(),
+        };
+        project(state.cluster, &input, Scope::Slots(slots), now)
+    }
+
+    /// Captures the inputs for a plan of `change`, which comes from `face`.
+    pub fn prepare(
+        &self,
+        state: StateRef<'_>,
+        (change, face): (&Change, Frontend),
+        now: Timestamp,
+    ) -> Result<PlanJob, Refusal> {
+        let edit = &change.edit;
+        let target = state.target(change)?;
+        state.refuse_during_rollback(edit, &target)?;
+        state.refuse_while_expired(change, now)?;
+        let mut cluster = state.cluster.clone();
+        cluster.set_prices(state.providers.fit().prices(&cluster, &target));
+        for fact in pauses(edit).chain(state.recovery_facts(edit)) {
+            let _as_it_would_be = cluster.fold(fact, now);
+        }
+        let forgotten = hosts::forget(&mut cluster, &target, change, now);
+        let claims = state.claim_orphans(change, &mut cluster, now)?;
+        let mut needs = image_needs(&cluster, state.shape, &target);
+        // A recovery returns to a revision that has run before, even if none of its nodes is left.
+        for need in &mut needs {
+            need.is_in_use |= matches!(edit, Edit::Recover { .. });
+        }
+        let with_data = target.groups().filter(|group| {
+            // Such a group surges only if its nodes have no data.
+            let spares_data = target.settings(&group.group).is_some_and(|it| it.surge_unless_data);
+            state.providers.fit().keeps_data(group) && !spares_data && !change.is_move()
+        });
+        // Other edits, and rollbacks in particular, must not be blocked by a port.
+        let adds_ports = matches!(edit, Edit::Counts { .. } | Edit::File { .. });
+        Ok(PlanJob {
+            new_ports: if adds_ports { NewPorts::of(state, &target) } else { NewPorts::default() },
+            resources: ResourcePlan::new(&cluster, (state.shape, &target), (change, face), now)?,
+            with_data: with_data.map(|group| group.group.clone()).collect(),
+            losing_data: state.providers.fit().losing_data(),
+            outside_window: state.outside_window(change, &target, now),
+            face,
+            goes_back: matches!(
+                edit,
+                Edit::Rollback { .. } | Edit::Recover { verb: RecoveryVerb::Rollback, .. }
+            ),
+            claims,
+            forgotten,
+            images: Images::new(needs, SupplyCheck::new(state.shape, &target)),
+            warnings: Vec::new(),
+            placed: OnceLock::new(),
+            target,
+            base: Arc::clone(state.shape),
+            cluster,
+            secrets: state.providers.secrets().clone(),
+            declared: state.providers.declared().clone(),
+            capabilities: state.providers.provider_texts(),
+            fence: self.fence,
+            serial: self.serial,
+            parallelism: state.providers.parallelism(),
+            now,
+            recovers: state.recovers(edit),
+            is_budgeted: cost::is_budgeted(edit, face),
+            spent: state.ledger.total(now).spent,
+            forecast: OnceLock::new(),
+            is_judged: guardrails::is_judged(edit)
+                || hosts::moves_nodes(change)
+                || change.is_move(),
+        })
+    }
+}

@@ -1,0 +1,73 @@
+//! Caches the inputs of recently shown plans, so that a stale plan's error can say what changed.
+
+use std::{
+    collections::VecDeque,
+    sync::{Arc, Mutex, PoisonError},
+};
+
+use checkpoint::model::event::Subject;
+use driver_protocol::{Basis, EventView, PlanView};
+use reconciler_core::id::PlanHash;
+
+/// The number of plans to keep. People compare one or two, and each entry describes the whole
+/// fleet.
+const PLANS_MAX: usize = 4;
+/// The number of recent events to show for a plan that is not in the cache.
+const EVENTS_MAX: usize = 5;
+
+/// The cache. Clones share it with the threads that make plans.
+#[derive(Clone, Debug, Default)]
+pub struct RecentPlans {
+    plans: Arc<Mutex<VecDeque<(PlanHash, Basis)>>>,
+}
+
+impl RecentPlans {
+    /// Stores the inputs of `plan`.
+    pub fn keep(&self, plan: &PlanView) {
+        let mut plans = self.plans.lock().unwrap_or_else(PoisonError::into_inner);
+        plans.retain(|(hash, _)| *hash != plan.hash);
+        plans.truncate(PLANS_MAX.saturating_sub(1));
+        plans.push_front((plan.hash, plan.basis()));
+    }
+
+    /// Describes, one per line, what changed between the plan with `hash` and the `present` one. If
+    /// that plan is not cached, lists the newest `events` instead.
+    pub(crate) fn moved(
+        &self,
+        hash: PlanHash,
+        present: &PlanView,
+        events: impl Iterator<Item = EventView>,
+    ) -> Vec<String> {
+        let mut lines = vec![
+            format!("the live generation is {}", present.base),
+            format!("plans confirmed so far: {}", present.serial),
+            format!("the fence is {}", present.bound.fence),
+            format!("the plan would now be {}", present.hash),
+        ];
+        let plans = self.plans.lock().unwrap_or_else(PoisonError::into_inner);
+        // A client that was given an abbreviated hash of a stale plan knows only its first digits.
+        match plans.iter().find(|(known, _)| known.short() == hash.short()) {
+            Some((_, basis)) => lines.extend(basis.moved(&present.basis())),
+            None => lines.extend(recent_events(events)),
+        }
+        lines
+    }
+}
+
+/// The latest event of the run and of a few other subjects. `events` must be newest first.
+pub fn recent_events(events: impl Iterator<Item = EventView>) -> Vec<String> {
+    let mut last: Vec<EventView> = Vec::new();
+    // Convergence follows every change, and would hide what the change was.
+    for event in events.filter(|event| event.kind != "converged") {
+        let known = last.iter().any(|known| known.subject == event.subject);
+        let is_of_run = event.subject == Subject::Run.to_string();
+        if !known && (is_of_run || last.len() < EVENTS_MAX) {
+            last.push(event);
+        }
+    }
+    let line = |event: &EventView| {
+        let EventView { subject, kind, text, .. } = event;
+        format!("recent event: {subject}: {kind}: {text}")
+    };
+    last.iter().map(line).collect()
+}

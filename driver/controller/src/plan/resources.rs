@@ -1,0 +1,199 @@
+//! Plans the volumes, networks and services of a change, and words the result.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use driver_protocol::{
+    Change, Edit, Refusal, RefusalKind, ResourceChangeView, plan::config_change::ConfigChange,
+    refusal::refuse, requester::Frontend,
+};
+use reconciler_core::{
+    desired::{ClusterShape, ResourceSpec},
+    id::{ProviderName, ResourceId},
+    observed::ClusterState,
+    plan::{
+        DeleteVolumes, Deletions, ResourceChange, ResourceChangeKind, ResourceRefusal,
+        project_resources,
+    },
+    resource::{ResourceAction, ResourceFact, ResourceRecord, ResourceState},
+    time::Timestamp,
+};
+
+/// The part of a plan that concerns resources.
+#[derive(Clone, Debug)]
+pub struct ResourcePlan {
+    changes: Vec<ResourceChange>,
+    views: Vec<ResourceChangeView>,
+}
+
+impl ResourcePlan {
+    /// Plans the resources of `change`. Only a request from a person deletes volumes.
+    pub(crate) fn new(
+        cluster: &ClusterState,
+        (base, target): (&ClusterShape, &ClusterShape),
+        (change, face): (&Change, Frontend),
+        now: Timestamp,
+    ) -> Result<Self, Refusal> {
+        let mut deletions = Deletions::default();
+        deletions.withdraws =
+            !matches!(change.edit, Edit::None | Edit::Pause { .. } | Edit::Resume { .. });
+        if matches!(face, Frontend::Cli | Frontend::Console) {
+            deletions.requested = change.delete_volumes.clone();
+            deletions.reclaims = matches!(change.edit, Edit::File { .. } | Edit::Down);
+        }
+        let changes = project_resources(cluster, (base, target), &deletions, now)
+            .map_err(|error| refusal(&error, cluster, target))?;
+        let view = |change| view(change, cluster, target, &deletions.requested);
+        Ok(Self { views: changes.iter().map(view).collect(), changes })
+    }
+
+    pub(crate) fn views(&self) -> &[ResourceChangeView] {
+        &self.views
+    }
+
+    /// True if no resource is changed.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.changes.iter().all(|change| change.kind == ResourceChangeKind::Held)
+    }
+
+    /// The facts to fold when the plan is confirmed.
+    pub(crate) fn facts(&self) -> impl Iterator<Item = (&ResourceId, &ResourceFact)> {
+        self.changes.iter().filter_map(|change| Some((&change.id, change.on_confirm.as_ref()?)))
+    }
+
+    /// The volumes whose deletion the plan confirms.
+    pub(crate) fn deleted(&self) -> Vec<ResourceId> {
+        let deleted = self.facts().filter(|(_, fact)| **fact != ResourceFact::Deletion(None));
+        deleted.map(|(id, _)| id.clone()).collect()
+    }
+
+    /// Adds each deletion to the hashed text of its provider.
+    pub(crate) fn bind(&self, cluster: &ClusterState, texts: &mut BTreeMap<ProviderName, String>) {
+        for (id, fact) in self.facts() {
+            let provider = cluster.resource(id).and_then(|record| record.spec.provider());
+            if let (Some(provider), ResourceFact::Deletion(action)) = (provider, fact) {
+                let text = serde_json::json!(["deletion", id, action]).to_string();
+                texts.entry(provider.clone()).or_default().push_str(&text);
+            }
+        }
+    }
+}
+
+fn view(
+    change: &ResourceChange,
+    cluster: &ClusterState,
+    target: &ClusterShape,
+    requested: &DeleteVolumes,
+) -> ResourceChangeView {
+    let record = cluster.resource(&change.id).map(AsRef::as_ref);
+    let declared = target.resources().get(&change.id).map(AsRef::as_ref);
+    let replaces = change.kind == ResourceChangeKind::Replace;
+    let config_changes = match record.zip(declared) {
+        Some((record, declared)) if replaces || change.kind == ResourceChangeKind::Update => {
+            changed_keys(&record.spec, declared, replaces)
+        }
+        Some(_) | None => Vec::new(),
+    };
+    let unwanted = if declared.is_some() { "the run goes down" } else { "no longer declared" };
+    let is_external = |spec: &ResourceSpec| spec.keys().contains_key("external");
+    let why = match (change.kind, record) {
+        (ResourceChangeKind::Delete, Some(record)) => {
+            let cause = match requested {
+                _ if change.on_confirm.is_none() => "confirmed earlier".to_owned(),
+                DeleteVolumes::None => format!("{unwanted}, and its `reclaim` setting applies"),
+                DeleteVolumes::Named(_) | DeleteVolumes::Undeclared | DeleteVolumes::All | _ => {
+                    "requested".to_owned()
+                }
+            };
+            format!("{cause}; {}", deletion(change, record))
+        }
+        (ResourceChangeKind::Keep, _) if change.on_confirm.is_some() => {
+            "its deletion is withdrawn".to_owned()
+        }
+        (ResourceChangeKind::Keep, _) => format!("{unwanted}; its data stays"),
+        (ResourceChangeKind::Held, _) => "its data is lost".to_owned(),
+        (ResourceChangeKind::Remove, Some(record)) if is_external(&record.spec) => {
+            format!("{unwanted}; external, so only its record is removed")
+        }
+        (ResourceChangeKind::Remove, _) => unwanted.to_owned(),
+        (ResourceChangeKind::Create, _) if declared.is_some_and(is_external) => {
+            "external; it must exist already".to_owned()
+        }
+        (ResourceChangeKind::Create, Some(record)) if record.state == ResourceState::Lost => {
+            "no longer exists".to_owned()
+        }
+        (ResourceChangeKind::Create, _) => "does not exist yet".to_owned(),
+        _ if config_changes.is_empty() => "not ready yet".to_owned(),
+        _ => "configuration changed".to_owned(),
+    };
+    ResourceChangeView {
+        id: change.id.clone(),
+        action: change.kind,
+        why,
+        config_changes,
+        non_exhaustive: (),
+    }
+}
+
+/// Says what happens to the data of a volume that is deleted.
+fn deletion(change: &ResourceChange, record: &ResourceRecord) -> String {
+    let action = if let Some(ResourceFact::Deletion(action)) = change.on_confirm {
+        action
+    } else {
+        record.deletion
+    };
+    let place = record.location().map(|place| format!(" in {place}")).unwrap_or_default();
+    if record.state == ResourceState::Lost {
+        "its data is lost already".to_owned()
+    } else if action == Some(ResourceAction::BackUpAndRemove) {
+        format!("its data{place} is saved as a snapshot first")
+    } else {
+        format!("its data{place} is deleted with no backup")
+    }
+}
+
+fn changed_keys(old: &ResourceSpec, new: &ResourceSpec, replaces: bool) -> Vec<ConfigChange> {
+    let (old, new) = (old.keys(), new.keys());
+    let keys: BTreeSet<&str> = old.keys().chain(new.keys()).copied().collect();
+    let changed = keys.into_iter().filter(|key| old.get(key) != new.get(key));
+    let values = |key| [&old, &new].map(|of| of.get(key).cloned().unwrap_or_default());
+    changed.map(|key| ConfigChange::new(None, key, values(key), replaces)).collect()
+}
+
+fn refusal(error: &ResourceRefusal, cluster: &ClusterState, target: &ClusterShape) -> Refusal {
+    let keys = |id: &ResourceId| {
+        let specs = cluster.resource(id).zip(target.resources().get(id));
+        let changes = specs.map(|(record, new)| changed_keys(&record.spec, new, false));
+        changes.unwrap_or_default().iter().map(|key| format!("{id}: {}", key.line())).collect()
+    };
+    let (kind, moved, hint) = match error {
+        ResourceRefusal::InUse(id, slot) => {
+            let users = cluster.groups().filter(|(name, group)| {
+                **name == slot.group || group.records().any(|it| it.spec.resources().contains(id))
+            });
+            let counts: Vec<_> = users.map(|(name, _)| format!("{name}=0")).collect();
+            let hint =
+                format!("first remove its nodes with `levelhead scale {}`", counts.join(" "));
+            (RefusalKind::Forbidden, Vec::new(), hint)
+        }
+        ResourceRefusal::WouldMove(id) => {
+            let hint = format!(
+                "give the new volume another name, which keeps the old one; or, to discard the \
+                 data, run `levelhead down` and then `levelhead volume delete {}`",
+                id.name
+            );
+            (RefusalKind::Forbidden, keys(id), hint)
+        }
+        ResourceRefusal::CannotReplace(id, _) => {
+            let hint = "give the changed one another name, so that the nodes move to it; or run \
+                        `levelhead down` first";
+            (RefusalKind::Forbidden, keys(id), hint.to_owned())
+        }
+        ResourceRefusal::External(_) => {
+            (RefusalKind::Invalid, Vec::new(), "delete it with the tool that created it".to_owned())
+        }
+        ResourceRefusal::Unknown(_) | _ => {
+            (RefusalKind::Invalid, Vec::new(), "`levelhead status` lists the volumes".to_owned())
+        }
+    };
+    Refusal { moved, hint: Some(hint), ..refuse(kind, error.to_string()) }
+}

@@ -1,0 +1,76 @@
+//! Checks requests to confirm a plan.
+
+use driver_protocol::{
+    Change, Edit, Refusal, RefusalKind,
+    consent::Consent,
+    refusal::refuse,
+    requester::{Frontend, Requester},
+};
+use reconciler_core::time::Timestamp;
+
+use super::{
+    guardrails,
+    planner::{Approval, Planner},
+    prerequisites::{Checks, MissingPrerequisite},
+};
+use crate::{history::History, state::StateRef};
+
+impl Planner {
+    /// Approves the current plan of `change` if `consent` covers it and the guardrails are met.
+    pub(crate) fn review(
+        &self,
+        (state, history): (StateRef<'_>, &History),
+        change: &Change,
+        (consent, source): (Consent, &Requester),
+        (used, checked): (bool, Checks),
+        now: Timestamp,
+    ) -> Result<Approval, Refusal> {
+        if used {
+            // That the operation is closed is a more useful error than that the hash was used.
+            if let Edit::Recover { operation, .. } = &change.edit {
+                state.still_open(*operation)?;
+            }
+            return Err(stale("this plan was confirmed before; a plan can be applied only once"));
+        }
+        state.providers.backends().check(state.cluster)?;
+        // The plan was shown to a person, whichever front end the client claims to be.
+        let mut job = self.prepare(state, (change, Frontend::Cli), now)?;
+        if !job.adopt_images(&checked) {
+            return Ok(Approval::Needs(MissingPrerequisite::Images(job.images)));
+        }
+        let plan = job.plan()?;
+        if !consent.covers(&plan) {
+            let present = job.view_of(&plan);
+            let moved = self.recent().moved(consent.hash, &present, history.events());
+            return Err(Refusal { moved, ..stale("the hash does not match the current plan") });
+        }
+        guardrails::check(job.demanded(&plan)?.as_ref(), source.typed.as_deref())?;
+        let instead = (!consent.is_to(&plan)).then(|| Box::new(job.view_of(&plan)));
+        Ok(job.approve(plan, instead, checked))
+    }
+
+    /// Approves the current plan of `edit` without a hash, for a file that is applied
+    /// automatically.
+    pub(crate) fn review_file(
+        &self,
+        state: StateRef<'_>,
+        edit: &Edit,
+        source: &Requester,
+        checked: Checks,
+        now: Timestamp,
+    ) -> Result<Approval, Refusal> {
+        state.providers.backends().check_reload(state.cluster)?;
+        let mut job = self.prepare(state, (&edit.clone().into(), Frontend::File), now)?;
+        if !job.adopt_images(&checked) {
+            return Ok(Approval::Needs(MissingPrerequisite::Images(job.images)));
+        }
+        let plan = job.plan()?;
+        guardrails::check(job.demanded(&plan)?.as_ref(), source.typed.as_deref())?;
+        Ok(job.approve(plan, None, checked))
+    }
+}
+
+fn stale(message: &str) -> Refusal {
+    let hint = "plan again, review the result and confirm the new hash".to_owned();
+    Refusal { hint: Some(hint), ..refuse(RefusalKind::Stale, message) }
+}

@@ -1,0 +1,128 @@
+//! Checks that the secrets of a plan are readable before it is confirmed, and registers those that
+//! existing nodes received.
+
+use std::{
+    borrow::Cow,
+    collections::{BTreeMap, BTreeSet},
+};
+
+use checkpoint::model::recovered::Recovered;
+use driver_protocol::{Refusal, RefusalKind, refusal::refuse};
+use executor_plugin::secret::{Missing, Secrets, credential};
+use reconciler_core::{
+    desired::{BootSpec, ClusterShape},
+    effect::{ActionKind, CommandKind},
+    id::{GroupId, LogicalNodeId},
+    observed::{ClusterState, NodeRecord},
+    plan::{LifecyclePlan, PlanStep},
+};
+
+const HINT: &str = "make the referenced file or variable available to the driver (or to this \
+    command if no driver is running), then plan again";
+
+/// Registers every secret that a node may have received. Call it before reading any node's output,
+/// so that the output can be redacted.
+pub fn expect(recovered: &Recovered, secrets: &Secrets) {
+    let shape = recovered.shape.iter().flat_map(|row| row.shape.groups());
+    let wanted = shape.map(|group| (&group.group, &group.spec));
+    let records = recovered.records.iter().flat_map(NodeRecord::attempts);
+    let implemented = records.map(|record| (&record.slot.group, &record.spec));
+    let mut seen = BTreeSet::new();
+    for (group, spec) in wanted.chain(implemented) {
+        let boot = &spec.boot;
+        if seen.insert((group, &boot.secret_env, &boot.env, &boot.command, &spec.shape.labels))
+            && let boot = &spec.all_secrets()
+            && credential::any_in(boot)
+        {
+            secrets.were_given(group, boot);
+        }
+    }
+}
+
+/// The secrets of one revision of a group, and the slots that need them.
+#[derive(Debug)]
+struct Need {
+    group: GroupId,
+    boot: BootSpec,
+    slots: BTreeSet<LogicalNodeId>,
+}
+
+/// The secrets that a plan needs. Collecting them does no I/O, but checking them may block.
+#[derive(Debug, Default)]
+pub struct SecretNeeds(Vec<Need>);
+
+impl SecretNeeds {
+    /// Collects the secrets for the steps of `plan` that create or start a node.
+    pub fn of(plan: &LifecyclePlan, cluster: &ClusterState, target: &ClusterShape) -> Self {
+        let mut all: BTreeMap<_, Need> = BTreeMap::new();
+        for step in plan.steps.iter().filter(|step| starts_node(step)) {
+            let Some(boot) = boot(step, cluster, target).filter(|b| !b.secret_env.is_empty())
+            else {
+                continue;
+            };
+            let group = &step.slot.group;
+            let need = all.entry((group, step.revision)).or_insert_with(|| Need {
+                group: group.clone(),
+                boot: boot.into_owned(),
+                slots: BTreeSet::new(),
+            });
+            need.slots.insert(step.slot.clone());
+        }
+        Self(all.into_values().collect())
+    }
+
+    pub const fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Fails with a line for each secret that cannot be read. Reads files, so do not call it on the
+    /// event loop.
+    pub fn check(&self, secrets: &Secrets) -> Result<(), Refusal> {
+        let mut lines = Vec::new();
+        for Need { group, boot, slots } in &self.0 {
+            if let Err(missing) = secrets.resolve(boot) {
+                lines.extend(missing.iter().map(|one| line(group, slots, one)));
+            }
+        }
+        let message = match lines.len() {
+            0 => return Ok(()),
+            1 => "a secret is unavailable".to_owned(),
+            n => format!("{n} secrets are unavailable"),
+        };
+        let hint = Some(HINT.to_owned());
+        Err(Refusal { moved: lines, hint, ..refuse(RefusalKind::Forbidden, message) })
+    }
+}
+
+/// True for a step that creates or starts a node. Stopping one needs no secrets.
+fn starts_node(step: &PlanStep) -> bool {
+    matches!(
+        step.action,
+        ActionKind::Command(CommandKind::CreateLease | CommandKind::StartBootstrap)
+    )
+}
+
+/// The boot settings for a step: the declared ones, or the record's if an old revision restarts.
+fn boot<'a>(
+    step: &PlanStep,
+    cluster: &'a ClusterState,
+    target: &'a ClusterShape,
+) -> Option<Cow<'a, BootSpec>> {
+    let declared = target.group(&step.slot.group).filter(|group| group.revision == step.revision);
+    let spec = declared.map(|group| &group.spec).or_else(|| {
+        let record = cluster.record(&step.slot)?;
+        (record.revision == step.revision).then_some(&record.spec)
+    });
+    spec.map(|spec| spec.all_secrets())
+}
+
+fn line(group: &GroupId, slots: &BTreeSet<LogicalNodeId>, missing: &Missing) -> String {
+    /// The number of slots that are listed by name.
+    const NAMED: usize = 8;
+    let named: Vec<_> = slots.iter().take(NAMED).map(ToString::to_string).collect();
+    let rest = match slots.len().saturating_sub(NAMED) {
+        0 => String::new(),
+        n => format!(" and {n} more"),
+    };
+    format!("group {group}, {}{rest}: {missing}", named.join(", "))
+}

@@ -1,0 +1,144 @@
+//! The capabilities and limits of a run's providers. They are fixed while a driver runs.
+
+use std::collections::BTreeMap;
+
+use driver_config::ProviderSupport;
+use executor_plugin::{Capabilities, secret::Secrets};
+use reconciler_core::{
+    id::{AttemptId, LogicalNodeId, ProviderName},
+    limits,
+    observed::ClusterState,
+    time::Millis,
+};
+
+use super::capacity::{Declared, declared};
+use crate::{
+    backend::{ProviderGuards, Providers},
+    clock::millis,
+    options::Options,
+};
+
+/// The providers as the controller sees them. It never calls one.
+pub struct ProviderInfo {
+    capabilities: BTreeMap<ProviderName, Capabilities>,
+    backends: ProviderGuards,
+    secrets: Secrets,
+    declared: Declared,
+    fit: ProviderSupport,
+    /// See [`Options::standby`].
+    standby: Option<ProviderName>,
+    parallelism: u32,
+    services_dir: Option<std::path::PathBuf>,
+}
+
+impl Default for ProviderInfo {
+    fn default() -> Self {
+        Self {
+            capabilities: BTreeMap::new(),
+            backends: ProviderGuards::default(),
+            secrets: Secrets::default(),
+            declared: Declared::new(),
+            fit: ProviderSupport::default(),
+            standby: None,
+            parallelism: limits::PARALLELISM_DEFAULT,
+            services_dir: None,
+        }
+    }
+}
+
+impl ProviderInfo {
+    pub fn new(options: &Options, providers: &Providers, backends: ProviderGuards) -> Self {
+        Self {
+            capabilities: providers
+                .iter()
+                .map(|(name, provider)| (name.clone(), provider.capabilities().clone()))
+                .collect(),
+            backends,
+            secrets: options.secrets.clone(),
+            declared: declared(&options.providers),
+            fit: ProviderSupport::new(&options.all_providers(), &options.catalogue),
+            standby: options
+                .standby()
+                .map(|(name, _)| name)
+                .filter(|name| providers.contains_key(name)),
+            parallelism: options.parallelism,
+            services_dir: Some(options.paths.services()),
+        }
+    }
+
+    pub const fn capabilities(&self) -> &BTreeMap<ProviderName, Capabilities> {
+        &self.capabilities
+    }
+
+    /// The built-in provider that is not declared, and so is called only once the run uses it.
+    pub const fn standby(&self) -> Option<&ProviderName> {
+        self.standby.as_ref()
+    }
+
+    /// The guards that tie each provider to the backend of its leases.
+    pub const fn backends(&self) -> &ProviderGuards {
+        &self.backends
+    }
+
+    /// The directory of the run's proxies.
+    pub(crate) fn services_dir(&self) -> Option<&std::path::Path> {
+        self.services_dir.as_deref()
+    }
+
+    pub const fn secrets(&self) -> &Secrets {
+        &self.secrets
+    }
+
+    /// The capacities that the config file declares.
+    pub const fn declared(&self) -> &Declared {
+        &self.declared
+    }
+
+    /// Validates groups against their providers.
+    pub const fn fit(&self) -> &ProviderSupport {
+        &self.fit
+    }
+
+    /// The maximum number of effects in flight.
+    pub const fn parallelism(&self) -> u32 {
+        self.parallelism
+    }
+
+    /// How long a new resource of `attempt` may be missing from its provider's responses.
+    pub fn visibility(
+        &self,
+        cluster: &ClusterState,
+        slot: &LogicalNodeId,
+        attempt: AttemptId,
+    ) -> Millis {
+        let record = cluster.record(slot).and_then(|record| record.of_attempt(attempt));
+        let capabilities = record.and_then(|record| self.capabilities.get(&record.spec.provider));
+        capabilities.map_or(Millis::ZERO, |c| millis(c.visibility))
+    }
+
+    /// A text for each provider that covers its capabilities, options and backend. Plan hashes
+    /// include it.
+    pub(crate) fn provider_texts(&self) -> BTreeMap<ProviderName, String> {
+        let text = |(name, capabilities): (&ProviderName, &Capabilities)| {
+            let mut text = capabilities.digest_text();
+            text.extend(self.fit.options_digest(name).map(|digest| format!(" options={digest}")));
+            text.push_str(&self.backends.digest_text(name));
+            (name.clone(), text)
+        };
+        self.capabilities
+            .iter()
+            .filter(|(name, _)| Some(*name) != self.standby())
+            .map(text)
+            .collect()
+    }
+
+    /// The providers to query for warnings: those that run images and responded to their last
+    /// listing.
+    pub fn providers_with_warnings(&self, cluster: &ClusterState) -> Vec<ProviderName> {
+        let responds = |name| {
+            cluster.providers().get(name).map_or(Some(name) != self.standby(), |it| !it.is_blind())
+        };
+        let all = self.capabilities.iter().filter(|(name, can)| can.images && responds(*name));
+        all.map(|(name, _)| name.clone()).collect()
+    }
+}

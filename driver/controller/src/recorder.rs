@@ -1,0 +1,255 @@
+//! Writes events and pass statistics into commits, and keeps them for the history and metrics.
+
+use std::{collections::BTreeSet, sync::Arc, time::Instant};
+
+use checkpoint::{
+    model::{
+        event::{EventWrite, PassRow, Subject},
+        recovered::Recovered,
+    },
+    store::Commit,
+};
+use driver_protocol::PassView;
+use executor_dispatch::Notice;
+use reconciler_core::{
+    desired::ClusterShape,
+    fold::{About, Event, EventKind},
+    hold::Hold,
+    id::{Generation, GroupId, LogicalNodeId, PassNumber},
+    reconcile::ConvergenceStatus,
+    redact::Redacted,
+    supply::ImageVerdict,
+    time::Timestamp,
+};
+use tracing::Level;
+
+use super::{
+    history::History,
+    log_event::{LogEvent, event_text},
+    metrics::Totals,
+};
+
+/// The statistics of one pass.
+pub(crate) struct PassStats {
+    pub trigger: &'static str,
+    pub began: Instant,
+    pub facts: usize,
+    pub transitions: usize,
+    pub failures: usize,
+}
+
+/// Records what the controller did, and tracks what the next commit must still include.
+#[derive(Default)]
+pub struct Recorder {
+    history: History,
+    totals: Totals,
+    last_pass: PassNumber,
+    /// The events of the commit that is being built.
+    log_events: Vec<LogEvent>,
+    /// Events from the dispatcher that the next commit includes.
+    notices: Vec<Notice>,
+    /// The last verdict on the image of each group.
+    verdicts: Arc<Vec<ImageVerdict>>,
+    /// The generation at which the run converged, as long as it stays converged.
+    converged_at: Option<Generation>,
+    /// Slots whose record changed outside a pass, or whose commit was rejected.
+    unwritten_slots: BTreeSet<LogicalNodeId>,
+    /// Groups whose hold was derived at startup and is not journaled yet.
+    unwritten_holds: BTreeSet<GroupId>,
+}
+
+impl Recorder {
+    pub fn restore(recovered: &Recovered, holds: &[(GroupId, Hold)]) -> Self {
+        // The row that caused such a hold may become readable again. Journal the hold, so that it
+        // stays until it is released.
+        let unwritten = holds.iter().filter(|(_, hold)| hold.code.is_of_operation());
+        Self {
+            history: History::restore(&recovered.events),
+            last_pass: recovered.last_pass,
+            unwritten_holds: unwritten.map(|(group, _)| group.clone()).collect(),
+            ..Self::default()
+        }
+    }
+
+    pub const fn history(&self) -> &History {
+        &self.history
+    }
+
+    pub const fn totals(&self) -> &Totals {
+        &self.totals
+    }
+
+    /// The last pass that changed something.
+    pub(crate) const fn last_pass(&self) -> PassNumber {
+        self.last_pass
+    }
+
+    pub fn is_unwritten(&self, slot: &LogicalNodeId) -> bool {
+        self.unwritten_slots.contains(slot)
+    }
+
+    /// Makes the next pass journal the records of `slots`, even if it does not change them.
+    pub fn mark_unwritten(&mut self, slots: impl IntoIterator<Item = LogicalNodeId>) {
+        self.unwritten_slots.extend(slots);
+    }
+
+    pub(crate) fn take_unwritten_slots(&mut self) -> BTreeSet<LogicalNodeId> {
+        std::mem::take(&mut self.unwritten_slots)
+    }
+
+    pub(crate) fn take_unwritten_holds(&mut self) -> BTreeSet<GroupId> {
+        std::mem::take(&mut self.unwritten_holds)
+    }
+
+    pub fn take_log_events(&mut self) -> Vec<LogEvent> {
+        std::mem::take(&mut self.log_events)
+    }
+
+    pub fn add_notices(&mut self, notices: impl IntoIterator<Item = Notice>) {
+        self.notices.extend(notices);
+    }
+
+    pub(crate) const fn verdicts(&self) -> &Arc<Vec<ImageVerdict>> {
+        &self.verdicts
+    }
+
+    /// Records an event for each verdict, and keeps those on the revisions of `shape`.
+    pub fn record_verdicts(
+        &mut self,
+        occasion: &str,
+        verdicts: &[ImageVerdict],
+        shape: &ClusterShape,
+        commit: &mut Commit,
+    ) {
+        let is_wanted =
+            |it: &ImageVerdict| shape.group(&it.group).is_some_and(|of| of.revision == it.revision);
+        for new in verdicts {
+            let text = format!("{occasion}: {}", new.summary());
+            self.record(Subject::Group(new.group.clone()), "supply", &text, commit.at, commit);
+            if is_wanted(new) {
+                let kept = Arc::make_mut(&mut self.verdicts);
+                kept.retain(|it| is_wanted(it) && (it.group != new.group || it.image != new.image));
+                kept.push(new.clone());
+            }
+        }
+    }
+
+    /// Records the queued notices and the cluster's `events`. Returns the number of failures.
+    pub(crate) fn record_all(&mut self, events: Vec<Event>, commit: &mut Commit) -> usize {
+        let now = commit.at;
+        for notice in std::mem::take(&mut self.notices) {
+            self.record(Subject::Slot(notice.slot), notice.kind, &notice.text, now, commit);
+        }
+        let failures = events.iter().filter(|event| event.what.is_failure()).count();
+        commit.events.reserve(events.len());
+        let pass = self.last_pass.next();
+        for Event { about, what } in events {
+            let (subject, kind, text) = (subject(about), what.word().into(), event_text(&what));
+            let event = EventWrite { subject, kind, text, at: now, pass };
+            if matches!(what, EventKind::Stage { .. } | EventKind::Reaped) {
+                self.record_stage_change(event, commit);
+            } else {
+                self.record_event(event, commit);
+            }
+        }
+        failures
+    }
+
+    /// Notes that the run was already converged when the driver started, which is not an event.
+    pub(crate) const fn assume_converged(&mut self, generation: Generation) {
+        self.converged_at = Some(generation);
+    }
+
+    /// Records a `converged` event if the run has just converged, or has at a new generation.
+    pub(crate) fn record_convergence(
+        &mut self,
+        status: Option<ConvergenceStatus>,
+        generation: Generation,
+        commit: &mut Commit,
+    ) {
+        let before = std::mem::replace(&mut self.converged_at, status.map(|_| generation));
+        if let Some(ConvergenceStatus { ready, want, .. }) =
+            status.filter(|_| before != Some(generation))
+        {
+            // The pass number keeps this event from being counted as a repeat of the previous one.
+            let pass = self.last_pass.next();
+            let text =
+                format!("{ready} of {want} nodes ready, generation {generation}, pass {pass}");
+            self.record(Subject::Run, "converged", &text, commit.at, commit);
+        }
+    }
+
+    /// Records a pass. `before` has the previous stage letter of each slot that it changed.
+    pub(crate) fn record_pass(
+        &mut self,
+        stats: &PassStats,
+        before: Vec<(LogicalNodeId, char)>,
+        commit: &mut Commit,
+    ) {
+        let count = |n: usize| u32::try_from(n).unwrap_or(u32::MAX);
+        self.last_pass = self.last_pass.next();
+        let view = PassView {
+            pass: self.last_pass,
+            at: commit.at,
+            trigger: stats.trigger.to_owned(),
+            facts: count(stats.facts),
+            transitions: count(stats.transitions),
+            effects: count(commit.intents.len()),
+            failures: count(stats.failures),
+            micros: u64::try_from(stats.began.elapsed().as_micros()).unwrap_or(u64::MAX),
+        };
+        self.totals.count(&view, commit.intents.iter().map(|intent| intent.action.kind().as_str()));
+        commit.pass = Some(pass_row(&view));
+        self.history.push_pass(view, before);
+    }
+
+    /// Adds an event to `commit`, the history and the log.
+    pub fn record(
+        &mut self,
+        subject: Subject,
+        kind: &'static str,
+        text: &str,
+        now: Timestamp,
+        commit: &mut Commit,
+    ) {
+        let (text, pass) = (Redacted::new(text), self.last_pass.next());
+        self.record_event(EventWrite { subject, kind: kind.into(), text, at: now, pass }, commit);
+    }
+
+    fn record_event(&mut self, event: EventWrite, commit: &mut Commit) {
+        self.history.push_event(event.clone());
+        self.log_events.push(LogEvent { level: Level::INFO, event: event.clone() });
+        commit.events.push(event);
+    }
+
+    /// Records a stage change. It is never a repeat, and is logged only at debug level.
+    fn record_stage_change(&mut self, event: EventWrite, commit: &mut Commit) {
+        self.history.push_new(event.clone());
+        if tracing::enabled!(Level::DEBUG) {
+            self.log_events.push(LogEvent { level: Level::DEBUG, event: event.clone() });
+        }
+        commit.events.push(event);
+    }
+}
+
+/// Converts the subject of an event to the journal's type.
+fn subject(about: About) -> Subject {
+    match about {
+        About::Slot(slot) => Subject::Slot(slot),
+        About::Group(group) => Subject::Group(group),
+        About::Provider(provider) => Subject::Provider(provider),
+    }
+}
+
+fn pass_row(view: &PassView) -> PassRow {
+    PassRow {
+        pass: view.pass,
+        at: view.at,
+        trigger: Redacted::new(&view.trigger),
+        facts: view.facts,
+        transitions: view.transitions,
+        effects: view.effects,
+        failures: view.failures,
+        micros: view.micros,
+    }
+}

@@ -1,0 +1,87 @@
+//! Explains slots by running the decider on a snapshot and reporting the inputs that it used.
+
+use std::collections::BTreeMap;
+
+use driver_protocol::{
+    DriftView, ExplainView, NodeView, OrphanView, Refusal, RefusalKind, refusal::refuse,
+};
+use reconciler_core::{
+    drift::{DriftSubject, classify},
+    fixture::{Catalogue, print_slot},
+    id::LogicalNodeId,
+    reconcile::{Explanation, Reason, explain},
+};
+
+use super::{
+    node_view::{describe_rule, nodes},
+    published::Snapshot,
+};
+
+impl Snapshot {
+    /// Explains a slot, or every slot of a group. Takes time proportional to the number of nodes.
+    ///
+    /// # Errors
+    /// Fails if there is no such slot or group.
+    pub fn explain(&self, subject: &str) -> Result<Vec<ExplainView>, Refusal> {
+        let plan = self.decided();
+        let reasons: BTreeMap<&LogicalNodeId, &Reason> =
+            plan.reasons.iter().map(|(slot, reason)| (slot, reason)).collect();
+        let beside: BTreeMap<&LogicalNodeId, &Reason> =
+            plan.second_reasons.iter().map(|(slot, reason)| (slot, reason)).collect();
+        let is_subject = |node: &NodeView| {
+            node.slot.group.as_str() == subject || node.slot.to_string() == subject
+        };
+        let drifts = classify(&self.cluster, &self.shape, self.fence());
+        let warnings = self.warning_drift();
+        let catalogue = Catalogue::of(&self.cluster, [self.shape.as_ref()]);
+        let view = |node: NodeView| {
+            let slot = &node.slot;
+            let reason = reasons.get(slot).copied();
+            let mut explained = explain(slot, reason, &self.cluster, &self.shape, self.at);
+            if let Some(beside) = beside.get(slot) {
+                explained.add_beside(beside, &self.cluster, &self.shape);
+            }
+            let line = reason.map_or(explained.line, |reason| describe_rule(self, &reason.rung));
+            let explained = Explanation { line: self.with_outage(slot, line), ..explained };
+            let own = |subject: &DriftSubject| match subject {
+                DriftSubject::Slot(of) => of == slot,
+                DriftSubject::Group(_) | DriftSubject::Provider(_) => false,
+            };
+            let drift = drifts.iter().filter(|drift| own(&drift.subject));
+            let subjects = [slot.to_string(), slot.group.to_string()];
+            let warnings = warnings.iter().filter(|warning| subjects.contains(&warning.subject));
+            let drift = drift.map(DriftView::from).chain(warnings.cloned()).collect();
+            let text = print_slot(&self.cluster, &catalogue, self.shape.uuid, slot);
+            let text = text.lines().map(str::to_owned).collect();
+            let driven = self.driver.is_some();
+            ExplainView { drift, text, driven, ..ExplainView::new(node, explained) }
+        };
+        let ribbons = self.history.ribbons();
+        let found = nodes(self, &plan, &ribbons).into_iter().filter(is_subject);
+        let mut found: Vec<ExplainView> = found.map(view).collect();
+        let (maintenance, leases) = (self.maintenance_fact(), self.image_leases());
+        for one in &mut found {
+            one.facts.extend(maintenance.clone());
+            one.facts.extend(super::images::image_facts(&leases, &one.node.slot.group));
+            one.facts.extend(self.supply_facts(&one.node.slot.group));
+            one.facts.extend(self.limit_facts(&one.node.slot.group));
+        }
+        let known = |orphan: &OrphanView| found.iter().any(|one| one.node.slot == orphan.slot);
+        let of = |orphan: &OrphanView| {
+            orphan.slot.group.as_str() == subject || orphan.slot.to_string() == subject
+        };
+        let strays = self.orphans().into_iter().filter(|orphan| of(orphan) && !known(orphan));
+        let strays: Vec<ExplainView> = strays.map(|one| self.explain_orphan(&one)).collect();
+        found.extend(strays);
+        if found.is_empty() {
+            if let Some(expired) = self.expired().find(|one| one.subject == subject) {
+                let refusal = refuse(RefusalKind::Invalid, expired.line());
+                return Err(Refusal { hint: expired.way_out, ..refusal });
+            }
+            let message = format!("there is no slot or group `{subject}`");
+            let hint = Some("run `levelhead status` to list them".to_owned());
+            return Err(Refusal { hint, ..refuse(RefusalKind::Invalid, message) });
+        }
+        Ok(found)
+    }
+}

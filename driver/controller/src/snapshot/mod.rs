@@ -1,0 +1,14 @@
+//! The immutable snapshot that the event loop publishes, and the views built from it.
+
+pub mod cost;
+pub(crate) mod explain;
+mod hosts;
+mod images;
+mod limits;
+pub mod maintenance;
+pub(crate) mod node_view;
+pub mod orphans;
+pub mod published;
+pub(crate) mod resources;
+pub(crate) mod run_view;
+mod supply;

@@ -1,0 +1,193 @@
+//! Builds the view of each slot.
+
+use std::collections::BTreeMap;
+
+use driver_protocol::{NodeView, SurgeView};
+use reconciler_core::{
+    id::LogicalNodeId,
+    observed::{AttemptSide, Endpoint, NodeRecord, NodeStage, Remains, StageName},
+    reconcile::{Reason, ReconcilePlan, Rule},
+};
+
+use super::published::Snapshot;
+use crate::history::{Ribbons, letter};
+
+/// The view of every slot.
+pub(crate) fn nodes(snapshot: &Snapshot, plan: &ReconcilePlan, ribbons: &Ribbons) -> Vec<NodeView> {
+    let reasons: BTreeMap<&LogicalNodeId, &Reason> =
+        plan.reasons.iter().map(|(slot, reason)| (slot, reason)).collect();
+    let beside: BTreeMap<&LogicalNodeId, &Reason> =
+        plan.second_reasons.iter().map(|(slot, reason)| (slot, reason)).collect();
+    let known = snapshot.cluster.groups().flat_map(|(_, group)| group.records());
+    let mut views: Vec<NodeView> = known
+        .map(|record| {
+            let reason = reasons.get(&record.slot).copied();
+            let second = record.side(AttemptSide::Second);
+            let second = second.map(|one| second_view(one, beside.get(&record.slot).copied()));
+            let ribbon = ribbons.of(&record.slot, letter(Some(record)));
+            NodeView { second, ..node(snapshot, record, reason, ribbon) }
+        })
+        .collect();
+    let mut missing: Vec<NodeView> = plan
+        .to_start
+        .iter()
+        .map(|spec| absent(snapshot, &spec.slot, ribbons.of(&spec.slot, letter(None))))
+        .collect();
+    if !missing.is_empty() {
+        views.append(&mut missing);
+        views.sort_by(|a, b| a.slot.cmp(&b.slot));
+    }
+    views
+}
+
+/// A slot without a record.
+pub(crate) fn absent(snapshot: &Snapshot, slot: &LogicalNodeId, ribbon: String) -> NodeView {
+    NodeView {
+        slot: slot.clone(),
+        stage: StageName::New,
+        reached: StageName::New,
+        ready: false,
+        deleting: false,
+        off: is_off(snapshot, slot),
+        completed: false,
+        hold: None,
+        attempt: 0,
+        since: snapshot.at,
+        pending: None,
+        failures: 0,
+        due: None,
+        reason: Rule::Insert.to_string(),
+        last_error: None,
+        endpoint: None,
+        lease: None,
+        second: None,
+        ribbon,
+    }
+}
+
+fn is_off(snapshot: &Snapshot, slot: &LogicalNodeId) -> bool {
+    snapshot.shape.wanted(slot).is_some_and(|spec| spec.power.is_off(slot.index))
+}
+
+fn second_view(record: &NodeRecord, reason: Option<&Reason>) -> SurgeView {
+    SurgeView {
+        attempt: record.attempt.ordinal.get(),
+        stage: record.stage.name(),
+        deleting: record.deletion.is_some(),
+        reason: reason.map_or_else(|| Rule::Steady.to_string(), ToString::to_string),
+        last_error: last_error(record),
+        lease: record.stage.lease().map(|lease| lease.id.to_string()),
+    }
+}
+
+pub(super) fn last_error(record: &NodeRecord) -> Option<String> {
+    let failure = match &record.stage {
+        NodeStage::Failed { failure, .. } | NodeStage::Destroyed { failure: Some(failure), .. } => {
+            Some(failure.message.to_string())
+        }
+        NodeStage::New
+        | NodeStage::LeaseRequested
+        | NodeStage::LeaseCreated { .. }
+        | NodeStage::EndpointKnown { .. }
+        | NodeStage::BootstrapRunning { .. }
+        | NodeStage::SwactorJoined { .. }
+        | NodeStage::HandedOff { .. }
+        | NodeStage::Dormant { .. }
+        | NodeStage::Destroyed { failure: None, .. } => None,
+    };
+    failure.or_else(|| record.retry.as_ref().map(|retry| retry.message.to_string()))
+}
+
+fn node(
+    snapshot: &Snapshot,
+    record: &NodeRecord,
+    reason: Option<&Reason>,
+    ribbon: String,
+) -> NodeView {
+    NodeView {
+        slot: record.slot.clone(),
+        stage: record.stage.name(),
+        reached: reached(&record.stage),
+        ready: record.is_ready(),
+        deleting: record.deletion.is_some(),
+        off: is_off(snapshot, &record.slot),
+        completed: record.is_completed(),
+        hold: record.hold.as_ref().map(|hold| hold.code),
+        attempt: record.attempt.ordinal.get(),
+        since: record.since,
+        pending: record.pending.as_ref().map(|pending| pending.command),
+        failures: record.backoff.failures,
+        due: reason
+            .filter(|it| {
+                !it.rung.is_open_ended()
+                    || it.rung.awaits_restart_budget()
+                    || record.outage().is_some()
+            })
+            .and_then(|reason| reason.until),
+        reason: why(snapshot, record, reason),
+        last_error: last_error(record),
+        endpoint: record.stage.endpoint().map(endpoint),
+        lease: record.stage.lease().map(|lease| lease.id.to_string()),
+        second: None,
+        ribbon,
+    }
+}
+
+/// The reason for a slot's state. A capacity shortage takes precedence over the decider's reason.
+fn why(snapshot: &Snapshot, record: &NodeRecord, reason: Option<&Reason>) -> String {
+    let why = match snapshot.shortages.get(&record.slot) {
+        Some(shortage) => shortage.clone(),
+        None => {
+            describe_rule(snapshot, reason.map_or(&Rule::at_rest(record), |reason| &reason.rung))
+        }
+    };
+    let why = snapshot.with_outage(&record.slot, why);
+    let is_silent = record.misses_agent() && record.outage().is_none();
+    let doubt = if is_silent { "suspect: its agent is not responding; " } else { "" };
+    let is_placed = || snapshot.shape.placement().groups.contains_key(&record.slot.group);
+    let is_there = (record.spec.is_placed() || is_placed()) && !record.spec.awaits_place();
+    match is_there.then(|| record.spec.location()).flatten() {
+        Some(location) => format!("on {location}: {doubt}{why}"),
+        None if doubt.is_empty() => why,
+        None => format!("{doubt}{why}"),
+    }
+}
+
+/// Describes `rule`. Without a driver no step is taken, and the next driver inspects the node
+/// first.
+pub(crate) fn describe_rule(snapshot: &Snapshot, rule: &Rule) -> String {
+    if let (Rule::Step(step), None) = (rule, &snapshot.driver) {
+        return format!(
+            "no driver is running; the next one will inspect the node before {}",
+            step.describe()
+        );
+    }
+    rule.to_string()
+}
+
+/// The stage that an attempt reached, so that a failed one can be shown on the stage track.
+fn reached(stage: &NodeStage) -> StageName {
+    match stage {
+        NodeStage::Failed { remains: Remains::Lease { .. }, .. } => StageName::EndpointKnown,
+        NodeStage::Failed { remains: Remains::Session { .. }, .. } => StageName::BootstrapRunning,
+        NodeStage::Failed { remains: Remains::Nothing, .. } => StageName::New,
+        NodeStage::New
+        | NodeStage::LeaseRequested
+        | NodeStage::LeaseCreated { .. }
+        | NodeStage::EndpointKnown { .. }
+        | NodeStage::BootstrapRunning { .. }
+        | NodeStage::SwactorJoined { .. }
+        | NodeStage::HandedOff { .. }
+        | NodeStage::Dormant { .. }
+        | NodeStage::Destroyed { .. } => stage.name(),
+    }
+}
+
+fn endpoint(endpoint: &Endpoint) -> String {
+    let ports: Vec<String> = endpoint
+        .ports
+        .iter()
+        .map(|(name, port)| format!("{name}={}:{port}", endpoint.host))
+        .collect();
+    if ports.is_empty() { endpoint.host.to_string() } else { ports.join(" ") }
+}

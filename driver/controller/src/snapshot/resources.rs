@@ -1,0 +1,112 @@
+//! Builds the views of volumes, networks and services from a snapshot.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use driver_protocol::{ResourceView, ServiceNodesView};
+use reconciler_core::{
+    desired::{ResourceSpec, ServiceSpec},
+    id::ResourceId,
+    reconcile::{ready_on, resource_demand},
+    resource::{ResourceAction, ResourceRecord, ResourceState, ResourceStatus},
+};
+
+use super::published::Snapshot;
+
+impl Snapshot {
+    /// The volumes, networks and services that exist or are about to, in order of their ids.
+    pub fn resources(&self) -> Vec<ResourceView> {
+        let wanted = self.shape.resources().iter().filter(|_| !self.shape.origin().down);
+        let uncreated = wanted.filter(|(id, _)| self.cluster.resource(id).is_none());
+        let uncreated: Vec<_> =
+            uncreated.map(|(id, spec)| ResourceRecord::new(id.clone(), Arc::clone(spec))).collect();
+        let records = self.cluster.resources().map(AsRef::as_ref).chain(&uncreated);
+        let mut views: BTreeMap<ResourceId, ResourceView> =
+            records.map(|record| (record.id.clone(), self.resource(record))).collect();
+        if !views.is_empty() {
+            for group in self.shape.groups() {
+                for id in group.spec.resources() {
+                    views.entry(id).and_modify(|view| view.used_by.push(group.group.clone()));
+                }
+            }
+        }
+        views.into_values().collect()
+    }
+
+    fn resource(&self, record: &ResourceRecord) -> ResourceView {
+        let declared = self.shape.resources().get(&record.id);
+        let wanted = resource_demand(&self.cluster, &self.shape, &record.id).wanted;
+        let status = record.status(wanted.map(AsRef::as_ref));
+        let spec = Arc::clone(declared.unwrap_or(&record.spec));
+        let delete = || format!("levelhead volume delete {}", record.id.name);
+        // The list shows the snapshots from which lost data can be restored.
+        let list = (status == ResourceStatus::Lost).then(|| "levelhead volume list".to_owned());
+        let location = record.location().filter(|_| record.state != ResourceState::Absent);
+        let nodes = spec.as_service().map(|service| self.nodes_behind(service));
+        ResourceView {
+            id: record.id.clone(),
+            status,
+            declared: declared.is_some(),
+            location: location.map(str::to_owned),
+            used_by: Vec::new(),
+            nodes,
+            reason: match status {
+                ResourceStatus::Ready => summary(&spec, nodes),
+                ResourceStatus::Kept if declared.is_some() => "the run is down".to_owned(),
+                ResourceStatus::Kept => "no longer declared".to_owned(),
+                ResourceStatus::Lost => "its data is gone; restore or delete it".to_owned(),
+                ResourceStatus::Pending
+                | ResourceStatus::Failing
+                | ResourceStatus::Terminating
+                | _ => progress(record, wanted.is_some()),
+            },
+            next: (status == ResourceStatus::Kept).then(delete).or(list),
+            spec,
+            non_exhaustive: (),
+        }
+    }
+
+    fn nodes_behind(&self, service: &ServiceSpec) -> ServiceNodesView {
+        let spec = self.shape.group(&service.group);
+        let group = self.cluster.group(&service.group).zip(spec);
+        ServiceNodesView {
+            ready: group.map_or(0, |(group, spec)| ready_on(group, spec)),
+            want: spec.map_or(0, |it| it.count.saturating_sub(it.power.off_count(it.count))),
+            non_exhaustive: (),
+        }
+    }
+}
+
+/// Describes a resource that is ready.
+fn summary(spec: &ResourceSpec, nodes: Option<ServiceNodesView>) -> String {
+    if let Some((service, ServiceNodesView { ready, want, .. })) = spec.as_service().zip(nodes) {
+        return format!("{ready} of {want} nodes of {} ready", service.group);
+    }
+    if let Some(dns) = spec.as_dns() {
+        return format!("domain {}", dns.domain);
+    }
+    let access = spec.as_volume().map(|volume| format!("access {}", volume.access.as_str()));
+    let external = spec.keys().contains_key("external").then(|| "external".to_owned());
+    let provider = spec.provider().map(|provider| format!("provider {provider}"));
+    [provider, access, external].into_iter().flatten().collect::<Vec<_>>().join(", ")
+}
+
+/// Describes the step that a resource is in, with its error if it failed.
+fn progress(record: &ResourceRecord, is_wanted: bool) -> String {
+    let (verb, doing) = match record.deletion {
+        Some(ResourceAction::BackUpAndRemove) => ("back up and delete", "backed up and deleted"),
+        Some(_) => ("delete", "deleted"),
+        None if !is_wanted => ("remove", "removed"),
+        None if record.is_gone() => ("create", "created"),
+        None => ("update", "updated"),
+    };
+    let is_leaving = record.deletion.is_some() || !is_wanted;
+    match (&record.failure, &record.pending) {
+        (Some(failure), _) => format!("cannot {verb} it: {}", failure.message),
+        (None, Some(_)) => format!("being {doing}"),
+        (None, None) if is_leaving => format!("to be {doing} once no node uses it"),
+        (None, None) if record.state == ResourceState::Lost => {
+            "no longer exists; a driver creates it again".to_owned()
+        }
+        (None, None) => format!("to be {doing}"),
+    }
+}

@@ -1,0 +1,261 @@
+//! Builds the view of a run from a snapshot. The reasons in it come from the decider.
+
+use std::collections::BTreeMap;
+
+use driver_protocol::{
+    DriftView, GroupView, HoldView, OutstandingView, ProviderView, RunView, UpdateView,
+    VIEW_SCHEMA, WaitsForView,
+};
+use reconciler_core::{
+    desired::{GroupKind, RunNodeGroupSpec},
+    drift::classify,
+    id::{GroupId, RevisionDigest},
+    observed::{GroupState, NodeRecord, Rollout, StageName},
+    reconcile::{
+        Outstanding, OutstandingResource, ReconcilePlan, Rule, WaitsFor, Why, held_back, ready_on,
+        reconcile,
+    },
+    redact::arguments,
+};
+
+use super::{
+    node_view::{last_error, nodes},
+    published::Snapshot,
+};
+use crate::operation::{
+    release_hold::{group_hold_view, slot_hold_view},
+    rollback,
+};
+
+impl Snapshot {
+    /// Builds the full view. This takes time proportional to the number of nodes, so readers do it,
+    /// and never a pass.
+    pub fn view(&self) -> RunView {
+        run_view(self)
+    }
+
+    /// The decider's verdict on every slot. Commands beyond the parallelism limit count as waiting.
+    pub(crate) fn decided(&self) -> ReconcilePlan {
+        let mut plan = reconcile(&self.cluster, &self.shape, self.at);
+        let groups = self.cluster.groups().filter(|(_, group)| group.busy() > 0);
+        let records = groups.flat_map(|(_, group)| group.records());
+        let in_flight: Vec<_> = records.filter(|record| record.pending.is_some()).collect();
+        let limits = &self.shape.run_settings().limits;
+        let mut own = limits.providers.clone();
+        let mut take = |record: &NodeRecord| {
+            let Some(left) = own.get_mut(&record.spec.provider) else { return true };
+            std::mem::replace(left, left.saturating_sub(1)) > 0
+        };
+        for record in &in_flight {
+            take(record);
+        }
+        plan.admit_where(|slot, side| {
+            self.cluster.record(slot).and_then(|record| record.side(side)).is_none_or(&mut take)
+        });
+        let all = || {
+            limits.providers.values().fold(self.parallelism, |sum, own| sum.saturating_add(*own))
+        };
+        let places = usize::try_from(limits.total.unwrap_or_else(all)).unwrap_or(usize::MAX);
+        plan.admit(places.saturating_sub(in_flight.len()));
+        plan
+    }
+}
+
+fn run_view(snapshot: &Snapshot) -> RunView {
+    let Snapshot { cluster, shape, history, .. } = snapshot;
+    let standing = snapshot.standing();
+    let (ribbons, outages) = (history.ribbons(), snapshot.outage_lines());
+    let plan = snapshot.decided();
+    let outlook = snapshot.outlook(&plan);
+    let items = outlook.outstanding.iter().map(|one| outstanding(snapshot, one));
+    let items = snapshot.outstanding_resources().into_iter().map(outstanding_resource).chain(items);
+    RunView {
+        schema: VIEW_SCHEMA,
+        run: shape.run.clone(),
+        uuid: shape.uuid,
+        driver: snapshot.driver.clone(),
+        generation: shape.generation,
+        changed_by: snapshot.source.map(|source| source.as_str().to_owned()),
+        changed_who: snapshot.who.as_deref().map(str::to_owned),
+        pass: snapshot.pass,
+        at: snapshot.at,
+        state: snapshot.state_by(&outlook),
+        want: standing.want,
+        ready: standing.ready,
+        due: snapshot.due,
+        ribbon_len: u32::try_from(ribbons.len()).unwrap_or(0),
+        file: snapshot.file_view(),
+        groups: groups(snapshot),
+        nodes: nodes(snapshot, &plan, &ribbons),
+        holds: holds(snapshot),
+        outstanding: items.chain(rollback::rows(shape)).chain(snapshot.expired()).collect(),
+        passes: history.passes().cloned().collect(),
+        events: history.events().collect(),
+        orphans: snapshot.orphans(),
+        providers: cluster
+            .providers()
+            .iter()
+            .map(|(name, provider)| ProviderView {
+                name: name.clone(),
+                listed_at: provider.listed_at,
+                trouble: outages
+                    .get(name)
+                    .map(|lines| lines.join("\n"))
+                    .or_else(|| provider.trouble.as_ref().map(ToString::to_string)),
+                paused_until: provider.paused_until,
+            })
+            .collect(),
+        drift: classify(cluster, shape, snapshot.fence())
+            .iter()
+            .map(DriftView::from)
+            .chain(snapshot.warning_drift())
+            .chain(snapshot.store_warning.as_deref().cloned())
+            .collect(),
+    }
+}
+
+fn groups(snapshot: &Snapshot) -> Vec<GroupView> {
+    let mut views: BTreeMap<GroupId, GroupView> = BTreeMap::new();
+    for spec in snapshot.shape.groups() {
+        views.insert(spec.group.clone(), declared(snapshot, spec));
+    }
+    for (name, group) in snapshot.cluster.groups() {
+        let view = views.remove(name).or_else(|| undeclared(name, group));
+        if let Some(view) = view {
+            let spec = snapshot.shape.group(name).map(AsRef::as_ref);
+            let wanted = spec.map(|spec| spec.revision);
+            let rollout = snapshot.cluster.rollout(name);
+            let update = rollout.map(|rollout| update(rollout, group, wanted));
+            views.insert(name.clone(), GroupView { update, ..observed(view, group, spec) });
+        }
+    }
+    views.into_values().collect()
+}
+
+fn declared(snapshot: &Snapshot, spec: &RunNodeGroupSpec) -> GroupView {
+    let unmet = held_back(&snapshot.cluster, &snapshot.shape, spec);
+    GroupView {
+        group: spec.group.clone(),
+        role: spec.spec.role.clone(),
+        provider: spec.spec.provider.clone(),
+        want: spec.count,
+        ready: 0,
+        held: 0,
+        deleting: 0,
+        failing: 0,
+        orphans: 0,
+        off: spec.power.off_count(spec.count),
+        completed: (spec.policy.kind == GroupKind::Job).then_some(0),
+        after: spec.policy.after.clone(),
+        waits_for: unmet.iter().map(ToString::to_string).collect(),
+        revision: spec.revision.short(),
+        command: arguments(spec.spec.boot.command.iter().map(String::as_str)).collect(),
+        stages: Vec::new(),
+        update: None,
+    }
+}
+
+/// A group that is no longer declared, and whose nodes are being removed.
+fn undeclared(name: &GroupId, group: &GroupState) -> Option<GroupView> {
+    let record = group.records().next()?;
+    Some(GroupView {
+        group: name.clone(),
+        role: record.spec.role.clone(),
+        provider: record.spec.provider.clone(),
+        want: 0,
+        ready: 0,
+        held: 0,
+        deleting: 0,
+        failing: 0,
+        orphans: 0,
+        off: 0,
+        completed: (record.policy.kind == GroupKind::Job).then_some(0),
+        after: record.policy.after.clone(),
+        waits_for: Vec::new(),
+        revision: record.revision.short(),
+        command: arguments(record.spec.boot.command.iter().map(String::as_str)).collect(),
+        stages: Vec::new(),
+        update: None,
+    })
+}
+
+fn observed(view: GroupView, group: &GroupState, spec: Option<&RunNodeGroupSpec>) -> GroupView {
+    let stages = StageName::ALL.into_iter().map(|stage| (stage, group.in_stage(stage)));
+    GroupView {
+        ready: spec.map_or(0, |spec| ready_on(group, spec)),
+        held: group.held() + u32::from(group.hold().is_some()),
+        deleting: group.deleting(),
+        failing: group.failing(),
+        completed: view.completed.map(|_| group.completed()),
+        orphans: group.strays(),
+        stages: stages.filter(|(_, n)| *n > 0).collect(),
+        ..view
+    }
+}
+
+fn update(rollout: &Rollout, group: &GroupState, wanted: Option<RevisionDigest>) -> UpdateView {
+    // Until the first pass after a rollback is confirmed, the rollout is still the failed update.
+    let back = wanted.map_or(rollout.reverts, |wanted| rollout.goes_back(wanted));
+    UpdateView {
+        target: rollout.target.short(),
+        prior: rollout.prior.as_ref().map(|prior| prior.revision.short()),
+        reverts: back,
+        paused: rollout.paused,
+        ready: group.ready_at(rollout.target),
+        deadline: rollout.deadline,
+    }
+}
+
+/// The last error of a slot that is in backoff.
+fn cause(snapshot: &Snapshot, one: &Outstanding) -> Option<String> {
+    let slot = one.slot.as_ref().filter(|_| matches!(one.why, Why::Rung(Rule::Backoff { .. })))?;
+    // The error of a failed creation is only in the events.
+    last_error(snapshot.cluster.record(slot)?).or_else(|| {
+        let subject = checkpoint::model::event::Subject::Slot(slot.clone()).to_string();
+        let mut events = snapshot.history.events();
+        Some(events.find(|event| event.kind == "failure" && event.subject == subject)?.text)
+    })
+}
+
+fn outstanding(snapshot: &Snapshot, one: &Outstanding) -> OutstandingView {
+    let cause = cause(snapshot, one).map(|cause| format!(": {cause}")).unwrap_or_default();
+    let why = format!("{}{cause}", one.why);
+    OutstandingView {
+        subject: one.slot.as_ref().map_or_else(|| one.group.to_string(), ToString::to_string),
+        count: one.count,
+        why: one.slot.iter().fold(why, |why, slot| snapshot.with_outage(slot, why)),
+        waits_for: party(one.waits_for),
+        way_out: one.way_out.clone(),
+    }
+}
+
+fn outstanding_resource(one: OutstandingResource) -> OutstandingView {
+    let (subject, waits_for) = (one.id.to_string(), party(one.waits_for));
+    OutstandingView { subject, count: 1, why: one.why, waits_for, way_out: one.way_out }
+}
+
+const fn party(waits_for: WaitsFor) -> WaitsForView {
+    match waits_for {
+        WaitsFor::Itself => WaitsForView::Itself,
+        WaitsFor::Others => WaitsForView::Others,
+        WaitsFor::Person => WaitsForView::Person,
+    }
+}
+
+fn holds(snapshot: &Snapshot) -> Vec<HoldView> {
+    let mut views = Vec::new();
+    for (name, group) in snapshot.cluster.groups() {
+        if let Some(hold) = group.hold() {
+            views.push(group_hold_view(snapshot.shape.uuid, group, hold, name));
+        }
+        if group.held() == 0 {
+            continue;
+        }
+        for record in group.records() {
+            if let Some(hold) = record.attempts().find_map(|attempt| attempt.hold.as_ref()) {
+                views.push(slot_hold_view(snapshot.shape.uuid, &record.slot, hold));
+            }
+        }
+    }
+    views
+}

@@ -1,0 +1,168 @@
+//! Tracks which slots need a decision, so that a pass costs only as much as what changed.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use executor_dispatch::AvailablePermits;
+use reconciler_core::{
+    desired::ClusterShape,
+    id::{GroupId, LogicalNodeId},
+    observed::{ClusterState, Slots},
+    ownership::Shortage,
+    reconcile::{Parked, ReconcilePlan, reconcile_some},
+    supply::awaits_restart,
+    time::Timestamp,
+};
+
+use super::{
+    capacity::{Admissions, CapacityGate},
+    permit_queue::PermitQueue,
+    state::StateRef,
+};
+
+/// The slots that the next pass decides, and those that wait for something else first.
+#[derive(Default)]
+pub struct Worklist {
+    /// Slots to decide in the next pass.
+    work: Slots,
+    /// Slots that have a command and wait for a permit. Disjoint from `work`.
+    queued: PermitQueue,
+    /// Slots that wait for other slots.
+    parked: Parked,
+    /// Slots that wait for capacity at their provider.
+    shortages: BTreeMap<LogicalNodeId, Shortage>,
+    /// When to retry the slots that wait for a provider.
+    requeue_at: Option<Timestamp>,
+    withheld: Withheld,
+}
+
+/// The groups whose images have yet to pass a supply-chain check.
+#[derive(Default)]
+pub struct Withheld {
+    /// None of their slots is decided.
+    pub updating: BTreeSet<GroupId>,
+    /// Their slots that await a restart are not decided.
+    pub restarting: BTreeSet<GroupId>,
+}
+
+impl Worklist {
+    /// True if no slot waits for a decision or a permit.
+    pub fn is_empty(&self) -> bool {
+        self.work.is_empty() && self.queued.is_empty()
+    }
+
+    pub(crate) const fn requeue_at(&self) -> Option<Timestamp> {
+        self.requeue_at
+    }
+
+    pub(crate) const fn shortages(&self) -> &BTreeMap<LogicalNodeId, Shortage> {
+        &self.shortages
+    }
+
+    pub fn extend(&mut self, slots: Vec<LogicalNodeId>) {
+        self.work.extend(slots);
+    }
+
+    /// Adds the cluster's dirty slots to the worklist and to `changed`. Returns true if there were
+    /// any.
+    pub(crate) fn collect_dirty(
+        &mut self,
+        cluster: &mut ClusterState,
+        changed: &mut Vec<LogicalNodeId>,
+    ) -> bool {
+        let dirty = cluster.take_dirty();
+        let any = !dirty.is_empty();
+        changed.extend(dirty.iter());
+        self.work.merge(dirty);
+        any
+    }
+
+    /// Replaces the withheld groups. Returns those that are free again, whose slots were dropped.
+    pub fn withhold(&mut self, now: Withheld) -> Vec<GroupId> {
+        let before = std::mem::replace(&mut self.withheld, now);
+        let updated = before.updating.difference(&self.withheld.updating);
+        updated.chain(before.restarting.difference(&self.withheld.restarting)).cloned().collect()
+    }
+
+    /// Makes the next decision retry the slots that wait for capacity.
+    pub(crate) fn retry_shortages(&mut self) {
+        self.work.extend(std::mem::take(&mut self.shortages).into_keys());
+    }
+
+    /// True if another pass could start a queued slot. Call it once, after deciding.
+    pub(crate) fn can_advance(&mut self, permits: &AvailablePermits) -> bool {
+        self.queued.can_advance(permits)
+    }
+
+    /// Decides the slots that are due, and keeps those whose command gets no permit or capacity.
+    ///
+    /// Returns the admitted plan and its capacity admissions, or `None` if no slot is due.
+    pub fn reconcile(
+        &mut self,
+        state: StateRef<'_>,
+        permits: &mut AvailablePermits,
+        now: Timestamp,
+    ) -> Option<(ReconcilePlan, Admissions)> {
+        let StateRef { cluster, shape, providers, .. } = state;
+        let mut slots = std::mem::take(&mut self.work);
+        for slot in slots.iter() {
+            self.shortages.remove(&slot);
+        }
+        self.parked.release(cluster, shape, &mut slots);
+        self.queued.pop_into(&mut slots, permits);
+        let Withheld { updating, restarting } = &self.withheld;
+        if !updating.is_empty() || !restarting.is_empty() {
+            let waits = |slot: &LogicalNodeId| {
+                updating.contains(&slot.group)
+                    || (restarting.contains(&slot.group) && awaits_restart(cluster, shape, slot))
+            };
+            slots = slots.iter().filter(|slot| !waits(slot)).collect();
+            // Their timer would otherwise stay in the past.
+            self.requeue_at = None;
+        }
+        if slots.is_empty() {
+            return None;
+        }
+        let mut plan = reconcile_some(cluster, shape, now, &slots);
+        let already_waiting = plan.waiting.len();
+        let mut gate = CapacityGate::new(providers.declared(), cluster, &plan, now);
+        self.queued.admit(&mut plan, cluster, &mut gate, permits);
+        let (admissions, mut shortages) = gate.finish();
+        let refused =
+            plan.waiting.drain(already_waiting..).filter(|slot| !shortages.contains_key(slot));
+        for record in refused.filter_map(|slot| cluster.record(&slot)) {
+            self.queued.push(record);
+        }
+        self.shortages.append(&mut shortages);
+        self.work = plan.waiting.drain(..).collect();
+        self.parked.park(&mut plan.parked);
+        self.requeue_at = plan.requeue_at.filter(|_| !self.work.is_empty());
+        Some((plan, admissions))
+    }
+}
+
+/// Marks the slots of every group that differs between `old` and `shape` as dirty.
+pub(crate) fn mark_changed(cluster: &mut ClusterState, shape: &ClusterShape, old: &ClusterShape) {
+    let names: BTreeSet<GroupId> =
+        old.groups().chain(shape.groups()).map(|group| group.group.clone()).collect();
+    let has_new_placement = old.placement() != shape.placement();
+    for name in names {
+        let (before, after) = (old.group(&name), shape.group(&name));
+        let is_placed = |it: &ClusterShape| {
+            it.group(&name).is_some_and(|group| it.placement().places(&name, &group.spec))
+        };
+        if before != after || (has_new_placement && (is_placed(old) || is_placed(shape))) {
+            cluster.mark_group(&name, after.map_or(0, |group| group.count));
+        }
+    }
+}
+
+/// Marks every existing or declared slot as dirty.
+pub(crate) fn mark_all(cluster: &mut ClusterState, shape: &ClusterShape) {
+    let known: Vec<GroupId> = cluster.groups().map(|(name, _)| name.clone()).collect();
+    for name in known {
+        cluster.mark_group(&name, 0);
+    }
+    for group in shape.groups() {
+        cluster.mark_group(&group.group, group.count);
+    }
+}

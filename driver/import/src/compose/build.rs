@@ -1,0 +1,190 @@
+//! The keys `image` and `build`. Levelhead builds nothing, so `build` becomes a shell command.
+
+use super::project::{Project, Service, rebased};
+use crate::{
+    document::{Table, Value},
+    outcome::Result,
+    template::{Template, Variable},
+    variables::{Variables, is_credential},
+    yaml::Node,
+};
+
+/// The keys of `build` with one value, a list or a mapping, and their options of `docker build`.
+const VALUES: [(&str, &str); 3] =
+    [("target", "--target"), ("network", "--network"), ("shm_size", "--shm-size")];
+const LISTS: [(&str, &str); 5] = [
+    ("tags", "-t"),
+    ("cache_from", "--cache-from"),
+    ("cache_to", "--cache-to"),
+    ("extra_hosts", "--add-host"),
+    ("ssh", "--ssh"),
+];
+const MAPS: [(&str, &str); 2] = [("args", "--build-arg"), ("labels", "--label")];
+
+/// Writes `shape.image`, and returns the command that builds it.
+pub(super) fn image(
+    project: &Project<'_>,
+    service: &Service<'_>,
+    table: &mut Table,
+) -> Result<Option<String>> {
+    let (node, variables) = (service.node, project.variables);
+    let build = node.section(&["build"])?;
+    let image = match (node.get("image"), build) {
+        (Some(image), None) => Some(variables.template(image)?),
+        (image, Some(_)) => variables.setting(image)?,
+        (None, None) => {
+            return Err(node.error(format!("the service `{}` needs `image` or `build`", node.key)));
+        }
+    };
+    let image = image.unwrap_or_else(|| {
+        let name = format!("{}-{}", project.name, service.group).to_lowercase();
+        let words: Vec<&str> = name
+            .split('-')
+            .map(|word| word.trim_matches('_'))
+            .filter(|word| !word.is_empty())
+            .collect();
+        Template::literal(words.join("-"))
+    });
+    table.set("shape.image", Value::text(image.written()));
+    let Some(build) = build else { return Ok(None) };
+    let mut words = vec![format!("docker build -t {}", word(&image, variables))];
+    if let Some(platform) = variables.setting(node.get("platform"))? {
+        words.push(format!("--platform {}", word(&platform, variables)));
+    }
+    options(build, variables, &mut words)?;
+    locate(project, build, &mut words)?;
+    Ok(Some(words.join(" ")))
+}
+
+fn options(build: &Node, variables: &Variables, words: &mut Vec<String>) -> Result<()> {
+    let mut add = |option: &str, value: String| words.push(format!("{option} {value}"));
+    for (key, option) in VALUES {
+        if let Some(value) = variables.setting(build.get(key))? {
+            add(option, word(&value, variables));
+        }
+    }
+    for (key, option) in LISTS {
+        for item in build.get(key).filter(|list| !list.is_map()).map_or(Ok(&[][..]), Node::items)? {
+            add(option, word(&variables.template(item)?, variables));
+        }
+    }
+    for (key, option) in MAPS {
+        for entry in build.entries_of(key)? {
+            entry.accept();
+            // Without a value, `docker` reads the variable of that name, but not from `.env`.
+            let text = match entry.text() {
+                Ok(value) => format!("{}={value}", entry.key),
+                Err(_) if entry.is_null() && variables.is_from_file(&entry.key) => {
+                    format!("{0}=${0}", entry.key)
+                }
+                Err(_) if entry.is_null() => entry.key.clone(),
+                Err(error) => return Err(error),
+            };
+            let value = variables.parse(&text, entry)?;
+            for hidden in value
+                .variables()
+                .iter()
+                .filter(|it| variables.is_from_file(&it.name) && is_credential(&it.name))
+            {
+                entry.note(format!(
+                    "export {} before you build, because the command does not read `.env`",
+                    hidden.name
+                ));
+            }
+            add(option, word(&value, variables));
+        }
+    }
+    for (key, option) in [("no_cache", "--no-cache"), ("pull", "--pull")] {
+        if variables.flag(build.get(key))? == Some(true) {
+            words.push(option.to_owned());
+        }
+    }
+    Ok(())
+}
+
+/// Adds the Dockerfile and the context, as paths from the current directory.
+fn locate(project: &Project<'_>, build: &Node, words: &mut Vec<String>) -> Result<()> {
+    let variables = project.variables;
+    let context =
+        variables.setting(build.get("context"))?.unwrap_or_else(|| Template::literal("."));
+    let value = context.value();
+    let is_remote =
+        value.contains("://") || value.starts_with("git@") || value.starts_with("github.com/");
+    let directory = project.directory.to_string_lossy();
+    let context = if is_remote || value.starts_with(['/', '~']) {
+        context
+    } else {
+        rebased(&context, build.peek("context").unwrap_or(build)).edit(|path| {
+            match (&*directory, path) {
+                ("", _) if path.starts_with('-') => format!("./{path}"),
+                ("", _) => path.to_owned(),
+                (_, "." | "./") => directory.to_string(),
+                _ => format!("{directory}/{}", path.trim_start_matches("./")),
+            }
+        })
+    };
+    if let Some(inline) = build.get("dockerfile_inline") {
+        let lines: Vec<String> = inline
+            .text()?
+            .lines()
+            .map(|line| Ok(word(&variables.parse(line, inline)?, variables)))
+            .collect::<Result<_>>()?;
+        words.insert(0, format!("printf '%s\\n' {} |", lines.join(" ")));
+        words.push("-f -".to_owned());
+    } else if let Some(file) = variables.setting(build.get("dockerfile"))? {
+        // Compose looks for the Dockerfile in the context, and `docker` in the current directory.
+        let is_whole =
+            is_remote || file.value().starts_with('/') || context.as_literal() == Some(".");
+        let within =
+            word(&context.edit(|path| format!("{}/", path.trim_end_matches('/'))), variables);
+        words.push(format!("-f {}{}", if is_whole { "" } else { &within }, word(&file, variables)));
+    }
+    words.push(word(&context, variables));
+    Ok(())
+}
+
+/// Quotes one word for a shell, which expands the variables.
+fn word(template: &Template, variables: &Variables) -> String {
+    let quoted =
+        template.render(quote, |variable| format!("\"{}\"", expansion(variable, variables)));
+    if quoted.is_empty() { "''".to_owned() } else { quoted }
+}
+
+fn quote(text: &str) -> String {
+    if let Some(rest) = text.strip_prefix("~/") {
+        return format!("~/{}", quote(rest));
+    }
+    if text.chars().all(|c| c.is_ascii_alphanumeric() || "_-+=./:,@".contains(c)) {
+        return text.to_owned();
+    }
+    // A command is printed on one line, so a line break is left to `printf`.
+    if text.contains(char::is_control) {
+        let escape = |c: char| {
+            if c.is_ascii_control() || c == '\\' {
+                format!("\\0{:03o}", u32::from(c))
+            } else {
+                c.to_string()
+            }
+        };
+        return format!(
+            "\"$(printf %b {})\"",
+            shell_words::quote(&text.chars().map(escape).collect::<String>())
+        );
+    }
+    format!("'{}'", text.replace('\'', "'\\''"))
+}
+
+/// A variable as it is written between double quotes. A value from `.env` becomes its default.
+fn expansion(variable: &Variable, variables: &Variables) -> String {
+    let escape = |text: &str| {
+        let escaped =
+            |c: char| if "\"$`\\}".contains(c) { format!("\\{c}") } else { c.to_string() };
+        text.chars().map(escaped).collect::<String>()
+    };
+    let name = &variable.name;
+    if variables.is_from_file(name) && !is_credential(name) && !variable.operator.ends_with('+') {
+        return format!("${{{name}:-{}}}", escape(&variable.value()));
+    }
+    let argument = variable.argument.render(escape, |inner| expansion(inner, variables));
+    format!("${{{name}{}{argument}}}", variable.operator)
+}

@@ -1,0 +1,92 @@
+//! Finds the input files, and picks the converter for them.
+
+use std::path::{Path, PathBuf};
+
+use driver_config::{
+    inputs::Inputs,
+    parse::source::{self, Source},
+};
+
+use super::{
+    compose,
+    outcome::{ImportError, Imported, Note, Result},
+    procfile,
+    variables::Variables,
+};
+
+/// The usual names, in order of preference.
+const USUAL: [&str; 6] = [
+    "compose.yaml",
+    "compose.yml",
+    "docker-compose.yaml",
+    "docker-compose.yml",
+    "Procfile",
+    "Procfile.dev",
+];
+
+/// Returns the file with a usual name in `directory`, followed by the override file that Compose
+/// would merge over it.
+///
+/// # Errors
+///
+/// Fails if there is no such file.
+pub fn find_files(directory: &Path) -> Result<Vec<PathBuf>> {
+    let found = USUAL.iter().map(|name| directory.join(name)).find(|path| path.exists());
+    let found = found.ok_or_else(|| {
+        ImportError::general(format!("found none of these files: {}", USUAL.join(", ")))
+    })?;
+    let merged = override_of(&found);
+    Ok([found].into_iter().chain(merged).collect())
+}
+
+fn override_of(file: &Path) -> Option<PathBuf> {
+    file.file_name().filter(|name| is_yaml(file) && USUAL.iter().any(|usual| name == usual))?;
+    let beside =
+        |stem| ["yaml", "yml"].map(|end| file.with_file_name(format!("{stem}.override.{end}")));
+    ["compose", "docker-compose"].into_iter().flat_map(beside).find(|path| path.exists())
+}
+
+/// Converts one Procfile, or Compose files of which each is merged over those before it.
+///
+/// `profiles` are the Compose profiles to enable. Variables stay `${NAME}` in the result; their
+/// values in `inputs` and `.env` only decide what kind of thing a value is, such as a path or a name.
+///
+/// # Errors
+///
+/// Fails if a file cannot be read, is not valid, or exceeds a limit.
+pub fn import(files: &[PathBuf], profiles: &[String], inputs: &Inputs) -> Result<Imported> {
+    let sources: Vec<Source> =
+        files.iter().map(|file| Ok(source::read(file)?)).collect::<Result<_>>()?;
+    let first = sources.first().ok_or_else(|| ImportError::general("no file to import"))?;
+    let directory = first.path.parent().unwrap_or(Path::new(""));
+    let variables = Variables::read(directory, inputs)?;
+    let mut imported = match sources.iter().find(|source| is_procfile(source)) {
+        Some(source) if sources.len() == 1 => procfile::convert(source, directory)?,
+        Some(source) => {
+            let path = source.path.display();
+            return Err(ImportError::general(format!(
+                "{path} is a Procfile, which cannot be merged"
+            )));
+        }
+        None => compose::convert(&sources, directory, profiles, &variables)?,
+    };
+    if let Some(unread) = override_of(&first.path).filter(|_| sources.len() == 1) {
+        let message = "not imported; to merge it, name it after the first file";
+        imported.notes.push(Note::general(&unread, message));
+    }
+    directory.clone_into(&mut imported.directory);
+    Ok(imported)
+}
+
+fn is_yaml(path: &Path) -> bool {
+    path.extension().is_some_and(|end| {
+        ["yaml", "yml", "json"].iter().any(|yaml| end.eq_ignore_ascii_case(yaml))
+    })
+}
+
+/// Decides by the name, or else by the content: only a Compose file has a `services` key.
+fn is_procfile(source: &Source) -> bool {
+    let name = source.path.file_name().unwrap_or_default().to_string_lossy().to_lowercase();
+    let has_services = || source.text.lines().any(|line| line.starts_with("services:"));
+    !is_yaml(&source.path) && (name.contains("procfile") || !has_services())
+}

@@ -1,0 +1,20 @@
+//! Internal: converts a Compose file or a Procfile to a version 2 config file.
+//!
+//! A Compose file is read into a tree whose nodes record that they were used. Whatever the
+//! conversion did not use becomes a [`Note`], so an unknown key cannot be dropped silently.
+//!
+//! May depend on: `driver-config`, `executor-plugin`, `reconciler-core`.
+#![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
+
+mod compose;
+mod document;
+mod files;
+mod names;
+mod outcome;
+mod procfile;
+mod template;
+mod variables;
+mod yaml;
+
+pub use files::{find_files, import};
+pub use outcome::{ImportError, Imported, Note};

@@ -1,0 +1,110 @@
+//! The result of an import: the new file with its notes, or an error.
+
+use std::{
+    fmt,
+    path::{Path, PathBuf},
+};
+
+use driver_config::parse::source::ReadError;
+use executor_plugin::variables::EnvFileError;
+use serde::Serialize;
+
+/// A converted file.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Imported {
+    /// The version 2 file.
+    pub text: String,
+    /// The directory at which its relative paths start. Empty for the current one.
+    pub directory: PathBuf,
+    /// Everything that was changed or not carried over.
+    pub notes: Vec<Note>,
+    /// Shell commands that build the images, to be run in the current directory.
+    pub builds: Vec<String>,
+}
+
+/// Something in the input that was changed or not carried over.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[non_exhaustive]
+pub struct Note {
+    /// The input file.
+    pub file: PathBuf,
+    /// The 1-based line, unless the note is about the whole file.
+    pub line: Option<usize>,
+    /// The path of the key, such as `services.web.logging`.
+    pub key: Option<String>,
+    /// What happened, and what to do instead.
+    pub message: String,
+}
+
+impl Note {
+    /// A note about a whole file.
+    pub(super) fn general(file: &Path, message: impl Into<String>) -> Self {
+        Self { file: file.to_owned(), line: None, key: None, message: message.into() }
+    }
+
+    pub(super) fn at(file: &Path, line: usize, key: &str, message: impl Into<String>) -> Self {
+        Self { line: Some(line), key: Some(key.to_owned()), ..Self::general(file, message) }
+    }
+}
+
+impl fmt::Display for Note {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}", self.file.display())?;
+        if let Some(line) = self.line {
+            write!(f, ":{line}")?;
+        }
+        if let Some(key) = &self.key {
+            write!(f, ": {key}")?;
+        }
+        write!(f, ": {}", self.message)
+    }
+}
+
+/// The input cannot be read, or is not a valid Compose file or Procfile.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{message}")]
+pub struct ImportError {
+    message: String,
+    hint: &'static str,
+}
+
+pub(super) type Result<T> = std::result::Result<T, ImportError>;
+
+impl ImportError {
+    pub(super) fn at(file: &Path, line: usize, message: impl fmt::Display) -> Self {
+        let message = format!("{}:{line}: {message}", file.display());
+        Self { message, hint: "fix that line, then import the file again" }
+    }
+
+    pub(super) fn env_file(file: &Path, error: &EnvFileError) -> Self {
+        Self {
+            message: format!("{}: {error}", file.display()),
+            hint: "fix the env file, then import again",
+        }
+    }
+
+    pub(super) fn general(message: impl Into<String>) -> Self {
+        let hint = "name a Compose file or a Procfile: `levelhead import compose.yaml`";
+        Self { message: message.into(), hint }
+    }
+
+    /// Returns a suggested fix.
+    pub const fn hint(&self) -> &'static str {
+        self.hint
+    }
+}
+
+impl From<ReadError> for ImportError {
+    fn from(error: ReadError) -> Self {
+        match &error {
+            ReadError::Io { source, .. } => Self::general(format!("{error}: {source}")),
+            ReadError::NotUtf8 { .. } | ReadError::Changed { .. } => {
+                Self { message: error.to_string(), hint: error.hint() }
+            }
+            ReadError::Link { .. } | ReadError::NotRegular { .. } | ReadError::TooLarge { .. } => {
+                Self::general(error.to_string())
+            }
+        }
+    }
+}

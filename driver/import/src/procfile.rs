@@ -1,0 +1,172 @@
+//! Converts a Procfile. Each process becomes a group that runs as it would under foreman.
+
+use std::{collections::BTreeSet, path::Path};
+
+use driver_config::parse::{command_line, source::Source};
+use reconciler_core::desired::is_variable_name;
+
+use super::{
+    document::{self, Table, Value},
+    names,
+    outcome::{ImportError, Imported, Note, Result},
+    template::Template,
+};
+
+const WEB: &str = "web";
+const RELEASE: &str = "release";
+const PROCESSES_MAX: usize = 1_000;
+/// The variables that a node has without being given them.
+const PROVIDED: [&str; 10] =
+    ["PATH", "HOME", "LANG", "TZ", "TMPDIR", "USER", "LOGNAME", "PWD", "PORT", "PS"];
+
+struct Process<'a> {
+    line: usize,
+    name: &'a str,
+    command: &'a str,
+}
+
+pub(super) fn convert(source: &Source, directory: &Path) -> Result<Imported> {
+    let processes = parse(source)?;
+    let groups = names::assign(&processes.iter().map(|it| it.name).collect::<Vec<_>>(), &[]);
+    let env_file = if directory.join(".env").is_file() {
+        Value::text(".env")
+    } else {
+        Value::optional_file(".env")
+    };
+    let env_file = Value::List(vec![env_file]);
+    let mut root = Table::root(&names::valid(&names::of_directory(directory)));
+    root.set("env_file", env_file.clone());
+    let (mut tables, mut notes) = (vec![root], Vec::new());
+    for process in &processes {
+        let mut note =
+            |message: &str| notes.push(Note::at(&source.path, process.line, process.name, message));
+        let name = groups.get(process.name).map_or(process.name, String::as_str);
+        if name != process.name {
+            note(&format!("renamed to `{name}`"));
+        }
+        let own_port = own_port(process.command).filter(|_| name == WEB);
+        tables.push(group(process, name, own_port, groups.contains_key(RELEASE), &env_file));
+        if name == RELEASE {
+            note("runs once, and again when its group changes or on `levelhead run release`");
+        } else if let Some(port) = own_port {
+            note(&format!(
+                "gets no service, because it listens on port {port}; use $PORT for updates without downtime"
+            ));
+        } else if name == WEB {
+            let mut service = Table::new("service", WEB);
+            service.set("listen", Value::text("127.0.0.1:${PORT:-5000}"));
+            tables.push(service);
+            if !variables(process.command).contains("PORT") {
+                note("must listen on the port in $PORT, or it never becomes ready");
+            }
+        }
+    }
+    let inherited = "nodes get `.env`, but of your shell's variables only PATH, HOME, LANG, TZ, TMPDIR and those \
+                     in their command; pass another with `boot.env.NAME = \"${NAME}\"`";
+    notes.push(Note::general(&source.path, inherited));
+    Ok(Imported { text: document::render(tables), notes, ..Imported::default() })
+}
+
+fn parse(source: &Source) -> Result<Vec<Process<'_>>> {
+    let mut processes: Vec<Process<'_>> = Vec::new();
+    for (line, text) in (1..).zip(source.text.trim_start_matches('\u{feff}').lines().map(str::trim))
+    {
+        if text.is_empty() || text.starts_with('#') || text.starts_with("//") {
+            continue;
+        }
+        let error = |message: &str| Err(ImportError::at(&source.path, line, message));
+        let (name, command) = text.split_once(':').unwrap_or_default();
+        let (name, command) = (name.trim_end(), command.trim_start());
+        let is_name =
+            !name.is_empty() && name.chars().all(|c| c.is_alphanumeric() || "_-.".contains(c));
+        if !is_name || command.is_empty() || command.contains('\0') {
+            return error("a line of a Procfile must be `NAME: COMMAND`");
+        }
+        if let Some(first) = processes.iter().find(|first| first.name == name) {
+            return error(&format!("the process `{name}` is already on line {}", first.line));
+        }
+        if processes.len() == PROCESSES_MAX {
+            return error(&format!("there are more than {PROCESSES_MAX} processes"));
+        }
+        processes.push(Process { line, name, command });
+    }
+    if processes.is_empty() {
+        return Err(ImportError::general(format!("{} has no processes", source.path.display())));
+    }
+    Ok(processes)
+}
+
+fn group(
+    process: &Process<'_>,
+    name: &str,
+    own_port: Option<u16>,
+    has_release: bool,
+    env_file: &Value,
+) -> Table {
+    let mut table = Table::new("group", name);
+    if name == RELEASE {
+        table.set("kind", Value::text("job"));
+    } else if has_release {
+        table.set("after", Value::fields([(RELEASE, Some(Value::text("completed")))]));
+    }
+    table.set("boot.command", command(process.command));
+    if name == WEB {
+        let fixed =
+            own_port.map(|port| Value::fields([("http", Some(Value::Number(port.into())))]));
+        table.set("boot.ports", fixed.unwrap_or_else(|| Value::List(vec![Value::text("http")])));
+    }
+    table.set("boot.env_file", env_file.clone());
+    let mut env = vec![
+        ("PORT".to_owned(), Value::text("{port}")),
+        ("PS".to_owned(), Value::text("{group}.{index}")),
+    ];
+    let passed = variables(process.command)
+        .into_iter()
+        .filter(|name| !PROVIDED.contains(name) && !name.starts_with("LEVELHEAD_"));
+    env.extend(passed.map(|name| (name.to_owned(), Value::passed_through())));
+    table.set("boot.env", Value::Table(env));
+    if name == WEB {
+        let probe = [("tcp", Some(Value::text("http"))), ("interval", Some(Value::text("1s")))];
+        table.set("policy.probes.readiness", Value::fields(probe));
+    } else if name == RELEASE {
+        table.set("policy.restart.attempts", Value::Number(1));
+    }
+    table
+}
+
+/// The command as a plain string if it needs no shell, or else as an argument of `sh -c`.
+fn command(line: &str) -> Value {
+    let written = Template::literal(line).written_without_placeholders();
+    // A shell would expand these too, although the config file takes them as they are.
+    let is_plain = !line.contains(['$', '?', '[', '!']) && command_line::split(line, false).is_ok();
+    if is_plain {
+        return Value::text(written);
+    }
+    Value::List(vec![Value::text("sh"), Value::text("-c"), Value::text(written)])
+}
+
+/// The upper-case variables that a shell command mentions.
+fn variables(command: &str) -> BTreeSet<&str> {
+    let after_dollars = command.split('$').skip(1).map(|text| text.trim_start_matches('{'));
+    let names = after_dollars
+        .filter_map(|text| text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').next());
+    names.filter(|name| is_variable_name(name) && !name.contains(char::is_lowercase)).collect()
+}
+
+/// The port that a command names itself, as in `-p 3000`, `PORT=3000` or `0.0.0.0:8000`.
+fn own_port(command: &str) -> Option<u16> {
+    if variables(command).contains("PORT") {
+        return None;
+    }
+    let words: Vec<&str> =
+        command.split([' ', '\t', '=', '"', '\'']).filter(|word| !word.is_empty()).collect();
+    words.iter().zip(words.iter().skip(1)).find_map(|(before, word)| {
+        let address = word.trim_start_matches("tcp://").rsplit_once(':');
+        let address = address.filter(|(host, _)| {
+            ["", "0", "0.0.0.0", "127.0.0.1", "localhost", "[::]"].contains(host)
+        });
+        let flagged =
+            ["-p", "--port", "PORT", "runserver", "http.server"].contains(before).then_some(*word);
+        address.map(|(_, port)| port).or(flagged)?.parse().ok().filter(|port| *port > 0)
+    })
+}

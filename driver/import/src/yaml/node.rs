@@ -1,0 +1,235 @@
+//! One value of a YAML file. Reading a node marks it as used.
+
+use std::{
+    cell::{Cell, RefCell},
+    fmt,
+    path::PathBuf,
+    rc::Rc,
+};
+
+use crate::outcome::{ImportError, Result};
+
+/// The most that all files may hold once aliases and `extends` are expanded.
+const EXPANDED_BYTES_MAX: usize = 8 << 20;
+/// What a value counts for besides its text.
+const NODE_BYTES: usize = 32;
+
+/// The file that a node comes from.
+#[derive(Debug)]
+pub(crate) struct Origin {
+    pub(crate) path: PathBuf,
+    /// The directory at which its relative paths start, as seen from the project's directory.
+    pub(crate) base: PathBuf,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) enum Content {
+    Null,
+    /// Any other scalar, as it is written.
+    Text(String),
+    List(Vec<Node>),
+    Map(Vec<Node>),
+}
+
+/// How a value combines with the one that it is merged over.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Merge {
+    Combine,
+    /// The tag `!override`.
+    Replace,
+    /// The tag `!reset`.
+    Remove,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Node {
+    pub(crate) origin: Rc<Origin>,
+    pub(crate) line: usize,
+    /// Its key in the parent mapping. Empty for an item of a list.
+    pub(crate) key: String,
+    pub(crate) content: Content,
+    pub(crate) merge: Merge,
+    /// True if it has or contains an anchor.
+    pub(crate) is_anchored: bool,
+    is_used: Cell<bool>,
+    notes: RefCell<Vec<String>>,
+}
+
+impl Node {
+    pub(crate) fn new(origin: &Rc<Origin>, line: usize, content: Content) -> Self {
+        Self {
+            origin: Rc::clone(origin),
+            line,
+            key: String::new(),
+            content,
+            merge: Merge::Combine,
+            is_anchored: false,
+            is_used: Cell::new(false),
+            notes: RefCell::default(),
+        }
+    }
+
+    /// Another node on the same line.
+    pub(crate) fn sibling(&self, key: &str, content: Content) -> Self {
+        Self { key: key.to_owned(), ..Self::new(&self.origin, self.line, content) }
+    }
+
+    /// The items or entries, without marking anything.
+    pub(crate) fn children(&self) -> &[Self] {
+        match &self.content {
+            Content::List(children) | Content::Map(children) => children,
+            Content::Null | Content::Text(_) => &[],
+        }
+    }
+
+    /// The entry `key`, without marking anything.
+    pub(crate) fn peek(&self, key: &str) -> Option<&Self> {
+        self.children().iter().find(|child| child.key == key)
+    }
+
+    pub(crate) const fn is_null(&self) -> bool {
+        matches!(self.content, Content::Null)
+    }
+
+    pub(crate) const fn is_text(&self) -> bool {
+        matches!(self.content, Content::Text(_))
+    }
+
+    pub(crate) const fn is_map(&self) -> bool {
+        matches!(self.content, Content::Map(_))
+    }
+
+    /// The entry `key`, unless it is null. The entry itself counts as used only once it is read.
+    pub(crate) fn get(&self, key: &str) -> Option<&Self> {
+        self.is_used.set(true);
+        let child = self.peek(key)?;
+        if child.is_null() {
+            child.accept();
+            return None;
+        }
+        Some(child)
+    }
+
+    /// The mapping at a path of keys.
+    pub(crate) fn section(&self, path: &[&str]) -> Result<Option<&Self>> {
+        let mut node = self;
+        for key in path {
+            let Some(child) = node.get(key) else { return Ok(None) };
+            child.entries()?;
+            node = child;
+        }
+        Ok(Some(node))
+    }
+
+    /// The entry `key`, which must be there.
+    pub(crate) fn require(&self, key: &str) -> Result<&Self> {
+        self.entries()?;
+        self.get(key).ok_or_else(|| self.error(format!("{} needs `{key}`", self.subject())))
+    }
+
+    pub(crate) fn text(&self) -> Result<&str> {
+        self.is_used.set(true);
+        let Content::Text(text) = &self.content else {
+            return Err(self.wrong_type("a string or a number"));
+        };
+        Ok(text)
+    }
+
+    pub(crate) fn items(&self) -> Result<&[Self]> {
+        self.is_used.set(true);
+        let Content::List(items) = &self.content else { return Err(self.wrong_type("a list")) };
+        Ok(items)
+    }
+
+    /// The entries of a mapping. Null is an empty one.
+    pub(crate) fn entries(&self) -> Result<&[Self]> {
+        self.is_used.set(true);
+        if self.is_map() || self.is_null() {
+            Ok(self.children())
+        } else {
+            Err(self.wrong_type("a mapping"))
+        }
+    }
+
+    /// The items of the list `key`, if there is one.
+    pub(crate) fn items_of(&self, key: &str) -> Result<&[Self]> {
+        self.get(key).map_or(Ok(&[]), Self::items)
+    }
+
+    /// The entries of the mapping `key`, if there is one.
+    pub(crate) fn entries_of(&self, key: &str) -> Result<&[Self]> {
+        self.get(key).map_or(Ok(&[]), Self::entries)
+    }
+
+    pub(crate) fn is_used(&self) -> bool {
+        self.is_used.get()
+    }
+
+    /// Marks the node and everything in it as used.
+    pub(crate) fn accept(&self) {
+        self.is_used.set(true);
+        self.children().iter().for_each(Self::accept);
+    }
+
+    /// Tells the user something about this node.
+    pub(crate) fn note(&self, message: impl Into<String>) {
+        self.is_used.set(true);
+        self.notes.borrow_mut().push(message.into());
+    }
+
+    /// Reports the whole node as not carried over.
+    pub(crate) fn skip(&self, reason: impl fmt::Display) {
+        self.accept();
+        self.note(format!("not imported: {reason}"));
+    }
+
+    pub(crate) fn notes(&self) -> Vec<String> {
+        self.notes.borrow().clone()
+    }
+
+    pub(crate) fn error(&self, message: impl fmt::Display) -> ImportError {
+        ImportError::at(&self.origin.path, self.line, message)
+    }
+
+    pub(crate) fn wrong_type(&self, wanted: &str) -> ImportError {
+        self.error(format!("{} must be {wanted}", self.subject()))
+    }
+
+    fn subject(&self) -> String {
+        if self.key.is_empty() { "this item".to_owned() } else { format!("`{}`", self.key) }
+    }
+
+    /// The number of levels in the node.
+    pub(crate) fn height(&self) -> usize {
+        1 + self.children().iter().map(Self::height).max().unwrap_or_default()
+    }
+
+    fn bytes(&self) -> usize {
+        let text = if let Content::Text(text) = &self.content { text.len() } else { 0 };
+        NODE_BYTES + self.key.len() + text + self.children().iter().map(Self::bytes).sum::<usize>()
+    }
+}
+
+/// Limits how much the input may expand, which stops alias bombs.
+#[derive(Debug, Default)]
+pub(crate) struct Budget {
+    spent: usize,
+}
+
+impl Budget {
+    /// Counts `node`. The error points to `place`.
+    pub(crate) fn spend(&mut self, node: &Node, place: &Node) -> Result<()> {
+        self.spent += node.bytes();
+        if self.spent > EXPANDED_BYTES_MAX {
+            let limit = EXPANDED_BYTES_MAX >> 20;
+            return Err(place.error(format!(
+                "the file expands to more than {limit} MiB; check its aliases and `extends`"
+            )));
+        }
+        Ok(())
+    }
+
+    pub(crate) fn copy(&mut self, node: &Node, place: &Node) -> Result<Node> {
+        self.spend(node, place).map(|()| node.clone())
+    }
+}

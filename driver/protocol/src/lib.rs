@@ -1,0 +1,82 @@
+//! Internal: the requests and views that pass between the front ends and the driver.
+//!
+//! They are plain data with stable JSON names. Free text in them is already redacted.
+//!
+//! May depend on: `checkpoint`, `executor-plugin`, `reconciler-core`.
+#![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
+
+mod change;
+pub mod consent;
+pub mod cost;
+mod delta;
+pub mod difference;
+mod drift;
+mod explain;
+pub mod health;
+pub mod hosts;
+pub mod images;
+mod journal;
+mod limits;
+pub mod maintenance;
+mod orphans;
+pub mod plan;
+mod recovery;
+pub mod refusal;
+mod request;
+pub mod requester;
+pub mod resource;
+mod run;
+pub mod support;
+pub mod trace;
+pub mod usage;
+mod watch;
+
+pub use crate::{
+    hosts::{HostAction, HostPlacement, HostView},
+    images::{ImageView, ImagesView, PrunedView},
+    limits::{LimitsView, RestartBudgetView},
+    maintenance::{DeferredView, MaintenanceView, OutsideWindow, WindowView},
+    orphans::{OrphanDetails, OrphansView},
+    support::BundleView,
+    trace::{TraceExportView, TraceStepView, TraceView},
+    usage::{GroupUsage, NodeUsage, UsageView},
+};
+pub use change::{Change, FleetEdit};
+pub use checkpoint::etcd::{Drivers, Member};
+pub use consent::Consent;
+pub use cost::{
+    dollars::Dollars,
+    plan::PlanCostView,
+    run::{CostView, GroupCostView},
+};
+pub use delta::RunDelta;
+pub use difference::{Difference, diff};
+pub use drift::DriftView;
+pub use executor_plugin::logs::{
+    LogBatch, LogLine, LogNotice, LogNoticeKind, LogOrigin, LogQuery, LogRun,
+};
+pub use explain::{BlockerView, ExplainView, FactValue, FactView, Moment, PastView};
+pub use health::{HealthView, ReadyView};
+pub use journal::{EventsView, OperationStepView, OperationView};
+pub use plan::{
+    inputs::Basis,
+    model::{
+        BoundView, ChangeKind, ChangeView, DemandView, ImpactView, PlanGroupView, PlanView,
+        StepView,
+    },
+    resource_change::ResourceChangeView,
+};
+pub use recovery::{
+    CheckpointView, OwnerView, RecoveryOperationView, RecoveryStepView, RecoveryView,
+    ShownOperationView, UnreadOperationView,
+};
+pub use request::{
+    AcceptedView, Edit, ExecRequest, OutputView, RecoveryVerb, Refusal, RefusalKind, ReleaseView,
+};
+pub use requester::{Frontend, Requester};
+pub use resource::{ResourceView, ServiceNodesView};
+pub use run::{
+    DriverView, EventView, FileView, GroupView, HoldView, NodeView, OrphanView, OutstandingView,
+    PassView, ProviderView, RunState, RunView, SurgeView, UpdateView, VIEW_SCHEMA, WaitsForView,
+};
+pub use watch::WatchLine;

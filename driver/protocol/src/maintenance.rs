@@ -1,0 +1,95 @@
+//! The state of a run's maintenance windows, in serializable form.
+
+use reconciler_core::{desired::Disruptions, time::Timestamp};
+use serde::{Deserialize, Serialize};
+
+use crate::request::{Refusal, RefusalKind};
+
+/// The windows in force, and the change that waits for one.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MaintenanceView {
+    /// The time zone of the windows.
+    pub timezone: String,
+    /// True if any window is open.
+    pub open: bool,
+    /// One line that says what is allowed now, or when the next window opens.
+    pub summary: String,
+    /// The windows, in the order of the file.
+    pub windows: Vec<WindowView>,
+    /// The change of the config file that was deferred.
+    pub deferred: Option<DeferredView>,
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub non_exhaustive: (),
+}
+
+/// A window, with its current or else its next opening.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WindowView {
+    /// The days on which it opens, such as `sat`.
+    pub days: Vec<String>,
+    /// The local time at which it opens, such as `02:00`.
+    pub at: String,
+    /// How long it stays open.
+    pub length_ms: u64,
+    /// The kinds of change that it allows.
+    pub allow: Disruptions,
+    /// True if it is open.
+    pub open: bool,
+    /// The start of the opening. `None` if the time zone is unknown.
+    pub opens_at: Option<Timestamp>,
+    /// The end of the opening.
+    pub closes_at: Option<Timestamp>,
+    /// When it next opens or closes, in its time zone.
+    pub summary: String,
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub non_exhaustive: (),
+}
+
+/// A change of the config file that was not applied because no window was open.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DeferredView {
+    /// The kinds of change that it makes.
+    pub kinds: Disruptions,
+    /// When it was deferred.
+    pub since: Timestamp,
+    /// When a driver applies it. `None` if it is cancelled, or no window allows it.
+    pub until: Option<Timestamp>,
+    /// True if it was cancelled.
+    pub cancelled: bool,
+    /// The same on one line.
+    pub summary: String,
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub non_exhaustive: (),
+}
+
+/// The reason that a plan cannot be applied now without an override.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OutsideWindow {
+    /// The kinds of change that it makes.
+    pub kinds: Disruptions,
+    /// When they are next allowed. `None` if no window allows them.
+    pub until: Option<Timestamp>,
+    /// The same on one line.
+    pub summary: String,
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub non_exhaustive: (),
+}
+
+impl OutsideWindow {
+    /// The refusal of the plan.
+    pub fn refusal(&self) -> Refusal {
+        let hint = "to apply it now, add --override-maintenance REASON".to_owned();
+        let (kind, message) = (RefusalKind::Forbidden, self.summary.clone());
+        Refusal { kind, message, moved: Vec::new(), hint: Some(hint) }
+    }
+}
+
+/// The response of `GET /v1/maintenance`.
+#[derive(Serialize, Deserialize)]
+pub struct MaintenanceBody {
+    pub maintenance: Option<MaintenanceView>,
+}

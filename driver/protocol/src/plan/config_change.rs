@@ -1,0 +1,48 @@
+//! A config key that a plan changes. These are for display, and are not part of the plan hash.
+
+use reconciler_core::id::GroupId;
+use serde::{Deserialize, Serialize};
+
+/// One added, removed or changed key. The values are formatted for display.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ConfigChange {
+    /// The full key, such as `group.web.boot.env.VERSION`.
+    key: String,
+    old: Option<String>,
+    new: Option<String>,
+    forces_replacement: bool,
+}
+
+impl ConfigChange {
+    /// A changed key of `group`, or of the run. An empty value means that the key is absent.
+    pub fn new(
+        group: Option<&GroupId>,
+        key: &str,
+        values: [String; 2],
+        forces_replacement: bool,
+    ) -> Self {
+        let key = group.map_or_else(|| key.to_owned(), |group| format!("group.{group}.{key}"));
+        let [old, new] = values.map(|value| (!value.is_empty()).then_some(value));
+        Self { key, old, new, forces_replacement }
+    }
+
+    /// The group's name and the key within it, or `None` for a key outside the groups.
+    fn in_group(&self) -> Option<(&str, &str)> {
+        self.key.strip_prefix("group.")?.split_once('.')
+    }
+
+    /// The group that the key belongs to.
+    pub(super) fn group(&self) -> Option<&str> {
+        self.in_group().map(|(group, _)| group)
+    }
+
+    pub fn line(&self) -> String {
+        let key = self.in_group().map_or(self.key.as_str(), |(_, key)| key);
+        let note = if self.forces_replacement { " (forces replacement)" } else { "" };
+        match (self.old.as_deref(), self.new.as_deref()) {
+            (Some(old), Some(new)) => format!("~ {key}: {old} -> {new}{note}"),
+            (Some(old), None) => format!("- {key}: {old}{note}"),
+            (None, new) => format!("+ {key}: {}{note}", new.unwrap_or_default()),
+        }
+    }
+}

@@ -1,0 +1,414 @@
+//! The types of a plan, and the checks on a saved one.
+
+use std::collections::BTreeMap;
+
+use reconciler_core::{
+    canonical::Canon,
+    desired::Demand,
+    effect::CommandKind,
+    id::{
+        AttemptId, Fence, Generation, GroupId, IdempotencyKey, LogicalNodeId, PlanHash, PlanSerial,
+        RevisionDigest, SessionId, Uuid,
+    },
+    plan::{Impact, PlanHeader, PlanStep, StepKey, StoredPlan, StoredPlanError},
+    time::Millis,
+};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::{extras, legacy};
+use crate::{Refusal, RefusalKind, drift::DriftView, refusal::refuse};
+
+/// The kind of change that a plan makes to a slot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ChangeKind {
+    /// A node is created in an empty slot.
+    Create,
+    /// A node is replaced by one of another revision.
+    Replace,
+    /// A node that is still starting or has failed is brought to readiness.
+    Repair,
+    /// A node is destroyed.
+    Destroy,
+    /// A workload is stopped. Its node keeps its lease.
+    Stop,
+    /// The workload of a stopped node is started.
+    Start,
+    /// A workload is restarted.
+    Restart,
+    /// Nothing happens yet: the slot waits for a timer, for its turn, or for other nodes.
+    Waits,
+    /// Nothing can happen until the hold on the slot or its group is released.
+    Held,
+}
+
+/// The change to one slot.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ChangeView {
+    /// The slot.
+    pub slot: LogicalNodeId,
+    /// The kind of change.
+    pub kind: ChangeKind,
+    /// True if the node is currently ready.
+    pub ready: bool,
+    /// The reason, in one line.
+    pub why: String,
+}
+
+/// The effect of a plan's update on the availability of a group.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ImpactView {
+    /// Why this update mode is used: `requested-rolling` or `requested-recreate`.
+    pub reason: String,
+    /// The number of nodes that are replaced.
+    pub replaced: u32,
+    /// The lowest number of ready nodes during the update.
+    pub minimum_available: u32,
+    /// The highest number of attempts that exist at once during the update.
+    pub peak: u32,
+    /// True if nodes are ready now, and none is at some point during the update.
+    pub downtime: bool,
+    /// A one-line description.
+    pub summary: String,
+}
+
+/// One group within a plan.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PlanGroupView {
+    /// The group's name.
+    pub group: GroupId,
+    /// The node count before.
+    pub from: u32,
+    /// The node count after.
+    pub to: u32,
+    /// The changes to its slots, in slot order. Unchanged slots are left out.
+    pub changes: Vec<ChangeView>,
+    /// The number of unchanged nodes.
+    pub unchanged: u32,
+    /// The effect on availability, if nodes are replaced.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub impact: Option<ImpactView>,
+}
+
+/// One step of a plan.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StepView {
+    /// The step's key, unique within the plan.
+    pub key: String,
+    /// The slot.
+    pub slot: LogicalNodeId,
+    /// The action.
+    pub action: String,
+    /// The keys of the steps that must succeed first.
+    pub after: Vec<String>,
+    /// The attempt that the step acts on.
+    pub attempt: Uuid,
+    /// The precondition. No other effect may be in flight for the attempt.
+    pub requires: String,
+    /// The postcondition.
+    pub brings: String,
+    /// The time limit in milliseconds.
+    pub timeout_ms: u64,
+    /// The key by which a provider recognises a repeated request.
+    pub idempotency_key: IdempotencyKey,
+    /// The command that undoes the step, if there is one.
+    pub inverse: Option<String>,
+    /// The bootstrap session that the step applies to, if any.
+    #[serde(default)]
+    pub session: Option<SessionId>,
+    /// The attempt's revision, which is a key of [`BoundView::specs`].
+    pub revision: RevisionDigest,
+    /// The wave in which the step may run. A wave has at most `parallelism` steps.
+    pub wave: u32,
+}
+
+/// The inputs that a plan is bound to, apart from its generations and serial.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BoundView {
+    /// The run.
+    pub run: Uuid,
+    /// The last fence that was durable when the plan was made.
+    pub fence: Fence,
+    /// The maximum number of effects in flight.
+    pub parallelism: u32,
+    /// The digest of the desired shape.
+    pub spec: PlanHash,
+    /// The digest of the observed state.
+    pub observation: PlanHash,
+    /// The text behind that digest: one JSON line per attempt, per group with a hold or orphans,
+    /// and per paused update. In memory, but not in JSON, a first line that starts with `#` holds
+    /// newer fields, such as [`PlanView::resources`]. The digest does not cover that line.
+    #[serde(default)]
+    pub observed: String,
+    /// The digest of the providers' capabilities and options.
+    pub capability: PlanHash,
+    /// The redacted node spec of each revision that the steps use.
+    pub specs: BTreeMap<RevisionDigest, Value>,
+}
+
+/// The confirmation that guardrails require for a plan.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DemandView {
+    /// `yes`, or `name` if a name must be typed.
+    pub confirm: String,
+    /// The name to type: the group's if only one group's guardrails require it, otherwise the
+    /// run's.
+    pub name: String,
+    /// The reasons, as written in the config file.
+    pub reasons: Vec<String>,
+}
+
+impl DemandView {
+    /// The value for `--typed` that meets this demand.
+    pub fn word(&self) -> &str {
+        if self.confirm == Demand::Name.as_str() { &self.name } else { Demand::Yes.as_str() }
+    }
+
+    /// Checks that `typed` meets this demand.
+    ///
+    /// # Errors
+    /// Fails with the confirmation that is required, and a hint on how to give it.
+    pub fn check(&self, typed: Option<&str>) -> Result<(), Refusal> {
+        let by_name = self.confirm == Demand::Name.as_str();
+        let demand = if by_name { Demand::Name } else { Demand::Yes };
+        if demand.is_met(&self.name, typed) {
+            return Ok(());
+        }
+        let what = match demand {
+            Demand::Yes => "an explicit yes".to_owned(),
+            Demand::Name => format!("typing the name `{}`", self.name),
+        };
+        let text = format!("a guardrail requires {what}: {}", self.reasons.join("; "));
+        let hint = format!("confirm it interactively, or add --typed {}", self.word());
+        Err(Refusal { hint: Some(hint), ..refuse(RefusalKind::Forbidden, text) })
+    }
+}
+
+/// A plan: the changes, the steps that make them, and the hash that confirms them.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PlanView {
+    /// The version of this format.
+    pub schema: u32,
+    /// The hash that confirms the plan. It covers the plan's inputs and steps.
+    pub hash: PlanHash,
+    /// The number of plans confirmed so far.
+    pub serial: PlanSerial,
+    /// The generation that the plan starts from.
+    pub base: Generation,
+    /// The generation that the plan leads to.
+    pub target: Generation,
+    /// Every group that exists before or after the plan.
+    pub groups: Vec<PlanGroupView>,
+    /// The inputs that the plan is bound to.
+    #[serde(flatten, with = "extras")]
+    pub bound: Box<BoundView>,
+    /// The steps in a stable topological order.
+    pub steps: Vec<StepView>,
+    /// Nodes to create.
+    pub create: u32,
+    /// Nodes to replace.
+    pub replace: u32,
+    /// Nodes to repair.
+    pub repair: u32,
+    /// Nodes to destroy.
+    pub destroy: u32,
+    /// Workloads to stop.
+    #[serde(default)]
+    pub stop: u32,
+    /// Stopped workloads to start.
+    #[serde(default)]
+    pub start: u32,
+    /// Workloads to restart.
+    #[serde(default)]
+    pub restart: u32,
+    /// Unchanged nodes.
+    pub unchanged: u32,
+    /// Nodes that wait for a timer, for their turn, or for other nodes.
+    pub waits: u32,
+    /// Nodes that are blocked by a hold.
+    pub held: u32,
+    /// True if the plan changes nothing.
+    pub empty: bool,
+    /// True if the plan is based on the journal alone, without inspecting the nodes. Such a plan
+    /// cannot be applied.
+    #[serde(default)]
+    pub offline: bool,
+    /// The differences between the observed state and the target, in a stable order.
+    #[serde(default)]
+    pub drift: Vec<DriftView>,
+    /// The confirmation that guardrails require in addition to the hash, if any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub demand: Option<DemandView>,
+    /// The id of the image that each group's new nodes run, where it is known.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub images: BTreeMap<GroupId, String>,
+}
+
+impl PlanView {
+    /// Checks that a saved plan still matches its hash and that its steps form an acyclic graph.
+    ///
+    /// The hash does not cover the changes listed per slot. Use [`PlanView::is_shown_as`] to
+    /// compare those with a fresh plan.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the plan was modified after it was made, or if its steps are inconsistent.
+    pub fn check(&self) -> Result<(), StoredPlanError> {
+        let bound = &self.bound;
+        let header = PlanHeader {
+            run: bound.run,
+            base: self.base,
+            target: self.target,
+            fence: bound.fence,
+            serial: self.serial,
+            parallelism: bound.parallelism,
+            spec_digest: bound.spec,
+            observation_digest: bound.observation,
+            capability_digest: bound.capability,
+        };
+        let specs = bound.specs.iter().map(|(revision, spec)| Ok((*revision, canon(spec)?)));
+        let steps = self.steps.iter().map(StepView::step);
+        let impacts = self.groups.iter().filter_map(PlanGroupView::stored_impact);
+        let plan = StoredPlan {
+            header,
+            specs: specs.collect::<Result<_, StoredPlanError>>()?,
+            steps: steps.collect::<Result<_, _>>()?,
+            impacts: impacts.collect::<Result<_, _>>()?,
+        };
+        let read = StoredPlan::read(&plan.canonical(), self.hash)?;
+        let waves = read.waves().map_err(StoredPlanError::Graph)?;
+        if !self.steps.iter().map(|step| step.wave).eq(waves) {
+            return Err(StoredPlanError::Member("wave"));
+        }
+        if PlanHash::of(bound.observed_state().as_bytes()) != bound.observation {
+            return Err(StoredPlanError::Member("observed"));
+        }
+        self.check_sums()
+    }
+
+    /// Checks the totals against the groups.
+    fn check_sums(&self) -> Result<(), StoredPlanError> {
+        let sums = [
+            ("create", ChangeKind::Create, self.create),
+            ("replace", ChangeKind::Replace, self.replace),
+            ("repair", ChangeKind::Repair, self.repair),
+            ("destroy", ChangeKind::Destroy, self.destroy),
+            ("stop", ChangeKind::Stop, self.stop),
+            ("start", ChangeKind::Start, self.start),
+            ("restart", ChangeKind::Restart, self.restart),
+            ("waits", ChangeKind::Waits, self.waits),
+            ("held", ChangeKind::Held, self.held),
+        ];
+        let changes = || self.groups.iter().flat_map(|group| &group.changes);
+        let wrong = sums.iter().find(|(_, kind, total)| {
+            changes().filter(|change| change.kind == *kind).count() != *total as usize
+        });
+        match wrong {
+            Some((name, ..)) => Err(StoredPlanError::Member(name)),
+            None => Ok(()),
+        }
+    }
+
+    /// True if this saved plan describes the same changes as `made`, a fresh plan with the same
+    /// hash.
+    ///
+    /// Drift is ignored, because it varies over time, but changed config keys are compared. The
+    /// wording of release 0.1 is accepted.
+    pub fn is_shown_as(&self, made: &Self) -> bool {
+        let mut saved = Self { drift: made.drift.clone(), ..self.clone() };
+        for (saved, made) in saved.groups.iter_mut().zip(&made.groups) {
+            saved.update_wording(made);
+        }
+        // Plans that release 0.1 saved have none of the newer fields, and no resources.
+        if saved.bound.extras() == extras::PlanExtras::default() && made.resources().is_empty() {
+            saved.bound.set_extras(&made.bound.extras());
+        }
+        saved == *made
+    }
+}
+
+impl ImpactView {
+    #[doc(hidden)]
+    pub fn of(impact: &Impact) -> Self {
+        Self {
+            reason: impact.reason().to_owned(),
+            replaced: impact.replaced,
+            minimum_available: impact.minimum_available,
+            peak: impact.peak,
+            downtime: impact.downtime,
+            summary: impact.summary(),
+        }
+    }
+}
+
+impl PlanGroupView {
+    /// The hashed form of the impact. Fails if the summary does not match the numbers.
+    pub(super) fn stored_impact(&self) -> Option<Result<Impact, StoredPlanError>> {
+        let view = self.impact.as_ref()?;
+        let Some(mode) = Impact::mode_of(&view.reason) else {
+            return Some(Err(StoredPlanError::Member("reason")));
+        };
+        let impact = Impact {
+            group: self.group.clone(),
+            mode,
+            desired: self.to,
+            replaced: view.replaced,
+            minimum_available: view.minimum_available,
+            peak: view.peak,
+            downtime: view.downtime,
+        };
+        let same = view.summary == impact.summary() || view.summary == legacy::summary(&impact);
+        Some(if same { Ok(impact) } else { Err(StoredPlanError::Member("summary")) })
+    }
+}
+
+impl StepView {
+    fn step(&self) -> Result<PlanStep, StoredPlanError> {
+        let wrong = StoredPlanError::Member;
+        let key: StepKey = self.key.parse().map_err(|_bad| wrong("key"))?;
+        let after = self.after.iter().map(|key| key.parse().map_err(|_bad| wrong("after")));
+        let inverse = self
+            .inverse
+            .as_deref()
+            .map(|name| CommandKind::from_name(name).ok_or(wrong("inverse")));
+        let step = PlanStep {
+            slot: key.slot,
+            attempt: AttemptId { ordinal: key.ordinal, uuid: self.attempt },
+            action: key.action,
+            repeat: key.repeat,
+            after: after.collect::<Result<_, _>>()?,
+            requires: self.requires.parse().map_err(|_bad| wrong("requires"))?,
+            brings: self.brings.parse().map_err(|_bad| wrong("brings"))?,
+            timeout: Millis::new(self.timeout_ms),
+            inverse: inverse.transpose()?,
+            revision: self.revision,
+            session: self.session,
+        };
+        // Derived fields must match the fields that the hash covers.
+        if self.slot != step.slot {
+            return Err(wrong("slot"));
+        }
+        if self.action != step.action.as_str() {
+            return Err(wrong("action"));
+        }
+        if self.idempotency_key != step.idempotency_key() {
+            return Err(wrong("idempotency_key"));
+        }
+        Ok(step)
+    }
+}
+
+fn canon(value: &Value) -> Result<Canon, StoredPlanError> {
+    Ok(match value {
+        Value::Null => Canon::Null,
+        Value::Bool(value) => Canon::Bool(*value),
+        Value::String(text) => Canon::text(text),
+        Value::Number(_) => return Err(StoredPlanError::Member("specs")),
+        Value::Array(items) => Canon::List(items.iter().map(canon).collect::<Result<_, _>>()?),
+        Value::Object(members) => {
+            let members = members.iter().map(|(name, value)| Ok((name.as_str(), canon(value)?)));
+            Canon::object(members.collect::<Result<Vec<_>, StoredPlanError>>()?)
+        }
+    })
+}

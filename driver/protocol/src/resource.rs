@@ -1,0 +1,66 @@
+//! The state of a volume, network or service in serializable form.
+
+use std::sync::Arc;
+
+use reconciler_core::{
+    desired::ResourceSpec,
+    id::{GroupId, ResourceId},
+    resource::ResourceStatus,
+};
+use serde::{Deserialize, Serialize};
+
+/// The state of a volume, network or service.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ResourceView {
+    /// The resource, such as `volume.data`.
+    pub id: ResourceId,
+    /// Its status.
+    pub status: ResourceStatus,
+    /// Its declared spec, or the last one that was applied if it is no longer declared.
+    pub spec: Arc<ResourceSpec>,
+    /// True if the live shape declares it.
+    pub declared: bool,
+    /// Where it is: the `HOST:PORT` of a service, the name of a network at its backend, or the
+    /// directory or backend name of a volume. `None` until it has been created.
+    pub location: Option<String>,
+    /// The groups that mount it, join it or are given its address.
+    pub used_by: Vec<GroupId>,
+    /// For a service, the nodes behind it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub nodes: Option<ServiceNodesView>,
+    /// A one-line explanation of its status.
+    pub reason: String,
+    /// The command that deletes a kept volume or clears a lost one.
+    pub next: Option<String>,
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub non_exhaustive: (),
+}
+
+/// The nodes behind a service.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ServiceNodesView {
+    /// The number of ready nodes.
+    pub ready: u32,
+    /// The number of desired nodes, excluding stopped ones.
+    pub want: u32,
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub non_exhaustive: (),
+}
+
+/// The `resources` field that the API adds to a snapshot or a watch line, and the body of
+/// `GET /v1/resources`.
+#[derive(Debug, Deserialize)]
+pub struct ResourcesField {
+    pub resources: Option<Vec<ResourceView>>,
+}
+
+/// A released JSON object with a `resources` field added.
+#[derive(Debug, Serialize)]
+pub struct WithResources<'a, T> {
+    #[serde(flatten)]
+    pub released: T,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub resources: Option<&'a [ResourceView]>,
+}

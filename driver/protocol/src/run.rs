@@ -1,0 +1,396 @@
+//! A snapshot of a run in serializable form.
+
+use reconciler_core::{
+    desired::Gates,
+    effect::ActionKind,
+    hold::HoldCode,
+    id::{Fence, Generation, GroupId, LogicalNodeId, PassNumber, ProviderName, RunName, Uuid},
+    observed::StageName,
+    reconcile::Why,
+    time::Timestamp,
+};
+use serde::{Deserialize, Serialize};
+
+use super::drift::DriftView;
+
+/// The version of the JSON format. Adding fields does not change it.
+pub const VIEW_SCHEMA: u32 = 1;
+
+/// The overall state of a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum RunState {
+    /// Every desired node is ready, and there are no others.
+    Converged,
+    /// Work is in progress.
+    Converging,
+    /// The run cannot converge until an operator acts. The cause is a hold, a paused or rolled-back
+    /// update, a dependency that cannot be met, or an orphan.
+    Held,
+    /// No driver is running. The view comes from the journal.
+    Unattended,
+}
+
+/// The driver that supervises a run.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DriverView {
+    /// The process ID.
+    pub pid: u32,
+    /// When it started supervising the run.
+    pub since: Timestamp,
+    /// The driver's fence.
+    pub fence: Fence,
+    /// The Levelhead version.
+    pub version: String,
+}
+
+/// The config file, compared with the live shape.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FileView {
+    /// The path of the file.
+    pub path: String,
+    /// The error in its current content, if any.
+    pub problem: Option<String>,
+    /// Groups whose count differs, as (group, file count, live count).
+    pub differs: Vec<(GroupId, u32, u32)>,
+    /// Groups whose number of stopped nodes differs, as (group, file number, live number).
+    #[serde(default)]
+    pub off_differs: Vec<(GroupId, u32, u32)>,
+    /// Groups whose revision differs, such as after a rollback, as (group, short file revision,
+    /// short live revision).
+    #[serde(default)]
+    pub revised: Vec<(GroupId, String, String)>,
+}
+
+/// The state of a group.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GroupView {
+    /// The group's name.
+    pub group: GroupId,
+    /// The role of its nodes.
+    pub role: String,
+    /// The provider of its nodes.
+    pub provider: ProviderName,
+    /// The desired number of nodes.
+    pub want: u32,
+    /// The number of ready nodes, excluding stopped ones.
+    pub ready: u32,
+    /// The number of slots on hold.
+    pub held: u32,
+    /// The number of nodes being deleted.
+    pub deleting: u32,
+    /// The number of slots that failed and have not recovered yet.
+    pub failing: u32,
+    /// The number of orphans that count towards the group's size.
+    pub orphans: u32,
+    /// The number of stopped slots.
+    #[serde(default)]
+    pub off: u32,
+    /// For a job, the number of completed nodes.
+    #[serde(default)]
+    pub completed: Option<u32>,
+    /// The groups that it depends on, each with the required condition.
+    #[serde(default)]
+    pub after: Gates,
+    /// The unmet dependencies that its nodes are waiting for.
+    #[serde(default)]
+    pub waits_for: Vec<String>,
+    /// The short digest of its revision.
+    pub revision: String,
+    /// The workload's command, as declared.
+    pub command: Vec<String>,
+    /// The number of slots in each stage, in lifecycle order. Empty stages are left out.
+    pub stages: Vec<(StageName, u32)>,
+    /// The update in progress, if any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub update: Option<UpdateView>,
+}
+
+/// An update in progress.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UpdateView {
+    /// The short digest of the target revision.
+    pub target: String,
+    /// The short digest of the previous revision, if any. It is the rollback target.
+    pub prior: Option<String>,
+    /// True if this is the rollback of a failed update.
+    pub reverts: bool,
+    /// True if the update is paused.
+    pub paused: bool,
+    /// The number of ready nodes at the target revision.
+    pub ready: u32,
+    /// The time at which the update fails unless another node becomes ready.
+    pub deadline: Option<Timestamp>,
+}
+
+/// A slot's second attempt during an update: the new candidate, or the old node being deleted.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SurgeView {
+    /// The attempt number within the slot.
+    pub attempt: u64,
+    /// The attempt's stage.
+    pub stage: StageName,
+    /// True if it was replaced and is being deleted. Otherwise it is a candidate.
+    pub deleting: bool,
+    /// A one-line explanation of its state.
+    pub reason: String,
+    /// The last error, redacted.
+    pub last_error: Option<String>,
+    /// The provider's ID for the lease.
+    pub lease: Option<String>,
+}
+
+/// The state of a slot.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "each is an independent JSON field")]
+pub struct NodeView {
+    /// The slot's name.
+    pub slot: LogicalNodeId,
+    /// The stage of its current attempt.
+    pub stage: StageName,
+    /// The furthest stage that this attempt has reached.
+    pub reached: StageName,
+    /// True if the node is ready.
+    pub ready: bool,
+    /// True if the node is being deleted.
+    pub deleting: bool,
+    /// True if the node is stopped.
+    #[serde(default)]
+    pub off: bool,
+    /// True if the node belongs to a job and its workload succeeded.
+    #[serde(default)]
+    pub completed: bool,
+    /// The code of its hold, if any.
+    pub hold: Option<HoldCode>,
+    /// The attempt number within the slot.
+    pub attempt: u64,
+    /// When it entered the stage.
+    pub since: Timestamp,
+    /// The effect in flight, if any.
+    pub pending: Option<ActionKind>,
+    /// The number of consecutive failures.
+    pub failures: u32,
+    /// When its next timer is due, if it has one.
+    pub due: Option<Timestamp>,
+    /// A one-line explanation of its state.
+    pub reason: String,
+    /// The last error, redacted.
+    pub last_error: Option<String>,
+    /// The node's address, as `host:port` with named ports.
+    pub endpoint: Option<String>,
+    /// The provider's ID for the lease.
+    pub lease: Option<String>,
+    /// The slot's other attempt during an update.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub second: Option<SurgeView>,
+    /// Recent history, with one letter per pass, oldest first. See [`RunView::ribbon_len`].
+    pub ribbon: String,
+}
+
+impl NodeView {
+    /// Splits the reason of a placed node, which starts with `on LOCATION: `, into the location and
+    /// the rest. A location is `PROVIDER` or `PROVIDER/HOST`.
+    pub fn location_and_reason(&self) -> (Option<&str>, &str) {
+        let parts = self.reason.strip_prefix("on ").and_then(|rest| rest.split_once(": "));
+        parts.map_or((None, &self.reason), |(location, reason)| (Some(location), reason))
+    }
+}
+
+/// A hold on a slot or group.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HoldView {
+    /// The slot or group.
+    pub subject: String,
+    /// The code that identifies the cause.
+    pub code: HoldCode,
+    /// A description of the cause.
+    pub text: String,
+    /// When the hold began.
+    pub since: Timestamp,
+    /// The command that releases it.
+    pub way_out: String,
+}
+
+/// The kind of event that an outstanding item is waiting for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum WaitsForView {
+    /// It will resolve without help.
+    Itself,
+    /// It is waiting for other nodes.
+    Others,
+    /// It is waiting for an operator.
+    Person,
+}
+
+/// A reason why the run has not converged. It applies to a group, or to some of its slots.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OutstandingView {
+    /// The first affected slot, or the group.
+    pub subject: String,
+    /// The number of affected slots or orphans.
+    pub count: u32,
+    /// The reason, on one line.
+    pub why: String,
+    /// The kind of event that resolves it.
+    pub waits_for: WaitsForView,
+    /// The command that resolves it, if there is one.
+    pub way_out: Option<String>,
+}
+
+impl OutstandingView {
+    #[doc(hidden)]
+    pub const ROLLED_BACK: &str = ". Fix or revert the file, code or image, then apply the file";
+
+    /// Returns true if the group was rolled back after a failed update.
+    pub fn is_rollback(&self) -> bool {
+        self.why.ends_with(Self::ROLLED_BACK)
+    }
+
+    /// Returns the label to print before [`line`](Self::line).
+    pub fn heading(&self) -> &'static str {
+        if self.is_orphans() { "orphaned" } else { "outstanding" }
+    }
+
+    fn is_orphans(&self) -> bool {
+        // A driver of release 0.1 sends the second text.
+        [Why::ORPHANS, "end it there by hand"].iter().any(|text| self.why.ends_with(text))
+    }
+
+    /// Formats the item on one line.
+    pub fn line(&self) -> String {
+        let Self { subject, count, why, .. } = self;
+        match count.saturating_sub(1) {
+            0 => format!("{subject}: {why}"),
+            _ if self.is_orphans() => format!("{subject}: {why} ({count} in all)"),
+            more => format!("{subject} and {more} more: {why}"),
+        }
+    }
+}
+
+/// A pass that did some work.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PassView {
+    /// The pass number.
+    pub pass: PassNumber,
+    /// When it ran.
+    pub at: Timestamp,
+    /// The event that triggered it.
+    pub trigger: String,
+    /// The number of observations applied.
+    pub facts: u32,
+    /// The number of transitions made.
+    pub transitions: u32,
+    /// The number of effects sent.
+    pub effects: u32,
+    /// The number of observations that were failures.
+    pub failures: u32,
+    /// Its duration in microseconds.
+    pub micros: u64,
+}
+
+/// An event in the run's history.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EventView {
+    /// The event's sequence number in the journal.
+    pub seq: u64,
+    /// When it last happened.
+    pub at: Timestamp,
+    /// The pass in which it happened.
+    pub pass: PassNumber,
+    /// The slot or group, or empty for the whole run.
+    pub subject: String,
+    /// A stable category, such as `stage`, `effect`, `failure`, `hold` or `shape`.
+    pub kind: String,
+    /// The message.
+    pub text: String,
+    /// The number of times that it happened.
+    pub count: u64,
+}
+
+/// A provider resource that belongs to the run but has no record in the journal.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OrphanView {
+    /// The provider that has the resource.
+    pub provider: ProviderName,
+    /// The slot that the resource is labelled with.
+    pub slot: LogicalNodeId,
+    /// The provider's ID for the lease.
+    pub lease: String,
+    /// Where to find the resource at its provider, if the lease ID is not enough.
+    #[serde(default)]
+    pub place: Option<String>,
+    /// True if nothing in it is running. It then no longer counts towards the group's size.
+    #[serde(default)]
+    pub ended: bool,
+}
+
+/// The state of a provider.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ProviderView {
+    /// The provider's name.
+    pub name: ProviderName,
+    /// The time of the last complete listing.
+    pub listed_at: Option<Timestamp>,
+    /// The error of the last listing, if it failed.
+    pub trouble: Option<String>,
+    /// The time until which calls to it are paused.
+    pub paused_until: Option<Timestamp>,
+}
+
+/// A snapshot of a run.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RunView {
+    /// The version of this JSON format.
+    pub schema: u32,
+    /// The run's name.
+    pub run: RunName,
+    /// The run's UUID.
+    pub uuid: Uuid,
+    /// The driver, if one is running.
+    pub driver: Option<DriverView>,
+    /// The generation of the live shape.
+    pub generation: Generation,
+    /// The source of the last change to the shape: `file`, `console`, `cli` or `driver`.
+    #[serde(default)]
+    pub changed_by: Option<String>,
+    /// The user who made that change, or the driver's reason for it.
+    #[serde(default)]
+    pub changed_who: Option<String>,
+    /// The last pass that did some work.
+    pub pass: PassNumber,
+    /// When this snapshot was taken.
+    pub at: Timestamp,
+    /// The overall state.
+    pub state: RunState,
+    /// The number of desired nodes, excluding stopped ones.
+    pub want: u32,
+    /// The number of those that are ready.
+    pub ready: u32,
+    /// When the next timer is due.
+    pub due: Option<Timestamp>,
+    /// The length of each node's `ribbon`.
+    pub ribbon_len: u32,
+    /// The config file, if the driver watches one.
+    pub file: Option<FileView>,
+    /// The groups in order.
+    pub groups: Vec<GroupView>,
+    /// Every slot, in order.
+    pub nodes: Vec<NodeView>,
+    /// Open holds.
+    pub holds: Vec<HoldView>,
+    /// The reasons why the run has not converged. Empty once it has.
+    #[serde(default)]
+    pub outstanding: Vec<OutstandingView>,
+    /// Recent passes that did some work, newest first.
+    pub passes: Vec<PassView>,
+    /// Recent events, newest first.
+    pub events: Vec<EventView>,
+    /// Provider resources that belong to the run but have no record.
+    pub orphans: Vec<OrphanView>,
+    /// The providers.
+    pub providers: Vec<ProviderView>,
+    /// The differences between the desired and the observed state, in a stable order.
+    #[serde(default)]
+    pub drift: Vec<DriftView>,
+}

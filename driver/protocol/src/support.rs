@@ -1,0 +1,50 @@
+//! The support bundles of a run, as `GET /v1/support` returns them.
+
+use std::fs;
+
+use checkpoint::local::{Receipt, paths::StatePaths};
+use reconciler_core::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use crate::explain::{ExplainView, FactView};
+
+/// A support bundle that is still where it was written.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct BundleView {
+    /// The absolute path.
+    pub path: String,
+    /// The size of the file.
+    pub bytes: u64,
+    /// The SHA-256 of the content that was written.
+    pub sha256: String,
+    /// When it was written.
+    pub created: Timestamp,
+}
+
+/// The response of `GET /v1/support`.
+#[derive(Serialize, Deserialize)]
+pub struct BundlesBody {
+    pub bundles: Vec<BundleView>,
+}
+
+impl BundleView {
+    /// The bundles that were made for the run in `paths`, oldest first. This reads files.
+    pub fn all(paths: &StatePaths) -> Vec<Self> {
+        let is_there = |it: &Receipt| {
+            fs::symlink_metadata(&it.path)
+                .is_ok_and(|file| it.is_for(&file) && file.len() == it.bytes)
+        };
+        let view =
+            |Receipt { path, bytes, sha256, created, .. }| Self { path, bytes, sha256, created };
+        Receipt::all(paths).into_iter().filter(is_there).map(view).collect()
+    }
+
+    /// Names the newest bundle in each explanation.
+    pub fn explain(paths: &StatePaths, views: &mut [ExplainView]) {
+        let Some(newest) = Self::all(paths).pop() else { return };
+        for view in views {
+            view.facts.push(FactView::text("support bundle", newest.path.clone()));
+        }
+    }
+}

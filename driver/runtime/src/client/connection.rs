@@ -1,0 +1,175 @@
+//! One interface to a driver, whether it runs in this process or behind a socket.
+
+use std::sync::Arc;
+
+use driver_api::{CallError, Client, Watch, mailbox::handle::Handle};
+use driver_protocol::{
+    AcceptedView, Change, Edit, ExplainView, OutputView, PlanView, ReleaseView, ResourceView,
+    RunView, consent::Consent, requester::Requester,
+};
+use reconciler_core::id::{Generation, LogicalNodeId, PassNumber, PlanHash};
+
+use super::watcher::Watcher;
+
+/// A client of a driver. Front ends use only this type.
+#[derive(Clone, Debug)]
+pub enum DriverClient {
+    /// The driver runs in this process.
+    Embedded(Handle),
+    /// The driver is reached through its API.
+    Attached(Client),
+}
+
+impl DriverClient {
+    /// Returns the state of the run. With `after`, first waits for a later pass or a timeout.
+    ///
+    /// # Errors
+    /// Fails if the driver does not respond.
+    pub async fn view(&self, after: Option<PassNumber>) -> Result<Arc<RunView>, CallError> {
+        match self {
+            Self::Embedded(handle) => {
+                let mut published = handle.published();
+                if let Some(after) = after {
+                    // After the timeout, return the current state, as the API does.
+                    let next_pass = published.wait_for(|p| p.pass() != after);
+                    drop(tokio::time::timeout(std::time::Duration::from_secs(10), next_pass).await);
+                }
+                let latest = published.borrow().clone();
+                Ok(Arc::new(latest.view()))
+            }
+            Self::Attached(client) => client.snapshot(after).await.map(Arc::new),
+        }
+    }
+
+    /// Returns the run's volumes, networks and services.
+    ///
+    /// # Errors
+    /// Fails if the driver does not respond.
+    pub async fn resources(&self) -> Result<Vec<ResourceView>, CallError> {
+        match self {
+            Self::Embedded(handle) => Ok(Arc::clone(&handle.published().borrow()).resources()),
+            Self::Attached(client) => client.resources().await,
+        }
+    }
+
+    /// Returns the image pulls in progress.
+    ///
+    /// # Errors
+    /// Fails if the driver does not respond, or is of release 0.1.
+    pub async fn pulls(&self) -> Result<Vec<executor_plugin::PullProgress>, CallError> {
+        match self {
+            Self::Embedded(handle) => Ok(handle.pulls()),
+            Self::Attached(client) => client.pulls().await,
+        }
+    }
+
+    /// Starts watching the run.
+    pub fn watch(&self) -> Watcher {
+        match self {
+            Self::Embedded(handle) => Watcher::embedded(handle.published()),
+            Self::Attached(client) => Watcher::attached(Watch::new(client.clone())),
+        }
+    }
+
+    /// Explains a slot, or every slot of a group.
+    ///
+    /// # Errors
+    /// Fails if there is no such slot or group, or if the driver does not respond.
+    pub async fn explain(&self, subject: &str) -> Result<Vec<ExplainView>, CallError> {
+        match self {
+            Self::Embedded(handle) => Ok(handle.explain(subject)?),
+            Self::Attached(client) => client.explain(subject).await,
+        }
+    }
+
+    /// Returns the last output that the agent of `slot` reported.
+    ///
+    /// # Errors
+    /// Fails if the slot has no connected agent, or if the driver does not respond.
+    pub async fn output(&self, slot: &LogicalNodeId) -> Result<OutputView, CallError> {
+        match self {
+            Self::Embedded(handle) => Ok(handle.output(slot.clone()).await?),
+            Self::Attached(client) => client.output(slot).await,
+        }
+    }
+
+    /// Plans `edit` without changing anything.
+    ///
+    /// # Errors
+    /// Fails if the driver refuses or does not respond.
+    pub async fn plan(&self, edit: Edit) -> Result<PlanView, CallError> {
+        self.plan_change(edit.into()).await
+    }
+
+    /// Like [`plan`](Self::plan), for an edit with options.
+    ///
+    /// # Errors
+    /// Fails if the driver refuses or does not respond.
+    pub async fn plan_change(&self, change: Change) -> Result<PlanView, CallError> {
+        match self {
+            Self::Embedded(handle) => Ok(handle.plan_change(change).await?),
+            Self::Attached(client) => client.plan_change(change).await,
+        }
+    }
+
+    /// Confirms the plan of `edit` that has `hash`. Returns once the change is in the journal.
+    ///
+    /// # Errors
+    /// Fails if the driver refuses or does not respond.
+    pub async fn apply(
+        &self,
+        edit: Edit,
+        hash: PlanHash,
+        source: Requester,
+    ) -> Result<Generation, CallError> {
+        match self {
+            Self::Embedded(handle) => Ok(handle.apply(edit, hash, source).await?),
+            Self::Attached(client) => client.apply(edit, hash, source).await,
+        }
+    }
+
+    /// Like [`apply`](Self::apply), but `consent` may also cover a plan that has changed since it
+    /// was shown.
+    ///
+    /// # Errors
+    /// Fails if the driver refuses or does not respond.
+    pub async fn accept(
+        &self,
+        edit: Edit,
+        consent: Consent,
+        source: Requester,
+    ) -> Result<AcceptedView, CallError> {
+        self.accept_change(edit.into(), consent, source).await
+    }
+
+    /// Like [`accept`](Self::accept), for an edit with options.
+    ///
+    /// # Errors
+    /// Fails if the driver refuses or does not respond.
+    pub async fn accept_change(
+        &self,
+        change: Change,
+        consent: Consent,
+        source: Requester,
+    ) -> Result<AcceptedView, CallError> {
+        match self {
+            Self::Embedded(handle) => Ok(handle.accept_change(change, consent, source).await?),
+            Self::Attached(client) => client.accept_change(change, consent, source).await,
+        }
+    }
+
+    /// Describes the holds on a slot or group, and ends them if `confirm` is their hash.
+    ///
+    /// # Errors
+    /// Fails if the driver refuses or does not respond.
+    pub async fn release(
+        &self,
+        subject: String,
+        confirm: Option<PlanHash>,
+    ) -> Result<ReleaseView, CallError> {
+        match self {
+            Self::Embedded(handle) => Ok(handle.release(subject, confirm).await?),
+            Self::Attached(client) => client.release(subject, confirm).await,
+        }
+    }
+}

@@ -1,0 +1,347 @@
+//! Reads and plans a run that has no driver. Nothing here takes the run lock or writes the journal.
+
+use checkpoint::{
+    local::paths::StatePaths,
+    model::{event::EventRow, recovered::Recovered},
+    read_journal,
+    sqlite::reader,
+    store::OpenError,
+};
+use driver_controller::{
+    Controller, Setup,
+    backend::{Holdings, ProviderGuards, Providers, check_declared},
+    options::Options,
+    plan::{deploy::FollowedTags, recent_plans, secrets},
+    providers::ProviderInfo,
+    restore::event_view,
+    snapshot::{orphans, published::Snapshot},
+    state::Mode,
+};
+use driver_protocol::{
+    Change, Edit, EventView, PlanView, RecoveryView, Refusal, RefusalKind, ReleaseView,
+    ShownOperationView, refusal::refuse,
+};
+use executor_plugin::secret::Secrets;
+use reconciler_core::{
+    cost::Ledger,
+    fixture::{self, Catalogue},
+    id::{OperationId, PlanHash, RunName, Uuid},
+    observed::NodeRecord,
+    resource::ResourceRecord,
+    time::Timestamp,
+};
+
+use super::{
+    offline_inspect::{images, observe},
+    offline_operations::{listed, operation_view, unread_view},
+};
+use crate::start::{StartError, build_providers};
+
+/// An error from reading or planning a run without a driver.
+#[derive(Debug, thiserror::Error)]
+pub enum OfflineError {
+    /// The journal cannot be read.
+    #[error(transparent)]
+    Journal(#[from] OpenError),
+    /// A provider cannot be built.
+    #[error(transparent)]
+    Start(#[from] StartError),
+    /// The plan was refused.
+    #[error(transparent)]
+    Refused(#[from] Refusal),
+}
+
+/// A run as recorded in its journal.
+pub struct Offline {
+    pub(super) recovered: Recovered,
+    resources: Vec<ResourceRecord>,
+    ledger: Ledger,
+}
+
+impl Offline {
+    /// Reads the journal. A run without one is empty.
+    ///
+    /// # Errors
+    /// Fails if the journal exists and cannot be read.
+    pub fn open(paths: &StatePaths) -> Result<Self, OfflineError> {
+        let ((recovered, resources), ledger) = match read_journal(paths.dir()) {
+            Ok(mut reader) => (reader.recovered_with_resources()?, reader.ledger()?),
+            Err(OpenError::Missing { .. }) => Default::default(),
+            Err(error) => return Err(error.into()),
+        };
+        Ok(Self { recovered, resources, ledger })
+    }
+
+    /// True if a driver holds the run lock.
+    ///
+    /// # Errors
+    /// Fails if the lock cannot be checked.
+    pub fn is_driven(paths: &StatePaths) -> Result<bool, OfflineError> {
+        Ok(reader::is_locked(paths.dir())?)
+    }
+
+    /// True if a plan with this hash was already confirmed.
+    ///
+    /// # Errors
+    /// Fails if the journal exists and cannot be read.
+    pub fn was_used(paths: &StatePaths, hash: PlanHash) -> Result<bool, OfflineError> {
+        match read_journal(paths.dir()) {
+            Ok(reader) => Ok(reader.is_used(&hash)?),
+            Err(OpenError::Missing { .. }) => Ok(false),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// True if a plan with this hash was confirmed and all its operations succeeded.
+    ///
+    /// # Errors
+    /// Fails if the journal exists and cannot be read.
+    pub fn has_succeeded(paths: &StatePaths, hash: PlanHash) -> Result<bool, OfflineError> {
+        match read_journal(paths.dir()) {
+            Ok(reader) => Ok(reader.is_used(&hash)? && reader.has_succeeded(&hash)?),
+            Err(OpenError::Missing { .. }) => Ok(false),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// True if no shape was ever journaled.
+    pub fn is_blank(&self) -> bool {
+        self.recovered.shape.is_none()
+    }
+
+    /// The name and UUID of the run, or `None` if the journal is blank.
+    pub fn identity(&self) -> Option<(RunName, Uuid)> {
+        self.recovered.shape.as_ref().map(|row| (row.shape.run.clone(), row.shape.uuid))
+    }
+
+    /// The latest event of the run and of a few slots and groups, one per line.
+    pub fn recent_events(&self) -> Vec<String> {
+        recent_plans::recent_events(self.recovered.events.iter().rev().map(event_view))
+    }
+
+    /// Returns the journaled state as a snapshot of an unattended run.
+    pub fn published(&self, run: &RunName, uuid: Uuid, now: Timestamp) -> Snapshot {
+        self.publish(self.state(self.setup(run, uuid), false, now), now)
+    }
+
+    /// The path of the config file that was last applied, if the journal has one.
+    pub fn applied_from(&self) -> Option<&str> {
+        self.recovered.shape.as_ref()?.shape.origin().path.as_deref()
+    }
+
+    pub(crate) fn publish(&self, mut state: Controller, now: Timestamp) -> Snapshot {
+        let remembered = orphans::remembered(&self.recovered);
+        state.recall_orphans(remembered.iter().map(orphans::as_listed));
+        Snapshot { remembered, ..Snapshot::unattended(&state, now) }
+    }
+
+    /// Prints the fleet in the fixture format: a comment for each kind of node, then a line for
+    /// each slot with every input of the decider.
+    pub fn fleet_text(&self, run: &RunName, uuid: Uuid, now: Timestamp) -> String {
+        let state = self.state(self.setup(run, uuid), false, now);
+        let catalogue = Catalogue::of(state.cluster(), [state.shape().as_ref()]);
+        let kinds = catalogue
+            .kinds()
+            .map(|(name, kind)| format!("# {name}: {}\n", kind.spec.canon().redacted().write()));
+        kinds.collect::<String>() + &fixture::print(state.cluster(), &catalogue, uuid)
+    }
+
+    /// Lists the open operations. `driven` says whether a driver is running.
+    pub fn recovery(&self, driven: bool) -> RecoveryView {
+        listed(&self.recovered, driven)
+    }
+
+    /// Returns an open or closed operation with its steps.
+    ///
+    /// # Errors
+    /// Fails if the journal cannot be read, or if the operation does not exist or was pruned.
+    pub fn operation(
+        paths: &StatePaths,
+        id: OperationId,
+    ) -> Result<ShownOperationView, OfflineError> {
+        let missing = || {
+            let message = format!("operation {id} does not exist, or was pruned from the journal");
+            let hint = Some("run `levelhead recovery` to list the open operations".to_owned());
+            OfflineError::from(Refusal { hint, ..refuse(RefusalKind::Invalid, message) })
+        };
+        let reader = match read_journal(paths.dir()) {
+            Ok(reader) => reader,
+            Err(OpenError::Missing { .. }) => return Err(missing()),
+            Err(error) => return Err(error.into()),
+        };
+        let bad = reader.unreadable(id)?;
+        if let Some(found) = reader.operation(id)? {
+            let recovered = Self::open(paths)?.recovered;
+            return Ok(ShownOperationView::Read(operation_view(&found, &bad, &recovered).into()));
+        }
+        let columns = reader.raw_operation(id)?;
+        if columns.is_empty() {
+            return Err(missing());
+        }
+        Ok(ShownOperationView::Unread(unread_view(id, &bad, columns).into()))
+    }
+
+    /// Every node record in the journal.
+    pub fn records(&self) -> &[NodeRecord] {
+        &self.recovered.records
+    }
+
+    pub(crate) fn holdings(&self) -> Holdings<'_> {
+        Holdings { nodes: &self.recovered.records, resources: &self.resources }
+    }
+
+    /// Registers the secrets that this run's nodes may have received, so that `secrets` can redact
+    /// their output, or withhold it if a secret cannot be read.
+    pub fn expect_secrets(&self, secrets: &Secrets) {
+        secrets::expect(&self.recovered, secrets);
+    }
+
+    /// Observes every provider and plans `edit`. The hash is the one that a driver computes for the
+    /// same state.
+    ///
+    /// # Errors
+    /// Fails if a provider cannot be built, or if the edit is invalid or forbidden.
+    pub async fn plan(&self, options: &Options, edit: &Edit) -> Result<PlanView, OfflineError> {
+        self.plan_change(options, &edit.clone().into()).await
+    }
+
+    /// Like [`plan`](Self::plan), for an edit with options.
+    ///
+    /// # Errors
+    /// Fails if a provider cannot be built, or if the change is invalid or forbidden.
+    pub async fn plan_change(
+        &self,
+        options: &Options,
+        change: &Change,
+    ) -> Result<PlanView, OfflineError> {
+        let edit = &change.edit;
+        let (providers, mut state) = self.checked_controller(options, true)?;
+        observe(&mut state, options, &providers, |state| state.state().recovery_inspections(edit))
+            .await;
+        state.providers().backends().check(state.cluster())?;
+        let (tags, mut change) = (FollowedTags::of(edit, state.shape()), change.clone());
+        tags.note_moved(&images(&providers, tags.lookups()).await, &mut change.edit);
+        let mut job = state.prepare_plan(&change, (options.clock)())?;
+        let found = images(&providers, job.image_requests()).await;
+        job.set_images(found)?;
+        let (base_dir, clock) = (options.base_dir.clone(), std::sync::Arc::clone(&options.clock));
+        let verifier = executor_dispatch::supply::Verifier::new(providers.clone(), base_dir, clock);
+        let (policy, subjects) = job.images.to_verify();
+        job.images.supply.verified(verifier.verify_all(&policy, &subjects).await)?;
+        for provider in state
+            .providers()
+            .providers_with_warnings(state.cluster())
+            .iter()
+            .filter_map(|it| providers.get(it))
+        {
+            job.add_warnings(provider.warnings(options.uuid).await.unwrap_or_default());
+        }
+        Ok(job.view()?)
+    }
+
+    /// Plans `edit` from the journal alone. The plan is marked as offline, and cannot be confirmed.
+    ///
+    /// # Errors
+    /// Fails if a provider cannot be built, or if the edit is invalid or forbidden.
+    pub fn plan_from_journal(
+        &self,
+        options: &Options,
+        edit: &Edit,
+    ) -> Result<PlanView, OfflineError> {
+        let (_, mut state) = self.checked_controller(options, false)?;
+        state.recall_orphans(orphans::remembered(&self.recovered).iter().map(orphans::as_listed));
+        let view = state.prepare_plan(&edit.clone().into(), (options.clock)())?.view()?;
+        Ok(PlanView { offline: true, ..view })
+    }
+
+    /// Inspects the subject, and returns what a release would do. Returns `None` if the inspection
+    /// changes the holds, which only a driver can journal.
+    ///
+    /// # Errors
+    /// Fails if a provider cannot be built, or if a driver would refuse the release.
+    pub async fn try_release(
+        &self,
+        options: &Options,
+        subject: &str,
+        confirm: Option<PlanHash>,
+    ) -> Result<Option<ReleaseView>, OfflineError> {
+        let (providers, mut state) = self.checked_controller(options, true)?;
+        let subject = state.state().release_subject(subject)?;
+        observe(&mut state, options, &providers, |state| {
+            state.state().release_inspections(&subject)
+        })
+        .await;
+        state.providers().backends().check(state.cluster())?;
+        let hash =
+            |state: &Controller| Some(state.state().check_release(&subject, None).ok()?.hash);
+        if hash(&state)
+            != hash(&self.controller(options, &providers, ProviderGuards::default(), false))
+        {
+            return Ok(None);
+        }
+        Ok(Some(state.state().check_release(&subject, confirm)?))
+    }
+
+    /// Builds the providers and the controller. Refuses options that would leave leases
+    /// unreachable.
+    pub(super) fn checked_controller(
+        &self,
+        options: &Options,
+        take_over: bool,
+    ) -> Result<(Providers, Controller), OfflineError> {
+        check_declared(options, self.holdings())?;
+        let (providers, backends) = build_providers(options, self.holdings(), false)?;
+        let state = self.controller(options, &providers, backends, take_over);
+        state.providers().backends().check(state.cluster())?;
+        Ok((providers, state))
+    }
+
+    /// The controller that a driver with these options would restore. With `take_over`, pending
+    /// effects become ambiguous.
+    pub(crate) fn controller(
+        &self,
+        options: &Options,
+        providers: &Providers,
+        backends: ProviderGuards,
+        take_over: bool,
+    ) -> Controller {
+        self.expect_secrets(&options.secrets);
+        let providers = ProviderInfo::new(options, providers, backends);
+        let setup = Setup { providers, ..self.setup(&options.run, options.uuid) };
+        self.state(setup, take_over, (options.clock)())
+    }
+
+    /// The setup of a controller without providers.
+    fn setup(&self, run: &RunName, uuid: Uuid) -> Setup {
+        Setup {
+            run: run.clone(),
+            uuid,
+            providers: ProviderInfo::default(),
+            plan_fence: self.recovered.fence,
+            mode: Mode::ObserveOnly,
+        }
+    }
+
+    fn state(&self, setup: Setup, take_over: bool, now: Timestamp) -> Controller {
+        let journaled = (self.recovered.clone(), self.resources.clone(), self.ledger.clone());
+        Controller::restore(setup, journaled, take_over, now)
+    }
+}
+
+/// Returns up to `limit` events, oldest first: those after `after`, or else the newest. A run
+/// without a journal has none.
+///
+/// # Errors
+/// Fails if the journal exists and cannot be read.
+pub fn events(
+    paths: &StatePaths,
+    after: Option<u64>,
+    limit: u32,
+) -> Result<Vec<EventView>, OfflineError> {
+    let reader = match read_journal(paths.dir()) {
+        Err(OpenError::Missing { .. }) => return Ok(Vec::new()),
+        reader => reader?,
+    };
+    let rows: Vec<EventRow> = reader.events(after, limit)?;
+    Ok(rows.iter().map(event_view).collect())
+}

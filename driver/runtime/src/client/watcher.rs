@@ -1,0 +1,63 @@
+//! Follows the state of a run, wherever its driver runs.
+
+use std::sync::Arc;
+
+use driver_api::{CallError, Seen, Watch};
+use driver_controller::snapshot::published::Snapshot;
+use driver_protocol::{RefusalKind, ResourceView, refusal::refuse};
+use tokio::sync::watch;
+
+/// A stream of the states of a run.
+#[derive(Debug)]
+pub struct Watcher(Source);
+
+#[derive(Debug)]
+enum Source {
+    Embedded {
+        published: watch::Receiver<Arc<Snapshot>>,
+        started: bool,
+        resources: Vec<ResourceView>,
+    },
+    Attached(Box<Watch>),
+}
+
+impl Watcher {
+    pub(crate) const fn embedded(published: watch::Receiver<Arc<Snapshot>>) -> Self {
+        Self(Source::Embedded { published, started: false, resources: Vec::new() })
+    }
+
+    pub(crate) fn attached(watch: Watch) -> Self {
+        Self(Source::Attached(Box::new(watch)))
+    }
+
+    /// The volumes, networks and services as of the last view that [`next`](Self::next) returned.
+    pub fn resources(&self) -> &[ResourceView] {
+        match &self.0 {
+            Source::Embedded { resources, .. } => resources,
+            Source::Attached(watch) => watch.resources(),
+        }
+    }
+
+    /// Returns the current state on the first call, and then waits for each change. Changes in
+    /// quick succession are merged. After an error, the next call reconnects.
+    ///
+    /// # Errors
+    /// Fails if the driver does not respond, or stops.
+    ///
+    /// # Cancel safety
+    /// Dropping the future loses no update.
+    pub async fn next(&mut self) -> Result<Seen, CallError> {
+        match &mut self.0 {
+            Source::Attached(watch) => watch.next().await,
+            Source::Embedded { published, started, resources } => {
+                if *started && published.changed().await.is_err() {
+                    return Err(refuse(RefusalKind::Unavailable, "the driver has stopped").into());
+                }
+                *started = true;
+                let latest = published.borrow_and_update().clone();
+                *resources = latest.resources();
+                Ok(Seen::View(Arc::new(latest.view())))
+            }
+        }
+    }
+}

@@ -1,0 +1,67 @@
+//! The services that the components of the event loop share.
+
+use std::sync::Arc;
+
+use checkpoint::{
+    local::paths::StatePaths,
+    store::{Commit, ResourceWrite, Ticket},
+};
+use driver_api::mailbox::message::Message;
+use driver_controller::{Controller, clock::Clock};
+use executor_dispatch::{Dispatcher, supply::Verifier};
+use executor_plugin::ResourceDirectory;
+use reconciler_core::{
+    effect::{Certainty, EffectFailure, FailureClass},
+    redact::Redacted,
+    resource::ResourceFact,
+    time::Timestamp,
+};
+use tokio::sync::mpsc;
+
+use super::{fact_queue::FactQueue, journal_writer::JournalWriter};
+
+/// Passed to a component that needs to read the state, start I/O, journal or report a fact.
+pub(crate) struct Context {
+    pub(crate) controller: Controller,
+    pub(crate) dispatcher: Dispatcher,
+    pub(crate) verifier: Verifier,
+    pub(crate) journal: JournalWriter,
+    pub(crate) facts: FactQueue,
+    /// The resource records as of the last commit, shared with the providers.
+    pub(crate) directory: ResourceDirectory,
+    /// Lets background work send its result to the event loop.
+    pub(crate) mailbox: mpsc::UnboundedSender<Message>,
+    pub(crate) clock: Clock,
+    pub(crate) paths: StatePaths,
+}
+
+impl Context {
+    pub(crate) fn now(&self) -> Timestamp {
+        (self.clock)()
+    }
+
+    /// Submits a commit that the controller has just built, with the resources that have changed.
+    pub(crate) fn submit(&mut self, mut commit: Commit) -> Ticket {
+        let mut resources = self.controller.take_resource_writes(&mut commit);
+        if !resources.is_empty() {
+            self.directory.replace(self.controller.cluster().resources().cloned());
+        }
+        self.directory.set_shape(Arc::clone(self.controller.shape()));
+        if !self.journal.keeps_resources() {
+            self.refuse_intents(&resources);
+        }
+        resources.extend(self.controller.take_ledger_write(self.now()));
+        self.journal.submit(commit, resources, self.controller.take_log_events())
+    }
+
+    /// Fails the effects among `writes`, which can never become durable.
+    fn refuse_intents(&mut self, writes: &[ResourceWrite]) {
+        for write in writes {
+            let ResourceWrite::Begin(record) = write else { continue };
+            let message = Redacted::new("this driver's store cannot record resources");
+            let (certainty, class) = (Certainty::Definite, FailureClass::Invalid);
+            let fact = ResourceFact::Finished(Err(EffectFailure { certainty, class, message }));
+            self.facts.push_resource(record.id.clone(), fact);
+        }
+    }
+}

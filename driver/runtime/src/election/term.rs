@@ -1,0 +1,66 @@
+//! Runs one term of a leader on a runtime of its own.
+//!
+//! The process outlives the term. Shutting the runtime down ends every task of the term, with its
+//! provider calls, sockets and tunnels, as the end of the process would.
+
+use std::{thread, time::Duration};
+
+use checkpoint::{etcd::Leadership, store::StoreError};
+use executor_dispatch::FenceReader;
+use reconciler_core::id::Fence;
+use tokio::sync::oneshot;
+
+use crate::event_loop::{DriveError, Ended};
+
+/// The interval between checks of the lease, which need no request.
+const CHECK_PERIOD: Duration = Duration::from_millis(50);
+
+/// The leadership under which a driver runs.
+pub(crate) struct Term {
+    /// Stores the files that a successor needs.
+    pub(crate) _sharing: crate::shared::sharing::Sharing,
+    pub(crate) leadership: Leadership,
+    /// The driver's own fence, and the one in force.
+    pub(crate) fences: (Fence, FenceReader),
+}
+
+impl Term {
+    /// Runs `driving` until it ends, the leadership is lost, or this future is dropped.
+    pub(crate) async fn run(
+        self,
+        driving: impl Future<Output = Result<Ended, DriveError>> + Send + 'static,
+    ) -> Result<Ended, DriveError> {
+        let (mut result, received) = oneshot::channel();
+        let body = move || {
+            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+            let runtime = match runtime {
+                Ok(runtime) => runtime,
+                Err(error) => return tracing::error!(%error, "cannot start the leader's runtime"),
+            };
+            let ended = runtime.block_on(async {
+                tokio::select! {
+                    biased;
+                    () = result.closed() => Err(DriveError::Journal(StoreError::WriterGone)),
+                    lost = self.lost() => Err(DriveError::Journal(lost)),
+                    ended = Box::pin(driving) => ended,
+                }
+            });
+            runtime.shutdown_background();
+            // Unless a candidate still has the lease, this hands the run over.
+            drop(self);
+            drop(result.send(ended));
+        };
+        if let Err(error) = thread::Builder::new().name("leader".to_owned()).spawn(body) {
+            tracing::error!(%error, "cannot start the leader's thread");
+        }
+        received.await.unwrap_or(Err(DriveError::Journal(StoreError::WriterGone)))
+    }
+
+    async fn lost(&self) -> StoreError {
+        while self.leadership.is_held() {
+            tokio::time::sleep(CHECK_PERIOD).await;
+        }
+        let (mine, present) = &self.fences;
+        StoreError::Fenced { mine: *mine, present: present() }
+    }
+}

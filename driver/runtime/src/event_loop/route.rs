@@ -1,0 +1,231 @@
+//! Routes each message to the component that handles it.
+
+use std::{collections::BTreeSet, time::Duration};
+
+use driver_api::mailbox::message::{Checked, DeferredApply, Message, Request, Responder};
+use driver_controller::{clock::millis, plan::prerequisites::Checks};
+use driver_protocol::{AcceptedView, Change, consent::Consent, requester::Requester};
+use executor_dispatch::Report;
+use reconciler_core::fold::Fact;
+
+use super::state::EventLoop;
+use crate::requests::{handlers, refresh::Refresh};
+
+/// A confirmation relies on a listing of this age, such as the one for its plan with `--yes`.
+const RECENT: Duration = Duration::from_secs(1);
+
+impl EventLoop {
+    pub(super) fn handle_message(&mut self, message: Message) {
+        match message {
+            Message::Report(report) => self.handle_report(report),
+            Message::Agent(event) => {
+                if let Some(event) = self.agents.handle_agent_event(&mut self.cx, event) {
+                    self.probes.handle_agent_event(&mut self.cx, event);
+                }
+            }
+            Message::Resource(id, fact) => {
+                self.requests.note_resource(&id);
+                self.resources.handle_result(&mut self.cx, id, fact);
+            }
+            Message::ResourceSuspect(id) => self.resources.handle_watch(&id),
+            Message::Committed => {}
+            Message::FileChanged => self.reload.request(),
+            Message::Request(request) if self.first_round_over() => {
+                self.handle_request(request);
+            }
+            Message::Request(request) => self.requests.postpone(request),
+            Message::Refreshed(request) => self.observe_for(request),
+            Message::Checked(checked) => self.handle_checked(*checked),
+            Message::Verified(occasion, verdicts) => {
+                self.update_checks.handle_verdicts(&mut self.cx, occasion, &verdicts);
+                self.publisher.mark_stale();
+            }
+            Message::Warnings(provider, warnings) => {
+                self.inventory.set_warnings(provider, warnings);
+                self.publisher.mark_stale();
+            }
+            Message::Space(space) => {
+                self.store.handle_space(&mut self.cx, space);
+                self.publisher.mark_stale();
+            }
+            Message::Stop(reason) => self.stop = Some(reason),
+        }
+    }
+
+    /// Handles a message during shutdown. Reports still count, and requests are queued to be
+    /// refused.
+    pub(super) fn handle_while_stopping(&mut self, message: Message) {
+        match message {
+            Message::Report(report) => self.handle_report(report),
+            Message::Resource(id, fact) => self.resources.handle_result(&mut self.cx, id, fact),
+            Message::Request(request) | Message::Refreshed(request) => {
+                self.requests.postpone(request);
+            }
+            Message::Checked(checked) => {
+                if let DeferredApply::Apply { change, consent, source, answer } = checked.then {
+                    self.requests.postpone(Request::Apply { change, consent, source, answer });
+                }
+            }
+            Message::Verified(..) => self.handle_message(message),
+            // An agent repeats to the next driver whatever this one did not journal.
+            Message::Agent(_)
+            | Message::ResourceSuspect(_)
+            | Message::Committed
+            | Message::FileChanged
+            | Message::Warnings(..)
+            | Message::Space(_)
+            | Message::Stop(_) => {}
+        }
+    }
+
+    /// Turns a report from the dispatcher into a fact.
+    fn handle_report(&mut self, report: Report) {
+        let cx = &mut self.cx;
+        match report {
+            Report::Effect(report) => {
+                cx.controller.add_notices(cx.dispatcher.take_notices());
+                cx.facts.set_trigger("effect");
+                cx.facts.push(Fact::Reported(report));
+            }
+            Report::Session { slot, attempt, session, observation } => {
+                if let Some(line) = &observation.line {
+                    tracing::info!(%slot, stage = ?observation.stage, "{line}");
+                }
+                let (seq, stage) = (observation.seq, observation.stage);
+                cx.facts.push_batched(Fact::Session { slot, attempt, session, seq, stage });
+            }
+            Report::Listed { provider, listing, visibility } => {
+                if self.inventory.handle_listing(cx, provider.clone(), listing, millis(visibility))
+                {
+                    self.requests.note_listing(&provider);
+                    self.reload.note_listing(cx.controller.providers().backends());
+                }
+            }
+            Report::Looked { provider: _, slot, attempt, look } => {
+                let target = (slot, attempt);
+                self.requests.note_inspection(&target);
+                if cx.controller.note_inspection(&target, &look, cx.now()) {
+                    cx.facts.request_pass();
+                }
+                self.inventory.handle_inspection(cx, target, look);
+            }
+            Report::Probed { slot, attempt, session, kind, probe, answer } => {
+                self.probes.handle_result(cx, (slot, attempt), (session, kind, probe), answer);
+            }
+            Report::Said { slot, attempt, session, tail } => {
+                cx.facts.push(Fact::Said { slot, attempt, session, tail });
+            }
+            Report::Exited { slot, attempt, workload, exit } => {
+                let (status, tail) = (exit.status, exit.tail);
+                cx.facts.set_trigger("exit");
+                cx.facts.push(Fact::Exited { slot, attempt, workload, status, tail });
+            }
+        }
+    }
+
+    /// Starts on a request. It goes through three stages, and may wait after each of the first two:
+    /// refreshing the backends, observing the providers, and answering.
+    pub(super) fn handle_request(&mut self, request: Request) {
+        if let Some(mut refusal) = self.store.refusal().filter(|_| request.writes()) {
+            refusal.message.push_str("; nothing was changed");
+            return request.refuse(&refusal);
+        }
+        if let Some(request) = handlers::refresh_backends(&self.cx, request) {
+            self.observe_for(request);
+        }
+    }
+
+    /// Starts the inspections and listings that `request` needs, and answers it if there are none.
+    fn observe_for(&mut self, request: Request) {
+        let Some(edit) = request.edit() else { return self.answer(request) };
+        let attempts = self.cx.controller.state().recovery_inspections(edit);
+        for (slot, attempt) in &attempts {
+            self.inventory.inspect(&self.cx, slot, *attempt);
+        }
+        let mut inspections: BTreeSet<_> = attempts.into_iter().collect();
+        let (mut listings, mut fresh) = (BTreeSet::new(), BTreeSet::new());
+        if !self.cx.controller.is_driving() {
+            // A plan that was made without a driver includes the inspections that follow the
+            // listings. Its hash matches only if this plan does too.
+            self.catch_up();
+            inspections.extend(self.inventory.inspecting().cloned());
+        } else if let Request::Plan(change, _) = &request {
+            listings = self.inventory.list_for_plan(&self.cx, change);
+            fresh = self.inventory.list_again(&self.cx, Duration::ZERO);
+        } else {
+            fresh = self.inventory.list_again(&self.cx, RECENT);
+        }
+        let (resources, refresh) =
+            (self.resources.inspect_lost_data(&self.cx), Refresh::new(fresh));
+        if let Some(request) =
+            self.requests.push_plan(request, inspections, listings, resources, refresh)
+        {
+            self.answer(request);
+        }
+    }
+
+    pub(super) fn answer(&mut self, request: Request) {
+        match request {
+            Request::Plan(change, responder) => {
+                self.catch_up();
+                handlers::plan(&self.cx, &change, responder);
+            }
+            Request::Apply { change, consent, source, answer } => {
+                self.apply((change, consent, source), Checks::default(), answer);
+            }
+            Request::Release { subject, confirm, answer } => {
+                self.requests.push_release(
+                    &self.cx,
+                    &mut self.inventory,
+                    (&subject, confirm),
+                    answer,
+                );
+                self.answer_releases();
+            }
+            Request::Output(slot, responder) => {
+                drop(responder.send(self.agents.output(&self.cx, &slot)));
+            }
+            Request::Record { subject, kind, text, answer } => {
+                let commit = self.cx.controller.record_alone(subject, kind, &text, self.cx.now());
+                let ticket = self.cx.submit(commit);
+                self.cx.journal.defer(ticket, (), answer);
+                self.publisher.mark_stale();
+            }
+            // A hanging journal must look like a hanging driver to the watchdog. A restart does not
+            // help with etcd.
+            Request::Ping(_) if self.cx.journal.has_barrier() && !self.store.is_etcd() => {
+                self.requests.postpone(request);
+            }
+            Request::Ping(responder) => drop(responder.send(Ok(()))),
+        }
+    }
+
+    /// Continues a confirmation that waited for images or secrets. Its plan may be stale by now.
+    fn handle_checked(&mut self, Checked { then, result }: Checked) {
+        match (then, result) {
+            (DeferredApply::Apply { answer, .. }, Err(refusal)) => drop(answer.send(Err(refusal))),
+            // The client disconnected during the image pull, so do not apply its change.
+            (DeferredApply::Apply { answer, .. }, Ok(_)) if answer.is_closed() => {}
+            (DeferredApply::Apply { change, consent, source, answer }, Ok(checks)) => {
+                self.apply((change, consent, source), checks, answer);
+            }
+            (DeferredApply::File(edit), result) => {
+                self.reload.handle_checked(&mut self.cx, &edit, result);
+                self.publish();
+            }
+        }
+    }
+
+    fn apply(
+        &mut self,
+        change: (Change, Consent, Requester),
+        checks: Checks,
+        responder: Responder<AcceptedView>,
+    ) {
+        self.catch_up();
+        if let Some(edit) = handlers::apply(&mut self.cx, change, checks, responder) {
+            self.reload.note_confirmed(&edit);
+            self.publish();
+        }
+    }
+}

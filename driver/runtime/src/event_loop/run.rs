@@ -1,0 +1,181 @@
+//! Runs the event loop next to the API server and the file watcher, and shuts it down.
+
+use std::{sync::Arc, time::Duration};
+
+use checkpoint::{local::paths::StatePaths, store::StoreError};
+use driver_api::mailbox::message::{Message, StopReason};
+use driver_config::watch_file::watch_files;
+use driver_protocol::{RefusalKind, refusal::refuse};
+use tokio::{
+    sync::{mpsc, oneshot},
+    task::JoinSet,
+    time::Instant,
+};
+
+use super::state::EventLoop;
+use crate::journal_writer::journal_refusal;
+
+/// How long a stopping driver waits for effects in flight. The next driver inspects the rest.
+const STOP_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long clients may take to read their last response before the socket is closed.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+/// How often the config file is read if it cannot be watched, such as at the limit of inotify.
+const FILE_POLL: Duration = Duration::from_secs(5);
+
+/// The result of a graceful shutdown.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Ended {
+    /// The reason that the driver stopped.
+    pub reason: StopReason,
+    /// The number of effects that were still in flight. The next driver inspects their outcome.
+    pub unfinished: usize,
+}
+
+/// The reason that a driver could not continue. Every effect that it dispatched is in the journal.
+#[derive(Debug, thiserror::Error)]
+pub enum DriveError {
+    /// The journal failed.
+    #[error("the journal failed, so the driver stopped; every action that it started is recorded")]
+    Journal(#[source] StoreError),
+}
+
+impl EventLoop {
+    /// Runs until the driver is stopped, while serving the API and watching the config file.
+    ///
+    /// # Errors
+    /// Fails if the journal does. A failure of the socket or the watcher is only logged, because
+    /// supervising the nodes matters more.
+    pub(crate) async fn run_served(
+        mut self,
+        paths: StatePaths,
+        listen: Option<driver_api::Listen>,
+    ) -> Result<Ended, DriveError> {
+        let mut server = JoinSet::new();
+        let (closing, closed) = oneshot::channel::<()>();
+        let path = paths.socket();
+        let (sender, listen_requests) = mpsc::unbounded_channel();
+        self.agents.set_listener(sender);
+        let (handle, clock, inbox) =
+            (self.handle(), Arc::clone(&self.cx.clock), self.cx.mailbox.clone());
+        server.spawn(async move {
+            let socket = paths.socket();
+            let serving = driver_api::Serving { handle, paths, clock, listen, listen_requests, inbox };
+            if let Err(error) = driver_api::serve(serving, closed).await {
+                tracing::error!(%error, socket = %socket.display(), "cannot serve the control socket");
+            }
+        });
+        let mut watchers = self.spawn_watchers();
+        let ended = self.run().await;
+        watchers.shutdown().await;
+        self.refuse_all(ended.as_ref().err());
+        let Self { inbox, publisher, cx, .. } = self;
+        // This ends every watch and rejects further requests.
+        drop((inbox, publisher, closing));
+        if tokio::time::timeout(CLOSE_TIMEOUT, server.join_next()).await.is_err() {
+            tracing::debug!("a client did not read its last response");
+        }
+        server.shutdown().await;
+        // After a takeover, the socket belongs to the new driver.
+        if ended.is_ok()
+            && let Err(error) = std::fs::remove_file(&path)
+        {
+            tracing::debug!(%error, "cannot remove the control socket");
+        }
+        // The run lock is released last, so that no other driver creates a socket before this
+        // point.
+        cx.journal.close().await;
+        ended
+    }
+
+    /// Starts the tasks that report provider warnings and changes of the config file.
+    fn spawn_watchers(&self) -> JoinSet<()> {
+        let mut tasks = JoinSet::new();
+        let mailbox = self.cx.mailbox.clone();
+        let warn = move |name, warnings| drop(mailbox.send(Message::Warnings(name, warnings)));
+        for follower in self.cx.dispatcher.follow_warnings(warn) {
+            tasks.spawn(follower);
+        }
+        if let Some(files) = self.reload.files() {
+            let mailbox = self.cx.mailbox.clone();
+            drop(mailbox.send(Message::FileChanged));
+            tasks.spawn(async move {
+                let changed = || mailbox.send(Message::FileChanged).is_ok();
+                if let Err(error) = watch_files(files, changed).await {
+                    tracing::warn!(%error, "cannot watch the config file; reading it every 5 s");
+                    while changed() {
+                        tokio::time::sleep(FILE_POLL).await;
+                    }
+                }
+            });
+        }
+        tasks
+    }
+
+    async fn run(&mut self) -> Result<Ended, DriveError> {
+        self.begin();
+        loop {
+            if let Some(reason) = self.stop {
+                return self.finish(reason).await;
+            }
+            let message = self.woken().await;
+            self.step(message)?;
+            if self.cx.journal.has_events_to_log() {
+                // Let the dispatched effects start first: logging may be slow.
+                tokio::task::yield_now().await;
+                self.cx.journal.log_events();
+            }
+        }
+    }
+
+    /// Shuts down gracefully: waits briefly for effects in flight, and journals all that is known.
+    pub async fn finish(&mut self, reason: StopReason) -> Result<Ended, DriveError> {
+        // The proxies keep these tables until the next driver runs.
+        if let Some(services) = self.cx.dispatcher.services() {
+            services.flush().await;
+        }
+        // The dispatcher closes the providers, so the calls for resources end first.
+        let unfinished_resources = self.resources.shutdown(STOP_TIMEOUT).await;
+        let unfinished = self.cx.dispatcher.shutdown(STOP_TIMEOUT).await;
+        self.cx.controller.stop_driving();
+        let deadline = Instant::now() + STOP_TIMEOUT;
+        loop {
+            // The dispatcher reports intents that become durable only now as never started.
+            self.poll_journal()?;
+            let reported = self.cx.dispatcher.in_flight() <= unfinished;
+            while let Ok(message) = self.inbox.try_recv() {
+                self.handle_while_stopping(message);
+            }
+            let unwritten = !self.cx.facts.is_empty() || self.cx.controller.cluster().has_dirty();
+            if unwritten && !self.cx.journal.has_barrier() {
+                self.apply_facts();
+                self.publish();
+            }
+            let written = self.cx.journal.is_idle() && self.cx.facts.is_empty();
+            if (reported && written) || Instant::now() >= deadline {
+                self.cx.journal.log_events();
+                return Ok(Ended { reason, unfinished: unfinished + unfinished_resources });
+            }
+            self.cx.journal.flush();
+            self.cx.journal.log_events();
+            if let Ok(Some(message)) = tokio::time::timeout_at(deadline, self.inbox.recv()).await {
+                self.handle_while_stopping(message);
+            }
+        }
+    }
+
+    /// Refuses every request that still waits, with the journal's error if there is one.
+    fn refuse_all(&mut self, error: Option<&DriveError>) {
+        let refusal = match error {
+            Some(DriveError::Journal(error)) => journal_refusal(error),
+            None => refuse(RefusalKind::Unavailable, "the driver has stopped"),
+        };
+        self.cx.journal.refuse_all(&refusal);
+        self.requests.refuse_all(&refusal);
+        self.inbox.close();
+        while let Ok(message) = self.inbox.try_recv() {
+            if let Message::Request(request) | Message::Refreshed(request) = message {
+                request.refuse(&refusal);
+            }
+        }
+    }
+}

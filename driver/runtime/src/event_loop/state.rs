@@ -1,0 +1,161 @@
+//! The event loop's components, and the snapshot that is built from them.
+
+use std::sync::Arc;
+
+use driver_api::mailbox::{
+    handle::{Handle, Reach},
+    message::{Message, StopReason},
+};
+use driver_controller::{options::Options, snapshot::published::Snapshot};
+use tokio::sync::mpsc;
+
+use crate::{
+    agents::registry::Agents, context::Context, election::health::StoreHealth,
+    inventory::collect::Inventory, log_sweep::LogSweep, pacer::Pacer, probes::run::Probes,
+    publisher::Publisher, reload::apply::Reload, requests::queue::RequestQueue,
+    resources::runner::ResourceRunner, supply::UpdateChecks, time_gap::LastRun,
+    traces::tracer::Tracer,
+};
+
+/// A running driver.
+pub struct EventLoop {
+    pub(super) cx: Context,
+    pub(super) inbox: mpsc::UnboundedReceiver<Message>,
+    pub(super) inventory: Inventory,
+    pub(super) resources: ResourceRunner,
+    pub(super) probes: Probes,
+    pub(super) agents: Agents,
+    pub(super) reload: Reload,
+    pub(super) requests: RequestQueue,
+    pub(super) publisher: Publisher,
+    pub(super) pacer: Pacer,
+    pub(super) update_checks: UpdateChecks,
+    pub(super) log_sweep: LogSweep,
+    pub(super) store: StoreHealth,
+    pub(super) last_run: LastRun,
+    /// True once the workloads from the journal are being watched.
+    pub(super) adopted: bool,
+    pub(super) stop: Option<StopReason>,
+    secrets: executor_plugin::secret::Secrets,
+    cluster: Option<checkpoint::etcd::Cluster>,
+    usage: std::sync::Arc<driver_api::usage::sampler::UsageSampler>,
+}
+
+impl EventLoop {
+    pub(crate) fn new(
+        options: &Options,
+        cx: Context,
+        resources: ResourceRunner,
+        inbox: mpsc::UnboundedReceiver<Message>,
+    ) -> Self {
+        let now = cx.now();
+        Self {
+            inventory: Inventory::new(&cx.controller),
+            resources,
+            probes: Probes::new(),
+            agents: Agents::new(options.agents.clone(), options.paths.agents()),
+            reload: Reload::new(options),
+            requests: RequestQueue::default(),
+            publisher: Publisher::new(&cx.controller, now),
+            log_sweep: LogSweep::new(options.paths.clone()),
+            pacer: Pacer::new(options.pace),
+            update_checks: UpdateChecks::default(),
+            store: StoreHealth::default(),
+            last_run: LastRun::new(now),
+            adopted: false,
+            stop: None,
+            secrets: options.secrets.clone(),
+            usage: std::sync::Arc::default(),
+            cluster: None,
+            cx,
+            inbox,
+        }
+    }
+
+    pub(crate) fn handle(&self) -> Handle {
+        let dispatcher = &self.cx.dispatcher;
+        let reach = Reach {
+            paths: self.cx.paths.clone(),
+            pulls: dispatcher.pulls(),
+            access: dispatcher.access(),
+            secrets: self.secrets.clone(),
+            usage: std::sync::Arc::clone(&self.usage),
+            cluster: self.cluster.clone(),
+            traces: self.cx.journal.tracer().map(Tracer::state),
+        };
+        Handle::new(self.cx.mailbox.clone(), self.publisher.subscribe(), reach)
+    }
+
+    /// Makes the driver report its standbys, and wait for their proxies before it stops a node.
+    pub(crate) fn lead(&mut self, cluster: &checkpoint::etcd::Cluster) {
+        self.cluster = Some(cluster.clone());
+        if let Some(services) = self.cx.dispatcher.services() {
+            services.also_drain(crate::standby::drains::at_standbys(cluster));
+        }
+    }
+
+    /// See [`Driver::with_preflight`](crate::Driver::with_preflight).
+    pub(crate) fn add_preflight(&self, check: Arc<dyn executor_plugin::Preflight>) {
+        self.cx.verifier.add(Arc::clone(&check));
+        self.cx.dispatcher.add_preflight(check);
+    }
+
+    /// See [`Driver::watching`](crate::Driver::watching).
+    pub(crate) fn watch(&mut self, path: std::path::PathBuf, inputs: driver_config::Inputs) {
+        self.reload.watch(path, inputs);
+    }
+
+    /// Watches the space and the responsiveness of the etcd cluster that has the journal.
+    pub(crate) fn watch_store(&mut self, cluster: checkpoint::etcd::Cluster) {
+        self.store = StoreHealth::of(cluster);
+    }
+
+    /// Exports operations as traces. Handles that were made earlier do not report on it.
+    pub(crate) fn trace_with(&mut self, tracer: Tracer) {
+        self.cx.journal.set_tracer(tracer);
+    }
+
+    /// Makes the next reload apply the config file again if the run was taken down.
+    pub(crate) fn forget_file_if_down(&mut self) {
+        self.cx.controller.forget_file_if_down();
+    }
+
+    /// True once the providers and resources have been observed. Nothing is decided before that.
+    pub fn first_round_over(&self) -> bool {
+        self.inventory.first_round_over() && self.resources.has_observed()
+    }
+
+    /// True while work in progress may still change the state without anyone acting.
+    pub(super) fn is_in_progress(&self) -> bool {
+        !self.first_round_over()
+            || !self.cx.facts.is_empty()
+            || self.inventory.inspecting().next().is_some()
+            || self.reload.is_pending()
+            || self.cx.journal.has_barrier()
+            || self.cx.facts.is_pass_requested()
+            || self.cx.controller.cluster().has_dirty()
+    }
+
+    pub(super) fn publish(&mut self) {
+        self.inventory.list_standby_if_used(&self.cx.controller);
+        self.inventory.retain_images(&self.cx);
+        let controller = &self.cx.controller;
+        let mut snapshot = Snapshot::live(controller, self.publisher.driver(), self.cx.now());
+        snapshot.file = self.reload.view(controller.desired()).map(Arc::new);
+        snapshot.warnings = Arc::clone(self.inventory.warnings());
+        snapshot.store_warning = self.store.warning().map(Arc::new);
+        snapshot.totals.store = self.cx.journal.stats();
+        snapshot.in_progress = self.is_in_progress();
+        snapshot.verifying |= self.reload.is_pending();
+        snapshot.observed = self.first_round_over();
+        // A step publishes before the next one dispatches, so a drain sees the stop that it precedes.
+        if let Some(services) = self.cx.dispatcher.services().filter(|_| controller.is_driving()) {
+            let (observed, desired) = (snapshot.cluster.snapshot(), Arc::clone(&snapshot.shape));
+            services.update(controller.fence(), observed, desired);
+            if snapshot.observed {
+                services.stop_strays();
+            }
+        }
+        self.publisher.publish(snapshot);
+    }
+}

@@ -1,0 +1,218 @@
+//! One step of the event loop, and the sleep until the next one.
+
+use std::time::Duration;
+
+use driver_api::mailbox::message::{Message, StopReason};
+use reconciler_core::time::Timestamp;
+use tokio::time::Instant;
+
+use super::{run::DriveError, state::EventLoop};
+
+/// The longest sleep. A jump of the clock is noticed within this time.
+const MAX_SLEEP: Duration = Duration::from_secs(5);
+/// Until a deadline is this near, the loop sleeps only halfway to it, because a pause of the
+/// process is noticed only if it outlasts the sleep.
+const NEAR_DEADLINE: Duration = Duration::from_secs(1);
+
+impl EventLoop {
+    /// Lists every provider and publishes the journaled state.
+    pub fn begin(&mut self) {
+        self.inventory.list_all(&self.cx);
+        crate::supply::check_at_start(&self.cx);
+        self.resources.poll(&self.cx);
+        self.publish();
+    }
+
+    /// Waits for a message. Returns `None` if a timer expires first.
+    ///
+    /// # Cancel safety
+    /// Dropping the future loses no message.
+    pub async fn woken(&mut self) -> Option<Message> {
+        let until = self.wake_at();
+        self.last_run.sleeps_until(until);
+        tokio::select! {
+            biased;
+            message = self.inbox.recv() => Some(message.unwrap_or(Message::Stop(StopReason::Done))),
+            () = tokio::time::sleep_until(until) => None,
+        }
+    }
+
+    /// Does everything that can be done without waiting.
+    ///
+    /// # Errors
+    /// Fails if the journal does.
+    pub fn step(&mut self, message: Option<Message>) -> Result<(), DriveError> {
+        self.last_run.check(&mut self.cx, &mut self.agents, &mut self.probes);
+        self.inventory.follow_sites(&mut self.cx);
+        if let Some(message) = message {
+            self.handle_message(message);
+        }
+        while let Ok(message) = self.inbox.try_recv() {
+            self.handle_message(message);
+        }
+        self.poll_journal()?;
+        self.poll_store();
+        self.inventory.list_due(&self.cx);
+        if self.first_round_over() {
+            self.run_due_work();
+        }
+        self.resources.poll(&self.cx);
+        // One sync covers all commits of this step. Start it before the snapshot is built.
+        self.cx.journal.flush();
+        if self.publisher.take_due(self.is_in_progress(), self.first_round_over()) {
+            self.publish();
+        }
+        Ok(())
+    }
+
+    pub(super) fn poll_journal(&mut self) -> Result<(), DriveError> {
+        while let Some(committed) = self.cx.journal.poll() {
+            self.agents.note_commit_result(
+                &mut self.cx,
+                committed.ticket,
+                committed.result.is_ok(),
+            );
+            self.cx
+                .journal
+                .complete(committed, &self.cx.dispatcher)
+                .map_err(DriveError::Journal)?;
+            for intent in self.cx.journal.take_resource_intents() {
+                self.resources.dispatch(&self.cx, intent);
+            }
+        }
+        if self.cx.dispatcher.take_freed_permit() && !self.cx.controller.worklist().is_empty() {
+            self.cx.facts.request_pass();
+        }
+        Ok(())
+    }
+
+    /// Answers the requests that would wait for an etcd that stores nothing.
+    fn poll_store(&mut self) {
+        if self.store.poll(&self.cx) {
+            self.publisher.mark_stale();
+        }
+        let Some(mut refusal) = self.store.refusal() else { return };
+        if self.cx.journal.has_barrier() {
+            self.requests.refuse_all(&refusal);
+        }
+        refusal.message.push_str("; the change still takes effect if etcd recovers in time");
+        self.cx.journal.refuse_all(&refusal);
+    }
+
+    fn run_due_work(&mut self) {
+        if self.reload.poll(&mut self.cx) {
+            self.publish();
+        }
+        for request in self.requests.take_postponed() {
+            self.handle_request(request);
+        }
+        let is_driving = self.cx.controller.is_driving();
+        if is_driving && !std::mem::replace(&mut self.adopted, true) {
+            self.adopt_workloads();
+        }
+        let now = Instant::now();
+        self.agents.poll(&mut self.cx, now);
+        self.probes.expire_agent_probes(&mut self.cx, now);
+        self.agents.report_lost(&mut self.cx, now);
+        if is_driving {
+            if self.pacer.take_audit() {
+                self.cx.facts.set_trigger("audit");
+                self.cx.controller.mark_all();
+            }
+            self.log_sweep.poll(self.cx.controller.shape().run_settings().retention, now);
+            self.probes.run_due(&mut self.cx, &self.agents);
+        }
+        while self.may_pass() && self.has_work() {
+            self.run_pass();
+            self.answer_releases();
+            // A new request must not wait for the rest of a burst.
+            if !self.inbox.is_empty() {
+                break;
+            }
+        }
+        self.answer_releases();
+        self.advance_handoffs();
+        if !self.cx.journal.has_barrier() && self.requests.has_listed_plans() {
+            self.catch_up();
+            self.requests.await_inspections(&self.inventory);
+        }
+        if !self.cx.journal.has_barrier() {
+            for request in self.requests.take_ready_plans() {
+                self.answer(request);
+            }
+        }
+    }
+
+    /// Starts to supervise the workloads that an earlier driver left running.
+    fn adopt_workloads(&mut self) {
+        let groups = self.cx.controller.cluster().groups();
+        let records: Vec<_> = groups.flat_map(|(_, group)| group.records().cloned()).collect();
+        for record in records {
+            self.agents.await_reconnect(&record);
+            self.supervise(&record.slot, self.cx.now());
+        }
+        self.inventory.inspect_missing(&self.cx);
+    }
+
+    fn earliest_pass(&self) -> Instant {
+        self.pacer.earliest_pass(self.cx.dispatcher.in_flight())
+    }
+
+    /// True unless passes wait for the journal, the agent listener or the pacer.
+    fn may_pass(&self) -> bool {
+        let is_blocked =
+            self.cx.journal.has_barrier() || self.agents.listener_starting_until().is_some();
+        !is_blocked && Instant::now() >= self.earliest_pass()
+    }
+
+    fn has_work(&self) -> bool {
+        self.changes_due_at().is_some_and(|at| at <= Instant::now())
+            || self.next_deadline().is_some_and(|at| at <= self.cx.now())
+    }
+
+    /// The controller's next deadline. A driver that only observes acts on none.
+    fn next_deadline(&self) -> Option<Timestamp> {
+        let controller = &self.cx.controller;
+        let due = controller.next_due().into_iter().chain(controller.budget_due());
+        due.min().filter(|_| controller.is_driving())
+    }
+
+    /// When to run the pass for queued facts, changed slots or a request for a pass.
+    fn changes_due_at(&self) -> Option<Instant> {
+        if self.cx.controller.cluster().has_dirty() || self.cx.facts.is_pass_requested() {
+            return Some(self.earliest_pass());
+        }
+        self.cx.facts.due().map(|at| at.max(self.earliest_pass()))
+    }
+
+    /// When to wake up if no message arrives.
+    fn wake_at(&self) -> Instant {
+        let first = |at: Instant, others: &[Option<Instant>]| {
+            others.iter().flatten().copied().fold(at, Instant::min)
+        };
+        let is_driving = self.cx.controller.is_driving();
+        let audit = is_driving.then(|| self.pacer.audit_at());
+        let at = first(
+            Instant::now() + MAX_SLEEP,
+            &[self.inventory.next_at(), self.resources.next_at(), audit],
+        );
+        if self.cx.journal.has_barrier() || !self.first_round_over() {
+            return at;
+        }
+        let at = first(
+            at,
+            &[self.reload.reread_at(), self.agents.next_at(), self.probes.next_timeout()],
+        );
+        let at = first(at, &[self.reload.window_opens(self.cx.now()), self.requests.next_at()]);
+        if let Some(until) = self.agents.listener_starting_until() {
+            return at.min(until);
+        }
+        let probe = self.probes.next_at().filter(|_| is_driving);
+        let deadline = self.next_deadline().map(|deadline| {
+            let wait = Duration::from_millis(deadline.since(self.cx.now()).get());
+            let wait = wait.min(NEAR_DEADLINE.max(wait / 2));
+            (Instant::now() + wait).max(self.earliest_pass())
+        });
+        first(at, &[self.changes_due_at(), probe, deadline])
+    }
+}

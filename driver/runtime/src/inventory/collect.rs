@@ -1,0 +1,332 @@
+//! Requests listings and inspections from providers, and turns the results into facts.
+
+use std::{
+    collections::{BTreeMap, BTreeSet, btree_map::Entry},
+    sync::Arc,
+    time::Duration,
+};
+
+use driver_config::sections::provider;
+use driver_controller::{Controller, warnings::Warnings};
+use driver_protocol::Change;
+use executor_plugin::Warning;
+use reconciler_core::{
+    effect::{Inspection, Listing, OwnedLease},
+    fold::Fact,
+    id::{AttemptId, LogicalNodeId, ProviderName, RevisionDigest, SessionId},
+    limits,
+    observed::{ClusterState, NodeRecord},
+    plan::revisions_in_use,
+    time::Millis,
+};
+use tokio::time::Instant;
+
+use super::{schedule::Listings, sites::SiteWatch};
+use crate::context::Context;
+
+/// The longest time between listings of a provider that has orphans. An operator who removes one by
+/// hand is waiting for the driver to notice.
+const ORPHAN_PERIOD: Duration = Duration::from_secs(5);
+
+/// Tracks the listings and inspections in progress, and the providers' warnings.
+pub(crate) struct Inventory {
+    listings: Listings,
+    sites: SiteWatch,
+    /// The standby provider, until the run uses it.
+    unused: Option<ProviderName>,
+    /// The attempts that are being inspected. Each maps to the session that its record was idle
+    /// before when the inspection was requested.
+    inspections: BTreeMap<(LogicalNodeId, AttemptId), Option<SessionId>>,
+    /// True if a listing has arrived since the last pass.
+    listed: bool,
+    warnings: Warnings,
+    /// The revisions whose images the providers were last asked to retain.
+    retained: Option<BTreeSet<RevisionDigest>>,
+}
+
+impl Inventory {
+    pub(crate) fn new(controller: &Controller) -> Self {
+        let (providers, cluster) = (controller.providers(), controller.cluster());
+        let is_used = |name: &ProviderName| {
+            let records = cluster.groups().flat_map(|(_, group)| group.records());
+            provider::is_used(name, controller.shape())
+                || records.flat_map(|it| it.attempts()).any(|one| one.spec.provider == *name)
+        };
+        let unused = providers.standby().filter(|name| !is_used(name)).cloned();
+        let mut listings = Listings::new();
+        for (name, can) in providers.capabilities() {
+            if unused.as_ref() != Some(name) {
+                listings.add(name.clone(), can, true);
+            }
+        }
+        Self {
+            listings,
+            sites: SiteWatch::default(),
+            unused,
+            inspections: BTreeMap::new(),
+            listed: false,
+            warnings: Warnings::default(),
+            retained: None,
+        }
+    }
+
+    /// True once every provider has been observed, or the time for that is up.
+    pub(crate) fn first_round_over(&self) -> bool {
+        self.listings.first_round_over()
+    }
+
+    /// When the next listing or check of sites is due.
+    pub(crate) fn next_at(&self) -> Option<Instant> {
+        self.listings.next_at().into_iter().chain(self.sites.next_at()).min()
+    }
+
+    /// Notes the sites that have left or returned, and lists their providers again.
+    pub(crate) fn follow_sites(&mut self, cx: &mut Context) {
+        for name in self.sites.poll(cx) {
+            self.listings.bring_forward(&name, Duration::ZERO);
+        }
+    }
+
+    /// The attempts that are being inspected.
+    pub(crate) fn inspecting(&self) -> impl Iterator<Item = &(LogicalNodeId, AttemptId)> {
+        self.inspections.keys()
+    }
+
+    pub(crate) const fn warnings(&self) -> &Warnings {
+        &self.warnings
+    }
+
+    pub(crate) fn set_warnings(&mut self, provider: ProviderName, warnings: Vec<Warning>) {
+        Arc::make_mut(&mut self.warnings).insert(provider, warnings);
+    }
+
+    /// Starts to list the standby provider once the desired state uses it.
+    pub(crate) fn list_standby_if_used(&mut self, controller: &Controller) {
+        if let Some(name) = self.unused.take_if(|name| provider::is_used(name, controller.shape()))
+            && let Some(can) = controller.providers().capabilities().get(&name)
+        {
+            self.listings.add(name, can, false);
+        }
+    }
+
+    /// Tells the providers which revisions need their images, if that has changed.
+    pub(crate) fn retain_images(&mut self, cx: &Context) {
+        let controller = &cx.controller;
+        let mut all = controller.providers().capabilities().iter();
+        if !all.any(|(name, can)| can.images && self.unused.as_ref() != Some(name)) {
+            return;
+        }
+        let undo = controller.operations().undo().filter(|it| it.count > 0).map(|it| it.revision);
+        let in_use =
+            revisions_in_use(controller.cluster(), controller.shape()).chain(undo).collect();
+        if self.retained.as_ref() != Some(&in_use) {
+            cx.dispatcher.retain_images(self.retained.insert(in_use));
+        }
+    }
+
+    /// Follows up on the listings that the last pass folded.
+    pub(crate) fn after_pass(&mut self, cx: &Context) {
+        if std::mem::take(&mut self.listed) {
+            self.inspect_missing(cx);
+            // List the providers that have orphans again soon.
+            for name in providers_with_orphans(cx) {
+                self.listings.bring_forward(&name, ORPHAN_PERIOD);
+            }
+        }
+    }
+
+    /// Queues the result of an inspection as a fact.
+    pub(crate) fn handle_inspection(
+        &mut self,
+        cx: &mut Context,
+        target: (LogicalNodeId, AttemptId),
+        look: Inspection,
+    ) {
+        let idle = self.inspections.remove(&target).flatten();
+        let (slot, attempt) = target;
+        self.listings.note_inspected(attempt);
+        let visibility =
+            cx.controller.providers().visibility(cx.controller.cluster(), &slot, attempt);
+        cx.facts.set_trigger("look");
+        cx.facts.push(Fact::Looked { slot, attempt, look, visibility, idle });
+    }
+
+    /// Lists every provider now.
+    pub(crate) fn list_all(&mut self, cx: &Context) {
+        for name in self.listings.providers() {
+            self.list(cx, &name);
+        }
+    }
+
+    /// Lists the providers whose listing period is over.
+    pub(crate) fn list_due(&mut self, cx: &Context) {
+        for name in self.listings.due() {
+            self.list(cx, &name);
+        }
+    }
+
+    /// Lists the providers that have orphans, and returns their names. Only a listing shows that an
+    /// operator has removed an orphan. A migration or a claim of orphans lists every provider.
+    pub(crate) fn list_for_plan(
+        &mut self,
+        cx: &Context,
+        change: &Change,
+    ) -> BTreeSet<ProviderName> {
+        let mut holders = providers_with_orphans(cx);
+        if change.is_move() {
+            holders.extend(self.listings.providers());
+        }
+        for name in &holders {
+            self.listings.bring_forward(name, Duration::ZERO);
+        }
+        self.list_due(cx);
+        holders
+    }
+
+    /// Lists the providers that respond, and returns their names. Those that were asked less than
+    /// `recent` ago are left out.
+    pub(crate) fn list_again(&mut self, cx: &Context, recent: Duration) -> BTreeSet<ProviderName> {
+        let mut names = self.listings.not_asked_within(recent);
+        names.retain(|name| responds(cx, name));
+        for name in &names {
+            self.listings.bring_forward(name, Duration::ZERO);
+        }
+        self.list_due(cx);
+        names
+    }
+
+    fn list(&mut self, cx: &Context, name: &ProviderName) {
+        let now = cx.now();
+        if self.listings.begin(name, now) {
+            cx.controller.providers().backends().sync(name, cx.controller.cluster());
+            cx.dispatcher.observe_listing(name);
+        }
+    }
+
+    /// Inspects one attempt, unless that is already in progress.
+    pub(crate) fn inspect(&mut self, cx: &Context, slot: &LogicalNodeId, attempt: AttemptId) {
+        let record =
+            cx.controller.cluster().record(slot).and_then(|record| record.of_attempt(attempt));
+        let Some(record) = record else { return };
+        if let Entry::Vacant(entry) = self.inspections.entry((slot.clone(), attempt)) {
+            entry.insert(record.idle_before());
+            let provider = record.spec.provider.clone();
+            let lease = record.stage.lease().cloned();
+            if lease.is_none()
+                && let Some((sites, site)) = cx.dispatcher.sites(&provider).zip(record.spec.site())
+            {
+                sites.locate(attempt, site);
+            }
+            cx.dispatcher.inspect(slot.clone(), attempt, &provider, lease);
+        }
+    }
+
+    /// Queues a listing as a fact. Returns false if the provider is unknown.
+    pub(crate) fn handle_listing(
+        &mut self,
+        cx: &mut Context,
+        provider: ProviderName,
+        listing: Listing,
+        visibility: Millis,
+    ) -> bool {
+        self.sites.add(cx, &provider);
+        if !self.listings.first_round_over() {
+            for (slot, attempt) in
+                cx.controller.cluster().unconfirmed_by_listing(&provider, &listing)
+            {
+                self.listings.await_inspection(attempt);
+                self.inspect(cx, &slot, attempt);
+            }
+        }
+        let Some(asked_at) = self.listings.end(&provider) else { return false };
+        self.inspect_unconfirmed(cx, &provider, &listing);
+
+        let grace = limits::ABSENCE_GRACE.max(visibility);
+        let fence = cx.controller.fence();
+        self.listed = true;
+        cx.facts.set_trigger("listing");
+        cx.facts.push(Fact::Listed { provider, listing, asked_at, grace, fence });
+        true
+    }
+
+    /// Inspects the workloads whose state `listing` leaves open.
+    ///
+    /// A partial listing proves no absence, so each node that it lacks is inspected too. Otherwise
+    /// one malformed entry would turn off loss detection for the whole provider.
+    fn inspect_unconfirmed(&mut self, cx: &Context, provider: &ProviderName, listing: &Listing) {
+        let mut open = unconfirmed_workloads(cx.controller.cluster(), listing);
+        if let Listing::Partial(owned, _) = listing {
+            let shown = owned.iter().filter(|lease| !lease.site.unproven);
+            let shown: BTreeSet<_> = shown.map(|lease| lease.attempt).collect();
+            let unvouched =
+                cx.controller.cluster().unconfirmed_by_listing(provider, listing).into_iter();
+            open.extend(unvouched.filter(|(_, attempt)| !shown.contains(&attempt.uuid)));
+        }
+        for (slot, attempt) in open {
+            self.inspect(cx, &slot, attempt);
+        }
+    }
+
+    /// Inspects every attempt that the last listings lacked, because one listing does not prove
+    /// that it is gone.
+    pub(crate) fn inspect_missing(&mut self, cx: &Context) {
+        for (slot, attempt) in cx.controller.cluster().missing() {
+            self.inspect(cx, &slot, attempt);
+        }
+    }
+}
+
+/// The attempts whose workload `listing` shows in an unknown state, or in one that their record may
+/// not reflect.
+pub(crate) fn unconfirmed_workloads(
+    cluster: &ClusterState,
+    listing: &Listing,
+) -> Vec<(LogicalNodeId, AttemptId)> {
+    let (Listing::Complete(owned) | Listing::Partial(owned, _)) = listing else {
+        return Vec::new();
+    };
+    let attempt = |lease: &OwnedLease| {
+        let attempts = cluster.record(&lease.slot)?.attempts();
+        let needs_inspection = |one: &&NodeRecord| {
+            one.attempt.uuid == lease.attempt && one.needs_inspection(&lease.workload)
+        };
+        Some((lease.slot.clone(), attempts.into_iter().find(needs_inspection)?.attempt))
+    };
+    owned.iter().filter_map(attempt).collect()
+}
+
+/// Tells the providers that `slot` is gone, or which attempt serves it.
+pub(crate) fn notify_provider(cx: &Context, slot: &LogicalNodeId) {
+    let fence = cx.controller.fence();
+    match cx.controller.cluster().record(slot) {
+        None => cx.dispatcher.forget(slot, fence),
+        // A slot that has had only one attempt has had no surge.
+        Some(one) if one.is_ready() && one.next_ordinal().get() > 2 => {
+            cx.dispatcher.serves(slot, one.attempt, &one.spec.provider, fence);
+        }
+        Some(_) => {}
+    }
+}
+
+/// False for a provider that is unreachable or asked for a pause.
+fn responds(cx: &Context, name: &ProviderName) -> bool {
+    cx.controller.cluster().providers().get(name).is_some_and(|one| {
+        !one.is_blind() && one.paused_until.is_none_or(|until| until <= cx.now())
+    })
+}
+
+/// The providers that have orphans and respond.
+fn providers_with_orphans(cx: &Context) -> BTreeSet<ProviderName> {
+    let orphans = cx.controller.cluster().groups().flat_map(|(_, group)| group.orphans());
+    orphans.map(|(name, _)| name).filter(|name| responds(cx, name)).cloned().collect()
+}
+
+/// Watches the workloads of `slot`, so that their exits are reported.
+pub(crate) fn watch_workloads(cx: &Context, slot: &LogicalNodeId) {
+    let Some(record) = cx.controller.cluster().record(slot) else { return };
+    for record in record.attempts() {
+        if let (Some(lease), Some(workload)) = (record.stage.lease(), record.stage.workload()) {
+            cx.dispatcher.watch(slot, record.attempt, &record.spec.provider, lease, workload);
+        }
+    }
+}

@@ -1,0 +1,7 @@
+//! Lists and inspects providers.
+
+pub(crate) mod collect;
+mod schedule;
+mod sites;
+
+pub(crate) use schedule::FIRST_ROUND_TIMEOUT;

@@ -1,0 +1,223 @@
+//! Submits commits to the journal, and holds back the replies and log lines that depend on them.
+
+use std::{collections::VecDeque, sync::Arc, time::Duration};
+
+use checkpoint::store::{
+    Commit, Committed, ResourceStore, ResourceWrite, Store, StoreError, StoreStats, Ticket,
+};
+use driver_api::mailbox::message::Responder;
+use driver_controller::log_event::{LogEvent, PendingLogEvents};
+use driver_protocol::{Refusal, RefusalKind, refusal::refuse};
+use executor_dispatch::Dispatcher;
+use reconciler_core::{durable::Durable, id::PlanHash, resource::ResourceRecord};
+use tokio::time::Instant;
+
+use super::traces::tracer::{Changes, Tracer};
+
+/// A reply that waits for a commit.
+type DeferredReply = Box<dyn FnOnce(Result<(), Refusal>) + Send>;
+
+/// The event loop's side of the journal.
+pub(crate) struct JournalWriter {
+    store: Box<dyn Store>,
+    /// The number of commits that were submitted and have no result yet.
+    open_commits: usize,
+    /// When the store last returned a result, or stopped being idle.
+    progressed: Instant,
+    /// The commit that must be durable before the next pass.
+    barrier: Option<Ticket>,
+    replies: VecDeque<(Ticket, DeferredReply)>,
+    log: PendingLogEvents,
+    tracer: Option<Tracer>,
+}
+
+impl JournalWriter {
+    pub(crate) fn new(store: Box<dyn Store>) -> Self {
+        Self {
+            store,
+            open_commits: 0,
+            progressed: Instant::now(),
+            barrier: None,
+            replies: VecDeque::new(),
+            log: PendingLogEvents::default(),
+            tracer: None,
+        }
+    }
+
+    /// Shows every later commit to `tracer`.
+    pub(crate) fn set_tracer(&mut self, tracer: Tracer) {
+        self.tracer = Some(tracer);
+    }
+
+    pub(crate) const fn tracer(&self) -> Option<&Tracer> {
+        self.tracer.as_ref()
+    }
+
+    /// Closes the store, and then waits briefly for the export of traces.
+    pub(crate) async fn close(self) {
+        drop(self.store);
+        if let Some(tracer) = self.tracer {
+            tracer.flush().await;
+        }
+    }
+
+    /// False if the store has no place for volumes, networks and services.
+    pub(crate) fn keeps_resources(&mut self) -> bool {
+        self.store.resources().is_some()
+    }
+
+    /// Takes the intents for resources that have become durable.
+    pub(crate) fn take_resource_intents(&mut self) -> Vec<Durable<Arc<ResourceRecord>>> {
+        self.store.resources().map(ResourceStore::take_durable).unwrap_or_default()
+    }
+
+    /// Submits `commit` together with `resources`. Its `events` are logged once it is durable.
+    pub(crate) fn submit(
+        &mut self,
+        commit: Commit,
+        resources: Vec<ResourceWrite>,
+        events: Vec<LogEvent>,
+    ) -> Ticket {
+        if self.is_idle() {
+            self.progressed = Instant::now();
+        }
+        self.open_commits += 1;
+        let traced = self.tracer.as_mut().map(|tracer| (tracer, Changes::of(&commit)));
+        let ticket = match self.store.resources().filter(|_| !resources.is_empty()) {
+            Some(store) => store.submit_with(commit, resources),
+            None => self.store.submit(commit),
+        };
+        if let Some((tracer, changes)) = traced {
+            tracer.submitted(ticket, changes);
+        }
+        self.log.wait(ticket, events);
+        ticket
+    }
+
+    /// Blocks passes until the commit of `ticket` has a result.
+    pub(crate) const fn set_barrier(&mut self, ticket: Option<Ticket>) {
+        self.barrier = ticket;
+    }
+
+    pub(crate) const fn has_barrier(&self) -> bool {
+        self.barrier.is_some()
+    }
+
+    /// True if every submitted commit has a result.
+    pub(crate) const fn is_idle(&self) -> bool {
+        self.open_commits == 0
+    }
+
+    /// How long the store has been working on commits without a result.
+    pub(crate) fn waited(&self) -> Duration {
+        if self.is_idle() { Duration::ZERO } else { self.progressed.elapsed() }
+    }
+
+    /// True if a plan with this hash was already confirmed.
+    pub(crate) fn is_used(&self, hash: &PlanHash) -> bool {
+        self.store.is_used(hash)
+    }
+
+    pub(crate) fn stats(&self) -> StoreStats {
+        self.store.stats()
+    }
+
+    /// Starts one sync for everything that was submitted.
+    pub(crate) fn flush(&mut self) {
+        self.store.flush();
+    }
+
+    /// Replies with `value` once `ticket` is durable.
+    pub(crate) fn defer<T: Send + 'static>(
+        &mut self,
+        ticket: Ticket,
+        value: T,
+        responder: Responder<T>,
+    ) {
+        // Sending fails only if the client has disconnected.
+        let send = move |result: Result<(), Refusal>| drop(responder.send(result.map(|()| value)));
+        self.replies.push_back((ticket, Box::new(send)));
+    }
+
+    /// Takes the result of the next commit, and sends the replies that waited for it.
+    pub(crate) fn poll(&mut self) -> Option<Committed> {
+        let committed = self.store.poll()?;
+        self.progressed = Instant::now();
+        self.open_commits = self.open_commits.saturating_sub(1);
+        while self.replies.front().is_some_and(|(ticket, _)| *ticket <= committed.ticket) {
+            let Some((_, reply)) = self.replies.pop_front() else { break };
+            reply(match &committed.result {
+                Ok(_) => Ok(()),
+                Err(error @ StoreError::PlanUsed(_)) => {
+                    Err(refuse(RefusalKind::Stale, error.to_string()))
+                }
+                Err(error) => Err(journal_refusal(error)),
+            });
+        }
+        self.log.settle(committed.ticket, committed.result.is_ok());
+        if let Some(tracer) = &mut self.tracer {
+            tracer.committed(&committed);
+        }
+        Some(committed)
+    }
+
+    /// Dispatches the intents of a durable commit, and lifts its barrier.
+    ///
+    /// # Errors
+    /// Fails if the journal has failed, or has rejected a commit that passes were waiting for.
+    pub(crate) fn complete(
+        &mut self,
+        committed: Committed,
+        dispatcher: &Dispatcher,
+    ) -> Result<(), StoreError> {
+        let is_barrier = self.barrier == Some(committed.ticket);
+        match committed.result {
+            Ok(intents) => intents.into_iter().for_each(|intent| dispatcher.dispatch(intent)),
+            Err(error) if error.is_refusal() && !is_barrier => {
+                tracing::error!(%error, "the journal refused a commit");
+            }
+            Err(error) => return Err(error),
+        }
+        if is_barrier {
+            self.barrier = None;
+        }
+        Ok(())
+    }
+
+    /// Sends `refusal` in place of every deferred reply.
+    pub(crate) fn refuse_all(&mut self, refusal: &Refusal) {
+        for (_, reply) in self.replies.drain(..) {
+            reply(Err(refusal.clone()));
+        }
+    }
+
+    pub(crate) fn has_events_to_log(&self) -> bool {
+        self.log.is_due()
+    }
+
+    /// Logs the events of the commits that have become durable.
+    pub(crate) fn log_events(&mut self) {
+        self.log.log();
+    }
+}
+
+/// The refusal for a request whose commit failed.
+pub(crate) fn journal_refusal(error: &StoreError) -> Refusal {
+    if let StoreError::Fenced { .. } = error {
+        return refuse(RefusalKind::Forbidden, error.to_string());
+    }
+    let mut text = format!("the journal failed: {error}");
+    let mut last = error.to_string();
+    let mut cause = std::error::Error::source(error);
+    while let Some(error) = cause {
+        // Some errors already include their cause, and some causes repeat their parent.
+        let more = error.to_string();
+        if !text.ends_with(&more) && !more.ends_with(&last) {
+            text.push_str(": ");
+            text.push_str(&more);
+            last = more;
+        }
+        cause = error.source();
+    }
+    refuse(RefusalKind::Journal, text)
+}

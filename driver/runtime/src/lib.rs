@@ -1,0 +1,50 @@
+//! Internal: the event loop with its components, and the clients that reach a run.
+//!
+//! [`event_loop::EventLoop`] routes each message to a component, and it alone starts passes. A
+//! component keeps its state private. It reaches the controller, the journal and the dispatcher
+//! through a [`context::Context`], and asks for a pass through the [`fact_queue::FactQueue`].
+//!
+//! May depend on: `checkpoint`, `driver-api`, `driver-config`, `driver-controller`,
+//! `driver-protocol`, `executor-agent`, `executor-dispatch`, `executor-plugin`, `executor-proxy`,
+//! `reconciler-core`.
+#![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
+
+mod agents;
+mod client;
+mod compat;
+mod context;
+mod deadline_map;
+mod election;
+pub mod event_loop;
+mod fact_queue;
+mod inventory;
+mod journal_writer;
+mod log_sweep;
+mod pacer;
+mod probes;
+mod publisher;
+mod reload;
+mod requests;
+mod resources;
+mod shared;
+mod standby;
+mod start;
+mod supply;
+mod time_gap;
+mod traces;
+
+pub use client::{
+    connection::DriverClient,
+    history::events::events_after,
+    inspected::Inspected,
+    logs::LogStream,
+    offline::{Offline, OfflineError, events},
+    watcher::Watcher,
+};
+pub use election::candidate::{Candidate, Duties, Role};
+pub use event_loop::{DriveError, Ended};
+pub use shared::{applied::Applied, files::Shared, sharing::Sharing};
+pub use standby::driver::Standby;
+pub use start::{
+    Backends, Driver, LeadError, StartError, StoreWake, start, start_leading, start_on,
+};

@@ -1,0 +1,110 @@
+//! Keeps one machine's copy of the config file from undoing what was applied from another.
+
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use driver_config::ProviderDecl;
+use reconciler_core::{desired::ClusterShape, id::ProviderName};
+use tokio::time::Instant;
+
+use crate::shared::applied::{Applied, matched, note_match};
+
+/// Why a copy is not applied.
+pub(super) const BEHIND: &str = "it differs from the file that was last applied from another \
+    machine, and may be older; replace it with that file, or run `levelhead up` to apply this one";
+
+/// The delay before the providers are stored again after a failure.
+const RETRY: Duration = Duration::from_secs(2);
+
+/// This machine's copy of the file, in a run that several machines share.
+pub(super) struct FileCopy {
+    dir: PathBuf,
+    /// The digest of the file whose providers the other machines know.
+    published: Option<String>,
+    retry_at: Option<Instant>,
+    /// The digest of the applied content that the copy was last seen to have.
+    matched: Option<String>,
+    /// The content that is not an edit: the copy had it at the takeover, or it was applied.
+    base: Option<ClusterShape>,
+    /// True once the copy has had valid content.
+    was_read: bool,
+    /// The digest of that content, until the copy is edited.
+    inherited: Option<String>,
+}
+
+impl FileCopy {
+    /// `None` unless the state directory `dir` is shared.
+    pub(super) fn of(dir: &Path) -> Option<Self> {
+        executor_plugin::mirror::covers(dir).then(|| Self {
+            dir: dir.to_owned(),
+            published: Applied::read(dir).map(|it| it.digest().to_owned()),
+            retry_at: None,
+            matched: None,
+            base: None,
+            was_read: false,
+            inherited: None,
+        })
+    }
+
+    /// True if the copy is unread, and never had the content with the digest `applied`.
+    pub(super) fn may_be_older(&self, applied: Option<&str>) -> bool {
+        !self.was_read && applied.is_some_and(|digest| !matched(&self.dir, digest))
+    }
+
+    /// True if the copy, which has `digest`, was not edited since this driver first read it. Call
+    /// it before [`Self::is_behind`].
+    pub(super) fn is_inherited(&mut self, digest: &str) -> bool {
+        if !self.was_read {
+            self.inherited = Some(digest.to_owned());
+        }
+        self.inherited.take_if(|first| first != digest);
+        self.inherited.is_some()
+    }
+
+    /// Records that the copy declares `shape`. Returns true if that must not be applied.
+    pub(super) fn is_behind(
+        &mut self,
+        shape: &ClusterShape,
+        is_new: bool,
+        applied: Option<&str>,
+    ) -> bool {
+        if !is_new || self.may_be_older(applied) {
+            self.base = Some(shape.clone());
+        }
+        self.was_read = true;
+        is_new && self.base.as_ref() == Some(shape)
+    }
+
+    /// Records that the copy has the applied content, which declares `shape`.
+    pub(super) fn note_match(&mut self, digest: &str, shape: &ClusterShape) {
+        if self.matched.as_deref() == Some(digest) {
+            return;
+        }
+        (self.matched, self.base) = (Some(digest.to_owned()), Some(shape.clone()));
+        if let Err(error) = note_match(&self.dir, digest) {
+            tracing::warn!(%error, "cannot record that the config file is up to date");
+        }
+    }
+
+    /// Gives the other machines the providers of the applied file, unless they have them.
+    pub(super) fn publish(
+        &mut self,
+        digest: &str,
+        providers: &BTreeMap<ProviderName, ProviderDecl>,
+    ) {
+        let is_early = self.retry_at.is_some_and(|at| Instant::now() < at);
+        if is_early || self.published.as_deref() == Some(digest) {
+            return;
+        }
+        match Applied::new(digest, providers).write(&self.dir, false) {
+            Ok(()) => self.published = Some(digest.to_owned()),
+            Err(error) => {
+                self.retry_at = Some(Instant::now() + RETRY);
+                tracing::warn!(%error, "cannot share the settings of the providers");
+            }
+        }
+    }
+}

@@ -1,0 +1,250 @@
+//! The config file that a driver watches.
+//!
+//! The file is applied only when its declarations change, so live edits survive a restart of the
+//! driver.
+
+use std::{
+    collections::BTreeMap,
+    os::unix::fs::MetadataExt as _,
+    path::{Path, PathBuf},
+    time::{Duration, SystemTime},
+};
+
+use driver_config::{Inputs, ProviderDecl};
+use driver_controller::{Controller, options::Content};
+use driver_protocol::{Edit, FileView};
+use reconciler_core::{
+    desired::{ClusterShape, Origin},
+    id::ProviderName,
+};
+use tokio::{sync::watch, time::Instant};
+
+use super::loader::Loader;
+
+/// How long content that removes or replaces nodes must stay unchanged: a half-written file can be
+/// valid.
+const QUIET_PERIOD: Duration = Duration::from_secs(5);
+
+/// Why new, valid content is not applied yet.
+#[derive(Clone, Copy)]
+enum Pending {
+    /// An operator has to confirm it.
+    Confirmation,
+    /// It has to stay unchanged until this time.
+    Quiet(Instant),
+}
+
+impl Pending {
+    const fn text(self) -> &'static str {
+        match self {
+            Self::Confirmation => {
+                "it has changes that need confirmation; run `levelhead plan` to review them"
+            }
+            Self::Quiet(_) => {
+                "the change removes or replaces nodes or resources, so it is applied once the file \
+                 has been unchanged for 5 seconds"
+            }
+        }
+    }
+}
+
+/// The watched file and a summary of its last content.
+pub(super) struct WatchedConfig {
+    path: PathBuf,
+    loader: Loader,
+    /// The paths to watch: the file, its overlays and its env files.
+    files: watch::Sender<Vec<PathBuf>>,
+    /// The providers that the driver was started with.
+    providers: BTreeMap<ProviderName, ProviderDecl>,
+    /// The shape of the last valid content.
+    shape: Option<ClusterShape>,
+    /// The error in the current content. It is reported only once.
+    problem: Option<String>,
+    pending: Option<Pending>,
+
+    /// The digest of the current content, if that is valid.
+    digest: Option<String>,
+    /// When the current content will have been unchanged for the quiet period. `None` before the
+    /// first read.
+    quiet_at: Option<Instant>,
+}
+
+impl WatchedConfig {
+    pub(super) fn path(&self) -> &Path {
+        &self.path
+    }
+
+    pub(super) fn files(&self) -> watch::Receiver<Vec<PathBuf>> {
+        self.files.subscribe()
+    }
+
+    /// True if the content is invalid, possibly because of a file that is not watched yet.
+    pub(super) const fn may_lack_a_file(&self) -> bool {
+        self.digest.is_none() && self.problem.is_some() && matches!(self.loader, Loader::Inputs(..))
+    }
+
+    /// Reads the file. Fails if it is invalid, or if its providers differ from the driver's.
+    /// `cause` explains that difference, if it is not an edit.
+    pub(super) fn load(
+        &self,
+        controller: &Controller,
+        cause: Option<&str>,
+    ) -> Result<Content, String> {
+        let (content, mut files) = self.loader.load(&self.path)?;
+        files.push(self.path.clone());
+        if *self.files.borrow() != files {
+            self.files.send_replace(files);
+        }
+        if controller.providers().fit().serves(&content.providers) {
+            return Ok(content);
+        }
+        if let Some(cause) = cause {
+            return Err(cause.to_owned());
+        }
+        let changed =
+            content.providers.iter().filter(|(name, new)| self.providers.get(*name) != Some(new));
+        // A log limit cannot point a provider to another backend.
+        let (limited, moved): (Vec<_>, Vec<_>) = changed.partition(|(name, new)| {
+            self.providers
+                .get(*name)
+                .is_some_and(|old| without_log_limit(old) == without_log_limit(new))
+        });
+        let what = if limited.is_empty() || !moved.is_empty() {
+            ""
+        } else {
+            " (`retention.output.max_size` or `log_max_bytes`)"
+        };
+        let backends = controller.providers().backends();
+        let hint =
+            backends.reload_hint(moved.into_iter().map(|(name, _)| name), controller.cluster());
+        Err(format!(
+            "its providers changed{what}; restart the driver to use them, and to have further edits \
+             applied: `levelhead driver --stop`, then `levelhead driver -d`{hint}"
+        ))
+    }
+
+    pub(super) fn new(
+        path: PathBuf,
+        loader: Loader,
+        providers: BTreeMap<ProviderName, ProviderDecl>,
+    ) -> Self {
+        Self {
+            files: watch::Sender::new(vec![path.clone()]),
+            path,
+            loader,
+            providers,
+            shape: None,
+            problem: None,
+            pending: None,
+
+            digest: None,
+            quiet_at: None,
+        }
+    }
+
+    /// Records valid content, and returns true if it is to be applied now.
+    pub(super) fn note(&mut self, content: &Content, is_new: bool, live: &ClusterShape) -> bool {
+        let now = Instant::now();
+        let quiet_at = match self.quiet_at {
+            Some(at) if self.digest.as_ref() == Some(&content.digest) => at,
+            Some(_) => now + QUIET_PERIOD,
+            // A file that was edited well before the driver started has already been quiet.
+            None => now + QUIET_PERIOD.saturating_sub(self.age().unwrap_or_default()),
+        };
+        self.quiet_at = Some(quiet_at);
+        self.shape = Some(content.shape.clone());
+        self.digest = Some(content.digest.clone());
+        self.pending = if !is_new {
+            None
+        } else if !content.auto {
+            Some(Pending::Confirmation)
+        } else {
+            let target = content.shape.with_live_edits_of(live);
+            let must_wait = now < quiet_at && live.is_disrupted_by(&target);
+            must_wait.then_some(Pending::Quiet(quiet_at))
+        };
+        is_new && self.pending.is_none()
+    }
+
+    /// The time since a file last changed. This uses ctime, because many tools preserve mtime.
+    fn age(&self) -> Option<Duration> {
+        let files = self.files.borrow();
+        let all = files.iter().filter_map(|file| file.metadata().ok());
+        let meta = all.max_by_key(|meta| (meta.ctime(), meta.ctime_nsec()))?;
+        let changed =
+            Duration::new(meta.ctime().try_into().ok()?, meta.ctime_nsec().try_into().ok()?);
+        SystemTime::UNIX_EPOCH.checked_add(changed)?.elapsed().ok()
+    }
+
+    /// When to read the file again, if its content is waiting out the quiet period.
+    pub(super) fn reread_at(&self) -> Option<Instant> {
+        match self.pending? {
+            Pending::Quiet(at) => Some(at),
+            Pending::Confirmation => None,
+        }
+    }
+
+    /// Records that an operator confirmed `edit`, which earlier content of the file must not undo
+    /// later. Returns true if the file is read with other inputs from now on.
+    pub(super) fn note_confirmed(&mut self, edit: &Edit) -> bool {
+        if self.reread_at().is_some() && (self.has_content(edit) || matches!(edit, Edit::Down)) {
+            self.pending = None;
+        }
+        let Edit::File { shape, .. } = edit else { return false };
+        let has_new_inputs = self.loader.adopt(Inputs::of_applied(&shape.origin().inputs));
+        if has_new_inputs && !self.has_content(edit) {
+            (self.digest, self.pending, self.problem, self.shape) = (None, None, None, None);
+        }
+        has_new_inputs
+    }
+
+    /// Reads the file with the inputs of the last `up` from now on, which ran on another machine.
+    pub(super) fn adopt_inputs(&mut self, origin: &Origin) {
+        self.loader.adopt(Inputs::of_applied_elsewhere(origin, &self.path));
+    }
+
+    /// The shape of the current content, if that has `digest`.
+    pub(super) fn shape_of(&self, digest: &str) -> Option<&ClusterShape> {
+        self.shape.as_ref().filter(|_| self.digest.as_deref() == Some(digest))
+    }
+
+    /// True if `edit` is the file's current content.
+    pub(super) fn has_content(&self, edit: &Edit) -> bool {
+        matches!(edit, Edit::File { digest, .. } if self.digest.as_ref() == Some(digest))
+    }
+
+    /// Records that the current content is invalid.
+    pub(super) fn note_invalid(&mut self) {
+        (self.digest, self.pending) = (None, None);
+    }
+
+    /// Stores the current error. Returns true if it is a new one.
+    pub(super) fn note_problem(&mut self, problem: Option<&str>) -> bool {
+        let is_new = problem.is_some() && self.problem.as_deref() != problem;
+        self.problem = problem.map(ToOwned::to_owned);
+        is_new
+    }
+
+    /// Compares the file with the `live` shape. `applied` is the digest of the last applied
+    /// content.
+    pub(super) fn view(&self, live: &ClusterShape, applied: Option<&str>) -> FileView {
+        // Once the content is applied, by anyone, its problem no longer matters.
+        let is_applied = self.digest.is_some() && self.digest.as_deref() == applied;
+        let pending = self.pending.map(|pending| pending.text().to_owned());
+        let file = self.shape.as_ref().unwrap_or(live);
+        let revisions = driver_config::file_revisions(file, live);
+        FileView {
+            path: self.path.display().to_string(),
+            problem: self.problem.clone().or(pending).filter(|_| !is_applied),
+            differs: driver_config::differs(&file.counts(), &live.counts()),
+            off_differs: driver_config::differs(&file.offs(), &live.offs()),
+            revised: driver_config::revised(&revisions, &driver_config::revisions(live)),
+        }
+    }
+}
+
+fn without_log_limit(decl: &ProviderDecl) -> ProviderDecl {
+    let mut decl = decl.clone();
+    decl.options.remove("log_max_bytes");
+    decl
+}

@@ -1,0 +1,164 @@
+//! Answers requests to plan and apply. Slow work runs outside the event loop.
+
+use checkpoint::{
+    local::{make_dir, paths::StatePaths},
+    sqlite::maintenance::backup::{self, BackupError},
+};
+use driver_api::mailbox::message::{Checked, DeferredApply, Message, Request, Responder};
+use driver_controller::{
+    Confirming,
+    plan::{
+        deploy::FollowedTags,
+        prerequisites::{Checks, MissingPrerequisite},
+    },
+};
+use driver_protocol::{
+    AcceptedView, Change, Edit, PlanView, Refusal, RefusalKind, consent::Consent, refusal::refuse,
+    requester::Requester,
+};
+use reconciler_core::time::Timestamp;
+
+use crate::{context::Context, supply::plan_verifier};
+
+/// Before a plan is made, asks the backends in the background which image tags have moved, and to
+/// identify themselves. The request then comes back as [`Message::Refreshed`]. Returns it at once
+/// if there is nothing to ask.
+pub(crate) fn refresh_backends(cx: &Context, mut request: Request) -> Option<Request> {
+    let (controller, backends) = (&cx.controller, cx.controller.providers().backends());
+    let Some(edit) = request.edit() else { return Some(request) };
+    let tags = FollowedTags::of(edit, controller.shape());
+    let lookups = tags.lookups();
+    // A driver that only observes has just listed its providers.
+    let identifies = controller.is_driving() && backends.can_refresh(controller.cluster());
+    if lookups.is_empty() && !identifies {
+        return Some(request);
+    }
+    let (backends, mailbox) = (backends.clone(), cx.mailbox.clone());
+    cx.dispatcher.images(lookups, move |found| {
+        if let Request::Plan(change, _) | Request::Apply { change, .. } = &mut request {
+            tags.note_moved(&found, &mut change.edit);
+        }
+        #[expect(clippy::disallowed_methods, reason = "the task ends within its own timeout")]
+        tokio::spawn(async move {
+            if identifies {
+                backends.refresh().await;
+            }
+            drop(mailbox.send(Message::Refreshed(request)));
+        });
+    });
+    None
+}
+
+/// Plans `change` on a blocking thread, because a large plan must not delay passes.
+pub(crate) fn plan(cx: &Context, change: &Change, responder: Responder<PlanView>) {
+    let (controller, providers) = (&cx.controller, cx.controller.providers());
+    let checked = providers.backends().check(controller.cluster());
+    let mut job = match checked.and_then(|()| controller.prepare_plan(change, cx.now())) {
+        Ok(job) => job,
+        Err(refusal) => return drop(responder.send(Err(refusal))),
+    };
+    let (recent, verify) = (controller.planner().recent().clone(), plan_verifier(cx));
+    let with_warnings = providers.providers_with_warnings(controller.cluster());
+    cx.dispatcher.images_and_warnings(
+        job.image_requests(),
+        with_warnings,
+        move |found, warnings| {
+            job.add_warnings(warnings);
+            if let Err(refusal) = job.set_images(found) {
+                return drop(responder.send(Err(refusal)));
+            }
+            verify(
+                job.images.to_verify(),
+                Box::new(move |verdicts| {
+                    drop(tokio::task::spawn_blocking(move || {
+                        let view = job.images.supply.verified(verdicts).and_then(|()| job.view());
+                        if let Ok(view) = &view {
+                            recent.keep(view);
+                        }
+                        drop(responder.send(view));
+                    }));
+                }),
+            );
+        },
+    );
+}
+
+/// Confirms a plan, and replies once that is durable. Returns the edit if it was confirmed.
+pub(crate) fn apply(
+    cx: &mut Context,
+    (change, consent, source): (Change, Consent, Requester),
+    checks: Checks,
+    answer: Responder<AcceptedView>,
+) -> Option<Edit> {
+    let now = cx.now();
+    let used = cx.journal.is_used(&consent.hash);
+    match cx.controller.confirm(&change, consent, &source, (used, checks), now) {
+        Err(refusal) => drop(answer.send(Err(refusal))),
+        Ok(Confirming::Needs(missing)) => {
+            check_prerequisite(
+                cx,
+                *missing,
+                DeferredApply::Apply { change, consent, source, answer },
+            );
+        }
+        Ok(Confirming::Done(confirmed)) => {
+            let ticket = cx.submit(confirmed.commit);
+            let view = AcceptedView { generation: confirmed.generation, plan: confirmed.instead };
+            cx.journal.defer(ticket, view, answer);
+            cx.facts.set_trigger("shape");
+            return Some(change.edit);
+        }
+    }
+    None
+}
+
+/// Checks images and secrets outside the event loop, which a hanging engine or file system must
+/// not block. The result comes back as [`Message::Checked`].
+pub(crate) fn check_prerequisite(cx: &Context, missing: MissingPrerequisite, then: DeferredApply) {
+    let (secrets, mailbox) = (cx.controller.providers().secrets().clone(), cx.mailbox.clone());
+    // If the driver has stopped by then, nothing is confirmed.
+    let send =
+        move |result| drop(mailbox.send(Message::Checked(Box::new(Checked { then, result }))));
+    match missing {
+        MissingPrerequisite::Images(mut images) => {
+            let verify = plan_verifier(cx);
+            cx.dispatcher.images(images.lookups(), move |found| {
+                if let Err(refusal) = images.found(found) {
+                    return send(Err(refusal));
+                }
+                verify(
+                    images.to_verify(),
+                    Box::new(move |verdicts| {
+                        let result = images.supply.verified(verdicts);
+                        send(result.map(|()| Checks { images, is_complete: false }));
+                    }),
+                );
+            });
+        }
+        MissingPrerequisite::LockAndSecrets { images, secrets: needs, backs_up } => {
+            let backup = backs_up.then(|| (cx.paths.clone(), cx.now()));
+            cx.dispatcher.images(images.locks(), move |locked| {
+                drop(tokio::task::spawn_blocking(move || {
+                    let result = images.locked(&locked).and_then(|()| needs.check(&secrets));
+                    let result = result.and_then(|()| backup.map_or(Ok(()), back_up));
+                    send(result.map(|()| Checks { images, is_complete: true }));
+                }));
+            });
+        }
+    }
+}
+
+/// Backs up the journal, unless another request has just done so.
+fn back_up((paths, now): (StatePaths, Timestamp)) -> Result<(), Refusal> {
+    let file = paths.backups().join(format!("before-retention-{}.db", now.as_millis() / 1_000));
+    if file.exists() {
+        return Ok(());
+    }
+    let made = make_dir(&paths.backups()).map_err(BackupError::from);
+    made.and_then(|()| backup::make(paths.dir(), &file, now)).map_err(|error| {
+        let text = format!("cannot back up the journal before lowering [retention]: {error}");
+        refuse(RefusalKind::Journal, text)
+    })?;
+    tracing::info!("backed up the journal to {}", file.display());
+    Ok(())
+}

@@ -1,0 +1,78 @@
+//! The providers that are in effect, and whether this machine's config file is up to date.
+//!
+//! Each machine has its own copy of the file, and the journal does not hold the providers' options.
+//! A copy that differs from the applied file is an edit only if it had that content before.
+//! Otherwise it may be older.
+
+use std::{collections::BTreeMap, fs, io, path::Path};
+
+use driver_config::ProviderDecl;
+use driver_controller::private_file;
+use executor_plugin::ProviderOptions;
+use reconciler_core::{id::ProviderName, ownership::Capacity};
+use serde::{Deserialize, Serialize};
+
+use super::names::APPLIED;
+
+/// Holds the digest that this machine's copy had when it last matched the applied file.
+const MATCHED: &str = "applied.here";
+
+/// The config file that was last applied to a run on etcd, as far as the journal lacks it.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Applied {
+    digest: String,
+    providers: BTreeMap<ProviderName, (String, ProviderOptions, Option<Capacity>)>,
+}
+
+impl Applied {
+    pub(crate) fn new(digest: &str, providers: &BTreeMap<ProviderName, ProviderDecl>) -> Self {
+        let stored = |(name, decl): (ProviderName, ProviderDecl)| {
+            (name, (decl.kind, decl.options, decl.capacity))
+        };
+        Self {
+            digest: digest.to_owned(),
+            providers: providers.clone().into_iter().map(stored).collect(),
+        }
+    }
+
+    /// Reads it from the state directory `dir`.
+    pub fn read(dir: &Path) -> Option<Self> {
+        serde_json::from_slice(&fs::read(dir.join(APPLIED)).ok()?).ok()
+    }
+
+    /// The digest of the file.
+    pub fn digest(&self) -> &str {
+        &self.digest
+    }
+
+    /// The providers of the file.
+    pub fn providers(self) -> BTreeMap<ProviderName, ProviderDecl> {
+        let declared =
+            |(name, (kind, options, capacity))| (name, ProviderDecl { kind, options, capacity });
+        self.providers.into_iter().map(declared).collect()
+    }
+
+    /// True if this machine's copy of the file has had the applied content. `digest` is that of
+    /// the copy as it is now, and a match is recorded.
+    pub fn has_reached(&self, dir: &Path, digest: &str) -> bool {
+        if digest == self.digest && !matched(dir, digest) {
+            // Without the record, an edit only needs a `levelhead up`.
+            drop(note_match(dir, digest));
+        }
+        digest == self.digest || matched(dir, &self.digest)
+    }
+
+    /// Stores it. `is_here` says that it came from this machine's copy.
+    pub(crate) fn write(&self, dir: &Path, is_here: bool) -> io::Result<()> {
+        private_file::replace(&dir.join(APPLIED), &serde_json::to_vec(self)?)?;
+        if is_here { note_match(dir, &self.digest) } else { Ok(()) }
+    }
+}
+
+pub(crate) fn matched(dir: &Path, digest: &str) -> bool {
+    fs::read(dir.join(MATCHED)).is_ok_and(|found| found == digest.as_bytes())
+}
+
+pub(crate) fn note_match(dir: &Path, digest: &str) -> io::Result<()> {
+    private_file::replace(&dir.join(MATCHED), digest.as_bytes())
+}

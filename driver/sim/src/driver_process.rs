@@ -1,0 +1,176 @@
+//! One simulated driver process. It steps the real event loop until it is killed, is stopped or
+//! fails.
+
+use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
+
+use checkpoint::local::paths::StatePaths;
+use driver_api::mailbox::message::Message;
+use driver_config::ProviderRegistry;
+use driver_controller::{ConfigWatch, Content, Options, StartMode, snapshot::published::Snapshot};
+use driver_runtime::{Backends, event_loop::EventLoop, start_on};
+use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
+
+use super::{
+    bugs::{catalog::Bug, provider::faulty},
+    invariants::registry,
+    scenario::{
+        event::Event,
+        fleet::{PARALLELISM, RUN, run_name},
+    },
+    simulation::{ProcessState, RunStatus, SharedSim, Simulation},
+    world::{operator::Operator, provider::sim_providers, store::SimStore},
+};
+
+/// How long the world must be quiet before a run counts as settled: enough for two listings of each
+/// provider.
+const QUIET_MS: u64 = 70_000;
+
+pub(crate) struct DriverProcess {
+    pub(crate) number: usize,
+    pub(crate) inbox: UnboundedSender<Message>,
+}
+
+/// Starts a driver that takes over the run. The supervisor is notified when it exits.
+#[expect(clippy::disallowed_methods, reason = "each simulated driver is a task")]
+pub(crate) fn begin(shared: &SharedSim) -> DriverProcess {
+    let number = shared.with(|sim| {
+        sim.processes.push(ProcessState::default());
+        sim.processes.len() - 1
+    });
+    let driver = start_on(options(shared), |_, wake| Ok::<_, ()>(backends(shared, number, wake)));
+    let (driver, inbox) = match driver {
+        Ok(driver) => driver.into_parts(),
+        // Unreachable: building the simulated backends cannot fail.
+        Err(()) => return DriverProcess { number, inbox: unbounded_channel().0 },
+    };
+    shared.with(|sim| {
+        let fence = sim.disk.fence();
+        sim.log(&format!("driver {number} starts with fence {fence}"));
+    });
+    drop(inbox.send(Message::FileChanged));
+    let shared = shared.clone();
+    let operator = Operator::new(shared.clone(), inbox.clone());
+    tokio::spawn(async move {
+        run_event_loop(&shared, number, driver, operator).await;
+        shared.with(|sim| {
+            sim.kill(number);
+            sim.ended.send(number).unwrap_or_default();
+        });
+    });
+    DriverProcess { number, inbox }
+}
+
+fn backends(shared: &SharedSim, number: usize, wake: driver_runtime::StoreWake) -> Backends {
+    let (store, recovered) = SimStore::take(shared, number, wake);
+    let (mine, frozen) = shared.with(|s| (s.disk.fence(), s.bug == Some(Bug::StaleFence)));
+    let reader = shared.clone();
+    let fence = Arc::new(move || if frozen { mine } else { reader.with(|sim| sim.disk.fence()) });
+    let providers = sim_providers(shared, number).into_iter();
+    let providers = providers.map(|(name, backends)| (name, faulty(shared, backends))).collect();
+    Backends { store: Box::new(store), recovered, fence, providers }
+}
+
+fn options(shared: &SharedSim) -> Options {
+    let file = shared.clone();
+    let load = move || {
+        let (number, shape) = file.with(|sim| sim.file.clone());
+        let shape = shape.ok_or("the file cannot be read")?;
+        let shape = reconciler_core::desired::ClusterShape::clone(&shape);
+        let digest = format!("content {number}");
+        Ok(Content { shape, providers: BTreeMap::new(), digest, auto: true })
+    };
+    Options {
+        paths: StatePaths::new(PathBuf::from("sim")),
+        run: run_name(),
+        uuid: RUN,
+        providers: BTreeMap::new(),
+        catalogue: ProviderRegistry::new([]),
+        base_dir: PathBuf::from("sim"),
+        secrets: executor_plugin::secret::Secrets::default(),
+        parallelism: PARALLELISM,
+        pace: Duration::ZERO,
+        agents: None,
+        follow: Some(ConfigWatch { path: PathBuf::from("sim.toml"), load: Arc::new(load) }),
+        begin: StartMode::Driving,
+        clock: shared.clock(),
+    }
+}
+
+/// Steps the event loop until the driver exits.
+async fn run_event_loop(
+    shared: &SharedSim,
+    number: usize,
+    mut driver: EventLoop,
+    mut operator: Operator,
+) {
+    let mut wakeups = shared.with(|sim| sim.wakeups.subscribe());
+    shared.with(|sim| registry::check(sim, &Event::Began { driver: &driver }));
+    driver.begin();
+    loop {
+        if shared.is_dead(number) {
+            return;
+        }
+        if let Some(reason) = driver.stop_reason() {
+            let ended = driver.finish(reason).await;
+            return shared.with(|sim| sim.log(&format!("driver {number} ended: {ended:?}")));
+        }
+        tokio::select! {
+            biased;
+            changed = wakeups.changed() => drop(changed),
+            wake = driver.woken() => {
+                stall(shared, number).await;
+                if shared.is_dead(number) {
+                    return;
+                }
+                if let Err(error) = driver.step(wake) {
+                    return shared.with(|sim| sim.log(&format!("driver {number} failed: {error}")));
+                }
+                driver.log_events();
+            }
+        }
+        if shared.is_dead(number) {
+            return;
+        }
+        operator.turn(number, &driver);
+        shared.with(|sim| stepped(sim, number, &driver));
+    }
+}
+
+/// Sleeps for as long as the scenario stalls this driver.
+async fn stall(shared: &SharedSim, number: usize) {
+    loop {
+        let left = shared.with(|sim| {
+            let until = sim.processes.get(number).map_or(0, |state| state.stalled_until);
+            until.saturating_sub(sim.now())
+        });
+        if left == 0 {
+            return;
+        }
+        tokio::time::sleep(Duration::from_millis(left)).await;
+    }
+}
+
+/// Checks the invariants after a step, and records the run's status if the liveness phase needs it.
+fn stepped(sim: &mut Simulation, number: usize, driver: &EventLoop) {
+    let now = sim.now();
+    sim.history.stepped(now);
+    registry::check(sim, &Event::Stepped { process: number, driver });
+    if sim.broken.is_some() {
+        // A spinning driver would keep the simulation from ending.
+        return sim.kill(number);
+    }
+    if number + 1 < sim.processes.len() || sim.status.is_none() {
+        return;
+    }
+    let published = driver.snapshot(sim.wall());
+    let quiescent = driver.is_idle();
+    // Treat a rolled-back run as converged.
+    let shape = published.shape.as_ref().clone().with_failed_updates([]);
+    let published = Snapshot { shape: shape.into(), ..published };
+    let status = RunStatus::of(driver, published.state(), quiescent, sim.wall());
+    if sim.settles && status.settled() && sim.now() - sim.last_activity >= QUIET_MS {
+        registry::check(sim, &Event::Settled { driver });
+        sim.over = true;
+    }
+    sim.status = Some(status);
+}

@@ -1,0 +1,102 @@
+//! Invariants of volumes and networks.
+
+use checkpoint::store::ResourceStore as _;
+use reconciler_core::{
+    effect::CommandKind,
+    id::ResourceId,
+    resource::{ResourceAction, ResourceRecord, ResourceState},
+};
+
+use crate::{scenario::event::Event, simulation::Simulation};
+
+type CheckResult = Result<(), String>;
+
+fn unless(broken: bool, why: impl FnOnce() -> String) -> CheckResult {
+    if broken { Err(why()) } else { Ok(()) }
+}
+
+fn stored(sim: &Simulation, id: &ResourceId) -> Option<ResourceRecord> {
+    sim.disk.recovered_resources().into_iter().find(|record| record.id == *id)
+}
+
+/// The record and the action of an effect that reaches its handler.
+fn effect<'a>(event: &Event<'a>) -> Option<(&'a ResourceRecord, ResourceAction)> {
+    let Event::ResourceCalled { call, is_effect: true, .. } = event else { return None };
+    Some((&call.record, call.record.pending.as_ref()?.action))
+}
+
+pub(crate) fn intent_first(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::ResourceCalled { call, is_effect: true, .. } = event else { return Ok(()) };
+    let (id, sent) = (&call.record.id, &call.record.pending);
+    let journaled = stored(sim, id).and_then(|record| record.pending);
+    unless(sent.is_none() || *sent != journaled || call.fence != sim.disk.fence(), || {
+        format!("{id} gets {sent:?}, but the journal has {journaled:?}")
+    })
+}
+
+pub(crate) fn one_call(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::ResourceCalled { process, call, .. } = event else { return Ok(()) };
+    let last = sim.attachments.calls.get(&(*process, call.record.id.clone()));
+    unless(last.is_some_and(|last| last.strong_count() > 0), || {
+        format!("two calls for {} overlap", call.record.id)
+    })
+}
+
+pub(crate) fn created_first(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Written(written) = event else { return Ok(()) };
+    for intent in &written.commit.intents {
+        let kind = intent.action.kind();
+        let starts = kind == CommandKind::CreateLease || kind == CommandKind::StartBootstrap;
+        let record = sim.disk.record(&intent.slot).and_then(|it| it.of_attempt(intent.attempt));
+        for id in record.filter(|_| starts).into_iter().flat_map(|it| it.spec.resources()) {
+            let known = &sim.attachments;
+            let exists = known.existing.contains(&id) || known.vanished.contains(&id);
+            let is_ready = stored(sim, &id)
+                .is_some_and(|it| it.state == ResourceState::Ready && it.pending.is_none());
+            unless(!exists || !is_ready, || format!("{} proceeds without {id}", intent.slot))?;
+        }
+    }
+    Ok(())
+}
+
+pub(crate) fn removed_last(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let removal = effect(event).filter(|(_, action)| *action != ResourceAction::Ensure);
+    let Some((ResourceRecord { id, .. }, _)) = removal else { return Ok(()) };
+    let mut attempts = sim.disk.records().flat_map(|record| record.attempts());
+    let user = attempts.find(|one| one.may_own() && one.spec.resources().contains(id));
+    user.map_or(Ok(()), |user| Err(format!("{id} is removed while {} uses it", user.slot)))
+}
+
+pub(crate) fn data_kept(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    if let Some((record, action)) = effect(event).filter(|(record, _)| record.holds_data()) {
+        let is_harmless = action == ResourceAction::Ensure && record.state != ResourceState::Lost;
+        return unless(!is_harmless && record.deletion.is_none(), || {
+            format!("{} gets {action:?} in state {:?} without a deletion", record.id, record.state)
+        });
+    }
+    let Event::Written(written) = event else { return Ok(()) };
+    let had_deletion = |id: &ResourceId| {
+        written.resources.iter().any(|before| before.id == *id && before.deletion.is_some())
+    };
+    let by_operator = written.commit.used_plan.is_some() && !sim.requests.is_empty();
+    sim.disk.recovered_resources().iter().try_for_each(|record| {
+        unless(record.deletion.is_some() && !had_deletion(&record.id) && !by_operator, || {
+            format!("no operator confirmed the deletion of {}", record.id)
+        })
+    })
+}
+
+pub(crate) fn all_accounted(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Settled { driver } = event else { return Ok(()) };
+    let (records, controller) = (sim.disk.recovered_resources(), driver.controller());
+    unless(!controller.cluster().resources().map(AsRef::as_ref).eq(&records), || {
+        "the resources in memory differ from the journal".to_owned()
+    })?;
+    let recorded = records.iter().filter(|record| !record.is_gone());
+    let existing = &sim.attachments.existing;
+    unless(!recorded.map(|record| &record.id).eq(existing), || {
+        format!("{existing:?} exist, but the journal has {records:?}")
+    })?;
+    let left = records.iter().find(|it| controller.shape().origin().down && !it.holds_data());
+    left.map_or(Ok(()), |left| Err(format!("{} is left although the run is down", left.id)))
+}

@@ -1,0 +1,208 @@
+//! Invariants of journal commits: the changes that one commit may make to the records.
+
+use checkpoint::model::record::RecordWrite;
+use reconciler_core::{
+    desired::{ClusterShape, GateCondition, GroupKind},
+    effect::{ActionKind, CommandKind},
+    id::{AttemptId, GroupId, LogicalNodeId},
+    observed::{NodeRecord, NodeStage},
+};
+
+use crate::{
+    scenario::event::{Event, Written},
+    simulation::Simulation,
+};
+
+type CheckResult = Result<(), String>;
+
+fn unless(broken: bool, why: impl FnOnce() -> String) -> CheckResult {
+    if broken { Err(why()) } else { Ok(()) }
+}
+
+/// Calls `check` with the slot, the old record and the new record of each write in a commit.
+fn each(
+    event: &Event<'_>,
+    mut check: impl FnMut(&LogicalNodeId, Option<&NodeRecord>, Option<&NodeRecord>) -> CheckResult,
+) -> CheckResult {
+    let Event::Written(written) = event else { return Ok(()) };
+    written.commit.records.iter().try_for_each(|write| {
+        let (slot, after) = match write {
+            RecordWrite::Put(record) => (&record.slot, Some(record.as_ref())),
+            RecordWrite::Remove(slot) => (slot, None),
+        };
+        let before = written.before.get(slot).and_then(Option::as_deref);
+        check(slot, before, after)
+    })
+}
+
+fn attempts(record: Option<&NodeRecord>) -> impl Iterator<Item = &NodeRecord> {
+    record.into_iter().flat_map(NodeRecord::attempts)
+}
+
+pub(crate) fn lease_kept(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    each(event, |slot, before, after| {
+        let kept = |id: &str| {
+            attempts(after).any(|r| r.stage.lease().is_some_and(|l| l.id.as_str() == id))
+        };
+        let lost = attempts(before).find_map(|record| {
+            let lease = record.stage.lease()?.id.as_str();
+            let proven = sim.history.lacked.contains(&record.attempt.uuid);
+            let there =
+                sim.resources.leases.get(lease).is_some_and(|resource| !sim.hides(resource));
+            (there && !proven && !kept(lease)).then_some(lease)
+        });
+        lost.map_or(Ok(()), |lease| {
+            Err(format!("{slot} lost track of {lease}, which still exists"))
+        })
+    })
+}
+
+pub(crate) fn loss_proven(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    if sim.history.jumped {
+        return Ok(());
+    }
+    let failed = |record: &NodeRecord| matches!(record.stage, NodeStage::Failed { .. });
+    each(event, |slot, before, after| {
+        let new = attempts(after).find(|one| {
+            let was = before.and_then(|record| record.of_attempt(one.attempt));
+            failed(one)
+                && !was.is_some_and(failed)
+                && !sim.history.causes.contains(&one.attempt.uuid)
+        });
+        new.map_or(Ok(()), |one| Err(format!("{slot} failed without a cause: {:?}", one.stage)))
+    })
+}
+
+pub(crate) fn backoff_kept(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    if sim.history.jumped {
+        return Ok(());
+    }
+    let wall = sim.wall();
+    each(event, |slot, before, after| {
+        let (Some(before), Some(after)) = (before, after) else { return Ok(()) };
+        let (was, is) = (&before.backoff, &after.backoff);
+        let Some(due) = was.not_before.filter(|due| *due > wall) else { return Ok(()) };
+        let nearer = is.not_before.is_none_or(|now| now < due);
+        unless(nearer && is.failures >= was.failures, || {
+            format!("the backoff of {slot} moved from {due:?} to {:?}", is.not_before)
+        })
+    })
+}
+
+pub(crate) fn deletion_final(_scene: &Simulation, event: &Event<'_>) -> CheckResult {
+    each(event, |slot, before, after| {
+        let back = attempts(after).find(|one| {
+            let was = before.and_then(|record| record.of_attempt(one.attempt));
+            let going = was.is_some_and(|was| was.deletion.is_some());
+            going && one.deletion.is_none() && !one.is_destroyed()
+        });
+        back.map_or(Ok(()), |one| {
+            Err(format!("the deletion of {slot} #{} was cancelled", one.attempt.ordinal))
+        })
+    })
+}
+
+pub(crate) fn identity_new(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    each(event, |slot, _, after| {
+        let back = attempts(after).find(|one| sim.history.retired.contains(&one.attempt.uuid));
+        back.map_or(Ok(()), |one| {
+            let AttemptId { ordinal, uuid } = one.attempt;
+            Err(format!("{slot} #{ordinal} reuses {uuid} from a removed record"))
+        })
+    })
+}
+
+pub(crate) fn one_open_step(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Written(written) = event else { return Ok(()) };
+    written.commit.intents.iter().try_for_each(|intent| {
+        let open = sim.history.open.get(&intent.attempt.uuid);
+        let settled =
+            |step| written.commit.steps.iter().any(|s| s.step == step && s.finished_at.is_some());
+        let other = open.into_iter().flatten().find(|step| !settled(**step));
+        other.map_or(Ok(()), |other| {
+            Err(format!("{} gets step {} while {other} is open", intent.slot, intent.step))
+        })
+    })
+}
+
+pub(crate) fn backed(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    each(event, |slot, _, after| {
+        let bare = attempts(after)
+            .filter_map(|one| one.pending.as_ref())
+            .find(|pending| sim.disk.step(pending.step).is_none());
+        bare.map_or(Ok(()), |p| {
+            Err(format!("{slot} waits for step {}, which is not in the journal", p.step))
+        })
+    })
+}
+
+pub(crate) fn gates_shut(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Written(written) = event else { return Ok(()) };
+    let Some(row) = sim.disk.shape() else { return Ok(()) };
+    let gated =
+        |kind: ActionKind| kind == CommandKind::CreateLease || kind == CommandKind::StartBootstrap;
+    let intents = written.commit.intents.iter().filter(|intent| gated(intent.action.kind()));
+    for intent in intents {
+        let Some(group) = row.shape.group(&intent.slot.group) else { continue };
+        for (on, condition) in &group.policy.after {
+            if *condition == GateCondition::Completed && is_repaired(sim, &intent.slot) {
+                continue;
+            }
+            let (have, want) = opened(sim, written, &row.shape, on, *condition);
+            unless(have < want, || {
+                format!(
+                    "{} proceeds although {on} has {have} of {want} {}",
+                    intent.slot,
+                    condition.as_str()
+                )
+            })?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns true for a service slot whose node failed or was lost. Its repair does not wait for a
+/// job again.
+fn is_repaired(sim: &Simulation, slot: &LogicalNodeId) -> bool {
+    let records = sim.disk.records().filter(|record| record.slot == *slot);
+    let mut attempts = records.flat_map(|record| record.attempts());
+    attempts.any(|one| one.policy.kind == GroupKind::Service && one.backoff.failures > 0)
+}
+
+/// Returns how many nodes of a group met a gate's condition before or after a commit, and how many
+/// must.
+fn opened(
+    sim: &Simulation,
+    written: &Written<'_>,
+    shape: &ClusterShape,
+    on: &GroupId,
+    condition: GateCondition,
+) -> (u32, u32) {
+    let want = shape.group(on).map_or(0, |group| group.count);
+    let there = |record: &NodeRecord| match condition {
+        GateCondition::Started => record.is_started(),
+        GateCondition::Ready => record.is_ready(),
+        GateCondition::Completed => record.is_completed(),
+    };
+    let before = written.all.iter().map(AsRef::as_ref);
+    let after = sim.disk.records().map(AsRef::as_ref);
+    let slots: std::collections::BTreeSet<&LogicalNodeId> = before
+        .chain(after)
+        .filter(|record| record.slot.group == *on && there(record))
+        .map(|record| &record.slot)
+        .collect();
+    (u32::try_from(slots.len()).unwrap_or(u32::MAX), want)
+}
+
+pub(crate) fn numbers_rise(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Written(written) = event else { return Ok(()) };
+    let present = sim.disk.fence();
+    unless(written.mine < present, || {
+        format!("driver {} writes with fence {} after {present}", written.process, written.mine)
+    })?;
+    let (pass, _, step) = written.numbers;
+    let old = written.commit.pass.as_ref().is_some_and(|row| row.pass <= pass);
+    unless(old, || format!("the pass number did not increase after {pass}"))?;
+    let old = written.commit.intents.iter().any(|intent| intent.step <= step);
+    unless(old, || format!("the step number did not increase after {step}"))
+}

@@ -1,0 +1,190 @@
+//! Invariants of effects, checked when one reaches a provider and when it is applied.
+
+use reconciler_core::{
+    checkpoint::StepMark,
+    effect::{ActionKind, CommandKind},
+    observed::{NodeRecord, NodeStage},
+};
+
+use super::history::Call;
+use crate::{
+    scenario::{event::Event, fleet::PARALLELISM},
+    simulation::Simulation,
+    world::resources::{Origin, lease_id},
+};
+
+type CheckResult = Result<(), String>;
+
+fn unless(broken: bool, why: impl FnOnce() -> String) -> CheckResult {
+    if broken { Err(why()) } else { Ok(()) }
+}
+
+/// Returns the journaled record of a call's attempt.
+fn record<'a>(sim: &'a Simulation, call: &Call) -> Option<&'a NodeRecord> {
+    sim.disk.record(&call.slot)?.of_attempt(call.attempt)
+}
+
+pub(crate) fn intent_first(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Entered(call) = event else { return Ok(()) };
+    let Some(row) = sim.disk.step(call.step) else {
+        return Err(format!("step {} of {} is not in the journal", call.step, call.slot));
+    };
+    let mark = row.checkpoint.as_ref().map(|checkpoint| checkpoint.mark);
+    let journaled = (&row.slot, row.attempt, row.command, row.key, row.fence, row.operation);
+    let received = (
+        &call.slot,
+        call.attempt,
+        ActionKind::from(call.kind),
+        call.key,
+        call.fence,
+        call.operation,
+    );
+    // A superseded driver's call may still arrive. `fresh-fence` checks that case.
+    let intent = [StepMark::EffectPending, StepMark::CompensationPending].map(Ok);
+    let pending = intent.contains(&mark) || call.process + 1 < sim.processes.len();
+    unless(!pending || journaled != received, || {
+        format!(
+            "step {} of {} is journaled as {mark:?}; matches the call: {}",
+            call.step,
+            call.slot,
+            journaled == received
+        )
+    })
+}
+
+pub(crate) fn one_effect(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Entered(call) = event else { return Ok(()) };
+    // After a clock jump, the driver may time out before the call's own deadline.
+    if sim.history.jumped {
+        return Ok(());
+    }
+    // Another observation may settle a step while its effect is still in flight.
+    let open = sim.history.open.get(&call.attempt.uuid);
+    let other = sim.history.in_flight(call.process).find(|other| {
+        let pending = open.is_some_and(|open| open.contains(&other.step));
+        other.attempt == call.attempt && other.deadline > call.at && pending
+    });
+    other.map_or(Ok(()), |other| {
+        Err(format!(
+            "{} of {} while {} is in flight",
+            call.kind.as_str(),
+            call.slot,
+            other.kind.as_str()
+        ))
+    })
+}
+
+pub(crate) fn parallelism(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Entered(call) = event else { return Ok(()) };
+    let busy =
+        sim.history.in_flight(call.process).filter(|other| other.deadline > call.at).count() + 1;
+    unless(busy > PARALLELISM as usize, || format!("{busy} effects in flight, limit {PARALLELISM}"))
+}
+
+pub(crate) fn fresh_fence(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Entered(call) = event else { return Ok(()) };
+    // A takeover can fall between the fence check and the call, but only within one instant.
+    let present = sim.disk.fence();
+    unless(call.fence < present && sim.taken_at < call.at, || {
+        format!(
+            "{} of {} is sent with fence {}, but the current one is {present}",
+            call.kind.as_str(),
+            call.slot,
+            call.fence
+        )
+    })
+}
+
+pub(crate) fn inspected_before_retry(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Entered(call) = event else { return Ok(()) };
+    let doubt =
+        sim.history.ambiguous_since.get(&call.attempt.uuid).filter(|since| **since < call.at);
+    // A superseded driver cannot know which outcomes are ambiguous to its successor.
+    let stale = call.process + 1 < sim.processes.len();
+    // A cleanup continues after three inspections without an answer.
+    let cleans_up = matches!(call.kind, CommandKind::CancelBootstrap | CommandKind::DestroyLease)
+        && sim.history.unanswered.get(&call.attempt.uuid).is_some_and(|tries| *tries >= 3);
+    unless(doubt.is_some() && !stale && !cleans_up, || {
+        let since = doubt.copied().unwrap_or_default();
+        format!("{} of {} without an inspection since {since}", call.kind.as_str(), call.slot)
+    })
+}
+
+pub(crate) fn respects_backoff(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Entered(call) = event else { return Ok(()) };
+    if call.kind != CommandKind::CreateLease || sim.history.jumped {
+        return Ok(());
+    }
+    let until = record(sim, call).and_then(|record| record.backoff.not_before);
+    let wall = sim.wall();
+    unless(until.is_some_and(|until| until > wall), || {
+        format!("{} requests a lease at {wall:?}, before {until:?}", call.slot)
+    })
+}
+
+pub(crate) fn attempt_once(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Entered(call) = event else { return Ok(()) };
+    if call.kind != CommandKind::CreateLease || call.process + 1 < sim.processes.len() {
+        return Ok(());
+    }
+    let highest = sim.history.ordinals.get(&call.slot).copied().unwrap_or_default();
+    unless(sim.history.destroyed.contains(&call.attempt.uuid), || {
+        format!("attempt {} of {} was destroyed before", call.attempt.ordinal, call.slot)
+    })?;
+    unless(call.attempt.ordinal < highest && record(sim, call).is_none(), || {
+        format!("attempt {} of {} after attempt {highest}", call.attempt.ordinal, call.slot)
+    })
+}
+
+pub(crate) fn own_only(_scene: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Entered(call) = event else { return Ok(()) };
+    let own = lease_id(call.attempt.uuid);
+    unless(call.lease.as_ref().is_some_and(|lease| *lease != own), || {
+        format!(
+            "{} of {} targets the foreign lease {:?}",
+            call.kind.as_str(),
+            call.slot,
+            call.lease
+        )
+    })
+}
+
+/// Returns the call if the event created a lease that its driver could know about.
+fn created<'a>(sim: &Simulation, event: &Event<'a>) -> Option<&'a Call> {
+    let Event::Applied { call, new: true } = event else { return None };
+    let resource = sim.resources.leases.get(&lease_id(call.attempt.uuid))?;
+    (resource.origin == Origin::Ours).then_some(*call)
+}
+
+pub(crate) fn one_lease(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Some(call) = created(sim, event) else { return Ok(()) };
+    let leases = sim.resources.leases.values();
+    let mine = leases.filter(|t| t.slot == call.slot && t.origin == Origin::Ours).count();
+    let shape = sim.disk.shape().map(|row| &row.shape);
+    let group = shape.and_then(|shape| shape.group(&call.slot.group));
+    // The count may have dropped to zero since the intent was written.
+    let surges = group.is_some_and(|group| group.policy.update.surge(group.count.max(1)) > 0);
+    unless(mine > 1 + usize::from(surges), || format!("{} has {mine} leases", call.slot))
+}
+
+pub(crate) fn within_count(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Some(call) = created(sim, event) else { return Ok(()) };
+    let leases = sim.resources.leases.values();
+    let of_group = leases.filter(|t| t.slot.group == call.slot.group && t.origin == Origin::Ours);
+    // The count may have changed since the intent was written, so allow the larger limit.
+    let then = sim.history.bounds.get(&call.step).copied().unwrap_or(0);
+    let shape = sim.disk.shape().map(|row| &row.shape);
+    let group = shape.and_then(|shape| shape.group(&call.slot.group));
+    let now = group.map_or(0, |g| g.count + g.policy.update.surge(g.count));
+    let (there, most) = (of_group.count(), then.max(now));
+    unless(there > most as usize, || {
+        format!("{} has {there} leases, limit {most}", call.slot.group)
+    })
+}
+
+/// Returns true if the record accounts for a resource that exists or may exist.
+pub(crate) fn owns(record: &NodeRecord) -> bool {
+    record.stage.lease().is_some()
+        || record.is_open()
+        || matches!(record.stage, NodeStage::LeaseRequested)
+}

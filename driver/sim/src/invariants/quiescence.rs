@@ -1,0 +1,150 @@
+//! Invariants of a driver between steps: its memory matches the journal, and a settled run is
+//! correct.
+
+use driver_runtime::event_loop::EventLoop;
+use reconciler_core::{
+    observed::{DeadlinePause, NodeRecord, Rollout, Shared},
+    reconcile::reconcile,
+};
+
+use super::effects::owns;
+use crate::{scenario::event::Event, simulation::Simulation};
+
+type CheckResult = Result<(), String>;
+
+pub(crate) fn promise_kept(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Stepped { .. } = event else { return Ok(()) };
+    let promised = sim.history.promised;
+    let stored = sim.disk.shape().map(|row| row.shape.generation).unwrap_or_default();
+    if stored < promised {
+        return Err(format!("generation {promised} was acknowledged, but {stored} is stored"));
+    }
+    Ok(())
+}
+
+/// The maximum number of steps in one instant. It is far more than a scenario has slots and
+/// effects.
+const STEPS_MAX: u32 = 400;
+
+pub(crate) fn sleeps(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Stepped { driver, .. } = event else { return Ok(()) };
+    if sim.history.steps.1 <= STEPS_MAX {
+        return Ok(());
+    }
+    let due = driver.controller().next_due();
+    Err(format!(
+        "the driver spins at {:?}; next due {due:?}, trigger {}",
+        sim.wall(),
+        driver.trigger()
+    ))
+}
+
+pub(crate) fn disk_is_memory(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Stepped { process, driver } = event else { return Ok(()) };
+    let state = driver.controller();
+    let over = process + 1 < sim.processes.len() || sim.is_dead(*process);
+    if over || sim.history.jumped || driver.has_open_commits() || state.cluster().has_dirty() {
+        return Ok(());
+    }
+    agree(sim, driver, |record| record)
+}
+
+pub(crate) fn taken_over(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Began { driver } = event else { return Ok(()) };
+    if sim.history.jumped {
+        return Ok(());
+    }
+    // Effects in flight become ambiguous in a takeover. Everything else must match.
+    agree(sim, driver, |mut record| {
+        (record.pending, record.ambiguity) = (None, None);
+        if let Some(second) = &mut record.second {
+            (second.record.pending, second.record.ambiguity) = (None, None);
+        }
+        record
+    })
+}
+
+/// Checks that the driver's memory matches the journal, after normalizing records with `normalize`.
+fn agree(
+    sim: &Simulation,
+    driver: &EventLoop,
+    normalize: impl Fn(NodeRecord) -> NodeRecord,
+) -> CheckResult {
+    let state = driver.controller();
+    let mut known = state.cluster().groups().flat_map(|(_, group)| group.records());
+    let mut stored = sim.disk.records();
+    let same = |known: &Shared<NodeRecord>, stored: &Shared<NodeRecord>| {
+        let shown = |record: &NodeRecord| serde_json::to_string(&normalize(record.clone())).ok();
+        Shared::ptr_eq(known, stored) || known.slot == stored.slot && shown(known) == shown(stored)
+    };
+    loop {
+        match (known.next(), stored.next()) {
+            (None, None) => break,
+            (Some(known), Some(stored)) if same(known, stored) => {}
+            (known, stored) => return Err(differs(known, stored)),
+        }
+    }
+    let holds = state.cluster().groups().filter_map(|(name, group)| Some((name, group.hold()?)));
+    if !holds.eq(sim.disk.holds()) {
+        return Err("the group holds in memory differ from the journal".to_owned());
+    }
+    let has_passed = driver.first_round_over();
+    let stored = sim.disk.rollouts().map(|(group, stored)| {
+        let is_unchanged = has_passed || state.cluster().rollout(group) == Some(stored);
+        (group, if is_unchanged { stored.clone() } else { with_paused_deadline(stored) })
+    });
+    if !state.cluster().rollouts().map(|(group, known)| (group, known.clone())).eq(stored) {
+        return Err("the updates in memory differ from the journal".to_owned());
+    }
+    let shape = sim.disk.shape().is_none_or(|row| row.shape.same_content(state.shape()));
+    let why = || "the shape in memory differs from the journal".to_owned();
+    if shape { Ok(()) } else { Err(why()) }
+}
+
+/// Returns an update as a new driver has it before its first pass: the deadline is paused with its
+/// full time left.
+fn with_paused_deadline(stored: &Rollout) -> Rollout {
+    let respite =
+        DeadlinePause { left: Some(stored.patience), takeovers: stored.respite.takeovers + 1 };
+    Rollout { deadline: None, respite, ..stored.clone() }
+}
+
+/// Describes the serialized fields in which two records differ.
+fn differs(known: Option<&Shared<NodeRecord>>, stored: Option<&Shared<NodeRecord>>) -> String {
+    let (Some(known), Some(stored)) = (known, stored) else {
+        let slot =
+            |record: Option<&Shared<NodeRecord>>| record.map(|record| record.slot.to_string());
+        return format!("memory has {:?}, the journal has {:?}", slot(known), slot(stored));
+    };
+    let fields = |record| serde_json::to_value(record).unwrap_or_default();
+    let (one, other) = (fields(known.as_ref()), fields(stored.as_ref()));
+    let names = one.as_object().into_iter().flatten().map(|(name, _)| name);
+    let differing = names.filter(|name| one.get(name) != other.get(name));
+    let texts = differing.map(|name| format!("{name}: {} / {}", one[name], other[name]));
+    let texts: Vec<String> = texts.collect();
+    format!("{} differs between memory and the journal: {}", known.slot, texts.join("; "))
+}
+
+pub(crate) fn all_accounted(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Settled { driver } = event else { return Ok(()) };
+    let lost = sim.resources.leases.iter().find(|(id, resource)| {
+        let record = driver.controller().cluster().record(&resource.slot);
+        let mut attempts = record.into_iter().flat_map(|record| record.attempts());
+        let owned = attempts.any(|one| one.attempt.uuid == resource.attempt && owns(one));
+        let group = driver.controller().cluster().group(&resource.slot.group);
+        let reported = group.is_some_and(|group| {
+            group.orphans().any(|(_, orphan)| orphan.lease.id.as_str() == id.as_str())
+        });
+        !owned && !reported
+    });
+    lost.map_or(Ok(()), |(id, resource)| {
+        Err(format!("{id} of {} exists, but is neither owned nor an orphan", resource.slot))
+    })
+}
+
+pub(crate) fn steady(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Settled { driver } = event else { return Ok(()) };
+    let state = driver.controller();
+    let plan = reconcile(state.cluster(), state.shape(), sim.wall());
+    if plan.is_empty() { Ok(()) } else { Err(format!("a settled run still decides {plan:?}")) }
+}

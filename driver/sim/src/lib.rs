@@ -1,0 +1,33 @@
+//! Internal: a deterministic simulator of the driver.
+//!
+//! It runs the real event loop, dispatcher and fold on virtual time,
+//! with a simulated journal, providers and clock that inject faults.
+//!
+//! [`generate`] builds a [`Scenario`] from a seed. [`run`] runs it and checks [`INVARIANTS`] after
+//! every event. [`shrink`] minimizes a failing scenario. [`Bug`] lists seeded defects that the
+//! simulator must find.
+//!
+//! None of this is part of the `levelhead` program.
+//!
+//! May depend on: `checkpoint`, `driver-api`, `driver-config`, `driver-controller`,
+//! `driver-protocol`, `driver-runtime`, `executor-plugin`, `reconciler-core`.
+#![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
+
+mod bugs;
+mod driver_process;
+mod invariants;
+mod run;
+mod scenario;
+mod simulation;
+mod supervisor;
+mod world;
+
+pub use bugs::catalog::Bug;
+pub use invariants::registry::{INVARIANTS, Invariant};
+pub use run::{Outcome, run};
+pub use scenario::{
+    event::Broken,
+    generate::generate,
+    model::{Group, Input, Scenario, ScenarioError, Timed},
+    shrink::shrink,
+};

@@ -1,0 +1,305 @@
+//! The state of a running simulation: provider resources, the journal, driver processes, the trace
+//! and the first violation.
+
+use std::{
+    collections::VecDeque,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+};
+
+use checkpoint::memory::MemoryStore;
+use driver_protocol::RunState;
+use driver_runtime::event_loop::EventLoop;
+use reconciler_core::{
+    effect::ExitStatus,
+    observed::ClusterState,
+    reconcile::{WaitsFor, resource_outlook, standing},
+    time::Timestamp,
+};
+use tokio::{
+    sync::{mpsc::UnboundedSender, watch},
+    time::Instant,
+};
+
+use super::{
+    bugs::catalog::Bug,
+    invariants::history::History,
+    scenario::{
+        event::Broken,
+        fleet::START_TIME_MS,
+        model::{CrashPoint, Input, Scenario},
+    },
+    world::{
+        attachments::Attachments,
+        resources::{Resource, Resources},
+    },
+};
+
+/// The state of a driver process.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct ProcessState {
+    pub(crate) dead: bool,
+    /// When its current stall ends, in simulated milliseconds.
+    pub(crate) stalled_until: u64,
+}
+
+/// The status of the run, as its driver reports it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct RunStatus {
+    pub(crate) converged: bool,
+    /// True if no work is in flight or waiting for a decision.
+    pub(crate) quiescent: bool,
+    /// True if no timer is pending.
+    pub(crate) idle: bool,
+    /// Slots and groups on hold.
+    pub(crate) held: Vec<String>,
+    /// Groups whose update is paused.
+    pub(crate) paused: Vec<String>,
+    /// Groups that are stopped, fully or in part.
+    pub(crate) off: Vec<String>,
+    /// The number of groups waiting for a dependency.
+    pub(crate) gated: u32,
+    /// The lease IDs of the reported orphans.
+    pub(crate) orphans: Vec<String>,
+    /// The volumes and networks that make no progress by themselves, each with its reason.
+    pub(crate) blocked: Vec<String>,
+    /// The reason given for each slot that is not steady.
+    pub(crate) reasons: Vec<String>,
+}
+
+impl RunStatus {
+    /// Reads the status from a driver. The caller holds the simulation's lock, so this must not
+    /// call the driver's clock, which takes it too.
+    pub(crate) fn of(
+        driver: &EventLoop,
+        state: RunState,
+        quiescent: bool,
+        wall: Timestamp,
+    ) -> Self {
+        let (cluster, shape) = (driver.controller().cluster(), driver.controller().shape());
+        let paused = cluster.rollouts().filter(|(_, rollout)| rollout.paused);
+        let off = shape.groups().filter(|g| g.power.off_count(g.count) > 0);
+        let orphans = cluster.groups().flat_map(|(_, group)| group.orphans());
+        let plan = reconciler_core::reconcile::reconcile(cluster, shape, wall);
+        let resources = resource_outlook(cluster, shape, wall).into_iter();
+        let blocked = resources.filter(|one| one.waits_for != WaitsFor::Itself);
+        Self {
+            blocked: blocked.map(|one| format!("{}: {}", one.id, one.why)).collect(),
+            converged: state == RunState::Converged,
+            quiescent,
+            idle: driver.controller().next_due().is_none() && cluster.missing().is_empty(),
+            held: held(cluster),
+            paused: paused.map(|(group, _)| group.to_string()).collect(),
+            off: off.map(|group| group.group.to_string()).collect(),
+            gated: standing(cluster, shape).gated,
+            orphans: orphans.map(|(_, orphan)| orphan.lease.id.to_string()).collect(),
+            reasons: plan.reasons.iter().map(|(slot, why)| format!("{slot}: {why}")).collect(),
+        }
+    }
+
+    /// Returns true if the run has converged and nothing more will happen.
+    pub(crate) const fn settled(&self) -> bool {
+        self.converged && self.quiescent && self.idle
+    }
+
+    /// Returns true if the driver gives a reason why the run has not converged.
+    pub(crate) fn explained(&self) -> bool {
+        !(self.held.is_empty() && self.paused.is_empty() && self.orphans.is_empty())
+            || self.gated > 0
+            || !self.blocked.is_empty()
+    }
+}
+
+fn held(cluster: &ClusterState) -> Vec<String> {
+    let mut held = Vec::new();
+    for (name, group) in cluster.groups() {
+        if group.hold().is_some() {
+            held.push(name.to_string());
+        }
+        let slots = group.records().filter(|r| r.attempts().any(|one| one.hold.is_some()));
+        held.extend(slots.map(|record| record.slot.to_string()));
+    }
+    held
+}
+
+pub(crate) struct Simulation {
+    pub(crate) seed: u64,
+    pub(crate) bug: Option<Bug>,
+    begun: Instant,
+    /// The offset of the wall clock from simulated time, in milliseconds.
+    pub(crate) skew: i64,
+    pub(crate) resources: Resources,
+    pub(crate) attachments: Attachments,
+    /// The durable content of the journal.
+    pub(crate) disk: MemoryStore,
+    /// When the current driver took over, in simulated milliseconds.
+    pub(crate) taken_at: u64,
+    pub(crate) processes: Vec<ProcessState>,
+    /// The point at which the driver crashes next.
+    pub(crate) crash_at: Option<CrashPoint>,
+    /// How long the driver stalls after journaling its next intents, in milliseconds, while another
+    /// takes over.
+    pub(crate) takeover: Option<u64>,
+    /// Tells the supervisor that a driver exited or should be taken over.
+    pub(crate) ended: UnboundedSender<usize>,
+    /// The duration of the next write in milliseconds, and whether it fails.
+    pub(crate) slow_write: Option<u64>,
+    pub(crate) full: bool,
+    /// The version and content of the watched file. The content is `None` if it is unreadable.
+    pub(crate) file: (u64, Option<Arc<reconciler_core::desired::ClusterShape>>),
+    /// The queue of operator requests. The first one is in progress.
+    pub(crate) requests: VecDeque<Input>,
+    /// Wakes the drivers when one is killed or a request is queued.
+    pub(crate) wakeups: watch::Sender<u64>,
+    /// The latest status of the run. It is tracked only in the liveness phase.
+    pub(crate) status: Option<RunStatus>,
+    /// Whether the simulation ends when the run settles, and whether it has ended.
+    pub(crate) settles: bool,
+    pub(crate) over: bool,
+    /// When the world last changed, in simulated milliseconds.
+    pub(crate) last_activity: u64,
+    pub(crate) history: History,
+    pub(crate) trace: String,
+    pub(crate) broken: Option<Broken>,
+}
+
+/// A shared handle to the simulation.
+#[derive(Clone)]
+pub(crate) struct SharedSim(Arc<Mutex<Simulation>>);
+
+impl SharedSim {
+    /// Creates the initial state. Call it on the simulation's runtime.
+    pub(crate) fn new(scenario: &Scenario, ended: UnboundedSender<usize>) -> Self {
+        let sim = Simulation {
+            seed: scenario.seed,
+            bug: scenario.bug,
+            begun: Instant::now(),
+            skew: 0,
+            resources: Resources::default(),
+            attachments: Attachments::default(),
+            disk: MemoryStore::new(),
+            taken_at: 0,
+            processes: Vec::new(),
+            crash_at: None,
+            takeover: None,
+            ended,
+            slow_write: None,
+            full: false,
+            file: (0, None),
+            requests: VecDeque::new(),
+            wakeups: watch::Sender::new(0),
+            status: None,
+            settles: false,
+            over: false,
+            last_activity: 0,
+            history: History::default(),
+            trace: String::new(),
+            broken: None,
+        };
+        Self(Arc::new(Mutex::new(sim)))
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Simulation> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Runs `change` with the state locked.
+    pub(crate) fn with<T>(&self, change: impl FnOnce(&mut Simulation) -> T) -> T {
+        change(&mut self.lock())
+    }
+
+    pub(crate) fn is_dead(&self, process: usize) -> bool {
+        self.with(|sim| sim.is_dead(process))
+    }
+
+    /// Returns the simulated wall clock.
+    pub(crate) fn clock(&self) -> driver_controller::Clock {
+        let shared = self.clone();
+        Arc::new(move || shared.with(|sim| sim.wall()))
+    }
+}
+
+impl Simulation {
+    /// Returns the simulated milliseconds since the start.
+    pub(crate) fn now(&self) -> u64 {
+        u64::try_from((Instant::now() - self.begun).as_millis()).unwrap_or(u64::MAX)
+    }
+
+    pub(crate) fn wall(&self) -> Timestamp {
+        Timestamp::from_millis((START_TIME_MS + self.now()).saturating_add_signed(self.skew))
+    }
+
+    /// Returns true for a resource that is not visible yet after a clock jump. Visibility delays
+    /// are measured on the wall clock, so the driver may conclude too early that it is gone.
+    pub(crate) fn hides(&self, resource: &Resource) -> bool {
+        self.history.jumped && resource.visible_at > self.now()
+    }
+
+    /// Records that the world changed.
+    pub(crate) fn record_activity(&mut self) {
+        self.last_activity = self.now();
+        self.resources.notify_changed();
+    }
+
+    /// Queues an operator request, unless it is already queued.
+    pub(crate) fn request(&mut self, input: Input) {
+        if !self.requests.contains(&input) {
+            self.requests.push_back(input);
+            self.wakeups.send_modify(|n| *n += 1);
+        }
+    }
+
+    pub(crate) fn is_dead(&self, process: usize) -> bool {
+        self.processes.get(process).is_none_or(|state| state.dead)
+    }
+
+    /// Kills a driver. Its unsynced commits are lost, and its effects in flight continue.
+    pub(crate) fn kill(&mut self, process: usize) {
+        if let Some(state) = self.processes.get_mut(process).filter(|state| !state.dead) {
+            state.dead = true;
+            self.wakeups.send_modify(|n| *n += 1);
+            self.log(&format!("driver {process} dies"));
+        }
+    }
+
+    /// Kills the driver and returns true if it is the current one and is due to crash at `moment`.
+    pub(crate) fn dies_at(&mut self, moment: CrashPoint, process: usize) -> bool {
+        let now = self.crash_at == Some(moment) && process + 1 == self.processes.len();
+        if now {
+            self.crash_at = None;
+            self.kill(process);
+        }
+        now
+    }
+
+    /// If a takeover is pending, stalls the driver that just journaled intents and has another one
+    /// started.
+    pub(crate) fn start_takeover(&mut self, process: usize) {
+        let Some(length) = self.takeover.filter(|_| process + 1 == self.processes.len()) else {
+            return;
+        };
+        self.takeover = None;
+        let until = self.now() + length;
+        self.processes[process].stalled_until = until;
+        self.ended.send(process).unwrap_or_default();
+    }
+
+    /// Appends a line to the trace.
+    pub(crate) fn log(&mut self, line: &str) {
+        let now = self.now();
+        let line = format!("{now:>9} {line}\n");
+        self.trace.push_str(&line);
+    }
+
+    /// Makes the workload of a lease exit, if it is running.
+    pub(crate) fn exit(&mut self, id: &str, code: i32) {
+        let Some(resource) = self.resources.leases.get_mut(id).filter(|resource| resource.runs())
+        else {
+            return;
+        };
+        resource.exit = Some(ExitStatus::Code(code));
+        let attempt = resource.attempt;
+        self.history.causes.insert(attempt);
+        self.log(&format!("{id} exits with {code}"));
+        self.record_activity();
+    }
+}

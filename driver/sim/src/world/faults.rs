@@ -1,0 +1,81 @@
+//! Injects a scenario's faults into providers, workloads, the clock and the disk.
+
+use reconciler_core::id::{Fence, Uuid};
+
+use super::resources::{Origin, ProbeFault, Resource};
+use crate::{
+    scenario::{fleet::PROVIDER_NAMES, model::Input, rng::Rng},
+    simulation::Simulation,
+};
+
+pub(crate) fn inject(sim: &mut Simulation, input: &Input) {
+    match input {
+        Input::Fault(kind, effect_fault) => {
+            sim.resources.effect_faults.push((*kind, *effect_fault));
+        }
+        Input::Listing(provider, listing_fault) => {
+            sim.resources.listing_faults.push_back((provider.clone(), *listing_fault));
+        }
+        Input::BlindLook => sim.resources.failing_inspections += 1,
+        Input::Exit(slot, code) => {
+            for id in sim.resources.of_slot(slot) {
+                sim.exit(&id, *code);
+            }
+        }
+        Input::Ill(slot, length) | Input::Mute(slot, length) => {
+            let until = sim.now().saturating_add(*length);
+            let fault = ProbeFault { until, mute: matches!(input, Input::Mute(..)) };
+            sim.resources.probe_faults.insert(slot.clone(), fault);
+        }
+        Input::Vanish(slot) => {
+            sim.attachments.vanish(slot);
+            for id in sim.resources.of_slot(slot) {
+                if let Some(resource) = sim.resources.leases.remove(&id) {
+                    sim.history.causes.insert(resource.attempt);
+                }
+            }
+        }
+        Input::Foreign(group, index) => foreign(sim, group, *index),
+        Input::Clock(length) => {
+            sim.skew = sim.skew.saturating_add(*length);
+            sim.history.jumped = true;
+        }
+        Input::SlowDisk(length) => sim.slow_write = Some(*length),
+        Input::FullDisk => sim.full = true,
+        Input::Scale(..)
+        | Input::Revise(..)
+        | Input::Restart(..)
+        | Input::Stop(..)
+        | Input::Start(..)
+        | Input::Pause(..)
+        | Input::Resume(..)
+        | Input::Rollback(..)
+        | Input::Release(..)
+        | Input::Crash(..)
+        | Input::Stall(..)
+        | Input::Takeover(..)
+        | Input::Quit(..)
+        | Input::File(..)
+        | Input::BadFile => {}
+    }
+    sim.record_activity();
+}
+
+fn foreign(sim: &mut Simulation, group: &str, index: u32) {
+    let Ok(slot) = format!("{group}-{index}").parse() else { return };
+    let mut rng = Rng::new(sim.seed, ("foreign", group, index));
+    let bytes: Vec<u8> = (0..16).map(|_| u8::try_from(rng.below(256)).unwrap_or(0)).collect();
+    let bytes = <[u8; 16]>::try_from(bytes).unwrap_or_default();
+    let resource = Resource {
+        provider: (*rng.pick(&PROVIDER_NAMES)).to_owned(),
+        slot,
+        attempt: Uuid::from_bytes(bytes),
+        fence: Fence::new(0),
+        revision: None,
+        session: None,
+        exit: None,
+        visible_at: 0,
+        origin: Origin::Foreign,
+    };
+    sim.resources.leases.insert(format!("foreign-{group}-{index}"), resource);
+}

@@ -1,0 +1,76 @@
+//! The inspections and listings of the simulated providers, with their faults.
+
+use reconciler_core::{
+    effect::{ExitStatus, HookSight, Inspection, Listing, OwnedLease, WorkloadState},
+    id::{AttemptId, Uuid},
+    redact::Redacted,
+};
+
+use super::resources::lease_id;
+use crate::{scenario::model::ListingFault, simulation::Simulation};
+
+/// Inspects one attempt.
+pub(super) fn inspect_attempt(sim: &mut Simulation, attempt: AttemptId) -> Inspection {
+    if sim.resources.failing_inspections > 0 {
+        sim.resources.failing_inspections -= 1;
+        *sim.history.unanswered.entry(attempt.uuid).or_default() += 1;
+        return Inspection::Unknown { why: Redacted::new("injected by the scenario") };
+    }
+    let now = sim.now();
+    sim.history.observed(attempt.uuid, now);
+    let id = lease_id(attempt.uuid);
+    let resource = sim.resources.leases.get(&id).filter(|resource| resource.visible_at <= now);
+    resource.map_or(Inspection::Absent, |resource| Inspection::Present {
+        lease: resource.facts(&id),
+        endpoint: None,
+        workload: resource.workload(),
+        hook: HookSight::Untold,
+    })
+}
+
+/// Builds a listing and records it in the history.
+pub(super) fn listing(
+    sim: &mut Simulation,
+    provider: &str,
+    listing_fault: Option<ListingFault>,
+) -> Listing {
+    let now = sim.now();
+    let here = sim.resources.leases.iter();
+    let here =
+        here.filter(|(_, resource)| resource.provider == provider && resource.visible_at <= now);
+    let mut shown: Vec<OwnedLease> = here.map(|(id, resource)| resource.owned(id)).collect();
+    if let Some(listing_fault) = listing_fault {
+        sim.log(&format!("{provider} lists {listing_fault:?}"));
+    }
+    let why = || Redacted::new("injected by the scenario");
+    match listing_fault {
+        None | Some(ListingFault::Slow(_)) => {}
+        Some(ListingFault::Empty) => shown.clear(),
+        Some(ListingFault::Short) => drop(shown.drain(..shown.len().min(1))),
+        Some(ListingFault::Partial) => {
+            shown.truncate(shown.len() / 2);
+            for lease in &shown {
+                sim.history.observed(lease.attempt, now);
+            }
+            return Listing::Partial(shown, why());
+        }
+        Some(ListingFault::Failed) => return Listing::Unknown(why()),
+        Some(ListingFault::Ended) => {
+            for lease in &mut shown {
+                let (status, tail) = (ExitStatus::Unknown, Redacted::default());
+                lease.workload = WorkloadState::Exited { status, tail };
+                sim.history.causes.insert(lease.attempt);
+            }
+        }
+    }
+    let attempts: std::collections::BTreeSet<Uuid> = shown.iter().map(|l| l.attempt).collect();
+    for attempt in &attempts {
+        sim.history.observed(*attempt, now);
+    }
+    let lacking = sim.resources.leases.values().filter(|resource| resource.provider == provider);
+    let lacking: Vec<Uuid> = lacking.map(|t| t.attempt).filter(|a| !attempts.contains(a)).collect();
+    for attempt in lacking {
+        sim.history.unlisted(attempt, now);
+    }
+    Listing::Complete(shown)
+}

@@ -1,0 +1,206 @@
+//! A simulated operator. It requests changes as a front end does, and retries when its plan is
+//! stale.
+
+use std::collections::BTreeMap;
+
+use driver_api::mailbox::message::{Message, Request};
+use driver_controller::Controller;
+use driver_protocol::{
+    AcceptedView, Change, Consent, Edit, Frontend, Refusal, RefusalKind, ReleaseView, Requester,
+};
+use driver_runtime::event_loop::EventLoop;
+use reconciler_core::{id::PlanHash, plan::DeleteVolumes};
+use tokio::sync::{mpsc::UnboundedSender, oneshot};
+
+use crate::{
+    scenario::{
+        fleet,
+        model::{Group, Input},
+    },
+    simulation::SharedSim,
+};
+
+/// The maximum number of tries for a request whose plan is stale.
+const TRIES: u32 = 5;
+
+type Reply<T> = oneshot::Receiver<Result<T, Refusal>>;
+
+/// A request that is waiting for its response.
+enum Pending {
+    Change(Reply<AcceptedView>),
+    Preview(Reply<ReleaseView>),
+    Release(Reply<ReleaseView>),
+}
+
+/// The operator of one driver.
+pub(crate) struct Operator {
+    shared: SharedSim,
+    inbox: UnboundedSender<Message>,
+    pending: Option<Pending>,
+    tries: u32,
+}
+
+impl Operator {
+    pub(crate) fn new(shared: SharedSim, inbox: UnboundedSender<Message>) -> Self {
+        Self { shared, inbox, pending: None, tries: 0 }
+    }
+
+    /// Polls the pending request, and sends the next one when it is done.
+    pub(crate) fn turn(&mut self, process: usize, driver: &EventLoop) {
+        if self.shared.with(|sim| process + 1 < sim.processes.len()) {
+            return;
+        }
+        if let Some(pending) = self.pending.take() {
+            self.pending = self.poll_response(pending);
+        }
+        if self.pending.is_some() || !driver.first_round_over() {
+            return;
+        }
+        let Some(input) = self.shared.with(|sim| sim.requests.front().cloned()) else { return };
+        self.pending = if let Input::Release(subject) = &input {
+            Some(Pending::Preview(self.release(subject, None)))
+        } else {
+            self.change(&input, driver)
+        };
+    }
+
+    fn poll_response(&mut self, pending: Pending) -> Option<Pending> {
+        match pending {
+            Pending::Change(mut reply) => match reply.try_recv() {
+                Err(oneshot::error::TryRecvError::Empty) => return Some(Pending::Change(reply)),
+                Err(oneshot::error::TryRecvError::Closed) => {}
+                Ok(Ok(accepted)) => {
+                    self.shared.with(|sim| {
+                        sim.history.promised = sim.history.promised.max(accepted.generation);
+                    });
+                    self.done("confirmed");
+                }
+                Ok(Err(refusal)) => self.refused(&refusal),
+            },
+            Pending::Preview(mut reply) => match reply.try_recv() {
+                Err(oneshot::error::TryRecvError::Empty) => return Some(Pending::Preview(reply)),
+                Err(oneshot::error::TryRecvError::Closed) => {}
+                Ok(Ok(view)) => {
+                    return Some(Pending::Release(self.release(&view.subject, Some(view.hash))));
+                }
+                Ok(Err(refusal)) => self.refused(&refusal),
+            },
+            Pending::Release(mut reply) => match reply.try_recv() {
+                Err(oneshot::error::TryRecvError::Empty) => return Some(Pending::Release(reply)),
+                Err(oneshot::error::TryRecvError::Closed) => {}
+                Ok(Ok(_)) => self.done("released"),
+                Ok(Err(refusal)) => self.refused(&refusal),
+            },
+        }
+        None
+    }
+
+    fn done(&mut self, what: &str) {
+        self.tries = 0;
+        self.shared.with(|sim| {
+            let input = sim.requests.pop_front();
+            sim.log(&format!("{what}: {}", describe(input.as_ref())));
+        });
+    }
+
+    fn refused(&mut self, refusal: &Refusal) {
+        self.tries += 1;
+        if refusal.kind == RefusalKind::Stale && self.tries < TRIES {
+            return;
+        }
+        self.done(&format!("refused ({})", refusal.message));
+    }
+
+    fn release(&self, subject: &str, confirm: Option<PlanHash>) -> Reply<ReleaseView> {
+        let (answer, reply) = oneshot::channel();
+        let subject = subject.to_owned();
+        drop(self.inbox.send(Message::Request(Request::Release { subject, confirm, answer })));
+        reply
+    }
+
+    /// Plans a change and requests that exact plan.
+    fn change(&mut self, input: &Input, driver: &EventLoop) -> Option<Pending> {
+        let Some(edit) = edit(input, driver.controller()) else {
+            self.done("not applicable");
+            return None;
+        };
+        let mut change = Change::from(edit);
+        if matches!(input, Input::Stop(subject) if subject == fleet::VOLUMES_SUBJECT) {
+            change = change.deleting(DeleteVolumes::All);
+        }
+        let planner = driver.controller().prepare_plan(&change, driver.now());
+        match planner.and_then(|planner| planner.plan()) {
+            Err(refusal) => {
+                self.refused(&refusal);
+                None
+            }
+            Ok(plan) => {
+                let (answer, reply) = oneshot::channel();
+                let source =
+                    Requester { face: Frontend::Cli, who: "somebody".to_owned(), typed: None };
+                let ask =
+                    Request::Apply { change, consent: Consent::to(plan.hash), source, answer };
+                drop(self.inbox.send(Message::Request(ask)));
+                Some(Pending::Change(reply))
+            }
+        }
+    }
+}
+
+fn describe(input: Option<&Input>) -> String {
+    input.map_or_else(String::new, |input| format!("{input:?}"))
+}
+
+/// Converts an input into an edit of the live shape. Returns `None` if it is not an edit.
+fn edit(input: &Input, state: &Controller) -> Option<Edit> {
+    let groups = |name: &str| Some(vec![name.parse().ok()?]);
+    let subjects = |name: &str| vec![name.to_owned()];
+    Some(match input {
+        Input::Scale(group, count) => {
+            Edit::Counts { counts: BTreeMap::from([(group.parse().ok()?, *count)]) }
+        }
+        Input::Revise(name, revision) => {
+            let live = state.shape().group(&name.parse().ok()?)?;
+            let group = Group {
+                name: name.clone(),
+                count: 0,
+                provider: live.spec.provider.to_string(),
+                kind: live.policy.kind,
+                surge: 0,
+                after: None,
+                probed: false,
+            };
+            let spec = std::sync::Arc::new(fleet::spec(&group, *revision));
+            let mut shape = state.shape().with_specs([(name.parse().ok()?, spec)]);
+            if name == fleet::ATTACHED_GROUP {
+                shape = fleet::changed(&shape, name, Clone::clone).ok()?;
+            }
+            Edit::File { shape: Box::new(shape), digest: format!("{name} at {revision}") }
+        }
+        Input::Restart(subject) => Edit::Restart { subjects: subjects(subject) },
+        Input::Stop(subject) if subject.starts_with(fleet::RUN_SUBJECT) => Edit::Down,
+        Input::Stop(subject) => Edit::Stop { subjects: subjects(subject) },
+        Input::Start(subject) => Edit::Start { subjects: subjects(subject) },
+        Input::Pause(group) => Edit::Pause { groups: groups(group)? },
+        Input::Resume(group) => Edit::Resume { groups: groups(group)? },
+        Input::Rollback(group) => Edit::Rollback { groups: groups(group)? },
+        Input::File(..)
+        | Input::BadFile
+        | Input::Release(..)
+        | Input::Fault(..)
+        | Input::Listing(..)
+        | Input::BlindLook
+        | Input::Exit(..)
+        | Input::Ill(..)
+        | Input::Mute(..)
+        | Input::Vanish(..)
+        | Input::Foreign(..)
+        | Input::Crash(..)
+        | Input::Stall(..)
+        | Input::Takeover(..)
+        | Input::Quit(..)
+        | Input::Clock(..)
+        | Input::SlowDisk(..)
+        | Input::FullDisk => return None,
+    })
+}

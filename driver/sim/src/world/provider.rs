@@ -1,0 +1,358 @@
+//! The simulated providers. They apply each call to the resources unless the scenario injects a
+//! fault.
+//!
+//! `strict` rejects stale fences and reports workload exits. `lax` does neither, and shows new
+//! resources only after a delay.
+
+use std::{sync::Arc, time::Duration};
+
+use executor_plugin::{
+    BoxFuture, Capabilities, EffectContext, Exit, Fencing, Leased, ProbeCall, Provider,
+    ResourceHandler, SessionObservation, SessionSink, StartRequest,
+};
+use reconciler_core::{
+    effect::{
+        CommandKind, EffectFailure, ExitStatus, FailureClass, Inspection, LeaseRevision, Listing,
+        NodeRequest,
+    },
+    id::{AttemptId, LogicalNodeId, ResourceKind, Uuid},
+    observed::{Endpoint, LeaseFacts, LeaseId, ProbeAnswer, ProviderMetadata, SessionStage},
+    redact::Redacted,
+};
+
+use super::{
+    attachments::SimHandler,
+    effect::ApplyContext,
+    observation::{inspect_attempt, listing},
+    probe_faults::answer,
+    resources::{
+        Origin, Resource, Resources, doubt, endpoint, handle, lease_id, refusal, session_of,
+    },
+};
+use crate::{
+    scenario::{
+        fleet::PROVIDER_NAMES,
+        model::{EffectFault, ListingFault},
+    },
+    simulation::{SharedSim, Simulation},
+};
+
+/// A provider as used by one driver.
+pub(crate) struct SimProvider {
+    shared: SharedSim,
+    process: usize,
+    name: &'static str,
+    capabilities: Capabilities,
+    handler: SimHandler,
+}
+
+impl SimProvider {
+    pub(crate) fn new(shared: SharedSim, process: usize, name: &'static str) -> Self {
+        let strict = name == "strict";
+        let capabilities = Capabilities {
+            kind: name,
+            version: 1,
+            fencing: if strict { Fencing::Enforced } else { Fencing::Advisory },
+            visibility: if strict { Duration::ZERO } else { Duration::from_secs(5) },
+            listing_period: Duration::from_secs(if strict { 30 } else { 15 }),
+            rate: None,
+            images: false,
+            resources: false,
+            hooks: false,
+            probes: true,
+            agents: false,
+            secrets: false,
+            mounts: Vec::new(),
+        };
+        let handler = SimHandler { shared: shared.clone(), process };
+        Self { shared, process, name, capabilities, handler }
+    }
+
+    /// Runs one effect, from request to response.
+    async fn effect<T>(
+        &self,
+        ctx: &EffectContext,
+        (kind, lease): (CommandKind, Option<&LeaseFacts>),
+        claim: impl FnOnce() -> T + Send,
+        act: impl FnOnce(&mut Resources, &ApplyContext<'_>) -> Result<T, EffectFailure> + Send,
+    ) -> Result<T, EffectFailure> {
+        let lease = lease.map(|lease| lease.id.as_str());
+        let Some(turn) = self.shared.enter(self.process, ctx, kind, (self.name, lease)) else {
+            return std::future::pending().await;
+        };
+        let act = |resources: &mut Resources, context: &ApplyContext<'_>| {
+            fenced(resources, context)?;
+            act(resources, context)
+        };
+        let at = turn.call;
+        tokio::time::sleep(Duration::from_millis(turn.there)).await;
+        let result = match turn.effect_fault {
+            None | Some(EffectFault::Late) => self.shared.apply(at, act),
+            Some(EffectFault::Refused(class)) => Err(refusal(class)),
+            Some(EffectFault::LostUndone) => Err(doubt()),
+            Some(EffectFault::LostDone) => self.shared.apply(at, act).and(Err(doubt())),
+            Some(EffectFault::DeniedDone) => {
+                let done = self.shared.apply(at, act);
+                self.shared.misreported(at);
+                done.and(Err(refusal(FailureClass::Unavailable)))
+            }
+            Some(EffectFault::ClaimedUndone) => {
+                self.shared.misreported(at);
+                Ok(claim())
+            }
+            Some(EffectFault::Crashed(done)) => {
+                if done {
+                    drop(self.shared.apply(at, act));
+                    // A panic counts as a definite failure. At worst it leaves an orphan.
+                    self.shared.misreported(at);
+                }
+                self.shared.answer::<T>(at, &Err(doubt()));
+                std::panic::resume_unwind(Box::new("injected by the scenario"));
+            }
+        };
+        tokio::time::sleep(Duration::from_millis(turn.back)).await;
+        self.shared.answer(at, &result);
+        result
+    }
+}
+
+/// Rejects a fence lower than the highest one seen, if the provider enforces fences.
+fn fenced(resources: &mut Resources, context: &ApplyContext<'_>) -> Result<(), EffectFailure> {
+    let call = context.call;
+    if call.provider != "strict" {
+        return Ok(());
+    }
+    let highest = resources.highest.entry(call.provider.clone()).or_default();
+    if call.fence < *highest {
+        return Err(refusal(FailureClass::Fenced));
+    }
+    *highest = call.fence;
+    Ok(())
+}
+
+fn create(
+    resources: &mut Resources,
+    context: &ApplyContext<'_>,
+    revision: LeaseRevision,
+) -> Leased {
+    let call = context.call;
+    let id = lease_id(call.attempt.uuid);
+    // A repeated request returns the existing resource.
+    let resource = resources.leases.entry(id.clone()).or_insert_with(|| Resource {
+        provider: call.provider.clone(),
+        slot: call.slot.clone(),
+        attempt: call.attempt.uuid,
+        fence: call.fence,
+        revision: Some(revision),
+        session: None,
+        exit: None,
+        visible_at: context.now + context.hidden_ms,
+        origin: if context.known { Origin::Ours } else { Origin::Stray },
+    });
+    Leased { lease: resource.facts(&id), endpoint: None }
+}
+
+impl Provider for SimProvider {
+    fn capabilities(&self) -> &Capabilities {
+        &self.capabilities
+    }
+
+    fn resource_handler(&self, _kind: ResourceKind) -> Option<&dyn ResourceHandler> {
+        Some(&self.handler)
+    }
+
+    fn create_lease<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        request: &'a NodeRequest,
+    ) -> BoxFuture<'a, Result<Leased, EffectFailure>> {
+        let id = LeaseId::new(&lease_id(ctx.attempt.uuid));
+        let lease = LeaseFacts { id, fence: ctx.fence, handle: ProviderMetadata::default() };
+        let claim = move || Leased { lease, endpoint: None };
+        let (kind, of) = (CommandKind::CreateLease, LeaseRevision::new(request.revision));
+        Box::pin(self.effect(ctx, (kind, None), claim, move |resources, context| {
+            Ok(create(resources, context, of))
+        }))
+    }
+
+    fn lookup_endpoint<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        lease: &'a LeaseFacts,
+    ) -> BoxFuture<'a, Result<Option<Endpoint>, EffectFailure>> {
+        let kind = CommandKind::LookupEndpoint;
+        Box::pin(self.effect(
+            ctx,
+            (kind, Some(lease)),
+            || None,
+            |resources, context| {
+                let resource = resources.leases.get(lease.id.as_str());
+                match resource.filter(|resource| resource.visible_at <= context.now) {
+                    Some(_) => Ok(Some(endpoint())),
+                    None if resources.leases.contains_key(lease.id.as_str()) => Ok(None),
+                    None => Err(refusal(FailureClass::NotFound)),
+                }
+            },
+        ))
+    }
+
+    fn list_owned(&self, _run: Uuid) -> BoxFuture<'_, Listing> {
+        Box::pin(async move {
+            let listing_fault = self.shared.with(|sim| sim.resources.listing_fault(self.name));
+            if let Some(ListingFault::Slow(seconds)) = listing_fault {
+                let listing = self.shared.with(|sim| listing(sim, self.name, listing_fault));
+                tokio::time::sleep(Duration::from_secs(seconds)).await;
+                return listing;
+            }
+            tokio::time::sleep(Duration::from_millis(20)).await;
+            self.shared.with(|sim| listing(sim, self.name, listing_fault))
+        })
+    }
+
+    fn inspect<'a>(
+        &'a self,
+        _run: Uuid,
+        _slot: &'a LogicalNodeId,
+        attempt: AttemptId,
+        _lease: Option<&'a LeaseFacts>,
+    ) -> BoxFuture<'a, Inspection> {
+        Box::pin(async move {
+            tokio::time::sleep(Duration::from_millis(30)).await;
+            self.shared.with(|sim| inspect_attempt(sim, attempt))
+        })
+    }
+
+    fn destroy_lease<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        lease: &'a LeaseFacts,
+    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
+        let kind = CommandKind::DestroyLease;
+        Box::pin(self.effect(
+            ctx,
+            (kind, Some(lease)),
+            || (),
+            |resources, _| {
+                resources.leases.remove(lease.id.as_str());
+                Ok(())
+            },
+        ))
+    }
+
+    fn start_bootstrap<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        start: &'a StartRequest,
+        sink: SessionSink,
+    ) -> BoxFuture<'a, Result<ProviderMetadata, EffectFailure>> {
+        let session = start.session.get();
+        let kind = CommandKind::StartBootstrap;
+        let work = self.effect(
+            ctx,
+            (kind, Some(&start.lease)),
+            move || handle(session),
+            move |resources, _| {
+                let resource = resources.leases.get_mut(start.lease.id.as_str());
+                let resource = resource.ok_or_else(|| refusal(FailureClass::NotFound))?;
+                // Do not restart a session that is running or has ended.
+                if resource.session.is_none_or(|known| known < session) {
+                    (resource.session, resource.exit) = (Some(session), None);
+                }
+                Ok(handle(resource.session.unwrap_or(session)))
+            },
+        );
+        sink(SessionObservation { seq: 1, stage: SessionStage::Created, line: None });
+        Box::pin(work)
+    }
+
+    fn cancel_bootstrap<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        lease: &'a LeaseFacts,
+        workload: &'a ProviderMetadata,
+        _grace: Duration,
+    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
+        let kind = CommandKind::CancelBootstrap;
+        Box::pin(self.effect(
+            ctx,
+            (kind, Some(lease)),
+            || (),
+            |resources, _| {
+                let ended = session_of(workload);
+                let resource = resources.leases.get_mut(lease.id.as_str());
+                // Leave a newer session alone.
+                if let Some(resource) =
+                    resource.filter(|t| ended == 0 || t.session.is_some_and(|s| s <= ended))
+                {
+                    (resource.session, resource.exit) = (None, None);
+                }
+                Ok(())
+            },
+        ))
+    }
+
+    fn complete_bootstrap<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        lease: &'a LeaseFacts,
+        _workload: &'a ProviderMetadata,
+    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
+        let kind = CommandKind::BootstrapConvergenceObserved;
+        Box::pin(self.effect(
+            ctx,
+            (kind, Some(lease)),
+            || (),
+            |resources, _| {
+                let there = resources.leases.contains_key(lease.id.as_str());
+                if there { Ok(()) } else { Err(refusal(FailureClass::NotFound)) }
+            },
+        ))
+    }
+
+    fn probe<'a>(&'a self, call: &'a ProbeCall) -> BoxFuture<'a, ProbeAnswer> {
+        Box::pin(async move {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+            self.shared.with(|sim| answer(sim, call))
+        })
+    }
+
+    fn watch(
+        &self,
+        lease: &LeaseFacts,
+        workload: &ProviderMetadata,
+    ) -> Option<BoxFuture<'static, Exit>> {
+        if self.name != "strict" {
+            return None;
+        }
+        let (shared, process) = (self.shared.clone(), self.process);
+        let (id, session) = (lease.id.to_string(), session_of(workload));
+        Some(Box::pin(async move {
+            let mut changes = shared.with(|sim| sim.resources.changes.subscribe());
+            loop {
+                if let Some(status) = shared.with(|sim| ended(sim, &id, session)) {
+                    return Exit { status, tail: Redacted::default() };
+                }
+                if changes.changed().await.is_err() || shared.is_dead(process) {
+                    return std::future::pending().await;
+                }
+            }
+        }))
+    }
+}
+
+/// Returns the exit status of a session's workload, if it has exited.
+fn ended(sim: &Simulation, id: &str, session: u64) -> Option<ExitStatus> {
+    let resource = sim.resources.leases.get(id)?;
+    resource.exit.clone().filter(|_| resource.session == Some(session))
+}
+
+pub(crate) fn sim_providers(
+    shared: &SharedSim,
+    process: usize,
+) -> std::collections::BTreeMap<reconciler_core::id::ProviderName, Arc<dyn Provider>> {
+    let entry = |name: &'static str| {
+        let provider: Arc<dyn Provider> = Arc::new(SimProvider::new(shared.clone(), process, name));
+        (name.parse().expect("a valid provider name"), provider)
+    };
+    PROVIDER_NAMES.into_iter().map(entry).collect()
+}

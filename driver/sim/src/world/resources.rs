@@ -1,0 +1,172 @@
+//! The true state of the simulated providers, and the faults queued for their next calls.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use reconciler_core::{
+    effect::{
+        Certainty, CommandKind, EffectFailure, ExitStatus, FailureClass, LeaseRevision, OwnedLease,
+        Site, WorkloadState,
+    },
+    id::{Fence, LogicalNodeId, Uuid},
+    observed::{Endpoint, LeaseFacts, LeaseId, ProviderMetadata},
+    redact::Redacted,
+};
+use tokio::sync::watch;
+
+use crate::scenario::model::{EffectFault, ListingFault};
+
+/// A probe fault of a slot's workloads.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ProbeFault {
+    /// When it ends, in simulated milliseconds.
+    pub(crate) until: u64,
+    /// True if probes give no answer, false if they fail.
+    pub(crate) mute: bool,
+}
+
+/// How a resource was created. Invariants expect a driver to know only the resources that it could
+/// know.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Origin {
+    /// By an effect whose driver could learn the outcome.
+    Ours,
+    /// By an effect that was late, or was reported as failed.
+    Stray,
+    /// By something else, with the run's labels.
+    Foreign,
+}
+
+/// A resource at a provider.
+#[derive(Clone, Debug)]
+pub(crate) struct Resource {
+    pub(crate) provider: String,
+    pub(crate) slot: LogicalNodeId,
+    pub(crate) attempt: Uuid,
+    pub(crate) fence: Fence,
+    pub(crate) revision: Option<LeaseRevision>,
+    pub(crate) session: Option<u64>,
+    pub(crate) exit: Option<ExitStatus>,
+    /// When it appears in listings and inspections, in simulated milliseconds.
+    pub(crate) visible_at: u64,
+    pub(crate) origin: Origin,
+}
+
+impl Resource {
+    pub(crate) fn workload(&self) -> WorkloadState {
+        match (self.session, &self.exit) {
+            (None, _) => WorkloadState::Absent,
+            (Some(_), Some(status)) => {
+                WorkloadState::Exited { status: status.clone(), tail: Redacted::default() }
+            }
+            (Some(session), None) => WorkloadState::Running { workload: handle(session) },
+        }
+    }
+
+    pub(crate) const fn runs(&self) -> bool {
+        self.session.is_some() && self.exit.is_none()
+    }
+
+    pub(crate) fn facts(&self, id: &str) -> LeaseFacts {
+        LeaseFacts { id: LeaseId::new(id), fence: self.fence, handle: ProviderMetadata::default() }
+    }
+
+    /// Returns the resource's entry in a listing.
+    pub(crate) fn owned(&self, id: &str) -> OwnedLease {
+        OwnedLease {
+            slot: self.slot.clone(),
+            attempt: self.attempt,
+            fence: self.fence,
+            revision: self.revision,
+            lease: self.facts(id),
+            endpoint: None,
+            workload: self.workload(),
+            site: Site::default(),
+        }
+    }
+}
+
+/// The resources and pending faults of all providers.
+pub(crate) struct Resources {
+    /// By lease ID.
+    pub(crate) leases: BTreeMap<String, Resource>,
+    /// The highest fence that each enforcing provider has seen.
+    pub(crate) highest: BTreeMap<String, Fence>,
+    /// The faults for the next effects of each kind.
+    pub(crate) effect_faults: Vec<(CommandKind, EffectFault)>,
+    /// The faults for the next listings of each provider.
+    pub(crate) listing_faults: VecDeque<(String, ListingFault)>,
+    /// The number of upcoming inspections that give no answer.
+    pub(crate) failing_inspections: u32,
+    /// By slot.
+    pub(crate) probe_faults: BTreeMap<String, ProbeFault>,
+    /// Notifies exit watchers of every change.
+    pub(crate) changes: watch::Sender<u64>,
+}
+
+impl Default for Resources {
+    fn default() -> Self {
+        Self {
+            leases: BTreeMap::new(),
+            highest: BTreeMap::new(),
+            effect_faults: Vec::new(),
+            listing_faults: VecDeque::new(),
+            failing_inspections: 0,
+            probe_faults: BTreeMap::new(),
+            changes: watch::Sender::new(0),
+        }
+    }
+}
+
+impl Resources {
+    /// Takes the next fault for an effect of `kind`.
+    pub(crate) fn effect_fault(&mut self, kind: CommandKind) -> Option<EffectFault> {
+        let at = self.effect_faults.iter().position(|(of, _)| *of == kind)?;
+        Some(self.effect_faults.remove(at).1)
+    }
+
+    /// Takes the next fault for a listing of `provider`.
+    pub(crate) fn listing_fault(&mut self, provider: &str) -> Option<ListingFault> {
+        let at = self.listing_faults.iter().position(|(of, _)| of == provider)?;
+        self.listing_faults.remove(at).map(|(_, listing_fault)| listing_fault)
+    }
+
+    /// Returns the lease IDs of a slot's resources.
+    pub(crate) fn of_slot(&self, slot: &str) -> Vec<String> {
+        let mine = |(_, resource): &(&String, &Resource)| resource.slot.to_string() == slot;
+        self.leases.iter().filter(mine).map(|(id, _)| id.clone()).collect()
+    }
+
+    pub(crate) fn notify_changed(&self) {
+        self.changes.send_modify(|n| *n += 1);
+    }
+}
+
+pub(crate) fn lease_id(attempt: Uuid) -> String {
+    format!("lease-{attempt}")
+}
+
+/// Encodes a session as a workload handle.
+pub(crate) fn handle(session: u64) -> ProviderMetadata {
+    ProviderMetadata::new(BTreeMap::from([("session".to_owned(), session.to_string())]))
+}
+
+/// Decodes the session from a workload handle.
+pub(crate) fn session_of(handle: &ProviderMetadata) -> u64 {
+    handle.get("session").and_then(|text| text.parse().ok()).unwrap_or(0)
+}
+
+/// The endpoint of every simulated node.
+pub(crate) fn endpoint() -> Endpoint {
+    Endpoint { host: "sim".into(), ports: std::sync::Arc::default() }
+}
+
+/// A failure that claims to be definite.
+pub(crate) fn refusal(class: FailureClass) -> EffectFailure {
+    let message = Redacted::new("injected by the scenario");
+    EffectFailure { certainty: Certainty::Definite, class, message }
+}
+
+/// A failure with an ambiguous outcome.
+pub(crate) fn doubt() -> EffectFailure {
+    EffectFailure { certainty: Certainty::Ambiguous, ..refusal(FailureClass::Unavailable) }
+}

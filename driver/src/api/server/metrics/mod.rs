@@ -1,6 +1,0 @@
-//! Metrics in the Prometheus text format.
-
-pub(super) mod etcd;
-mod run;
-
-pub(crate) use run::{CONTENT_TYPE, RATE_INTERVAL_MAX, USAGE_WAIT, render};

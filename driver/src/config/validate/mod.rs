@@ -1,8 +1,0 @@
-//! Checks that span several tables.
-
-pub(crate) mod claims;
-pub(crate) mod credential;
-pub(crate) mod placeholder;
-pub(crate) mod probe_times;
-pub(crate) mod provider_errors;
-pub(crate) mod provider_support;

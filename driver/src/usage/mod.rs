@@ -1,4 +1,0 @@
-//! Measures the CPU and memory of nodes, only while a client asks.
-
-mod report;
-pub(crate) mod sampler;

@@ -1,5 +1,0 @@
-//! Prices and spend in serializable form.
-
-pub(crate) mod dollars;
-pub(crate) mod plan;
-pub(crate) mod run;

@@ -1,3 +1,0 @@
-//! The hosts that nodes are placed on.
-
-pub(crate) mod model;

@@ -1,3 +1,0 @@
-//! Orphans with their age and cost.
-
-pub(crate) mod model;

@@ -1,9 +1,0 @@
-//! A plan as it is displayed, saved and confirmed.
-
-mod awaited;
-pub(crate) mod config_change;
-pub(crate) mod extras;
-pub(super) mod inputs;
-mod legacy;
-pub(super) mod model;
-pub(super) mod resource_change;

@@ -1,3 +1,0 @@
-//! The view of a run's support bundles.
-
-pub(crate) mod model;

@@ -1,3 +1,0 @@
-//! The CPU, memory, restarts and uptime of nodes.
-
-pub(crate) mod model;

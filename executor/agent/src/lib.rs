@@ -1,0 +1,20 @@
+//! Internal: the agent, which runs a workload on its node and reports to the driver.
+//!
+//! [`run()`] is the agent's main loop, configured by [`Settings`] from the environment.
+//! `reconciler-core` decides whether an agent may join, and the listener is in `driver-api`.
+//!
+//! May depend on: `executor-kit`, `executor-os`, `executor-plugin`, `reconciler-core`.
+#![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
+
+mod children;
+mod connection;
+mod options;
+mod output;
+mod run;
+mod settings;
+mod workload;
+
+pub use executor_plugin::agent_api::{join_token::Grants, protocol};
+pub use run::{AgentError, Ended, run};
+pub use settings::{Settings, SettingsError};
+pub use workload::exec_as_agent_child;

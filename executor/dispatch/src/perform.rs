@@ -1,0 +1,240 @@
+//! Performs one effect: checks the fence, runs the preflights, calls the provider, and inspects the
+//! result.
+
+use std::{
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use executor_plugin::{EffectContext, Provider, SessionSink, StartRequest, Stopped, mutex::locked};
+use executor_proxy::service::has_addresses;
+use reconciler_core::{
+    effect::{
+        Action, ActionKind, Certainty, CommandKind, EffectFailure, EffectOutcome, EffectResult,
+        FailureClass, Inspection, Intent, NodeManagerCommand,
+    },
+    id::SessionId,
+    redact::Redacted,
+};
+
+use super::{
+    inspect::{INSPECT_TIMEOUT, or_unknown},
+    notice::Notice,
+    report::{Report, ReportSink},
+    shared::Shared,
+    throttle::{
+        deadline::{Finish, TIMEOUT_MAX, within},
+        provider::ThrottledProvider,
+    },
+};
+
+/// Performs `intent`. Returns its result, and the follow-up inspection if one was needed.
+pub(super) async fn perform(
+    shared: &Shared,
+    throttled: &ThrottledProvider,
+    intent: &Arc<Intent>,
+) -> (EffectResult, Option<Inspection>) {
+    if let Some(refusal) = fenced(shared, intent) {
+        return (Err(refusal), None);
+    }
+    // A leader's lease may run out during the preflights.
+    let refusal = preflight(shared, throttled, intent).await;
+    if let Some(refusal) = refusal.or_else(|| fenced(shared, intent)) {
+        return (Err(refusal), None);
+    }
+    let kind = intent.action.kind();
+    let result = normalised(kind, effect(shared, throttled, Arc::clone(intent)).await);
+    if let Err(EffectFailure { class: FailureClass::RateLimited { retry_after }, .. }) = &result {
+        throttled.rate_limit.pause(Duration::from_millis(retry_after.get()));
+    }
+    if !needs_inspection(kind, &result) {
+        return (result, None);
+    }
+    throttled.rate_limit.charge();
+    let inspection = inspect(shared, throttled, Arc::clone(intent)).await;
+    (result, Some(inspection))
+}
+
+/// Inspects the attempt of `intent`. A timeout or a panic gives an unknown result.
+async fn inspect(
+    shared: &Shared,
+    throttled: &ThrottledProvider,
+    intent: Arc<Intent>,
+) -> Inspection {
+    let (run, provider) = (shared.run, Arc::clone(&throttled.provider));
+    let work = async move {
+        provider.inspect(run, &intent.slot, intent.attempt, intent.action.lease()).await
+    };
+    or_unknown(within(INSPECT_TIMEOUT, work).await)
+}
+
+/// Reads the current fence, and returns a failure if `intent` was written under another.
+fn fenced(shared: &Shared, intent: &Intent) -> Option<EffectFailure> {
+    let (now, expected) = ((shared.fence)(), intent.fence);
+    (now != expected).then(|| {
+        let text =
+            format!("the step was written under fence {expected}, but the fence is now {now}");
+        definite(FailureClass::Fenced, &text)
+    })
+}
+
+/// Runs the preflights in order, and returns the first failure.
+async fn preflight(
+    shared: &Shared,
+    throttled: &ThrottledProvider,
+    intent: &Intent,
+) -> Option<EffectFailure> {
+    let checks = Arc::clone(&locked(&shared.preflights));
+    for check in checks.iter() {
+        if let Err(refusal) = check.check(intent, throttled.provider.as_ref()).await {
+            tracing::debug!(
+                slot = %intent.slot, check = check.name(),
+                "a preflight check rejected an effect"
+            );
+            return Some(refusal);
+        }
+    }
+    None
+}
+
+async fn effect(
+    shared: &Shared,
+    throttled: &ThrottledProvider,
+    intent: Arc<Intent>,
+) -> EffectResult {
+    let timeout = Duration::from_millis(intent.timeout.get()).min(TIMEOUT_MAX);
+    let report = Arc::clone(&shared.report);
+    let ctx = EffectContext {
+        run: shared.run,
+        slot: intent.slot.clone(),
+        attempt: intent.attempt,
+        operation: intent.operation,
+        step: intent.step,
+        key: intent.key,
+        fence: intent.fence,
+        deadline: (tokio::time::Instant::now() + timeout).into_std(),
+    };
+    let provider = Arc::clone(&throttled.provider);
+    let notices = Arc::clone(&shared.notices);
+    let services = shared.services.get().cloned();
+    let work = async move {
+        let filled = match services.filter(|_| has_addresses(&intent.action)) {
+            // Few effects have addresses, so the others do not pay for this future's size.
+            Some(services) => Some(Box::pin(services.fill_action(&intent.action)).await?),
+            None => None,
+        };
+        let action = filled.as_ref().unwrap_or(&intent.action);
+        call(provider.as_ref(), &ctx, action, report, &notices).await
+    };
+    match within(timeout, work).await {
+        Finish::Done(result) => result,
+        Finish::TimedOut(rest) => {
+            // Let the call finish in the background, since cancelling could leave it half done. Its
+            // result is dropped.
+            tokio::spawn(rest);
+            let text = format!("timed out after {} ms", timeout.as_millis());
+            Err(ambiguous(FailureClass::TimedOut, &text))
+        }
+        Finish::Crashed(message) => {
+            Err(definite(FailureClass::Crashed, &format!("the provider crashed: {message}")))
+        }
+    }
+}
+
+async fn call(
+    provider: &dyn Provider,
+    ctx: &EffectContext,
+    action: &Action,
+    report: ReportSink,
+    notices: &Mutex<Vec<Notice>>,
+) -> EffectResult {
+    let command = match action {
+        Action::Command(command) => command,
+        Action::Hook(run) => {
+            provider.run_hook(ctx, run).await?;
+            return Ok(EffectOutcome::Hooked(run.point));
+        }
+    };
+    match command {
+        NodeManagerCommand::CreateLease(request) => {
+            let leased = provider.create_lease(ctx, request).await?;
+            Ok(EffectOutcome::Leased { lease: leased.lease, endpoint: leased.endpoint })
+        }
+        NodeManagerCommand::LookupEndpoint(lease) => {
+            Ok(EffectOutcome::Endpoint(provider.lookup_endpoint(ctx, lease).await?))
+        }
+        NodeManagerCommand::StartBootstrap { request, lease, endpoint, session, timeout } => {
+            let start = StartRequest {
+                request: *request.clone(),
+                lease: lease.clone(),
+                endpoint: endpoint.clone(),
+                session: *session,
+                timeout: Duration::from_millis(timeout.get()),
+            };
+            let sink = session_sink(report, ctx, *session);
+            let workload = provider.start_bootstrap(ctx, &start, sink).await?;
+            Ok(EffectOutcome::Started { workload })
+        }
+        NodeManagerCommand::BootstrapConvergenceObserved { lease, workload, session: _ } => {
+            provider.complete_bootstrap(ctx, lease, workload).await?;
+            Ok(EffectOutcome::Closed)
+        }
+        NodeManagerCommand::CancelBootstrap { lease, workload, grace, session: _ } => {
+            let grace = Duration::from_millis(grace.get());
+            if provider.stop_workload(ctx, lease, workload, grace).await? == Stopped::Killed {
+                locked(notices).push(Notice::killed(&ctx.slot, grace));
+            }
+            Ok(EffectOutcome::Cancelled)
+        }
+        NodeManagerCommand::DestroyLease(lease) => {
+            provider.destroy_lease(ctx, lease).await?;
+            Ok(EffectOutcome::Released)
+        }
+    }
+}
+
+/// Stopping or destroying something that does not exist counts as success.
+fn normalised(kind: ActionKind, result: EffectResult) -> EffectResult {
+    let ActionKind::Command(command) = kind else { return result };
+    let Err(EffectFailure { class: FailureClass::NotFound, .. }) = result else { return result };
+    match command {
+        CommandKind::DestroyLease => Ok(EffectOutcome::Released),
+        CommandKind::CancelBootstrap => Ok(EffectOutcome::Cancelled),
+        CommandKind::BootstrapConvergenceObserved => Ok(EffectOutcome::Closed),
+        CommandKind::CreateLease | CommandKind::LookupEndpoint | CommandKind::StartBootstrap => {
+            result
+        }
+    }
+}
+
+/// True if an inspection follows the effect: to verify a success, or to find out what a failure
+/// left behind.
+fn needs_inspection(kind: ActionKind, result: &EffectResult) -> bool {
+    match result {
+        // An endpoint lookup is itself an observation, and a hook's exit status is its only
+        // evidence.
+        Ok(outcome) => !matches!(outcome, EffectOutcome::Endpoint(_) | EffectOutcome::Hooked(_)),
+        Err(failure) => {
+            kind == CommandKind::DestroyLease
+                || failure.certainty == Certainty::Ambiguous
+                || failure.class == FailureClass::Crashed
+        }
+    }
+}
+
+fn session_sink(report: ReportSink, ctx: &EffectContext, session: SessionId) -> SessionSink {
+    let (slot, attempt) = (ctx.slot.clone(), ctx.attempt);
+    Arc::new(move |observation| {
+        report(Report::Session { slot: slot.clone(), attempt, session, observation });
+    })
+}
+
+/// A failure that certainly changed nothing.
+pub(super) fn definite(class: FailureClass, message: &str) -> EffectFailure {
+    EffectFailure { certainty: Certainty::Definite, class, message: Redacted::new(message) }
+}
+
+/// A failure after which the effect may still have happened.
+pub(super) fn ambiguous(class: FailureClass, message: &str) -> EffectFailure {
+    EffectFailure { certainty: Certainty::Ambiguous, class, message: Redacted::new(message) }
+}

@@ -1,0 +1,213 @@
+//! Runs health probes, with a concurrency limit per provider and per group.
+//!
+//! An error on our side gives an unknown result and never fails the probe.
+
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use executor_kit::probe::{Route, over_network, port_number, secret_names, with_secrets};
+use executor_plugin::{
+    FailedProbe, INDIRECT_PORTS, ProbeCall,
+    secret::{Missing, Secrets},
+};
+use reconciler_core::{
+    desired::{BootSpec, Probe, ProbeCheck, ProbeKind, ProbeOptions},
+    effect::NodeRequest,
+    id::{ProviderName, SessionId},
+    observed::{Endpoint, LeaseFacts, ProbeAnswer, ProviderMetadata},
+    redact::Redacted,
+};
+
+use super::{
+    dispatcher::Dispatcher,
+    report::Report,
+    shared::Shared,
+    throttle::{
+        deadline::{Finish, within},
+        provider::ThrottledProvider,
+    },
+};
+
+/// Extra time beyond a command's timeout for the provider to kill it and respond.
+const PROBE_MARGIN: Duration = Duration::from_secs(10);
+
+/// A request to probe a workload.
+#[derive(Clone, Debug)]
+pub struct Probing {
+    /// The node's provider.
+    pub provider: ProviderName,
+    /// The attempt and its spec.
+    pub request: NodeRequest,
+    /// The node's lease.
+    pub lease: LeaseFacts,
+    /// The node's endpoint.
+    pub endpoint: Endpoint,
+    /// The session of the workload.
+    pub session: SessionId,
+    /// The provider's handle for the workload.
+    pub workload: ProviderMetadata,
+    /// The kind of probe.
+    pub kind: ProbeKind,
+    /// The probe's check and timing.
+    pub probe: Arc<Probe>,
+}
+
+impl Dispatcher {
+    /// Runs a probe. The result is a [`Report::Probed`], even if the probe could not be run.
+    pub fn probe(&self, probing: Probing) {
+        self.probe_with(probing, None, &Secrets::default());
+    }
+
+    /// Like [`Self::probe`], with the options of a network probe. Secrets in its headers are read
+    /// through `secrets`.
+    pub fn probe_with(
+        &self,
+        probing: Probing,
+        options: Option<Arc<ProbeOptions>>,
+        secrets: &Secrets,
+    ) {
+        let options = options.map(|options| (options, secrets.clone()));
+        let shared = Arc::clone(&self.shared);
+        if shared.is_closed() {
+            return;
+        }
+        tokio::spawn(async move {
+            let answer = match shared.providers.get(&probing.provider).cloned() {
+                Some(throttled) => run_probe(&shared, &throttled, &probing, options).await,
+                None => unknown("the provider does not exist"),
+            };
+            report_result(&shared, probing, answer);
+        });
+    }
+}
+
+fn report_result(shared: &Shared, probing: Probing, answer: ProbeAnswer) {
+    let Probing { request, session, kind, probe, .. } = probing;
+    let (slot, attempt) = (request.slot, request.attempt);
+    (shared.report)(Report::Probed { slot, attempt, session, kind, probe, answer });
+}
+
+async fn run_probe(
+    shared: &Shared,
+    throttled: &ThrottledProvider,
+    probing: &Probing,
+    options: Option<(Arc<ProbeOptions>, Secrets)>,
+) -> ProbeAnswer {
+    let Some(_permits) = throttled.probe_permits(&probing.request.slot.group).await else {
+        return unknown("the driver is shutting down");
+    };
+    let timeout = Duration::from_millis(probing.probe.timeout.get());
+    let ProbeCheck::Exec { argv } = &probing.probe.check else {
+        let answer = network_probe(throttled, probing, options, timeout).await;
+        return answer.unwrap_or_else(ProbeAnswer::Unknown);
+    };
+    let mut call = ProbeCall {
+        request: probing.request.clone(),
+        lease: probing.lease.clone(),
+        workload: probing.workload.clone(),
+        kind: probing.kind,
+        argv: argv.clone(),
+        timeout,
+    };
+    let provider = Arc::clone(&throttled.provider);
+    let services = shared.services.get().cloned();
+    let work = async move {
+        if let Some(services) = services
+            && let Err(failure) = services.fill(&mut call.request, &mut call.argv).await
+        {
+            return ProbeAnswer::Unknown(failure.message);
+        }
+        provider.probe(&call).await
+    };
+    match finished(within(timeout + PROBE_MARGIN, work).await) {
+        Some(Ok(answer)) => answer,
+        Some(Err(why)) => ProbeAnswer::Unknown(why),
+        None => unknown("the provider did not return the probe's result in time"),
+    }
+}
+
+/// Runs an HTTP or TCP probe. An error says why it could not be run.
+async fn network_probe(
+    throttled: &ThrottledProvider,
+    probing: &Probing,
+    options: Option<(Arc<ProbeOptions>, Secrets)>,
+    timeout: Duration,
+) -> Result<ProbeAnswer, Redacted> {
+    let options = match options {
+        Some((options, secrets)) => filled(options, &probing.request.spec.boot, secrets).await?,
+        None => Arc::default(),
+    };
+    let (check, endpoint) = (probing.probe.check.clone(), probing.endpoint.clone());
+    let mut translated = None;
+    if let Some(port) = port_number(&check).or_else(|| indirect_port(probing)) {
+        let (provider, lease) = (Arc::clone(&throttled.provider), probing.lease.clone());
+        let endpoint = endpoint.clone();
+        let find = async move { provider.port_address(&lease, &endpoint, port).await };
+        let found = finished(within(PROBE_MARGIN, find).await);
+        let late = || Redacted::new("the provider did not find the port in time");
+        translated = Some(found.ok_or_else(late)???);
+    }
+    let relay = throttled.provider.relay().map(|time| time.min(timeout / 2));
+    let work = async move {
+        over_network(&check, &options, Route { endpoint: &endpoint, translated, relay }).await
+    };
+    let began = Instant::now();
+    let answer = finished(within(timeout, work).await);
+    let timed_out = answer.is_none();
+    let answer = if let Some(answer) = answer {
+        answer?.ok_or_else(|| Redacted::new("the probe has no network check"))?
+    } else {
+        let text = format!("timed out after {} ms", timeout.as_millis());
+        ProbeAnswer::Failed(Redacted::new(&text))
+    };
+    if let (ProbeAnswer::Failed(_), Some(tunnels)) = (&answer, throttled.provider.tunnels()) {
+        let (request, lease) = (&probing.request, &probing.lease);
+        tunnels.check(FailedProbe { request, lease, began, timed_out, non_exhaustive: () }).await?;
+    }
+    Ok(answer)
+}
+
+/// The number of the port that a probe names, if only the provider knows the way to it.
+fn indirect_port(probing: &Probing) -> Option<u16> {
+    let (ProbeCheck::Http { port, .. } | ProbeCheck::Tcp { port }) = &probing.probe.check else {
+        return None;
+    };
+    probing.lease.handle.get(INDIRECT_PORTS).and(probing.endpoint.ports.get(port).copied())
+}
+
+/// Reads the secrets that the headers of a probe refer to, and fills them in.
+async fn filled(
+    options: Arc<ProbeOptions>,
+    boot: &BootSpec,
+    secrets: Secrets,
+) -> Result<Arc<ProbeOptions>, Redacted> {
+    if secret_names(&options).next().is_none() {
+        return Ok(options);
+    }
+    let mut secret_env = boot.secret_env.clone();
+    secret_env.retain(|name, _| secret_names(&options).any(|used| used == name));
+    let read = tokio::task::spawn_blocking(move || {
+        let boot = BootSpec { secret_env, ..BootSpec::default() };
+        let values = secrets.resolve(&boot).map_err(|missing| Missing::summary(&missing))?;
+        with_secrets(&options, |name| Some(values.get(name)?.expose().to_owned()))
+    });
+    let filled = read.await.unwrap_or_else(|error| Err(error.to_string()));
+    filled.map(Arc::new).map_err(|why| Redacted::new(&why))
+}
+
+/// The result, or an error if the work panicked. `None` if it timed out.
+fn finished<T>(finish: Finish<T>) -> Option<Result<T, Redacted>> {
+    match finish {
+        Finish::Done(answer) => Some(Ok(answer)),
+        Finish::TimedOut(_) => None,
+        Finish::Crashed(message) => {
+            Some(Err(Redacted::new(&format!("the probe crashed: {message}"))))
+        }
+    }
+}
+
+fn unknown(text: &str) -> ProbeAnswer {
+    ProbeAnswer::Unknown(Redacted::new(text))
+}

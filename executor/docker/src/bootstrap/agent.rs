@@ -1,0 +1,61 @@
+//! Makes the agent the first process of a container, where it runs the node's command.
+
+use bollard::models::{ContainerCreateBody, Mount, MountType};
+use reconciler_core::desired::Entrypoint;
+
+use crate::{error::Problem, lease::container_spec::ContainerSpec};
+
+/// The path at which the agent is mounted.
+const MOUNT_PATH: &str = "/.levelhead-agent";
+
+/// Rewrites `body` to run its command under the agent, which is in the image or mounted read-only.
+pub(crate) fn wrap_in_agent(
+    container_spec: &ContainerSpec<'_>,
+    body: &mut ContainerCreateBody,
+) -> Result<(), Problem> {
+    let (request, options) = (container_spec.request, &container_spec.provider.options);
+    let own = request.spec.container().entrypoint;
+    if own.map_or(options.entrypoint, |own| own == Entrypoint::Image) {
+        let text = "an agent cannot be combined with the option `entrypoint`; remove the option, and put the image's entrypoint in `boot.command`";
+        return Err(Problem::Invalid(text.to_owned()));
+    }
+    let grants = container_spec.provider.env.secrets.grants().ok_or(Problem::NoAgents)?;
+    let inside =
+        container_spec.ports.iter().map(|(name, pair)| (name.clone(), pair.inside)).collect();
+    let boot = (&request.spec.boot, &inside);
+    let mut agent_env = grants.env(&request.slot, request.attempt.uuid, container_spec.fence, boot);
+    let volumes = executor_kit::template::mount_paths(&request.spec);
+    agent_env
+        .extend(executor_plugin::agent_api::workload_env::settings_env(&request.spec, &volumes));
+    let env = body.env.get_or_insert_default();
+    env.retain(|line| line.split('=').next().is_none_or(|name| !agent_env.contains_key(name)));
+    env.extend(agent_env.iter().map(|(name, value)| format!("{name}={value}")));
+    let command = body.entrypoint.take().into_iter().chain(body.cmd.take()).flatten();
+    let words = ["agent", "--"].map(str::to_owned);
+    body.cmd = Some(words.into_iter().chain(command).collect());
+    body.entrypoint =
+        Some(vec![options.agent_path.clone().unwrap_or_else(|| MOUNT_PATH.to_owned())]);
+    if options.agent_path.is_none() {
+        let mount = Mount {
+            typ: Some(MountType::BIND),
+            source: Some(source(options.agent_source.as_deref())?),
+            target: Some(MOUNT_PATH.to_owned()),
+            read_only: Some(true),
+            ..Mount::default()
+        };
+        let host = body.host_config.get_or_insert_default();
+        host.mounts.get_or_insert_default().push(mount);
+    }
+    Ok(())
+}
+
+/// The host path of the agent binary to mount.
+fn source(named: Option<&str>) -> Result<String, Problem> {
+    if let Some(named) = named {
+        return Ok(named.to_owned());
+    }
+    let own = executor_kit::executable::path().map_err(|error| {
+        Problem::Invalid(format!("cannot find the levelhead executable: {error}"))
+    })?;
+    Ok(own.to_string_lossy().into_owned())
+}

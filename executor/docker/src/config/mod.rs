@@ -1,0 +1,8 @@
+//! Options of the Docker provider.
+
+pub(crate) mod host_address;
+pub(crate) mod options;
+pub(crate) mod port_address;
+pub(crate) mod port_rule;
+pub(crate) mod validate;
+pub(crate) mod volumes;

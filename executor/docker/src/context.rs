@@ -1,0 +1,316 @@
+//! The state that all calls of one Docker provider share, and common engine queries.
+
+use std::{
+    collections::BTreeMap,
+    net::{IpAddr, Ipv4Addr},
+    sync::{Arc, Mutex, MutexGuard, OnceLock},
+    time::{Duration, Instant},
+};
+
+use bollard::models::{ContainerInspectResponse, ContainerSummary};
+use executor_kit::{fence_file::check_fence, volumes::Volumes};
+use executor_plugin::{
+    EffectContext, ProviderEnv, ResourceDirectory, mutex::locked, volume::VolumeStore,
+};
+use reconciler_core::{
+    desired::{PortSpec, ProbeKind},
+    id::{IdempotencyKey, LogicalNodeId, Uuid},
+    observed::{Endpoint, LeaseFacts, LeaseId, ProviderMetadata},
+};
+use tokio::sync::Notify;
+
+use super::{
+    bootstrap::health::HealthCache,
+    config::options::Options,
+    data::Claims,
+    engine::{Engine, exit_waiters::ExitWaiters, list_waiters::ListBatcher},
+    error::{EngineError, Problem},
+    images::{Images, Pins},
+    lease::{
+        container_state::Run,
+        created_cache::{CreatedCache, CreatedContainer},
+        fence_file::RecordedFence,
+        labels::{self, Identity, Labels},
+        ports::{PortPair, Ports},
+    },
+    logs::LogLimit,
+    volume::NamedVolumes,
+};
+
+/// The timeout of an inspection, which is slightly shorter than the dispatcher's.
+const INSPECT_TIMEOUT: Duration = Duration::from_secs(25);
+
+/// The state of a Docker provider.
+#[derive(Debug)]
+pub(crate) struct DockerContext {
+    pub(super) engine: Engine,
+    /// The id that the engine last reported, unless it is Podman.
+    pub(super) last_engine_id: Mutex<String>,
+    pub(super) options: Options,
+    /// The provider's name, which labels everything that it creates.
+    pub(super) name: String,
+    pub(super) env: ProviderEnv,
+    pub(super) images: Images,
+    pub(super) pins: Pins,
+    /// Notified when the warnings may have changed.
+    pub(super) warnings_stale: Arc<Notify>,
+    pub(super) data: Claims,
+    pub(super) volumes: Volumes,
+    /// The run's resource records, in which nodes find their networks.
+    pub(super) resources: OnceLock<ResourceDirectory>,
+    pub(super) health: HealthCache,
+    pub(super) fence: Arc<RecordedFence>,
+    pub(super) log_limit: LogLimit,
+    pub(super) created: CreatedCache,
+    pub(super) ports: Ports,
+    pub(super) exit_waiters: ExitWaiters,
+    pub(super) list_batcher: ListBatcher,
+    /// By attempt: the key of the request that last started its workload, and the start time.
+    starts: Mutex<BTreeMap<Uuid, (IdempotencyKey, String)>>,
+    /// By container and probe kind: the exec that timed out and may still be running.
+    pub(super) timed_out_execs: Mutex<BTreeMap<(String, ProbeKind), String>>,
+}
+
+/// A container, as an inspection shows it.
+#[derive(Clone, Debug)]
+pub(crate) struct Container {
+    pub(super) id: String,
+    pub(super) name: String,
+    labels: Labels,
+    pub(super) run: Run,
+    pub(super) env: Vec<String>,
+    pub(super) networks: Vec<String>,
+}
+
+/// A container, as a listing shows it.
+#[derive(Clone, Debug)]
+pub(crate) struct ListedContainer {
+    pub(super) id: String,
+    pub(super) name: String,
+    pub(super) created: i64,
+    pub(super) labels: Labels,
+    /// True if it is running or paused.
+    pub(super) runs: bool,
+    pub(super) paused: bool,
+    /// True if the engine reports a state that is not understood, so something may run in it.
+    pub(super) is_unclear: bool,
+}
+
+impl DockerContext {
+    pub(super) fn new(engine: Engine, options: Options, name: String, env: ProviderEnv) -> Self {
+        let images = Images::new(env.state_dir.clone(), &options);
+        let (ports, exit_waiters) = (Ports::default(), ExitWaiters::default());
+        let fence = Arc::default();
+        let named = NamedVolumes::new(&engine, &env.state_dir, Arc::clone(&fence));
+        Self {
+            volumes: Volumes::new(VolumeStore::new(Arc::new(named), &env.state_dir)),
+            log_limit: LogLimit::new(options.log_max_bytes),
+            data: Claims::new(&env.state_dir),
+            engine,
+            last_engine_id: Mutex::default(),
+            options,
+            name,
+            env,
+            images,
+            pins: Pins::default(),
+            resources: OnceLock::new(),
+            health: HealthCache::default(),
+            warnings_stale: Arc::default(),
+            fence,
+            ports,
+            exit_waiters,
+            created: CreatedCache::default(),
+            list_batcher: ListBatcher::default(),
+            starts: Mutex::default(),
+            timed_out_execs: Mutex::default(),
+        }
+    }
+
+    /// The deadline for an inspection that starts now.
+    pub(super) fn inspect_deadline() -> Instant {
+        Instant::now() + INSPECT_TIMEOUT
+    }
+
+    /// Inspects a container by id or name. `None` if the engine reports that it does not exist.
+    pub(super) async fn inspect(
+        &self,
+        id: &str,
+        limit: Instant,
+    ) -> Result<Option<Container>, EngineError> {
+        match self.engine.inspect_container(id, limit).await {
+            Ok(found) => Container::of(found).map(Some),
+            Err(error) if error.is_absence() => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Lists the containers with these labels, including stopped ones. Malformed entries are left
+    /// out.
+    pub(super) async fn list<const N: usize>(
+        &self,
+        wanted: [(&str, String); N],
+        limit: Instant,
+    ) -> Result<Vec<ListedContainer>, EngineError> {
+        let all = self.summaries(wanted, limit).await?;
+        Ok(all.into_iter().filter_map(|one| ListedContainer::of(one).ok()).collect())
+    }
+
+    /// Like [`Self::list`], but returns the engine's entries as they are.
+    pub(super) async fn summaries<const N: usize>(
+        &self,
+        wanted: [(&str, String); N],
+        limit: Instant,
+    ) -> Result<Vec<ContainerSummary>, EngineError> {
+        self.engine.list_containers(&serde_json::json!(labels::filter(wanted)), limit).await
+    }
+
+    /// The identity of `container`. Fails if it belongs to another attempt or a newer driver.
+    pub(super) fn owned(ctx: &EffectContext, container: &Container) -> Result<Identity, Problem> {
+        let identity = container.identity_of(ctx.run, &ctx.slot, ctx.attempt.uuid)?;
+        check_fence(ctx.fence, identity.fence)?;
+        Ok(identity)
+    }
+
+    /// The endpoint of a node with these ports.
+    pub(super) fn endpoint(&self, ports: &BTreeMap<String, PortPair>) -> Endpoint {
+        let outside = ports.iter().map(|(name, pair)| (name.clone(), pair.outside));
+        // An endpoint has one host, so a port on a single address decides it.
+        let addresses = ports.values().filter(|pair| !pair.udp);
+        let addresses = addresses.map(|pair| pair.address.unwrap_or(self.options.publish));
+        let address = addresses.min_by_key(IpAddr::is_unspecified).unwrap_or(self.options.publish);
+        let address = if address == PortSpec::EVERY_ADDRESS && address != self.options.publish {
+            Ipv4Addr::UNSPECIFIED.into()
+        } else {
+            address
+        };
+        Endpoint {
+            host: self.engine.host.reached_at(address).into(),
+            ports: Arc::new(outside.collect()),
+        }
+    }
+
+    /// Records that the request `key` started the workload at the time `started`.
+    pub(super) fn record_start(&self, attempt: Uuid, key: IdempotencyKey, started: &str) {
+        self.starts().insert(attempt, (key, started.to_owned()));
+    }
+
+    /// True if the request `key` is known to have started the workload at that time.
+    pub(super) fn has_started(&self, attempt: Uuid, key: IdempotencyKey, started: &str) -> bool {
+        self.starts().get(&attempt).is_some_and(|(by, at)| *by == key && at == started)
+    }
+
+    /// Drops the state of a destroyed attempt.
+    pub(super) fn forget(&self, attempt: Uuid) {
+        self.starts().remove(&attempt);
+    }
+
+    fn starts(&self) -> MutexGuard<'_, BTreeMap<Uuid, (IdempotencyKey, String)>> {
+        locked(&self.starts)
+    }
+}
+
+/// The lease of the container `id`.
+pub(super) fn lease(id: &str, identity: &Identity) -> LeaseFacts {
+    let data = identity.data.as_ref().filter(|data| !data.is_empty());
+    let facts = [
+        (ProviderMetadata::SLOT_DATA, data.map(|_| "true".to_owned())),
+        (ProviderMetadata::MOUNTS, identity.mounts.clone()),
+        (ProviderMetadata::HEALTH_CHECKED, identity.is_checked.then(|| "true".to_owned())),
+    ];
+    let facts = facts.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?)));
+    let handle = ProviderMetadata::new(facts.collect());
+    LeaseFacts { id: LeaseId::new(id), fence: identity.fence, handle }
+}
+
+impl Container {
+    /// A container that was just created. Its environment and networks are not cached.
+    pub(super) fn fresh(id: &str, CreatedContainer { name, labels, .. }: CreatedContainer) -> Self {
+        let (env, networks) = (Vec::new(), Vec::new());
+        Self { id: id.to_owned(), name, labels, run: Run::Never, env, networks }
+    }
+
+    fn of(found: ContainerInspectResponse) -> Result<Self, EngineError> {
+        let run = Run::of(&found);
+        let lacks = |what: &str| EngineError::BadResponse(format!("a container has no {what}"));
+        let config = found.config.unwrap_or_default();
+        let networks = found.network_settings.and_then(|settings| settings.networks);
+        Ok(Self {
+            id: found.id.ok_or_else(|| lacks("id"))?,
+            name: plain_name(&found.name.unwrap_or_default()),
+            labels: config.labels.unwrap_or_default(),
+            run,
+            env: config.env.unwrap_or_default(),
+            networks: networks.unwrap_or_default().into_keys().collect(),
+        })
+    }
+
+    /// The container's identity. Fails if it belongs to another attempt.
+    pub(super) fn identity_of(
+        &self,
+        run: Uuid,
+        slot: &LogicalNodeId,
+        attempt: Uuid,
+    ) -> Result<Identity, Problem> {
+        let foreign = |why: String| Problem::Foreign { name: self.name.clone(), why };
+        let identity = Identity::read(&self.labels).map_err(foreign)?;
+        if identity.is_of(run, slot, attempt) {
+            return Ok(identity);
+        }
+        Err(foreign(format!("it is labelled as slot {} of run {}", identity.slot, identity.run)))
+    }
+}
+
+impl ListedContainer {
+    /// A cached container, assumed to be running. Stopping one that has exited or is paused is
+    /// harmless.
+    pub(super) fn assumed_running(
+        id: &str,
+        CreatedContainer { name, labels, .. }: CreatedContainer,
+    ) -> Self {
+        Self {
+            id: id.to_owned(),
+            name,
+            created: 0,
+            labels,
+            runs: true,
+            paused: false,
+            is_unclear: false,
+        }
+    }
+
+    pub(super) fn of(found: ContainerSummary) -> Result<Self, EngineError> {
+        use bollard::models::ContainerSummaryStateEnum as State;
+        // A container has an extra name under each container that links to it.
+        let mut names = found.names.into_iter().flatten();
+        let name = names.find(|name| !plain_name(name).contains('/')).unwrap_or_default();
+        let runs = matches!(
+            found.state,
+            Some(State::RUNNING | State::PAUSED | State::RESTARTING | State::STOPPING)
+        );
+        Ok(Self {
+            id: found.id.ok_or_else(|| {
+                EngineError::BadResponse("a listed container has no id".to_owned())
+            })?,
+            name: plain_name(&name),
+            created: found.created.unwrap_or(0),
+            labels: found.labels.unwrap_or_default(),
+            runs,
+            paused: matches!(found.state, Some(State::PAUSED)),
+            is_unclear: found.state.is_none(),
+        })
+    }
+
+    /// True if its name is the one that this provider derives from its labels.
+    pub(super) fn is_named_by_us(&self) -> bool {
+        Identity::read(&self.labels).is_ok_and(|identity| identity.derives(&self.name))
+    }
+
+    pub(super) fn is(&self, role: labels::Role) -> bool {
+        self.labels.get(labels::ROLE).is_some_and(|label| label == role.as_str())
+    }
+}
+
+/// Removes the slash that the engine puts before names.
+fn plain_name(name: &str) -> String {
+    name.trim_start_matches('/').to_owned()
+}

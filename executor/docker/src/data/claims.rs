@@ -1,0 +1,216 @@
+//! Chooses and creates the slot volumes of a new container, so that no two attempts share them.
+
+use std::{
+    collections::{BTreeMap, BTreeSet, HashMap},
+    path::Path,
+    sync::{Arc, Mutex},
+};
+
+use bollard::{Docker, models::VolumeCreateRequest};
+use executor_kit::{
+    ledger::{DataSet, Holder, Ledger, Ledgers},
+    template::uses_data,
+};
+use executor_plugin::{EffectContext, mutex::locked};
+use reconciler_core::{
+    desired::{HealthCheck, MountSource},
+    effect::NodeRequest,
+    id::{LogicalNodeId, Uuid},
+};
+use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard};
+
+use super::{
+    archive,
+    node::{DATA_MOUNT, NodeData, normalized, volume_name},
+};
+use crate::{
+    context::DockerContext,
+    error::{EngineError, Problem},
+    images,
+    lease::labels::{self, Identity, Role},
+};
+
+/// The provider's state for slot volumes.
+#[derive(Debug)]
+pub(crate) struct Claims {
+    pub(super) ledgers: Ledgers,
+    /// By image id, whose content never changes.
+    images: AsyncMutex<BTreeMap<String, ImageConfig>>,
+    /// Locked while a container of the slot is created.
+    slots: Mutex<BTreeMap<LogicalNodeId, Arc<AsyncMutex<()>>>>,
+}
+
+#[derive(Clone, Debug)]
+struct ImageConfig {
+    volumes: Vec<String>,
+    user: Option<String>,
+    has_check: bool,
+}
+
+/// The volumes of a container that is being created. Keep it until the container exists.
+#[derive(Debug, Default)]
+pub(crate) struct Claim {
+    pub(crate) data: NodeData,
+    /// True if the image has a `HEALTHCHECK`.
+    pub(crate) image_has_check: bool,
+    user: Option<String>,
+    _slot: Option<OwnedMutexGuard<()>>,
+}
+
+impl Claims {
+    pub(crate) fn new(state_dir: &Path) -> Self {
+        let ledgers = Ledgers::new(state_dir);
+        Self { ledgers, images: AsyncMutex::default(), slots: Mutex::default() }
+    }
+
+    /// Makes the volumes of `attempt` the slot's data.
+    pub(crate) fn promote(&self, slot: &LogicalNodeId, attempt: Uuid) {
+        self.ledgers.promote(slot, attempt);
+    }
+
+    pub(super) fn update<T>(
+        &self,
+        slot: &LogicalNodeId,
+        change: impl FnOnce(&mut Ledger) -> T,
+    ) -> Result<T, Problem> {
+        let failed =
+            |error| Problem::Unavailable(format!("cannot record the volumes of {slot}: {error}"));
+        self.ledgers.update(slot, change).map_err(failed)
+    }
+}
+
+impl Claim {
+    /// Creates the directory `{data}` in the new container, unless its volume has content already.
+    pub(crate) async fn initialize(
+        &self,
+        provider: &DockerContext,
+        ctx: &EffectContext,
+        container: &str,
+    ) -> Result<(), Problem> {
+        if self.data.dir().is_none()
+            || !archive::is_empty(provider, container, DATA_MOUNT, ctx.deadline).await?
+        {
+            return Ok(());
+        }
+        Ok(archive::create_data_dir(provider, container, self.user.as_deref(), ctx.deadline)
+            .await?)
+    }
+}
+
+/// Chooses the volumes for the container of `request`, and creates those that do not exist.
+pub(crate) async fn claim(
+    provider: &DockerContext,
+    ctx: &EffectContext,
+    request: &NodeRequest,
+    image: &str,
+) -> Result<Claim, Problem> {
+    let config = image_config(provider, ctx, image).await?;
+    let paths = mount_paths(provider, request, &config);
+    if paths.is_empty() {
+        return Ok(Claim { image_has_check: config.has_check, ..Claim::default() });
+    }
+    let slot = Arc::clone(locked(&provider.data.slots).entry(ctx.slot.clone()).or_default());
+    let slot = slot.lock_owned().await;
+    let holders = holders(provider, ctx).await?;
+    let (set, mut adopted) = provider.data.update(&ctx.slot, |ledger| {
+        let set = ledger.assign(ctx, request.revision, &holders);
+        (set, ledger.adopted.get(&set).cloned().unwrap_or_default())
+    })?;
+    let mut data = NodeData { set, volumes: BTreeMap::new() };
+    for path in paths {
+        let name = adopted.remove(&path);
+        let name = name.unwrap_or_else(|| volume_name(ctx.run, &ctx.slot, set, &path));
+        create_volume(provider, ctx, set, &name).await?;
+        data.volumes.insert(path, name);
+    }
+    let user =
+        request.spec.settings().user.or_else(|| provider.options.user.clone()).or(config.user);
+    Ok(Claim { data, image_has_check: config.has_check, user, _slot: Some(slot) })
+}
+
+async fn image_config(
+    provider: &DockerContext,
+    ctx: &EffectContext,
+    image: &str,
+) -> Result<ImageConfig, EngineError> {
+    let mut images = provider.data.images.lock().await;
+    if let Some(known) = images.get(image) {
+        return Ok(known.clone());
+    }
+    let config =
+        images::inspect(&provider.engine, image, ctx.deadline).await?.config.unwrap_or_default();
+    let test = config.healthcheck.and_then(|check| check.test).unwrap_or_default();
+    let has_check = test.first().is_some_and(|word| word != HealthCheck::OFF);
+    let config =
+        ImageConfig { volumes: config.volumes.unwrap_or_default(), user: config.user, has_check };
+    images.insert(image.to_owned(), config.clone());
+    Ok(config)
+}
+
+/// The paths that get a slot volume. A mount in the provider's options takes precedence over the
+/// image's `VOLUME`.
+fn mount_paths(
+    provider: &DockerContext,
+    request: &NodeRequest,
+    image: &ImageConfig,
+) -> BTreeSet<String> {
+    let mut paths: BTreeSet<String> = image.volumes.iter().map(|path| normalized(path)).collect();
+    let volumes = provider.options.volumes.iter().map(|volume| &volume.path);
+    for mounted in volumes.chain(provider.options.binds.iter().map(|bind| &bind.path)) {
+        paths.remove(&normalized(mounted));
+    }
+    for declared in request.spec.volume_mounts().iter().filter_map(|mount| mount.path.as_ref()) {
+        paths.remove(declared);
+    }
+    for (path, mount) in request.spec.container().mounts {
+        if mount.source == MountSource::SlotData {
+            paths.insert(path);
+        } else {
+            paths.remove(&path);
+        }
+    }
+    paths.extend(uses_data(&request.spec.boot).then(|| DATA_MOUNT.to_owned()));
+    paths
+}
+
+/// The other nodes of the slot that may write to their volumes.
+pub(super) async fn holders(
+    provider: &DockerContext,
+    ctx: &EffectContext,
+) -> Result<Vec<Holder>, Problem> {
+    let slot = [(labels::RUN, ctx.run.to_string()), (labels::SLOT, ctx.slot.to_string())];
+    let listed = provider.list(slot, ctx.deadline).await?;
+    let nodes = listed.iter().filter(|one| one.is(Role::Node) && one.is_named_by_us());
+    let holders = nodes.filter_map(|one| {
+        let Identity { attempt, revision, data, .. } = Identity::read(&one.labels).ok()?;
+        let set = data
+            .map_or(Some(DataSet::FIRST), |data| (!data.volumes.is_empty()).then_some(data.set))?;
+        // A later attempt that has ended is left over from a journal that was restored or lost.
+        let may_write = one.runs || attempt.ordinal < ctx.attempt.ordinal;
+        (may_write && attempt.uuid != ctx.attempt.uuid).then_some(Holder {
+            attempt: attempt.uuid,
+            revision,
+            set,
+        })
+    });
+    Ok(holders.collect())
+}
+
+/// Creates a volume unless it exists. It has no attempt label, so no cleanup of an attempt finds
+/// it.
+async fn create_volume(
+    provider: &DockerContext,
+    ctx: &EffectContext,
+    set: DataSet,
+    name: &str,
+) -> Result<(), EngineError> {
+    let labels = HashMap::from([
+        (labels::RUN.to_owned(), ctx.run.to_string()),
+        (labels::SLOT.to_owned(), ctx.slot.to_string()),
+        (labels::DATA.to_owned(), set.name(&ctx.slot)),
+    ]);
+    let name = Some(name.to_owned());
+    let volume = VolumeCreateRequest { name, labels: Some(labels), ..Default::default() };
+    let create = |client: Docker| async move { client.create_volume(volume).await };
+    provider.engine.call(ctx.deadline, create).await.map(drop)
+}

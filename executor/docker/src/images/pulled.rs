@@ -1,0 +1,127 @@
+//! Records the images that this run brought to an engine. Only those may be pruned.
+
+use std::{collections::BTreeSet, fs, io, path::PathBuf, sync::Mutex, time::Instant};
+
+use bollard::{Docker, models::ImageSummary, query_parameters::ListImagesOptions};
+use executor_kit::fence_file::write_atomically;
+use executor_plugin::mutex::locked;
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    engine::Engine,
+    error::{EngineError, Problem},
+};
+
+/// The file in the provider's state directory.
+const FILE: &str = "pulled.json";
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Record {
+    pub(super) engine: String,
+    pub(super) image: String,
+    /// `None` from before the pull until its end.
+    pub(super) id: Option<String>,
+}
+
+/// What an engine has.
+pub(super) struct Stock {
+    /// Tells engines apart, since a provider may later point to another.
+    pub(super) engine: String,
+    pub(super) images: Vec<ImageSummary>,
+}
+
+impl Stock {
+    pub(super) async fn read(engine: &Engine, limit: Instant) -> Result<Self, EngineError> {
+        // Podman makes up a new `ID` for every response, and a socket proxy may hide `/info`.
+        let name = match engine.get("/info".to_owned(), limit).await {
+            Ok(info) => {
+                ["Name", "DockerRootDir"].map(|key| info[key].as_str().unwrap_or("")).join(" ")
+            }
+            Err(EngineError::Refused { status: 401..=405, .. }) => engine.host.to_string(),
+            Err(error) => return Err(error),
+        };
+        let options = Some(ListImagesOptions { all: true, ..ListImagesOptions::default() });
+        let list = |client: Docker| async move { client.list_images(options).await };
+        Ok(Self { engine: name, images: engine.call(limit, list).await? })
+    }
+
+    fn record(&self, image: &str, id: Option<&str>) -> Record {
+        Record { engine: self.engine.clone(), image: image.to_owned(), id: id.map(str::to_owned) }
+    }
+}
+
+/// The records of a provider.
+#[derive(Debug)]
+pub(super) struct Pulled {
+    dir: PathBuf,
+    /// Held while the file is changed.
+    writing: Mutex<()>,
+}
+
+impl Pulled {
+    pub(super) fn new(dir: PathBuf) -> Self {
+        Self { dir, writing: Mutex::default() }
+    }
+
+    pub(super) fn read(&self) -> Result<Vec<Record>, Problem> {
+        let read = || match fs::read(self.dir.join(FILE)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
+            bytes => Ok(serde_json::from_slice(&bytes?)?),
+        };
+        read().map_err(|error| self.file_error(&error))
+    }
+
+    /// Records that `image` is about to be pulled, and forgets the images that are gone.
+    pub(super) fn begin(
+        &self,
+        before: &Stock,
+        image: &str,
+        known: &[Record],
+    ) -> Result<(), Problem> {
+        let present: BTreeSet<_> = before.images.iter().map(|it| &it.id).collect();
+        // A pull that ended after `known` was read may be missing from `before`.
+        let is_gone = |it: &Record| {
+            let is_absent = it.id.as_ref().is_some_and(|id| !present.contains(id));
+            is_absent && it.engine == before.engine && known.contains(it)
+        };
+        let begun = before.record(image, None);
+        self.change(|all| {
+            all.retain(|it| *it != begun && !is_gone(it));
+            all.push(begun);
+        })
+    }
+
+    /// Records the end of a pull, which got `id` unless it failed. An image that the engine had
+    /// under another name stays someone else's.
+    pub(super) fn end(&self, before: &Stock, image: &str, id: Option<&str>) -> Result<(), Problem> {
+        let (begun, done) = (before.record(image, None), before.record(image, id));
+        let is_new = !before.images.iter().any(|it| Some(it.id.as_str()) == id);
+        self.change(|all| {
+            let is_ours =
+                is_new || all.iter().any(|it| it.engine == done.engine && it.id == done.id);
+            all.retain(|it| *it != begun && *it != done);
+            all.extend((id.is_some() && is_ours).then_some(done));
+        })
+    }
+
+    pub(super) fn forget(&self, engine: &str, id: &str) -> Result<(), Problem> {
+        self.change(|all| all.retain(|it| it.engine != engine || it.id.as_deref() != Some(id)))
+    }
+
+    fn change(&self, edit: impl FnOnce(&mut Vec<Record>)) -> Result<(), Problem> {
+        let _turn = locked(&self.writing);
+        let mut all = self.read()?;
+        edit(&mut all);
+        let bytes = serde_json::to_vec(&all).map_err(io::Error::from);
+        let written = bytes.and_then(|bytes| write_atomically(&self.dir, FILE, &bytes));
+        written.map_err(|error| self.file_error(&error))
+    }
+
+    fn file_error(&self, error: &io::Error) -> Problem {
+        let path = self.dir.join(FILE);
+        Problem::Invalid(format!(
+            "cannot use the list of pulled images in {}: {error}",
+            path.display()
+        ))
+    }
+}

@@ -1,0 +1,211 @@
+//! The names and labels that identify a container.
+//!
+//! Labels name the attempt, but an image that is committed from a container passes them on to
+//! unrelated containers. Ownership is therefore proven only by the journaled id or the derived
+//! name.
+
+use std::collections::{BTreeMap, HashMap};
+
+use reconciler_core::{
+    effect::{LeaseRevision, NodeRequest},
+    id::{AttemptId, AttemptOrdinal, Fence, IdempotencyKey, LogicalNodeId, Uuid},
+};
+
+use super::ports::PortPair;
+use crate::data::NodeData;
+
+pub(crate) const RUN: &str = "levelhead.run";
+pub(crate) const PROVIDER: &str = "levelhead.provider";
+pub(crate) const SLOT: &str = "levelhead.slot";
+pub(crate) const ATTEMPT: &str = "levelhead.attempt";
+pub(crate) const ORDINAL: &str = "levelhead.ordinal";
+pub(crate) const FENCE: &str = "levelhead.fence";
+pub(crate) const ROLE: &str = "levelhead.role";
+/// The idempotency key of the request that created the container.
+pub(crate) const KEY: &str = "levelhead.key";
+pub(crate) const REVISION: &str = "levelhead.revision";
+/// The image name, as configured.
+pub(crate) const IMAGE: &str = "levelhead.image";
+pub(crate) const PORTS: &str = "levelhead.ports";
+/// The mounts that were declared at creation, one per line.
+pub(crate) const MOUNTS: &str = "levelhead.mounts";
+/// Set on a node with volumes that are removed with it.
+pub(crate) const VOLUMES: &str = "levelhead.volumes";
+/// On a container, the slot volumes that it mounts. On a slot volume, the data set that it is part
+/// of.
+pub(crate) const DATA: &str = "levelhead.data";
+/// Set on a node whose group uses its health check, if it has one.
+pub(crate) const HEALTH: &str = "levelhead.health";
+/// The hook point, on the container of a hook.
+pub(crate) const HOOK: &str = "levelhead.hook";
+
+pub(crate) type Labels = HashMap<String, String>;
+
+/// The purpose of a container.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Role {
+    Node,
+    Verify,
+    Hook,
+}
+
+impl Role {
+    const ALL: [Self; 3] = [Self::Node, Self::Verify, Self::Hook];
+
+    pub(crate) const fn as_str(self) -> &'static str {
+        match self {
+            Self::Node => "node",
+            Self::Verify => "verify",
+            Self::Hook => "hook",
+        }
+    }
+}
+
+/// The identity of a container, read from its labels.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Identity {
+    pub(crate) run: Uuid,
+    pub(crate) provider: String,
+    pub(crate) slot: LogicalNodeId,
+    pub(crate) attempt: AttemptId,
+    pub(crate) fence: Fence,
+    pub(crate) role: Role,
+    pub(crate) key: Option<IdempotencyKey>,
+    pub(crate) revision: Option<LeaseRevision>,
+    pub(crate) ports: BTreeMap<String, PortPair>,
+    pub(crate) mounts: Option<String>,
+    /// True if the engine runs a health check that the group uses.
+    pub(crate) is_checked: bool,
+    /// `None` on a container made by release 0.1.
+    pub(crate) data: Option<NodeData>,
+}
+
+impl Identity {
+    /// Parses the labels of a container. The error names the label that is missing or invalid.
+    pub(crate) fn read(labels: &Labels) -> Result<Self, String> {
+        let text =
+            |name: &str| labels.get(name).ok_or_else(|| format!("the label {name} is missing"));
+        let invalid = |name: &str| format!("the label {name} is invalid");
+        let role = text(ROLE)?;
+        let ordinal: u64 = text(ORDINAL)?.parse().map_err(|_invalid| invalid(ORDINAL))?;
+        let fence: u64 = text(FENCE)?.parse().map_err(|_invalid| invalid(FENCE))?;
+        let ports = labels.get(PORTS).map_or(Ok(BTreeMap::new()), |text| {
+            serde_json::from_str(text).map_err(|_invalid| invalid(PORTS))
+        })?;
+        let key = labels.get(KEY).map(|text| text.parse().map_err(|_invalid| invalid(KEY)));
+        let revision =
+            labels.get(REVISION).map(|text| text.parse().map_err(|_invalid| invalid(REVISION)));
+        let data = labels
+            .get(DATA)
+            .map(|text| serde_json::from_str(text).map_err(|_invalid| invalid(DATA)));
+        Ok(Self {
+            run: text(RUN)?.parse().map_err(|_invalid| invalid(RUN))?,
+            provider: text(PROVIDER)?.clone(),
+            slot: text(SLOT)?.parse().map_err(|_invalid| invalid(SLOT))?,
+            attempt: AttemptId {
+                ordinal: AttemptOrdinal::new(ordinal),
+                uuid: text(ATTEMPT)?.parse().map_err(|_invalid| invalid(ATTEMPT))?,
+            },
+            fence: Fence::new(fence),
+            role: Role::ALL
+                .into_iter()
+                .find(|known| known.as_str() == role)
+                .ok_or_else(|| invalid(ROLE))?,
+            key: key.transpose()?,
+            revision: revision.transpose()?,
+            ports,
+            mounts: labels.get(MOUNTS).cloned(),
+            is_checked: labels.get(HEALTH).is_some_and(|value| value == "true"),
+            data: data.transpose()?,
+        })
+    }
+
+    /// True if `name` is a name that this provider would give the container.
+    pub(crate) fn derives(&self, name: &str) -> bool {
+        let rest = name.strip_prefix(&node_name(&self.slot, self.attempt.uuid));
+        rest.is_some_and(|rest| match self.role {
+            Role::Node => rest.is_empty(),
+            Role::Verify => rest.starts_with("-verify-"),
+            Role::Hook => rest.starts_with("-hook-"),
+        })
+    }
+
+    /// True if the container belongs to this attempt.
+    pub(crate) fn is_of(&self, run: Uuid, slot: &LogicalNodeId, attempt: Uuid) -> bool {
+        self.run == run && self.slot == *slot && self.attempt.uuid == attempt
+    }
+}
+
+/// The labels of all containers and volumes of an attempt.
+pub(crate) fn of_attempt(request: &NodeRequest, provider: &str, fence: Fence) -> Labels {
+    let pairs = [
+        (RUN, request.run.to_string()),
+        (PROVIDER, provider.to_owned()),
+        (SLOT, request.slot.to_string()),
+        (ATTEMPT, request.attempt.uuid.to_string()),
+        (ORDINAL, request.attempt.ordinal.to_string()),
+        (FENCE, fence.to_string()),
+        (REVISION, LeaseRevision::new(request.revision).to_string()),
+    ];
+    pairs.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
+}
+
+/// The engine filter that matches these labels.
+pub(crate) fn filter<const N: usize>(labels: [(&str, String); N]) -> HashMap<String, Vec<String>> {
+    let labels = labels.map(|(name, value)| format!("{name}={value}"));
+    HashMap::from([("label".to_owned(), labels.to_vec())])
+}
+
+/// The name of an attempt's container. It is deterministic, so a second create conflicts.
+pub(crate) fn node_name(slot: &LogicalNodeId, attempt: Uuid) -> String {
+    format!("levelhead-{slot}-{attempt}")
+}
+
+/// The name of the container for one hook request.
+pub(crate) fn hook_name(slot: &LogicalNodeId, attempt: Uuid, key: IdempotencyKey) -> String {
+    format!("levelhead-{slot}-{attempt}-hook-{}", key.short())
+}
+
+/// A name for the container of a verify command. It includes the time, so it cannot conflict with
+/// an earlier try.
+pub(crate) fn verify_name(slot: &LogicalNodeId, attempt: Uuid) -> String {
+    let time = std::time::UNIX_EPOCH.elapsed().unwrap_or_default();
+    format!("{}-verify-{:x}", node_name(slot, attempt), time.as_micros())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn labels() -> Labels {
+        let pairs = [
+            (RUN, "07070707-0707-0707-0707-070707070707"),
+            (PROVIDER, "box"),
+            (SLOT, "web-3"),
+            (ATTEMPT, "01010101-0101-0101-0101-010101010101"),
+            (ORDINAL, "4"),
+            (FENCE, "9"),
+            (ROLE, "node"),
+            (PORTS, r#"{"http":{"inside":80,"outside":20001}}"#),
+        ];
+        pairs.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
+    }
+
+    #[test]
+    fn a_missing_or_invalid_label_is_an_error() {
+        let identity = Identity::read(&labels()).unwrap();
+        assert!(identity.is_of(identity.run, &"web-3".parse().unwrap(), identity.attempt.uuid));
+        assert!(!identity.is_of(identity.run, &"web-4".parse().unwrap(), identity.attempt.uuid));
+        assert_eq!((identity.fence.get(), identity.ports["http"].outside), (9, 20_001));
+        for name in [RUN, PROVIDER, SLOT, ATTEMPT, ORDINAL, FENCE, ROLE] {
+            let mut lacking = labels();
+            lacking.remove(name);
+            assert!(Identity::read(&lacking).unwrap_err().contains(name), "{name}");
+        }
+        for name in [RUN, SLOT, ATTEMPT, ORDINAL, FENCE, ROLE, PORTS, KEY, REVISION] {
+            let mut invalid = labels();
+            invalid.insert(name.to_owned(), "?!".to_owned());
+            assert!(Identity::read(&invalid).unwrap_err().contains(name), "{name}");
+        }
+    }
+}

@@ -1,0 +1,302 @@
+//! Implements the two plugin traits for a Docker Engine.
+
+use std::{collections::BTreeSet, net::IpAddr, sync::Arc, time::Duration};
+
+use executor_plugin::{
+    AccessError, BoxFuture, Capabilities, EffectContext, ExecCall, ExecIo, Exit, Fencing,
+    ImageRequest, ImageResponse, Leased, NodeRef, ProbeCall, ProviderPlugin, ProvisionPlugin,
+    PullProgress, ResourceDirectory, ResourceHandler, SessionSink, StartRequest, Stopped,
+    UsageSample, Warning,
+};
+use reconciler_core::{
+    desired::NodeSpec,
+    effect::{EffectFailure, ExitStatus, HookRun, Inspection, Listing, NodeRequest},
+    id::{AttemptId, Fence, LogicalNodeId, ResourceKind, RevisionDigest, Uuid},
+    observed::{Endpoint, LeaseFacts, ProbeAnswer, ProviderMetadata},
+    redact::Redacted,
+};
+use tokio::sync::Notify;
+
+use super::{
+    bootstrap::{exec, hook, probe, session},
+    config::options::Options,
+    context::DockerContext,
+    engine::events,
+    error::Problem,
+    lease::{container_state::started_of, inspect, lifecycle, mounts},
+    logs::{self, tail::tail},
+    volume, warnings,
+};
+
+/// The interval between routine listings. Exits arrive as engine events.
+const LISTING_PERIOD: Duration = Duration::from_secs(30);
+/// The time that the engine's proxy may take, on a busy machine, to find that nothing listens in a
+/// container.
+const PROXY_CLOSE_DELAY: Duration = Duration::from_millis(250);
+/// Raise this when the same spec gives a different result.
+const VERSION: u32 = 1;
+
+pub(super) fn capabilities(options: &Options) -> Capabilities {
+    Capabilities {
+        kind: "docker",
+        version: VERSION,
+        fencing: Fencing::Advisory,
+        // A container appears in listings as soon as its creation has returned.
+        visibility: Duration::ZERO,
+        listing_period: options.list_interval.unwrap_or(LISTING_PERIOD),
+        rate: None,
+        images: true,
+        resources: true,
+        hooks: true,
+        probes: true,
+        agents: true,
+        secrets: true,
+        mounts: Vec::new(),
+    }
+}
+
+/// Creates containers on one Docker Engine and runs workloads in them.
+#[derive(Debug)]
+pub(crate) struct DockerPlugin {
+    provider: Arc<DockerContext>,
+}
+
+impl DockerPlugin {
+    pub(super) fn new(provider: DockerContext) -> Self {
+        Self { provider: Arc::new(provider) }
+    }
+
+    /// Updates the tags of locked images in the background.
+    fn update_pins(&self) {
+        let provider = Arc::clone(&self.provider);
+        tokio::spawn(async move { provider.pins.update(&provider).await });
+    }
+}
+
+impl ProviderPlugin for DockerPlugin {
+    fn is_cheap_to_inspect(&self) -> bool {
+        true
+    }
+
+    fn capabilities(&self) -> Capabilities {
+        Capabilities {
+            mounts: mounts::describe(&self.provider.options),
+            ..capabilities(&self.provider.options)
+        }
+    }
+
+    fn backend(&self) -> Option<&dyn executor_plugin::Backend> {
+        Some(self.provider.as_ref())
+    }
+
+    fn resource_handler(&self, kind: ResourceKind) -> Option<&dyn ResourceHandler> {
+        if kind == ResourceKind::Network {
+            return Some(self.provider.as_ref());
+        }
+        (kind == ResourceKind::Volume).then_some(&self.provider.volumes)
+    }
+
+    fn set_resources(&self, resources: ResourceDirectory) {
+        self.provider.volumes.set_records(&resources);
+        self.provider.resources.get_or_init(|| resources);
+    }
+
+    fn image_store(&self) -> Option<&dyn executor_plugin::ImageStore> {
+        Some(self.provider.as_ref())
+    }
+
+    fn image_digests<'a>(
+        &'a self,
+        image: &'a str,
+        id: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<Vec<String>, EffectFailure>> {
+        Box::pin(super::images::digests(&self.provider.engine, image, id))
+    }
+
+    fn image<'a>(&'a self, request: &'a ImageRequest) -> BoxFuture<'a, ImageResponse> {
+        let response = self.provider.images.handle(&self.provider.engine, request);
+        Box::pin(async move { response.await.map_err(|problem| problem.failure()) })
+    }
+
+    fn pulls(&self) -> Vec<PullProgress> {
+        self.provider.images.pulls()
+    }
+
+    fn retain_images(&self, run: Uuid, in_use: &BTreeSet<RevisionDigest>) {
+        self.provider.pins.want(run, in_use.clone());
+        self.update_pins();
+    }
+
+    fn warnings(&self, run: Uuid) -> BoxFuture<'_, Option<Vec<Warning>>> {
+        Box::pin(async move { warnings::collect(&self.provider, run).await.ok() })
+    }
+
+    fn warnings_stale(&self) -> Option<Arc<Notify>> {
+        Some(Arc::clone(&self.provider.warnings_stale))
+    }
+
+    fn create_lease<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        request: &'a NodeRequest,
+    ) -> BoxFuture<'a, Result<Leased, EffectFailure>> {
+        Box::pin(async move {
+            let _volumes = volume::attach(&self.provider, request, None).await?;
+            Box::pin(lifecycle::create(&self.provider, ctx, request)).await
+        })
+    }
+
+    fn lookup_endpoint<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        lease: &'a LeaseFacts,
+    ) -> BoxFuture<'a, Result<Option<Endpoint>, EffectFailure>> {
+        Box::pin(async move {
+            let lookup = async {
+                let id = lease.id.as_str();
+                let found = self.provider.inspect(id, ctx.deadline).await?;
+                let container = found.ok_or_else(|| Problem::NoLease(id.to_owned()))?;
+                let identity = container.identity_of(ctx.run, &ctx.slot, ctx.attempt.uuid)?;
+                Ok(Some(self.provider.endpoint(&identity.ports)))
+            };
+            let lookup: Result<_, Problem> = lookup.await;
+            lookup.map_err(|problem| problem.failure())
+        })
+    }
+
+    fn list_owned(&self, run: Uuid) -> BoxFuture<'_, Listing> {
+        // This retries a failed update, and covers an image that the first node of its revision
+        // locked.
+        self.update_pins();
+        Box::pin(inspect::list(&self.provider, run))
+    }
+
+    fn inspect<'a>(
+        &'a self,
+        run: Uuid,
+        slot: &'a LogicalNodeId,
+        attempt: AttemptId,
+        lease: Option<&'a LeaseFacts>,
+    ) -> BoxFuture<'a, Inspection> {
+        Box::pin(inspect::inspect(&self.provider, run, slot, attempt, lease))
+    }
+
+    fn destroy_lease<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        lease: &'a LeaseFacts,
+    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
+        Box::pin(lifecycle::destroy(&self.provider, ctx, lease))
+    }
+
+    fn port_address<'a>(
+        &'a self,
+        lease: &'a LeaseFacts,
+        endpoint: &'a Endpoint,
+        port: u16,
+    ) -> BoxFuture<'a, Result<(String, u16), Redacted>> {
+        Box::pin(super::config::port_address::find(&self.provider, lease, endpoint, port))
+    }
+
+    fn promote_data(&self, slot: &LogicalNodeId, attempt: AttemptId) {
+        self.provider.data.promote(slot, attempt.uuid);
+    }
+
+    fn host_address<'a>(
+        &'a self,
+        spec: &'a NodeSpec,
+    ) -> BoxFuture<'a, Result<IpAddr, EffectFailure>> {
+        let address = super::config::host_address::find(&self.provider, spec);
+        Box::pin(async move { address.await.map_err(|problem| problem.failure()) })
+    }
+
+    fn proxy_close_delay(&self) -> Option<Duration> {
+        (!self.provider.options.is_on_host()).then_some(PROXY_CLOSE_DELAY)
+    }
+
+    fn close(&self) -> BoxFuture<'_, ()> {
+        self.provider.exit_waiters.close();
+        Box::pin(self.provider.pins.update(&self.provider))
+    }
+}
+
+impl ProvisionPlugin for DockerPlugin {
+    fn start_workload<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        start: &'a StartRequest,
+        sink: SessionSink,
+    ) -> BoxFuture<'a, Result<ProviderMetadata, EffectFailure>> {
+        Box::pin(async move {
+            let _volumes =
+                volume::attach(&self.provider, &start.request, Some(&start.lease)).await?;
+            Box::pin(session::start(&self.provider, ctx, start, sink)).await
+        })
+    }
+
+    fn stop_workload<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        lease: &'a LeaseFacts,
+        _workload: &'a ProviderMetadata,
+        grace: Duration,
+    ) -> BoxFuture<'a, Result<Stopped, EffectFailure>> {
+        Box::pin(session::cancel(&self.provider, ctx, lease, grace))
+    }
+
+    fn run_hook<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        run: &'a HookRun,
+    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
+        Box::pin(async move {
+            let _volumes = volume::attach(&self.provider, &run.request, Some(&run.lease)).await?;
+            Box::pin(hook::run(&self.provider, ctx, run)).await
+        })
+    }
+
+    fn usage<'a>(
+        &'a self,
+        nodes: &'a [NodeRef],
+    ) -> BoxFuture<'a, Result<Vec<Option<UsageSample>>, AccessError>> {
+        Box::pin(super::usage::read(&self.provider, nodes))
+    }
+
+    fn exec<'a>(
+        &'a self,
+        call: &'a ExecCall,
+        io: ExecIo,
+    ) -> BoxFuture<'a, Result<ExitStatus, AccessError>> {
+        Box::pin(exec::run(&self.provider, call, io))
+    }
+
+    fn probe<'a>(&'a self, request: &'a ProbeCall) -> BoxFuture<'a, ProbeAnswer> {
+        Box::pin(probe::run(&self.provider, request))
+    }
+
+    fn logs<'a>(
+        &'a self,
+        request: &'a executor_plugin::LogRequest,
+        sink: executor_plugin::LogSender,
+    ) -> BoxFuture<'a, Result<(), executor_plugin::AccessError>> {
+        Box::pin(async move { logs::send(&self.provider, request, &sink).await })
+    }
+
+    fn log_tail<'a>(&'a self, lease: &'a LeaseFacts) -> BoxFuture<'a, Redacted> {
+        Box::pin(tail(&self.provider, lease.id.as_str()))
+    }
+
+    fn watch(
+        &self,
+        lease: &LeaseFacts,
+        workload: &ProviderMetadata,
+    ) -> Option<BoxFuture<'static, Exit>> {
+        let started = started_of(workload).map(str::to_owned);
+        let id = lease.id.as_str().to_owned();
+        Some(Box::pin(events::watch(&self.provider, id, started)))
+    }
+
+    fn remove_logs(&self, slot: &LogicalNodeId, _fence: Fence) {
+        logs::forget(&self.provider, slot);
+    }
+}

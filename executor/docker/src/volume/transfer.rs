@@ -1,0 +1,223 @@
+//! Copies the content of a volume through the engine's archive endpoints.
+//!
+//! They work on containers, so the volume is mounted in one that is never started. Its image is
+//! empty and is imported on the spot, so nothing is pulled.
+
+use std::{
+    io::{self, BufWriter, Cursor, Read, Write},
+    path::Path,
+    time::{Duration, Instant},
+};
+
+use bollard::{
+    Docker, body_full, body_stream,
+    errors::Error,
+    models::{ContainerCreateBody, HostConfig},
+    query_parameters::{
+        CreateContainerOptions, CreateImageOptions, DownloadFromContainerOptions,
+        RemoveContainerOptions, RemoveImageOptions, UploadToContainerOptions,
+    },
+};
+use executor_plugin::volume::{
+    Volume,
+    archive::{
+        item::{BLOCK, Item, Kind, Sink, Source},
+        tar_stream::read_tar,
+    },
+    backend::Part,
+};
+use futures_util::{Stream, StreamExt as _, TryStreamExt as _};
+use hyper::body::Bytes;
+use tokio::{runtime::Handle, sync::mpsc};
+
+use super::{named::wait, node::mount_of};
+use crate::{engine::Engine, error::EngineError};
+
+/// The directory of the container at which the volume is mounted.
+const ROOT: &str = "volume";
+const REPOSITORY: &str = "levelhead-transfer";
+/// The longest wait for one response or one piece of a stream. Deleting many files is slow.
+const TIMEOUT: Duration = Duration::from_mins(10);
+/// The size of the pieces of an upload, and the number that may be queued.
+const PIECE: usize = 256 * 1024;
+const PIECES: usize = 4;
+
+pub(super) fn deadline() -> Instant {
+    Instant::now() + TIMEOUT
+}
+
+/// The name of the container. One command at a time works on a volume, so it needs only one.
+pub(super) fn name(volume: &Volume) -> String {
+    format!("levelhead-{}", tag(volume))
+}
+
+fn tag(volume: &Volume) -> String {
+    format!("{}-transfer-{}", volume.run, volume.name)
+}
+
+pub(super) async fn unless_absent<T>(
+    removal: impl Future<Output = Result<T, EngineError>>,
+) -> Result<(), EngineError> {
+    match removal.await {
+        Err(error) if !error.is_absence() && !error.message().contains("image not known") => {
+            Err(error)
+        }
+        Ok(_) | Err(_) => Ok(()),
+    }
+}
+
+/// Removes the container and its image, also those of a command that was killed.
+pub(super) fn clean_up(engine: &Engine, volume: &Volume) -> io::Result<()> {
+    let (name, image) = (name(volume), format!("{REPOSITORY}:{}", tag(volume)));
+    let options = Some(RemoveContainerOptions { force: true, ..Default::default() });
+    let remove = |client: Docker| async move { client.remove_container(&name, options).await };
+    wait(unless_absent(engine.call(deadline(), remove)))?;
+    let remove = |client: Docker| async move {
+        client.remove_image(&image, None::<RemoveImageOptions>, None).await
+    };
+    wait(unless_absent(engine.call(deadline(), remove)))
+}
+
+/// A container with one volume. It is removed when this is dropped.
+pub(super) struct Transfer<'a> {
+    engine: &'a Engine,
+    volume: &'a Volume,
+}
+
+impl<'a> Transfer<'a> {
+    pub(super) fn open(engine: &'a Engine, part: Part<'a>) -> io::Result<Self> {
+        if wait(engine.is_podman())? {
+            return Err(io::Error::other(
+                "Podman's API does not keep the owners of files, so its volumes cannot be copied; use `podman volume export` and `podman volume import`",
+            ));
+        }
+        let volume = part.volume;
+        clean_up(engine, volume)?;
+        let transfer = Self { engine, volume };
+        let options = CreateImageOptions {
+            from_src: Some("-".to_owned()),
+            repo: Some(REPOSITORY.to_owned()),
+            tag: Some(tag(volume)),
+            ..Default::default()
+        };
+        let import = |client: Docker| async move {
+            let empty = body_full(vec![0; 2 * BLOCK].into());
+            client.create_image(Some(options), Some(empty), None).try_collect::<Vec<_>>().await
+        };
+        wait(engine.call(deadline(), import))?;
+        let body = ContainerCreateBody {
+            image: Some(format!("{REPOSITORY}:{}", tag(volume))),
+            cmd: Some(vec!["never-started".to_owned()]),
+            host_config: Some(HostConfig {
+                mounts: Some(vec![mount_of(part, format!("/{ROOT}"), false, false)]),
+                network_mode: Some("none".to_owned()),
+                ..Default::default()
+            }),
+            ..Default::default()
+        };
+        let options =
+            Some(CreateContainerOptions { name: Some(name(volume)), ..Default::default() });
+        let create = |client: Docker| async move { client.create_container(options, body).await };
+        wait(Box::pin(engine.call(deadline(), create)))?;
+        Ok(transfer)
+    }
+
+    pub(super) fn download(&self, sink: Sink<'_>) -> io::Result<()> {
+        download(self.engine, &name(self.volume), &format!("/{ROOT}"), &mut |entry, data| {
+            sink(&entry.below(Path::new(ROOT))?, data)
+        })
+    }
+
+    /// Empties the volume.
+    ///
+    /// The API cannot delete files, but an uploaded file replaces a directory of its name. The engine
+    /// deletes the directory's content, and then fails at the mount point itself.
+    pub(super) fn clear(&self) -> io::Result<()> {
+        let file =
+            Item { path: "".into(), kind: Kind::File(0), mode: 0, uid: 0, gid: 0, modified: 0 };
+        let failure = self.upload(&|sink| sink(&file, &mut io::empty())).err();
+        self.download(&mut |item, _| match (item.path.as_os_str().is_empty(), &failure) {
+            (true, _) => Ok(()),
+            (false, Some(why)) => Err(io::Error::other(format!("cannot empty the volume: {why}"))),
+            (false, None) => Err(io::Error::other("the engine did not empty the volume")),
+        })
+    }
+
+    /// Adds `content` to the volume. Unpacking it in the parent also sets the owner of the root.
+    pub(super) fn upload(&self, content: Source<'_>) -> io::Result<()> {
+        let (client, name) = (wait(self.engine.client())?, name(self.volume));
+        let (sender, mut pieces) = mpsc::channel(PIECES);
+        let request = Handle::current().spawn(async move {
+            let options = UploadToContainerOptions { path: "/".to_owned(), ..Default::default() };
+            let body = body_stream(futures_util::stream::poll_fn(move |cx| pieces.poll_recv(cx)));
+            client.upload_to_container(&name, Some(options), body).await
+        });
+        let mut tar = tar::Builder::new(BufWriter::with_capacity(PIECE, Upload(sender)));
+        let sent = content(&mut |item, data| item.append(&mut tar, Path::new(ROOT), data));
+        // This ends the stream, also after a failure.
+        let ended = tar.into_inner().and_then(|mut rest| rest.flush());
+        let response = Handle::current().block_on(request)?;
+        let response = response.map_err(|error| io::Error::other(EngineError::from(error)));
+        match sent.and(ended) {
+            // The engine stopped reading, and its response says why.
+            Err(error) if error.kind() == io::ErrorKind::BrokenPipe => response.and(Err(error)),
+            sent => sent.and(response),
+        }
+    }
+}
+
+impl Drop for Transfer<'_> {
+    fn drop(&mut self) {
+        if let Err(error) = clean_up(self.engine, self.volume) {
+            tracing::warn!(container = name(self.volume), %error, "cannot remove a container");
+        }
+    }
+}
+
+/// Passes the file or tree at `path` in a container to `sink`.
+pub(super) fn download(
+    engine: &Engine,
+    container: &str,
+    path: &str,
+    sink: Sink<'_>,
+) -> io::Result<()> {
+    let options = Some(DownloadFromContainerOptions { path: path.to_owned() });
+    let client = wait(engine.client())?;
+    let pieces = Box::pin(client.download_from_container(container, options));
+    read_tar(&mut Download { pieces, piece: Cursor::default() }, sink, |_device| Ok(()))
+}
+
+struct Download<S> {
+    pieces: S,
+    piece: Cursor<Bytes>,
+}
+
+impl<S: Stream<Item = Result<Bytes, Error>> + Unpin> Read for Download<S> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        loop {
+            let count = self.piece.read(buffer)?;
+            if count > 0 || buffer.is_empty() {
+                return Ok(count);
+            }
+            let next = wait(async {
+                let next = tokio::time::timeout(TIMEOUT, self.pieces.next()).await;
+                Ok(next.map_err(|_late| EngineError::TimedOut)?.transpose()?)
+            })?;
+            let Some(next) = next else { return Ok(0) };
+            self.piece = Cursor::new(next);
+        }
+    }
+}
+
+struct Upload(mpsc::Sender<Bytes>);
+
+impl Write for Upload {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let sent = self.0.blocking_send(Bytes::copy_from_slice(bytes));
+        sent.map(|()| bytes.len()).map_err(|_closed| io::ErrorKind::BrokenPipe.into())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}

@@ -1,0 +1,80 @@
+//! Performs the effects on nodes, under the fence and the slot's lock.
+
+use std::sync::Arc;
+
+use executor_plugin::{EffectContext, Leased, SessionSink, boot_files};
+use executor_remote::wire::{calls::Effect, frame::Refusal, peer::Sender};
+use reconciler_core::effect::EffectFailure;
+use serde::Serialize;
+use serde_json::Value;
+
+use super::{directory::unavailable, providers::Host};
+
+/// The lock that all creates share. A provider caches ports and claims on data, so only one server
+/// may create leases at a time.
+pub(super) const CREATES: &str = ".creates";
+
+pub(super) fn reply(value: impl Serialize) -> Result<Value, Refusal> {
+    Ok(serde_json::to_value(value)?)
+}
+
+pub(super) async fn perform(
+    host: &Host,
+    ctx: &EffectContext,
+    effect: Effect,
+    sender: Sender,
+) -> Result<Value, Refusal> {
+    let slot = ctx.slot.to_string();
+    let keys = if effect.lease().is_some() { vec![&*slot] } else { vec![&*slot, CREATES] };
+    let _turns = match host.directory.enter(&keys, ctx.fence, ctx.deadline).await {
+        Ok(turns) => turns,
+        Err(failure) => return reply(Err::<(), _>(failure)),
+    };
+    match effect {
+        Effect::Create(mut request) => {
+            host.localize(&mut request)?;
+            reply(create(host, ctx, &request).await)
+        }
+        Effect::Lookup(mut lease) => {
+            reply(host.unstamp(&mut lease)?.provider()?.lookup_endpoint(ctx, &lease).await)
+        }
+        Effect::Start(mut start) => {
+            host.localize(&mut start.request)?;
+            // A report that cannot be sent has no reader.
+            let sink: SessionSink = Arc::new(move |report| drop(sender.note(&report)));
+            let provider = host.unstamp(&mut start.lease)?.provider()?;
+            reply(provider.start_bootstrap(ctx, &start, sink).await)
+        }
+        Effect::Stop(mut lease, workload, grace) => {
+            let provider = host.unstamp(&mut lease)?.provider()?;
+            reply(provider.stop_workload(ctx, &lease, &workload, grace).await)
+        }
+        Effect::Complete(mut lease, workload) => {
+            let provider = host.unstamp(&mut lease)?.provider()?;
+            reply(provider.complete_bootstrap(ctx, &lease, &workload).await)
+        }
+        Effect::Hook(mut run) => {
+            host.localize(&mut run.request)?;
+            reply(host.unstamp(&mut run.lease)?.provider()?.run_hook(ctx, &run).await)
+        }
+        Effect::Destroy(mut lease) => {
+            let destroyed = host.unstamp(&mut lease)?.provider()?.destroy_lease(ctx, &lease).await;
+            reply(destroyed.inspect(|()| host.bundles.release(ctx.attempt.uuid)))
+        }
+    }
+}
+
+async fn create(
+    host: &Host,
+    ctx: &EffectContext,
+    request: &reconciler_core::effect::NodeRequest,
+) -> Result<Leased, EffectFailure> {
+    let runner = host.runner_of(&request.spec).map_err(unavailable)?;
+    host.begin_to_use(runner).await.map_err(unavailable)?;
+    if let Some(id) = boot_files::bundle_id(&request.spec) {
+        host.bundles.hold(ctx.attempt.uuid, &id).map_err(unavailable)?;
+    }
+    let mut leased = runner.provider().map_err(unavailable)?.create_lease(ctx, request).await?;
+    host.stamp_lease(&mut leased.lease, &ctx.slot, runner);
+    Ok(leased)
+}

@@ -1,0 +1,20 @@
+//! Internal: the process that serves one driver's calls on an SSH host.
+//!
+//! It builds an ordinary `process` provider, and a `docker` provider if that is needed. It uses only
+//! their factories.
+//!
+//! May depend on: `executor-docker`, `executor-plugin`, `executor-process`, `executor-remote`,
+//! `reconciler-core`.
+#![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
+
+mod bundles;
+mod directory;
+mod effects;
+mod providers;
+mod queries;
+mod server;
+mod streams;
+mod volumes;
+
+pub use providers::containers;
+pub use server::serve;

@@ -1,0 +1,186 @@
+//! Answers the calls that change nothing, from all providers on the host.
+
+use std::{
+    io,
+    time::{Duration, Instant, SystemTime},
+};
+
+use executor_plugin::{AccessError, DataStore, NodeRef, SlotData, UsageSample};
+use executor_remote::wire::{calls::Query, frame::Refusal};
+use reconciler_core::{
+    effect::{Inspection, Listing},
+    id::{AttemptId, LogicalNodeId},
+    image::StoredImage,
+    observed::LeaseFacts,
+    redact::Redacted,
+};
+use serde_json::Value;
+
+use super::{
+    effects::{CREATES, reply},
+    providers::{Host, Runner},
+    volumes,
+};
+
+/// How long a query waits for a create that another server has begun.
+const CREATE_WAIT: Duration = Duration::from_secs(10);
+
+pub(super) async fn answer(host: &Host, query: Query) -> Result<Value, Refusal> {
+    match query {
+        Query::List => reply(list(host).await?),
+        Query::Inspect(slot, attempt, lease) => reply(inspect(host, &slot, attempt, lease).await?),
+        Query::Watch(mut lease, workload) => {
+            match host.unstamp(&mut lease)?.provider()?.watch(&lease, &workload) {
+                Some(exit) => reply(Some(exit.await)),
+                None => Ok(Value::Null),
+            }
+        }
+        Query::Probe(mut call) => {
+            host.localize(&mut call.request)?;
+            reply(host.unstamp(&mut call.lease)?.provider()?.probe(&call).await)
+        }
+        Query::PortAddress(mut lease, endpoint, port) => {
+            let provider = host.unstamp(&mut lease)?.provider()?;
+            reply(provider.port_address(&lease, &endpoint, port).await)
+        }
+        Query::HostAddress(spec) => {
+            reply(host.runner_of(&spec)?.provider()?.host_address(&spec).await)
+        }
+        Query::LastLines(mut lease) => {
+            reply(host.unstamp(&mut lease)?.provider()?.last_lines(&lease).await)
+        }
+        Query::Usage(nodes) => reply(usage(host, nodes).await),
+        Query::Warnings => {
+            let mut all = Vec::new();
+            for runner in host.in_use() {
+                all.extend(runner.provider()?.warnings(host.hello.run).await.unwrap_or_default());
+            }
+            reply(all)
+        }
+        Query::ListData => {
+            let mut all = Vec::new();
+            for runner in host.in_use() {
+                all.extend(data_store(host, runner)?.list().await?);
+            }
+            reply(all)
+        }
+        Query::ListImages => {
+            let mut all = Vec::new();
+            for runner in host.in_use() {
+                if let Some(store) = runner.provider()?.image_store() {
+                    all.extend(store.images(host.hello.run).await);
+                }
+            }
+            reply(all)
+        }
+        Query::PruneOutput(age) => {
+            let before = SystemTime::now().checked_sub(Duration::from_millis(age.get()));
+            for (runner, before) in host.in_use().zip(before.into_iter().cycle()) {
+                executor_plugin::output::prune_archives(&runner.env.state_dir, before)?;
+            }
+            reply(())
+        }
+        Query::InspectVolume(record, name) => reply(volumes::inspect(host, *record, name).await?),
+    }
+}
+
+/// Waits for the creates of other servers, before whose end nothing is known to be absent.
+async fn await_creates(host: &Host, key: &str) -> io::Result<()> {
+    if host.directory.identity()?.is_some() {
+        host.directory.turn(key, Instant::now() + CREATE_WAIT).await?;
+    }
+    Ok(())
+}
+
+async fn list(host: &Host) -> io::Result<Listing> {
+    let mut gap = await_creates(host, CREATES).await.err().map(|it| Redacted::from(it.to_string()));
+    let mut all = Vec::new();
+    for runner in host.in_use() {
+        let (owned, why) = match runner.provider()?.list_owned(host.hello.run).await {
+            Listing::Complete(owned) => (owned, None),
+            Listing::Partial(owned, why) => (owned, Some(why)),
+            Listing::Unknown(why) => (Vec::new(), Some(why)),
+        };
+        gap = gap.or(why);
+        for mut one in owned {
+            host.stamp_lease(&mut one.lease, &one.slot, runner);
+            let place = format!("host {}, {}", host.hello.host, one.site.place);
+            one.site.place = place.trim_end_matches(", ").into();
+            all.push(one);
+        }
+    }
+    Ok(match gap {
+        Some(why) => Listing::Partial(all, why),
+        None => Listing::Complete(all),
+    })
+}
+
+async fn inspect(
+    host: &Host,
+    slot: &LogicalNodeId,
+    attempt: AttemptId,
+    mut lease: Option<LeaseFacts>,
+) -> io::Result<Inspection> {
+    let runners: Vec<_> = if let Some(lease) = &mut lease {
+        vec![host.unstamp(lease)?]
+    } else {
+        await_creates(host, &slot.to_string()).await?;
+        host.in_use().collect()
+    };
+    for runner in runners {
+        let inspecting = runner.provider()?.inspect(host.hello.run, slot, attempt, lease.as_ref());
+        let mut found = inspecting.await;
+        if let Inspection::Present { lease, .. } = &mut found {
+            host.stamp_lease(lease, slot, runner);
+        }
+        if found != Inspection::Absent {
+            return Ok(found);
+        }
+    }
+    Ok(Inspection::Absent)
+}
+
+async fn usage(host: &Host, nodes: Vec<NodeRef>) -> Result<Vec<Option<UsageSample>>, AccessError> {
+    let mut samples = vec![None; nodes.len()];
+    let mut routed = Vec::new();
+    for mut node in nodes {
+        routed.push((host.localize_node(&mut node).map_err(AccessError::failed)?, node));
+    }
+    for runner in host.in_use() {
+        let own = samples.iter_mut().zip(&routed).filter(|(_, (by, _))| std::ptr::eq(*by, runner));
+        let (places, nodes): (Vec<_>, Vec<_>) = own.map(|(at, it)| (at, it.1.clone())).unzip();
+        let found = runner.provider().map_err(AccessError::failed)?.usage(&nodes).await?;
+        for (place, sample) in places.into_iter().zip(found) {
+            *place = sample;
+        }
+    }
+    Ok(samples)
+}
+
+fn data_store(host: &Host, runner: &Runner) -> io::Result<Box<dyn DataStore>> {
+    let store = runner.factory.data_store(&runner.options, &runner.env, host.hello.run);
+    store.map_err(io::Error::other)?.ok_or_else(|| io::Error::other("it keeps no slot data"))
+}
+
+pub(super) async fn delete_data(host: &Host, data: &[SlotData]) -> io::Result<()> {
+    for runner in host.in_use() {
+        let store = data_store(host, runner)?;
+        let mut own = store.list().await?;
+        own.retain(|one| data.iter().any(|it| (&it.id, &it.location) == (&one.id, &one.location)));
+        store.delete(&own).await?;
+    }
+    Ok(())
+}
+
+pub(super) async fn remove_image(host: &Host, mut image: StoredImage) -> Result<(), AccessError> {
+    let provider = host.runner(true).and_then(Runner::provider).map_err(AccessError::failed)?;
+    let store = provider.image_store().ok_or(AccessError::Unsupported)?;
+    // Remove what the driver added to this host's listing.
+    let listed = store.images(host.hello.run).await;
+    let own = listed.into_iter().flatten().find(|it| it.id == image.id).unwrap_or_default();
+    image.site = None;
+    if own.revisions.iter().all(|revision| image.revisions.contains(revision)) {
+        image.revisions = own.revisions;
+    }
+    store.remove_image(host.hello.run, &image).await
+}

@@ -1,0 +1,165 @@
+//! Reads calls from standard input, and runs each in a task of its own.
+
+use std::{fs, io, sync::Arc, time::Duration};
+
+use executor_remote::wire::{
+    calls::{Call, Request, Welcome},
+    frame::{Refusal, greeting},
+    peer::{CHUNK, Ends, Peer, Receiver, Sender, parse},
+};
+use serde_json::Value;
+use tokio::{
+    io::{AsyncWriteExt as _, BufReader},
+    runtime::{Builder, Handle},
+    sync::{Notify, mpsc},
+};
+
+use super::{
+    effects::{self, reply},
+    providers::Host,
+    queries, streams, volumes,
+};
+
+/// The silence after which the driver counts as gone. Without this, the server of a cut link would
+/// stay until TCP gives up.
+const PATIENCE: Duration = Duration::from_mins(1);
+
+/// Serves a driver on standard input and output. Returns once the driver is gone and the effects
+/// that it began have ended.
+///
+/// # Errors
+/// Fails if no runtime can be started, or standard output is closed.
+pub fn serve() -> io::Result<()> {
+    let main = Builder::new_current_thread().enable_all().build()?;
+    // Reading logs blocks on files, so streams get a thread of their own.
+    let bulk = Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
+    let served = main.block_on(run(bulk.handle()));
+    // A thread may still be blocked on standard input.
+    main.shutdown_background();
+    bulk.shutdown_background();
+    served
+}
+
+async fn run(bulk: &Handle) -> io::Result<()> {
+    let mut stdout = tokio::io::stdout();
+    stdout.write_all(greeting().as_bytes()).await?;
+    stdout.flush().await?;
+    let (peer, outbox) = Peer::new();
+    // Every task has a clone of the sender.
+    let (busy, mut idle) = mpsc::channel::<()>(1);
+    let (mut host, outdated) = (None::<Arc<Host>>, Notify::new());
+    let on_call = |request, ends: Ends| match &host {
+        // The directory was deleted. The driver learns that from its next connection.
+        Some(host) if host.directory.identity().is_err() => outdated.notify_one(),
+        Some(host) => accept(host, request, ends, (bulk, busy.clone())),
+        None => {
+            let opened = parse(request).and_then(Host::new);
+            let result = opened.and_then(|it| welcome(host.insert(Arc::new(it))));
+            let result = result.map_err(Refusal::from).and_then(reply);
+            tokio::spawn(async move { ends.sender.end(result).await });
+        }
+    };
+    let stdin = BufReader::with_capacity(2 * CHUNK, tokio::io::stdin());
+    tokio::select! {
+        _ = peer.run((stdin, stdout), outbox, PATIENCE, on_call) => {}
+        () = outdated.notified() => peer.close(),
+    }
+    drop(busy);
+    idle.recv().await;
+    if let Some(host) = host {
+        close(&host).await;
+    }
+    Ok(())
+}
+
+fn welcome(host: &Host) -> io::Result<Welcome> {
+    let boot = fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
+    Ok(Welcome {
+        identity: host.directory.identity()?.map(ToOwned::to_owned),
+        directory: host.directory.root().to_string_lossy().into_owned(),
+        boot: boot.trim().to_owned(),
+    })
+}
+
+/// Starts a call. Supplies and notifications take effect here, in the order of their arrival.
+fn accept(host: &Arc<Host>, request: Value, ends: Ends, (bulk, busy): (&Handle, mpsc::Sender<()>)) {
+    let call = parse(request).and_then(|Request { call, supplies }| {
+        host.receive(supplies);
+        notify(host, &call)?;
+        Ok(call)
+    });
+    let is_stream = matches!(call, Ok(Call::Stream(_)));
+    let may_abandon = is_stream || matches!(call, Ok(Call::Query(_)));
+    let host = Arc::clone(host);
+    let task = async move {
+        let (Ends { sender, mut receiver, closed }, _busy) = (ends, busy);
+        let to = sender.clone();
+        let mut work =
+            tokio::spawn(
+                async move { (execute(&host, call, (&to, &mut receiver)).await, receiver) },
+            );
+        tokio::select! {
+            biased;
+            done = &mut work => match done {
+                Ok((result, _open)) => sender.end(result).await,
+                Err(crash) => sender.end(Err(crash.into())).await,
+            },
+            _ = closed, if may_abandon => {
+                work.abort();
+                // This has a reader only if the call ended because it crashed.
+                sender.end(Err(Refusal::Failed("the call crashed".to_owned()))).await
+            }
+        }
+    };
+    drop(if is_stream { bulk.spawn(task) } else { tokio::spawn(task) });
+}
+
+fn notify(host: &Host, call: &Call) -> io::Result<()> {
+    for runner in host.in_use() {
+        if let Call::Serves(slot, attempt) = call {
+            runner.provider()?.serves(slot, *attempt);
+        } else if let Call::Forget(slot, fence) = call
+            && host.directory.identity()?.is_some()
+            && host.directory.admit(*fence).is_ok()
+        {
+            runner.provider()?.forget(slot, *fence);
+        }
+    }
+    Ok(())
+}
+
+async fn execute(
+    host: &Host,
+    call: io::Result<Call>,
+    ends: (&Sender, &mut Receiver),
+) -> Result<Value, Refusal> {
+    match call? {
+        Call::Nothing | Call::Serves(..) | Call::Forget(..) => reply(()),
+        Call::Claim => reply(host.directory.claim()?),
+        Call::Effect(ctx, effect) => {
+            effects::perform(host, &ctx.in_run(host.hello.run), *effect, ends.0.clone()).await
+        }
+        Call::Resource(step) => reply(volumes::step(host, *step).await),
+        Call::Query(query) => queries::answer(host, query).await,
+        Call::Stream(stream) => streams::serve(host, stream, ends).await,
+        Call::DeleteData(data) => reply(queries::delete_data(host, &data).await?),
+        Call::RemoveImage(image) => reply(queries::remove_image(host, *image).await),
+        Call::Wipe => {
+            let root = host.directory.root();
+            executor_plugin::volume::error::if_found(fs::remove_dir_all(root))?;
+            // Another provider of the run may still have a directory there.
+            drop(root.parent().map(fs::remove_dir));
+            reply(())
+        }
+        Call::Close => {
+            close(host).await;
+            reply(())
+        }
+    }
+}
+
+async fn close(host: &Host) {
+    for provider in host.in_use().filter_map(|runner| runner.provider().ok()) {
+        provider.close().await;
+    }
+}

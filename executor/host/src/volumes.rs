@@ -1,0 +1,160 @@
+//! Declared volumes on a host: directories for processes, and the engine's volumes for containers.
+
+use std::{
+    io,
+    path::PathBuf,
+    time::{Duration, Instant},
+};
+
+use executor_plugin::{
+    ResourceCall, ResourceHandler,
+    volume::{Volume, VolumeError, VolumeStore, create_private_dir},
+};
+use executor_remote::wire::{
+    calls::{ResourceStep, VolumeCall},
+    frame::Refusal,
+    peer::{Receiver, Sender},
+    transfer,
+};
+use reconciler_core::{
+    effect::EffectFailure,
+    id::{Fence, LogicalNodeId, ResourceKind, RunName},
+    observed::ProviderMetadata,
+    resource::{ResourceInspection, ResourceRecord},
+};
+use serde_json::Value;
+use tokio::fs::File;
+
+use super::{
+    directory::unavailable,
+    effects::reply,
+    providers::{Host, Runner},
+};
+
+const INSPECT_TIMEOUT: Duration = Duration::from_secs(30);
+
+fn store(runner: &Runner) -> io::Result<VolumeStore> {
+    let store = runner.factory.volume_store(&runner.options, &runner.env);
+    store.map_err(io::Error::other)?.ok_or_else(|| io::Error::other("it has no volumes"))
+}
+
+async fn blocking<T: Send + 'static>(job: impl FnOnce() -> T + Send + 'static) -> io::Result<T> {
+    Ok(tokio::task::spawn_blocking(job).await?)
+}
+
+/// The provider that has `volume`, or else the one that its users need.
+async fn holder<'h>(host: &'h Host, volume: &Volume) -> io::Result<&'h Runner> {
+    let mut runners: Vec<_> = host.in_use().collect();
+    if volume.spec.for_containers {
+        runners.reverse();
+    }
+    for runner in runners {
+        let (store, volume) = (store(runner)?, volume.clone());
+        if blocking(move || store.exists(&volume)).await?? {
+            return Ok(runner);
+        }
+    }
+    host.runner(volume.spec.for_containers)
+}
+
+async fn holder_of<'h>(host: &'h Host, record: &ResourceRecord) -> io::Result<&'h Runner> {
+    let spec = record.spec.as_volume().ok_or_else(|| io::Error::other("it is not a volume"))?;
+    holder(host, &Volume::new(host.hello.run, record.id.name.clone(), spec.clone())).await
+}
+
+fn handler(runner: &Runner) -> io::Result<&dyn ResourceHandler> {
+    let handler = runner.provider()?.resource_handler(ResourceKind::Volume);
+    handler.ok_or_else(|| io::Error::other("it has no volumes"))
+}
+
+pub(super) async fn inspect(
+    host: &Host,
+    record: ResourceRecord,
+    run_name: RunName,
+) -> io::Result<ResourceInspection> {
+    let (runner, deadline) = (holder_of(host, &record).await?, Instant::now() + INSPECT_TIMEOUT);
+    let call = ResourceCall::new((host.hello.run, run_name), record, Fence::default(), deadline);
+    Ok(handler(runner)?.inspect(&call).await)
+}
+
+/// Creates or removes a volume.
+pub(super) async fn step(
+    host: &Host,
+    step: ResourceStep,
+) -> Result<ProviderMetadata, EffectFailure> {
+    let (key, deadline) = (step.record.id.to_string(), Instant::now() + step.timeout);
+    let _turn = host.directory.enter(&[&key], step.fence, deadline).await?;
+    let runner = holder_of(host, &step.record).await.map_err(unavailable)?;
+    host.begin_to_use(runner).await.map_err(unavailable)?;
+    let handler = handler(runner).map_err(unavailable)?;
+    let call =
+        ResourceCall::new((host.hello.run, step.run_name), step.record, step.fence, deadline);
+    if step.removes {
+        return handler.remove(&call).await.map(|()| ProviderMetadata::default());
+    }
+    let mut handle = handler.ensure(&call).await?;
+    let location = handle.get(ResourceRecord::LOCATION).unwrap_or_default();
+    let location = format!("{}:{location}", host.hello.host);
+    host.stamp(&mut handle, &[(ResourceRecord::LOCATION, &location)]);
+    Ok(handle)
+}
+
+/// A file that is deleted when the call ends.
+struct Scratch(PathBuf);
+
+impl Drop for Scratch {
+    fn drop(&mut self) {
+        // The call may have failed before the file was created.
+        drop(std::fs::remove_file(&self.0));
+    }
+}
+
+/// Runs a volume command. An item before an archive announces it.
+pub(super) async fn serve(
+    host: &Host,
+    (volume, slot): (Volume, Option<LogicalNodeId>),
+    call: VolumeCall,
+    (sender, receiver): (&Sender, &mut Receiver),
+) -> Result<Value, Refusal> {
+    let runner = holder(host, &volume).await?;
+    let (store, dir) = (store(runner)?, host.directory.root().join("transfers"));
+    let scratch = Scratch(dir.join(format!("{}.{}.tar", volume.name, std::process::id())));
+    let (path, archive) = (scratch.0.clone(), scratch.0.clone());
+    let send = async |path| {
+        let file = File::open(path).await?;
+        sender.item((), &[]).await?;
+        transfer::send(file, sender).await
+    };
+    // The scratch file moves to the thread, which goes on if the call is cancelled.
+    match call {
+        VolumeCall::Report => reply(blocking(move || store.report(&volume)).await?.map_err(flat)),
+        VolumeCall::Users => {
+            reply(blocking(move || store.users(&volume, slot.as_ref())).await?.map_err(flat))
+        }
+        VolumeCall::Save => {
+            create_private_dir(&dir)?;
+            let save = move || (store.save(&volume, slot.as_ref(), &path), scratch);
+            let (saved, _scratch) = blocking(save).await?;
+            if saved.is_ok() {
+                send(archive).await?;
+            }
+            reply(saved.map(drop).map_err(flat))
+        }
+        VolumeCall::Restore => {
+            host.begin_to_use(runner).await?;
+            create_private_dir(&dir)?;
+            transfer::receive(receiver, File::create(archive).await?).await?;
+            let restore = move || (store.restore(&volume, slot.as_ref(), &path), scratch);
+            let (restored, _) = blocking(restore).await?;
+            if let Some(previous) = restored.as_ref().ok().and_then(|it| it.previous.as_ref()) {
+                send(previous.path.clone()).await?;
+            }
+            reply(restored.map(|it| it.slots).map_err(flat))
+        }
+    }
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "it is passed to `map_err`")]
+fn flat(error: VolumeError) -> (String, String) {
+    error.to_parts()
+}

@@ -1,0 +1,16 @@
+//! The conformance suite, which every provider must pass, including third-party ones.
+//!
+//! [`run()`] creates a few real nodes, exercises each provider method, and cleans up.
+
+mod harness;
+mod hooks;
+mod leases;
+mod observed;
+mod options;
+mod report;
+mod run;
+mod workloads;
+
+pub use options::SuiteOptions;
+pub use report::{Check, Outcome, Report};
+pub use run::run;

@@ -1,0 +1,235 @@
+//! Decides which set of a slot's data an attempt gets.
+//!
+//! A data set is a directory, or the volumes of a container. Most slots only ever have the first
+//! one. An attempt gets the slot's current set unless another lease still uses it. That happens in
+//! a surge update: the candidate gets a new, empty set, which becomes the current one when the
+//! candidate serves the slot. A rollback of that update gets the previous set back. No set is
+//! deleted here.
+//!
+//! The leases themselves record which set they use. The ledger file `data/<slot>.json` holds the
+//! rest, and a slot with only its first set has none.
+
+use std::{
+    collections::BTreeMap,
+    fs::{self, DirBuilder, File},
+    io::{self, Write as _},
+    os::unix::fs::DirBuilderExt as _,
+    path::{Path, PathBuf},
+    sync::Mutex,
+};
+
+use executor_plugin::{EffectContext, mutex::locked};
+use reconciler_core::{
+    effect::LeaseRevision,
+    id::{LogicalNodeId, OperationId, RevisionDigest, Uuid},
+};
+use serde::{Deserialize, Serialize};
+
+/// The number of one set of a slot's data.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct DataSet(u32);
+
+impl DataSet {
+    /// The set that a slot starts with.
+    pub const FIRST: Self = Self(0);
+
+    /// `db-0` for the first set of that slot, then `db-0.v2` and so on.
+    pub fn name(self, slot: &LogicalNodeId) -> String {
+        match self.0 {
+            0 => slot.to_string(),
+            n => format!("{slot}.v{}", n.saturating_add(1)),
+        }
+    }
+
+    /// The inverse of [`name`](Self::name).
+    pub fn parse(name: &str) -> Option<(LogicalNodeId, Self)> {
+        let (slot, number) = name.rsplit_once(".v").unwrap_or((name, "1"));
+        let (slot, set) = (slot.parse().ok()?, Self(number.parse::<u32>().ok()?.checked_sub(1)?));
+        (set.name(&slot) == name).then_some((slot, set))
+    }
+}
+
+/// Another lease of the same slot, and the set that it uses.
+#[derive(Clone, Copy, Debug)]
+pub struct Holder {
+    pub attempt: Uuid,
+    pub revision: Option<LeaseRevision>,
+    pub set: DataSet,
+}
+
+/// The state of one slot's data sets.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Ledger {
+    /// The set that the slot's next attempt gets.
+    pub current: DataSet,
+    /// The highest number that was handed out.
+    last: DataSet,
+    /// The sets of the two attempts in the latest surge.
+    surge: BTreeMap<Uuid, DataSet>,
+    replaced: Option<Replaced>,
+    /// Anonymous volumes of containers made by release 0.1, by set and mount path.
+    pub adopted: BTreeMap<DataSet, BTreeMap<String, String>>,
+}
+
+/// The set that was current when the latest surge update began. A rollback continues the same
+/// operation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct Replaced {
+    set: DataSet,
+    revision: LeaseRevision,
+    operation: OperationId,
+}
+
+impl Ledger {
+    /// Chooses the set of a new lease: never one that `holders` use.
+    pub fn assign(
+        &mut self,
+        ctx: &EffectContext,
+        revision: RevisionDigest,
+        holders: &[Holder],
+    ) -> DataSet {
+        let (attempt, operation) = (ctx.attempt.uuid, ctx.operation);
+        let is_free = |set: &DataSet| holders.iter().all(|holder| holder.set != *set);
+        let rollback = |old: &Replaced| {
+            old.operation == operation && old.revision == LeaseRevision::new(revision)
+        };
+        let restored = self.replaced.filter(rollback).map(|old| old.set).filter(is_free);
+        let Some(holder) = holders.iter().find(|holder| holder.set == self.current) else {
+            self.current = restored.unwrap_or(self.current);
+            return self.current;
+        };
+        if let Some(repeated) = self.surge.get(&attempt).copied().filter(is_free) {
+            return repeated;
+        }
+        let set = restored.unwrap_or_else(|| {
+            let replaced = |revision| Replaced { set: holder.set, revision, operation };
+            self.replaced = holder.revision.map(replaced);
+            self.new_set()
+        });
+        self.surge = BTreeMap::from([(holder.attempt, holder.set), (attempt, set)]);
+        set
+    }
+
+    /// Chooses the set for the data of a lease made by release 0.1, which has none yet.
+    ///
+    /// That is the first set, unless another lease uses it or it `has_data` already.
+    pub fn adopt(&mut self, holders: &[Holder], has_data: bool) -> DataSet {
+        let is_held = holders.iter().any(|holder| holder.set == DataSet::FIRST);
+        if !is_held && !has_data {
+            return DataSet::FIRST;
+        }
+        let set = self.new_set();
+        if holders.is_empty() {
+            self.current = set;
+        }
+        set
+    }
+
+    fn new_set(&mut self) -> DataSet {
+        self.last = DataSet(self.last.0.saturating_add(1));
+        self.last
+    }
+}
+
+/// The ledger files of one provider.
+#[derive(Debug)]
+pub struct Ledgers {
+    dir: PathBuf,
+    writing: Mutex<()>,
+}
+
+impl Ledgers {
+    pub fn new(state_dir: &Path) -> Self {
+        Self { dir: state_dir.join("data"), writing: Mutex::default() }
+    }
+
+    /// The directory of the files.
+    pub fn dir(&self) -> &Path {
+        &self.dir
+    }
+
+    pub fn read(&self, slot: &LogicalNodeId) -> io::Result<Ledger> {
+        let path = self.path(slot);
+        match fs::read(&path) {
+            Ok(bytes) => serde_json::from_slice(&bytes).map_err(io::Error::from),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Ledger::default()),
+            Err(error) => Err(error),
+        }
+        .map_err(at(&path))
+    }
+
+    /// Applies `change`, and syncs the result to disk if it differs.
+    pub fn update<T>(
+        &self,
+        slot: &LogicalNodeId,
+        change: impl FnOnce(&mut Ledger) -> T,
+    ) -> io::Result<T> {
+        let _writing = locked(&self.writing);
+        let before = self.read(slot)?;
+        let mut ledger = before.clone();
+        let result = change(&mut ledger);
+        if ledger != before {
+            let path = self.path(slot);
+            self.write(&path, &ledger).map_err(at(&path))?;
+        }
+        Ok(result)
+    }
+
+    /// Makes the set of `attempt` the current one, because that attempt serves the slot.
+    pub fn promote(&self, slot: &LogicalNodeId, attempt: Uuid) {
+        let other = |ledger: Ledger| {
+            ledger.surge.get(&attempt).copied().filter(|set| *set != ledger.current)
+        };
+        let promoted = self.read(slot).and_then(|ledger| match other(ledger) {
+            Some(set) => self.update(slot, |ledger| ledger.current = set),
+            None => Ok(()),
+        });
+        if let Err(error) = promoted {
+            tracing::error!(%slot, %error, "cannot record which data the slot uses");
+        }
+    }
+
+    /// Removes the file of a slot that has no data left.
+    pub fn remove(&self, slot: &LogicalNodeId) -> io::Result<()> {
+        let path = self.path(slot);
+        match executor_plugin::mirror::remove(&path) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(at(&path)(error)),
+            Ok(()) | Err(_) => Ok(()),
+        }
+    }
+
+    fn path(&self, slot: &LogicalNodeId) -> PathBuf {
+        self.dir.join(format!("{slot}.json"))
+    }
+
+    fn write(&self, path: &Path, ledger: &Ledger) -> io::Result<()> {
+        use std::os::unix::fs::OpenOptionsExt as _;
+        DirBuilder::new().recursive(true).mode(0o700).create(&self.dir)?;
+        let next = path.with_extension("next");
+        let mut file =
+            File::options().write(true).create(true).truncate(true).mode(0o600).open(&next)?;
+        let bytes = serde_json::to_vec(ledger)?;
+        file.write_all(&bytes)?;
+        file.sync_all()?;
+        fs::rename(next, path)?;
+        File::open(&self.dir)?.sync_all()?;
+        executor_plugin::mirror::written(path, &bytes)
+    }
+}
+
+/// Adds the path to an error.
+pub fn at(path: &Path) -> impl FnOnce(io::Error) -> io::Error {
+    move |error| io::Error::new(error.kind(), format!("{}: {error}", path.display()))
+}
+
+/// The entries of a directory that have UTF-8 names; none if it does not exist.
+pub fn names_in(dir: &Path) -> io::Result<Vec<String>> {
+    let entries = match fs::read_dir(dir) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+        entries => entries.map_err(at(dir))?,
+    };
+    let names = entries.map(|entry| Ok(entry?.file_name().into_string().ok()));
+    names.filter_map(Result::transpose).collect()
+}

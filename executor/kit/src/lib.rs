@@ -1,0 +1,22 @@
+//! Internal: code that providers share.
+//!
+//! It has option readers, fence files, templates, network probes, the client for image registries
+//! and the conformance suite.
+//!
+//! May depend on: `executor-plugin`, `reconciler-core`.
+#![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
+
+pub mod conformance;
+pub mod executable;
+pub mod fence_file;
+pub mod image_locks;
+pub mod ledger;
+pub mod options;
+pub mod pause;
+pub mod probe;
+pub mod program;
+pub mod registry;
+pub mod template;
+pub mod token_bucket;
+pub mod unique;
+pub mod volumes;

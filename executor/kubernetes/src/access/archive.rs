@@ -1,0 +1,148 @@
+//! Copies the output of a container to the state directory, because it is deleted with its Pod.
+
+use std::{
+    collections::VecDeque,
+    fs::{self, File},
+    io::{self, Write as _},
+    os::unix::fs::OpenOptionsExt as _,
+    path::Path,
+    time::Duration,
+};
+
+use executor_plugin::{
+    LogChunk,
+    logs::filter_once,
+    output::{Archive, time_entry, times_file},
+};
+use tokio::time::timeout;
+
+use super::logs::{self, timed};
+use crate::{
+    api::{client::Lines, objects::Pod},
+    context::Cluster,
+    lease::identity::Identity,
+    pod::state::Run,
+};
+
+/// The longest time that a silent kubelet may delay an effect.
+const PATIENCE: Duration = Duration::from_secs(10);
+/// The assumed length of a short line, from which follows the number of lines to ask for.
+const BYTES_PER_LINE: u64 = 32;
+
+/// The last `log_max_bytes` of one container's output.
+#[derive(Default)]
+pub(crate) struct Capture {
+    source: Option<Lines>,
+    /// Names the container, so that its output is saved once.
+    id: String,
+    lines: VecDeque<(i64, Vec<u8>)>,
+    bytes: u64,
+}
+
+impl Capture {
+    /// Reads what a container has written so far.
+    pub(crate) async fn whole(cluster: &Cluster, pod: &Pod, container: &str) -> Self {
+        let mut capture = Self::default();
+        capture.request(cluster, pod, container, false).await;
+        capture
+    }
+
+    /// Reads the output of a container that has ended, or begins to follow one that runs.
+    pub(crate) async fn open(&mut self, cluster: &Cluster, pod: &Pod, container: &str) {
+        self.request(cluster, pod, container, pod.run(container) == Run::Running).await;
+    }
+
+    async fn request(&mut self, cluster: &Cluster, pod: &Pod, container: &str, follow: bool) {
+        let lines = cluster.options.log_max_bytes / BYTES_PER_LINE;
+        let query = format!("follow={follow}&tailLines={lines}");
+        self.id = format!("{}.{container}", pod.metadata.uid);
+        let opened =
+            timeout(PATIENCE, logs::open(cluster, &pod.metadata.name, container, &query)).await;
+        self.source = opened.ok().and_then(Result::ok);
+        if !follow {
+            drop(timeout(PATIENCE, self.read(cluster)).await);
+        }
+    }
+
+    /// Reads while `work` runs, and then the rest.
+    pub(crate) async fn during<T>(
+        &mut self,
+        cluster: &Cluster,
+        work: impl Future<Output = T>,
+    ) -> T {
+        let mut work = Box::pin(work);
+        let result = tokio::select! {
+            result = &mut work => result,
+            () = self.read(cluster) => work.await,
+        };
+        drop(timeout(PATIENCE, self.read(cluster)).await);
+        result
+    }
+
+    async fn read(&mut self, cluster: &Cluster) {
+        while let Some(source) = &mut self.source {
+            let Ok(Some(line)) = source.next().await else { break };
+            // A line without a time is an error message of the kubelet.
+            let Some((nanos, text)) = timed(&line) else { continue };
+            self.bytes += text.len() as u64;
+            self.lines.push_back((nanos / 1_000, text.to_vec()));
+            while self.bytes > cluster.options.log_max_bytes && self.lines.len() > 1 {
+                self.bytes -= self.lines.pop_front().map_or(0, |(_, text)| text.len() as u64);
+            }
+        }
+        self.source = None;
+    }
+
+    /// Appends the output to the attempt's log for `stream`, without the secrets that are known. A
+    /// failure is only logged.
+    pub(crate) async fn save(self, cluster: &Cluster, identity: &Identity, stream: &str) {
+        let Self { id, lines, .. } = self;
+        if lines.is_empty() {
+            return;
+        }
+        let (slot, ordinal, name) =
+            (identity.slot.clone(), identity.ordinal, format!("{stream}.log"));
+        let (env, max) = (cluster.env.clone(), cluster.options.log_max_bytes);
+        let write = move || {
+            let archive = Archive::new(&env.state_dir, &slot);
+            let dir = archive.dir().join(format!("{slot}.{ordinal}"));
+            if !dir.exists() {
+                archive.add(ordinal, |_| Ok(()))?;
+            }
+            match File::create_new(dir.join(format!("{id}.saved"))) {
+                Err(error) if error.kind() == io::ErrorKind::AlreadyExists => return Ok(()),
+                created => drop(created?),
+            }
+            let mut chunk = LogChunk::default();
+            for (time, text) in lines {
+                chunk.later.push((chunk.bytes.len(), time));
+                chunk.bytes.extend(text);
+            }
+            let runs = filter_once(slot, chunk, env.secrets);
+            append(&dir.join(name), runs.iter().map(|run| (run.time(), run.text())), max)
+        };
+        let written = tokio::task::spawn_blocking(write).await;
+        if let Err(error) = written.unwrap_or_else(|panic| Err(io::Error::other(panic))) {
+            tracing::warn!(%error, slot = %identity.slot, "cannot keep the output of a pod");
+        }
+    }
+}
+
+/// Appends to a log and to its times. A log that has reached `max` bytes starts again.
+fn append<'a>(path: &Path, runs: impl Iterator<Item = (i64, &'a str)>, max: u64) -> io::Result<()> {
+    let before = fs::metadata(path).map(|file| file.len()).ok().filter(|len| *len < max);
+    let (mut text, mut times) = (Vec::new(), Vec::new());
+    for (time, run) in runs {
+        times.extend(time_entry(before.unwrap_or(0) + text.len() as u64, time));
+        text.extend_from_slice(run.as_bytes());
+    }
+    let mut options = File::options();
+    options
+        .create(true)
+        .write(true)
+        .append(before.is_some())
+        .truncate(before.is_none())
+        .mode(0o600);
+    options.open(times_file(path))?.write_all(&times)?;
+    options.open(path)?.write_all(&text)
+}

@@ -1,0 +1,176 @@
+//! Finds the address at which this machine reaches a Pod's port: the Pod's own, or a loopback port
+//! whose connections the driver forwards through the API server.
+
+use std::{
+    collections::BTreeMap,
+    io,
+    net::Ipv4Addr,
+    sync::{Arc, Mutex},
+    time::{Duration, Instant},
+};
+
+use executor_plugin::mutex::locked;
+use k8s_openapi::api::core::v1::Pod;
+use kube::api::Portforwarder;
+use reconciler_core::observed::LeaseFacts;
+use tokio::{
+    io::AsyncWriteExt as _,
+    net::{TcpListener, TcpStream},
+    task::{AbortHandle, JoinSet},
+};
+
+use crate::{
+    api::{
+        client::{Api, PODS, limited},
+        error::ApiError,
+        objects,
+    },
+    context::Cluster,
+    lease::identity::locate,
+};
+
+/// The time that a forward may take to find that nothing listens in the Pod.
+pub(crate) const CLOSE_DELAY: Duration = Duration::from_secs(1);
+/// The time for which a stream that was opened for a probe waits for its connection.
+const SPARE_LIFE: Duration = Duration::from_secs(2);
+
+/// The listeners, by Pod and port.
+#[derive(Default)]
+pub(crate) struct Forwards(Mutex<BTreeMap<(String, u16), Listener>>);
+
+struct Listener {
+    local: u16,
+    target: Arc<Target>,
+    task: AbortHandle,
+}
+
+struct Target {
+    api: Arc<Api>,
+    pod: String,
+    port: u16,
+    spare: Mutex<Option<(Instant, Stream)>>,
+}
+
+/// One connection to the Pod's port.
+struct Stream(Portforwarder);
+
+impl Drop for Stream {
+    fn drop(&mut self) {
+        self.0.abort();
+    }
+}
+
+impl Drop for Listener {
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}
+
+impl Forwards {
+    /// Closes the listeners of a Pod.
+    pub(crate) fn close(&self, pod: &str) {
+        locked(&self.0).retain(|(name, _), _| name != pod);
+    }
+
+    fn listen(&self, api: &Arc<Api>, pod: &str, port: u16) -> io::Result<(u16, Arc<Target>)> {
+        let (mut all, key) = (locked(&self.0), (pod.to_owned(), port));
+        if let Some(known) = all.get(&key) {
+            return Ok((known.local, Arc::clone(&known.target)));
+        }
+        let socket = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
+        socket.set_nonblocking(true)?;
+        let (local, socket) = (socket.local_addr()?.port(), TcpListener::from_std(socket)?);
+        let (api, pod, spare) = (Arc::clone(api), pod.to_owned(), Mutex::default());
+        let target = Arc::new(Target { api, pod, port, spare });
+        let task = tokio::spawn(accept(socket, Arc::clone(&target))).abort_handle();
+        all.insert(key, Listener { local, target: Arc::clone(&target), task });
+        Ok((local, target))
+    }
+}
+
+/// The address for a service's proxy, if it is known without waiting.
+pub(crate) fn known_address(
+    cluster: &Cluster,
+    lease: &LeaseFacts,
+    port: u16,
+) -> Option<(String, u16)> {
+    let (run, pod) = locate(lease, None)?;
+    if cluster.forwards_ports() {
+        let (local, _) = cluster.forwards.listen(&cluster.api, &pod.name, port).ok()?;
+        return Some((Ipv4Addr::LOCALHOST.to_string(), local));
+    }
+    let slot = cluster.pods(run).slot(&pod.labels.slot);
+    let ip =
+        slot.borrow().live.iter().find(|it| it.metadata.name == pod.name)?.status.pod_ip.clone();
+    (!ip.is_empty()).then_some((ip, port))
+}
+
+/// The address for a probe. The forward is opened first, so that a fault of the API server or the
+/// kubelet is an error here, and does not fail the probe.
+pub(crate) async fn address(
+    cluster: &Cluster,
+    lease: &LeaseFacts,
+    port: u16,
+) -> Result<(String, u16), String> {
+    if cluster.forwards_ports() {
+        let listening = cluster.forwards.listen(&cluster.api, lease.id.as_str(), port);
+        let (local, target) =
+            listening.map_err(|error| format!("cannot forward a port: {error}"))?;
+        let stream = target.open().await.map_err(|error| error.to_string())?;
+        *locked(&target.spare) = Some((Instant::now(), stream));
+        return Ok((Ipv4Addr::LOCALHOST.to_string(), local));
+    }
+    if let Some(known) = known_address(cluster, lease, port) {
+        return Ok(known);
+    }
+    let pod = cluster
+        .api
+        .get::<objects::Pod>(PODS, lease.id.as_str())
+        .await
+        .map_err(|it| it.to_string())?;
+    let ip = pod.map(|pod| pod.status.pod_ip).filter(|ip| !ip.is_empty());
+    Ok((ip.ok_or("the pod has no address")?, port))
+}
+
+async fn accept(socket: TcpListener, target: Arc<Target>) {
+    let mut connections = JoinSet::new();
+    loop {
+        tokio::select! {
+            accepted = socket.accept() => match accepted {
+                Ok((client, _)) => drop(connections.spawn(Arc::clone(&target).serve(client))),
+                // The process is out of descriptors.
+                Err(_) => tokio::time::sleep(CLOSE_DELAY).await,
+            },
+            Some(_) = connections.join_next() => {}
+        }
+    }
+}
+
+impl Target {
+    async fn open(&self) -> Result<Stream, ApiError> {
+        let pods =
+            kube::Api::<Pod>::namespaced(self.api.client().await?, &self.api.target.namespace);
+        limited(async { Ok(Stream(pods.portforward(&self.pod, &[self.port]).await?)) }).await
+    }
+
+    async fn serve(self: Arc<Self>, mut client: TcpStream) -> Option<()> {
+        let spare = locked(&self.spare).take().filter(|(opened, _)| opened.elapsed() < SPARE_LIFE);
+        let mut stream = match spare {
+            Some((_, stream)) => stream,
+            None => self.open().await.ok()?,
+        };
+        client.set_nodelay(true).ok()?;
+        let (mut from_pod, mut to_pod) = tokio::io::split(stream.0.take_stream(self.port)?);
+        let (mut from_client, mut to_client) = client.split();
+        let up = async {
+            tokio::io::copy(&mut from_client, &mut to_pod).await?;
+            to_pod.shutdown().await?;
+            std::future::pending::<io::Result<u64>>().await
+        };
+        // The forward ends when the Pod closes or refuses the connection.
+        tokio::select! {
+            _ = up => None,
+            _ = tokio::io::copy(&mut from_pod, &mut to_client) => Some(()),
+        }
+    }
+}

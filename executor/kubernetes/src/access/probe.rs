@@ -1,0 +1,76 @@
+//! Runs command probes, and answers the probe that follows a health check.
+
+use std::time::Duration;
+
+use executor_plugin::{ExecIo, ExecOutput, ProbeCall, secret::redact::log_tail::clean};
+use reconciler_core::{effect::ExitStatus, observed::ProbeAnswer, redact::Redacted};
+use tokio::time::timeout;
+
+use super::exec::{self, Command};
+use crate::{
+    context::Cluster,
+    lease::identity::{Identity, locate},
+    names,
+    pod::manifest::values,
+};
+
+/// The number of output bytes to keep.
+const OUTPUT_MAX: usize = 64 * 1024;
+/// The time for killing a command that has timed out. If that fails too, the cluster is at fault.
+const KILL_TIME: Duration = Duration::from_secs(8);
+
+pub(crate) async fn run(cluster: &Cluster, call: &ProbeCall) -> ProbeAnswer {
+    answer(cluster, call).await.unwrap_or_else(|why| ProbeAnswer::Unknown(why.into()))
+}
+
+async fn answer(cluster: &Cluster, call: &ProbeCall) -> Result<ProbeAnswer, String> {
+    let failed =
+        |text: &str| Ok(ProbeAnswer::Failed(Redacted::new(text.trim_end_matches([':', ' ']))));
+    let (run, pod) = locate(&call.lease, Some(&call.workload)).ok_or("the lease is not a pod's")?;
+    let cache = cluster.pods(run);
+    cache.listed().await.map_err(|error| error.to_string())?;
+    let pod =
+        cache.slot(&pod.labels.slot).borrow().find(&pod.uid).ok_or("the pod was not found")?;
+    if call.argv.is_empty() {
+        let is_ready = pod.container(names::NODE).is_some_and(|it| it.ready);
+        return if is_ready {
+            Ok(ProbeAnswer::Passed)
+        } else {
+            failed("its health check does not pass")
+        };
+    }
+    let identity = Identity::of(&pod.metadata).ok_or("the pod's annotations were changed")?;
+    let argv: Result<Vec<_>, _> = {
+        let values = values(&call.request, &identity.endpoint.ports);
+        call.argv.iter().map(|word| values.fill(word)).collect()
+    };
+    let argv = argv.map_err(|error| error.to_string())?;
+    let command = Command { pod: &pod.metadata.name, argv: &argv, env: &[], terminal: None };
+    let ((io, _, mut pieces), mut bytes) = (ExecIo::channels(), Vec::new());
+    let output = &mut bytes;
+    // Dropping the output ends the command.
+    let collect = async move {
+        let read = async {
+            while let Some(ExecOutput::Stdout(piece) | ExecOutput::Stderr(piece)) =
+                pieces.recv().await
+            {
+                output.extend(piece.into_iter().take(OUTPUT_MAX.saturating_sub(output.len())));
+            }
+        };
+        drop(timeout(call.timeout, read).await);
+    };
+    let (status, ()) =
+        tokio::join!(timeout(call.timeout + KILL_TIME, exec::run(cluster, &command, io)), collect);
+    let status = status.map_err(|_late| "the pod's kubelet does not answer")?;
+    let text = cluster.env.secrets.cleaned(&String::from_utf8_lossy(&bytes));
+    match status.map_err(|error| error.to_string())? {
+        ExitStatus::Code(0) => Ok(ProbeAnswer::Passed),
+        ExitStatus::Code(code) => failed(&format!(
+            "the command exited with {code}: {}",
+            clean(&text, bytes.len() < OUTPUT_MAX)
+        )),
+        ExitStatus::Signal(_) | ExitStatus::Unknown => {
+            failed(&format!("the command timed out after {} ms", call.timeout.as_millis()))
+        }
+    }
+}

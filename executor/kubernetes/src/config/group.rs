@@ -1,0 +1,211 @@
+//! Reads `[group.NAME.kubernetes]`, and finds the settings of a group that a Pod cannot have.
+
+use std::collections::BTreeMap;
+
+use executor_plugin::OptionProblem;
+use reconciler_core::desired::{
+    Entrypoint, JoinMode, MountSource, NodeSpec, StopSignal, StopTarget,
+};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde_json::{Map, Value};
+
+use super::options::Options;
+
+const KEYS: &str =
+    "node_selector, tolerations, requests, gpu_resource, service_account, pull, annotations, spec";
+/// The fields of a Pod's spec that supervision depends on.
+const OWN_FIELDS: [&str; 3] = ["containers", "restartPolicy", "volumes"];
+
+#[derive(Debug, Default)]
+pub(crate) struct GroupTable {
+    pub(crate) node_selector: BTreeMap<String, String>,
+    pub(crate) tolerations: Vec<Toleration>,
+    pub(crate) requests: BTreeMap<String, String>,
+    pub(crate) gpu_resource: Option<String>,
+    pub(crate) service_account: Option<String>,
+    pub(crate) pull: Pull,
+    pub(crate) annotations: BTreeMap<String, String>,
+    /// Further fields of the Pod's spec.
+    pub(crate) spec: Map<String, Value>,
+}
+
+#[derive(Debug, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Toleration {
+    key: Option<String>,
+    operator: Option<Operator>,
+    value: Option<String>,
+    effect: Option<TaintEffect>,
+    #[serde(rename(serialize = "tolerationSeconds"), alias = "tolerationSeconds")]
+    seconds: Option<u32>,
+}
+
+#[derive(Debug, Deserialize, Serialize)]
+enum Operator {
+    Equal,
+    Exists,
+}
+
+#[derive(Debug, Deserialize, Serialize)]
+enum TaintEffect {
+    NoSchedule,
+    PreferNoSchedule,
+    NoExecute,
+}
+
+#[derive(Clone, Copy, Debug, Default, Deserialize, Serialize)]
+#[serde(rename_all(deserialize = "lowercase"))]
+pub(crate) enum Pull {
+    #[default]
+    #[serde(rename(serialize = "IfNotPresent"))]
+    Missing,
+    Always,
+    Never,
+}
+
+fn problem(key: &str, message: impl Into<String>, hint: impl Into<String>) -> OptionProblem {
+    OptionProblem { key: key.to_owned(), message: message.into(), hint: Some(hint.into()) }
+}
+
+impl GroupTable {
+    pub(crate) fn read(spec: &NodeSpec) -> (Self, Vec<OptionProblem>) {
+        fn set<T: DeserializeOwned>(field: &mut T, json: &str) -> serde_json::Result<()> {
+            // Through a value, so that an error names no position in the JSON text.
+            serde_json::from_value(serde_json::from_str(json)?).map(|value| *field = value)
+        }
+        let (mut table, mut problems) = (Self::default(), Vec::new());
+        for (key, json) in spec.provider_settings("kubernetes") {
+            let path = format!("kubernetes.{key}");
+            let (result, example) = match key {
+                "node_selector" => (set(&mut table.node_selector, json), r#"{ disk = "ssd" }"#),
+                "tolerations" => {
+                    (set(&mut table.tolerations, json), r#"[{ key = "gpu", operator = "Exists" }]"#)
+                }
+                "requests" => (set(&mut table.requests, json), r#"{ cpu = "100m" }"#),
+                "gpu_resource" => (set(&mut table.gpu_resource, json), r#""amd.com/gpu""#),
+                "service_account" => (set(&mut table.service_account, json), r#""app""#),
+                "pull" => (set(&mut table.pull, json), r#""always""#),
+                "annotations" => (set(&mut table.annotations, json), r#"{ team = "shop" }"#),
+                "spec" => (set(&mut table.spec, json), r#"{ priorityClassName = "high" }"#),
+                _ => {
+                    problems.push(problem(
+                        &path,
+                        format!("unknown key `{path}`"),
+                        format!("use one of {KEYS}"),
+                    ));
+                    continue;
+                }
+            };
+            let hint = format!("for example, {key} = {example}");
+            problems
+                .extend(result.err().map(|why| problem(&path, format!("`{path}`: {why}"), hint)));
+        }
+        for field in OWN_FIELDS.into_iter().filter(|field| table.spec.contains_key(*field)) {
+            let message = format!("Levelhead sets the pod's `{field}` itself");
+            problems.push(problem("kubernetes.spec", message, format!("remove `{field}`")));
+        }
+        (table, problems)
+    }
+}
+
+/// Reads `UID` or `UID:GID`.
+pub(crate) fn user_ids(user: &str) -> Option<(u32, Option<u32>)> {
+    let (user, group) = user.split_once(':').map_or((user, None), |(a, b)| (a, Some(b)));
+    Some((user.parse().ok()?, group.map(str::parse).transpose().ok()?))
+}
+
+/// All reasons why nodes with `spec` cannot be Pods. `loopback` is true if agents connect to a
+/// loopback address.
+pub(crate) fn problems(options: &Options, spec: &NodeSpec, loopback: bool) -> Vec<OptionProblem> {
+    let mut problems = GroupTable::read(spec).1;
+    if spec.shape.image.is_none() {
+        problems.push(problem("provider", "a pod needs an image", "set `shape.image`"));
+    }
+    for (_, key, what, instead) in gaps(spec).into_iter().filter(|gap| gap.0) {
+        problems.push(problem(
+            &format!("boot.{key}"),
+            format!("a pod cannot have {what}"),
+            instead,
+        ));
+    }
+    let agent = match options.agent_path {
+        _ if spec.join != JoinMode::Agent => None,
+        None => Some((
+            "an agent in a pod must be part of its image",
+            "put the static levelhead binary in the image, and set the provider's `agent_path`",
+        )),
+        Some(_) if spec.container().entrypoint == Some(Entrypoint::Image) => Some((
+            "an agent replaces the image's entrypoint",
+            "remove `entrypoint`, and put the image's entrypoint in `boot.command`",
+        )),
+        Some(_) => loopback.then_some((
+            "agents in pods cannot reach a driver on the loopback address",
+            "set `listen` in [agent] to an address that pods reach",
+        )),
+    };
+    problems.extend(agent.map(|(message, hint)| problem("join", message, hint)));
+    problems
+}
+
+/// The settings that Kubernetes lacks: whether `spec` has one, its key, its name and the way out.
+fn gaps(spec: &NodeSpec) -> [(bool, &'static str, &'static str, &'static str); 12] {
+    let (own, node, networks) = (spec.container(), spec.settings(), spec.network_attachments());
+    let is_local = |source: &_| matches!(source, MountSource::Bind(path) if !path.starts_with('/'));
+    let has_local_bind = own.mounts.values().any(|mount| is_local(&mount.source));
+    let has_named_user = node.user.as_deref().is_some_and(|user| user_ids(user).is_none());
+    let has_named_group = own.group_add.iter().any(|group| group.parse::<u32>().is_err());
+    let is_plain = spec.join != JoinMode::Agent;
+    let has_signal = is_plain && node.stop_signal.is_some_and(|it| it != StopSignal::TERM);
+    let stops_group = node.stop_target == Some(StopTarget::Group);
+    let has_gateway = own.extra_hosts.iter().any(|host| host.ends_with(":host-gateway"));
+    let has_own_network = networks.len() > 1
+        || own.network_mode.as_deref() == Some("none")
+        || networks.iter().any(|it| it.address.is_some() || !it.aliases.is_empty());
+    let mut check = own.healthcheck.iter().flat_map(|check| &check.test);
+    let checks_with_secret = check.any(|word| word.contains("{secret:"));
+    let runs_own_binary = spec.boot.command.first().is_some_and(|it| it == "{levelhead}");
+    [
+        (
+            has_local_bind,
+            "mounts",
+            "a mount from this machine",
+            "put the files in the image, a volume or `secret_files`",
+        ),
+        (has_named_user, "user", "a user by name", "write \"UID\" or \"UID:GID\""),
+        (has_named_group, "group_add", "a group by name", "write the group's number"),
+        (has_signal, "stop_signal", "its own stop signal", "set STOPSIGNAL in the image"),
+        (stops_group && is_plain, "stop_target", "this `stop_target`", "remove `stop_target`"),
+        (!own.ulimits.is_empty(), "ulimits", "`ulimits`", "call `ulimit` in the command"),
+        (
+            !own.devices.is_empty(),
+            "devices",
+            "`devices`",
+            "ask a device plugin in `kubernetes.requests`",
+        ),
+        (
+            !own.security_opt.is_empty(),
+            "security_opt",
+            "`security_opt`",
+            "set `kubernetes.spec.securityContext`",
+        ),
+        (has_gateway, "extra_hosts", "`host-gateway`", "write the address"),
+        (
+            has_own_network,
+            "networks",
+            "`none`, several networks, aliases or a fixed address",
+            "name one network, or remove `networks`",
+        ),
+        (
+            checks_with_secret,
+            "healthcheck",
+            "a secret in its health check",
+            "read it from a variable of `secret_env`",
+        ),
+        (
+            runs_own_binary,
+            "command",
+            "`{levelhead}`, which is a path on this machine",
+            "name a program in the image",
+        ),
+    ]
+}

@@ -1,0 +1,124 @@
+//! The options of `[provider.NAME]`.
+
+use std::{collections::BTreeMap, net::IpAddr, time::Duration};
+
+use executor_kit::{image_locks, options::OptionReader};
+use executor_plugin::{OptionProblem, ProviderOptions, output::LOG_BYTES_DEFAULT};
+use serde_json::Value;
+
+use crate::access::usage::quantity;
+
+const KNOWN: [&str; 17] = [
+    "kubeconfig",
+    "context",
+    "namespace",
+    "port_forward",
+    "driver_address",
+    "cluster_domain",
+    "pull_secrets",
+    image_locks::OPTION,
+    "agent_path",
+    "storage_class",
+    "volume_size",
+    "volume_sizes",
+    "copy_image",
+    "schedule_timeout",
+    "force_delete_after",
+    "list_interval",
+    "log_max_bytes",
+];
+
+/// Exits arrive through the watch, so listings only have to find leaks.
+const LIST_INTERVAL: Duration = Duration::from_secs(30);
+
+#[derive(Clone, Debug)]
+pub(crate) struct Options {
+    pub(crate) kubeconfig: Option<String>,
+    pub(crate) context: Option<String>,
+    pub(crate) namespace: Option<String>,
+    /// Whether Pods are reached through the API server. By default they are, from outside the cluster.
+    pub(crate) port_forward: Option<bool>,
+    /// The address of the driver's machine as Pods see it.
+    pub(crate) driver_address: Option<IpAddr>,
+    pub(crate) cluster_domain: String,
+    pub(crate) pull_secrets: Vec<String>,
+    pub(crate) lock_images: bool,
+    pub(crate) agent_path: Option<String>,
+    pub(crate) storage_class: Option<String>,
+    pub(crate) volume_size: String,
+    pub(crate) volume_sizes: BTreeMap<String, String>,
+    pub(crate) copy_image: String,
+    pub(crate) schedule_timeout: Duration,
+    pub(crate) force_delete_after: Option<Duration>,
+    pub(crate) list_interval: Duration,
+    pub(crate) log_max_bytes: u64,
+}
+
+pub(crate) fn read(options: &ProviderOptions) -> (Options, Vec<OptionProblem>) {
+    let mut reader = OptionReader::new(options);
+    let sizes = reader.members("volume_sizes").into_iter();
+    let sizes =
+        sizes.filter_map(|(name, (key, _))| Some((name.to_owned(), size(&mut reader, key)?)));
+    let volume_sizes = sizes.collect();
+    if options.contains_key("volume_sizes") {
+        reader.report("volume_sizes", "must be a table", "for example, volume_sizes.db = \"20Gi\"");
+    }
+    let is_name = |name: &&str| {
+        let is_legal = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
+        (1..=63).contains(&name.len()) && name.chars().all(is_legal)
+    };
+    let read = Options {
+        kubeconfig: reader.text("kubeconfig", "give the path of a kubeconfig file"),
+        context: reader.text("context", "`kubectl config get-contexts` lists them"),
+        namespace: reader.value(
+            "namespace",
+            "the name of a namespace",
+            "use lower-case letters, digits and hyphens",
+            |value| value.as_str().filter(is_name).map(str::to_owned),
+        ),
+        port_forward: options.contains_key("port_forward").then(|| reader.flag("port_forward")),
+        driver_address: reader.value(
+            "driver_address",
+            "an IP address",
+            "give the address at which pods reach this machine",
+            |value| value.as_str()?.parse().ok(),
+        ),
+        cluster_domain: reader
+            .text("cluster_domain", "for example, \"cluster.local\"")
+            .unwrap_or_else(|| "cluster.local".to_owned()),
+        pull_secrets: reader.texts("pull_secrets", "list the names of Secrets in the namespace"),
+        lock_images: image_locks::option(&mut reader).unwrap_or(true),
+        agent_path: reader.text("agent_path", "give the path of levelhead in the image"),
+        storage_class: reader.text("storage_class", "`kubectl get storageclass` lists them"),
+        volume_size: size(&mut reader, "volume_size").unwrap_or_else(|| "1Gi".to_owned()),
+        volume_sizes,
+        copy_image: reader
+            .text("copy_image", "name an image with `sh`, `find` and `tar`")
+            .unwrap_or_else(|| "busybox:1.37".to_owned()),
+        schedule_timeout: duration(&mut reader, "schedule_timeout")
+            .unwrap_or(Duration::from_mins(2)),
+        force_delete_after: duration(&mut reader, "force_delete_after"),
+        list_interval: reader.list_interval().unwrap_or(LIST_INTERVAL),
+        log_max_bytes: reader.log_max_bytes().unwrap_or(LOG_BYTES_DEFAULT),
+    };
+    (
+        read,
+        reader.finish(
+            &KNOWN,
+            |key| if key.starts_with("volume_sizes.") { "volume_sizes" } else { key },
+        ),
+    )
+}
+
+fn size(reader: &mut OptionReader<'_>, key: &str) -> Option<String> {
+    reader.value(key, "a Kubernetes quantity", "for example, \"20Gi\"", |value: &Value| {
+        value.as_str().filter(|text| quantity(text).is_some_and(|it| it > 0.0)).map(str::to_owned)
+    })
+}
+
+fn duration(reader: &mut OptionReader<'_>, key: &str) -> Option<Duration> {
+    reader.value(key, "a duration from 1s to 24h", "for example, \"5m\"", |value| {
+        let length = Duration::from_millis(value.as_str()?.strip_suffix("ms")?.parse().ok()?);
+        (1..=86_400).contains(&length.as_secs()).then_some(length)
+    })
+}

@@ -1,0 +1,77 @@
+//! Creates and destroys leases.
+
+use std::time::Duration;
+
+use executor_plugin::{EffectContext, Leased};
+use reconciler_core::{
+    effect::{EffectFailure, FailureClass, NodeRequest},
+    observed::LeaseFacts,
+};
+use serde_json::json;
+
+use super::identity::Identity;
+use crate::{
+    api::{
+        client::LEASES,
+        error::definite,
+        objects::{Meta, Object},
+    },
+    context::Cluster,
+    names,
+    pod::remove::remove_named,
+};
+
+/// A lease that exists, and that an effect may act on.
+pub(crate) struct Lease {
+    pub(crate) object: Meta,
+    pub(crate) identity: Identity,
+}
+
+impl Lease {
+    pub(crate) async fn read(
+        cluster: &Cluster,
+        ctx: &EffectContext,
+    ) -> Result<Self, EffectFailure> {
+        let name = names::lease(&ctx.slot, ctx.attempt.uuid);
+        let gone =
+            || definite(FailureClass::NotFound, &format!("the ConfigMap {name} was deleted"));
+        let object = cluster.api.get::<Object>(LEASES, &name).await?.ok_or_else(gone)?.metadata;
+        Ok(Self { identity: Identity::owned(ctx, &object)?, object })
+    }
+}
+
+pub(crate) async fn create(
+    cluster: &Cluster,
+    ctx: &EffectContext,
+    request: &NodeRequest,
+) -> Result<Leased, EffectFailure> {
+    cluster.admit(ctx.fence)?;
+    let wanted = Identity::new(cluster, request, ctx.fence)?;
+    let object = json!({"metadata": wanted.metadata(cluster, &wanted.name())});
+    let found: Object = cluster.api.create_or_get(LEASES, &object).await?;
+    let identity = Identity::owned(ctx, &found.metadata)?;
+    if identity.revision.is_other_than(request.revision) {
+        let message =
+            format!("the ConfigMap {} is left from another revision; delete it", wanted.name());
+        return Err(definite(FailureClass::Invalid, &message));
+    }
+    Ok(Leased { lease: identity.lease(), endpoint: Some(identity.endpoint) })
+}
+
+/// Deletes the `ConfigMap` last, so that the lease is listed until nothing of it runs. The cluster's
+/// garbage collector then deletes the Secret.
+pub(crate) async fn destroy(
+    cluster: &Cluster,
+    ctx: &EffectContext,
+    lease: &LeaseFacts,
+) -> Result<(), EffectFailure> {
+    cluster.admit(ctx.fence)?;
+    let name = lease.id.as_str();
+    let found: Option<Object> = cluster.api.get(LEASES, name).await?;
+    found.as_ref().map(|it| Identity::owned(ctx, &it.metadata)).transpose()?;
+    remove_named(cluster, ctx, &names::helper(name), Duration::ZERO).await?;
+    remove_named(cluster, ctx, name, Duration::ZERO).await?;
+    cluster.forwards.close(name);
+    let Some(found) = found else { return Ok(()) };
+    Ok(cluster.api.delete(LEASES, &found.metadata, None).await?)
+}

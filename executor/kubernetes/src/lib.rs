@@ -1,0 +1,30 @@
+//! Internal: the `kubernetes` provider, where each node is a bare Pod in one namespace.
+//!
+//! A Pod cannot wait to be started, or be started twice, so it is the workload and not the lease.
+//! The lease is a `ConfigMap` of the same name that owns the Pod. That name derives from the attempt,
+//! so the API server itself ensures that an attempt never has two Pods.
+//!
+//! - `api` talks to the API server, and keeps a cache of the run's Pods current with one watch.
+//! - `config` reads the options, and checks groups.
+//! - `lease` creates, finds and destroys leases.
+//! - `pod` builds Pods, reads their state and removes them.
+//! - `workload` starts, stops and watches workloads, and runs hooks.
+//! - `access` serves logs, commands, probes, port forwards and usage.
+//! - `resource` maps volumes to claims, and networks and services to Services.
+//!
+//! May depend on: `executor-kit`, `executor-plugin`, `reconciler-core`.
+#![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
+
+mod access;
+mod api;
+mod config;
+mod context;
+mod factory;
+mod lease;
+mod names;
+mod plugin;
+mod pod;
+mod resource;
+mod workload;
+
+pub use factory::KubernetesFactory;

@@ -1,0 +1,87 @@
+//! Deletes a Pod, keeps its output, and waits until its kubelet has confirmed the end.
+
+use std::time::{Duration, Instant};
+
+use executor_plugin::{EffectContext, Stopped};
+use reconciler_core::effect::EffectFailure;
+
+use super::state::Run;
+use crate::{
+    access::archive::Capture,
+    api::{client::PODS, error::ambiguous, objects::Pod},
+    context::{Cluster, in_time},
+    lease::identity::Identity,
+    names,
+};
+
+/// The time beyond the grace period after which a Pod that still exists is reported.
+const PATIENCE: Duration = Duration::from_secs(30);
+/// The exit code after SIGKILL.
+const KILLED: i32 = 137;
+
+/// Removes the Pod of that name, if there is one.
+pub(crate) async fn remove_named(
+    cluster: &Cluster,
+    ctx: &EffectContext,
+    name: &str,
+    grace: Duration,
+) -> Result<Stopped, EffectFailure> {
+    match cluster.api.get::<Pod>(PODS, name).await? {
+        Some(pod) => remove(cluster, ctx, &pod, grace).await,
+        None => Ok(Stopped::Gracefully),
+    }
+}
+
+pub(crate) async fn remove(
+    cluster: &Cluster,
+    ctx: &EffectContext,
+    pod: &Pod,
+    grace: Duration,
+) -> Result<Stopped, EffectFailure> {
+    let identity = Identity::owned(ctx, &pod.metadata)?;
+    let run = pod.run(names::NODE);
+    if run == Run::Running {
+        cluster.traffic.withdraw(cluster, pod).await?;
+    }
+    // The output goes with the Pod, so it is followed from before the deletion.
+    let mut capture = Capture::default();
+    if pod.is_node() && run != Run::Waiting {
+        capture.open(cluster, pod, names::NODE).await;
+    }
+    let deleted = delete(cluster, ctx, pod, grace);
+    capture.during(cluster, deleted).await?;
+    capture.save(cluster, &identity, "stdout").await;
+    let last = cluster.pods(ctx.run).slot(&pod.metadata.labels.slot).borrow().deleted.clone();
+    let last = last.filter(|last| last.metadata.uid == pod.metadata.uid && run == Run::Running);
+    let end = last.as_ref().and_then(|last| last.container(names::NODE)?.state.terminated.as_ref());
+    let was_killed = end.is_some_and(|end| end.exit_code == KILLED && end.reason == "Error");
+    Ok(if was_killed { Stopped::Killed } else { Stopped::Gracefully })
+}
+
+async fn delete(
+    cluster: &Cluster,
+    ctx: &EffectContext,
+    pod: &Pod,
+    grace: Duration,
+) -> Result<(), EffectFailure> {
+    let (name, node) = (&pod.metadata.name, &pod.spec.node_name);
+    // A grace period of zero would delete the object without waiting for the kubelet.
+    let seconds = (grace.as_secs() + u64::from(grace.subsec_nanos() > 0)).max(1);
+    cluster.api.delete(PODS, &pod.metadata, Some(seconds)).await?;
+    let until = in_time(ctx.deadline).min(Instant::now() + grace + PATIENCE);
+    let is_gone = |now: Option<&Pod>| match now {
+        None => Some(true),
+        Some(pod) => pod.may_be_forced(&cluster.options).then_some(false),
+    };
+    match cluster.wait(ctx.run, &pod.metadata, until, is_gone).await {
+        Some(true) => Ok(()),
+        Some(false) => {
+            tracing::warn!(pod = name, node, "force-deleting a pod that may still be running");
+            Ok(cluster.api.delete(PODS, &pod.metadata, Some(0)).await?)
+        }
+        None => Err(ambiguous(&format!(
+            "pod {name} is still terminating: node {node} has not confirmed its end; if that machine \
+             is gone for good, run `kubectl delete node {node}`"
+        ))),
+    }
+}

@@ -1,0 +1,69 @@
+//! A network is a headless Service, which gives its Pods names in the cluster's DNS.
+
+use std::sync::Arc;
+
+use executor_plugin::{BoxFuture, ResourceCall, ResourceHandler};
+use reconciler_core::{
+    desired::NetworkSpec, effect::EffectFailure, observed::ProviderMetadata,
+    resource::ResourceInspection,
+};
+use serde_json::json;
+
+use super::owned::{Owned, handle, inspection, object_name};
+use crate::{
+    api::{client::SERVICES, error::invalid},
+    context::Cluster,
+    names,
+};
+
+pub(crate) struct Networks(pub(crate) Arc<Cluster>);
+
+fn read(call: &ResourceCall) -> Result<(&NetworkSpec, String), EffectFailure> {
+    let spec =
+        call.record.spec.as_network().ok_or_else(|| invalid("the resource is not a network"))?;
+    Ok((spec, object_name(call, spec.name.as_deref(), spec.external)))
+}
+
+impl ResourceHandler for Networks {
+    fn ensure<'a>(
+        &'a self,
+        call: &'a ResourceCall,
+    ) -> BoxFuture<'a, Result<ProviderMetadata, EffectFailure>> {
+        Box::pin(async move {
+            self.0.admit(call.fence)?;
+            let ((spec, name), owned) = (read(call)?, Owned::new(&self.0, SERVICES, call));
+            if spec.internal || spec.subnet.is_some() || spec.driver.is_some() {
+                return Err(invalid(
+                    "on Kubernetes a network only provides names; remove `internal`, `subnet` and \
+                     `driver`, and isolate pods with a NetworkPolicy",
+                ));
+            }
+            if spec.external {
+                owned.require(&name).await?;
+            } else {
+                let selector = json!({names::RUN: call.run, names::NETWORK: name});
+                // Peers must find each other before they are ready.
+                let service = json!({"clusterIP": "None", "selector": selector, "publishNotReadyAddresses": true});
+                owned.ensure(&name, &service).await?;
+            }
+            Ok(handle(&name, format!("headless Service {}/{name}", self.0.api.target.namespace)))
+        })
+    }
+
+    fn inspect<'a>(&'a self, call: &'a ResourceCall) -> BoxFuture<'a, ResourceInspection> {
+        Box::pin(async move {
+            let Ok((spec, name)) = read(call) else { return ResourceInspection::Absent };
+            inspection(Owned::new(&self.0, SERVICES, call).exists(&name, spec.external).await)
+        })
+    }
+
+    fn remove<'a>(&'a self, call: &'a ResourceCall) -> BoxFuture<'a, Result<(), EffectFailure>> {
+        Box::pin(async move {
+            self.0.admit(call.fence)?;
+            if read(call)?.0.external {
+                return Ok(());
+            }
+            Owned::new(&self.0, SERVICES, call).remove(None).await
+        })
+    }
+}

@@ -1,0 +1,82 @@
+//! A service of a group of Pods is also a Service, which selects the Pods that Levelhead has marked.
+
+use std::{net::SocketAddr, sync::Arc};
+
+use executor_plugin::{BoxFuture, ResourceCall, ResourceHandler};
+use reconciler_core::{
+    effect::EffectFailure,
+    id::{GroupId, Uuid},
+    observed::{LeaseFacts, ProviderMetadata},
+    resource::ResourceInspection,
+};
+use serde_json::json;
+
+use super::owned::{Owned, handle, inspection, object_name};
+use crate::{
+    access::forward,
+    api::{client::SERVICES, error::invalid},
+    context::Cluster,
+    names,
+};
+
+pub(crate) struct Services(pub(crate) Arc<Cluster>);
+
+impl ResourceHandler for Services {
+    fn ensure<'a>(
+        &'a self,
+        call: &'a ResourceCall,
+    ) -> BoxFuture<'a, Result<ProviderMetadata, EffectFailure>> {
+        Box::pin(async move {
+            self.0.admit(call.fence)?;
+            let spec = call
+                .record
+                .spec
+                .as_service()
+                .ok_or_else(|| invalid("the resource is not a service"))?;
+            let (name, port) = (object_name(call, None, false), spec.listen.port());
+            let group = names::label(spec.group.as_str());
+            let selector =
+                json!({names::RUN: call.run, names::GROUP: group, names::SERVING: "true"});
+            let only =
+                json!({"name": "service", "port": port, "targetPort": names::port(&spec.port)});
+            // Running Pods were given the address, so a Service that someone deleted gets it back.
+            let earlier = call.record.location().and_then(|text| text.parse::<SocketAddr>().ok());
+            let wanted = json!({"selector": selector, "ports": [only], "clusterIP": earlier.map(|it| it.ip())});
+            let service = Owned::new(&self.0, SERVICES, call).ensure(&name, &wanted).await?;
+            let patch =
+                json!({"spec": {"selector": selector, "ports": [only, {"$patch": "replace"}]}});
+            self.0.api.patch((SERVICES, ""), &service.metadata, patch).await?;
+            let ip = service
+                .spec
+                .cluster_ip
+                .parse()
+                .map_err(|_none| invalid("the Service has no address"))?;
+            Ok(handle(&name, SocketAddr::new(ip, port).to_string()))
+        })
+    }
+
+    fn inspect<'a>(&'a self, call: &'a ResourceCall) -> BoxFuture<'a, ResourceInspection> {
+        let (owned, name) = (Owned::new(&self.0, SERVICES, call), object_name(call, None, false));
+        Box::pin(async move { inspection(owned.exists(&name, false).await) })
+    }
+
+    fn remove<'a>(&'a self, call: &'a ResourceCall) -> BoxFuture<'a, Result<(), EffectFailure>> {
+        Box::pin(async move {
+            self.0.admit(call.fence)?;
+            Owned::new(&self.0, SERVICES, call).remove(None).await
+        })
+    }
+
+    fn route<'a>(
+        &'a self,
+        run: Uuid,
+        group: &'a GroupId,
+        serving: &'a [LeaseFacts],
+    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
+        Box::pin(async move { Ok(self.0.traffic.route(&self.0, run, group, serving).await?) })
+    }
+
+    fn node_address(&self, lease: &LeaseFacts, port: u16) -> Option<(String, u16)> {
+        forward::known_address(&self.0, lease, port)
+    }
+}

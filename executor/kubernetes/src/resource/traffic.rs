@@ -1,0 +1,114 @@
+//! Marks the Pods that get traffic with the label that Services select.
+
+use std::{
+    collections::{BTreeSet, HashMap},
+    sync::Mutex,
+    time::{Duration, Instant},
+};
+
+use executor_plugin::mutex::locked;
+use futures_util::future::try_join_all;
+use reconciler_core::{
+    id::{GroupId, Uuid},
+    observed::LeaseFacts,
+};
+use serde_json::json;
+
+use crate::{
+    api::{client::PODS, error::ApiError, objects::Pod},
+    context::Cluster,
+    names,
+};
+
+/// The time that the cluster's proxies get to drop a Pod before it is stopped.
+const PROPAGATION: Duration = Duration::from_secs(2);
+/// The time after which the cache is trusted to show a change.
+const REMEMBER: Duration = Duration::from_mins(10);
+const PATCHES_AT_ONCE: usize = 32;
+
+/// The latest changes, by the UID of the Pod.
+#[derive(Default)]
+pub(crate) struct Traffic(Mutex<HashMap<String, Mark>>);
+
+#[derive(Clone, Copy)]
+struct Mark {
+    serves: bool,
+    /// When the label was last written.
+    written: Option<Instant>,
+    /// When this driver began to stop the Pod.
+    stopped: Option<Instant>,
+}
+
+impl Traffic {
+    /// Labels the Pods of `serving`, and no other Pod of `group`.
+    pub(super) async fn route(
+        &self,
+        cluster: &Cluster,
+        run: Uuid,
+        group: &GroupId,
+        serving: &[LeaseFacts],
+    ) -> Result<(), ApiError> {
+        let cache = cluster.pods(run);
+        cache.listed().await?;
+        let serving: BTreeSet<_> = serving.iter().map(|lease| lease.id.as_str()).collect();
+        let group = names::label(group.as_str());
+        let pods = cache.matching(|pod| pod.metadata.labels.group == group && !pod.is_deleted());
+        let wanted = pods.iter().map(|pod| (pod, serving.contains(pod.metadata.name.as_str())));
+        let is_due = |pod: &Pod, serves| {
+            self.mark(pod).serves != serves && !self.is_stopping(&pod.metadata.uid)
+        };
+        let changes: Vec<_> = wanted.filter(|(pod, serves)| is_due(pod, *serves)).collect();
+        for batch in changes.chunks(PATCHES_AT_ONCE) {
+            let mut patches = Vec::new();
+            for (pod, serves) in batch {
+                patches.push(self.label(cluster, pod, *serves));
+            }
+            try_join_all(patches).await?;
+        }
+        Ok(())
+    }
+
+    /// Takes a Pod that is about to be stopped out of its Services, and waits until that applies.
+    pub(crate) async fn withdraw(&self, cluster: &Cluster, pod: &Pod) -> Result<(), ApiError> {
+        if self.mark(pod).serves {
+            self.label(cluster, pod, false).await?;
+        }
+        let mark = Mark { stopped: Some(Instant::now()), ..self.mark(pod) };
+        self.remember(pod, mark);
+        if let Some(written) = mark.written {
+            tokio::time::sleep(PROPAGATION.saturating_sub(written.elapsed())).await;
+        }
+        Ok(())
+    }
+
+    /// True if this driver is stopping the Pod.
+    pub(crate) fn is_stopping(&self, uid: &str) -> bool {
+        locked(&self.0).get(uid).is_some_and(|mark| mark.stopped.is_some())
+    }
+
+    fn mark(&self, pod: &Pod) -> Mark {
+        let shown =
+            Mark { serves: pod.metadata.labels.serving == "true", written: None, stopped: None };
+        locked(&self.0).get(&pod.metadata.uid).copied().unwrap_or(shown)
+    }
+
+    fn remember(&self, pod: &Pod, mark: Mark) {
+        let mut marks = locked(&self.0);
+        if marks.len() == marks.capacity() {
+            marks.retain(|_, it| {
+                it.written.max(it.stopped).is_some_and(|at| at.elapsed() < REMEMBER)
+            });
+        }
+        marks.insert(pod.metadata.uid.clone(), mark);
+    }
+
+    async fn label(&self, cluster: &Cluster, pod: &Pod, serves: bool) -> Result<(), ApiError> {
+        let patch = json!({"metadata": {"labels": {names::SERVING: serves.to_string()}}});
+        match cluster.api.patch((PODS, ""), &pod.metadata, patch).await {
+            Ok(()) | Err(ApiError::NotFound(_)) => {}
+            Err(error) => return Err(error),
+        }
+        self.remember(pod, Mark { serves, written: Some(Instant::now()), ..self.mark(pod) });
+        Ok(())
+    }
+}

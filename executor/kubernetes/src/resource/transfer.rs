@@ -1,0 +1,225 @@
+//! Copies the content of a claim, with `tar` in a Pod that mounts it.
+
+use std::{
+    io::{self, BufWriter, Cursor, Read, Write},
+    path::Path,
+    sync::Arc,
+    thread,
+    time::{Duration, Instant},
+};
+
+use executor_plugin::{
+    ExecInput, ExecIo, ExecOutput,
+    volume::archive::{
+        item::{Sink, Source},
+        tar_stream::read_tar,
+    },
+};
+use reconciler_core::effect::ExitStatus;
+use serde::Deserialize as _;
+use serde_json::{Value, json};
+use tokio::{runtime::Handle, sync::mpsc};
+
+use super::volume::wait;
+use crate::{
+    access::exec::{self, Command},
+    api::{
+        client::PODS,
+        objects::{Meta, Pod},
+    },
+    context::Cluster,
+    names,
+    pod::state::Run,
+};
+
+const ROOT: &str = "volume";
+const ROLE: &str = "transfer";
+const POLL: Duration = Duration::from_millis(250);
+const PIECE: usize = 64 * 1024;
+
+/// A Pod that mounts a claim.
+pub(super) struct User {
+    pub(super) metadata: Meta,
+    pub(super) writes: bool,
+    pub(super) may_run: bool,
+    node: String,
+}
+
+/// All Pods of the namespace that mount `claim`, except for a transfer.
+pub(super) fn users(cluster: &Cluster, claim: &str) -> io::Result<Vec<User>> {
+    let selector = format!("{}!={ROLE}", names::ROLE);
+    let (pods, _) = wait(cluster.api.list::<Value>(PODS, &selector))?;
+    let user = |pod: &Value| {
+        let all = |list: &Value| list.as_array().cloned().unwrap_or_default();
+        let mut volumes = all(&pod["spec"]["volumes"]).into_iter();
+        let volume = volumes.find(|it| it["persistentVolumeClaim"]["claimName"] == claim)?;
+        let mut mounts =
+            all(&pod["spec"]["containers"]).into_iter().flat_map(|it| all(&it["volumeMounts"]));
+        let writes = mounts.any(|it| it["name"] == volume["name"] && it["readOnly"] != true);
+        let Pod { metadata, spec, status } = Pod::deserialize(pod).ok()?;
+        let may_run = !matches!(status.phase.as_str(), "Succeeded" | "Failed");
+        Some(User { metadata, writes, may_run, node: spec.node_name })
+    };
+    Ok(pods.iter().filter_map(user).collect())
+}
+
+fn pod_name(claim: &str) -> String {
+    format!("{claim}-{ROLE}")
+}
+
+/// Removes the Pod, also that of a command that was killed.
+pub(super) fn clean_up(cluster: &Cluster, claim: &str) -> io::Result<()> {
+    let begun = Instant::now();
+    while let Some(pod) = wait(cluster.api.get::<Pod>(PODS, &pod_name(claim)))? {
+        if pod.metadata.labels.role != ROLE || begun.elapsed() > cluster.options.schedule_timeout {
+            return Err(io::Error::other(format!(
+                "pod {} is in the way; delete it",
+                pod.metadata.name
+            )));
+        }
+        wait(cluster.api.delete(PODS, &pod.metadata, Some(1)))?;
+        #[expect(clippy::disallowed_methods, reason = "a transfer has its own thread")]
+        thread::sleep(POLL);
+    }
+    Ok(())
+}
+
+/// A Pod with one claim. It is removed when this is dropped.
+pub(super) struct Transfer<'a> {
+    cluster: &'a Arc<Cluster>,
+    claim: String,
+}
+
+impl<'a> Transfer<'a> {
+    pub(super) fn open(cluster: &'a Arc<Cluster>, claim: String) -> io::Result<Self> {
+        clean_up(cluster, &claim)?;
+        // Most claims can be mounted on one node only.
+        let node = users(cluster, &claim)?.into_iter().find(|it| it.may_run).map(|it| it.node);
+        let (name, options) = (pod_name(&claim), &cluster.options);
+        let pod = json!({"metadata": {"name": name, "labels": {names::ROLE: ROLE}}, "spec": {
+            "nodeName": node,
+            "restartPolicy": "Never",
+            "automountServiceAccountToken": false,
+            "shareProcessNamespace": true,
+            "imagePullSecrets": options.pull_secrets.iter().map(|it| json!({"name": it})).collect::<Value>(),
+            "volumes": [{"name": ROOT, "persistentVolumeClaim": {"claimName": claim}}],
+            "containers": [{
+                "name": names::NODE,
+                "image": options.copy_image,
+                "command": ["sleep", "86400"],
+                "volumeMounts": [{"name": ROOT, "mountPath": format!("/{ROOT}")}],
+            }],
+        }});
+        let (transfer, begun) = (Self { cluster, claim }, Instant::now());
+        let mut pod: Pod = wait(cluster.api.create(PODS, &pod))?;
+        while pod.run(names::NODE) != Run::Running {
+            let blocked = pod.blocked(names::NODE).is_some_and(|(_, is_hopeless)| is_hopeless);
+            if blocked || begun.elapsed() > options.schedule_timeout {
+                let why = pod.trouble().unwrap_or_else(|| "it timed out".to_owned());
+                let hint = "the option `copy_image` must name an image with `sh`, `find` and `tar`";
+                return Err(io::Error::other(format!("pod {name} did not start: {why}; {hint}")));
+            }
+            #[expect(clippy::disallowed_methods, reason = "a transfer has its own thread")]
+            thread::sleep(POLL);
+            pod = wait(cluster.pod(&pod.metadata))?
+                .ok_or_else(|| io::Error::other("the pod was deleted"))?;
+        }
+        Ok(transfer)
+    }
+
+    pub(super) fn download(&self, sink: Sink<'_>) -> io::Result<()> {
+        self.run(&format!("tar -c -f - -C / {ROOT}"), |_, output| {
+            read_tar(
+                output,
+                &mut |item, data| sink(&item.below(Path::new(ROOT))?, data),
+                |_device| Ok(()),
+            )
+        })
+    }
+
+    pub(super) fn replace(&self, content: Source<'_>) -> io::Result<()> {
+        // Its messages are held back, because nothing reads them while it is being fed.
+        let script = format!(
+            "errors=$(find /{ROOT} -mindepth 1 -maxdepth 1 -exec rm -rf {{}} + 2>&1 && tar -x -f - -C / 2>&1) || {{ echo \"$errors\" >&2; exit 1; }}"
+        );
+        self.run(&script, |input, _| {
+            let mut tar = tar::Builder::new(BufWriter::with_capacity(PIECE, input));
+            content(&mut |item, data| item.append(&mut tar, Path::new(ROOT), data))?;
+            tar.into_inner()?.flush()
+        })
+    }
+
+    /// Runs `script`, and gives its input and output to `work`.
+    fn run(
+        &self,
+        script: &str,
+        work: impl FnOnce(Input, &mut Output) -> io::Result<()>,
+    ) -> io::Result<()> {
+        let (io, input, pieces) = ExecIo::channels();
+        let (cluster, pod) = (Arc::clone(self.cluster), pod_name(&self.claim));
+        let argv = ["sh", "-c", script].map(str::to_owned);
+        let task = Handle::current().spawn(async move {
+            exec::run(&cluster, &Command { pod: &pod, argv: &argv, env: &[], terminal: None }, io)
+                .await
+        });
+        let mut output = Output { pieces, piece: Cursor::default(), errors: Vec::new() };
+        let worked = work(Input(input), &mut output);
+        if worked.as_ref().is_err_and(|it| it.kind() != io::ErrorKind::BrokenPipe) {
+            output.pieces.close();
+        }
+        io::copy(&mut output, &mut io::sink())?;
+        match Handle::current().block_on(task)?.map_err(io::Error::other)? {
+            ExitStatus::Code(0) | ExitStatus::Unknown => worked,
+            ExitStatus::Code(_) | ExitStatus::Signal(_) => {
+                let why = String::from_utf8_lossy(&output.errors);
+                Err(io::Error::other(format!("`tar` failed in the pod: {:.500}", why.trim())))
+            }
+        }
+    }
+}
+
+impl Drop for Transfer<'_> {
+    fn drop(&mut self) {
+        if let Err(error) = clean_up(self.cluster, &self.claim) {
+            tracing::warn!(pod = pod_name(&self.claim), %error, "cannot remove a pod");
+        }
+    }
+}
+
+struct Input(mpsc::Sender<ExecInput>);
+
+impl Write for Input {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let sent = self.0.blocking_send(ExecInput::Stdin(bytes.to_vec()));
+        sent.map(|()| bytes.len()).map_err(|_closed| io::ErrorKind::BrokenPipe.into())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+struct Output {
+    pieces: mpsc::Receiver<ExecOutput>,
+    piece: Cursor<Vec<u8>>,
+    errors: Vec<u8>,
+}
+
+impl Read for Output {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        loop {
+            let count = self.piece.read(buffer)?;
+            if count > 0 || buffer.is_empty() {
+                return Ok(count);
+            }
+            match self.pieces.blocking_recv() {
+                Some(ExecOutput::Stdout(bytes)) => self.piece = Cursor::new(bytes),
+                Some(ExecOutput::Stderr(bytes)) if self.errors.len() < PIECE => {
+                    self.errors.extend(bytes);
+                }
+                Some(ExecOutput::Stderr(_)) => {}
+                None => return Ok(0),
+            }
+        }
+    }
+}

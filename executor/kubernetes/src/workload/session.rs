@@ -1,0 +1,93 @@
+//! Runs the verify commands, and starts the Pod of a workload.
+
+use std::time::{Duration, Instant};
+
+use executor_plugin::{EffectContext, SessionObservation, SessionSink, StartRequest};
+use reconciler_core::{
+    effect::{Certainty, EffectFailure, FailureClass},
+    observed::{ProviderMetadata, SessionStage},
+    redact::Redacted,
+};
+
+use super::helper;
+use crate::{
+    api::{client::PODS, error::definite, objects::Pod},
+    context::Cluster,
+    lease::{identity::Identity, lifecycle::Lease},
+    names,
+    pod::{
+        manifest::Manifest,
+        remove::{remove, remove_named},
+        state::Run,
+    },
+};
+
+pub(crate) async fn start(
+    cluster: &Cluster,
+    ctx: &EffectContext,
+    start: &StartRequest,
+    sink: SessionSink,
+) -> Result<ProviderMetadata, EffectFailure> {
+    let mut seq = 0;
+    let mut report = |stage, line: Option<&str>| {
+        seq += 1;
+        sink(SessionObservation { seq, stage, line: line.map(Redacted::new) });
+    };
+    let (lease, session) = (Lease::read(cluster, ctx).await?, start.session.to_string());
+    let pod = if let Some(pod) = adopt(cluster, ctx, &lease, &session).await? {
+        pod
+    } else {
+        let request = cluster.images.pin(&start.request).await?;
+        let manifest = Manifest::new(cluster, &lease, &request)?;
+        manifest.prepare().await?;
+        let limit = Instant::now() + start.timeout;
+        for command in &start.request.spec.boot.verify {
+            let program = command.argv.first().map(String::as_str).unwrap_or_default();
+            report(SessionStage::BootChecking, Some(program));
+            let time = Duration::from_millis(command.timeout.get());
+            let time = time.min(limit.saturating_duration_since(Instant::now()));
+            let pod = helper::create(cluster, ctx, &manifest.helper(&command.argv, None)?).await?;
+            let end = helper::finish(cluster, ctx, (&pod.metadata, names::NODE), time).await?;
+            remove_named(cluster, ctx, &pod.metadata.name, Duration::ZERO).await?;
+            let result = end.result(&format!("verify command `{program}`"));
+            result.inspect_err(|it| {
+                report(SessionStage::BootCheckFailed, Some(it.message.as_str()));
+            })?;
+        }
+        let pod: Pod = cluster.api.create_or_get(PODS, &manifest.node(&session)?).await?;
+        Identity::owned(ctx, &pod.metadata)?;
+        pod
+    };
+    report(SessionStage::SwactorStarting, None);
+    let progress = |line: &str| report(SessionStage::SwactorStarting, Some(line));
+    let started = helper::started(cluster, ctx, (&pod.metadata, names::NODE), progress).await;
+    match &started {
+        Ok(()) => report(SessionStage::WaitingForSwactorJoin, None),
+        Err(it) if it.certainty == Certainty::Definite => {
+            report(SessionStage::StartFailed, Some(it.message.as_str()));
+        }
+        Err(_) => {}
+    }
+    started.map(|()| pod.handle())
+}
+
+/// Returns the Pod that this session already has, or one that runs. Removes any other.
+async fn adopt(
+    cluster: &Cluster,
+    ctx: &EffectContext,
+    lease: &Lease,
+    session: &str,
+) -> Result<Option<Pod>, EffectFailure> {
+    if lease.object.deletion_timestamp.is_some() {
+        return Err(definite(FailureClass::NotFound, "the node's ConfigMap is being deleted"));
+    }
+    let Some(pod) = cluster.api.get::<Pod>(PODS, &lease.object.name).await? else {
+        return Ok(None);
+    };
+    Identity::owned(ctx, &pod.metadata)?;
+    let runs = pod.run(names::NODE) == Run::Running && !pod.is_deleted();
+    if runs || pod.metadata.annotations.session == session {
+        return Ok(Some(pod));
+    }
+    remove(cluster, ctx, &pod, Duration::ZERO).await.map(|_| None)
+}

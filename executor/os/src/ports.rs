@@ -1,0 +1,86 @@
+//! Finds and reserves free ports on this machine.
+//!
+//! Ports come from outside the ephemeral range, so no outgoing connection takes one before its node
+//! listens. Between runs, also those of other users, a port is reserved by an abstract Unix socket
+//! named after it. The driver holds one for each lease and the shim another for each running
+//! workload, and the kernel releases them when these processes exit.
+
+use std::{
+    fs,
+    hash::{BuildHasher as _, RandomState},
+    net::{Ipv4Addr, Ipv6Addr, SocketAddr},
+    ops::RangeInclusive,
+    os::fd::OwnedFd,
+};
+
+use rustix::{
+    io::Errno,
+    net::{self, AddressFamily, SocketAddrUnix, SocketFlags, SocketType},
+};
+
+/// The ranges to pick from, in order: above and below the usual ephemeral range, and below
+/// Kubernetes' node ports.
+const RANGES: [RangeInclusive<u16>; 2] = [61_000..=65_535, 10_240..=29_999];
+
+/// Linux's default ephemeral range.
+const EPHEMERAL_DEFAULT: RangeInclusive<u16> = 32_768..=60_999;
+
+/// Reserves a running workload's ports for as long as the returned descriptors are open.
+pub fn hold_for_node(ports: &[u16]) -> Vec<OwnedFd> {
+    ports.iter().filter_map(|port| claim(*port, "node").ok()).collect()
+}
+
+/// Free ports for a program that binds its port at once, and so needs no lasting reservation.
+pub fn free_ports() -> impl Iterator<Item = u16> {
+    candidates().filter(|port| matches!(try_port(*port), Ok(Some(_))))
+}
+
+/// Every port worth trying, from a random start in each range. Ephemeral ports are the last resort.
+pub fn candidates() -> impl Iterator<Item = u16> {
+    let ephemeral = ephemeral_range().unwrap_or(EPHEMERAL_DEFAULT);
+    let rotated = |range: RangeInclusive<u16>| {
+        let len = range.len().max(1);
+        let random = RandomState::new().hash_one(()) >> 32;
+        range.cycle().skip(usize::try_from(random).unwrap_or(0) % len).take(len)
+    };
+    let last_resort = rotated(ephemeral.clone());
+    RANGES
+        .into_iter()
+        .flat_map(rotated)
+        .filter(move |port| !ephemeral.contains(port))
+        .chain(last_resort)
+}
+
+fn ephemeral_range() -> Option<RangeInclusive<u16>> {
+    let text = fs::read_to_string("/proc/sys/net/ipv4/ip_local_port_range").ok()?;
+    let mut bounds = text.split_ascii_whitespace().map(|bound| bound.parse().ok());
+    Some(bounds.next()??..=bounds.next()??)
+}
+
+/// Reserves `port` if no run has reserved it and no socket is bound to it.
+pub fn try_port(port: u16) -> Result<Option<OwnedFd>, Errno> {
+    let reserve = || {
+        let reservation = claim(port, "driver")?;
+        claim(port, "node")?;
+        bound(AddressFamily::INET, &SocketAddr::from((Ipv4Addr::UNSPECIFIED, port)))?;
+        match bound(AddressFamily::INET6, &SocketAddr::from((Ipv6Addr::UNSPECIFIED, port))) {
+            Err(Errno::ADDRINUSE) => Err(Errno::ADDRINUSE),
+            // The machine may have no IPv6.
+            Ok(_) | Err(_) => Ok(reservation),
+        }
+    };
+    match reserve() {
+        Err(Errno::ADDRINUSE) => Ok(None),
+        reserved => reserved.map(Some),
+    }
+}
+
+pub fn claim(port: u16, holder: &str) -> Result<OwnedFd, Errno> {
+    let name = format!("levelhead/port/{port}/{holder}");
+    bound(AddressFamily::UNIX, &SocketAddrUnix::new_abstract_name(name.as_bytes())?)
+}
+
+fn bound(family: AddressFamily, address: &impl net::addr::SocketAddrArg) -> Result<OwnedFd, Errno> {
+    let socket = net::socket_with(family, SocketType::STREAM, SocketFlags::CLOEXEC, None)?;
+    net::bind(&socket, address).map(|()| socket)
+}

@@ -1,0 +1,17 @@
+//! Output files on this machine: rotation, reading across rotations, and the archive of previous
+//! attempts.
+
+mod archive;
+mod reader;
+mod retention;
+pub mod rotate;
+pub(crate) mod times;
+mod writer;
+
+pub use archive::Archive;
+pub use reader::{More, OutputReader};
+pub use retention::{OF_MACHINES, prune_archives, prune_daily_logs};
+pub use rotate::{begins_within_a_line, older, turn_file};
+pub(crate) use times::next_check;
+pub use times::{Stamper, micros, time_entry, times_file};
+pub use writer::{LOG_BYTES_DEFAULT, append, open_log};

@@ -1,0 +1,13 @@
+//! Reads the secrets of nodes, and redacts their values from all text that is stored or shown.
+
+#[doc(hidden)]
+pub mod credential;
+pub mod redact;
+mod shipped;
+mod source;
+mod vault;
+
+pub use redact::{lines::Lines, matcher::Needles};
+pub use shipped::Shipped;
+pub use source::Secret;
+pub use vault::{Missing, SecretEnv, Secrets};

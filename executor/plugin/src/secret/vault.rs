@@ -1,0 +1,289 @@
+//! Remembers the secret values that this process has read, and which groups have secrets it could
+//! not read.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    path::PathBuf,
+    sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard},
+};
+
+use reconciler_core::{
+    desired::{BootSpec, NodeSpec, SecretRef},
+    id::GroupId,
+};
+
+use super::{
+    credential,
+    redact::{lines::Lines, matcher::Needles, stream::Cleaner},
+    shipped::Shipped,
+    source,
+    source::Secret,
+};
+use crate::agent_api::join_token::Grants;
+
+/// Maximum values remembered for redaction. Beyond it, the least recently read is forgotten.
+///
+/// This is enough for years of daily secret rotation.
+const VALUES_MAX: usize = 4_096;
+
+/// The secret environment variables of a workload, by name.
+pub type SecretEnv = BTreeMap<String, Secret>;
+
+/// A secret that could not be read.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Missing {
+    /// The environment variable that it is for.
+    pub variable: String,
+    /// The source of the secret.
+    pub reference: SecretRef,
+    /// The reason.
+    pub why: String,
+}
+
+impl Missing {
+    /// Describes all of them on one line.
+    pub fn summary(all: &[Self]) -> String {
+        all.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")
+    }
+}
+
+impl fmt::Display for Missing {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // Put no colon after the names: redaction would treat the text after `PASSWORD:` as a
+        // value.
+        write!(f, "{} for {} cannot be read ({})", self.reference, self.variable, self.why)
+    }
+}
+
+/// Reads secrets and redacts their values from text. Clones share the same state.
+///
+/// Values stay in memory until the process exits, because output may contain them at any later
+/// time.
+#[derive(Clone, Default)]
+pub struct Secrets(Arc<Shared>);
+
+#[derive(Default)]
+struct Shared {
+    base_dir: PathBuf,
+    known: RwLock<Known>,
+    /// On a host: the secrets that the driver has sent, which are the only ones.
+    shipped: Option<RwLock<BTreeMap<SecretRef, Shipped>>>,
+    /// The issuer of join tokens, once the driver is listening for agents.
+    grants: RwLock<Option<Arc<Grants>>>,
+}
+
+#[derive(Default)]
+struct Known {
+    /// Ordered from least to most recently read.
+    values: Vec<Secret>,
+    needles: Arc<Needles>,
+    /// References that were read successfully at least once. Their value stays known even if the
+    /// source disappears.
+    resolved: BTreeSet<SecretRef>,
+    /// By group: unreadable secrets that an earlier driver may have passed to its nodes.
+    given: BTreeMap<GroupId, BTreeMap<SecretRef, Missing>>,
+}
+
+impl Secrets {
+    /// Creates an empty set. Relative file paths are resolved against `base_dir`.
+    pub fn new(base_dir: PathBuf) -> Self {
+        Self(Arc::new(Shared { base_dir, ..Shared::default() }))
+    }
+
+    /// Reads every secret of `boot`. Their values are redacted from now on, and so are the
+    /// credentials that `boot` spells out.
+    ///
+    /// # Errors
+    ///
+    /// Lists every secret that could not be read.
+    pub fn resolve(&self, boot: &BootSpec) -> Result<SecretEnv, Vec<Missing>> {
+        for literal in credential::literals(boot) {
+            self.remember(&Secret::new(literal.to_owned()));
+        }
+        let mut env = SecretEnv::new();
+        let mut missing = Vec::new();
+        for (variable, reference) in &boot.secret_env {
+            match self.value(reference) {
+                Ok(secret) => {
+                    self.write().resolved.insert(reference.clone());
+                    self.remember(&secret);
+                    env.insert(variable.clone(), secret);
+                }
+                Err(why) => missing.push(Missing {
+                    variable: variable.clone(),
+                    reference: reference.clone(),
+                    why,
+                }),
+            }
+        }
+        if missing.is_empty() { Ok(env) } else { Err(missing) }
+    }
+
+    /// Reads a secret that the driver itself needs, such as the password of its store.
+    ///
+    /// # Errors
+    ///
+    /// Says why it cannot be read.
+    pub fn credential(&self, reference: &SecretRef) -> Result<String, String> {
+        let secret = self.value(reference)?;
+        self.remember(&secret);
+        Ok(secret.expose().to_owned())
+    }
+
+    /// Reads secrets by the paths of the files that will hold them. Unlike a variable, such a file
+    /// keeps the last line ending of its source, which formats such as SSH keys need.
+    #[doc(hidden)]
+    pub fn resolve_files(
+        &self,
+        secret_env: BTreeMap<String, SecretRef>,
+    ) -> Result<SecretEnv, Vec<Missing>> {
+        let boot = BootSpec { secret_env, ..BootSpec::default() };
+        let mut files = self.resolve(&boot)?;
+        for (content, reference) in files.values_mut().zip(boot.secret_env.values()) {
+            if let Some(whole) = self.whole(reference)
+                && whole.starts_with(content.expose())
+            {
+                *content = Secret::new(whole);
+            }
+        }
+        Ok(files)
+    }
+
+    /// Creates an empty set for a host, which knows only what it [receives](Self::receive).
+    #[doc(hidden)]
+    pub fn on_host() -> Self {
+        Self(Arc::new(Shared { shipped: Some(RwLock::default()), ..Shared::default() }))
+    }
+
+    /// Reads the secrets of a node for its host. Their values are redacted from now on.
+    #[doc(hidden)]
+    pub fn ship(&self, spec: &NodeSpec) -> Vec<Shipped> {
+        let files = spec.container().secret_files;
+        let ship = |reference: &SecretRef| {
+            let value = self.value(reference).inspect(|secret| self.remember(secret));
+            let is_file = value.is_ok() && files.values().any(|other| other == reference);
+            let value = value.map(|secret| secret.expose().to_owned());
+            let whole = is_file.then(|| self.whole(reference)).flatten();
+            Shipped { reference: reference.clone(), value, whole }
+        };
+        spec.boot.secret_env.values().chain(files.values()).map(ship).collect()
+    }
+
+    /// Takes the secrets that the driver has sent. Their values are redacted from now on.
+    #[doc(hidden)]
+    pub fn receive(&self, secrets: Vec<Shipped>) {
+        let Some(shipped) = &self.0.shipped else { return };
+        for mut one in secrets {
+            one.value.iter().for_each(|value| self.remember(&Secret::new(value.clone())));
+            let mut all = shipped.write().unwrap_or_else(PoisonError::into_inner);
+            // Another node may use the same secret as a file.
+            one.whole = one.whole.or_else(|| all.remove(&one.reference)?.whole);
+            all.insert(one.reference.clone(), one);
+        }
+    }
+
+    fn received(&self, reference: &SecretRef) -> Option<Shipped> {
+        let all = self.0.shipped.as_ref()?.read().unwrap_or_else(PoisonError::into_inner);
+        all.get(reference).cloned()
+    }
+
+    fn value(&self, reference: &SecretRef) -> Result<Secret, String> {
+        if self.0.shipped.is_none() {
+            return source::read(reference, &self.0.base_dir).map_err(|error| error.to_string());
+        }
+        self.received(reference).ok_or("the driver did not send it")?.value.map(Secret::new)
+    }
+
+    /// The content of a secret's file with its last line ending.
+    fn whole(&self, reference: &SecretRef) -> Option<String> {
+        match (reference, &self.0.shipped) {
+            (_, Some(_)) => self.received(reference)?.whole,
+            (SecretRef::File(path), None) => {
+                source::whole_content(&self.0.base_dir.join(path)).ok()
+            }
+            (SecretRef::Env(_), None) => None,
+        }
+    }
+
+    /// Sets the issuer of join tokens, so that providers can start nodes that have an agent.
+    pub fn open_to_agents(&self, grants: Arc<Grants>) {
+        *self.0.grants.write().unwrap_or_else(PoisonError::into_inner) = Some(grants);
+    }
+
+    /// The issuer of join tokens. `None` until the driver is listening for agents.
+    pub fn grants(&self) -> Option<Arc<Grants>> {
+        self.0.grants.read().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Notes that an earlier driver may have passed the secrets of `boot` to nodes of `group`.
+    ///
+    /// A secret that cannot be read now cannot be redacted either, so the output of those nodes is
+    /// withheld.
+    pub fn were_given(&self, group: &GroupId, boot: &BootSpec) {
+        let Err(missing) = self.resolve(boot) else { return };
+        let mut known = self.write();
+        let given = known.given.entry(group.clone()).or_default();
+        given.extend(missing.into_iter().map(|one| (one.reference.clone(), one)));
+    }
+
+    /// If the output of `group` is withheld, describes the unreadable secrets that are the reason.
+    pub fn withheld(&self, group: &GroupId) -> Option<String> {
+        let known = self.read();
+        let given = known.given.get(group)?;
+        let unknown = given.values().filter(|one| !known.resolved.contains(&one.reference));
+        let unknown: Vec<Missing> = unknown.cloned().collect();
+        (!unknown.is_empty()).then(|| Missing::summary(&unknown))
+    }
+
+    /// Redacts `values` too. Unlike secrets that were read, their number is not limited.
+    pub fn redact_also(&self, values: impl IntoIterator<Item = String>) {
+        let mut known = self.write();
+        known.values.extend(values.into_iter().map(Secret::new));
+        known.needles = Arc::new(Needles::of(known.values.iter().map(Secret::expose)));
+    }
+
+    /// Redacts every known value in `text`.
+    pub fn cleaned(&self, text: &str) -> String {
+        self.needles().cleaned(text)
+    }
+
+    /// Creates a redactor for one output stream, using the values that are known now.
+    pub fn cleaner(&self) -> Lines {
+        Lines::new(Cleaner::new(self.needles()))
+    }
+
+    #[doc(hidden)]
+    pub fn needles(&self) -> Arc<Needles> {
+        Arc::clone(&self.read().needles)
+    }
+
+    fn remember(&self, secret: &Secret) {
+        let mut known = self.write();
+        let before = known.values.iter().position(|value| value == secret);
+        if let Some(at) = before {
+            let value = known.values.remove(at);
+            known.values.push(value);
+            return;
+        }
+        if known.values.len() >= VALUES_MAX {
+            known.values.remove(0);
+        }
+        known.values.push(secret.clone());
+        known.needles = Arc::new(Needles::of(known.values.iter().map(Secret::expose)));
+    }
+
+    fn read(&self) -> RwLockReadGuard<'_, Known> {
+        self.0.known.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn write(&self) -> RwLockWriteGuard<'_, Known> {
+        self.0.known.write().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl fmt::Debug for Secrets {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Secrets").field("values", &self.read().values.len()).finish()
+    }
+}

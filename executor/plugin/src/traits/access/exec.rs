@@ -1,0 +1,76 @@
+//! A command that a person runs inside a node.
+
+use serde::{Deserialize, Serialize};
+use tokio::sync::mpsc;
+
+use super::NodeRef;
+
+/// The size of a terminal, in characters.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TerminalSize {
+    /// The width.
+    pub columns: u16,
+    /// The height.
+    pub rows: u16,
+}
+
+/// A command to run with the environment, user and working directory of a node's workload.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ExecCall {
+    /// The node.
+    pub node: NodeRef,
+    /// The program and its arguments. They reach it unchanged, with no shell or placeholders.
+    pub argv: Vec<String>,
+    /// The size of the terminal to give it, or `None` for pipes.
+    pub terminal: Option<TerminalSize>,
+    /// Variables to add to the node's, such as `TERM`.
+    pub env: Vec<(String, String)>,
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub non_exhaustive: (),
+}
+
+impl ExecCall {
+    /// A command without a terminal.
+    pub const fn new(node: NodeRef, argv: Vec<String>) -> Self {
+        Self { node, argv, terminal: None, env: Vec::new(), non_exhaustive: () }
+    }
+}
+
+/// Input for a running command.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ExecInput {
+    /// Bytes for its standard input.
+    Stdin(Vec<u8>),
+    /// The end of its standard input.
+    CloseStdin,
+    /// A new size for its terminal.
+    Resize(TerminalSize),
+}
+
+/// Output of a running command. With a terminal, all of it is `Stdout`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ExecOutput {
+    /// Bytes from its standard output.
+    Stdout(Vec<u8>),
+    /// Bytes from its standard error.
+    Stderr(Vec<u8>),
+}
+
+/// The provider's ends of a command's streams. Both are bounded, so a slow reader slows the writer.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct ExecIo {
+    /// The input. A closed channel means the same as [`ExecInput::CloseStdin`].
+    pub input: mpsc::Receiver<ExecInput>,
+    /// The output.
+    pub output: mpsc::Sender<ExecOutput>,
+}
+
+impl ExecIo {
+    /// Returns the provider's ends, then the caller's.
+    pub fn channels() -> (Self, mpsc::Sender<ExecInput>, mpsc::Receiver<ExecOutput>) {
+        let ((to_command, input), (output, from_command)) = (mpsc::channel(16), mpsc::channel(16));
+        (Self { input, output }, to_command, from_command)
+    }
+}

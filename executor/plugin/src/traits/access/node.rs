@@ -1,0 +1,42 @@
+//! Names the attempt that a call is about.
+
+use reconciler_core::{
+    effect::NodeRequest,
+    id::Uuid,
+    observed::{Endpoint, LeaseFacts, NodeRecord, ProviderMetadata},
+};
+use serde::{Deserialize, Serialize};
+
+/// One attempt of a slot, with everything that its provider needs to find it.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct NodeRef {
+    /// The attempt and its spec.
+    pub request: NodeRequest,
+    /// Its lease.
+    pub lease: LeaseFacts,
+    /// Its address, if it has one yet.
+    pub endpoint: Option<Endpoint>,
+    /// Its workload, if one was started.
+    pub workload: Option<ProviderMetadata>,
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub non_exhaustive: (),
+}
+
+impl NodeRef {
+    /// An attempt that has a lease and nothing else yet.
+    pub const fn new(request: NodeRequest, lease: LeaseFacts) -> Self {
+        Self { request, lease, endpoint: None, workload: None, non_exhaustive: () }
+    }
+
+    /// The attempt of `record`, or `None` if it has no lease.
+    pub fn of(record: &NodeRecord, run: Uuid) -> Option<Self> {
+        Some(Self {
+            request: record.request(run),
+            lease: record.stage.lease()?.clone(),
+            endpoint: record.stage.endpoint().cloned(),
+            workload: record.stage.workload().cloned(),
+            non_exhaustive: (),
+        })
+    }
+}

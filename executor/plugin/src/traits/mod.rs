@@ -1,0 +1,50 @@
+//! The traits that a provider implements, and the types that they use.
+//!
+//! To add a provider:
+//!
+//! 1. Implement [`ProviderPlugin`], which gets a machine, and [`ProvisionPlugin`], which runs the
+//!    workload on it.
+//! 2. Implement [`ProviderFactory`]. Its `build` joins the two in a [`CompositeProvider`].
+//! 3. Test the result with the conformance suite, `executor::conformance`.
+
+mod access;
+mod backend;
+mod bootstrap;
+mod capabilities;
+mod composite;
+mod context;
+mod data;
+mod factory;
+mod fence_file;
+mod image;
+mod lease;
+mod preflight;
+mod probe;
+mod provider;
+mod resource;
+mod session;
+mod warning;
+
+pub use access::{
+    AccessError, ChunkStart, ExecCall, ExecInput, ExecIo, ExecOutput, FailedProbe, ImageStore,
+    LogChunk, LogRequest, LogSender, NodeRef, Sites, TerminalSize, Tunnels, UsageSample,
+};
+pub use backend::Backend;
+pub use bootstrap::{ProvisionPlugin, WorkloadInspection, WorkloadQuery};
+pub use capabilities::{Capabilities, Fencing, Rate, SiteDecl};
+pub use composite::CompositeProvider;
+pub use context::EffectContext;
+pub use data::{DataStore, SlotData};
+pub use factory::{
+    BuildError, OptionProblem, OutputRequest, OutputSink, ProviderEnv, ProviderFactory,
+    ProviderOptions,
+};
+pub use fence_file::{FENCE_FILE, highest_fence};
+pub use image::{ImageRequest, ImageResponse, ImageWant, PullProgress};
+pub use lease::ProviderPlugin;
+pub use preflight::Preflight;
+pub use probe::{INDIRECT_PORTS, ProbeCall};
+pub use provider::{BoxFuture, Exit, Leased, Provider, Stopped};
+pub use resource::{ResourceCall, ResourceDirectory, ResourceHandler};
+pub use session::{SessionObservation, SessionSink, StartRequest};
+pub use warning::Warning;

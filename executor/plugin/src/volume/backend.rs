@@ -1,0 +1,126 @@
+//! The operations through which a provider holds volumes.
+
+use std::{fmt, io};
+
+use reconciler_core::{
+    desired::{VolumeAccess, VolumeSpec},
+    effect::EffectFailure,
+    id::{Fence, LogicalNodeId, ResourceName, Uuid},
+};
+use serde::{Deserialize, Serialize};
+
+use super::archive::item::{Sink, Source};
+
+/// A volume of a run.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Volume {
+    /// The run.
+    pub run: Uuid,
+    /// Its name in the config file.
+    pub name: ResourceName,
+    /// Its declaration.
+    pub spec: VolumeSpec,
+}
+
+impl Volume {
+    /// Describes a volume.
+    pub const fn new(run: Uuid, name: ResourceName, spec: VolumeSpec) -> Self {
+        Self { run, name, spec }
+    }
+
+    #[doc(hidden)]
+    pub fn is_per_slot(&self) -> bool {
+        self.spec.access == VolumeAccess::PerSlot
+    }
+
+    #[doc(hidden)]
+    pub const fn whole(&self) -> Part<'_> {
+        Part { volume: self, slot: None }
+    }
+
+    /// The part that `slot` mounts.
+    #[doc(hidden)]
+    pub fn part<'a>(&'a self, slot: &'a LogicalNodeId) -> Part<'a> {
+        Part { volume: self, slot: self.is_per_slot().then_some(slot) }
+    }
+}
+
+/// A volume, or one slot's copy of a per-slot volume.
+#[derive(Clone, Copy, Debug)]
+pub struct Part<'a> {
+    pub volume: &'a Volume,
+    pub slot: Option<&'a LogicalNodeId>,
+}
+
+impl fmt::Display for Part<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "volume `{}`", self.volume.name)?;
+        self.slot.map_or(Ok(()), |slot| write!(f, " of {slot}"))
+    }
+}
+
+/// What is at the location of a part.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Found {
+    Absent,
+    /// Something that this run did not create. An external volume is never foreign.
+    Foreign,
+    Present,
+}
+
+/// A node or container that mounts a volume.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct VolumeUser {
+    /// The node's slot, or the name of a container that is not part of the run.
+    pub name: String,
+    /// True if it is a node of the run.
+    pub is_node: bool,
+    /// False if it mounts the volume read-only.
+    pub writes: bool,
+    /// False if it is stopped.
+    pub running: bool,
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub non_exhaustive: (),
+}
+
+/// Stores volumes. All calls block.
+pub trait VolumeBackend: Send + Sync + fmt::Debug {
+    /// Refuses the fence of a driver that has been superseded.
+    fn admit(&self, fence: Fence) -> Result<(), EffectFailure>;
+
+    /// The directory, or the name at the backend.
+    fn location(&self, part: Part<'_>) -> String;
+
+    fn find(&self, part: Part<'_>) -> io::Result<Found>;
+
+    /// The slots that have a copy of a per-slot volume, in order.
+    fn slots(&self, volume: &Volume) -> io::Result<Vec<LogicalNodeId>>;
+
+    fn create(&self, part: Part<'_>) -> io::Result<()>;
+
+    /// Deletes a part that is present.
+    fn delete(&self, part: Part<'_>) -> io::Result<()>;
+
+    /// The space left on the file system of a part, which need not exist. `None` if it cannot be
+    /// measured.
+    fn free_bytes(&self, part: Part<'_>) -> Option<u64>;
+
+    /// The total length of its files, if it can be measured.
+    fn size(&self, part: Part<'_>) -> Option<u64>;
+
+    fn users(&self, part: Part<'_>) -> io::Result<Vec<VolumeUser>>;
+
+    /// Passes the content to `sink`, each directory before its entries.
+    fn export(&self, part: Part<'_>, sink: Sink<'_>) -> io::Result<()>;
+
+    /// Replaces the content in one atomic step. Returns false, having changed nothing, if that is
+    /// not possible for this part.
+    fn swap(&self, _part: Part<'_>, _content: Source<'_>) -> io::Result<bool> {
+        Ok(false)
+    }
+
+    /// Deletes the content and writes new content. A failure may leave any mixture of the two.
+    fn overwrite(&self, part: Part<'_>, content: Source<'_>) -> io::Result<()>;
+}

@@ -1,0 +1,26 @@
+//! Declared volumes: their lifecycle, and snapshots, backups and restores of their content.
+//!
+//! A [`VolumeStore`] applies the same rules to every provider, through the few operations of a
+//! `VolumeBackend`. It works without a driver. The driver and the command line coordinate through
+//! the locks and markers of `state`, so that no node starts on a volume that is being restored.
+//!
+//! Every call blocks. Make it on a blocking thread of a Tokio runtime.
+
+pub mod archive;
+pub mod backend;
+mod copy;
+pub mod error;
+mod remote;
+mod restore;
+mod snapshots;
+mod state;
+mod store;
+
+pub use archive::manifest::Manifest;
+pub use backend::{Volume, VolumeUser};
+pub use error::VolumeError;
+pub use remote::RemoteVolumes;
+pub use restore::Restored;
+pub use snapshots::{SavedCopy, Snapshots};
+pub use state::{Lock, create_private_dir};
+pub use store::{VolumeReport, VolumeStore};

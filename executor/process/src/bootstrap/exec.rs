@@ -1,0 +1,165 @@
+//! Runs a person's command beside a workload, with the same environment, user and limits.
+//!
+//! The shim starts it like a probe, so it kills the command's processes when the command exits or
+//! this process dies. The command also ends with the workload.
+
+use std::{os::fd::OwnedFd, sync::Arc, thread, time::Duration};
+
+use executor_kit::program::LookupError;
+use executor_os::sys::watchable;
+use executor_plugin::{AccessError, ExecCall, ExecIo, ExecOutput};
+use reconciler_core::effect::ExitStatus;
+use rustix::process::{Pid, Signal};
+use tokio::{sync::oneshot, time::timeout};
+
+use super::{
+    prepare::Preparation,
+    streams::{Streams, relay_input, relay_output},
+};
+use crate::{
+    context::{ProcessContext, owned_by},
+    error::Problem,
+    os::{
+        exit_status::{deadline_in, send, send_to_group, wait},
+        identity::{Liveness, liveness},
+    },
+    shim::Spawned,
+};
+
+/// The time between the request to end and SIGKILL.
+const GRACE: Duration = Duration::from_secs(2);
+
+/// A command that was started. Dropping this kills it.
+struct Command {
+    /// `None` if it has already exited.
+    process: Option<(Pid, OwnedFd)>,
+    ended: oneshot::Receiver<Result<ExitStatus, Problem>>,
+}
+
+/// The reason why a command did not start.
+enum NotStarted {
+    /// The program is at fault. A shell would exit with this code.
+    Program(i32, String),
+    Node(Problem),
+}
+
+impl From<Problem> for NotStarted {
+    fn from(problem: Problem) -> Self {
+        Self::Node(problem)
+    }
+}
+
+/// Runs `call` to its end.
+pub(crate) async fn run(
+    provider: &Arc<ProcessContext>,
+    call: &ExecCall,
+    io: ExecIo,
+) -> Result<ExitStatus, AccessError> {
+    let failed = |problem: Problem| AccessError::Failed(problem.message());
+    let (provider, call) = (Arc::clone(provider), call.clone());
+    let started = tokio::task::spawn_blocking(move || start(&provider, &call)).await;
+    let (mut command, streams, workload) = match started.map_err(AccessError::failed)? {
+        Ok(started) => started,
+        Err(NotStarted::Node(problem)) => return Err(failed(problem)),
+        Err(NotStarted::Program(code, why)) => {
+            let text = format!("levelhead: {why}\n");
+            drop(io.output.send(ExecOutput::Stderr(text.into_bytes())).await);
+            return Ok(ExitStatus::Code(code));
+        }
+    };
+    let workload = watchable(Arc::new(workload));
+    let workload = workload.map_err(|_fd| AccessError::failed("cannot watch the workload"))?;
+    let (stdin, outputs) = streams.into_async().map_err(AccessError::failed)?;
+    let ExecIo { input, output, .. } = io;
+    let (exited, has_exited) = tokio::sync::watch::channel(false);
+    let supervise = async {
+        let ended = tokio::select! {
+            ended = &mut command.ended => ended,
+            () = output.closed() => command.end().await,
+            _ = workload.readable() => command.end().await,
+            never = relay_input(stdin, input) => match never {},
+        };
+        exited.send_replace(true);
+        ended
+    };
+    let (ended, ()) = tokio::join!(supervise, relay_output(outputs, &output, has_exited));
+    ended.unwrap_or(Err(Problem::Crashed)).map_err(failed)
+}
+
+/// Starts the command. Also returns a pidfd of the workload.
+fn start(
+    provider: &ProcessContext,
+    call: &ExecCall,
+) -> Result<(Command, Streams, OwnedFd), NotStarted> {
+    let request = &call.node.request;
+    let dir = provider.dir(&request.slot, request.attempt);
+    let owner = owned_by(&dir, request.run, &request.slot, request.attempt)?;
+    let owner = owner.ok_or_else(|| Problem::NoLease(dir.path().to_owned()))?;
+    let workload = dir.started()?.map(|it| liveness(&it.process, owner.attempt)).transpose()?;
+    let Some(Liveness::Running(workload)) = workload else {
+        return Err(Problem::Workload("its workload is not running".to_owned()).into());
+    };
+    let preparation = Preparation::new(provider, &dir, &owner, &request.spec)?;
+    let name = call.argv.first().map_or("", String::as_str);
+    let program = preparation.find_from_workdir(name).map_err(|error| {
+        let code = if matches!(error, LookupError::NotExecutable(_)) { 126 } else { 127 };
+        NotStarted::Program(code, error.to_string())
+    })?;
+    let mut launch = preparation.exec(&program, call)?;
+    let (streams, child_ends) =
+        Streams::open(call.terminal).map_err(Problem::io("open", "the command's streams"))?;
+    launch.streams = Some(child_ends.paths());
+    let spawned = match provider.shim.start_exec((&dir, owner.attempt), launch) {
+        Err(Problem::Workload(why)) => return Err(NotStarted::Program(126, why)),
+        spawned => spawned?,
+    };
+    drop(child_ends);
+    let process = match liveness(&spawned.process, owner.attempt)? {
+        Liveness::Running(fd) => spawned.process.pid().map(|pid| (pid, fd)),
+        Liveness::Gone => None,
+    };
+    // A shell may stay open for days, so it does not take a thread of the blocking pool.
+    let (sender, ended) = oneshot::channel();
+    let waiter = thread::Builder::new().name("exec".to_owned());
+    let waiter = waiter.spawn(move || drop(sender.send(wait_for_exit(spawned))));
+    waiter.map_err(Problem::io("wait for", program))?;
+    Ok((Command { process, ended }, streams, workload))
+}
+
+fn wait_for_exit(mut spawned: Spawned) -> Result<ExitStatus, Problem> {
+    loop {
+        if let Some(ended) = spawned.wait(deadline_in(Duration::MAX))? {
+            return Ok(ended.status);
+        }
+    }
+}
+
+impl Command {
+    /// Asks the command to end, and kills it if it does not. Interactive shells ignore SIGTERM.
+    async fn end(&mut self) -> Result<Result<ExitStatus, Problem>, oneshot::error::RecvError> {
+        if let Some((pid, fd)) = &self.process
+            && wait(fd, deadline_in(Duration::ZERO)).is_ok_and(|exited| !exited)
+        {
+            for signal in [Signal::TERM, Signal::HUP, Signal::CONT] {
+                drop(send_to_group(*pid, signal));
+            }
+        }
+        if let Ok(ended) = timeout(GRACE, &mut self.ended).await {
+            return ended;
+        }
+        self.kill();
+        (&mut self.ended).await
+    }
+
+    fn kill(&self) {
+        if let Some((pid, fd)) = &self.process {
+            drop(send(*pid, fd, Signal::KILL));
+        }
+    }
+}
+
+impl Drop for Command {
+    fn drop(&mut self) {
+        self.kill();
+    }
+}

@@ -1,0 +1,155 @@
+//! The pipes or the terminal of a person's command, and the relays to its caller.
+
+use std::{
+    convert::Infallible,
+    fs::File,
+    io,
+    os::fd::{AsRawFd as _, OwnedFd},
+    path::PathBuf,
+    time::Duration,
+};
+
+use executor_plugin::{ExecInput, ExecOutput, TerminalSize};
+use rustix::{
+    pty::{OpenptFlags, grantpt, ioctl_tiocgptpeer, openpt, unlockpt},
+    stdio,
+    termios::{Winsize, isatty, tcsetwinsize},
+};
+use tokio::{
+    io::{AsyncReadExt as _, AsyncWriteExt as _},
+    net::unix::pipe::{Receiver, Sender},
+    sync::{mpsc, watch},
+};
+
+use crate::os::user::Credentials;
+
+/// The most bytes in one piece of output.
+const PIECE: usize = 64 * 1_024;
+/// How long a stream of a command that has exited may stay silent. A process that escaped the kill
+/// could keep it open forever.
+const LINGER: Duration = Duration::from_millis(500);
+
+/// This process's ends of a command's streams.
+pub(super) struct Streams {
+    stdin: OwnedFd,
+    stdout: OwnedFd,
+    /// A terminal has none.
+    stderr: Option<OwnedFd>,
+}
+
+/// The command's ends, which must stay open until it has started.
+pub(super) struct ChildEnds([OwnedFd; 3]);
+
+/// Standard output, and standard error unless there is a terminal.
+type Outputs = (Receiver, Option<Receiver>);
+
+impl Streams {
+    pub(super) fn open(terminal: Option<TerminalSize>) -> io::Result<(Self, ChildEnds)> {
+        let Some(size) = terminal else {
+            let (input, output, errors) = (io::pipe()?, io::pipe()?, io::pipe()?);
+            let (stdin, stdout, stderr) = (input.1.into(), output.0.into(), Some(errors.0.into()));
+            let child = ChildEnds([input.0.into(), output.1.into(), errors.1.into()]);
+            return Ok((Self { stdin, stdout, stderr }, child));
+        };
+        let flags = OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC;
+        let master = openpt(flags)?;
+        grantpt(&master)?;
+        unlockpt(&master)?;
+        tcsetwinsize(&master, winsize(size))?;
+        let peer = ioctl_tiocgptpeer(&master, flags)?;
+        let child = ChildEnds([peer.try_clone()?, peer.try_clone()?, peer]);
+        Ok((Self { stdin: master.try_clone()?, stdout: master, stderr: None }, child))
+    }
+
+    pub(super) fn into_async(self) -> io::Result<(Sender, Outputs)> {
+        for fd in [&self.stdin, &self.stdout].into_iter().chain(&self.stderr) {
+            rustix::io::ioctl_fionbio(fd, true)?;
+        }
+        let stdout = Receiver::from_owned_fd_unchecked(self.stdout)?;
+        let stderr = self.stderr.map(Receiver::from_owned_fd_unchecked).transpose()?;
+        Ok((Sender::from_owned_fd_unchecked(self.stdin)?, (stdout, stderr)))
+    }
+}
+
+impl ChildEnds {
+    /// The paths at which another process of this user opens them.
+    pub(super) fn paths(&self) -> [PathBuf; 3] {
+        let pid = std::process::id();
+        self.0.each_ref().map(|fd| format!("/proc/{pid}/fd/{}", fd.as_raw_fd()).into())
+    }
+}
+
+/// Makes `paths` the standard streams of the calling process, which leads a new session.
+pub(crate) fn adopt(paths: &[PathBuf; 3], user: Option<&Credentials>) -> io::Result<()> {
+    let [input, output, errors] = paths;
+    let is_terminal = isatty(File::open(input)?);
+    let open = |path, is_input: bool| {
+        let (reads, writes) = (is_input || is_terminal, !is_input || is_terminal);
+        let file = File::options().read(reads).write(writes).open(path)?;
+        // Otherwise the user could not open `/dev/stdout`.
+        user.map(|user| std::os::unix::fs::fchown(&file, Some(user.uid), None)).transpose()?;
+        io::Result::Ok(file)
+    };
+    stdio::dup2_stdin(open(input, true)?)?;
+    stdio::dup2_stdout(open(output, false)?)?;
+    stdio::dup2_stderr(open(errors, false)?)?;
+    if is_terminal {
+        rustix::process::ioctl_tiocsctty(stdio::stdin())?;
+    }
+    Ok(())
+}
+
+const fn winsize(size: TerminalSize) -> Winsize {
+    Winsize { ws_row: size.rows, ws_col: size.columns, ws_xpixel: 0, ws_ypixel: 0 }
+}
+
+/// Passes input to the command. Input that it no longer reads is dropped.
+pub(super) async fn relay_input(
+    mut stdin: Sender,
+    mut input: mpsc::Receiver<ExecInput>,
+) -> Infallible {
+    loop {
+        match input.recv().await {
+            Some(ExecInput::Stdin(bytes)) => drop(stdin.write_all(&bytes).await),
+            Some(ExecInput::Resize(size)) => {
+                tcsetwinsize(&stdin, winsize(size)).unwrap_or_default();
+            }
+            Some(ExecInput::CloseStdin) | None => break,
+        }
+    }
+    if isatty(&stdin) {
+        // A terminal cannot be half closed, so type Ctrl-D.
+        drop(stdin.write_all(b"\x04").await);
+    }
+    drop(stdin);
+    while input.recv().await.is_some() {}
+    std::future::pending().await
+}
+
+/// Passes all output on, until the streams end.
+pub(super) async fn relay_output(
+    (stdout, stderr): Outputs,
+    output: &mpsc::Sender<ExecOutput>,
+    has_exited: watch::Receiver<bool>,
+) {
+    let relay = async |stream: Option<Receiver>, wrap: fn(Vec<u8>) -> ExecOutput| {
+        let Some(mut stream) = stream else { return };
+        let mut has_exited = has_exited.clone();
+        loop {
+            let mut piece = Vec::with_capacity(PIECE);
+            let lingered = async {
+                drop(has_exited.wait_for(|exited| *exited).await);
+                tokio::time::sleep(LINGER).await;
+            };
+            let read = tokio::select! {
+                biased;
+                read = stream.read_buf(&mut piece) => read,
+                () = lingered => return,
+            };
+            if !matches!(read, Ok(1..)) || output.send(wrap(piece)).await.is_err() {
+                return;
+            }
+        }
+    };
+    tokio::join!(relay(Some(stdout), ExecOutput::Stdout), relay(stderr, ExecOutput::Stderr));
+}

@@ -1,0 +1,131 @@
+//! Builds process providers.
+//!
+//! The only option is `log_max_bytes`, the size at which a log file is rotated (default 10 MiB).
+
+use std::{path::PathBuf, sync::Arc};
+
+use executor_kit::{
+    options::{OptionReader, reject_invalid},
+    template::uses_data,
+};
+use executor_plugin::{
+    BuildError, Capabilities, DataStore, OptionProblem, Provider, ProviderEnv, ProviderFactory,
+    ProviderOptions, output::LOG_BYTES_DEFAULT, volume::VolumeStore,
+};
+use reconciler_core::{
+    desired::RunNodeGroupSpec,
+    id::{LogicalNodeId, Uuid},
+};
+
+use super::{
+    data::Store, plugin::capabilities, provider::ProcessProvider, tree::Quota, volume::Directories,
+};
+
+/// Builds providers of kind `process`.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ProcessFactory;
+
+impl ProviderFactory for ProcessFactory {
+    fn kind(&self) -> &'static str {
+        "process"
+    }
+
+    fn is_machine_local(&self, _options: &ProviderOptions, _env: &ProviderEnv) -> bool {
+        true
+    }
+
+    fn allows_unlimited_retries(&self, _options: &ProviderOptions) -> bool {
+        true
+    }
+
+    fn capabilities(&self, _options: &ProviderOptions) -> Capabilities {
+        capabilities()
+    }
+
+    fn validate(&self, options: &ProviderOptions) -> Vec<OptionProblem> {
+        read(options).1
+    }
+
+    fn validate_group(
+        &self,
+        _options: &ProviderOptions,
+        group: &RunNodeGroupSpec,
+        _loopback: bool,
+    ) -> Vec<OptionProblem> {
+        let shape = &group.spec.shape;
+        let problem = |key: &str, message, hint| OptionProblem {
+            key: format!("shape.{key}"),
+            message,
+            hint: Some(hint),
+        };
+        let unsupported = [("disk", shape.disk_gib), ("gpus", shape.gpus)]
+            .into_iter()
+            .filter(|(_, amount)| amount.is_some())
+            .map(|(key, _)| {
+                let message = format!("the `process` provider does not support `{key}`");
+                problem(
+                    key,
+                    message,
+                    format!("remove `{key}`, or choose a provider that supports it"),
+                )
+            });
+        let unenforced = Quota::find(shape).err().filter(|_| group.count > 0).map(|why| {
+            let key = if shape.memory_mib.is_some() { "memory" } else { "cpus" };
+            let hint =
+                "remove `memory` and `cpus`, or run as root or under `systemd-run --user --scope`";
+            problem(key, format!("its limits cannot be enforced: {why}"), hint.to_owned())
+        });
+        unsupported.chain(unenforced).collect()
+    }
+
+    fn log_paths(&self, env: &ProviderEnv, slot: &LogicalNodeId) -> Vec<PathBuf> {
+        ProcessProvider::log_paths(&env.state_dir, slot)
+    }
+
+    fn keeps_data(&self, group: &RunNodeGroupSpec) -> bool {
+        group.spec.boot.workdir.is_none() || uses_data(&group.spec.boot)
+    }
+
+    fn limits_output(&self) -> bool {
+        true
+    }
+
+    fn has_volumes(&self) -> bool {
+        true
+    }
+
+    fn volume_store(
+        &self,
+        _options: &ProviderOptions,
+        env: &ProviderEnv,
+    ) -> Result<Option<VolumeStore>, BuildError> {
+        Ok(Some(VolumeStore::new(Arc::new(Directories::new(env)), &env.state_dir)))
+    }
+
+    fn data_store(
+        &self,
+        _options: &ProviderOptions,
+        env: &ProviderEnv,
+        _run: Uuid,
+    ) -> Result<Option<Box<dyn DataStore>>, BuildError> {
+        Ok(Some(Box::new(Store(env.state_dir.clone()))))
+    }
+
+    fn build(
+        &self,
+        options: &ProviderOptions,
+        env: &ProviderEnv,
+    ) -> Result<Arc<dyn Provider>, BuildError> {
+        let log_max_bytes = reject_invalid(read(options))?;
+        Ok(Arc::new(ProcessProvider::new(env.clone(), log_max_bytes)))
+    }
+}
+
+/// Reads `log_max_bytes`, which is the only option.
+fn read(options: &ProviderOptions) -> (u64, Vec<OptionProblem>) {
+    let mut reader = OptionReader::new(options);
+    let log_max_bytes = reader.log_max_bytes().unwrap_or(LOG_BYTES_DEFAULT);
+    let mut problems = reader.finish(&["log_max_bytes"], |key| key);
+    problems.sort_by(|a, b| a.key.cmp(&b.key));
+    (log_max_bytes, problems)
+}

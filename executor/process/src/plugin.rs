@@ -1,0 +1,306 @@
+//! Implements the two plugin traits for local processes.
+//!
+//! Every call touches the file system or waits, so it runs on a blocking thread. A call that has
+//! started runs to completion even if its caller stops waiting, so no effect is left half done.
+
+use std::{sync::Arc, time::Duration};
+
+use executor_os::identity::Process;
+use executor_plugin::{
+    AccessError, BoxFuture, Capabilities, EffectContext, ExecCall, ExecIo, Exit, Fencing, Leased,
+    NodeRef, ProbeCall, ProviderEnv, ProviderPlugin, ProvisionPlugin, ResourceDirectory,
+    ResourceHandler, SessionSink, StartRequest, Stopped, UsageSample,
+};
+use reconciler_core::{
+    effect::{EffectFailure, ExitStatus, HookRun, Inspection, Listing, NodeRequest},
+    id::{AttemptId, Fence, LogicalNodeId, ResourceKind, Uuid},
+    observed::{Endpoint, LeaseFacts, ProbeAnswer, ProviderMetadata},
+    redact::Redacted,
+};
+use tokio::sync::oneshot;
+
+use super::{
+    bootstrap::{exec, hook, probe, session, stop, watch::watch},
+    context::ProcessContext,
+    error::Problem,
+    lease::{inspect, lifecycle},
+    logs::{archive, files},
+};
+
+/// Exits are watched, so a listing only finds changes that nothing reported.
+const LISTING_PERIOD: Duration = Duration::from_mins(1);
+
+/// Creates lease directories and runs processes in them.
+#[derive(Debug)]
+pub(super) struct ProcessPlugin {
+    provider: Arc<ProcessContext>,
+}
+
+pub(super) const fn capabilities() -> Capabilities {
+    Capabilities {
+        kind: "process",
+        version: 1,
+        fencing: Fencing::Enforced,
+        visibility: Duration::ZERO,
+        listing_period: LISTING_PERIOD,
+        rate: None,
+        images: false,
+        resources: true,
+        hooks: true,
+        probes: true,
+        agents: true,
+        secrets: true,
+        mounts: Vec::new(),
+    }
+}
+
+impl ProcessPlugin {
+    pub(super) fn new(env: ProviderEnv, log_max_bytes: u64) -> Self {
+        Self { provider: Arc::new(ProcessContext::new(env, log_max_bytes)) }
+    }
+
+    /// Runs an effect that may wait for a workload or a command, on a thread of its own.
+    fn effect<'a, T: Send + 'static>(
+        &self,
+        job: impl FnOnce(&ProcessContext) -> Result<T, EffectFailure> + Send + 'static,
+    ) -> BoxFuture<'a, Result<T, EffectFailure>> {
+        Box::pin(effect_result(on_blocking_thread(&self.provider, job)))
+    }
+
+    /// Runs an effect that never waits on a small pool, so that many at once do not compete for the
+    /// CPU.
+    fn quick_effect<'a, T: Send + 'static>(
+        &self,
+        job: impl FnOnce(&ProcessContext) -> Result<T, EffectFailure> + Send + 'static,
+    ) -> BoxFuture<'a, Result<T, EffectFailure>> {
+        let (provider, (sender, result)) = (Arc::clone(&self.provider), oneshot::channel());
+        self.provider.effect_pool.run(move || drop(sender.send(job(&provider))));
+        Box::pin(effect_result(result))
+    }
+}
+
+/// Awaits an effect. One that panicked may have been partly applied.
+async fn effect_result<T>(
+    result: oneshot::Receiver<Result<T, EffectFailure>>,
+) -> Result<T, EffectFailure> {
+    result.await.unwrap_or_else(|_| Err(Problem::Crashed.ambiguous()))
+}
+
+fn on_blocking_thread<T: Send + 'static>(
+    provider: &Arc<ProcessContext>,
+    job: impl FnOnce(&ProcessContext) -> T + Send + 'static,
+) -> oneshot::Receiver<T> {
+    let provider = Arc::clone(provider);
+    let (sender, result) = oneshot::channel();
+    drop(tokio::task::spawn_blocking(move || {
+        // The caller may have stopped waiting.
+        drop(sender.send(job(&provider)));
+    }));
+    result
+}
+
+impl ProviderPlugin for ProcessPlugin {
+    fn is_cheap_to_inspect(&self) -> bool {
+        true
+    }
+
+    fn capabilities(&self) -> Capabilities {
+        capabilities()
+    }
+
+    fn resource_handler(&self, kind: ResourceKind) -> Option<&dyn ResourceHandler> {
+        (kind == ResourceKind::Volume).then_some(&self.provider.volumes)
+    }
+
+    fn set_resources(&self, resources: ResourceDirectory) {
+        self.provider.volumes.set_records(&resources);
+    }
+
+    fn recognizes(&self, lease: &LeaseFacts) -> bool {
+        super::lease::files::parse_lease_name(lease.id.as_str()).is_some()
+    }
+
+    fn create_lease<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        request: &'a NodeRequest,
+    ) -> BoxFuture<'a, Result<Leased, EffectFailure>> {
+        let (ctx, request) = (ctx.clone(), request.clone());
+        self.quick_effect(move |provider| lifecycle::create(provider, &ctx, &request))
+    }
+
+    fn lookup_endpoint<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        _lease: &'a LeaseFacts,
+    ) -> BoxFuture<'a, Result<Option<Endpoint>, EffectFailure>> {
+        let ctx = ctx.clone();
+        self.quick_effect(move |provider| {
+            let (dir, owner) = provider.owned(&ctx).map_err(|problem| problem.definite())?;
+            match owner {
+                Some(owner) => Ok(Some(owner.endpoint())),
+                None => Err(Problem::NoLease(dir.path().to_owned()).definite()),
+            }
+        })
+    }
+
+    fn list_owned(&self, run: Uuid) -> BoxFuture<'_, Listing> {
+        let result =
+            on_blocking_thread(&self.provider, move |provider| inspect::list(provider, run));
+        Box::pin(async move { result.await.unwrap_or_else(|_| Listing::Unknown(crashed())) })
+    }
+
+    fn inspect<'a>(
+        &'a self,
+        run: Uuid,
+        slot: &'a LogicalNodeId,
+        attempt: AttemptId,
+        lease: Option<&'a LeaseFacts>,
+    ) -> BoxFuture<'a, Inspection> {
+        // This process destroyed the lease, so there is no need to read the disk.
+        if self.provider.has_released(attempt.uuid) {
+            return Box::pin(std::future::ready(Inspection::Absent));
+        }
+        let (slot, leased) = (slot.clone(), lease.is_some());
+        let job = move |provider: &ProcessContext| {
+            inspect::inspect(provider, run, &slot, attempt, leased)
+        };
+        let result = on_blocking_thread(&self.provider, job);
+        Box::pin(
+            async move { result.await.unwrap_or_else(|_| Inspection::Unknown { why: crashed() }) },
+        )
+    }
+
+    fn destroy_lease<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        _lease: &'a LeaseFacts,
+    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
+        let (is_over, ctx) = (self.provider.attempt_lock(ctx.attempt.uuid).is_over(), ctx.clone());
+        let job = move |provider: &ProcessContext| lifecycle::destroy(provider, &ctx);
+        if is_over { self.quick_effect(job) } else { self.effect(job) }
+    }
+
+    fn promote_data(&self, slot: &LogicalNodeId, attempt: AttemptId) {
+        self.provider.data.promote(slot, attempt.uuid);
+    }
+
+    fn close(&self) -> BoxFuture<'_, ()> {
+        let swept = on_blocking_thread(&self.provider, |provider| provider.sweeper.sweep());
+        // If this panics, the next listing removes what is left.
+        Box::pin(async move { swept.await.unwrap_or_default() })
+    }
+}
+
+impl ProvisionPlugin for ProcessPlugin {
+    fn start_workload<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        start: &'a StartRequest,
+        sink: SessionSink,
+    ) -> BoxFuture<'a, Result<ProviderMetadata, EffectFailure>> {
+        let (ctx, start) = (ctx.clone(), start.clone());
+        let verifies = !start.request.spec.boot.verify.is_empty();
+        let job = move |provider: &ProcessContext| session::start(provider, &ctx, &start, &sink);
+        if verifies { self.effect(job) } else { self.quick_effect(job) }
+    }
+
+    fn stop_workload<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        _lease: &'a LeaseFacts,
+        workload: &'a ProviderMetadata,
+        grace: Duration,
+    ) -> BoxFuture<'a, Result<Stopped, EffectFailure>> {
+        let (ctx, known) = (ctx.clone(), Process::from_handle(workload));
+        self.effect(move |provider| stop::cancel(provider, &ctx, known.as_ref(), grace))
+    }
+
+    fn complete_bootstrap<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        _lease: &'a LeaseFacts,
+        _workload: &'a ProviderMetadata,
+    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
+        let ctx = ctx.clone();
+        self.quick_effect(move |provider| session::complete(provider, &ctx))
+    }
+
+    fn run_hook<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        run: &'a HookRun,
+    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
+        let (ctx, run) = (ctx.clone(), run.clone());
+        self.effect(move |provider| hook::run(provider, &ctx, &run))
+    }
+
+    fn usage<'a>(
+        &'a self,
+        nodes: &'a [NodeRef],
+    ) -> BoxFuture<'a, Result<Vec<Option<UsageSample>>, AccessError>> {
+        let nodes = nodes.to_vec();
+        let result = on_blocking_thread(&self.provider, move |provider| {
+            super::tree::usage(provider, &nodes).map_err(|problem| problem.message())
+        });
+        Box::pin(async move {
+            result.await.unwrap_or_else(|_| Err(crashed())).map_err(AccessError::Failed)
+        })
+    }
+
+    fn exec<'a>(
+        &'a self,
+        call: &'a ExecCall,
+        io: ExecIo,
+    ) -> BoxFuture<'a, Result<ExitStatus, AccessError>> {
+        Box::pin(exec::run(&self.provider, call, io))
+    }
+
+    fn probe<'a>(&'a self, call: &'a ProbeCall) -> BoxFuture<'a, ProbeAnswer> {
+        let call = call.clone();
+        let result =
+            on_blocking_thread(&self.provider, move |provider| probe::run(provider, &call));
+        Box::pin(async move { result.await.unwrap_or_else(|_| ProbeAnswer::Unknown(crashed())) })
+    }
+
+    fn remove_logs(&self, slot: &LogicalNodeId, fence: Fence) {
+        let admitted = self.provider.admit(fence);
+        if let Err(problem) = admitted.and_then(|()| archive::forget(&self.provider, slot)) {
+            tracing::warn!(problem = %problem.message(), "cannot remove the output of previous attempts");
+        }
+    }
+
+    fn logs<'a>(
+        &'a self,
+        request: &'a executor_plugin::LogRequest,
+        sink: executor_plugin::LogSender,
+    ) -> BoxFuture<'a, Result<(), executor_plugin::AccessError>> {
+        let state_dir = &self.provider.env.state_dir;
+        let list = || files::log_paths(state_dir, &request.slot);
+        Box::pin(
+            async move { executor_plugin::logs::send_files(state_dir, list, request, &sink).await },
+        )
+    }
+
+    fn log_tail<'a>(&'a self, lease: &'a LeaseFacts) -> BoxFuture<'a, Redacted> {
+        let lease = lease.id.clone();
+        let result = on_blocking_thread(&self.provider, move |provider| {
+            let dir = provider.leased(lease.as_str());
+            dir.map(|dir| files::tail(&dir, &provider.env.secrets)).unwrap_or_default()
+        });
+        Box::pin(async move { result.await.unwrap_or_default() })
+    }
+
+    fn watch(
+        &self,
+        lease: &LeaseFacts,
+        workload: &ProviderMetadata,
+    ) -> Option<BoxFuture<'static, Exit>> {
+        let watched = watch(&self.provider, lease, workload)?;
+        Some(Box::pin(watched))
+    }
+}
+
+fn crashed() -> Redacted {
+    Problem::Crashed.message()
+}

@@ -1,0 +1,143 @@
+//! The public type of the process provider.
+
+use std::{
+    collections::BTreeSet,
+    net::IpAddr,
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Duration,
+};
+
+use executor_plugin::{
+    AccessError, Backend, BoxFuture, Capabilities, CompositeProvider, EffectContext, ExecCall,
+    ExecIo, Exit, ImageRequest, ImageResponse, Leased, LogRequest, LogSender, NodeRef, ProbeCall,
+    Provider, ProviderEnv, ResourceDirectory, ResourceHandler, SessionSink, StartRequest, Stopped,
+    UsageSample, Warning,
+};
+use reconciler_core::{
+    desired::NodeSpec,
+    effect::{EffectFailure, ExitStatus, HookRun, Inspection, Listing, NodeRequest},
+    id::{AttemptId, Fence, LogicalNodeId, ResourceKind, RevisionDigest, Uuid},
+    observed::{Endpoint, LeaseFacts, ProbeAnswer, ProviderMetadata},
+    redact::Redacted,
+};
+use tokio::sync::Notify;
+
+use super::{logs::files, plugin::ProcessPlugin};
+
+/// Runs nodes as local processes, each in its own session so that it survives the driver.
+#[derive(Debug)]
+pub struct ProcessProvider(CompositeProvider<ProcessPlugin, ProcessPlugin>);
+
+impl ProcessProvider {
+    /// Creates a provider. Nothing is written to disk before the first lease.
+    pub fn new(env: ProviderEnv, log_max_bytes: u64) -> Self {
+        let plugin = Arc::new(ProcessPlugin::new(env, log_max_bytes));
+        Self(CompositeProvider::new(Arc::clone(&plugin), plugin))
+    }
+
+    /// Returns the log files of a slot, oldest attempt first. Works without a running provider.
+    pub fn log_paths(state_dir: &Path, slot: &LogicalNodeId) -> Vec<PathBuf> {
+        files::log_paths(state_dir, slot)
+    }
+}
+
+/// Implements each method by calling the same method of `self.0`.
+macro_rules! delegate {
+    ($(
+        fn $name:ident $(<$lt:lifetime>)? (&$($self_lt:lifetime)? self $(, $arg:ident: $ty:ty)*)
+        $(-> $ret:ty)?;
+    )*) => {$(
+        fn $name $(<$lt>)? (&$($self_lt)? self $(, $arg: $ty)*) $(-> $ret)? {
+            self.0.$name($($arg),*)
+        }
+    )*};
+}
+
+#[deny(clippy::missing_trait_methods, reason = "a default would bypass the plugins")]
+impl Provider for ProcessProvider {
+    delegate! {
+        fn capabilities(&self) -> &Capabilities;
+        fn is_cheap_to_inspect(&self) -> bool;
+        fn backend(&self) -> Option<&dyn Backend>;
+        fn recognizes(&self, lease: &LeaseFacts) -> bool;
+        fn image<'a>(&'a self, request: &'a ImageRequest) -> BoxFuture<'a, ImageResponse>;
+        fn image_store(&self) -> Option<&dyn executor_plugin::ImageStore>;
+        fn image_digests<'a>(
+            &'a self, image: &'a str, id: Option<&'a str>
+        ) -> BoxFuture<'a, Result<Vec<String>, EffectFailure>>;
+        fn confirm_sites(&self, force: bool) -> std::io::Result<Vec<String>>;
+        fn pulls(&self) -> Vec<executor_plugin::PullProgress>;
+        fn retain_images(&self, run: Uuid, in_use: &BTreeSet<RevisionDigest>);
+        fn warnings(&self, run: Uuid) -> BoxFuture<'_, Option<Vec<Warning>>>;
+        fn warnings_stale(&self) -> Option<Arc<Notify>>;
+        fn create_lease<'a>(
+            &'a self, ctx: &'a EffectContext, request: &'a NodeRequest
+        ) -> BoxFuture<'a, Result<Leased, EffectFailure>>;
+        fn lookup_endpoint<'a>(
+            &'a self, ctx: &'a EffectContext, lease: &'a LeaseFacts
+        ) -> BoxFuture<'a, Result<Option<Endpoint>, EffectFailure>>;
+        fn list_owned(&self, run: Uuid) -> BoxFuture<'_, Listing>;
+        fn inspect<'a>(
+            &'a self,
+            run: Uuid,
+            slot: &'a LogicalNodeId,
+            attempt: AttemptId,
+            lease: Option<&'a LeaseFacts>
+        ) -> BoxFuture<'a, Inspection>;
+        fn destroy_lease<'a>(
+            &'a self, ctx: &'a EffectContext, lease: &'a LeaseFacts
+        ) -> BoxFuture<'a, Result<(), EffectFailure>>;
+        fn start_bootstrap<'a>(
+            &'a self, ctx: &'a EffectContext, start: &'a StartRequest, sink: SessionSink
+        ) -> BoxFuture<'a, Result<ProviderMetadata, EffectFailure>>;
+        fn cancel_bootstrap<'a>(
+            &'a self,
+            ctx: &'a EffectContext,
+            lease: &'a LeaseFacts,
+            workload: &'a ProviderMetadata,
+            grace: Duration
+        ) -> BoxFuture<'a, Result<(), EffectFailure>>;
+        fn stop_workload<'a>(
+            &'a self,
+            ctx: &'a EffectContext,
+            lease: &'a LeaseFacts,
+            workload: &'a ProviderMetadata,
+            grace: Duration
+        ) -> BoxFuture<'a, Result<Stopped, EffectFailure>>;
+        fn complete_bootstrap<'a>(
+            &'a self, ctx: &'a EffectContext, lease: &'a LeaseFacts, workload: &'a ProviderMetadata
+        ) -> BoxFuture<'a, Result<(), EffectFailure>>;
+        fn run_hook<'a>(
+            &'a self, ctx: &'a EffectContext, run: &'a HookRun
+        ) -> BoxFuture<'a, Result<(), EffectFailure>>;
+        fn probe<'a>(&'a self, call: &'a ProbeCall) -> BoxFuture<'a, ProbeAnswer>;
+        fn host_address<'a>(
+            &'a self, spec: &'a NodeSpec
+        ) -> BoxFuture<'a, Result<IpAddr, EffectFailure>>;
+        fn relay(&self) -> Option<Duration>;
+        fn port_address<'a>(
+            &'a self, lease: &'a LeaseFacts, endpoint: &'a Endpoint, port: u16
+        ) -> BoxFuture<'a, Result<(String, u16), Redacted>>;
+        fn last_lines<'a>(&'a self, lease: &'a LeaseFacts) -> BoxFuture<'a, Redacted>;
+        fn watch(
+            &self, lease: &LeaseFacts, workload: &ProviderMetadata
+        ) -> Option<BoxFuture<'static, Exit>>;
+        fn logs<'a>(
+            &'a self, request: &'a LogRequest, sink: LogSender
+        ) -> BoxFuture<'a, Result<(), AccessError>>;
+        fn exec<'a>(
+            &'a self, call: &'a ExecCall, io: ExecIo
+        ) -> BoxFuture<'a, Result<ExitStatus, AccessError>>;
+        fn usage<'a>(
+            &'a self, nodes: &'a [NodeRef]
+        ) -> BoxFuture<'a, Result<Vec<Option<UsageSample>>, AccessError>>;
+        fn sites(&self) -> Option<&dyn executor_plugin::Sites>;
+        fn tunnels(&self) -> Option<&dyn executor_plugin::Tunnels>;
+        fn forget(&self, slot: &LogicalNodeId, fence: Fence);
+        fn serves(&self, slot: &LogicalNodeId, attempt: AttemptId);
+        fn resource_handler(&self, kind: ResourceKind) -> Option<&dyn ResourceHandler>;
+        fn set_resources(&self, resources: ResourceDirectory);
+        fn close(&self) -> BoxFuture<'_, ()>;
+    }
+}

@@ -1,0 +1,256 @@
+//! The shim's event loop. It has one thread, and its working directory is the provider's directory.
+
+use std::{
+    collections::BTreeMap,
+    fs,
+    io::{self, Read as _},
+    os::{
+        fd::{AsFd, OwnedFd},
+        unix::{
+            fs::MetadataExt as _,
+            net::{UnixListener, UnixStream},
+        },
+    },
+    path::PathBuf,
+    time::Duration,
+};
+
+use executor_os::{
+    fd_limit,
+    sys::{self, SingleThread},
+    tag::Role,
+};
+use rustix::{
+    buffer::spare_capacity,
+    event::{Timespec, epoll},
+    io::Errno,
+    net::sockopt::socket_peercred,
+    process::{self, Signal},
+};
+
+use super::{
+    protocol::{NAME, Reply, Request, SOCKET, VERSION, send},
+    start::Child,
+    stream::Stream,
+};
+use crate::tree::Cgroup;
+
+/// Identifies a descriptor in the event loop. Ids are never reused.
+pub(crate) type Id = u64;
+
+const LISTENER: Id = 0;
+const SIGCHLD: Id = 1;
+/// The default capacity of a pipe.
+const BUFFER_LEN: usize = 64 * 1024;
+/// How soon the removal of a cgroup that was still in use is retried.
+const CGROUP_RETRY: Timespec = Timespec { tv_sec: 1, tv_nsec: 0 };
+
+/// A connection from a driver.
+struct Client {
+    socket: UnixStream,
+    input: Vec<u8>,
+    /// The lease of a `Sync` request that is not answered yet.
+    syncs: Option<String>,
+    monitors: bool,
+}
+
+/// The state of the shim.
+pub(crate) struct Server {
+    pub(super) thread: SingleThread,
+    /// The directory in which cgroups are created; `None` once that has proved impossible.
+    pub(super) cgroups_in: Option<PathBuf>,
+    /// The processes that it started, by process id.
+    pub(super) children: BTreeMap<i32, Child>,
+    /// The children that have not executed their program yet, by the id of their error pipe.
+    pub(super) starting: BTreeMap<Id, i32>,
+    pub(super) streams: BTreeMap<Id, Stream>,
+    /// Port reservations, which last as long as the stream with the same id.
+    pub(super) ports: BTreeMap<Id, Vec<OwnedFd>>,
+    /// Cgroups that outlived their main process.
+    pub(super) stale_cgroups: Vec<Cgroup>,
+    /// True while the orphans of a finished command are being killed.
+    pub(super) is_sweeping: bool,
+    pub(super) buffer: Vec<u8>,
+    clients: BTreeMap<Id, Client>,
+    epoll: OwnedFd,
+    last_id: Id,
+}
+
+/// Runs the shim until it has nothing left to do. Standard input is its listening socket.
+pub(crate) fn serve(thread: SingleThread, recover: bool) -> io::Result<()> {
+    sys::close_inherited(&thread)?;
+    // With all signals blocked, only SIGKILL ends the shim before its nodes.
+    let sigchld = sys::block_signals()?;
+    process::setsid()?;
+    process::set_child_subreaper(Some(process::getpid()))?;
+    drop(fs::write("/proc/self/comm", NAME));
+    fd_limit::raise_own_limit();
+    let listener = UnixListener::from(rustix::stdio::stdin().try_clone_to_owned()?);
+    listener.set_nonblocking(true)?;
+    let socket_inode = || fs::symlink_metadata(SOCKET).map(|facts| facts.ino()).ok();
+    let own_socket = socket_inode();
+    let mut server = Server::new(thread)?;
+    server.register_as(&listener, LISTENER)?;
+    server.register_as(&sigchld, SIGCHLD)?;
+    if recover {
+        server.recover();
+    }
+    server.run(&listener, &sigchld)?;
+    if socket_inode() == own_socket {
+        drop(fs::remove_file(SOCKET));
+    }
+    Ok(())
+}
+
+impl Server {
+    fn new(thread: SingleThread) -> io::Result<Self> {
+        Ok(Self {
+            thread,
+            cgroups_in: Cgroup::own_dir(),
+            children: BTreeMap::new(),
+            starting: BTreeMap::new(),
+            streams: BTreeMap::new(),
+            ports: BTreeMap::new(),
+            stale_cgroups: Vec::new(),
+            is_sweeping: false,
+            buffer: vec![0; BUFFER_LEN],
+            clients: BTreeMap::new(),
+            epoll: epoll::create(epoll::CreateFlags::CLOEXEC)?,
+            last_id: SIGCHLD,
+        })
+    }
+
+    fn run(&mut self, listener: &UnixListener, sigchld: &OwnedFd) -> io::Result<()> {
+        let mut events = Vec::with_capacity(256);
+        self.accept(listener);
+        while !self.is_idle() {
+            let timeout = (!self.stale_cgroups.is_empty()).then_some(&CGROUP_RETRY);
+            match epoll::wait(&self.epoll, spare_capacity(&mut events), timeout) {
+                Ok(0) => self.remove_stale_cgroups(),
+                Ok(_) | Err(Errno::INTR) => {}
+                Err(error) => return Err(error.into()),
+            }
+            let mut must_reap = false;
+            for event in events.drain(..) {
+                match event.data.u64() {
+                    LISTENER => self.accept(listener),
+                    SIGCHLD => must_reap = rustix::io::read(sigchld, &mut [0; 128]).is_ok(),
+                    id if self.streams.contains_key(&id) => self.copy(id),
+                    id if self.starting.contains_key(&id) => self.finish_start(id),
+                    id => self.read(id),
+                }
+            }
+            if must_reap || self.clients.values().any(|client| client.syncs.is_some()) {
+                self.reap();
+                self.answer_syncs();
+            }
+        }
+        self.remove_stale_cgroups();
+        Ok(())
+    }
+
+    fn is_idle(&self) -> bool {
+        let options = process::WaitIdOptions::EXITED
+            | process::WaitIdOptions::NOHANG
+            | process::WaitIdOptions::NOWAIT;
+        self.children.is_empty()
+            && self.streams.is_empty()
+            && self.clients.values().all(|client| client.monitors)
+            && matches!(process::waitid(process::WaitId::All, options), Err(Errno::CHILD))
+    }
+
+    /// Adds a descriptor to the event loop.
+    pub(super) fn register(&mut self, fd: impl AsFd) -> io::Result<Id> {
+        self.last_id += 1;
+        self.register_as(fd, self.last_id).map(|()| self.last_id)
+    }
+
+    fn register_as(&self, fd: impl AsFd, id: Id) -> io::Result<()> {
+        Ok(epoll::add(&self.epoll, fd, epoll::EventData::new_u64(id), epoll::EventFlags::IN)?)
+    }
+
+    /// Closing is not enough to remove a descriptor from the loop while a forked child has a copy
+    /// of it.
+    pub(super) fn close(&self, fd: impl AsFd) {
+        epoll::delete(&self.epoll, &fd).unwrap_or_default();
+    }
+
+    fn copy(&mut self, id: Id) {
+        let is_over = self.streams.get(&id).is_some_and(|it| it.copy(&mut self.buffer).is_none());
+        if is_over && let Some(stream) = self.streams.remove(&id) {
+            self.ports.remove(&id);
+            self.close(stream);
+        }
+    }
+
+    fn accept(&mut self, listener: &UnixListener) {
+        loop {
+            match listener.accept() {
+                Ok((socket, _)) => drop(self.greet(socket)),
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => return,
+                // Out of descriptors. The listener stays readable, so the loop would spin without a
+                // pause.
+                Err(_) => return std::thread::park_timeout(Duration::from_millis(10)),
+            }
+        }
+    }
+
+    fn greet(&mut self, socket: UnixStream) -> io::Result<()> {
+        let peer = socket_peercred(&socket)?.uid;
+        if peer != process::geteuid() && !peer.is_root() {
+            return Err(io::ErrorKind::PermissionDenied.into());
+        }
+        socket.set_nonblocking(true)?;
+        send(&socket, &Reply::Hello { version: VERSION })?;
+        let id = self.register(&socket)?;
+        self.clients.insert(id, Client { socket, input: Vec::new(), syncs: None, monitors: false });
+        Ok(())
+    }
+
+    /// Reads from a client. The request of a driver that has died since is dropped.
+    fn read(&mut self, id: Id) {
+        let Some(client) = self.clients.get_mut(&id) else { return };
+        let read = client.socket.read_to_end(&mut client.input);
+        if !read.is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock) {
+            return self.disconnect(id);
+        }
+        if !client.input.ends_with(b"\n") {
+            return;
+        }
+        match serde_json::from_slice(&std::mem::take(&mut client.input)) {
+            Ok(Request::Start(start)) => self.start(id, &start),
+            Ok(Request::Sync { lease }) => client.syncs = Some(lease),
+            Ok(Request::Monitor) => client.monitors = true,
+            Err(_) => self.disconnect(id),
+        }
+    }
+
+    fn disconnect(&mut self, id: Id) {
+        if let Some(client) = self.clients.remove(&id) {
+            self.close(client.socket);
+        }
+        // Nobody will enforce the timeout of a probe whose driver is gone, or read its result.
+        let is_probe =
+            |child: &&Child| child.client == id && matches!(child.tag.role(), Role::Probe(_));
+        if let Some(probe) = self.children.values().find(is_probe) {
+            process::kill_process(probe.pid, Signal::KILL).unwrap_or_default();
+        }
+    }
+
+    /// Sends a reply, unless the client is gone.
+    pub(super) fn reply(&self, id: Id, reply: &Reply) {
+        if let Some(client) = self.clients.get(&id) {
+            drop(send(&client.socket, reply));
+        }
+    }
+
+    fn answer_syncs(&mut self) {
+        let starting = || self.starting.values().filter_map(|pid| self.children.get(pid));
+        for client in self.clients.values_mut() {
+            let is_settled = |lease: &mut String| starting().all(|child| child.lease != *lease);
+            if client.syncs.take_if(is_settled).is_some() {
+                drop(send(&client.socket, &Reply::Synced));
+            }
+        }
+    }
+}

@@ -1,0 +1,101 @@
+//! A snapshot of all processes, with the markers that tie them to a lease.
+//!
+//! Reading `/proc` takes time in proportion to the number of processes. When a fleet stops, one
+//! snapshot therefore serves every caller that asked before it was started.
+
+use std::{
+    fs,
+    path::PathBuf,
+    sync::{Arc, Mutex},
+    time::{Duration, Instant},
+};
+
+use executor_os::{
+    identity::{Stat, processes, stat},
+    tag::Tag,
+};
+use executor_plugin::mutex::locked;
+use rustix::process::{Pid, getpid};
+
+use crate::{
+    error::Problem,
+    os::identity::{EnvMarkers, settled_environment},
+};
+
+/// How long a snapshot waits in all for processes that are in the middle of `execve`.
+const EXECVE_WAIT_MAX: Duration = Duration::from_secs(1);
+
+/// One live process.
+#[derive(Debug)]
+pub(crate) struct Entry {
+    pub(super) pid: Pid,
+    pub(super) stat: Stat,
+    pub(super) tag: Option<Tag>,
+    pub(super) markers: EnvMarkers,
+    /// The log files that are its standard output or error. Only nodes of release 0.1 write to them
+    /// directly.
+    pub(super) logs: Vec<PathBuf>,
+}
+
+/// The live processes at one moment, without this one.
+#[derive(Debug)]
+pub(crate) struct Snapshot {
+    started_at: Instant,
+    pub(super) entries: Vec<Entry>,
+}
+
+/// Caches the last snapshot.
+#[derive(Debug, Default)]
+pub(crate) struct ProcessTable(Mutex<Option<Arc<Snapshot>>>);
+
+impl ProcessTable {
+    /// A snapshot that was started at `moment` or later.
+    pub(super) fn since(&self, moment: Instant) -> Result<Arc<Snapshot>, Problem> {
+        let mut last = locked(&self.0);
+        if let Some(known) = last.as_ref().filter(|known| known.started_at >= moment) {
+            return Ok(Arc::clone(known));
+        }
+        let taken = Arc::new(Snapshot::read()?);
+        *last = Some(Arc::clone(&taken));
+        Ok(taken)
+    }
+}
+
+impl Snapshot {
+    fn read() -> Result<Self, Problem> {
+        let started_at = Instant::now();
+        let mut entries = Vec::new();
+        for pid in processes()? {
+            let pid = pid?;
+            // A process that cannot be inspected (`hidepid`) belongs to another user.
+            let stat = match stat(pid) {
+                Err(problem) if problem.is_denied() => None,
+                stat => stat?,
+            };
+            let Some(stat) = stat.filter(|stat| !stat.dead && pid != getpid()) else { continue };
+            let env = settled_environment(pid, started_at + EXECVE_WAIT_MAX)?;
+            let markers = EnvMarkers::of(&env.unwrap_or_default());
+            let file = |fd| fs::read_link(format!("/proc/{}/fd/{fd}", pid.as_raw_nonzero())).ok();
+            let is_log =
+                |path: &PathBuf| path.ends_with("stdout.log") || path.ends_with("stderr.log");
+            let logs = [1, 2].into_iter().filter_map(file).filter(is_log).collect();
+            entries.push(Entry { pid, stat, tag: Tag::of(pid), markers, logs });
+        }
+        Ok(Self { started_at, entries })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_snapshot_is_shared_only_with_earlier_callers() {
+        let process_table = ProcessTable::default();
+        let early = Instant::now();
+        let first = process_table.since(early).unwrap();
+        assert!(Arc::ptr_eq(&first, &process_table.since(early).unwrap()));
+        let later = Instant::now();
+        assert!(!Arc::ptr_eq(&first, &process_table.since(later).unwrap()));
+    }
+}

@@ -1,0 +1,103 @@
+//! Gives a process its volumes, and finds the processes that have one.
+
+use std::{
+    collections::BTreeMap,
+    fs,
+    path::{Path, PathBuf},
+};
+
+use executor_kit::{template::VolumePaths, volumes};
+use executor_plugin::volume::{Lock, VolumeUser, backend::Part, error::if_found};
+use reconciler_core::{
+    desired::NodeSpec,
+    id::{LogicalNodeId, Uuid},
+};
+
+use crate::{
+    context::ProcessContext,
+    data::runs_as_other_user,
+    error::Problem,
+    lease::{
+        files::{LeaseDir, lease_name},
+        owners::owners,
+    },
+    os::identity::{Liveness, liveness},
+    tree::{ProcessTable, Tree},
+};
+
+/// The file of a lease that says, for each of its volumes, whether it writes to it.
+const MOUNTS_FILE: &str = "volumes.json";
+
+/// The volumes of a process that is being started. No restore begins until this is dropped.
+#[derive(Default)]
+pub(crate) struct Attached {
+    pub(crate) paths: VolumePaths,
+    /// The directories that belong to the node's user: all but the external ones.
+    pub(crate) owned: Vec<PathBuf>,
+    _locks: Vec<Lock>,
+}
+
+/// Checks the volumes of a node and returns their paths. `lease` is `None` before it is created.
+pub(crate) fn attach(
+    provider: &ProcessContext,
+    (run, slot): (Uuid, &LogicalNodeId),
+    spec: &NodeSpec,
+    lease: Option<&LeaseDir>,
+) -> Result<Attached, Problem> {
+    let mounted = provider.volumes.mounted(run, spec)?;
+    if mounted.is_empty() {
+        return Ok(Attached::default());
+    }
+    if runs_as_other_user(spec) {
+        mounted.iter().try_for_each(|(_, volume)| provider.directories.expose(volume))?;
+    }
+    let locks = volumes::attach(&provider.volumes.store, &mounted, slot, lease.is_none())?;
+    let (mut paths, mut owned) = (VolumePaths::new(), Vec::new());
+    for (mount, volume) in &mounted {
+        let path = provider.directories.path(volume.part(slot));
+        let path = fs::canonicalize(&path).map_err(Problem::io("find", path))?;
+        paths.insert(mount.name.to_string(), path.to_string_lossy().into_owned());
+        owned.extend((!volume.spec.external).then_some(path));
+    }
+    if let Some(lease) = lease.filter(|lease| !lease.file(MOUNTS_FILE).exists()) {
+        let writes: BTreeMap<_, _> =
+            mounted.iter().map(|(it, _)| (&it.name, !it.read_only)).collect();
+        // A probe may overlap the lease's destruction, so this must not create its directory.
+        let next = lease.file("volumes.next");
+        serde_json::to_vec(&writes)
+            .map_err(Into::into)
+            .and_then(|json| fs::write(&next, json))
+            .and_then(|()| fs::rename(&next, lease.file(MOUNTS_FILE)))
+            .map_err(Problem::io("write", lease.file(MOUNTS_FILE)))?;
+    }
+    Ok(Attached { paths, owned, _locks: locks })
+}
+
+/// The nodes that were given `part`. A node runs while any of its processes does, hooks included.
+pub(super) fn users(state_dir: &Path, part: Part<'_>) -> Result<Vec<VolumeUser>, Problem> {
+    let (leases, table) = (owners(state_dir)?, ProcessTable::default());
+    if let Some(unreadable) = leases.bad.into_iter().next() {
+        return Err(Problem::Invalid(unreadable));
+    }
+    let mut users = Vec::new();
+    for owner in leases.readable.iter().filter(|it| part.slot.is_none_or(|slot| *slot == it.slot)) {
+        let dir = LeaseDir::new(state_dir.join(lease_name(&owner.slot, owner.ordinal)));
+        let read = || Ok(serde_json::from_slice(&fs::read(dir.file(MOUNTS_FILE))?)?);
+        let mounts: Option<BTreeMap<String, bool>> =
+            if_found(read()).map_err(Problem::io("read", dir.file(MOUNTS_FILE)))?;
+        let Some(writes) = mounts.and_then(|mut it| it.remove(part.volume.name.as_str())) else {
+            continue;
+        };
+        let workload = dir.started()?.map(|it| liveness(&it.process, owner.attempt)).transpose()?;
+        let running = matches!(workload, Some(Liveness::Running(_)))
+            || !Tree::new(&table, &dir, owner.attempt, None).members()?.is_empty();
+        users.push(VolumeUser {
+            name: owner.slot.to_string(),
+            is_node: true,
+            writes,
+            running,
+            non_exhaustive: (),
+        });
+    }
+    Ok(users)
+}

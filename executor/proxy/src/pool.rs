@@ -1,0 +1,217 @@
+//! Picks a node for each connection in turn, and counts the connections that a drain waits for.
+
+use std::{
+    collections::BTreeMap,
+    io,
+    sync::{
+        Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak,
+        atomic::{AtomicBool, AtomicUsize, Ordering},
+    },
+    time::Duration,
+};
+
+use executor_kit::probe::Target;
+use reconciler_core::id::Uuid;
+use tokio::{
+    net::TcpStream,
+    sync::Notify,
+    time::{Instant, sleep, timeout},
+};
+
+use super::{
+    log::log,
+    protocol::{Route, Table},
+};
+
+/// How long a node may take to accept a connection. It allows one retransmission.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long other nodes are preferred to one that refused a connection.
+const AVOID_FOR: Duration = Duration::from_millis(500);
+/// The first and the longest pause while no node accepts a connection.
+const PAUSES: (Duration, Duration) = (Duration::from_millis(5), Duration::from_millis(100));
+/// How often a drain checks for open connections.
+const DRAIN_POLL: Duration = Duration::from_millis(10);
+
+/// A node that is or was in the table.
+pub(super) struct Node {
+    route: Route,
+    target: Target,
+    /// The connections that a drain waits for.
+    holds: AtomicUsize,
+    /// When it left the table. If it returns, it is a new `Node`.
+    retired_at: OnceLock<Instant>,
+    pub(super) retired: Notify,
+    /// False until a connection is known to get past the node's relay, and again after a refusal.
+    proven: AtomicBool,
+    /// When it last refused a connection, unless it has accepted one since.
+    refused_at: Mutex<Option<Instant>>,
+}
+
+/// A connection's claim on a node. A drain waits for it while it is active.
+pub(super) struct Hold {
+    pub(super) node: Arc<Node>,
+    is_active: bool,
+}
+
+#[derive(Default)]
+struct Nodes {
+    serving: Vec<Arc<Node>>,
+    /// Nodes that left the table and may still have connections.
+    retired: Vec<Weak<Node>>,
+    next: usize,
+    wait: Duration,
+}
+
+/// The nodes of the service.
+#[derive(Default)]
+pub(super) struct Pool(Mutex<Nodes>);
+
+fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Pool {
+    /// Sends new connections to the nodes of `table` only.
+    pub(super) fn replace(&self, table: &Table) {
+        let mut nodes = locked(&self.0);
+        let mut old: BTreeMap<_, _> =
+            nodes.serving.drain(..).map(|it| (key(&it.route), it)).collect();
+        let before = old.len();
+        let keep_or_add = |route| old.remove(&key(route)).unwrap_or_else(|| Node::new(route));
+        nodes.serving = table.nodes.iter().map(keep_or_add).collect();
+        nodes.wait = Duration::from_millis(table.wait_ms);
+        let has_changed = !old.is_empty() || before != table.nodes.len();
+        nodes.retired.retain(|node| node.strong_count() > 0);
+        for node in old.into_values() {
+            node.retired_at.get_or_init(Instant::now);
+            node.retired.notify_waiters();
+            nodes.retired.push(Arc::downgrade(&node));
+        }
+        drop(nodes);
+        if has_changed {
+            log(format_args!("nodes in the table: {}", table.nodes.len()));
+        }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        locked(&self.0).serving.is_empty()
+    }
+
+    /// Waits until the retired nodes of `attempt`, or all of them, have no active connection or
+    /// have been retired for `limit`.
+    pub(super) async fn drained(&self, attempt: Option<Uuid>, limit: Duration) {
+        let mut nodes: Vec<_> = locked(&self.0).retired.iter().filter_map(Weak::upgrade).collect();
+        nodes.retain(|node| attempt.is_none_or(|attempt| attempt == node.route.attempt));
+        for node in nodes {
+            let open = || node.holds.load(Ordering::SeqCst);
+            while open() > 0 && node.retired_at.get().is_some_and(|at| at.elapsed() < limit) {
+                sleep(DRAIN_POLL).await;
+            }
+            log(format_args!("{} is drained; connections left: {}", node.route.name, open()));
+        }
+    }
+
+    /// Connects to the next node that accepts. Returns `None` if none does within the table's wait.
+    pub(super) async fn connect(&self) -> Option<(TcpStream, Hold)> {
+        let (began, mut pause) = (Instant::now(), PAUSES.0);
+        loop {
+            let count = locked(&self.0).serving.len();
+            for _ in 0..count {
+                let Some(hold) = self.pick() else { break };
+                match hold.node.connect().await {
+                    Ok(stream) => return Some((stream, hold)),
+                    Err(error) => hold.node.note_refusal(&error),
+                }
+                if began.elapsed() > locked(&self.0).wait.max(CONNECT_TIMEOUT * 2) {
+                    return None;
+                }
+            }
+            if began.elapsed() >= locked(&self.0).wait {
+                return None;
+            }
+            sleep(pause).await;
+            pause = (pause * 2).min(PAUSES.1);
+        }
+    }
+
+    /// The hold is taken under the lock, so a drain that follows a new table sees it.
+    fn pick(&self) -> Option<Hold> {
+        let mut nodes = locked(&self.0);
+        let count = nodes.serving.len();
+        let first = nodes.next.checked_rem(count)?;
+        let is_healthy = |at: &usize| {
+            locked(&nodes.serving[*at].refused_at).is_none_or(|at| at.elapsed() >= AVOID_FOR)
+        };
+        let at = (first..count).chain(0..first).find(is_healthy).unwrap_or(first);
+        nodes.next = at + 1;
+        let mut hold = Hold { node: Arc::clone(&nodes.serving[at]), is_active: false };
+        hold.set_active(true);
+        Some(hold)
+    }
+}
+
+fn key(route: &Route) -> (Uuid, String, u16) {
+    (route.attempt, route.host.clone(), route.port)
+}
+
+impl Node {
+    fn new(route: &Route) -> Arc<Self> {
+        Arc::new(Self {
+            route: route.clone(),
+            target: Target::either_loopback(&route.host, route.port),
+            holds: AtomicUsize::new(0),
+            retired_at: OnceLock::new(),
+            retired: Notify::new(),
+            proven: AtomicBool::new(route.probed),
+            refused_at: Mutex::new(None),
+        })
+    }
+
+    pub(super) fn is_retired(&self) -> bool {
+        self.retired_at.get().is_some()
+    }
+
+    pub(super) const fn has_relay(&self) -> bool {
+        self.route.relay_ms.is_some()
+    }
+
+    /// Prefers other nodes for a while.
+    pub(super) fn note_refusal(&self, error: &io::Error) {
+        self.proven.store(false, Ordering::Relaxed);
+        if locked(&self.refused_at).replace(Instant::now()).is_none() {
+            log(format_args!("cannot connect to {} at {}: {error}", self.route.name, self.target));
+        }
+    }
+
+    async fn connect(&self) -> io::Result<TcpStream> {
+        let (stream, _) = timeout(CONNECT_TIMEOUT, self.target.connect()).await??;
+        // A relay accepts even if nothing listens behind it, and then closes the connection. Until
+        // it has had the time to do so, the client's bytes are held back, so that none is lost.
+        if let Some(relay) = self.route.relay_ms.filter(|_| !self.proven.load(Ordering::Relaxed)) {
+            let peeked = timeout(Duration::from_millis(relay), stream.peek(&mut [0])).await;
+            if matches!(peeked, Ok(Ok(0) | Err(_))) {
+                return Err(io::Error::other("nothing listens behind the published port"));
+            }
+            self.proven.store(true, Ordering::Relaxed);
+        }
+        *locked(&self.refused_at) = None;
+        stream.set_nodelay(true)?;
+        Ok(stream)
+    }
+}
+
+impl Hold {
+    pub(super) fn set_active(&mut self, is_active: bool) {
+        match (std::mem::replace(&mut self.is_active, is_active), is_active) {
+            (false, true) => self.node.holds.fetch_add(1, Ordering::SeqCst),
+            (true, false) => self.node.holds.fetch_sub(1, Ordering::SeqCst),
+            (true, true) | (false, false) => 0,
+        };
+    }
+}
+
+impl Drop for Hold {
+    fn drop(&mut self) {
+        self.set_active(false);
+    }
+}

@@ -1,0 +1,108 @@
+//! The process on an SSH host that accepts the connections of nodes for a tunnel to the driver's
+//! machine.
+//!
+//! It keeps their address valid across SSH connections. sshd cannot: it holds the port of a dead
+//! connection until TCP gives up, and by default listens only where containers cannot reach it.
+//!
+//! Its directory has a lock, the address, a socket for each SSH connection and a link to the current
+//! one. It exits when the directory is removed.
+
+use std::{
+    fs::{self, File},
+    io,
+    net::{SocketAddr, TcpListener},
+    os::{
+        fd::{AsFd as _, OwnedFd},
+        unix::{
+            fs::{FileTypeExt as _, MetadataExt as _, symlink},
+            process::CommandExt as _,
+        },
+    },
+    path::Path,
+    process::{Command, Stdio},
+    time::Duration,
+};
+
+use executor_os::{fd_limit, ports::free_ports};
+use tokio::{
+    io::copy_bidirectional,
+    net::{TcpStream, UnixStream},
+    time::{interval, sleep, timeout},
+};
+
+const CURRENT: &str = "current";
+/// How long a connection waits for a tunnel that is being reopened.
+const WAIT_MAX: Duration = Duration::from_secs(10);
+const PAUSE: Duration = Duration::from_millis(100);
+
+/// Points the relay in `dir` to `socket`, starts it unless it runs, and returns its address.
+///
+/// A port of 0 in `listen` means any. The relay is this program with the single argument `relay`.
+///
+/// # Errors
+/// Fails if the directory cannot be written or the address is taken.
+pub fn start(dir: &Path, listen: SocketAddr, socket: &str) -> io::Result<SocketAddr> {
+    fs::create_dir_all(dir)?;
+    for entry in fs::read_dir(dir)?.flatten() {
+        if entry.file_type()?.is_socket() && entry.file_name() != socket {
+            fs::remove_file(entry.path())?;
+        }
+    }
+    let next = dir.join(format!("{CURRENT}.{}", std::process::id()));
+    symlink(socket, &next)?;
+    fs::rename(next, dir.join(CURRENT))?;
+    let (lock, saved) = (File::create(dir.join("lock"))?, dir.join("address"));
+    if lock.try_lock().is_err() {
+        return fs::read_to_string(saved)?.parse().map_err(io::Error::other);
+    }
+    let listener = match listen.port() {
+        0 => TcpListener::bind((listen.ip(), free_ports().next().unwrap_or(0)))?,
+        _ => TcpListener::bind(listen)?,
+    };
+    let address = listener.local_addr()?;
+    fs::write(saved, address.to_string())?;
+    let mut relay = Command::new("/proc/self/exe");
+    relay.arg0("levelhead").arg("relay").current_dir(dir).process_group(0);
+    relay.stdin(OwnedFd::from(listener)).stdout(lock).stderr(Stdio::null()).spawn()?;
+    Ok(address)
+}
+
+/// Runs the relay that [`start`] has started, with the listener as its standard input and the lock
+/// as its standard output.
+///
+/// # Errors
+/// Fails if it was started in another way.
+pub async fn serve() -> io::Result<()> {
+    fd_limit::raise_own_limit();
+    let lock = File::from(io::stdout().as_fd().try_clone_to_owned()?);
+    let listener = TcpListener::from(io::stdin().as_fd().try_clone_to_owned()?);
+    listener.local_addr()?;
+    listener.set_nonblocking(true)?;
+    let listener = tokio::net::TcpListener::from_std(listener)?;
+    let mut checks = interval(Duration::from_secs(1));
+    while lock.metadata()?.nlink() > 0 {
+        tokio::select! {
+            _ = checks.tick() => {}
+            accepted = listener.accept() => match accepted {
+                Ok((client, _)) => drop(tokio::spawn(pass_on(client))),
+                // There may be no descriptor left.
+                Err(_) => sleep(PAUSE).await,
+            },
+        }
+    }
+    Ok(())
+}
+
+async fn pass_on(mut client: TcpStream) -> io::Result<()> {
+    let connect = async {
+        loop {
+            match UnixStream::connect(CURRENT).await {
+                Ok(tunnel) => return tunnel,
+                Err(_) => sleep(PAUSE).await,
+            }
+        }
+    };
+    let mut tunnel = timeout(WAIT_MAX, connect).await?;
+    client.set_nodelay(true)?;
+    copy_bidirectional(&mut client, &mut tunnel).await.map(drop)
+}

@@ -1,0 +1,236 @@
+//! Fills the placeholders for addresses in a copy of what a provider or an agent is sent. The
+//! stored spec and its revision keep the placeholders.
+
+use std::{cell::Cell, collections::BTreeSet, net::Ipv4Addr, sync::Arc, time::Duration};
+
+use executor_kit::{probe::is_loopback, template::texts};
+use executor_plugin::{BoxFuture, mutex::locked, placeholder::Address};
+use reconciler_core::{
+    desired::{BootSpec, ClusterShape},
+    effect::{Action, EffectFailure, FailureClass, Intent, NodeManagerCommand, NodeRequest},
+    id::Fence,
+    observed::{ClusterState, Endpoint},
+};
+
+use super::{
+    addresses::{Addresses, Host, addresses_in},
+    handler::failure,
+    routes::{Services, View},
+};
+use crate::protocol::Command;
+
+/// The longest wait for the addresses of the nodes that `{nodes:…}` lists.
+const PEERS_WAIT_MAX: Duration = Duration::from_mins(1);
+
+/// The placeholders for addresses in a node's spec and in one more command.
+fn used<'a>(boot: &'a BootSpec, argv: &'a [String]) -> impl Iterator<Item = Address<'a>> {
+    texts(boot).chain(argv).flat_map(|text| addresses_in(text))
+}
+
+/// The node that `action` gives a spec for, with the command of a hook.
+fn subject(action: &Action) -> Option<(&NodeRequest, &[String])> {
+    match action {
+        Action::Hook(run) => Some((&run.request, &run.hook.argv)),
+        Action::Command(NodeManagerCommand::CreateLease(request)) => Some((request, &[])),
+        Action::Command(NodeManagerCommand::StartBootstrap { request, .. }) => Some((request, &[])),
+        Action::Command(_) => None,
+    }
+}
+
+/// True if `action` has a placeholder for an address, or is for a node that uses a service.
+pub fn has_addresses(action: &Action) -> bool {
+    subject(action).is_some_and(|(request, argv)| {
+        used(&request.spec.boot, argv).next().is_some() || !request.spec.services_used().is_empty()
+    })
+}
+
+impl Services {
+    /// Returns a wait for the nodes that `intent` lists, if some of them have no address yet.
+    #[doc(hidden)]
+    pub fn peers(&self, intent: &Intent) -> Option<BoxFuture<'static, ()>> {
+        let (request, argv) =
+            subject(&intent.action).filter(|_| !intent.action.stops_workload())?;
+        // A process has no use for them until it has its own address, which they may be waiting for.
+        let is_create = intent.action.lease().is_none();
+        if is_create && request.spec.shape.image.is_none() {
+            return None;
+        }
+        used(&request.spec.boot, argv).find(|it| matches!(it, Address::Nodes(..)))?;
+        // On a rented machine the image is the machine's, and the others may take minutes to boot.
+        let is_remote = !is_create && self.tunnels(request).is_some();
+        let is_container = request.spec.shape.image.is_some() && !is_remote;
+        let (request, argv) = (request.clone(), argv.to_vec());
+        let is_complete = move |view: &Option<Arc<View>>| {
+            let Some(view) = view else { return true };
+            !used(&request.spec.boot, &argv).any(|address| match address {
+                Address::Nodes(name, port) => view.awaits_nodes(&request, is_container, name, port),
+                Address::Service(..) => false,
+            })
+        };
+        let mut views = self.0.view.subscribe();
+        let limit = Duration::from_millis(intent.timeout.get() / 2);
+        let limit = if is_remote { limit } else { limit.min(PEERS_WAIT_MAX) };
+        (!is_complete(&self.view())).then(|| -> BoxFuture<'static, ()> {
+            Box::pin(
+                async move { drop(tokio::time::timeout(limit, views.wait_for(is_complete)).await) },
+            )
+        })
+    }
+
+    /// Returns `action` with its addresses filled. The services that its node uses then listen
+    /// where the node can reach them.
+    #[doc(hidden)]
+    pub async fn fill_action(&self, action: &Action) -> Result<Action, EffectFailure> {
+        if let Some((request, argv)) = subject(action) {
+            self.expose(request, argv).await?;
+        }
+        let mut filled = action.clone();
+        match &mut filled {
+            Action::Hook(run) => self.fill(&mut run.request, &mut run.hook.argv).await?,
+            Action::Command(NodeManagerCommand::CreateLease(request)) => {
+                self.fill(request, &mut []).await?;
+            }
+            Action::Command(NodeManagerCommand::StartBootstrap { request, .. }) => {
+                self.fill(request, &mut []).await?;
+            }
+            Action::Command(_) => {}
+        }
+        Ok(filled)
+    }
+
+    /// Fills the addresses in the spec of `request` and in `argv`.
+    #[doc(hidden)]
+    pub async fn fill(
+        &self,
+        request: &mut NodeRequest,
+        argv: &mut [String],
+    ) -> Result<(), EffectFailure> {
+        self.fill_from(self.view(), request, argv).await
+    }
+
+    /// Fills the addresses in the spec of `request` from a given state, which also works while the
+    /// driver only observes.
+    #[doc(hidden)]
+    pub async fn fill_at(
+        &self,
+        (observed, desired): (ClusterState, Arc<ClusterShape>),
+        request: &mut NodeRequest,
+    ) -> Result<(), EffectFailure> {
+        let hidden = std::collections::BTreeSet::new();
+        let view = View { version: (Fence::default(), 0), observed, desired, hidden };
+        self.fill_from(Some(Arc::new(view)), request, &mut []).await
+    }
+
+    async fn fill_from(
+        &self,
+        view: Option<Arc<View>>,
+        request: &mut NodeRequest,
+        argv: &mut [String],
+    ) -> Result<(), EffectFailure> {
+        let has_any = used(&request.spec.boot, argv).next().is_some();
+        let Some(view) = view.filter(|_| has_any) else { return Ok(()) };
+        let (host, original) = (self.host(request).await, request.clone());
+        let routes = self.open_routes(&view, request, argv).await?;
+        let route =
+            |target| routes.as_ref().and_then(|it| it.get(&target)).map_or(target, |it| *it);
+        let tunnel = routes.as_ref().map(|_| &route as _);
+        let addresses = Addresses { view: &view, request: &original, host: &host, tunnel };
+        let boot = &mut Arc::make_mut(&mut request.spec).boot;
+        let verify = boot.verify.iter_mut().flat_map(|command| &mut command.argv);
+        let mut all =
+            boot.command.iter_mut().chain(boot.env.values_mut()).chain(verify).chain(argv);
+        all.try_for_each(|text| addresses.fill(text))
+    }
+
+    /// Fills the addresses in a probe that an agent runs, without waiting.
+    ///
+    /// Returns false if one is not known yet. It is then looked up for the next call.
+    pub fn fill_probe(&self, request: &NodeRequest, argv: &mut [String]) -> bool {
+        let has_any = argv.iter().any(|text| addresses_in(text).next().is_some());
+        let Some(view) = self.view().filter(|_| has_any) else { return true };
+        let Some(host) = locked(&self.0.hosts).get(&request.attempt.uuid).cloned() else {
+            let (services, request) = (self.clone(), request.clone());
+            tokio::spawn(async move { services.host(&request).await });
+            return false;
+        };
+        let (original, is_missing) = (argv.to_vec(), Cell::new(false));
+        let route = |target| {
+            let known = locked(&self.0.routes).get(&(request.attempt.uuid, target)).copied();
+            is_missing.set(is_missing.get() || known.is_none());
+            known.unwrap_or(target)
+        };
+        let tunnel = self.tunnels(request).map(|_| &route as _);
+        let addresses = Addresses { view: &view, request, host: &host, tunnel };
+        let is_filled = argv.iter_mut().all(|text| addresses.fill(text).is_ok());
+        if is_missing.get() {
+            tokio::spawn(self.clone().remember_routes(
+                Arc::clone(&view),
+                request.clone(),
+                original,
+            ));
+        }
+        is_filled && !is_missing.get()
+    }
+
+    /// Makes the services that a node uses listen on the address at which it sees this machine.
+    async fn expose(&self, request: &NodeRequest, argv: &[String]) -> Result<(), EffectFailure> {
+        let (Ok(host), Some(view)) = (self.host(request).await, self.view()) else { return Ok(()) };
+        // Those of its hooks and probes are among the services that the spec lists.
+        let written = used(&request.spec.boot, argv).filter_map(|address| match address {
+            Address::Service(name, _) => name.parse().ok(),
+            Address::Nodes(..) => None,
+        });
+        let names: BTreeSet<_> = written.chain(request.spec.services_used()).collect();
+        for name in names.into_iter().filter(|_| !host.is_loopback()) {
+            let Some(address) = view.location(name.as_str()) else { continue };
+            if let Err(error) = self.bind(&name, Command::Expose(host)).await? {
+                let message = format!(
+                    "the node cannot reach service {name}: cannot listen on its gateway {host}, port {}: \
+                     {error}; set `listen` in [service.{name}] to an address that the node can reach",
+                    address.port()
+                );
+                return Err(failure(FailureClass::Invalid, &message));
+            }
+        }
+        Ok(())
+    }
+
+    /// The address of this machine as the node of `request` sees it.
+    async fn host(&self, request: &NodeRequest) -> Host {
+        let view = self.view();
+        let record = view.as_ref().and_then(|view| view.observed.record(&request.slot));
+        let endpoint = record.and_then(|it| it.of_attempt(request.attempt)?.stage.endpoint());
+        let known = locked(&self.0.hosts).get(&request.attempt.uuid).cloned();
+        // Until the node has a lease, its network may still be created again.
+        if let Some(host) = known.filter(|_| endpoint.is_some()) {
+            return host;
+        }
+        let host = self.ask_provider(request, endpoint).await;
+        if endpoint.is_some() && !host.as_ref().is_err_and(|it| it.class != FailureClass::Invalid) {
+            let mut hosts = locked(&self.0.hosts);
+            // A slot has at most two attempts, so most of these are gone.
+            if hosts.len() > view.map_or(0, |view| view.observed.len()) * 4 {
+                hosts.clear();
+            }
+            hosts.insert(request.attempt.uuid, host.clone());
+        }
+        host
+    }
+
+    async fn ask_provider(&self, request: &NodeRequest, endpoint: Option<&Endpoint>) -> Host {
+        let provider = self.0.providers.get(&request.spec.provider);
+        let provider =
+            provider.ok_or_else(|| failure(FailureClass::Invalid, "it has no provider"))?;
+        if provider.tunnels().is_some() {
+            return Ok(Ipv4Addr::LOCALHOST.into());
+        }
+        let host = provider.host_address(&request.spec).await?;
+        let may_be_remote = host.is_loopback() && !provider.capabilities().images;
+        match endpoint.filter(|it| may_be_remote && !it.host.is_empty() && !is_loopback(&it.host)) {
+            Some(remote) => {
+                Err(failure(FailureClass::Invalid, &format!("it runs on {}", remote.host)))
+            }
+            None => Ok(host),
+        }
+    }
+}

@@ -1,0 +1,11 @@
+//! The driver's side of the channel to a host.
+
+mod connector;
+mod host;
+mod provider;
+mod record;
+mod session;
+mod streams;
+mod volumes;
+
+pub use host::{RemoteOptions, RemoteProvider};

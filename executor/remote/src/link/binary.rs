@@ -1,0 +1,74 @@
+//! A local Levelhead binary that may be uploaded.
+
+use std::{
+    fs::{self, File},
+    io::{self, Read as _},
+    os::unix::fs::{FileExt as _, MetadataExt as _},
+    path::Path,
+    sync::Mutex,
+};
+
+use executor_plugin::mutex::locked;
+use ring::digest::{Context, SHA256};
+
+use super::files::short_name;
+
+/// The machine numbers of ELF, with their names in `uname -m`.
+const MACHINES: [(u16, &str); 7] = [
+    (3, "i686"),
+    (21, "ppc64le"),
+    (22, "s390x"),
+    (40, "armv7l"),
+    (62, "x86_64"),
+    (183, "aarch64"),
+    (243, "riscv64"),
+];
+
+/// An open binary. It stays the same if its path is replaced.
+pub(super) struct Binary {
+    pub(super) file: File,
+    pub(super) size: u64,
+    /// Its architecture, as `uname -m` prints it.
+    pub(super) machine: &'static str,
+    pub(super) sha256: String,
+}
+
+impl Binary {
+    /// Opens a binary. Its digest is cached in `cache_dir`. This blocks.
+    pub(super) fn open(path: &Path, cache_dir: &Path) -> io::Result<Self> {
+        // Many hosts ask at once, and only the first has to read the file.
+        static HASHING: Mutex<()> = Mutex::new(());
+        let file = File::open(path)?;
+        let mut header = [0; 20];
+        let is_elf = file.read_exact_at(&mut header, 0).is_ok() && header.starts_with(b"\x7fELF");
+        if !is_elf {
+            return Err(io::Error::other("it is not a Linux executable"));
+        }
+        let [.., low, high] = header;
+        let known = MACHINES.iter().find(|(number, _)| *number == u16::from_le_bytes([low, high]));
+        let machine = known.map_or("an unknown architecture", |(_, name)| name);
+        let facts = file.metadata()?;
+        let stamp = format!("{:?} ", (facts.dev(), facts.ino(), facts.len(), facts.modified()?));
+        let cache = cache_dir.join(format!("{}.sha256", short_name(&path.to_string_lossy())));
+        let _hashing = locked(&HASHING);
+        let cached = fs::read_to_string(&cache).unwrap_or_default();
+        let sha256 = if let Some(known) = cached.strip_prefix(&stamp).filter(|it| it.len() == 64) {
+            known.to_owned()
+        } else {
+            let digest = digest(&file)?;
+            drop(fs::write(cache, stamp + &digest));
+            digest
+        };
+        Ok(Self { file, size: facts.len(), machine, sha256 })
+    }
+}
+
+/// Reads `file` to its end, and rewinds it.
+fn digest(mut file: &File) -> io::Result<String> {
+    let (mut context, mut buffer) = (Context::new(&SHA256), vec![0; 1 << 20]);
+    while let count @ 1.. = file.read(&mut buffer)? {
+        context.update(buffer.get(..count).unwrap_or_default());
+    }
+    io::Seek::rewind(&mut file)?;
+    Ok(hex::encode(context.finish()))
+}

@@ -1,0 +1,30 @@
+//! Names and writes the files that a provider keeps about its hosts.
+
+use std::{
+    fs::{self, DirBuilder},
+    io,
+    os::unix::fs::DirBuilderExt as _,
+    path::Path,
+};
+
+use serde::Serialize;
+use sha2::{Digest as _, Sha256};
+
+/// A file name that stands for `text`.
+pub(crate) fn short_name(text: &str) -> String {
+    hex::encode(Sha256::digest(text)).chars().take(16).collect()
+}
+
+/// Creates a directory that only this user can enter. Its sockets give access to hosts.
+pub(super) fn create_private(dir: &Path) -> io::Result<()> {
+    DirBuilder::new().recursive(true).mode(0o700).create(dir)
+}
+
+/// Replaces a file atomically, and creates its directory.
+pub(crate) fn write_json(path: &Path, value: &impl Serialize) -> io::Result<()> {
+    path.parent().map_or(Ok(()), create_private)?;
+    let (next, bytes) = (path.with_extension("next"), serde_json::to_vec(value)?);
+    fs::write(&next, &bytes)?;
+    fs::rename(next, path)?;
+    executor_plugin::mirror::written(path, &bytes)
+}

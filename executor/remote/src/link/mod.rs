@@ -1,0 +1,20 @@
+//! The connection to one host, through the system's `ssh` and therefore with the user's config,
+//! agent and jump hosts.
+
+mod binary;
+mod connection;
+mod error;
+mod files;
+mod forwarder;
+mod install;
+mod options;
+mod quote;
+mod target;
+
+pub use connection::Link;
+pub(crate) use error::{LinkError, LinkErrorKind};
+pub(crate) use files::{short_name, write_json};
+pub(crate) use forwarder::{Forwarder, Forwarding};
+pub(crate) use install::complaint;
+pub use options::SshOptions;
+pub use target::Target;

@@ -1,0 +1,362 @@
+//! Wraps the plugin that rents machines: waits for sshd, and reports the node's endpoint and
+//! workload in place of the SSH address.
+//!
+//! Only that plugin decides whether a machine exists, and destroying one never depends on SSH.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{Arc, Mutex},
+    time::{Duration, Instant},
+};
+
+use executor_plugin::{
+    Backend, BoxFuture, Capabilities, EffectContext, ImageRequest, ImageResponse, Leased,
+    Provider as _, ProviderPlugin, ResourceDirectory, Warning, mutex::locked,
+};
+use reconciler_core::{
+    drift::DriftKind,
+    effect::{
+        Certainty, EffectFailure, FailureClass, HookSight, Inspection, Listing, NodeRequest,
+        WorkloadState,
+    },
+    id::{AttemptId, Fence, LogicalNodeId, RevisionDigest, Uuid},
+    observed::{Endpoint, LeaseFacts},
+    redact::Redacted,
+};
+use tokio::{sync::Notify, task::JoinSet, time::timeout};
+
+use super::{
+    logs,
+    machine::{Machine, Record},
+    machines::Machines,
+    workloads::not_prepared,
+};
+use crate::{
+    link::{LinkError, LinkErrorKind, Target},
+    tunnel::CLOSE_DELAY,
+};
+
+/// How long a lookup waits for a login and an upload. Both continue for the next lookup.
+const LOOKUP_TIME_MAX: Duration = Duration::from_secs(15);
+/// A machine costs money, so its destruction waits no longer for anything that needs SSH.
+const FAREWELL_TIME_MAX: Duration = Duration::from_secs(5);
+/// How long a new machine may refuse logins before the reason is shown.
+const QUIET_BOOT: Duration = Duration::from_secs(45);
+
+type Effect<'a, T> = BoxFuture<'a, Result<T, EffectFailure>>;
+/// What a machine reports: the endpoint, the workload and the last hook.
+type Found = (Option<Endpoint>, WorkloadState, HookSight);
+
+pub(super) struct Leases {
+    renter: Arc<dyn ProviderPlugin>,
+    machines: Arc<Machines>,
+    /// When each attempt that waits for sshd was first tried.
+    booting: Mutex<BTreeMap<Uuid, Instant>>,
+    stale: Arc<Notify>,
+}
+
+fn target(lease: &LeaseFacts, ssh: &Endpoint) -> Result<Target, LinkError> {
+    Target::new(lease.handle.get("ssh_user"), &ssh.host, ssh.ports.get("ssh").copied())
+        .map_err(|why| LinkError::unusable(format!("{} has no SSH address: {why}", lease.id)))
+}
+
+/// The machine exists, whatever it says about its node.
+fn found(machines: &Machines, machine: &Machine, inspection: Option<Inspection>) -> Found {
+    match inspection {
+        Some(Inspection::Present { lease, endpoint, workload, hook }) => {
+            let is_new = machine.record.node.is_none();
+            let saved = is_new.then(|| machines.save_node(machine, lease).ok()).flatten();
+            (endpoint, saved.as_ref().unwrap_or(machine).journaled_state(workload), hook)
+        }
+        Some(Inspection::Absent) => (None, WorkloadState::Absent, HookSight::Nothing),
+        Some(Inspection::Unknown { .. }) | None => {
+            (None, WorkloadState::Unknown, HookSight::Untold)
+        }
+    }
+}
+
+impl Leases {
+    pub(super) fn new(renter: Arc<dyn ProviderPlugin>, machines: Arc<Machines>) -> Self {
+        let stale = renter.warnings_stale().unwrap_or_default();
+        Self { renter, machines, booting: Mutex::default(), stale }
+    }
+
+    /// Records the SSH address of an attempt, if `ssh` has one, and returns its machine.
+    async fn locate(
+        &self,
+        (run, slot, attempt): (Uuid, &LogicalNodeId, AttemptId),
+        lease: &LeaseFacts,
+        ssh: Option<&Endpoint>,
+    ) -> Result<Option<Machine>, LinkError> {
+        // A machine that vanished unnoticed may have left its id to this one.
+        let earlier = self.machines.of_lease(&lease.id, None).map(|it| it.record.attempt.uuid);
+        if let Some(earlier) = earlier.filter(|earlier| *earlier != attempt.uuid) {
+            self.machines.remove(earlier).await;
+        }
+        let known = self.machines.get(attempt.uuid).filter(|it| it.record.lease == lease.id);
+        let Some(ssh) = ssh else { return Ok(known) };
+        let (slot, node) = (slot.clone(), known.and_then(|it| it.record.node.clone()));
+        let (target, lease) = (target(lease, ssh)?, lease.id.clone());
+        self.machines.save(Record { run, slot, attempt, lease, target, node }).map(Some)
+    }
+
+    async fn lookup(
+        &self,
+        ctx: &EffectContext,
+        lease: &LeaseFacts,
+    ) -> Result<Option<Endpoint>, EffectFailure> {
+        let ssh = self.renter.lookup_endpoint(ctx, lease).await?;
+        let located = self.locate((ctx.run, &ctx.slot, ctx.attempt), lease, ssh.as_ref()).await;
+        let machine = located.map_err(|error| error.failure())?.filter(|_| ssh.is_some());
+        let Some(machine) = machine else { return Ok(None) };
+        let since = *locked(&self.booting).entry(ctx.attempt.uuid).or_insert_with(Instant::now);
+        match timeout(LOOKUP_TIME_MAX, machine.connection.link.ensure_binary()).await {
+            Ok(Ok(_)) => {}
+            Err(_) => return Ok(None),
+            Ok(Err(error)) => {
+                // Until a login works, the address may still lead to the previous tenant.
+                if error.kind == LinkErrorKind::Denied && machine.record.node.is_none() {
+                    machine.connection.link.discard().await;
+                }
+                // A machine may start sshd before it has the user's key.
+                let may_pass =
+                    matches!(error.kind, LinkErrorKind::Unreachable | LinkErrorKind::Denied);
+                let is_booting = may_pass && since.elapsed() < QUIET_BOOT;
+                return if is_booting { Ok(None) } else { Err(error.failure()) };
+            }
+        }
+        locked(&self.booting).remove(&ctx.attempt.uuid);
+        // The driver would take "not found" to mean that the machine is gone.
+        self.create_node(ctx, &machine).await.map_err(|failure| {
+            let is_missing = failure.class == FailureClass::NotFound;
+            let class = if is_missing { FailureClass::Unavailable } else { failure.class };
+            EffectFailure { class, ..failure }
+        })
+    }
+
+    async fn create_node(
+        &self,
+        ctx: &EffectContext,
+        machine: &Machine,
+    ) -> Result<Option<Endpoint>, EffectFailure> {
+        machine.connection.remote.connect(ctx.run).await?;
+        let Some(request) = self.machines.request(ctx.attempt.uuid) else {
+            let (endpoint, ..) = found(&self.machines, machine, machine.inspect().await);
+            return endpoint.map(Some).ok_or_else(not_prepared);
+        };
+        let Leased { lease, endpoint } =
+            machine.connection.provider.create_lease(ctx, &request).await?;
+        self.machines.save_node(machine, lease).map_err(|error| error.failure())?;
+        Ok(endpoint)
+    }
+
+    /// Saves the output of a reachable machine and removes its node, in case it is used again.
+    async fn clear(&self, ctx: &EffectContext, machine: &Machine) {
+        let is_reachable = machine.connection.remote.unreachable().is_none();
+        if let Some(node) = machine.record.node.as_ref().filter(|_| is_reachable) {
+            logs::save(&self.machines, machine).await;
+            drop(machine.connection.provider.destroy_lease(ctx, node).await);
+        }
+    }
+
+    async fn list(&self, run: Uuid) -> Listing {
+        let mut listing = self.renter.list_owned(run).await;
+        let (Listing::Complete(owned) | Listing::Partial(owned, _)) = &mut listing else {
+            return listing;
+        };
+        let mut inspections = JoinSet::new();
+        for (index, one) in owned.iter_mut().enumerate() {
+            let ssh = one.endpoint.take();
+            self.machines.allow_restarts(&mut one.lease);
+            if matches!(one.workload, WorkloadState::Exited { .. }) {
+                continue;
+            }
+            one.workload = WorkloadState::Unknown;
+            // Orphans and machines that still boot are not contacted.
+            let known = self.machines.get(one.attempt).filter(|it| it.record.lease == one.lease.id);
+            let Some(known) = known.filter(|it| it.record.node.is_some()) else { continue };
+            let attempt = (run, &one.slot, known.record.attempt);
+            let located = self.locate(attempt, &one.lease, ssh.as_ref()).await;
+            let machine = located.ok().flatten().unwrap_or(known);
+            inspections.spawn(async move { (index, machine.inspect().await, machine) });
+        }
+        while let Some(joined) = inspections.join_next().await {
+            if let Ok((index, inspection, machine)) = joined
+                && let Some(one) = owned.get_mut(index)
+            {
+                (one.endpoint, one.workload, _) = found(&self.machines, &machine, inspection);
+            }
+        }
+        self.stale.notify_one();
+        listing
+    }
+}
+
+impl ProviderPlugin for Leases {
+    fn capabilities(&self) -> Capabilities {
+        self.renter.capabilities()
+    }
+
+    fn create_lease<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        request: &'a NodeRequest,
+    ) -> Effect<'a, Leased> {
+        Box::pin(async move {
+            let is_repeated = self.machines.request(ctx.attempt.uuid).is_some();
+            self.machines.save_request(request).map_err(|error| error.failure())?;
+            let leased = self.renter.create_lease(ctx, request).await;
+            let is_refused = leased.as_ref().is_err_and(|it| it.certainty == Certainty::Definite);
+            if is_refused && !is_repeated && self.machines.get(ctx.attempt.uuid).is_none() {
+                self.machines.remove(ctx.attempt.uuid).await;
+            }
+            let mut lease = leased?.lease;
+            self.machines.allow_restarts(&mut lease);
+            Ok(Leased { lease, endpoint: None })
+        })
+    }
+
+    fn lookup_endpoint<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        lease: &'a LeaseFacts,
+    ) -> Effect<'a, Option<Endpoint>> {
+        Box::pin(self.lookup(ctx, lease))
+    }
+
+    fn list_owned(&self, run: Uuid) -> BoxFuture<'_, Listing> {
+        Box::pin(self.list(run))
+    }
+
+    fn inspect<'a>(
+        &'a self,
+        run: Uuid,
+        slot: &'a LogicalNodeId,
+        attempt: AttemptId,
+        known: Option<&'a LeaseFacts>,
+    ) -> BoxFuture<'a, Inspection> {
+        Box::pin(async move {
+            let mut inspection = self.renter.inspect(run, slot, attempt, known).await;
+            if inspection == Inspection::Absent && known.is_some() {
+                self.machines.remove(attempt.uuid).await;
+            }
+            let Inspection::Present { lease, endpoint, workload, hook } = &mut inspection else {
+                return inspection;
+            };
+            let ssh = endpoint.take();
+            self.machines.allow_restarts(lease);
+            if matches!(workload, WorkloadState::Exited { .. }) {
+                return inspection;
+            }
+            if self.machines.request(attempt.uuid).is_some() {
+                (*workload, *hook) = (WorkloadState::Absent, HookSight::Nothing);
+                return inspection;
+            }
+            let machine = self.locate((run, slot, attempt), known.unwrap_or(lease), ssh.as_ref());
+            (*endpoint, *workload, *hook) = match machine.await {
+                Ok(Some(machine)) => found(&self.machines, &machine, machine.inspect().await),
+                Ok(None) | Err(_) => (None, WorkloadState::Unknown, HookSight::Untold),
+            };
+            inspection
+        })
+    }
+
+    fn destroy_lease<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        lease: &'a LeaseFacts,
+    ) -> Effect<'a, ()> {
+        Box::pin(async move {
+            self.renter.check_fence(ctx.fence)?;
+            // The lease may be a duplicate of the attempt's own.
+            let attempt = ctx.attempt.uuid;
+            let machine = self.machines.get(attempt);
+            if machine.as_ref().is_some_and(|it| it.record.lease != lease.id) {
+                return self.renter.destroy_lease(ctx, lease).await;
+            }
+            if let Some(machine) = &machine {
+                drop(timeout(FAREWELL_TIME_MAX, self.clear(ctx, machine)).await);
+                machine.connection.provider.close_tunnels().await;
+            }
+            self.renter.destroy_lease(ctx, lease).await?;
+            self.machines.remove(attempt).await;
+            locked(&self.booting).remove(&attempt);
+            Ok(())
+        })
+    }
+
+    fn port_address<'a>(
+        &'a self,
+        lease: &'a LeaseFacts,
+        endpoint: &'a Endpoint,
+        port: u16,
+    ) -> BoxFuture<'a, Result<(String, u16), Redacted>> {
+        Box::pin(async move {
+            let (machine, node) = self.machines.node(lease, None).map_err(|it| it.message)?;
+            machine.connection.provider.port_address(&node, endpoint, port).await
+        })
+    }
+
+    fn proxy_close_delay(&self) -> Option<Duration> {
+        Some(CLOSE_DELAY)
+    }
+
+    fn warnings(&self, run: Uuid) -> BoxFuture<'_, Option<Vec<Warning>>> {
+        Box::pin(async move {
+            let unreachable = |machine: Machine| {
+                let Record { slot, lease, node, .. } = &*machine.record;
+                let why = machine.connection.remote.unreachable().filter(|_| node.is_some())?;
+                let (expected, found) = ("reachable".to_owned(), "unknown".to_owned());
+                let warning = Warning::new(slot.clone(), lease.clone(), DriftKind::Unhealthy);
+                Some(Warning { reason: why.to_string(), expected, found, ..warning })
+            };
+            let mut all = self.renter.warnings(run).await?;
+            all.extend(self.machines.all().into_iter().filter_map(unreachable));
+            Some(all)
+        })
+    }
+
+    fn warnings_stale(&self) -> Option<Arc<Notify>> {
+        Some(Arc::clone(&self.stale))
+    }
+
+    fn check_fence(&self, fence: Fence) -> Result<(), EffectFailure> {
+        self.renter.check_fence(fence)
+    }
+
+    fn backend(&self) -> Option<&dyn Backend> {
+        self.renter.backend()
+    }
+
+    fn recognizes(&self, lease: &LeaseFacts) -> bool {
+        self.renter.recognizes(lease)
+    }
+
+    fn image_store(&self) -> Option<&dyn executor_plugin::ImageStore> {
+        self.renter.image_store()
+    }
+
+    fn image_digests<'a>(
+        &'a self,
+        image: &'a str,
+        id: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<Vec<String>, EffectFailure>> {
+        self.renter.image_digests(image, id)
+    }
+
+    fn image<'a>(&'a self, request: &'a ImageRequest) -> BoxFuture<'a, ImageResponse> {
+        self.renter.image(request)
+    }
+
+    fn retain_images(&self, run: Uuid, in_use: &BTreeSet<RevisionDigest>) {
+        self.renter.retain_images(run, in_use);
+    }
+
+    fn set_resources(&self, resources: ResourceDirectory) {
+        self.renter.set_resources(self.machines.resources.get_or_init(|| resources).clone());
+    }
+
+    fn close(&self) -> BoxFuture<'_, ()> {
+        self.renter.close()
+    }
+}

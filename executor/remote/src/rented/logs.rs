@@ -1,0 +1,66 @@
+//! Reads the output of rented machines, and keeps the end of it when one is destroyed.
+
+use std::{fs, path::PathBuf};
+
+use executor_plugin::{AccessError, LogChunk, LogRequest, LogSender, Provider as _};
+use reconciler_core::id::LogicalNodeId;
+use tokio::sync::mpsc;
+
+use super::{machine::Machine, machines::Machines};
+use crate::link::write_json;
+
+/// The number of lines that are kept of each stream.
+const LINES: usize = 1_000;
+
+fn path(machines: &Machines, slot: &LogicalNodeId) -> PathBuf {
+    machines.env.state_dir.join(executor_plugin::output::OF_MACHINES).join(format!("{slot}.json"))
+}
+
+/// Saves the last lines of a machine's output in place of those of the slot's previous machine.
+pub(super) async fn save(machines: &Machines, machine: &Machine) {
+    let (record, connection) = (&machine.record, &machine.connection);
+    let request = LogRequest::new(record.run, record.slot.clone(), Vec::new());
+    let request = LogRequest { tail: Some(LINES), ..request };
+    let ((sink, mut received), mut chunks) = (mpsc::channel::<LogChunk>(16), Vec::new());
+    let collect = async {
+        while let Some(chunk) = received.recv().await {
+            chunks.push(LogChunk { place: format!("{} (destroyed)", record.lease), ..chunk });
+        }
+    };
+    drop(tokio::join!(connection.provider.logs(&request, sink), collect));
+    if chunks.iter().any(|chunk| !chunk.bytes.is_empty()) {
+        drop(write_json(&path(machines, &record.slot), &chunks));
+    }
+}
+
+pub(super) fn remove(machines: &Machines, slot: &LogicalNodeId) {
+    drop(fs::remove_file(path(machines, slot)));
+}
+
+/// Sends the output of a slot's machines, oldest first.
+pub(super) async fn send(
+    machines: &Machines,
+    request: &LogRequest,
+    sink: LogSender,
+) -> Result<(), AccessError> {
+    let mut nodes: Vec<_> = request.attempts.iter().filter_map(|it| machines.of_node(it)).collect();
+    nodes.sort_by_key(|(machine, _)| machine.record.attempt.ordinal);
+    if request.previous || (nodes.is_empty() && !request.follow) {
+        let saved = fs::read(path(machines, &request.slot)).unwrap_or_default();
+        for chunk in serde_json::from_slice::<Vec<LogChunk>>(&saved).unwrap_or_default() {
+            drop(sink.send(chunk).await);
+        }
+    }
+    if request.previous {
+        return Ok(());
+    }
+    for (machine, node) in nodes {
+        let one = LogRequest { attempts: vec![node], ..request.clone() };
+        let sent = machine.connection.provider.logs(&one, sink.clone()).await;
+        // Following a machine ends when it is destroyed.
+        if machines.get(machine.record.attempt.uuid).is_some() {
+            sent?;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,153 @@
+//! The rented machines of a provider, with their files in its directory.
+//!
+//! An attempt has a request file from its create until its node exists, and a record file from the
+//! moment that its SSH address is known.
+
+use std::{
+    collections::BTreeMap,
+    fs, io,
+    path::PathBuf,
+    sync::{Arc, Mutex, MutexGuard, Once, OnceLock},
+};
+
+use executor_plugin::{Provider as _, ProviderEnv, ResourceDirectory, mutex::locked};
+use reconciler_core::{
+    effect::NodeRequest,
+    id::Uuid,
+    observed::{LeaseFacts, LeaseId, ProviderMetadata},
+};
+
+use super::machine::{Connection, Machine, Record, metadata};
+use crate::link::{LinkError, SshOptions, write_json};
+
+pub(super) struct Machines {
+    options: SshOptions,
+    pub(super) env: ProviderEnv,
+    by_attempt: Mutex<BTreeMap<Uuid, Machine>>,
+    loaded: Once,
+    pub(super) resources: OnceLock<ResourceDirectory>,
+}
+
+impl Machines {
+    pub(super) fn new(options: SshOptions, env: &ProviderEnv) -> Self {
+        let (loaded, resources) = (Once::new(), OnceLock::new());
+        Self { options, env: env.clone(), by_attempt: Mutex::default(), loaded, resources }
+    }
+
+    fn dir(&self) -> PathBuf {
+        self.env.state_dir.join("ssh/machines")
+    }
+
+    fn path(&self, attempt: Uuid, kind: &str) -> PathBuf {
+        self.dir().join(format!("{attempt}.{kind}"))
+    }
+
+    fn known(&self) -> MutexGuard<'_, BTreeMap<Uuid, Machine>> {
+        self.loaded.call_once(|| {
+            let paths =
+                fs::read_dir(self.dir()).into_iter().flatten().flatten().map(|it| it.path());
+            let records = paths.filter(|path| path.extension().is_some_and(|it| it == "record"));
+            let read = |path| serde_json::from_slice::<Record>(&fs::read(path).ok()?).ok();
+            let machines = records.filter_map(read).map(|it| (it.attempt.uuid, self.machine(it)));
+            locked(&self.by_attempt).extend(machines);
+        });
+        locked(&self.by_attempt)
+    }
+
+    fn machine(&self, record: Record) -> Machine {
+        let connection = Arc::new(Connection::new(&record, &self.options, &self.env));
+        if let Some(resources) = self.resources.get() {
+            connection.remote.set_resources(resources.clone());
+        }
+        Machine { record: Arc::new(record), connection }
+    }
+
+    /// Tells the driver to restart a crashed workload before it rents another machine.
+    pub(super) fn allow_restarts(&self, lease: &mut LeaseFacts) {
+        let restarts = self.options.restarts_in_place.to_string();
+        let entry = (ProviderMetadata::RESTARTS_IN_PLACE, restarts.as_str());
+        lease.handle = metadata(lease.handle.iter().chain([entry]));
+    }
+
+    pub(super) fn all(&self) -> Vec<Machine> {
+        self.known().values().cloned().collect()
+    }
+
+    pub(super) fn get(&self, attempt: Uuid) -> Option<Machine> {
+        self.known().get(&attempt).cloned()
+    }
+
+    /// The machine of a lease. If its file is missing, the record in `workload` replaces it.
+    pub(super) fn of_lease(
+        &self,
+        lease: &LeaseId,
+        workload: Option<&ProviderMetadata>,
+    ) -> Option<Machine> {
+        let known = self.known().values().find(|it| it.record.lease == *lease).cloned();
+        known.or_else(|| self.save(Record::of(workload?)?).ok())
+    }
+
+    /// Stores a record. A machine whose address has changed gets new connections.
+    pub(super) fn save(&self, record: Record) -> Result<Machine, LinkError> {
+        let (attempt, mut known) = (record.attempt.uuid, self.known());
+        let before = known.get(&attempt).cloned();
+        if let Some(same) = before.as_ref().filter(|it| *it.record == record) {
+            return Ok(same.clone());
+        }
+        write_json(&self.path(attempt, "record"), &record)
+            .map_err(|error| self.unwritable(&error))?;
+        let machine = match before {
+            Some(before) if before.record.target == record.target => {
+                Machine { record: Arc::new(record), ..before }
+            }
+            Some(moved) => {
+                moved.connection.remote.discard();
+                self.machine(record)
+            }
+            None => self.machine(record),
+        };
+        known.insert(attempt, machine.clone());
+        Ok(machine)
+    }
+
+    /// Stores the lease that a machine has given its node.
+    pub(super) fn save_node(
+        &self,
+        machine: &Machine,
+        node: LeaseFacts,
+    ) -> Result<Machine, LinkError> {
+        let saved = self.save(Record { node: Some(node), ..Record::clone(&machine.record) })?;
+        drop(executor_plugin::mirror::remove(&self.path(saved.record.attempt.uuid, "request")));
+        Ok(saved)
+    }
+
+    pub(super) fn save_request(&self, request: &NodeRequest) -> Result<(), LinkError> {
+        if self.get(request.attempt.uuid).is_some_and(|it| it.record.node.is_some()) {
+            return Ok(());
+        }
+        let path = self.path(request.attempt.uuid, "request");
+        write_json(&path, request).map_err(|error| self.unwritable(&error))
+    }
+
+    /// The request of an attempt whose node does not exist yet.
+    pub(super) fn request(&self, attempt: Uuid) -> Option<NodeRequest> {
+        serde_json::from_slice(&fs::read(self.path(attempt, "request")).ok()?).ok()
+    }
+
+    /// Closes the connections of an attempt whose machine is gone, and deletes its files.
+    pub(super) async fn remove(&self, attempt: Uuid) {
+        if let Some(machine) = self.get(attempt) {
+            machine.connection.remote.discard();
+            machine.connection.provider.close_tunnels().await;
+            machine.connection.link.discard().await;
+        }
+        self.known().remove(&attempt);
+        for kind in ["request", "record"] {
+            drop(executor_plugin::mirror::remove(&self.path(attempt, kind)));
+        }
+    }
+
+    fn unwritable(&self, error: &io::Error) -> LinkError {
+        LinkError::unreachable(format!("cannot write to {}: {error}", self.dir().display()))
+    }
+}

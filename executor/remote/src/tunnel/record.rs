@@ -1,0 +1,96 @@
+//! The tunnels of one node, as they are stored.
+
+use std::{net::SocketAddr, sync::Arc};
+
+use reconciler_core::{
+    id::Uuid,
+    observed::{Endpoint, LeaseFacts, LeaseId, ProviderMetadata},
+};
+use serde::{Deserialize, Serialize};
+
+use crate::link::Forwarding;
+
+/// The entry of a lease's metadata that holds its record.
+const ENTRY: &str = "ssh.tunnels";
+/// The address at which tunnels to nodes listen.
+pub(super) const LOOPBACK: &str = "127.0.0.1";
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Record {
+    pub(super) attempt: Option<Uuid>,
+    /// `None` while the lease is being created.
+    pub(super) lease: Option<LeaseId>,
+    /// The node's endpoint as its host sees it.
+    pub(super) endpoint: Option<Endpoint>,
+    pub(super) to_node: Vec<ToNode>,
+    pub(super) from_node: Vec<FromNode>,
+}
+
+/// A port of this machine that leads to a port of the node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct ToNode {
+    pub(super) local: u16,
+    pub(super) host: String,
+    pub(super) port: u16,
+}
+
+/// An address on the host that leads to one on this machine. The nodes of a host share it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct FromNode {
+    /// The directory of its relay on the host.
+    pub(super) dir: String,
+    /// The relay's address. The port is 0 until the relay has chosen one.
+    pub(super) listen: SocketAddr,
+    pub(super) target: SocketAddr,
+    /// True if it leads to the listener for agents, whose address may differ on each machine.
+    #[serde(default)]
+    pub(super) is_for_agents: bool,
+}
+
+impl ToNode {
+    pub(super) fn forwarding(&self) -> Forwarding {
+        ["-L".to_owned(), format!("{LOOPBACK}:{}:[{}]:{}", self.local, self.host, self.port)]
+    }
+}
+
+impl FromNode {
+    /// Each connection has its own socket, because sshd may hold that of a dead one for hours.
+    pub(super) fn forwarding(&self, connection: &str) -> Forwarding {
+        let (ip, port) = (self.target.ip(), self.target.port());
+        ["-R".to_owned(), format!("[{}/{connection}]:[{ip}]:{port}", self.dir)]
+    }
+}
+
+impl Record {
+    pub(super) const fn has_tunnels(&self) -> bool {
+        !self.to_node.is_empty() || !self.from_node.is_empty()
+    }
+
+    pub(super) fn local_port(&self, host: &str, port: u16) -> Option<u16> {
+        self.to_node.iter().find(|it| it.host == host && it.port == port).map(|it| it.local)
+    }
+
+    /// The node's endpoint as this machine sees it.
+    pub(super) fn local_endpoint(&self) -> Option<Endpoint> {
+        let Endpoint { host, ports } = self.endpoint.as_ref()?;
+        let local =
+            |(name, port): (&String, &u16)| Some((name.clone(), self.local_port(host, *port)?));
+        let ports = ports.iter().map(local).collect::<Option<_>>()?;
+        Some(Endpoint { host: LOOPBACK.into(), ports: Arc::new(ports) })
+    }
+
+    /// The record that was journaled with `lease`.
+    pub(super) fn of(lease: &LeaseFacts) -> Option<Self> {
+        let record: Self = serde_json::from_str(lease.handle.get(ENTRY)?).ok()?;
+        Some(Self { lease: Some(lease.id.clone()), ..record })
+    }
+
+    /// Adds this record to `lease`, so that it is journaled.
+    pub(super) fn add_to(&self, lease: &mut LeaseFacts) {
+        let text = serde_json::to_string(&Self { lease: None, ..self.clone() });
+        let Some(text) = text.ok().filter(|_| self.has_tunnels()) else { return };
+        let entries = lease.handle.iter().chain([(ENTRY, text.as_str())]);
+        let entries = entries.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+        lease.handle = ProviderMetadata::new(entries);
+    }
+}

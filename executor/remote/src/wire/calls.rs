@@ -1,0 +1,225 @@
+//! The calls that a host serves. They may hold secrets, so none has `Debug`.
+
+use std::time::{Duration, Instant};
+
+use executor_plugin::{
+    EffectContext, ExecCall, LogRequest, NodeRef, ProbeCall, ProviderOptions, SlotData,
+    StartRequest, agent_api::join_token::Ticket, secret::Shipped, volume::Volume,
+};
+use reconciler_core::{
+    desired::NodeSpec,
+    effect::{Certainty, EffectFailure, FailureClass, HookRun, NodeRequest},
+    id::{
+        AttemptId, Fence, GroupId, IdempotencyKey, LogicalNodeId, OperationId, RunName, StepId,
+        Uuid,
+    },
+    image::StoredImage,
+    observed::{Endpoint, LeaseFacts, ProviderMetadata},
+    redact::Redacted,
+    resource::ResourceRecord,
+    time::Millis,
+};
+use serde::{Deserialize, Serialize};
+
+/// The prefix of the entries that a host adds to the metadata of leases and volumes.
+pub const FACT_PREFIX: &str = "ssh.";
+/// The host's name.
+pub const HOST_FACT: &str = "site";
+/// The identity of the run's directory on the host.
+pub const IDENTITY_FACT: &str = "ssh.identity";
+/// The run and the group, for the calls that get only a lease.
+pub const RUN_FACT: &str = "ssh.run";
+pub const GROUP_FACT: &str = "ssh.group";
+/// Present if the lease is a container.
+pub const CONTAINER_FACT: &str = "ssh.container";
+
+/// The name of the host that has `lease`.
+pub fn host_of(lease: &LeaseFacts) -> Option<&str> {
+    lease.handle.get(HOST_FACT)
+}
+
+/// The first call on a channel.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Hello {
+    #[doc(hidden)]
+    pub run: Uuid,
+    #[doc(hidden)]
+    pub host: String,
+    /// The absolute path of the directory of all runs.
+    #[doc(hidden)]
+    pub dir: String,
+    /// The name of the provider's directory within that of the run.
+    #[doc(hidden)]
+    pub leaf: String,
+    #[doc(hidden)]
+    pub process: ProviderOptions,
+    /// The options of the `docker` provider. `None` if every node is a process.
+    #[doc(hidden)]
+    pub docker: Option<ProviderOptions>,
+    /// Identifies the client, and counts its connections.
+    #[doc(hidden)]
+    pub connection: (String, u64),
+}
+
+/// The response to [`Hello`].
+#[derive(Serialize, Deserialize)]
+pub struct Welcome {
+    /// The identity of the provider's directory, if that exists.
+    #[doc(hidden)]
+    pub identity: Option<String>,
+    #[doc(hidden)]
+    pub directory: String,
+    #[doc(hidden)]
+    pub boot: String,
+}
+
+/// A call, with everything that the host cannot look up itself.
+#[derive(Serialize, Deserialize)]
+pub struct Request {
+    pub call: Call,
+    pub supplies: Supplies,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+pub struct Supplies {
+    pub secrets: Vec<Shipped>,
+    pub ticket: Option<Ticket>,
+    pub volumes: Vec<ResourceRecord>,
+    pub stop_grace: Option<(GroupId, Millis)>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub enum Call {
+    /// Only delivers its supplies.
+    Nothing,
+    /// Creates the provider's directory, and returns its identity.
+    Claim,
+    Effect(Context, Box<Effect>),
+    Resource(Box<ResourceStep>),
+    Query(Query),
+    Stream(Stream),
+    Serves(LogicalNodeId, AttemptId),
+    Forget(LogicalNodeId, Fence),
+    DeleteData(Vec<SlotData>),
+    RemoveImage(Box<StoredImage>),
+    /// Deletes the provider's directory.
+    Wipe,
+    /// Finishes the providers' background work.
+    Close,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub enum Effect {
+    Create(NodeRequest),
+    Lookup(LeaseFacts),
+    Start(StartRequest),
+    Stop(LeaseFacts, ProviderMetadata, Duration),
+    Complete(LeaseFacts, ProviderMetadata),
+    Hook(HookRun),
+    Destroy(LeaseFacts),
+}
+
+impl Effect {
+    pub(crate) const fn request(&self) -> Option<&NodeRequest> {
+        match self {
+            Self::Create(request)
+            | Self::Start(StartRequest { request, .. })
+            | Self::Hook(HookRun { request, .. }) => Some(request),
+            Self::Lookup(_) | Self::Stop(..) | Self::Complete(..) | Self::Destroy(_) => None,
+        }
+    }
+
+    pub const fn lease(&self) -> Option<&LeaseFacts> {
+        match self {
+            Self::Create(_) => None,
+            Self::Lookup(lease)
+            | Self::Start(StartRequest { lease, .. })
+            | Self::Stop(lease, ..)
+            | Self::Complete(lease, _)
+            | Self::Hook(HookRun { lease, .. })
+            | Self::Destroy(lease) => Some(lease),
+        }
+    }
+}
+
+/// A call that changes nothing, and is abandoned when its caller stops waiting.
+#[derive(Serialize, Deserialize)]
+pub enum Query {
+    List,
+    Inspect(LogicalNodeId, AttemptId, Option<LeaseFacts>),
+    Watch(LeaseFacts, ProviderMetadata),
+    Probe(Box<ProbeCall>),
+    PortAddress(LeaseFacts, Endpoint, u16),
+    HostAddress(Box<NodeSpec>),
+    LastLines(LeaseFacts),
+    Usage(Vec<NodeRef>),
+    Warnings,
+    ListData,
+    ListImages,
+    /// Deletes the archived output of attempts that ended longer ago than this.
+    PruneOutput(Millis),
+    InspectVolume(Box<ResourceRecord>, RunName),
+}
+
+/// A call that moves bulk data.
+#[derive(Serialize, Deserialize)]
+pub enum Stream {
+    Logs(LogRequest),
+    Exec(Box<ExecCall>),
+    /// Installs the `boot.files` with this id. The host sends one item if it wants them.
+    Files(String),
+    Volume(Box<Volume>, Option<LogicalNodeId>, VolumeCall),
+}
+
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub enum VolumeCall {
+    Report,
+    Users,
+    /// The host sends an archive.
+    Save,
+    /// The host receives an archive, and sends one of the content that it replaced.
+    Restore,
+}
+
+/// Creates or removes a volume.
+#[derive(Serialize, Deserialize)]
+pub struct ResourceStep {
+    pub record: ResourceRecord,
+    pub run_name: RunName,
+    pub removes: bool,
+    pub fence: Fence,
+    pub timeout: Duration,
+}
+
+/// An [`EffectContext`] with a relative deadline, because the two clocks differ.
+#[derive(Serialize, Deserialize)]
+pub struct Context {
+    slot: LogicalNodeId,
+    attempt: AttemptId,
+    operation: OperationId,
+    step: StepId,
+    key: IdempotencyKey,
+    fence: Fence,
+    timeout: Duration,
+}
+
+impl Context {
+    pub(crate) fn of(ctx: &EffectContext) -> Self {
+        let EffectContext { slot, attempt, operation, step, key, fence, deadline, .. } =
+            ctx.clone();
+        let timeout = deadline.saturating_duration_since(Instant::now());
+        Self { slot, attempt, operation, step, key, fence, timeout }
+    }
+
+    pub fn in_run(self, run: Uuid) -> EffectContext {
+        let Self { slot, attempt, operation, step, key, fence, timeout } = self;
+        let deadline = Instant::now() + timeout;
+        EffectContext { run, slot, attempt, operation, step, key, fence, deadline }
+    }
+}
+
+/// The failure of an effect that was not begun.
+pub fn not_begun(class: FailureClass, why: impl std::fmt::Display) -> EffectFailure {
+    let message = Redacted::new(&why.to_string());
+    EffectFailure { certainty: Certainty::Definite, class, message }
+}

@@ -1,0 +1,117 @@
+//! The greeting and the frames on a channel.
+//!
+//! The host writes one greeting line. A frame is then two big-endian 32-bit lengths, a JSON header
+//! and a binary payload.
+
+use std::io;
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use tokio::io::{AsyncBufRead, AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _};
+
+/// Starts the greeting. A shell's start-up files may print anything before it.
+const MARKER: &str = "levelhead-host ";
+/// The protocol and the release, which must be equal on both sides.
+const VERSION: &str = concat!("1/", env!("CARGO_PKG_VERSION"));
+/// The most output that is skipped before the greeting.
+const NOISE_MAX: u64 = 1 << 20;
+/// The largest frame. A listing of 10,000 nodes fits.
+const FRAME_MAX: usize = 32 << 20;
+
+/// The reason why a call has no result.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Refusal {
+    /// The host lacks the node's `boot.files`. Nothing was done.
+    NeedsFiles,
+    /// The call failed outside the provider, and may have had an effect.
+    Failed(String),
+}
+
+impl<E: std::error::Error> From<E> for Refusal {
+    fn from(error: E) -> Self {
+        Self::Failed(error.to_string())
+    }
+}
+
+/// A frame's header. The number identifies a call. It may hold secrets, so it has no `Debug`.
+#[derive(Serialize, Deserialize)]
+pub(super) enum Header {
+    Call(u64, Value),
+    /// A part of a call's stream, in either direction.
+    Item(u64, Value),
+    /// The receiver has consumed one item.
+    Credit(u64),
+    End(u64, Result<Value, Refusal>),
+    /// The caller has stopped waiting.
+    Cancel(u64),
+    Ping,
+}
+
+pub fn greeting() -> String {
+    format!("\n{MARKER}{VERSION}\n")
+}
+
+/// Reads up to the end of the greeting.
+pub(crate) async fn expect_greeting(from: &mut (impl AsyncBufRead + Unpin)) -> io::Result<()> {
+    let (mut from, mut line) = (from.take(NOISE_MAX), Vec::new());
+    while from.read_until(b'\n', &mut line).await? > 0 {
+        match line.strip_prefix(MARKER.as_bytes()).map(<[u8]>::trim_ascii) {
+            Some(version) if version == VERSION.as_bytes() => return Ok(()),
+            Some(other) => {
+                let other = String::from_utf8_lossy(other);
+                return Err(io::Error::other(format!(
+                    "its Levelhead is version {other}, but this one is {VERSION}"
+                )));
+            }
+            None => line.clear(),
+        }
+    }
+    Err(io::Error::other("Levelhead did not start there"))
+}
+
+pub(super) fn encode(header: &Header, payload: &[u8]) -> io::Result<Vec<u8>> {
+    let header = serde_json::to_vec(header)?;
+    let length = |part: &[u8]| u32::try_from(part.len()).map(u32::to_be_bytes);
+    match (length(&header), length(payload)) {
+        (Ok(first), Ok(second)) if header.len() + payload.len() <= FRAME_MAX => {
+            Ok([&first[..], &second[..], &header[..], payload].concat())
+        }
+        _ => Err(io::Error::other("the message is too large")),
+    }
+}
+
+pub(super) async fn read(from: &mut (impl AsyncRead + Unpin)) -> io::Result<(Header, Vec<u8>)> {
+    let (header, payload) = (from.read_u32().await? as usize, from.read_u32().await? as usize);
+    if header.saturating_add(payload) > FRAME_MAX {
+        return Err(malformed());
+    }
+    let (mut header, mut payload) = (vec![0; header], vec![0; payload]);
+    from.read_exact(&mut header).await?;
+    from.read_exact(&mut payload).await?;
+    Ok((serde_json::from_slice(&header).map_err(|_may_quote_a_secret| malformed())?, payload))
+}
+
+pub(super) fn malformed() -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, "received a malformed message")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn noise_is_skipped_and_other_versions_and_huge_frames_are_refused() {
+        let frame = encode(&Header::Credit(7), b"abc").unwrap();
+        let sent = [b"Welcome \xff\nno newline", greeting().as_bytes(), &frame].concat();
+        let mut from = sent.as_slice();
+        expect_greeting(&mut from).await.unwrap();
+        let (header, payload) = read(&mut from).await.unwrap();
+        assert!(matches!(header, Header::Credit(7)) && payload == b"abc");
+
+        let error = expect_greeting(&mut &b"levelhead-host 0/0.0.1\n"[..]).await.unwrap_err();
+        assert!(error.to_string().contains("version 0/0.0.1"), "{error}");
+        assert!(expect_greeting(&mut &b"sh: not found\n"[..]).await.is_err());
+        let error = read(&mut &[0xff_u8; 8][..]).await.err().unwrap();
+        assert_eq!(error.kind(), io::ErrorKind::InvalidData);
+    }
+}

@@ -1,9 +1,0 @@
-//! Options of the Docker provider.
-
-pub(crate) mod host_address;
-pub(crate) mod options;
-pub(crate) mod port_address;
-pub(crate) mod port_rule;
-
-pub(crate) mod validate;
-pub(crate) mod volumes;

@@ -1,0 +1,138 @@
+//! The calls that concern several hosts, and how their responses are merged.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use executor_plugin::{AccessError, LogRequest, LogSender, NodeRef, UsageSample};
+use executor_remote::host_of;
+use reconciler_core::{
+    effect::{Inspection, Listing},
+    id::{AttemptId, LogicalNodeId, Uuid},
+    redact::Redacted,
+};
+use tokio::{
+    sync::broadcast::{self, error::RecvError},
+    task::JoinSet,
+};
+
+use super::hosts::{Host, Hosts};
+
+/// Announces that a slot has got a lease on a host.
+pub(super) type Arrival = (LogicalNodeId, Arc<str>);
+
+fn crashed(host: &Host) -> Redacted {
+    format!("the call to host {} crashed", host.name).into()
+}
+
+/// The leases of all hosts. It is complete only if every host's listing is.
+pub(super) async fn list(hosts: &Hosts, run: Uuid) -> Listing {
+    let listings = hosts.each(|host| async move { host.provider.list_owned(run).await }).await;
+    let (mut all, mut gaps) = (Vec::new(), Vec::new());
+    for (host, listing) in listings {
+        match listing.unwrap_or_else(|| Listing::Unknown(crashed(host))) {
+            Listing::Complete(owned) => all.extend(owned),
+            Listing::Partial(owned, why) => {
+                all.extend(owned);
+                gaps.push(format!("host {}: {why}", host.name));
+            }
+            Listing::Unknown(why) => gaps.push(why.to_string()),
+        }
+    }
+    if gaps.is_empty() {
+        Listing::Complete(all)
+    } else {
+        Listing::Partial(all, gaps.join("; ").into())
+    }
+}
+
+/// Looks for an attempt whose host is not known. A host on which no lease was created cannot have
+/// it, and so need not respond.
+pub(super) async fn search(
+    hosts: &Hosts,
+    run: Uuid,
+    slot: &LogicalNodeId,
+    attempt: AttemptId,
+) -> Inspection {
+    let inspect = |host: Host| {
+        let slot = slot.clone();
+        async move { host.provider.inspect(run, &slot, attempt, None).await }
+    };
+    let mut result = Inspection::Absent;
+    for (host, found) in hosts.each(inspect).await {
+        match found.unwrap_or_else(|| Inspection::Unknown { why: crashed(host) }) {
+            found @ Inspection::Present { .. } => return found,
+            found @ Inspection::Unknown { .. } if host.remote.may_have_leases() => result = found,
+            Inspection::Unknown { .. } | Inspection::Absent => {}
+        }
+    }
+    result
+}
+
+/// The usage of `nodes`. Those on a host that does not respond have none.
+pub(super) async fn usage(hosts: &Hosts, nodes: &[NodeRef]) -> Vec<Option<UsageSample>> {
+    let read = |host: Host| {
+        let own = nodes.iter().enumerate().filter(|(_, it)| host_of(&it.lease) == Some(&host.name));
+        let (places, own): (Vec<_>, Vec<_>) = own.map(|(nth, it)| (nth, it.clone())).unzip();
+        async move {
+            let found =
+                if own.is_empty() { Ok(Vec::new()) } else { host.provider.usage(&own).await };
+            places.into_iter().zip(found.unwrap_or_default()).collect::<Vec<_>>()
+        }
+    };
+    let mut samples = vec![None; nodes.len()];
+    for (nth, sample) in hosts.each(read).await.into_iter().filter_map(|(_, it)| it).flatten() {
+        samples.get_mut(nth).into_iter().for_each(|place| *place = sample);
+    }
+    samples
+}
+
+/// Reads a slot's output from the hosts of its attempts, or from all hosts if that is saved output.
+/// A follower adds each host that the slot moves to.
+pub(super) async fn logs(
+    hosts: &Hosts,
+    request: &LogRequest,
+    sink: LogSender,
+    mut arrivals: broadcast::Receiver<Arrival>,
+) -> Result<(), AccessError> {
+    let (mut readers, mut asked) = (JoinSet::new(), BTreeSet::new());
+    let mut ask = |readers: &mut JoinSet<_>, host: &Host, mut request: LogRequest, needed: bool| {
+        if asked.insert(Arc::clone(&host.name)) {
+            request.attempts.retain(|node| host_of(&node.lease) == Some(&host.name));
+            let (provider, sink) = (Arc::clone(&host.provider), sink.clone());
+            readers.spawn(async move { (provider.logs(&request, sink).await, needed) });
+        }
+    };
+    for node in &request.attempts {
+        let host = hosts.of_lease(&node.lease).map_err(|it| AccessError::Failed(it.message))?;
+        ask(&mut readers, host, request.clone(), true);
+    }
+    if request.previous || (request.attempts.is_empty() && !request.follow) {
+        hosts.iter().for_each(|host| ask(&mut readers, host, request.clone(), false));
+    } else if request.attempts.is_empty() {
+        drop(sink.send(executor_plugin::LogChunk::caught_up()).await);
+    }
+    let follows = request.follow && !request.previous;
+    loop {
+        tokio::select! {
+            Some(done) = readers.join_next() => {
+                if let (Err(error), true) = done.map_err(AccessError::failed)? {
+                    return Err(error);
+                }
+            }
+            arrival = arrivals.recv(), if follows => {
+                // After missed announcements, the slot may be anywhere.
+                let is_new = |host: &&Host| match &arrival {
+                    Ok((slot, name)) => *slot == request.slot && *name == host.name,
+                    Err(_) => true,
+                };
+                for host in hosts.iter().filter(is_new) {
+                    ask(&mut readers, host, LogRequest { tail: None, ..request.clone() }, false);
+                }
+                if arrival == Err(RecvError::Closed) {
+                    return Ok(());
+                }
+            }
+            () = sink.closed(), if follows => return Ok(()),
+            else => return Ok(()),
+        }
+    }
+}

@@ -1,0 +1,148 @@
+//! The hosts of an `ssh` provider, and the choice of the one that a call goes to.
+
+use std::{
+    collections::BTreeMap,
+    net::SocketAddr,
+    sync::{Arc, Mutex},
+};
+
+use executor_plugin::{BoxFuture, FailedProbe, Provider, ProviderEnv, Tunnels, mutex::locked};
+use executor_remote::{RemoteProvider, host_of, link::Link, tunnel::Tunnelled};
+use reconciler_core::{
+    desired::NodeSpec,
+    effect::{Certainty, EffectFailure, FailureClass, NodeRequest},
+    id::Uuid,
+    observed::LeaseFacts,
+    redact::Redacted,
+};
+
+use super::options::Options;
+
+#[derive(Clone)]
+pub(super) struct Host {
+    pub(super) name: Arc<str>,
+    pub(super) remote: RemoteProvider,
+    /// The same host, with addresses that this machine can reach.
+    pub(super) provider: Arc<dyn Provider>,
+    tunnels: Arc<Tunnelled>,
+}
+
+/// The hosts, in the order of the file. Clones share them.
+#[derive(Clone)]
+pub(super) struct Hosts {
+    all: Arc<[Host]>,
+    /// The host of each attempt that may have a lease which the driver does not know yet.
+    located: Arc<Mutex<BTreeMap<Uuid, String>>>,
+}
+
+impl Hosts {
+    pub(super) fn new(options: &Options, env: &ProviderEnv) -> Self {
+        let hosts = options.hosts.iter().map(|decl| {
+            let (name, link) = (&decl.site.name, Link::new(decl.target.clone(), &options.ssh, env));
+            let remote = RemoteProvider::new(link.clone(), name, env, options.remote.clone());
+            let tunnels = Arc::new(Tunnelled::new(remote.clone(), link, name, env));
+            Host {
+                name: name.as_str().into(),
+                provider: Arc::<Tunnelled>::clone(&tunnels),
+                remote,
+                tunnels,
+            }
+        });
+        Self { all: hosts.collect(), located: Arc::default() }
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = &Host> {
+        self.all.iter()
+    }
+
+    /// The host `name`. Without a name it is the first, as for the nodes of the conformance suite.
+    pub(super) fn named(&self, name: Option<&str>) -> Result<&Host, EffectFailure> {
+        self.iter().find(|host| name.is_none_or(|name| *host.name == *name)).ok_or_else(|| {
+            let name = name.unwrap_or_default();
+            EffectFailure {
+                certainty: Certainty::Definite,
+                class: FailureClass::Unavailable,
+                message: format!("host {name} is no longer in `hosts`; add it again").into(),
+            }
+        })
+    }
+
+    pub(super) fn of_spec(&self, spec: &NodeSpec) -> Result<&Host, EffectFailure> {
+        self.named(spec.site())
+    }
+
+    pub(super) fn of_lease(&self, lease: &LeaseFacts) -> Result<&Host, EffectFailure> {
+        self.named(host_of(lease))
+    }
+
+    /// Records the host of an attempt, or forgets it.
+    pub(super) fn locate(&self, attempt: Uuid, host: Option<&str>) {
+        let mut located = locked(&self.located);
+        match host {
+            Some(host) => located.insert(attempt, host.to_owned()),
+            None => located.remove(&attempt),
+        };
+    }
+
+    pub(super) fn located(&self, attempt: Uuid) -> Option<String> {
+        locked(&self.located).get(&attempt).cloned()
+    }
+
+    /// Calls every host at once. A result is `None` if its call crashed.
+    pub(super) async fn each<T, F>(&self, call: impl Fn(Host) -> F) -> Vec<(&Host, Option<T>)>
+    where
+        T: Send + 'static,
+        F: Future<Output = T> + Send + 'static,
+    {
+        let mut results: Vec<_> = self.iter().map(|host| (host, None)).collect();
+        let mut calls = tokio::task::JoinSet::new();
+        for (nth, host) in self.iter().enumerate() {
+            let call = call(host.clone());
+            calls.spawn(async move { (nth, call.await) });
+        }
+        while let Some(done) = calls.join_next().await {
+            if let Ok((nth, result)) = done
+                && let Some((_, place)) = results.get_mut(nth)
+            {
+                *place = Some(result);
+            }
+        }
+        results
+    }
+}
+
+impl Tunnels for Hosts {
+    fn route<'a>(
+        &'a self,
+        request: &'a NodeRequest,
+        lease: Option<&'a LeaseFacts>,
+        target: SocketAddr,
+    ) -> BoxFuture<'a, Result<SocketAddr, EffectFailure>> {
+        Box::pin(
+            async move { self.of_spec(&request.spec)?.tunnels.route(request, lease, target).await },
+        )
+    }
+
+    fn reach<'a>(
+        &'a self,
+        node: &'a executor_plugin::NodeRef,
+    ) -> BoxFuture<'a, Result<(), Redacted>> {
+        Box::pin(async move {
+            self.of_lease(&node.lease).map_err(|it| it.message)?.tunnels.reach(node).await
+        })
+    }
+
+    fn release<'a>(&'a self, node: &'a executor_plugin::NodeRef) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            if let Ok(host) = self.of_lease(&node.lease) {
+                host.tunnels.release(node).await;
+            }
+        })
+    }
+
+    fn check<'a>(&'a self, probe: FailedProbe<'a>) -> BoxFuture<'a, Result<(), Redacted>> {
+        Box::pin(async move {
+            self.of_lease(probe.lease).map_err(|it| it.message)?.tunnels.check(probe).await
+        })
+    }
+}

@@ -1,0 +1,15 @@
+//! Internal: the `ssh` provider, which runs nodes on a list of hosts.
+//!
+//! May depend on: `executor-host`, `executor-kit`, `executor-plugin`, `executor-remote`,
+//! `reconciler-core`.
+#![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
+
+mod factory;
+mod gather;
+mod hosts;
+mod images;
+mod options;
+mod provider;
+mod storage;
+
+pub use factory::SshFactory;

@@ -1,0 +1,168 @@
+//! The options of an `ssh` provider.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use executor_kit::{image_locks, options::OptionReader};
+use executor_plugin::{OptionProblem, ProviderOptions, SiteDecl};
+use executor_remote::{
+    RemoteOptions,
+    link::{SshOptions, Target},
+};
+use reconciler_core::ownership::Capacity;
+use serde_json::{Map, Value};
+
+const KEYS: [&str; 6] =
+    ["hosts", "docker", image_locks::OPTION, "list_interval", "log_max_bytes", "replace_after"];
+const HOST_KEYS: [&str; 4] = ["address", "name", "labels", "capacity"];
+const HOSTS_HINT: &str =
+    "for example, hosts = [\"deploy@web1\", { address = \"deploy@10.0.0.7:2222\", name = \"db\" }]";
+/// Each host costs a connection and two processes on this machine.
+const HOSTS_MAX: usize = 1_024;
+/// Marks the options of a conformance test, whose files on the hosts are deleted afterwards. A
+/// config file cannot set it.
+pub(super) const SCRATCH: &str = "\0scratch";
+
+/// One entry of `hosts`.
+#[derive(Clone, Debug)]
+pub(super) struct HostDecl {
+    pub(super) site: SiteDecl,
+    pub(super) target: Target,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Options {
+    pub(super) hosts: Vec<HostDecl>,
+    pub(super) ssh: SshOptions,
+    pub(super) remote: RemoteOptions,
+    pub(super) list_interval: Option<Duration>,
+    pub(super) lock_images: bool,
+}
+
+/// Reads `options`. An invalid option is reported and gets its default.
+pub(super) fn read(options: &ProviderOptions) -> (Options, Vec<OptionProblem>) {
+    let mut reader = OptionReader::new(options);
+    let log_limit = reader.log_max_bytes().map(|bytes| ("log_max_bytes".to_owned(), bytes.into()));
+    let process: ProviderOptions = log_limit.into_iter().collect();
+    let mut docker = process.clone();
+    docker.insert("pull".to_owned(), "missing".into());
+    for (key, value) in options {
+        docker.extend(key.strip_prefix("docker.").map(|key| (key.to_owned(), value.clone())));
+    }
+    if options.contains_key("docker") {
+        reader.report("docker", "must be a table", "for example, docker.pull = \"never\"");
+    }
+    // An image that is never pulled need not be the one that a registry has under its name.
+    let pulls = docker.get("pull").is_some_and(|it| it != "never");
+    let found = Options {
+        lock_images: image_locks::option(&mut reader).unwrap_or(pulls),
+        hosts: hosts(&mut reader),
+        ssh: SshOptions::read(&mut reader),
+        remote: RemoteOptions { process, docker: Some(docker) },
+        list_interval: reader.list_interval(),
+    };
+    let known: Vec<_> = KEYS.into_iter().chain(SshOptions::KEYS).collect();
+    let mut problems = reader.finish(&known, |key| key.split('.').next().unwrap_or(key));
+    problems.retain(|problem| problem.key != SCRATCH);
+    (found, problems)
+}
+
+fn hosts(reader: &mut OptionReader<'_>) -> Vec<HostDecl> {
+    if !reader.options.contains_key("hosts") {
+        reader.report("", "`hosts` is missing", HOSTS_HINT);
+    }
+    let expected = format!("a list of 1 to {HOSTS_MAX} hosts");
+    let entries = reader.value("hosts", &expected, HOSTS_HINT, |value| {
+        value.as_array().filter(|all| (1..=HOSTS_MAX).contains(&all.len()))
+    });
+    let mut hosts: Vec<HostDecl> = Vec::new();
+    for (number, entry) in (1..).zip(entries.into_iter().flatten()) {
+        match host(entry) {
+            Ok(host) if hosts.iter().any(|other| other.target == host.target) => {
+                let message = format!("{} is listed twice", host.target);
+                reader.report("hosts", message, "remove one of the entries");
+            }
+            Ok(host) if hosts.iter().any(|other| other.site.name == host.site.name) => {
+                let message = format!("two hosts are named `{}`", host.site.name);
+                reader.report("hosts", message, "write one as { address = \"…\", name = \"…\" }");
+            }
+            Ok(host) => hosts.push(host),
+            Err(why) => reader.report("hosts", format!("entry {number}: {why}"), HOSTS_HINT),
+        }
+    }
+    hosts
+}
+
+fn host(entry: &Value) -> Result<HostDecl, String> {
+    let empty = Map::new();
+    let table = entry.as_object().unwrap_or(&empty);
+    if let Some(key) = table.keys().find(|key| !HOST_KEYS.contains(&key.as_str())) {
+        return Err(format!("unknown key `{key}`; the keys are {}", HOST_KEYS.join(", ")));
+    }
+    let address = table.get("address").unwrap_or(entry).as_str();
+    let target: Target =
+        address.ok_or("it must be an address, or a table with `address`")?.parse()?;
+    let name = match table.get("name") {
+        Some(name) => name
+            .as_str()
+            .filter(|name| is_name(name))
+            .ok_or("`name` must be up to 63 letters, digits, dots, hyphens and underscores")?,
+        None => target.host(),
+    };
+    let site = SiteDecl {
+        name: name.to_owned(),
+        labels: table.get("labels").map(labels).transpose()?.unwrap_or_default(),
+        capacity: table.get("capacity").map(capacity).transpose()?,
+        non_exhaustive: (),
+    };
+    Ok(HostDecl { site, target })
+}
+
+fn is_name(name: &str) -> bool {
+    name.len() < 64
+        && name.starts_with(|c: char| c.is_ascii_alphanumeric())
+        && name.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c))
+}
+
+fn labels(value: &Value) -> Result<BTreeMap<String, String>, String> {
+    let label = |(name, value): (&String, &Value)| {
+        let text = value.as_str().filter(|text| !text.contains(char::is_control));
+        text.filter(|_| is_name(name)).map(|text| (name.clone(), text.to_owned()))
+    };
+    let all = value.as_object().and_then(|table| table.iter().map(label).collect());
+    all.ok_or_else(|| "`labels` must be a table of strings, such as { zone = \"a\" }".to_owned())
+}
+
+fn capacity(value: &Value) -> Result<Capacity, String> {
+    let table = value.as_object().ok_or("`capacity` must be a table, such as { nodes = 4 }")?;
+    let mut capacity = Capacity::default();
+    for (key, value) in table {
+        let text = value.as_str().map_or_else(|| value.to_string(), ToOwned::to_owned);
+        let (place, amount, example) = match key.as_str() {
+            "nodes" => (&mut capacity.nodes, text.parse().ok(), "4"),
+            "gpus" => (&mut capacity.gpus, text.parse().ok(), "2"),
+            "cpus" => (&mut capacity.cpu_millis, thousandths(&text), "7.5"),
+            "memory" => (&mut capacity.memory_mib, mebibytes(&text), "\"16G\""),
+            _ => {
+                return Err(format!("`capacity` has nodes, cpus, memory and gpus, but no `{key}`"));
+            }
+        };
+        *place = Some(amount.ok_or_else(|| format!("`capacity.{key}` must be like {example}"))?);
+    }
+    Ok(capacity)
+}
+
+fn thousandths(text: &str) -> Option<u64> {
+    let (whole, part) = text.split_once('.').unwrap_or((text, ""));
+    format!("{whole}{part:0<3}").parse().ok().filter(|_| part.len() <= 3 && !text.is_empty())
+}
+
+fn mebibytes(text: &str) -> Option<u64> {
+    let (number, unit) = text.split_at(text.find(|c: char| c.is_ascii_alphabetic())?);
+    let factor = match unit.to_ascii_lowercase().as_str() {
+        "m" | "mi" | "mb" | "mib" => 1,
+        "g" | "gi" | "gb" | "gib" => 1 << 10,
+        "t" | "ti" | "tb" | "tib" => 1 << 20,
+        _ => return None,
+    };
+    Some(thousandths(number.trim())?.checked_mul(factor)? / 1_000)
+}

@@ -1,0 +1,384 @@
+//! The `ssh` provider, which passes each call to the host that it concerns.
+
+use std::{
+    collections::BTreeMap,
+    io,
+    net::IpAddr,
+    path::PathBuf,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
+
+use executor_kit::{
+    fence_file::{FenceError, FenceFile},
+    image_locks::Locks,
+};
+use executor_plugin::{
+    AccessError, BoxFuture, Capabilities, EffectContext, ExecCall, ExecIo, Exit, ImageRequest,
+    ImageResponse, ImageStore, Leased, LogRequest, LogSender, NodeRef, ProbeCall, Provider,
+    ProviderEnv, ResourceDirectory, ResourceHandler, SessionSink, Sites, StartRequest, Stopped,
+    UsageSample, Warning, volume::create_private_dir,
+};
+use executor_remote::host_of;
+use reconciler_core::{
+    desired::NodeSpec,
+    effect::{
+        Certainty, EffectFailure, ExitStatus, FailureClass, HookRun, Inspection, Listing,
+        NodeRequest,
+    },
+    id::{AttemptId, Fence, LogicalNodeId, ResourceKind, Uuid},
+    image::StoredImage,
+    observed::{Endpoint, LeaseFacts, ProbeAnswer, ProviderMetadata},
+    redact::Redacted,
+};
+use tokio::sync::{Notify, broadcast};
+
+use super::{
+    gather::{self, Arrival},
+    hosts::{Host, Hosts},
+    storage::Storage,
+};
+
+type Effected<'a, T> = BoxFuture<'a, Result<T, EffectFailure>>;
+
+/// It has no [`Backend`](executor_plugin::Backend): each host has an identity of its own, so hosts
+/// can be added and removed.
+pub(super) struct SshProvider {
+    hosts: Hosts,
+    storage: Storage,
+    capabilities: Capabilities,
+    images: Locks,
+    state_dir: PathBuf,
+    /// The hosts enforce the fence. This copy lets a restored journal start above it.
+    fence: FenceFile,
+    arrivals: broadcast::Sender<Arrival>,
+    /// The hosts' warnings are read again after each listing.
+    listed: Arc<Notify>,
+    run: OnceLock<Uuid>,
+}
+
+impl SshProvider {
+    pub(super) fn new(
+        hosts: Hosts,
+        capabilities: Capabilities,
+        images: Locks,
+        env: &ProviderEnv,
+    ) -> Self {
+        Self {
+            storage: Storage(hosts.clone()),
+            hosts,
+            capabilities,
+            images,
+            state_dir: env.state_dir.clone(),
+            fence: FenceFile::open(&env.state_dir),
+            arrivals: broadcast::Sender::new(1_024),
+            listed: Arc::default(),
+            run: OnceLock::new(),
+        }
+    }
+
+    fn record_fence(&self, fence: Fence) -> Result<(), EffectFailure> {
+        let failure = |class, why: &dyn std::fmt::Display| EffectFailure {
+            certainty: Certainty::Definite,
+            class,
+            message: why.to_string().into(),
+        };
+        if !self.fence.is_open() {
+            create_private_dir(&self.state_dir)
+                .map_err(|error| failure(FailureClass::Unavailable, &error))?;
+        }
+        self.fence.admit(fence, true).map_err(|error| {
+            let is_stale = matches!(error, FenceError::Stale(_));
+            failure(if is_stale { FailureClass::Fenced } else { FailureClass::Unavailable }, &error)
+        })
+    }
+
+    /// Performs an effect on the host of `lease`.
+    fn effect<'a, T: Send + 'a>(
+        &'a self,
+        ctx: &EffectContext,
+        lease: &LeaseFacts,
+        effect: impl FnOnce(&'a dyn Provider) -> Effected<'a, T>,
+    ) -> Effected<'a, T> {
+        match self.record_fence(ctx.fence).and_then(|()| self.hosts.of_lease(lease)) {
+            Ok(host) => effect(host.provider.as_ref()),
+            Err(failure) => Box::pin(std::future::ready(Err(failure))),
+        }
+    }
+
+    fn provider_of(&self, lease: &LeaseFacts) -> Result<&dyn Provider, Redacted> {
+        self.hosts.of_lease(lease).map(|host| host.provider.as_ref()).map_err(|it| it.message)
+    }
+}
+
+impl Sites for SshProvider {
+    fn states(&self) -> BTreeMap<String, Option<Redacted>> {
+        self.hosts.iter().map(|host| (host.name.to_string(), host.remote.unreachable())).collect()
+    }
+
+    fn locate(&self, attempt: AttemptId, site: &str) {
+        self.hosts.locate(attempt.uuid, Some(site));
+    }
+}
+
+impl ImageStore for SshProvider {
+    fn images(&self, run: Uuid) -> BoxFuture<'_, Vec<Result<StoredImage, AccessError>>> {
+        Box::pin(super::images::list(&self.hosts, &self.images, run))
+    }
+
+    fn remove_image<'a>(
+        &'a self,
+        run: Uuid,
+        image: &'a StoredImage,
+    ) -> BoxFuture<'a, Result<(), AccessError>> {
+        Box::pin(super::images::remove(&self.hosts, run, image))
+    }
+}
+
+impl Provider for SshProvider {
+    fn capabilities(&self) -> &Capabilities {
+        &self.capabilities
+    }
+
+    fn sites(&self) -> Option<&dyn Sites> {
+        Some(self)
+    }
+
+    fn recognizes(&self, lease: &LeaseFacts) -> bool {
+        host_of(lease).is_some()
+    }
+
+    fn confirm_sites(&self, force: bool) -> io::Result<Vec<String>> {
+        let changed: Vec<_> = self.hosts.iter().filter(|it| it.remote.has_changed()).collect();
+        self.hosts.iter().filter(|_| force).try_for_each(|host| host.remote.confirm())?;
+        Ok(changed.iter().map(|host| host.name.to_string()).collect())
+    }
+
+    fn warnings(&self, run: Uuid) -> BoxFuture<'_, Option<Vec<Warning>>> {
+        Box::pin(async move {
+            let ask = |host: Host| async move { host.provider.warnings(run).await };
+            let found = self.hosts.each(ask).await.into_iter();
+            Some(found.filter_map(|(_, warnings)| warnings.flatten()).flatten().collect())
+        })
+    }
+
+    fn warnings_stale(&self) -> Option<Arc<Notify>> {
+        Some(Arc::clone(&self.listed))
+    }
+
+    fn create_lease<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        request: &'a NodeRequest,
+    ) -> Effected<'a, Leased> {
+        Box::pin(async move {
+            self.record_fence(ctx.fence)?;
+            let host = self.hosts.of_spec(&request.spec)?;
+            self.hosts.locate(ctx.attempt.uuid, Some(&host.name));
+            let leased = host.provider.create_lease(ctx, &self.images.pin(request).await?).await?;
+            // Usually nobody follows the logs.
+            drop(self.arrivals.send((ctx.slot.clone(), Arc::clone(&host.name))));
+            self.hosts.locate(ctx.attempt.uuid, None);
+            Ok(leased)
+        })
+    }
+
+    fn lookup_endpoint<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        lease: &'a LeaseFacts,
+    ) -> Effected<'a, Option<Endpoint>> {
+        self.effect(ctx, lease, |host| host.lookup_endpoint(ctx, lease))
+    }
+
+    fn list_owned(&self, run: Uuid) -> BoxFuture<'_, Listing> {
+        self.run.get_or_init(|| run);
+        Box::pin(async move {
+            let listing = gather::list(&self.hosts, run).await;
+            self.listed.notify_one();
+            listing
+        })
+    }
+
+    fn inspect<'a>(
+        &'a self,
+        run: Uuid,
+        slot: &'a LogicalNodeId,
+        attempt: AttemptId,
+        lease: Option<&'a LeaseFacts>,
+    ) -> BoxFuture<'a, Inspection> {
+        Box::pin(async move {
+            let located = self.hosts.located(attempt.uuid);
+            let Some(name) = lease.and_then(host_of).or(located.as_deref()) else {
+                return gather::search(&self.hosts, run, slot, attempt).await;
+            };
+            match self.hosts.named(Some(name)) {
+                Ok(host) => host.provider.inspect(run, slot, attempt, lease).await,
+                Err(failure) => Inspection::Unknown { why: failure.message },
+            }
+        })
+    }
+
+    fn destroy_lease<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        lease: &'a LeaseFacts,
+    ) -> Effected<'a, ()> {
+        self.hosts.locate(ctx.attempt.uuid, None);
+        self.effect(ctx, lease, |host| host.destroy_lease(ctx, lease))
+    }
+
+    fn start_bootstrap<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        start: &'a StartRequest,
+        sink: SessionSink,
+    ) -> Effected<'a, ProviderMetadata> {
+        Box::pin(async move {
+            let mut pinned = start.clone();
+            pinned.request = self.images.pin(&start.request).await?;
+            self.effect(ctx, &start.lease, |host| host.start_bootstrap(ctx, &pinned, sink)).await
+        })
+    }
+
+    fn cancel_bootstrap<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        lease: &'a LeaseFacts,
+        workload: &'a ProviderMetadata,
+        grace: Duration,
+    ) -> Effected<'a, ()> {
+        self.effect(ctx, lease, |host| host.cancel_bootstrap(ctx, lease, workload, grace))
+    }
+
+    fn stop_workload<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        lease: &'a LeaseFacts,
+        workload: &'a ProviderMetadata,
+        grace: Duration,
+    ) -> Effected<'a, Stopped> {
+        self.effect(ctx, lease, |host| host.stop_workload(ctx, lease, workload, grace))
+    }
+
+    fn complete_bootstrap<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        lease: &'a LeaseFacts,
+        workload: &'a ProviderMetadata,
+    ) -> Effected<'a, ()> {
+        self.effect(ctx, lease, |host| host.complete_bootstrap(ctx, lease, workload))
+    }
+
+    fn run_hook<'a>(&'a self, ctx: &'a EffectContext, run: &'a HookRun) -> Effected<'a, ()> {
+        Box::pin(async move {
+            let mut pinned = run.clone();
+            pinned.request = self.images.pin(&run.request).await?;
+            self.effect(ctx, &run.lease, |host| host.run_hook(ctx, &pinned)).await
+        })
+    }
+
+    fn image<'a>(&'a self, request: &'a ImageRequest) -> BoxFuture<'a, ImageResponse> {
+        Box::pin(self.images.handle(request))
+    }
+
+    fn image_store(&self) -> Option<&dyn ImageStore> {
+        Some(self)
+    }
+
+    fn probe<'a>(&'a self, call: &'a ProbeCall) -> BoxFuture<'a, ProbeAnswer> {
+        match self.provider_of(&call.lease) {
+            Ok(host) => host.probe(call),
+            Err(why) => Box::pin(std::future::ready(ProbeAnswer::Unknown(why))),
+        }
+    }
+
+    fn tunnels(&self) -> Option<&dyn executor_plugin::Tunnels> {
+        Some(&self.hosts)
+    }
+
+    fn relay(&self) -> Option<Duration> {
+        self.hosts.iter().filter_map(|host| host.provider.relay()).max()
+    }
+
+    fn port_address<'a>(
+        &'a self,
+        lease: &'a LeaseFacts,
+        endpoint: &'a Endpoint,
+        port: u16,
+    ) -> BoxFuture<'a, Result<(String, u16), Redacted>> {
+        Box::pin(async move { self.provider_of(lease)?.port_address(lease, endpoint, port).await })
+    }
+
+    fn host_address<'a>(&'a self, spec: &'a NodeSpec) -> Effected<'a, IpAddr> {
+        Box::pin(async move {
+            let host = self.hosts.of_spec(spec)?;
+            if let Some(run) = self.run.get() {
+                host.remote.connect(*run).await?;
+            }
+            host.provider.host_address(spec).await
+        })
+    }
+
+    fn last_lines<'a>(&'a self, lease: &'a LeaseFacts) -> BoxFuture<'a, Redacted> {
+        match self.provider_of(lease) {
+            Ok(host) => host.last_lines(lease),
+            Err(_) => Box::pin(std::future::ready(Redacted::default())),
+        }
+    }
+
+    fn watch(
+        &self,
+        lease: &LeaseFacts,
+        workload: &ProviderMetadata,
+    ) -> Option<BoxFuture<'static, Exit>> {
+        self.provider_of(lease).ok()?.watch(lease, workload)
+    }
+
+    fn logs<'a>(
+        &'a self,
+        request: &'a LogRequest,
+        sink: LogSender,
+    ) -> BoxFuture<'a, Result<(), AccessError>> {
+        Box::pin(gather::logs(&self.hosts, request, sink, self.arrivals.subscribe()))
+    }
+
+    fn exec<'a>(
+        &'a self,
+        call: &'a ExecCall,
+        io: ExecIo,
+    ) -> BoxFuture<'a, Result<ExitStatus, AccessError>> {
+        Box::pin(async move {
+            self.provider_of(&call.node.lease).map_err(AccessError::Failed)?.exec(call, io).await
+        })
+    }
+
+    fn usage<'a>(
+        &'a self,
+        nodes: &'a [NodeRef],
+    ) -> BoxFuture<'a, Result<Vec<Option<UsageSample>>, AccessError>> {
+        Box::pin(async move { Ok(gather::usage(&self.hosts, nodes).await) })
+    }
+
+    fn forget(&self, slot: &LogicalNodeId, fence: Fence) {
+        self.hosts.iter().for_each(|host| host.provider.forget(slot, fence));
+    }
+
+    fn serves(&self, slot: &LogicalNodeId, attempt: AttemptId) {
+        self.hosts.iter().for_each(|host| host.provider.serves(slot, attempt));
+    }
+
+    fn resource_handler(&self, kind: ResourceKind) -> Option<&dyn ResourceHandler> {
+        (kind == ResourceKind::Volume).then_some(&self.storage)
+    }
+
+    fn set_resources(&self, resources: ResourceDirectory) {
+        self.hosts.iter().for_each(|host| host.provider.set_resources(resources.clone()));
+    }
+
+    fn close(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            self.hosts.each(|host| async move { host.provider.close().await }).await;
+        })
+    }
+}

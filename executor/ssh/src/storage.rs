@@ -1,0 +1,147 @@
+//! The volumes and the slot data of all hosts.
+
+use std::{fmt, fs::File, io};
+
+use executor_plugin::{
+    BoxFuture, DataStore, ResourceCall, ResourceHandler, SlotData,
+    volume::{RemoteVolumes, Volume, VolumeError, VolumeReport, VolumeUser},
+};
+use executor_remote::{RemoteProvider, VolumeCall};
+use reconciler_core::{
+    effect::EffectFailure,
+    id::{LogicalNodeId, Uuid},
+    observed::ProviderMetadata,
+    resource::ResourceInspection,
+};
+use serde::de::DeserializeOwned;
+use tokio::runtime::Handle;
+
+use super::hosts::{Host, Hosts};
+
+pub(super) struct Storage(pub(super) Hosts);
+
+impl fmt::Debug for Storage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_list().entries(self.0.iter().map(|host| &host.name)).finish()
+    }
+}
+
+type Subject<'a> = (&'a Volume, Option<&'a LogicalNodeId>);
+
+impl Storage {
+    /// With `is_scratch`, a deletion also removes the run's directories from the hosts.
+    pub(super) fn slot_data(self, run: Uuid, is_scratch: bool) -> impl DataStore {
+        Data { hosts: self.0, run, is_scratch }
+    }
+
+    fn holder(&self, call: &ResourceCall) -> Result<&RemoteProvider, EffectFailure> {
+        let site = call.record.spec.as_volume().and_then(|spec| spec.site.as_deref());
+        self.0.named(site).map(|host| &host.remote)
+    }
+
+    fn command<T: DeserializeOwned>(
+        &self,
+        subject: Subject<'_>,
+        call: VolumeCall,
+        (input, output): (Option<File>, Option<File>),
+    ) -> Result<T, VolumeError> {
+        let host = self.0.named(subject.0.spec.site.as_deref());
+        let host = host.map_err(|failure| VolumeError::Invalid(failure.message.to_string()))?;
+        let (input, output) = (input.map(Into::into), output.map(Into::into));
+        Handle::current().block_on(host.remote.volume_command(subject, call, input, output))
+    }
+}
+
+impl RemoteVolumes for Storage {
+    fn report(&self, volume: &Volume) -> Result<VolumeReport, VolumeError> {
+        let mut report: VolumeReport =
+            self.command((volume, None), VolumeCall::Report, (None, None))?;
+        report.location.insert_str(0, &format!("{}:", volume.spec.site.as_deref().unwrap_or("")));
+        Ok(report)
+    }
+
+    fn users(&self, subject: Subject<'_>) -> Result<Vec<VolumeUser>, VolumeError> {
+        self.command(subject, VolumeCall::Users, (None, None))
+    }
+
+    fn save(&self, subject: Subject<'_>, target: File) -> Result<(), VolumeError> {
+        self.command(subject, VolumeCall::Save, (None, Some(target)))
+    }
+
+    fn restore(
+        &self,
+        subject: Subject<'_>,
+        source: File,
+        previous: File,
+    ) -> Result<Vec<LogicalNodeId>, VolumeError> {
+        self.command(subject, VolumeCall::Restore, (Some(source), Some(previous)))
+    }
+}
+
+impl ResourceHandler for Storage {
+    fn ensure<'a>(
+        &'a self,
+        call: &'a ResourceCall,
+    ) -> BoxFuture<'a, Result<ProviderMetadata, EffectFailure>> {
+        Box::pin(async move { self.holder(call)?.ensure(call).await })
+    }
+
+    fn inspect<'a>(&'a self, call: &'a ResourceCall) -> BoxFuture<'a, ResourceInspection> {
+        match self.holder(call) {
+            Ok(host) => host.inspect(call),
+            Err(it) => Box::pin(std::future::ready(ResourceInspection::Unknown(it.message))),
+        }
+    }
+
+    fn remove<'a>(&'a self, call: &'a ResourceCall) -> BoxFuture<'a, Result<(), EffectFailure>> {
+        Box::pin(async move { self.holder(call)?.remove(call).await })
+    }
+}
+
+/// Slot data, whose ids and locations start with the name of the host.
+struct Data {
+    hosts: Hosts,
+    run: Uuid,
+    is_scratch: bool,
+}
+
+fn on(host: &Host, text: &str) -> String {
+    format!("host {}, {text}", host.name)
+}
+
+impl DataStore for Data {
+    fn list(&self) -> BoxFuture<'_, io::Result<Vec<SlotData>>> {
+        Box::pin(async move {
+            let (run, mut all) = (self.run, Vec::new());
+            let list = |host: Host| async move { host.remote.list_data(run).await };
+            for (host, found) in self.hosts.each(list).await {
+                for one in found.ok_or_else(|| io::Error::other(on(host, "the call crashed")))?? {
+                    let (id, location) = (on(host, &one.id), on(host, &one.location));
+                    all.push(SlotData { id, location, ..one });
+                }
+            }
+            all.sort_by(|a, b| a.slot.cmp(&b.slot));
+            Ok(all)
+        })
+    }
+
+    fn delete<'a>(&'a self, data: &'a [SlotData]) -> BoxFuture<'a, io::Result<()>> {
+        Box::pin(async move {
+            for host in self.hosts.iter() {
+                let strip = |text: &str| Some(text.strip_prefix(&on(host, ""))?.to_owned());
+                let own = data.iter().filter_map(|one| {
+                    let (id, location) = (strip(&one.id)?, strip(&one.location)?);
+                    Some(SlotData { id, location, ..one.clone() })
+                });
+                let own: Vec<_> = own.collect();
+                if !own.is_empty() {
+                    host.remote.delete_data(self.run, own).await?;
+                }
+                if self.is_scratch {
+                    host.remote.wipe(self.run).await?;
+                }
+            }
+            Ok(())
+        })
+    }
+}

@@ -1,0 +1,186 @@
+//! Implements the provider plugin and its backend, which is the account.
+
+use std::time::{Duration, Instant};
+
+use executor_plugin::{
+    Backend, BoxFuture, Capabilities, EffectContext, ImageRequest, ImageResponse, Leased,
+    ProviderPlugin,
+};
+use reconciler_core::{
+    effect::{
+        EffectFailure, ExitStatus, HookSight, Inspection, Listing, NodeRequest, OwnedLease, Site,
+        WorkloadState,
+    },
+    id::{AttemptId, Fence, LogicalNodeId, Uuid},
+    observed::{Endpoint, LeaseFacts},
+    redact::Redacted,
+};
+
+use super::{
+    api::{ApiError, Kind},
+    instance::{self, Instance, MACHINE},
+    machines::Machines,
+    wanted::Wanted,
+};
+
+/// The age of a listing that is good enough to watch a boot.
+const BOOT_POLL: Duration = Duration::from_secs(1);
+
+fn id_of(lease: &LeaseFacts) -> Option<u64> {
+    lease.id.as_str().parse().ok()
+}
+
+impl Machines {
+    /// Describes an instance. It has an endpoint only once it accepts the run's key.
+    async fn describe(&self, instance: &Instance) -> (LeaseFacts, Option<Endpoint>, WorkloadState) {
+        if let Some(why) = self.lost(instance) {
+            let (status, tail) = (ExitStatus::Unknown, Redacted::default());
+            return (instance.lease(Some(&why)), None, WorkloadState::Exited { status, tail });
+        }
+        let is_attached = self.login.is_attached(instance.id).await;
+        (instance.lease(None), instance.endpoint().filter(|_| is_attached), WorkloadState::Unknown)
+    }
+
+    async fn lookup(&self, lease: &LeaseFacts) -> Result<Option<Endpoint>, ApiError> {
+        let id = id_of(lease).ok_or_else(|| ApiError::new(Kind::Gone, "no such instance"))?;
+        // An ambiguous failure makes the driver inspect the instance, and so learn that it is lost.
+        let check = || {
+            let failure = self.note(id, |notes| notes.failure.clone());
+            failure.map_or(Ok(()), |why| Err(ApiError::new(Kind::Unclear, why)))
+        };
+        check()?;
+        let snapshot = self.inventory.recent(&self.api, BOOT_POLL).await?;
+        let Some(instance) = snapshot.instances.get(&id) else { return Ok(None) };
+        self.watch_boot(instance);
+        check()?;
+        self.login.attach(&self.api, id).await?;
+        Ok(instance.endpoint())
+    }
+}
+
+impl ProviderPlugin for Machines {
+    fn capabilities(&self) -> Capabilities {
+        self.options.capabilities()
+    }
+
+    fn backend(&self) -> Option<&dyn Backend> {
+        Some(self)
+    }
+
+    fn recognizes(&self, lease: &LeaseFacts) -> bool {
+        lease.handle.get(MACHINE).is_some()
+    }
+
+    fn check_fence(&self, fence: Fence) -> Result<(), EffectFailure> {
+        Ok(self.admit(fence)?)
+    }
+
+    fn create_lease<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        request: &'a NodeRequest,
+    ) -> BoxFuture<'a, Result<Leased, EffectFailure>> {
+        Box::pin(async move {
+            let image =
+                self.images.name(request.revision, &Wanted::of(&request.spec)?.image).await?;
+            Ok(Leased { lease: self.rent(ctx, request, image).await?.lease(None), endpoint: None })
+        })
+    }
+
+    fn image<'a>(&'a self, request: &'a ImageRequest) -> BoxFuture<'a, ImageResponse> {
+        Box::pin(self.images.handle(request))
+    }
+
+    fn lookup_endpoint<'a>(
+        &'a self,
+        _ctx: &'a EffectContext,
+        lease: &'a LeaseFacts,
+    ) -> BoxFuture<'a, Result<Option<Endpoint>, EffectFailure>> {
+        Box::pin(async move { Ok(self.lookup(lease).await?) })
+    }
+
+    fn list_owned(&self, run: Uuid) -> BoxFuture<'_, Listing> {
+        Box::pin(async move {
+            let snapshot = match self.inventory.fresh(&self.api).await {
+                Ok(snapshot) => snapshot,
+                Err(error) => return Listing::Unknown(error.message),
+            };
+            let mut owned = Vec::new();
+            for instance in snapshot.instances.values() {
+                let Some((slot, attempt)) = instance.owner(run) else { continue };
+                let (lease, _, workload) = self.describe(instance).await;
+                let lease = instance.listed(lease);
+                let site = Site { place: Redacted::new(&instance.name()), ..Site::default() };
+                let (fence, revision, endpoint) = (instance.fence, instance.revision, None);
+                owned.push(OwnedLease {
+                    slot,
+                    attempt,
+                    fence,
+                    revision,
+                    lease,
+                    endpoint,
+                    workload,
+                    site,
+                });
+            }
+            if snapshot.is_short() {
+                let why = Redacted::new("Vast.ai listed fewer instances than it counted");
+                return Listing::Partial(owned, why);
+            }
+            Listing::Complete(owned)
+        })
+    }
+
+    fn inspect<'a>(
+        &'a self,
+        run: Uuid,
+        slot: &'a LogicalNodeId,
+        attempt: AttemptId,
+        lease: Option<&'a LeaseFacts>,
+    ) -> BoxFuture<'a, Inspection> {
+        Box::pin(async move {
+            let label = instance::label(run, slot, attempt.uuid);
+            match self.find(lease.and_then(id_of), &label).await {
+                Ok(Some(instance)) => {
+                    let (lease, endpoint, workload) = self.describe(&instance).await;
+                    Inspection::Present { lease, endpoint, workload, hook: HookSight::default() }
+                }
+                Ok(None) => Inspection::Absent,
+                Err(error) => Inspection::Unknown { why: error.message },
+            }
+        })
+    }
+
+    fn destroy_lease<'a>(
+        &'a self,
+        ctx: &'a EffectContext,
+        lease: &'a LeaseFacts,
+    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
+        Box::pin(async move {
+            let Some(id) = id_of(lease) else { return Ok(()) };
+            Ok(self.destroy(ctx, id).await?)
+        })
+    }
+}
+
+impl Backend for Machines {
+    fn address(&self) -> String {
+        self.api.url().to_owned()
+    }
+
+    fn description(&self) -> String {
+        format!("a Vast.ai account at {}", self.api.url())
+    }
+
+    fn always_has_id(&self) -> bool {
+        true
+    }
+
+    fn id(&self, _run: Uuid) -> BoxFuture<'_, Result<Option<String>, EffectFailure>> {
+        Box::pin(async move { Ok(Some(self.api.account().await?)) })
+    }
+
+    fn reported_ids(&self, since: Instant) -> Vec<String> {
+        self.api.accounts_since(since)
+    }
+}

@@ -1,0 +1,157 @@
+//! The top of the command line, and the verbs that need no run. Doc comments here are help text;
+//! descriptions and examples are in `help.txt`.
+
+use std::{ffi::OsString, path::PathBuf};
+
+use clap::{Parser, Subcommand};
+use tui_journal::JournalVerb;
+use tui_session::args::{
+    flags::{FileArg, FileFlag},
+    global::Global,
+};
+
+use crate::{
+    commands::setup::{config::ConfigVerb, file::FileVerb, import::Import},
+    verbs::{change::ChangeVerb, inspect::InspectVerb, manage::ManageVerb},
+};
+
+/// Run processes and containers declared in one TOML file, and keep them running.
+#[derive(Debug, Parser)]
+#[command(name = "levelhead", version, about, long_about = None)]
+pub(crate) struct Cli {
+    #[command(flatten)]
+    file: FileFlag,
+    #[command(flatten)]
+    pub(crate) global: Global,
+    #[command(subcommand)]
+    pub(crate) verb: Option<Verb>,
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum Verb {
+    #[command(flatten)]
+    Standalone(StandaloneVerb),
+    #[command(flatten)]
+    Run(RunVerb),
+    /// Run a workload on a node and report its health to the driver.
+    Agent {
+        /// Execute the workload as the child of the agent with this process ID.
+        #[arg(long, value_name = "PID", hide = true)]
+        below: Option<u32>,
+        /// The program to run, and its arguments.
+        #[arg(value_name = "COMMAND", required = true, trailing_var_arg = true)]
+        command: Vec<OsString>,
+    },
+}
+
+/// Verbs that need neither a driver nor the async runtime.
+#[derive(Debug, Subcommand)]
+pub(crate) enum StandaloneVerb {
+    /// Create a starter cluster.toml.
+    Init {
+        #[command(flatten)]
+        file: FileArg,
+        /// Name of the run.
+        #[arg(long, default_value = "local")]
+        run: String,
+        /// Print a new run UUID instead of writing a file.
+        #[arg(long)]
+        uuid: bool,
+    },
+    /// Convert a Compose file or a Procfile.
+    Import(Import),
+    /// Check the file for errors.
+    Validate {
+        #[command(flatten)]
+        file: FileArg,
+    },
+    /// Print the file as it is resolved, or convert it to version 2.
+    #[command(subcommand)]
+    File(FileVerb),
+    /// Verify, back up, restore or read the run's state database.
+    #[command(subcommand)]
+    Journal(JournalVerb),
+    /// Show user settings and console key bindings.
+    #[command(subcommand)]
+    Config(ConfigVerb),
+    /// Print a shell completion script.
+    Completions {
+        /// The shell to print the script for.
+        shell: clap_complete::Shell,
+    },
+    /// Print the man page, or write all man pages to a directory.
+    Man {
+        /// Write one page per command into this directory.
+        #[arg(long, value_name = "DIR")]
+        dir: Option<PathBuf>,
+    },
+    /// Print the version.
+    Version,
+    /// Pass connections on to an SSH tunnel.
+    #[command(hide = true)]
+    Relay(crate::commands::daemon::relay::Relay),
+    /// Run a driver's nodes on this machine. The driver starts this over SSH.
+    #[command(hide = true)]
+    ServeHost,
+    /// Serve a tiny HTTP page, as an example workload.
+    #[command(hide = true)]
+    Node {
+        /// Port to listen on at 127.0.0.1.
+        #[arg(long)]
+        port: u16,
+    },
+}
+
+/// Verbs that operate on a run.
+#[derive(Debug, Subcommand)]
+pub(crate) enum RunVerb {
+    #[command(flatten)]
+    Change(ChangeVerb),
+    #[command(flatten)]
+    Inspect(InspectVerb),
+    /// Run a command or open a shell in a node.
+    Exec(crate::commands::exec::Exec),
+    #[command(flatten)]
+    Manage(ManageVerb),
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::{Command, CommandFactory as _};
+
+    use super::Cli;
+
+    fn collect_changing_verbs(
+        command: &Command,
+        name: &str,
+        found: &mut Vec<(String, Vec<String>)>,
+    ) {
+        let named = |arg: &clap::Arg| arg.get_long().map(str::to_owned);
+        let flags: Vec<String> = command.get_arguments().filter_map(named).collect();
+        if flags.iter().any(|flag| flag == "detach") {
+            found.push((name.to_owned(), flags));
+        }
+        for below in command.get_subcommands() {
+            collect_changing_verbs(
+                below,
+                format!("{name} {}", below.get_name()).trim_start(),
+                found,
+            );
+        }
+    }
+
+    #[test]
+    fn every_change_is_shown_by_a_dry_run_and_confirmed_by_a_hash() {
+        let mut found = Vec::new();
+        collect_changing_verbs(&Cli::command(), "", &mut found);
+        let names: Vec<&str> = found.iter().map(|(name, _)| name.as_str()).collect();
+        for verb in "up down start stop restart rm update run scale resume rollback".split(' ') {
+            assert!(names.contains(&verb), "{verb} changes a run: {names:?}");
+        }
+        for (name, flags) in &found {
+            assert!(flags.iter().any(|flag| flag == "confirm"), "{name}: {flags:?}");
+            // The dry run of `apply` is `plan`.
+            assert!(name == "apply" || flags.iter().any(|flag| flag == "dry-run"), "{name}");
+        }
+    }
+}

@@ -1,0 +1,164 @@
+//! Adds the groups, descriptions and examples of `help.txt` to the parser's help.
+
+use clap::{Command, CommandFactory as _};
+
+use super::commands::Cli;
+
+const TEXT: &str = include_str!("help.txt");
+
+/// The heading of each entry's examples.
+pub(crate) const EXAMPLES: &str = "Examples:\n";
+
+/// The summary of `help`, which clap adds only when it parses.
+const HELP_SUMMARY: &str = "Show the description, options and examples of a command";
+
+const TERMS: &str = "\
+Terms:
+  run     Everything that one cluster file declares, like a Compose project
+  group   A set of identical nodes, like a Compose service
+  node    One process, container or machine of a group, such as web-0
+  driver  The process that supervises a run and restarts failed nodes
+
+New here? Run `levelhead init`, then `levelhead up`.
+Run `levelhead help COMMAND` for details and more examples.";
+
+/// The entry of one verb or subcommand.
+struct Entry {
+    /// The words after `levelhead`, such as `journal verify`.
+    path: &'static str,
+    description: &'static str,
+    examples: &'static str,
+}
+
+/// The parser, with its complete help.
+pub(crate) fn command() -> Command {
+    let entries: Vec<Entry> = groups().flat_map(|(_, entries)| entries).collect();
+    let command = Cli::command().mut_subcommands(|verb| describe(verb, "", &entries));
+    let template = main_template(&command);
+    command.help_template(template).after_help(TERMS)
+}
+
+/// The headings of the main help, each with its entries.
+fn groups() -> impl Iterator<Item = (&'static str, impl Iterator<Item = Entry>)> {
+    TEXT.split("\n= ").skip(1).map(|group| {
+        let mut parts = group.split("\n: ");
+        (parts.next().unwrap_or_default().trim(), parts.filter_map(entry))
+    })
+}
+
+fn entry(text: &'static str) -> Option<Entry> {
+    let (path, text) = text.split_once('\n')?;
+    let (description, examples) = text.split_once(EXAMPLES)?;
+    Some(Entry { path, description: description.trim(), examples: examples.trim_end() })
+}
+
+/// Adds the description and examples to `verb` and its subcommands.
+fn describe(verb: Command, parent: &str, entries: &[Entry]) -> Command {
+    let path = format!("{parent} {}", verb.get_name());
+    let path = path.trim_start();
+    let Some(entry) = entries.iter().find(|entry| entry.path == path) else { return verb };
+    let summary = verb.get_about().map(ToString::to_string).unwrap_or_default();
+    // clap wraps each paragraph to the terminal's width.
+    let paragraphs: Vec<String> =
+        entry.description.split("\n\n").map(|text| text.replace('\n', " ")).collect();
+    verb.long_about(format!("{summary}.\n\n{}", paragraphs.join("\n\n")))
+        .after_help(format!("{EXAMPLES}{}", entry.examples))
+        .mut_subcommands(|below| describe(below, path, entries))
+}
+
+/// The layout of the main help. clap itself can list subcommands under only one heading.
+fn main_template(command: &Command) -> String {
+    let styles = command.get_styles();
+    let (header, literal) = (styles.get_header(), styles.get_literal());
+    let mut lines = vec!["{about}\n\n{usage-heading} {usage}".to_owned()];
+    for (heading, entries) in groups() {
+        lines.push(format!("\n{header}{heading}:{header:#}"));
+        for Entry { path, examples, .. } in entries.filter(|entry| !entry.path.contains(' ')) {
+            let summary = command.find_subcommand(path).and_then(Command::get_about);
+            let summary = summary.map_or_else(|| HELP_SUMMARY.to_owned(), ToString::to_string);
+            let example = examples.lines().next().unwrap_or_default().trim();
+            lines.push(format!("  {literal}{path:<12}{literal:#} {summary}"));
+            lines.push(format!("{:17}$ {example}", ""));
+        }
+    }
+    lines.push(format!("\n{header}Options:{header:#}\n{{options}}{{after-help}}"));
+    lines.join("\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::{Command, error::ErrorKind};
+
+    use super::{command, groups};
+    use crate::args::file_option::normalize;
+
+    /// Collects the visible subcommands of `parent` at any depth, with their paths.
+    fn visible(parent: &Command, prefix: &str, found: &mut Vec<(String, Command)>) {
+        for verb in parent.get_subcommands().filter(|verb| !verb.is_hide_set()) {
+            let path = format!("{prefix}{}", verb.get_name());
+            visible(verb, &format!("{path} "), found);
+            found.push((path, verb.clone()));
+        }
+    }
+
+    fn help(words: &str) -> String {
+        let line = format!("levelhead {words}");
+        let error = command().try_get_matches_from(line.split(' ')).unwrap_err();
+        assert_eq!(error.kind(), ErrorKind::DisplayHelp, "{line}: {error}");
+        error.render().to_string()
+    }
+
+    #[test]
+    fn every_visible_verb_is_in_exactly_one_group() {
+        let mut verbs = Vec::new();
+        visible(&command(), "", &mut verbs);
+        let mut expected: Vec<&str> = verbs.iter().map(|(path, _)| path.as_str()).collect();
+        expected.push("help");
+        let mut listed: Vec<&str> = groups().flat_map(|(_, all)| all).map(|it| it.path).collect();
+        expected.sort_unstable();
+        listed.sort_unstable();
+        assert_eq!(listed, expected);
+
+        let main = help("--help");
+        for verb in listed.into_iter().filter(|path| !path.contains(' ')) {
+            assert!(main.contains(&format!("\n  {verb} ")), "{verb}: {main}");
+            assert!(main.contains(&format!("$ levelhead {verb}")), "{verb}: {main}");
+        }
+        assert_eq!(help("help"), main);
+        let list = main.lines().take_while(|line| *line != "Options:");
+        assert_eq!(list.filter(|line| line.len() > 80).collect::<Vec<_>>(), [""; 0]);
+    }
+
+    #[test]
+    fn every_verb_has_examples_and_every_argument_has_help() {
+        let mut verbs = Vec::new();
+        visible(&command(), "", &mut verbs);
+        for (path, verb) in verbs {
+            let text = help(&format!("help {path}"));
+            assert!(text.contains(&format!("Examples:\n  levelhead {path}")), "{text}");
+            assert_eq!(help(&format!("{path} --help")), text);
+            for arg in verb.get_arguments() {
+                assert!(arg.get_help().is_some(), "{path}: {}", arg.get_id());
+            }
+        }
+    }
+
+    #[test]
+    fn every_example_parses() {
+        let (unparsed, mut parser) = (command(), command());
+        for entry in groups().flat_map(|(_, entries)| entries) {
+            for line in entry.examples.replace("\\\n", "").lines() {
+                let words = line.split(['#', '>', '|']).next().unwrap().split_whitespace();
+                assert!(line.starts_with(&format!("  levelhead {}", entry.path)), "{line}");
+                let words = normalize(&unparsed, words.map(Into::into).collect());
+                if let Err(error) = parser.try_get_matches_from_mut(words) {
+                    assert_eq!(
+                        (entry.path, error.kind()),
+                        ("help", ErrorKind::DisplayHelp),
+                        "{line}"
+                    );
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,6 @@
+//! Argument definitions.
+
+pub(crate) mod commands;
+pub(crate) mod file_option;
+pub(crate) mod help;
+pub(crate) mod recovery;

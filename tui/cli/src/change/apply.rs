@@ -1,0 +1,320 @@
+//! Plans a change, has it confirmed and applies it.
+
+use driver_api::{CallError, StopReason};
+use driver_controller::StartMode;
+use driver_protocol::{
+    AcceptedView, Consent, Edit, Frontend, RecoveryVerb, RefusalKind, Requester,
+};
+use driver_runtime::Offline;
+use reconciler_core::id::{Generation, PlanHash};
+use tokio::time::Instant;
+use tui_session::{
+    args::{flags::ApplyFlags, hash::HashPrefix},
+    attach::Session,
+    context::who,
+    driver_gone, logging,
+    output::{
+        exit::{Exit, Failure, Outcome},
+        plan_text, print,
+    },
+    signals::StopSignals,
+};
+
+use super::{kills::Kills, prompt::ask, request::ChangeRequest, wait};
+use crate::commands::deploy::{plan, volumes::Deletion};
+
+/// The plan that the user confirmed. With `since` (set by `--yes`), a newer plan for the same edit
+/// is confirmed too, as long as the run is still at that generation.
+#[derive(Clone, Copy)]
+struct ConfirmedPlan {
+    hash: PlanHash,
+    since: Option<Generation>,
+}
+
+/// Plans `edit`, asks for confirmation and applies it. `words` is the verb with its arguments, for
+/// hints. The data of the slots that `volumes` removes is deleted.
+///
+/// The plan is made without locking the run, so a declined change writes nothing and its hash stays
+/// valid. With `--yes`, a stale plan is made again until the timeout.
+pub(crate) async fn change(
+    mut request: ChangeRequest<'_>,
+    edit: Edit,
+    words: &str,
+    volumes: Option<&Edit>,
+) -> Outcome {
+    request.context.check_may_lead()?;
+    let mut log = None;
+    loop {
+        let plan = match request.planned(&edit).await {
+            Err(failure)
+                if failure.exit == Exit::Journal && request.context.migrate_journal()? =>
+            {
+                continue;
+            }
+            plan => plan?,
+        };
+        if let Some(path) = plan::applied_elsewhere(request.context) {
+            print::note(plan::path_note(request.context, &path));
+        }
+        let deletion = match volumes {
+            Some(removal) => Deletion::of(request.context, removal).await?,
+            None => Deletion::default(),
+        };
+        let (hash, plan) = (plan.hash, deletion.bind(plan));
+        if !request.is_step {
+            deletion.lines(&plan).iter().for_each(print::note);
+        }
+        request.check_window(&plan).map_err(|failure| request.with_deferral(failure, &edit))?;
+        let mut confirmation = request.flags.confirmation();
+        if !request.flags.yes && !plan.empty {
+            let started = Instant::now();
+            confirmation = ask(&plan, !deletion.is_empty() || plan.deletes_volumes()).await?;
+            request.deadline = request.deadline.extended_by_time_since(started);
+            if confirmation.is_none() {
+                let failure = Failure::new(Exit::Refused, "not confirmed; nothing was changed");
+                let again = format!("levelhead {words} {}", plan_text::confirmation(&plan));
+                return Err(failure.hint(again));
+            }
+        }
+        let flags = &ApplyFlags { typed: confirmation, ..request.flags.clone() };
+        let confirmed_request = ChangeRequest { flags, ..request };
+        let since = flags.yes.then_some(plan.base);
+        if since.is_some()
+            && let Some(demand) = &plan.demand
+        {
+            demand.check(flags.confirmation().as_deref())?;
+        }
+        let shown = ConfirmedPlan { hash, since };
+        match execute(&confirmed_request, edit.clone(), shown, &mut log).await {
+            Err(failure) if failure.exit == Exit::Stale && request.flags.yes => {
+                if request.deadline.is_over() {
+                    let over = request
+                        .deadline
+                        .over("the desired state kept changing; no plan was applied");
+                    return Err(Failure { details: failure.details, ..over });
+                }
+                print::note("the desired state has changed; planning again");
+            }
+            outcome => return deletion.finish(request.context, &edit, outcome?).await,
+        }
+    }
+}
+
+/// Like [`confirmed`], for a hash that may be abbreviated.
+pub(crate) async fn confirmed_by_prefix(
+    request: &ChangeRequest<'_>,
+    edit: Edit,
+    prefix: HashPrefix,
+) -> Outcome {
+    request.context.migrate_journal()?;
+    // A used plan takes precedence. It is never applied again, so a prefix that matches several
+    // plans cannot change anything.
+    let hash = match prefix.complete() {
+        Some(hash) => hash,
+        None => match plan::find_used(request.context, prefix)? {
+            Some(used) => used,
+            None => prefix.expand(request.planned(&edit).await?.hash),
+        },
+    };
+    confirmed(request, edit, hash).await
+}
+
+/// Applies `edit` if `hash` is the hash of its plan.
+pub(crate) async fn confirmed(request: &ChangeRequest<'_>, edit: Edit, hash: PlanHash) -> Outcome {
+    request.context.migrate_journal()?;
+    crate::commands::repair::provider::check(request.context).await?;
+    let change = request.change(&edit);
+    let done = plan::is_done(request.context, &change, hash);
+    if request.deadline.wait(&request.context.waiting_for("a plan"), done).await?? {
+        print::note("already succeeded: this plan was applied before; nothing was changed");
+        return Ok(Exit::Done);
+    }
+    confirmed_deleting(request, edit, hash, &Deletion::default()).await
+}
+
+/// Applies the plan `hash`, then deletes the data that was confirmed with it.
+pub(crate) async fn confirmed_deleting(
+    request: &ChangeRequest<'_>,
+    edit: Edit,
+    hash: PlanHash,
+    deletion: &Deletion,
+) -> Outcome {
+    let outcome =
+        execute(request, edit.clone(), ConfirmedPlan { hash, since: None }, &mut None).await?;
+    deletion.finish(request.context, &edit, outcome).await
+}
+
+/// Connects to a driver, applies the plan and waits. `log` is kept across retries, because logging
+/// can be set up only once per process.
+async fn execute(
+    request: &ChangeRequest<'_>,
+    edit: Edit,
+    shown: ConfirmedPlan,
+    log: &mut Option<logging::Guard>,
+) -> Outcome {
+    let ChangeRequest { context, flags, deadline, .. } = request;
+    if shown.since.is_none() && !context.is_driven()? {
+        context.check_may_lead()?;
+        // Check the hash and the guardrails before taking the lock. Taking it raises the fence,
+        // which would make the right hash stale after a typing error.
+        let change = request.change(&edit);
+        let holds = plan::check_current(context, &change, shown.hash);
+        let present = deadline.wait(&context.waiting_for("a plan"), holds).await??;
+        request.check_window(&present)?;
+        if let Some(demand) = &present.demand {
+            demand.check(flags.confirmation().as_deref())?;
+        }
+    }
+    if log.is_none() {
+        *log = context.log()?;
+    }
+    let opening = Session::open(context, StartMode::Waiting, flags.pace);
+    let mut session = deadline.wait("the driver's response", opening).await??;
+    let mut stops = StopSignals::listen()?;
+    let outcome = apply_and_wait(request, &mut session, edit, shown, &mut stops).await;
+    finish(session, outcome).await
+}
+
+async fn apply_and_wait(
+    request: &ChangeRequest<'_>,
+    session: &mut Session,
+    edit: Edit,
+    shown: ConfirmedPlan,
+    stops: &mut StopSignals,
+) -> Outcome {
+    let ChangeRequest { context, flags, deadline, .. } = request;
+    if flags.detach && session.is_own() {
+        let failure = Failure::new(Exit::Usage, "--detach needs a running driver");
+        return Err(failure.hint(if matches!(edit, Edit::File { .. }) {
+            "levelhead up -d --detach"
+        } else {
+            "levelhead driver -d"
+        }));
+    }
+    let kills = Kills::new();
+    let accepted = apply(request, session, &edit, shown);
+    let generation =
+        deadline.wait(&context.waiting_for("the driver's acceptance"), accepted).await??;
+    if matches!(edit, Edit::Recover { verb: RecoveryVerb::Release, .. }) {
+        print::note("operation closed; the driver will plan any remaining work");
+        return Ok(Exit::Done);
+    }
+    if request.fleet == Some(&driver_protocol::FleetEdit::CancelDeferred) {
+        return Ok(Exit::Done);
+    }
+    if flags.detach {
+        print::note(if matches!(edit, Edit::Resume { .. }) {
+            format!("accepted; the update continues at generation {generation}")
+        } else {
+            format!("accepted as generation {generation}")
+        });
+        return Ok(Exit::Done);
+    }
+    if matches!(edit, Edit::Pause { .. }) {
+        print::note("paused; no more nodes are replaced until the update is resumed");
+        return Ok(Exit::Done);
+    }
+    wait::run(request, session, &edit, generation, stops, kills).await
+}
+
+/// Submits the confirmed plan, and fails over to the next driver if this one exits.
+///
+/// After a failover, the journal's list of used plans shows whether the change was accepted.
+async fn apply(
+    request: &ChangeRequest<'_>,
+    session: &mut Session,
+    edit: &Edit,
+    shown: ConfirmedPlan,
+) -> Result<Generation, Failure> {
+    let ChangeRequest { context, flags, .. } = request;
+    for _ in 1..driver_gone::DRIVERS_TRIED {
+        let answer = accept(request, session, edit, Consent::to(shown.hash)).await?;
+        match (answer, shown.since) {
+            (Ok(accepted), _) => return Ok(accepted.generation),
+            (Err(CallError::Refused(refusal)), Some(since))
+                if refusal.kind == RefusalKind::Stale =>
+            {
+                let consent = Consent::since(shown.hash, since);
+                return apply_current_plan(request, session, edit, consent).await;
+            }
+            (Err(error), _)
+                if session.is_own()
+                    || context.remote.is_some()
+                    || !driver_gone::is_gone(&error) =>
+            {
+                return Err(error.into());
+            }
+            (Err(_gone), _) => {}
+        }
+        // The old driver can still write until it has released the lock.
+        drop(context.attached().await?);
+        if Offline::was_used(&context.paths, shown.hash)? {
+            *session = Session::open(context, StartMode::Driving, flags.pace).await?;
+            return Ok(session.link.view(None).await?.generation);
+        }
+        *session = Session::open(context, StartMode::Waiting, flags.pace).await?;
+    }
+    Ok(accept(request, session, edit, Consent::to(shown.hash)).await??.generation)
+}
+
+/// Has the driver plan and confirm in one step, so that no pass can make the plan stale, and prints
+/// the plan that it applied.
+async fn apply_current_plan(
+    request: &ChangeRequest<'_>,
+    session: &mut Session,
+    edit: &Edit,
+    consent: Consent,
+) -> Result<Generation, Failure> {
+    let ChangeRequest { context, flags, .. } = request;
+    let mut answer = accept(request, session, edit, consent).await?;
+    let was_cut = answer.as_ref().is_err_and(driver_gone::is_gone);
+    if was_cut && !session.is_own() && context.remote.is_none() {
+        // The consent is tied to a generation, so a successor refuses a change that was applied.
+        *session = Session::open(context, StartMode::Waiting, flags.pace).await?;
+        answer = accept(request, session, edit, consent).await?;
+    }
+    let accepted = match answer {
+        Ok(accepted) => accepted,
+        // The new plan's hash is unknown, so it cannot be looked up in the journal.
+        Err(_) if was_cut => {
+            let text =
+                "the driver exited before responding; the change may or may not have been applied";
+            return Err(Failure::new(Exit::Unavailable, text).hint("levelhead status"));
+        }
+        Err(error) => return Err(error.into()),
+    };
+    if let Some(plan) = accepted.plan.filter(|_| !request.is_step) {
+        print::note("the nodes have changed in the meantime; applying this plan instead:");
+        let plan = request.context.hints.plan(*plan);
+        plan_text::lines(&plan).iter().for_each(print::note);
+    }
+    Ok(accepted.generation)
+}
+
+/// Sends one request to the driver. The outer error means that the embedded driver failed.
+async fn accept(
+    request: &ChangeRequest<'_>,
+    session: &mut Session,
+    edit: &Edit,
+    consent: Consent,
+) -> Result<Result<AcceptedView, CallError>, Failure> {
+    let source = Requester { face: Frontend::Cli, who: who(), typed: request.flags.confirmation() };
+    tokio::select! {
+        answer = session.link.accept_change(request.change(edit), consent, source) => Ok(answer),
+        failure = session.own.failed() => Err(failure),
+        never = Box::pin(super::pulls::report(&session.link)) => match never {},
+    }
+}
+
+async fn finish(session: Session, outcome: Outcome) -> Outcome {
+    let reason = match &outcome {
+        Ok(Exit::Interrupted) => StopReason::Interrupted,
+        Ok(Exit::Terminated) => StopReason::Terminated,
+        Ok(_) | Err(_) => StopReason::Done,
+    };
+    match (session.close(reason).await, outcome) {
+        // Report the first failure. A failure on closing usually repeats it.
+        (_, Err(failure)) | (Err(failure), Ok(_)) => Err(failure),
+        (Ok(_), Ok(exit)) => Ok(exit),
+    }
+}

@@ -1,0 +1,57 @@
+//! Warns about nodes that were killed after their grace period while a command waited for them.
+
+use std::{
+    collections::BTreeSet,
+    time::{SystemTime, UNIX_EPOCH},
+};
+
+use driver_protocol::{EventView, RunView};
+use executor_dispatch::Notice;
+use reconciler_core::time::Timestamp;
+use tui_session::{context::Context, output::print};
+
+/// The `killed` events since a command started.
+pub(crate) struct Kills {
+    since: Timestamp,
+    /// The newest event of the last view.
+    newest: Option<u64>,
+    shown: BTreeSet<(String, Timestamp)>,
+}
+
+impl Kills {
+    /// Ignores everything that happened before now.
+    pub(crate) fn new() -> Self {
+        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        let since = Timestamp::from_millis(u64::try_from(now.as_millis()).unwrap_or(u64::MAX));
+        Self { since, newest: None, shown: BTreeSet::new() }
+    }
+
+    /// Prints a warning for each kill in `view` that was not printed yet; returns true if there was
+    /// one.
+    pub(crate) fn show(&mut self, context: &Context, view: &RunView) -> bool {
+        let before = self.shown.len();
+        // A view holds only the last events. In a large fleet, those between two views are read
+        // from the journal.
+        let oldest = view.events.last().map_or(0, |event| event.seq);
+        let skipped = self.newest.map_or(0, |newest| oldest.saturating_sub(newest + 1));
+        if skipped > 0 && context.remote.is_none() {
+            let limit = u32::try_from(skipped).unwrap_or(u32::MAX);
+            let events = driver_runtime::events(&context.paths, self.newest, limit);
+            events.iter().flatten().for_each(|event| self.warn(event));
+        }
+        view.events.iter().rev().for_each(|event| self.warn(event));
+        self.newest = view.events.first().map(|event| event.seq);
+        self.shown.len() > before
+    }
+
+    fn warn(&mut self, event: &EventView) {
+        let is_kill = event.kind == Notice::KILLED && event.at >= self.since;
+        if !is_kill || !self.shown.insert((event.subject.clone(), event.at)) {
+            return;
+        }
+        print::note(format!("warning: {} was {}", event.subject, event.text));
+        if self.shown.len() == 1 {
+            print::note("  for a clean shutdown, raise boot.stop_grace or set boot.stop_signal");
+        }
+    }
+}

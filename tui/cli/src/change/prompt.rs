@@ -1,0 +1,57 @@
+//! The interactive confirmation prompt.
+
+use std::io::{self, BufRead as _, IsTerminal as _, Write as _};
+
+use driver_protocol::PlanView;
+use tui_session::output::{escape, exit::Failure, print};
+
+/// Returns the word that confirmed the plan, or `None` if the user declined or stdin is not a
+/// terminal.
+pub(crate) async fn ask(plan: &PlanView, deletes_data: bool) -> Result<Option<String>, Failure> {
+    let named = plan.demand.as_ref().filter(|demand| demand.confirm == "name");
+    let risky =
+        deletes_data || plan.destroy.max(plan.replace) > 0 || plan.stop.max(plan.restart) > 0;
+    let question = match named {
+        Some(demand) => format!("Continue? Type {}: ", demand.name),
+        None if deletes_data => "This deletes data. Continue? Type yes: ".to_owned(),
+        None if risky => "This stops running nodes. Continue? Type yes: ".to_owned(),
+        None if plan.demand.is_some() => "Continue? Type yes: ".to_owned(),
+        None => "Continue? [y/N] ".to_owned(),
+    };
+    let Some(answer) = read(question).await? else { return Ok(None) };
+    let answer = answer.trim();
+    if let Some(demand) = named {
+        return Ok((answer == demand.name).then(|| answer.to_owned()));
+    }
+    let letter_is_enough = !risky && plan.demand.is_none();
+    let yes = answer.eq_ignore_ascii_case("yes")
+        || (letter_is_enough && answer.eq_ignore_ascii_case("y"));
+    Ok(yes.then(|| "yes".to_owned()))
+}
+
+/// True if the user answers `question` with `yes`.
+pub(crate) async fn ask_yes(question: &str) -> Result<bool, Failure> {
+    let answer = read(question.to_owned()).await?;
+    Ok(answer.is_some_and(|answer| answer.trim().eq_ignore_ascii_case("yes")))
+}
+
+/// The answer to `question`, or `None` if stdin is not a terminal.
+async fn read(question: String) -> Result<Option<String>, Failure> {
+    if !io::stdin().is_terminal() {
+        print::note("cannot ask for confirmation: stdin is not a terminal; use --yes or --confirm");
+        return Ok(None);
+    }
+    let answer = tokio::task::spawn_blocking(move || {
+        let mut err = io::stderr().lock();
+        write!(err, "{}", escape::line(&question))?;
+        err.flush()?;
+        let mut answer = String::new();
+        io::stdin().lock().read_line(&mut answer)?;
+        Ok::<_, io::Error>(answer)
+    });
+    let answer =
+        answer.await.map_err(|error| Failure::internal("cannot read the confirmation", &error))?;
+    let answer =
+        answer.map_err(|error| Failure::internal("cannot read the confirmation", &error))?;
+    Ok(Some(answer))
+}

@@ -1,0 +1,78 @@
+//! The state that planning, applying and waiting share.
+
+use driver_protocol::{Change, Edit, FleetEdit, PlanView};
+use reconciler_core::plan::DeleteVolumes;
+use tui_session::{args::flags::ApplyFlags, context::Context, output::exit::Failure};
+
+use super::deadline::Deadline;
+use crate::commands::deploy::plan;
+
+/// A change in progress, with its flags and deadline.
+pub(crate) struct ChangeRequest<'c> {
+    pub(crate) context: &'c Context,
+    pub(crate) flags: &'c ApplyFlags,
+    pub(crate) deadline: Deadline,
+    /// The declared volumes that the change deletes.
+    pub(crate) delete_volumes: &'c DeleteVolumes,
+    /// True for a step of another command, which prints neither a plan nor a summary of success.
+    pub(crate) is_step: bool,
+    /// The change to the machines, which goes with [`Edit::None`].
+    pub(crate) fleet: Option<&'c FleetEdit>,
+}
+
+impl<'c> ChangeRequest<'c> {
+    /// Starts the `--timeout` clock.
+    pub(crate) fn new(context: &'c Context, flags: &'c ApplyFlags) -> Self {
+        Self {
+            context,
+            flags,
+            deadline: Deadline::of(flags.timeout),
+            delete_volumes: &DeleteVolumes::None,
+            is_step: false,
+            fleet: None,
+        }
+    }
+
+    /// `edit` with the options of this request.
+    pub(crate) fn change(&self, edit: &Edit) -> Change {
+        let mut change = Change::from(edit.clone()).deleting(self.delete_volumes.clone());
+        change.fleet = self.fleet.cloned();
+        change.override_maintenance.clone_from(&self.flags.override_maintenance);
+        change
+    }
+
+    /// `words` with the override, which a suggested command needs as well.
+    pub(crate) fn words(&self, words: &str) -> String {
+        let Some(reason) = &self.flags.override_maintenance else { return words.to_owned() };
+        let reason = tui_text::command_hint::quoted(std::path::Path::new(reason));
+        format!("{words} --override-maintenance={reason}")
+    }
+
+    /// Refuses `plan` like the driver would, before the user is asked or the run is locked.
+    pub(crate) fn check_window(&self, plan: &PlanView) -> Result<(), Failure> {
+        let outside = plan.outside_window().filter(|_| self.flags.override_maintenance.is_none());
+        outside.map_or(Ok(()), |outside| Err(outside.refusal().into()))
+    }
+
+    /// Adds to the refusal of a file that its driver still applies it later.
+    pub(crate) fn with_deferral(&self, mut failure: Failure, edit: &Edit) -> Failure {
+        let is_local = self.context.remote.is_none();
+        if matches!(edit, Edit::File { .. })
+            && is_local
+            && self.context.is_driven().unwrap_or(false)
+        {
+            let cancel = self.context.command("maintenance cancel");
+            failure.details.push(format!(
+                "The driver applies an edit of its file when a window opens, unless you run `{cancel}`."
+            ));
+        }
+        failure
+    }
+
+    /// Plans `edit` within the deadline.
+    pub(crate) async fn planned(&self, edit: &Edit) -> Result<PlanView, Failure> {
+        let change = self.change(edit);
+        let planned = plan::dry_run(self.context, &change);
+        self.deadline.wait(&self.context.waiting_for("a plan"), planned).await?
+    }
+}

@@ -1,0 +1,258 @@
+//! Waits for an accepted change to finish, and prints the summary.
+
+use std::{sync::Arc, time::Duration};
+
+use driver_api::CallError;
+use driver_controller::StartMode;
+use driver_protocol::{Edit, OutstandingView, ResourceView, RunState, RunView, WaitsForView};
+use reconciler_core::{id::Generation, resource::ResourceStatus};
+use tui_session::{
+    args::flags::ApplyFlags,
+    attach::Session,
+    context::Context,
+    driver_gone,
+    output::{
+        exit::{Exit, Failure, Outcome},
+        print,
+        progress::Progress,
+        resource_text,
+        status_json::StatusJson,
+    },
+    signals::{StopSignals, exit_of},
+};
+
+use super::{kills::Kills, request::ChangeRequest};
+
+/// Bounds of the poll interval. The interval is about ten times the driver's cost of building a
+/// view, so small changes finish promptly and large fleets are not polled constantly.
+const POLL_INTERVAL_RANGE: (Duration, Duration) =
+    (Duration::from_millis(10), Duration::from_millis(100));
+const POLL_INTERVAL_PER_NODE: Duration = Duration::from_micros(10);
+/// The longest wait for a pass before progress is shown again. A node that hangs causes no pass.
+const REFRESH: Duration = Duration::from_secs(1);
+
+/// Shows progress until the run converges, is held, or the deadline passes.
+pub(crate) async fn run(
+    request: &ChangeRequest<'_>,
+    session: &mut Session,
+    edit: &Edit,
+    mut generation: Generation,
+    stops: &mut StopSignals,
+    mut kills: Kills,
+) -> Outcome {
+    let ChangeRequest { context, flags, deadline, .. } = request;
+    let mut rolled_back = false;
+    let mut progress = Progress::new(&context.hints);
+    let mut seen = None;
+    let mut problems: Vec<String> = Vec::new();
+    loop {
+        let view = tokio::select! {
+            view = session.link.view(seen) => view,
+            () = tokio::time::sleep(REFRESH), if seen.is_some() => {
+                seen = None;
+                continue;
+            }
+            failure = session.own.failed() => return Err(failure),
+            reason = stops.requested() => {
+                print::note("interrupted; the change was accepted, and continues whenever a driver is running");
+                return Ok(exit_of(reason));
+            }
+            () = tokio::time::sleep_until(deadline.until()) => {
+                return Err(Failure { details: problems, ..deadline.over("not converged") });
+            }
+        };
+        let view = match view {
+            Ok(view) => view,
+            Err(error) => {
+                reconnect(context, session, flags, error).await?;
+                continue;
+            }
+        };
+        if kills.show(context, &view) {
+            progress.keep_screen();
+        }
+        if !request.is_step {
+            progress.show(&view);
+        }
+        problems = timeout_details(context, &view);
+        if view.generation > generation && is_rolled_back(&view) {
+            note_takeover(&view);
+            progress.keep_screen();
+            (generation, rolled_back) = (view.generation, true);
+        }
+        if view.generation > generation {
+            let text = format!("generation {generation} was superseded by {}", view.generation);
+            return Err(Failure::new(Exit::NotConverged, text).hint("levelhead status"));
+        }
+        match view.state {
+            RunState::Converged if request.is_step && !rolled_back => return Ok(Exit::Done),
+            RunState::Converged | RunState::Held => {
+                let view = if rolled_back { as_held(view) } else { view };
+                // The change has finished even if the driver exits before it answers.
+                let resources = session.link.resources().await.unwrap_or_default();
+                return summary(context, session, edit, &view, &context.hints.resources(resources));
+            }
+            // A pending inspection can leave the run held without another pass, so do not wait for
+            // one.
+            RunState::Converging if is_blocked(&view) => seen = None,
+            RunState::Converging | RunState::Unattended => seen = Some(view.pass),
+        }
+        tokio::time::sleep(poll_interval(view.nodes.len())).await;
+    }
+}
+
+/// Says who replaced the change with a rollback or an expiry.
+fn note_takeover(view: &RunView) {
+    let who = view.changed_who.as_deref().unwrap_or("the driver");
+    let is_expiry = view.outstanding.iter().any(OutstandingView::is_expiry);
+    print::note(format!("{} started by {who}", if is_expiry { "teardown" } else { "rollback" }));
+}
+
+fn timeout_details(context: &Context, view: &RunView) -> Vec<String> {
+    let manual_drift = view.drift.iter().filter(|drift| drift.needs_a_person());
+    let drift_lines = manual_drift.map(|drift| format!("drift: {}", drift.line()));
+    problem_lines(context, view).into_iter().chain(drift_lines).collect()
+}
+
+fn poll_interval(nodes: usize) -> Duration {
+    let nodes = u32::try_from(nodes).unwrap_or(u32::MAX);
+    POLL_INTERVAL_PER_NODE.saturating_mul(nodes).clamp(POLL_INTERVAL_RANGE.0, POLL_INTERVAL_RANGE.1)
+}
+
+/// Reconnects after the driver has exited. The confirmed change is safe in the journal.
+///
+/// If no other driver has taken the lock, starts an embedded one, since the change would otherwise
+/// never finish.
+async fn reconnect(
+    context: &Context,
+    session: &mut Session,
+    flags: &ApplyFlags,
+    error: CallError,
+) -> Result<(), Failure> {
+    if session.is_own() || !driver_gone::is_gone(&error) {
+        return Err(error.into());
+    }
+    *session = Session::open(context, StartMode::Driving, flags.pace).await?;
+    if session.is_own() {
+        print::note("the driver has exited; continuing with a temporary one");
+    }
+    Ok(())
+}
+
+/// True if all outstanding work waits for other nodes or for an operator.
+fn is_blocked(view: &RunView) -> bool {
+    view.outstanding.iter().all(|one| one.waits_for != WaitsForView::Itself)
+}
+
+/// True if the driver made the last change, to roll back a failed update or for an expiry.
+fn is_rolled_back(view: &RunView) -> bool {
+    view.changed_by.as_deref() == Some("driver")
+}
+
+/// The run as seen by a command whose change the driver rolled back: it has not converged.
+fn as_held(view: Arc<RunView>) -> Arc<RunView> {
+    if view.outstanding.iter().any(|one| one.is_rollback() || one.is_expiry()) {
+        return view;
+    }
+    let mut view = Arc::unwrap_or_clone(view);
+    view.outstanding.push(OutstandingView {
+        subject: view.run.to_string(),
+        count: 1,
+        why: format!("changed by {}", view.changed_who.as_deref().unwrap_or("the driver")),
+        waits_for: WaitsForView::Person,
+        way_out: None,
+    });
+    Arc::new(RunView { state: RunState::Held, ..view })
+}
+
+/// True if a stop, start or restart has finished and only a paused update remains.
+fn is_done_in_pause(edit: &Edit, view: &RunView) -> bool {
+    // Unlike the whole text of `Rule::UpdatePaused`, this ending is the same in release 0.1.
+    let paused = "; the update is paused";
+    matches!(edit, Edit::Stop { .. } | Edit::Start { .. } | Edit::Restart { .. })
+        && view.state == RunState::Held
+        && view.holds.is_empty()
+        && view.outstanding.iter().all(|one| one.why.ends_with(paused))
+}
+
+fn summary(
+    context: &Context,
+    session: &Session,
+    edit: &Edit,
+    view: &RunView,
+    resources: &[ResourceView],
+) -> Outcome {
+    if context.global.json {
+        print::json(&StatusJson::new(&context.hints.run(view.clone()), resources))?;
+    }
+    let done = is_done_in_pause(edit, view);
+    let held = view.state == RunState::Held && !done;
+    let word = if held {
+        "held"
+    } else if done {
+        "done"
+    } else {
+        "converged"
+    };
+    print::note(format!(
+        "{word}: {} of {} nodes ready, generation {}, pass {}",
+        view.ready, view.want, view.generation, view.pass
+    ));
+    let problem = view.file.as_ref().and_then(|file| file.problem.as_deref());
+    let problem = problem.filter(|it| it.starts_with("its providers changed"));
+    if let (Some(problem), Edit::File { .. }) = (problem, edit) {
+        print::note(
+            context.hints.text(&format!("warning: the file is not fully in use: {problem}")),
+        );
+    }
+    resource_text::outcome(edit, resources).iter().for_each(print::note);
+    let has_kept = resources.iter().any(|it| it.status == ResourceStatus::Kept);
+    if has_kept && matches!(edit, Edit::Down | Edit::File { .. }) {
+        let words = if *edit == Edit::Down { "down --volumes" } else { "volume prune" };
+        print::note(format!("to delete the kept volumes: {}", context.command(words)));
+    }
+    problem_lines(context, view).iter().for_each(print::note);
+    if let Some(groups) = edit.rolling_subjects()
+        && view.outstanding.iter().any(OutstandingView::is_rollback)
+    {
+        let again = context.command(&format!("restart --rolling {}", groups.join(" ")));
+        print::note("fix the code and repeat the restart, or run `up` to stay on the old nodes");
+        print::note(format!("next: {again}"));
+    }
+    if held {
+        return Ok(Exit::Partial);
+    }
+    if session.is_own() && view.want > 0 {
+        print::note(
+            "the nodes are running but not supervised; run a driver to restart them on failure",
+        );
+        // `up` could undo the live edit that was just made.
+        let drive =
+            context.command(if matches!(edit, Edit::File { .. }) { "up -d" } else { "driver -d" });
+        print::note(format!("next: {drive}   (or `console`, for a dashboard)"));
+    }
+    Ok(Exit::Done)
+}
+
+/// The holds and outstanding work, each with its reason and the command that resolves it.
+pub(crate) fn problem_lines(context: &Context, view: &RunView) -> Vec<String> {
+    let mut lines = Vec::new();
+    for hold in &view.holds {
+        lines.push(format!(
+            "hold {}: {}: {}",
+            hold.subject,
+            hold.code.as_str(),
+            context.hints.text(&hold.text)
+        ));
+        lines.extend(crate::commands::inspect::status_text::retry_line(view, &hold.subject));
+        lines.push(format!("next: {}", context.command(&hold.way_out)));
+    }
+    let held = |one: &&OutstandingView| {
+        !one.is_rollback() && view.holds.iter().any(|hold| hold.subject == one.subject)
+    };
+    for one in view.outstanding.iter().filter(|one| !held(one)) {
+        lines.push(format!("{}: {}", one.heading(), context.hints.text(&one.line())));
+        lines.extend(one.way_out.iter().map(|out| format!("next: {}", context.command(out))));
+    }
+    lines
+}

@@ -1,0 +1,213 @@
+//! `levelhead driver`: supervises the run without a screen until SIGINT or SIGTERM. It behaves the
+//! same in a terminal and under systemd.
+
+use std::{sync::Arc, time::Duration};
+
+use driver_api::{Handle, Listen, ListenError, ListenFiles, StopReason};
+use driver_controller::Snapshot;
+use driver_runtime::{Driver, Role};
+use tokio::{
+    sync::{mpsc, watch},
+    time::Instant,
+};
+use tui_session::{
+    args::values::{ListenFlags, LogFormat},
+    background::claim,
+    context::Context,
+    logging,
+    output::exit::{Exit, Failure, Outcome, chain},
+    signals::{StopSignals, exit_of},
+    systemd::{Notifier, RunSummary},
+};
+
+use super::standby::{self, Process};
+use crate::commands::repair::provider;
+
+/// Interval between status updates to systemd.
+const STATUS_PERIOD: Duration = Duration::from_secs(1);
+
+/// Supervises the run, and reloads its file on change.
+pub(crate) async fn run(
+    context: &Context,
+    pace: Duration,
+    log_format: LogFormat,
+    copy_logs: bool,
+    listening: &ListenFlags,
+) -> Outcome {
+    let _guard = logging::start(&context.paths, &context.loaded.shape, Some(log_format))?;
+    if let Some(warning) = context.filesystem_warning() {
+        tracing::warn!("{warning}");
+    }
+    let stops = StopSignals::listen()?;
+    let notifier = Notifier::from_env()
+        .map_err(|error| Failure::internal("cannot use NOTIFY_SOCKET", &error))?;
+    let cluster = context.cluster()?;
+    let _claim = if cluster.is_some() { Some(claim::take(&context.paths).await?) } else { None };
+    // Bind before locking the run, so that a bad listener changes nothing.
+    let listen = listen(context, listening)?;
+    let address = listen.as_ref().and_then(|listen| listen.address().ok());
+    if let Some(address) = address {
+        tracing::info!(%address, "serving the control API over TLS");
+    }
+    let copy_logs = copy_logs.then_some(log_format);
+    let mut supervisor = Supervisor { context, stops, notifier, listen, copy_logs, stop: None };
+    let Some(cluster) = cluster else {
+        provider::check(context).await?;
+        return supervisor.drive(context.supervisor(pace)?).await.map(exit_of);
+    };
+    standby::run(context, cluster, address, pace, &mut supervisor).await.map(exit_of)
+}
+
+/// The state of a foreground driver that lasts from one term to the next.
+struct Supervisor<'a> {
+    context: &'a Context,
+    stops: StopSignals,
+    notifier: Notifier,
+    listen: Option<Listen>,
+    /// The format in which the output of nodes is copied to stdout, if it is.
+    copy_logs: Option<LogFormat>,
+    /// Set once a signal has arrived.
+    stop: Option<StopReason>,
+}
+
+impl Supervisor<'_> {
+    fn period(&self) -> Duration {
+        self.notifier.period().map_or(STATUS_PERIOD, |period| period.min(STATUS_PERIOD))
+    }
+
+    fn note_stop(&mut self, reason: StopReason) -> StopReason {
+        tracing::info!(?reason, "shutting down; the nodes keep running");
+        self.notifier.stopping();
+        *self.stop.insert(reason)
+    }
+
+    /// Adds the network listener and the copy of the nodes' output.
+    fn equip(&self, driver: Driver) -> Result<Driver, Failure> {
+        if let Some(format) = self.copy_logs {
+            spawn_log_copy(driver.handle(), self.context, format);
+        }
+        let Some(listen) = self.listener()? else { return Ok(driver) };
+        Ok(driver.listening(listen))
+    }
+}
+
+impl Process for Supervisor<'_> {
+    async fn idle(&mut self, mut role: watch::Receiver<Role>) -> Result<StopReason, Failure> {
+        let mut ticks = tokio::time::interval(self.period());
+        loop {
+            tokio::select! {
+                reason = self.stops.requested() => return Ok(self.note_stop(reason)),
+                Ok(()) = role.changed() => {}
+                _ = ticks.tick(), if self.notifier.is_active() => self.notifier.alive(),
+            }
+            if let Some(text) = standby::describe(&role.borrow()) {
+                self.notifier.standing_by(text);
+            }
+        }
+    }
+
+    async fn drive(&mut self, driver: Driver) -> Result<StopReason, Failure> {
+        let (context, driver) = (self.context, self.equip(driver)?);
+        let handle = driver.handle();
+        tracing::info!(run = %context.loaded.shape.run, state = %context.paths.dir().display(), "supervising the run");
+        let mut driving = Box::pin(driver.run());
+        let mut published = handle.published();
+        let mut next = Instant::now() + self.period();
+        let mut is_ready = false;
+        let (pong_tx, mut pong_rx) = mpsc::channel(1);
+        let ended = loop {
+            tokio::select! {
+                ended = &mut driving => break ended?,
+                reason = self.stops.requested() => handle.stop(self.note_stop(reason)),
+                // A summary costs as much as a full view, so compute it only if systemd is listening.
+                Ok(()) = published.changed(), if !is_ready && self.notifier.is_active() => {
+                    let latest = published.borrow_and_update().clone();
+                    if latest.has_observed() {
+                        is_ready = true;
+                        self.notifier.ready(summary(&latest));
+                    }
+                }
+                Some(()) = pong_rx.recv() => self.notifier.alive(),
+                () = tokio::time::sleep_until(next), if self.notifier.is_active() => {
+                    next = Instant::now() + self.period();
+                    ping_event_loop(handle.clone(), pong_tx.clone());
+                    if is_ready {
+                        self.notifier.status(summary(&published.borrow().clone()));
+                    }
+                }
+            }
+        };
+        if ended.unfinished > 0 {
+            tracing::warn!(
+                n = ended.unfinished,
+                "provider calls were still in flight; the next driver will check their outcome"
+            );
+        }
+        Ok(ended.reason)
+    }
+
+    fn listener(&self) -> Result<Option<Listen>, Failure> {
+        let listen = self.listen.as_ref().map(Listen::try_clone).transpose();
+        listen.map_err(|error| Failure::internal("cannot serve the control API", &error))
+    }
+
+    fn stop_reason(&self) -> Option<StopReason> {
+        self.stop
+    }
+}
+
+/// Copies the output of nodes to stdout until the driver stops.
+fn spawn_log_copy(handle: Handle, context: &Context, format: LogFormat) {
+    let json = context.global.json || matches!(format, LogFormat::Json);
+    let copy =
+        crate::commands::logs::copy_from_now(driver_runtime::DriverClient::Embedded(handle), json);
+    drop(tokio::spawn(async move {
+        if let Err(failure) = copy.await {
+            tracing::warn!(error = failure.message, "cannot copy the output of nodes");
+        }
+    }));
+}
+
+/// Pings the event loop, so that a hung loop stops feeding the watchdog.
+fn ping_event_loop(handle: Handle, pong_tx: mpsc::Sender<()>) {
+    drop(tokio::spawn(async move {
+        if handle.ping().await.is_ok() {
+            // If the channel is full, a pong is already pending.
+            pong_tx.try_send(()).unwrap_or_default();
+        }
+    }));
+}
+
+fn summary(published: &Arc<Snapshot>) -> RunSummary {
+    let standing = published.standing();
+    RunSummary {
+        state: published.state(),
+        counts: (standing.ready, standing.want, standing.held),
+        retry: published.retry_in(driver_controller::system_clock()()),
+    }
+}
+
+/// Binds the TLS listener, if `--listen` was given.
+fn listen(context: &Context, listening: &ListenFlags) -> Result<Option<Listen>, Failure> {
+    let (Some(address), Some(cert), Some(key)) =
+        (listening.listen, listening.tls_cert.clone(), listening.tls_key.clone())
+    else {
+        return Ok(None);
+    };
+    let files = ListenFiles { cert, key, client_ca: listening.client_ca.clone() };
+    Listen::bind(address, &files, &context.paths).map(Some).map_err(|error| {
+        let failure = |exit| Failure::new(exit, chain(&error));
+        match &error {
+            ListenError::Nobody => failure(Exit::Refused)
+                .hint("create a token with `levelhead token add NAME`, or pass --client-ca FILE"),
+            ListenError::OpenKey { path } => {
+                failure(Exit::Refused).hint(format!("chmod 600 {}", path.display()))
+            }
+            ListenError::Bind { .. } => failure(Exit::Unavailable),
+            ListenError::Tokens(_) => failure(Exit::Journal),
+            ListenError::Pem { .. } | ListenError::Tls(_) | ListenError::Verifier(_) => {
+                failure(Exit::Invalid)
+            }
+        }
+    })
+}

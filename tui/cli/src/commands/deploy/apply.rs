@@ -1,0 +1,89 @@
+//! `levelhead apply`: applies a reviewed plan unless it has become stale, or else plans and asks.
+
+use std::{
+    fs::File,
+    io::Read as _,
+    path::{Path, PathBuf},
+};
+
+use driver_protocol::{PlanView, VIEW_SCHEMA};
+use tui_session::{
+    args::{
+        flags::{ApplyFlags, ConfirmFlags},
+        hash::HashPrefix,
+    },
+    context::Context,
+    output::exit::{Exit, Failure, Outcome, chain},
+};
+
+use crate::change::{apply, entry, request::ChangeRequest};
+
+/// Size limit for a saved plan, enough for several hundred thousand steps.
+const PLAN_BYTES_MAX: u64 = 256 << 20;
+
+/// Identifies the plan to apply: by hash, or by the path of a saved plan. Both are optional.
+pub(crate) struct Confirm {
+    pub(crate) hash: Option<HashPrefix>,
+    pub(crate) plan: Option<PathBuf>,
+}
+
+pub(crate) async fn run(context: &Context, confirm: Confirm, flags: &ApplyFlags) -> Outcome {
+    let request = ChangeRequest::new(context, flags);
+    let Some(path) = confirm.plan else {
+        let how = ConfirmFlags { dry_run: false, confirm: confirm.hash };
+        return entry::run_request(request, context.file_edit()?, "apply", &how).await;
+    };
+    let saved = read_saved(&path)?;
+    let (hash, edit) = (saved.hash, context.file_edit()?);
+    context.migrate_journal()?;
+    let present = request.planned(&edit).await?;
+    if present.hash == hash && !saved.is_shown_as(&present) {
+        return Err(invalid_saved_plan(format!(
+            "{}: the plan's contents do not match its hash",
+            path.display()
+        )));
+    }
+    let outcome = apply::confirmed(&request, edit, hash).await;
+    outcome.map_err(|failure| {
+        if failure.exit != Exit::Stale || present.hash == hash {
+            return failure;
+        }
+        let mut moved = saved.basis().moved(&present.basis());
+        moved.retain(|line| !failure.details.contains(line));
+        Failure { details: failure.details.into_iter().chain(moved).collect(), ..failure }
+    })
+}
+
+/// The failure for a saved plan that cannot be used.
+fn invalid_saved_plan(message: String) -> Failure {
+    let hint = "save a new plan with `levelhead plan --json`, and do not edit it";
+    Failure::new(Exit::Invalid, message).hint(hint)
+}
+
+/// Reads a saved plan and checks it against its hash.
+fn read_saved(path: &Path) -> Result<PlanView, Failure> {
+    let shown = path.display();
+    let mut text = String::new();
+    let read =
+        File::open(path).and_then(|file| file.take(PLAN_BYTES_MAX).read_to_string(&mut text));
+    if let Err(error) = read {
+        let failure = Failure::new(Exit::Invalid, format!("cannot read {shown}: {error}"));
+        return Err(failure.hint("save the output of `levelhead plan --json` to a file"));
+    }
+    let plan: PlanView = serde_json::from_str(&text).map_err(|error| {
+        invalid_saved_plan(format!("{shown} is not a plan that this version can read: {error}"))
+    })?;
+    if plan.schema != VIEW_SCHEMA {
+        return Err(invalid_saved_plan(format!(
+            "{shown} has schema {}, not {VIEW_SCHEMA}",
+            plan.schema
+        )));
+    }
+    if plan.offline {
+        return Err(invalid_saved_plan(format!(
+            "{shown} was made with --offline and cannot be applied"
+        )));
+    }
+    plan.check().map_err(|error| invalid_saved_plan(format!("{shown}: {}", chain(&error))))?;
+    Ok(plan)
+}

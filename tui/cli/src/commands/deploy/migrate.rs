@@ -1,0 +1,45 @@
+//! `levelhead migrate`: moves a group to another provider.
+
+use clap::Args;
+use driver_protocol::{Edit, FleetEdit};
+use reconciler_core::{
+    desired::ClusterShape,
+    id::{GroupId, ProviderName},
+};
+use tui_session::{
+    args::flags::ChangeFlags,
+    context::Context,
+    output::exit::{Exit, Failure, Outcome},
+};
+
+use crate::change::{entry, request::ChangeRequest};
+
+#[derive(Debug, Args)]
+pub(crate) struct Migrate {
+    /// The group to move.
+    group: GroupId,
+    /// The provider to move it to.
+    #[arg(long, value_name = "PROVIDER")]
+    to: ProviderName,
+    #[command(flatten)]
+    change: ChangeFlags,
+}
+
+pub(crate) async fn run(context: &Context, Migrate { group, to, change }: Migrate) -> Outcome {
+    // The driver knows a group's defaults on each provider from the file that was last applied.
+    let knows = |shape: &ClusterShape| {
+        shape.origin().defaults.get(&group).is_some_and(|all| all.contains_key(&to))
+    };
+    let live = context.config.applied().filter(|live| live.group(&group).is_some());
+    if knows(&context.loaded.shape) && live.is_some_and(|live| !knows(live)) {
+        let text = format!(
+            "cannot migrate group `{group}` to `{to}`: the file has changes that are not applied"
+        );
+        return Err(Failure::new(Exit::Invalid, text).hint(context.command("up")));
+    }
+    let words = format!("migrate {group} --to {to}");
+    let fleet = FleetEdit::Migrate { group, to };
+    let request =
+        ChangeRequest { fleet: Some(&fleet), ..ChangeRequest::new(context, &change.flags) };
+    entry::run_request(request, Edit::None, &words, &change.how).await
+}

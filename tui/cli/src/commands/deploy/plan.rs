@@ -1,0 +1,183 @@
+//! `levelhead plan`, and the planning helpers that other verbs use.
+
+use std::path::Path;
+
+use checkpoint::{read_journal, store::OpenError};
+use driver_controller::StartMode;
+use driver_protocol::{Change, Edit, PlanView, Refusal, RefusalKind};
+use driver_runtime::Offline;
+use reconciler_core::id::PlanHash;
+use serde::Serialize;
+use tui_session::{
+    args::hash::HashPrefix,
+    context::Context,
+    output::{
+        exit::{Exit, Failure, Outcome},
+        plan_text, print,
+    },
+};
+
+/// Shows the plan for the file. With `offline`, no provider is contacted.
+pub(crate) async fn run(context: &Context, offline: bool, detailed: bool) -> Outcome {
+    let edit = context.file_edit()?;
+    let plan = if offline {
+        plan_offline(context, &edit)?
+    } else {
+        dry_run(context, &edit.into()).await?
+    };
+    let next = if offline {
+        context.command("plan")
+    } else if plan.outside_window().is_some() {
+        context.command("maintenance status")
+    } else {
+        context.command(&format!("apply {}", plan_text::confirmation(&plan)))
+    };
+    show(context, &plan, &next)?;
+    Ok(if detailed && !plan.empty { Exit::Changes } else { Exit::Done })
+}
+
+/// Plans `edit` from the journal alone.
+fn plan_offline(context: &Context, edit: &Edit) -> Result<PlanView, Failure> {
+    let options = context.options(StartMode::Waiting, std::time::Duration::ZERO);
+    let plan = Offline::open(&context.paths)?.plan_from_journal(&options, edit)?;
+    Ok(context.hints.plan(plan))
+}
+
+/// Plans `change` without changing anything: through the running driver, or else by inspecting the
+/// providers directly.
+pub(crate) async fn dry_run(context: &Context, change: &Change) -> Result<PlanView, Failure> {
+    // Without a driver, the plan below makes this check.
+    if context.is_driven()? {
+        crate::commands::repair::provider::check(context).await?;
+    }
+    if let Some(answer) =
+        context.query_driver(async |link| link.plan_change(change.clone()).await).await?
+    {
+        return Ok(context.hints.plan(answer?));
+    }
+    let options = context.options(StartMode::Waiting, std::time::Duration::ZERO);
+    let offline = Offline::open(&context.paths)?;
+    Ok(context.hints.plan(Box::pin(offline.plan_change(&options, change)).await?))
+}
+
+/// True if the plan `hash` has succeeded and `change` has nothing left to do, which makes repeating a
+/// confirmation idempotent.
+pub(crate) async fn is_done(
+    context: &Context,
+    change: &Change,
+    hash: PlanHash,
+) -> Result<bool, Failure> {
+    // A remote driver's journal is not readable here. That driver refuses a used plan itself.
+    if context.remote.is_some() || !Offline::has_succeeded(&context.paths, hash)? {
+        return Ok(false);
+    }
+    Ok(dry_run(context, change).await.is_ok_and(|present| present.empty))
+}
+
+/// The hash of an already confirmed plan that starts with `prefix`. Finds none with `--attach`.
+pub(crate) fn find_used(
+    context: &Context,
+    prefix: HashPrefix,
+) -> Result<Option<PlanHash>, Failure> {
+    if context.remote.is_some() {
+        return Ok(None);
+    }
+    match read_journal(context.paths.dir()).and_then(|reader| reader.used_plans()) {
+        Ok(used) => Ok(used.into_iter().find(|hash| prefix.matches(*hash))),
+        Err(OpenError::Missing { .. }) => Ok(None),
+        Err(error) => Err(driver_runtime::StartError::Journal(error).into()),
+    }
+}
+
+/// Returns the current plan for `change` if its hash is `hash`. Does not lock the run.
+pub(crate) async fn check_current(
+    context: &Context,
+    change: &Change,
+    hash: PlanHash,
+) -> Result<PlanView, Failure> {
+    let present = dry_run(context, change).await?;
+    if present.hash == hash {
+        return Ok(present);
+    }
+    let used = Offline::was_used(&context.paths, hash)?;
+    let message = if used {
+        "this plan was confirmed before; a plan can be applied only once"
+    } else {
+        "the hash does not match the current plan"
+    };
+    let mut moved = vec![
+        format!("the live generation is {}", present.base),
+        format!("plans confirmed so far: {}", present.serial),
+        format!("the plan would now be {}", present.hash),
+    ];
+    if !used {
+        // The old plan's inputs were not stored, so list likely causes: the file's age and recent
+        // events.
+        moved.extend(file_age(context, &change.edit));
+        moved.extend(Offline::open(&context.paths)?.recent_events());
+    }
+    Err(Refusal {
+        kind: RefusalKind::Stale,
+        message: message.to_owned(),
+        moved,
+        hint: Some("plan again, review the result and confirm the new hash".to_owned()),
+    }
+    .into())
+}
+
+/// Says when the file was last modified, if the plan is made from it.
+fn file_age(context: &Context, edit: &Edit) -> Option<String> {
+    if !matches!(edit, Edit::File { .. }) {
+        return None;
+    }
+    let age = context.file.metadata().ok()?.modified().ok()?.elapsed().ok()?;
+    Some(format!("{} was written {} s ago", context.file.display(), age.as_secs()))
+}
+
+/// The file that the run was last applied from, if it is not the one that was named now.
+pub(crate) fn applied_elsewhere(context: &Context) -> Option<String> {
+    // Each machine of a run in etcd has a copy of its own.
+    if context.remote.is_some() || context.is_in_etcd() {
+        return None;
+    }
+    let path = Offline::open(&context.paths).ok()?.applied_from()?.to_owned();
+    // Relative paths start at the file's directory, so a link to the same file from another
+    // directory differs.
+    let locate = |file: &Path| {
+        let file = std::path::absolute(file).ok()?;
+        Some(file.parent()?.canonicalize().ok()?.join(file.file_name()?))
+    };
+    (locate(Path::new(&path)) != locate(&context.file)).then_some(path)
+}
+
+/// Tells the user that the run was last applied from `path`.
+pub(crate) fn path_note(context: &Context, path: &str) -> String {
+    let file = std::path::absolute(&context.file).unwrap_or_else(|_| context.file.clone());
+    format!("note: this run was last applied from {path}, not from {}", file.display())
+}
+
+/// A plan as `--json` prints it.
+#[derive(Serialize)]
+struct PlanJson<'a> {
+    #[serde(flatten)]
+    plan: &'a PlanView,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    last_applied_from: Option<String>,
+}
+
+/// Prints a plan on stdout, with the command that applies it.
+pub(crate) fn show(context: &Context, plan: &PlanView, next: &str) -> Result<(), Failure> {
+    let applied_from = applied_elsewhere(context);
+    if context.global.json {
+        return print::json(&PlanJson { plan, last_applied_from: applied_from });
+    }
+    applied_from.iter().map(|path| path_note(context, path)).for_each(print::line);
+    for line in plan_text::lines(plan) {
+        print::line(line);
+    }
+    // A pause has no steps but is not an empty plan.
+    if !plan.empty {
+        print::line(format!("next: {next}"));
+    }
+    Ok(())
+}

@@ -1,0 +1,28 @@
+//! `levelhead scale`: changes node counts without editing the file.
+
+use driver_protocol::Edit;
+use reconciler_core::id::GroupId;
+use tui_session::{
+    args::flags::{ChangeFlags, Volumes},
+    context::Context,
+    output::exit::{Exit, Failure, Outcome},
+};
+
+use crate::change::entry;
+
+pub(crate) async fn run(
+    context: &Context,
+    counts: Vec<(GroupId, u32)>,
+    data: Volumes,
+    change: &ChangeFlags,
+) -> Outcome {
+    let words: Vec<String> = counts.iter().map(|(group, n)| format!("{group}={n}")).collect();
+    let mut names: Vec<&GroupId> = counts.iter().map(|(group, _)| group).collect();
+    names.sort_unstable();
+    if let Some([twice, _]) = names.windows(2).find(|pair| pair.first() == pair.last()) {
+        return Err(Failure::new(Exit::Usage, format!("`{twice}` is given two counts")));
+    }
+    let edit = Edit::Counts { counts: counts.into_iter().collect() };
+    let words = format!("scale {}", words.join(" "));
+    entry::removing(context, edit, &words, data, &change.how, &change.flags).await
+}

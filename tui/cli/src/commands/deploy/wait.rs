@@ -1,0 +1,164 @@
+//! `levelhead wait`: blocks until a condition holds, or reports why it cannot.
+
+use std::time::Duration;
+
+use driver_api::Seen;
+use driver_protocol::{OutstandingView, RunState, RunView, WaitsForView};
+use driver_runtime::DriverClient;
+use tokio::time::{sleep, sleep_until, timeout_at};
+use tui_session::{
+    args::values::WaitCondition,
+    context::Context,
+    driver_gone::is_gone,
+    output::{
+        exit::{Exit, Failure, Outcome},
+        print,
+        progress::Progress,
+    },
+    signals::{StopSignals, exit_of},
+};
+
+use crate::{change::deadline::Deadline, commands::inspect::status};
+
+/// Interval between attempts to reach the driver.
+const RETRY_PERIOD: Duration = Duration::from_millis(100);
+
+pub(crate) async fn run(
+    context: &Context,
+    condition: &WaitCondition,
+    timeout: Duration,
+) -> Outcome {
+    let deadline = Deadline::of(timeout);
+    let mut stops = StopSignals::listen()?;
+    tokio::select! {
+        outcome = wait_for(context, condition, deadline) => outcome,
+        reason = stops.requested() => Ok(exit_of(reason)),
+    }
+}
+
+async fn wait_for(context: &Context, condition: &WaitCondition, deadline: Deadline) -> Outcome {
+    let until = deadline.until();
+    let link = match deadline.wait("the driver's response", context.attached()).await? {
+        Ok(Some(link)) => link,
+        _ if *condition == WaitCondition::Driver => {
+            let found = timeout_at(until, driver(context)).await;
+            found.map_err(|_late| timed_out("no driver started", None))?
+        }
+        Ok(None) => {
+            context.check_may_lead()?;
+            let view = status::journaled(context)?;
+            let whole_run =
+                matches!(condition, WaitCondition::Converged | WaitCondition::Generation(_));
+            if whole_run && view.outstanding.iter().any(OutstandingView::is_rollback) {
+                return Err(held(&view));
+            }
+            let failure = Failure::new(Exit::Unavailable, "no driver is running");
+            return Err(failure.hint("levelhead driver -d"));
+        }
+        Err(failure) => return Err(failure),
+    };
+    let mut watcher = link.watch();
+    let mut last = None;
+    let mut progress = Progress::new(&context.hints);
+    loop {
+        let seen = tokio::select! {
+            seen = watcher.next() => seen,
+            () = sleep_until(until) => {
+                return Err(timed_out("the condition was not met", last.as_deref()));
+            }
+        };
+        match seen {
+            Ok(Seen::View(view)) => {
+                // Once progress is on screen, it also shows the final state.
+                if last.is_some() {
+                    progress.show(&view);
+                }
+                if let Some(outcome) = verdict(context, condition, &view) {
+                    return outcome;
+                }
+                if last.is_none() {
+                    progress.show(&view);
+                }
+                last = Some(view);
+            }
+            // Only the latest view matters.
+            Ok(Seen::Gap(_) | Seen::Alive) => last.iter().for_each(|view| progress.show(view)),
+            // The driver may be restarting.
+            Err(error) if is_gone(&error) => sleep(RETRY_PERIOD).await,
+            Err(error) => return Err(error.into()),
+        }
+    }
+}
+
+/// Waits for a driver to appear.
+async fn driver(context: &Context) -> DriverClient {
+    loop {
+        // Connection errors are expected until the driver is up.
+        if let Ok(Some(link)) = context.attached().await {
+            return link;
+        }
+        sleep(RETRY_PERIOD).await;
+    }
+}
+
+/// The outcome that `view` decides, or `None` to keep waiting.
+fn verdict(context: &Context, condition: &WaitCondition, view: &RunView) -> Option<Outcome> {
+    let converged = view.state == RunState::Converged;
+    let done = match condition {
+        WaitCondition::Driver => view.driver.is_some(),
+        WaitCondition::Converged => converged,
+        WaitCondition::Generation(wanted) if view.generation > *wanted => {
+            let text = format!("generation {wanted} was superseded by {}", view.generation);
+            return Some(Err(Failure::new(Exit::NotConverged, text).hint("levelhead status")));
+        }
+        WaitCondition::Generation(wanted) => converged && view.generation == *wanted,
+        WaitCondition::Ready(name) => {
+            let Some(group) = view.groups.iter().find(|group| group.group == *name) else {
+                let text = format!("there is no group `{name}`");
+                return Some(Err(Failure::new(Exit::Invalid, text).hint("levelhead status")));
+            };
+            group.ready >= group.want.saturating_sub(group.off)
+        }
+    };
+    if done {
+        return Some(report(context, view));
+    }
+    let old = matches!(condition, WaitCondition::Generation(wanted) if view.generation < *wanted);
+    (view.state == RunState::Held && !old).then(|| Err(held(view)))
+}
+
+fn report(context: &Context, view: &RunView) -> Outcome {
+    if context.global.json {
+        print::json(&serde_json::json!({
+            "state": view.state, "generation": view.generation, "pass": view.pass,
+            "want": view.want, "ready": view.ready,
+        }))?;
+    } else {
+        let RunView { generation, want, ready, .. } = view;
+        print::line(format!("generation {generation}: {ready} of {want} nodes ready"));
+    }
+    Ok(Exit::Done)
+}
+
+/// The failure for a held run, with the command that ends the hold.
+fn held(view: &RunView) -> Failure {
+    let person = |one: &&OutstandingView| one.waits_for == WaitsForView::Person;
+    let waiting: Vec<&OutstandingView> = view.outstanding.iter().filter(person).collect();
+    let retries = view
+        .holds
+        .iter()
+        .filter_map(|hold| crate::commands::inspect::status_text::retry_line(view, &hold.subject));
+    let details = waiting.iter().map(|one| one.line()).chain(retries).collect();
+    let way_out = waiting.iter().find_map(|one| one.way_out.as_deref());
+    let hint = way_out.unwrap_or("levelhead status").to_owned();
+    let failure = Failure::new(Exit::Partial, "the run is held");
+    Failure { details, ..failure }.hint(hint)
+}
+
+/// A timeout failure that lists the outstanding work.
+fn timed_out(text: &str, last: Option<&RunView>) -> Failure {
+    let outstanding = last.map(|view| view.outstanding.as_slice()).unwrap_or_default();
+    let details = outstanding.iter().map(OutstandingView::line).collect();
+    let failure = Failure::new(Exit::TimedOut, format!("{text} in time"));
+    Failure { details, ..failure }.hint("levelhead status")
+}

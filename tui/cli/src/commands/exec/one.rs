@@ -1,0 +1,120 @@
+//! Connects one command to this process's standard streams. Its bytes pass unchanged.
+
+use std::time::Duration;
+
+use driver_api::ExecSession;
+use driver_protocol::ExecRequest;
+use driver_runtime::DriverClient;
+use executor_plugin::{ExecInput, ExecOutput};
+use reconciler_core::effect::ExitStatus;
+use tokio::{
+    io::{self, AsyncWrite, AsyncWriteExt as _},
+    signal::unix::{SignalKind, signal},
+    sync::mpsc,
+};
+use tui_session::{
+    context::who,
+    output::exit::{Exit, Failure},
+};
+
+use super::terminal::{self, RawMode};
+
+/// How long an interrupted command may take to end.
+pub(super) const END_TIME: Duration = Duration::from_secs(4);
+/// The exit code of a program that wrote to a closed pipe.
+pub(super) const BROKEN_PIPE: u8 = 141;
+
+/// Opens a shell in `slot` on this process's terminal, and returns its exit code.
+pub(crate) async fn shell(link: &DriverClient, slot: &str) -> Result<u8, Failure> {
+    let mut request = ExecRequest::new(slot.to_owned(), Vec::new(), who());
+    ask_for_terminal(&mut request);
+    attend(link.exec(request).await?, true).await
+}
+
+/// Asks for a terminal like this process's own.
+pub(super) fn ask_for_terminal(request: &mut ExecRequest) {
+    request.terminal = Some(terminal::size());
+    request.term = std::env::var("TERM").ok();
+}
+
+/// Runs the command to its end, and returns its exit code.
+pub(super) async fn attend(session: ExecSession, has_terminal: bool) -> Result<u8, Failure> {
+    let ExecSession { input, output, mut status, .. } = session;
+    let (interrupted, mut resized) = (interruption()?, listen(SignalKind::window_change())?);
+    let _raw = has_terminal.then(RawMode::enter);
+    let reader = terminal::read_stdin(input.clone());
+    let _reader = reader.map_err(|error| Failure::internal("cannot read the input", &error))?;
+    let resize = async {
+        while resized.recv().await.is_some() && has_terminal {
+            drop(input.send(ExecInput::Resize(terminal::size())).await);
+        }
+        std::future::pending::<()>().await;
+    };
+    let mut ended = None;
+    let finish = async {
+        let run = async {
+            ended = Some((&mut status).await);
+            Ok(())
+        };
+        tokio::try_join!(run, write_output(output))
+    };
+    let early = tokio::select! {
+        finished = finish => finished.err().map(|error| if error.kind() == io::ErrorKind::BrokenPipe {
+            Ok(BROKEN_PIPE)
+        } else {
+            Err(Failure::internal("cannot write the command's output", &error))
+        }),
+        code = interrupted => Some(Ok(code)),
+        () = resize => None,
+    };
+    if ended.is_none() {
+        // The output has been dropped, which ends the command.
+        drop(tokio::time::timeout(END_TIME, status).await);
+    }
+    early.unwrap_or_else(|| exit_code(&ended.unwrap_or(Ok(ExitStatus::Unknown))?))
+}
+
+/// The code with which a shell reports `status`.
+pub(super) fn exit_code(status: &ExitStatus) -> Result<u8, Failure> {
+    let code = match status {
+        ExitStatus::Code(code) => u8::try_from(*code).ok(),
+        ExitStatus::Signal(signal) => u8::try_from(signal.saturating_add(128)).ok(),
+        ExitStatus::Unknown => None,
+    };
+    code.ok_or_else(|| Failure::new(Exit::Unavailable, "the command's exit status is unknown"))
+}
+
+/// Resolves to the exit code for SIGINT, SIGTERM or SIGHUP, whichever arrives first.
+pub(super) fn interruption() -> Result<impl Future<Output = u8>, Failure> {
+    let mut interrupt = listen(SignalKind::interrupt())?;
+    let (mut terminate, mut hangup) =
+        (listen(SignalKind::terminate())?, listen(SignalKind::hangup())?);
+    Ok(async move {
+        tokio::select! {
+            _ = hangup.recv() => 129,
+            _ = interrupt.recv() => 130,
+            _ = terminate.recv() => 143,
+        }
+    })
+}
+
+fn listen(kind: SignalKind) -> Result<tokio::signal::unix::Signal, Failure> {
+    signal(kind).map_err(|error| Failure::internal("cannot listen for signals", &error))
+}
+
+async fn write_output(mut output: mpsc::Receiver<ExecOutput>) -> io::Result<()> {
+    let (mut stdout, mut stderr) = (io::stdout(), io::stderr());
+    while let Some(piece) = output.recv().await {
+        if let ExecOutput::Stdout(bytes) = &piece {
+            write(&mut stdout, bytes).await?;
+        } else if let ExecOutput::Stderr(bytes) = &piece {
+            write(&mut stderr, bytes).await?;
+        }
+    }
+    Ok(())
+}
+
+async fn write(to: &mut (impl AsyncWrite + Unpin), bytes: &[u8]) -> io::Result<()> {
+    to.write_all(bytes).await?;
+    to.flush().await
+}

@@ -1,0 +1,87 @@
+//! `levelhead host list`.
+
+use std::time::Duration;
+
+use driver_controller::StartMode;
+use driver_protocol::HostView;
+use driver_runtime::Offline;
+use reconciler_core::id::LogicalNodeId;
+use tui_session::{
+    context::Context,
+    output::{
+        exit::{Exit, Failure, Outcome},
+        print, style,
+    },
+};
+use tui_text::command_hint::quoted;
+
+use crate::commands::inspect::status_text::table;
+
+/// The most nodes that a line names.
+const NAMED_MAX: usize = 6;
+
+pub(super) async fn run(context: &Context) -> Outcome {
+    let hosts = read(context).await?;
+    if context.global.json {
+        print::json(&serde_json::json!({ "hosts": hosts }))?;
+    } else if hosts.is_empty() {
+        print::note(
+            "the run has no hosts; declare a provider of kind `ssh`, and restart the driver if one runs",
+        );
+    } else {
+        let heading = "HOST PROVIDER STATUS PLACEMENT LABELS NODES";
+        table(heading, hosts.iter().map(row)).into_iter().for_each(print::line);
+        hosts.iter().flat_map(|host| remarks(context, host)).for_each(print::line);
+    }
+    Ok(Exit::Done)
+}
+
+async fn read(context: &Context) -> Result<Vec<HostView>, Failure> {
+    if let Some(hosts) = context.query_driver(async |link| link.hosts().await).await? {
+        return Ok(hosts?);
+    }
+    let options = context.options(StartMode::Waiting, Duration::ZERO);
+    Ok(Box::pin(Offline::open(&context.paths)?.hosts(&options, &context.loaded.shape)).await?)
+}
+
+fn row(host: &HostView) -> Vec<String> {
+    let status = if host.unreachable.is_some() { "Unreachable" } else { "Ready" };
+    let labels: Vec<_> = host.labels.iter().map(|(key, value)| format!("{key}={value}")).collect();
+    let or_dash = |text: String| if text.is_empty() { "-".to_owned() } else { text };
+    vec![
+        host.name.clone(),
+        host.provider.to_string(),
+        status.to_owned(),
+        host.placement.as_str().to_owned(),
+        or_dash(labels.join(",")),
+        or_dash(named(&host.nodes)),
+    ]
+}
+
+fn named(slots: &[LogicalNodeId]) -> String {
+    let names: Vec<_> = slots.iter().take(NAMED_MAX).map(ToString::to_string).collect();
+    match slots.len().saturating_sub(NAMED_MAX) {
+        0 => names.join(", "),
+        more => format!("{} and {more} more", names.join(", ")),
+    }
+}
+
+/// Why a host is unreachable, and what an operator can do about it.
+fn remarks(context: &Context, host: &HostView) -> Vec<String> {
+    let Some(outage) = &host.unreachable else { return Vec::new() };
+    let (since, name) = (style::time(outage.since), &host.name);
+    let mut lines = vec![String::new()];
+    lines.push(format!("host {name} is unreachable since {since}: {}", outage.why));
+    let command = |verb: &str| context.command(&format!("host {verb} {}", quoted(name.as_ref())));
+    if !host.old_copies.is_empty() {
+        let old = named(&host.old_copies);
+        lines.push(format!("  a driver stops the old copies of {old} when the host returns"));
+    }
+    if !host.nodes.is_empty() {
+        lines.push(format!("  to replace its nodes now: {}", command("drain")));
+    }
+    if !(host.nodes.is_empty() && host.old_copies.is_empty()) {
+        lines.push(format!("  if it will never return: {}", command("forget")));
+    }
+    lines
+}

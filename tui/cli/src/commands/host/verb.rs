@@ -1,0 +1,69 @@
+//! The subcommands of `levelhead host`. Doc comments here are help text.
+
+use clap::{Args, Subcommand};
+use driver_protocol::{Edit, FleetEdit, HostAction};
+use tui_session::{
+    args::flags::{ChangeFlags, FileFlag},
+    context::Context,
+    output::exit::Outcome,
+};
+use tui_text::command_hint::quoted;
+
+use super::list;
+use crate::change::{entry, request::ChangeRequest};
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum HostVerb {
+    /// List the hosts, whether they are reachable, and their nodes.
+    #[command(alias = "ls")]
+    List {
+        #[command(flatten)]
+        file: FileFlag,
+    },
+    /// Place no new nodes on a host.
+    Cordon(Hosts),
+    /// Place nodes on a host again.
+    Uncordon(Hosts),
+    /// Cordon a host, and move its nodes to other hosts.
+    Drain(Leaving),
+    /// Give up on an unreachable host that will never return.
+    Forget(Leaving),
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Hosts {
+    /// Names as `levelhead host list` shows them.
+    #[arg(value_name = "HOST", required = true)]
+    names: Vec<String>,
+    #[command(flatten)]
+    change: ChangeFlags,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Leaving {
+    #[command(flatten)]
+    hosts: Hosts,
+    /// Also move nodes that have data on the host. They start empty; no data is deleted.
+    #[arg(long)]
+    abandon_data: bool,
+}
+
+impl HostVerb {
+    pub(crate) async fn run(self, context: &Context) -> Outcome {
+        let (verb, action, hosts, abandon_data) = match self {
+            Self::List { .. } => return list::run(context).await,
+            Self::Cordon(hosts) => ("cordon", HostAction::Cordon, hosts, false),
+            Self::Uncordon(hosts) => ("uncordon", HostAction::Uncordon, hosts, false),
+            Self::Drain(it) => ("drain", HostAction::Drain, it.hosts, it.abandon_data),
+            Self::Forget(it) => ("forget", HostAction::Forget, it.hosts, it.abandon_data),
+        };
+        let Hosts { names, change } = hosts;
+        let words: Vec<_> = names.iter().map(|name| quoted(name.as_ref())).collect();
+        let flag = if abandon_data { " --abandon-data" } else { "" };
+        let words = format!("host {verb} {}{flag}", words.join(" "));
+        let fleet = FleetEdit::Hosts { action, hosts: names, abandon_data };
+        let request =
+            ChangeRequest { fleet: Some(&fleet), ..ChangeRequest::new(context, &change.flags) };
+        entry::run_request(request, Edit::None, &words, &change.how).await
+    }
+}

@@ -1,0 +1,350 @@
+//! `levelhead console`: opens the dashboard on the running driver, or on an embedded one.
+
+use std::{
+    fs::File,
+    io::{BufReader, ErrorKind, IsTerminal as _},
+    os::unix::fs::OpenOptionsExt as _,
+    path::Path,
+    sync::Arc,
+};
+
+use driver_api::{CallError, StopReason};
+use driver_protocol::{
+    Change, Consent, Edit, ExplainView, Frontend, Refusal, RefusalKind, Requester,
+};
+use driver_runtime::{Driver, DriverClient};
+use reconciler_core::id::{Generation, LogicalNodeId, PlanHash};
+use rustix::process::Signal;
+use tokio::sync::{Notify, mpsc, watch};
+use tui_console::{
+    ConsoleError,
+    keymap::Keymap,
+    model::external::Finished,
+    options::{Color, Options, ascii_from_locale},
+    runtime::{
+        connection::{Ask, ConsoleLink, LinkState, Reply, Request},
+        recording::{Player, TapeError},
+        tools::{ToolServer, Tools},
+        usage::UsageFeed,
+    },
+};
+use tui_session::{
+    args::{
+        global::Global,
+        values::{ConsoleFlags, Palette},
+    },
+    context::{Context, who},
+    output::exit::{Exit, Failure, Outcome, chain},
+    settings,
+};
+use tui_text::command_hint::CommandHints;
+
+use super::watch as watch_lines;
+use crate::interactive::{
+    accessible, feed, local_access::LocalAccess, log_feed, programs, reports,
+};
+
+pub(crate) async fn run(context: &Context, flags: &ConsoleFlags) -> Outcome {
+    let read_only = flags.read_only || (context.remote.is_some() && !flags.write);
+    if flags.accessible || is_set(std::env::var_os("ACCESSIBLE")) {
+        return run_accessible(context, flags, read_only).await;
+    }
+    if !std::io::stdout().is_terminal() || std::env::var_os("TERM").is_none_or(|t| t == "dumb") {
+        let failure = Failure::new(Exit::Usage, "the console needs a terminal");
+        return Err(failure.hint("`levelhead watch` prints changes as plain lines"));
+    }
+    let keys = settings::read(&flags.settings.origin())?.keys;
+    let record = flags.record.as_deref().map(create_recording).transpose()?;
+    let _guard = context.log()?;
+    let options = |embedded| Options {
+        ascii: ascii(flags),
+        color: color(&context.global, flags),
+        read_only,
+        embedded,
+        offset: offset(),
+        who: who(),
+        place: context.hints.clone(),
+        keys: keys.clone(),
+        sync: !flags.no_sync,
+    };
+    if let Some(link) = context.attached().await? {
+        return shown(context, link, options(false), record).await;
+    }
+    crate::commands::repair::provider::check(context).await?;
+    let driver = own_driver(context, flags, read_only)?;
+    let handle = driver.handle();
+    let link = DriverClient::Embedded(handle.clone());
+    let mut task = tokio::spawn(driver.run());
+    let outcome = tokio::select! {
+        outcome = shown(context, link, options(true), record) => outcome,
+        ended = &mut task => {
+            let ended = ended.map_err(|error| Failure::internal("the driver crashed", &error))?;
+            ended?;
+            return Err(Failure::new(Exit::Unavailable, "the driver has stopped"));
+        }
+    };
+    handle.stop(StopReason::Done);
+    task.await.map_err(|error| Failure::internal("the driver crashed", &error))??;
+    outcome
+}
+
+/// Starts the console's own driver. After `down` it applies the file again, unless the console is
+/// read-only.
+fn own_driver(context: &Context, flags: &ConsoleFlags, read_only: bool) -> Result<Driver, Failure> {
+    let driver = context.supervisor(flags.pace)?;
+    Ok(if read_only { driver } else { driver.reapplying_after_down() })
+}
+
+/// True if an environment variable is set to anything but the empty string or `0`.
+fn is_set(value: Option<std::ffi::OsString>) -> bool {
+    value.is_some_and(|value| !value.is_empty() && value != "0")
+}
+
+/// The accessible console: one line per change, and numbered menus.
+async fn run_accessible(context: &Context, flags: &ConsoleFlags, read_only: bool) -> Outcome {
+    let _guard = context.log()?;
+    if let Some(link) = context.attached().await? {
+        return lines(context, &link, read_only).await;
+    }
+    crate::commands::repair::provider::check(context).await?;
+    let driver = own_driver(context, flags, read_only)?;
+    let handle = driver.handle();
+    let link = DriverClient::Embedded(handle.clone());
+    let mut task = tokio::spawn(driver.run());
+    let outcome = tokio::select! {
+        outcome = lines(context, &link, read_only) => outcome,
+        ended = &mut task => {
+            ended.map_err(|error| Failure::internal("the driver crashed", &error))??;
+            return Err(Failure::new(Exit::Unavailable, "the driver has stopped"));
+        }
+    };
+    handle.stop(StopReason::Done);
+    task.await.map_err(|error| Failure::internal("the driver crashed", &error))??;
+    outcome
+}
+
+/// Prints changes while serving the menu on stdin.
+async fn lines(context: &Context, link: &DriverClient, read_only: bool) -> Outcome {
+    tokio::select! {
+        outcome = watch_lines::follow(context, link) => outcome,
+        outcome = accessible::talk(context, link, read_only) => outcome,
+    }
+}
+
+/// Creates the file for `--record`, readable only by its owner. Never overwrites.
+fn create_recording(path: &Path) -> Result<File, Failure> {
+    let made = File::options().write(true).create_new(true).mode(0o600).open(path);
+    made.map_err(|error| {
+        let shown = path.display();
+        if error.kind() == ErrorKind::AlreadyExists {
+            let failure = Failure::new(Exit::Invalid, format!("{shown} already exists"));
+            return failure.hint("name a file that does not exist");
+        }
+        let failure = Failure::new(Exit::Invalid, format!("cannot record into {shown}: {error}"));
+        failure.hint("name a file in a directory that exists and that you can write to")
+    })
+}
+
+/// Plays back a recording, without a driver.
+pub(crate) async fn replay(
+    global: &Global,
+    file: &Path,
+    flags: &ConsoleFlags,
+    record: &Path,
+) -> Outcome {
+    let options = Options {
+        ascii: ascii(flags),
+        color: color(global, flags),
+        read_only: false,
+        embedded: false,
+        offset: offset(),
+        who: who(),
+        place: CommandHints::new(file, global.state_dir.as_deref()),
+        // The recording has its own key bindings.
+        keys: Keymap::default(),
+        sync: !flags.no_sync,
+    };
+    let read = |screen| {
+        let file = File::open(record).map_err(TapeError::from)?;
+        Player::read(BufReader::new(file), options, screen)
+    };
+    let played = tui_console::replay(read).await.map_err(|error| {
+        let text = format!("{}: {}", record.display(), chain(&error));
+        Failure::new(Exit::Invalid, text).hint("name a file that `console --record` wrote")
+    })?;
+    ended(played)
+}
+
+/// The local time zone's offset from UTC, in seconds.
+fn offset() -> i32 {
+    jiff::tz::TimeZone::system().to_offset(jiff::Timestamp::now()).seconds()
+}
+
+fn ascii(flags: &ConsoleFlags) -> bool {
+    let locale = ["LC_ALL", "LC_CTYPE", "LANG"].map(|name| std::env::var(name).ok());
+    flags.ascii || !flags.unicode && ascii_from_locale(locale.each_ref().map(Option::as_deref))
+}
+
+fn color(global: &Global, flags: &ConsoleFlags) -> Color {
+    let color = when(global);
+    match (flags.palette, color) {
+        (_, Color::Mono) | (Palette::Mono, _) => Color::Mono,
+        (Palette::Ansi, color) => color,
+        (Palette::Blind, _) => Color::Blind,
+    }
+}
+
+fn when(global: &Global) -> Color {
+    use tui_session::output::style::When;
+    match global.color {
+        When::Always => Color::Sixteen,
+        When::Never => Color::Mono,
+        When::Auto => {
+            let [refused, forced, term] =
+                ["NO_COLOR", "CLICOLOR_FORCE", "TERM"].map(|name| std::env::var(name).ok());
+            Color::from_env(refused.as_deref(), forced.as_deref(), term.as_deref())
+        }
+    }
+}
+
+async fn shown(
+    context: &Context,
+    link: DriverClient,
+    options: Options,
+    record: Option<File>,
+) -> Outcome {
+    let (shown, snapshots) = watch::channel(LinkState::Connecting);
+    let (requests, requests_rx) = mpsc::unbounded_channel();
+    let (answers, replies) = mpsc::unbounded_channel();
+    let source = Requester { face: Frontend::Console, who: options.who.clone(), typed: None };
+    let reconnect_now = Arc::new(Notify::new());
+    let (shown_resources, resources) = watch::channel(Vec::new());
+    let mut feed =
+        tokio::spawn(feed::feed(link.clone(), shown, shown_resources, Arc::clone(&reconnect_now)));
+    let usage = UsageFeed::new(Some(link.clone()));
+    let (tools, ToolServer { request, delivery, launches, messages }) = Tools::new();
+    let mut logs = tokio::spawn(log_feed::feed(link.clone(), request, delivery));
+    let mut features = tokio::spawn(reports::feed(link.clone(), messages.clone()));
+    let local = LocalAccess::of(context);
+    let mut serve =
+        tokio::spawn(serve(link.clone(), local, source, requests_rx, answers, messages));
+    let console_link = ConsoleLink { snapshots, requests, replies, again: reconnect_now };
+    let console =
+        tui_console::run_with_resources(console_link, resources, tools, usage, options, record);
+    let ended = tokio::select! {
+        biased;
+        ended = Box::pin(console) => ended,
+        // It ends only after the console has.
+        () = Box::pin(programs::serve(context, &link, launches)) => Ok(()),
+    };
+    features.abort();
+    logs.abort();
+    feed.abort();
+    serve.abort();
+    // The tasks were aborted, so their results do not matter.
+    drop(((&mut feed).await, (&mut serve).await, (&mut logs).await, (&mut features).await));
+    self::ended(ended)
+}
+
+fn ended(ended: Result<(), ConsoleError>) -> Outcome {
+    match ended {
+        Ok(()) => Ok(Exit::Done),
+        Err(ConsoleError::Signalled(number)) if number == Signal::INT.as_raw() => {
+            Ok(Exit::Interrupted)
+        }
+        // A hangup and SIGTERM are both normal ways for the console to end.
+        Err(ConsoleError::Signalled(_) | ConsoleError::HungUp) => Ok(Exit::Terminated),
+        Err(error @ ConsoleError::NotATerminal) => Err(Failure::new(Exit::Usage, chain(&error))),
+        Err(error @ ConsoleError::Terminal(_)) => Err(Failure::new(Exit::Internal, chain(&error))),
+    }
+}
+
+/// Serves the console's requests in order.
+async fn serve(
+    link: DriverClient,
+    local: LocalAccess,
+    source: Requester,
+    mut requests_rx: mpsc::UnboundedReceiver<Request>,
+    answers: mpsc::UnboundedSender<Reply>,
+    messages: mpsc::UnboundedSender<Finished>,
+) {
+    while let Some(Request { id, ask }) = requests_rx.recv().await {
+        let reply = match ask {
+            Ask::Plan(edit) => {
+                Reply::Plan(id, link.plan(edit).await.map(Box::new).map_err(refusal))
+            }
+            Ask::Apply { edit, hash, typed } => {
+                let mut change = Change::from(edit);
+                let (typed, reason) = Ask::split_typed(typed);
+                change.override_maintenance = reason;
+                let source = Requester { typed, ..source.clone() };
+                Reply::Applied(id, apply(&link, &local, (change, hash, source), &messages).await)
+            }
+            Ask::Release { subject, confirm } => {
+                let released = link.release(subject, confirm).await;
+                Reply::Release(id, released.map(Box::new).map_err(refusal))
+            }
+            Ask::Operations => Reply::Operations(id, local.operations()),
+            Ask::Explain(slot) => Reply::Explained(id, explain(&link, &slot).await),
+            Ask::WriteBack(counts) => Reply::Written(id, local.write_back(&counts)),
+        };
+        if answers.send(reply).is_err() {
+            return;
+        }
+    }
+}
+
+/// Applies a confirmed plan. An edited file is written afterwards, when the driver's reload has
+/// nothing left to do.
+async fn apply(
+    link: &DriverClient,
+    local: &LocalAccess,
+    (change, hash, source): (Change, PlanHash, Requester),
+    messages: &mpsc::UnboundedSender<Finished>,
+) -> Result<Generation, Refusal> {
+    let accept = |change: Change| async move {
+        let accepted = link.accept_change(change, Consent::to(hash), source).await;
+        accepted.map(|accepted| accepted.generation).map_err(refusal)
+    };
+    let Edit::File { digest, .. } = &change.edit else { return accept(change).await };
+    let copy = local.file_copy()?;
+    let text = copy.to_save(digest).map_err(|message| Refusal {
+        kind: RefusalKind::Invalid,
+        message,
+        moved: Vec::new(),
+        hint: Some(copy.kept()),
+    })?;
+    let generation = accept(change).await?;
+    if let Err(message) = copy.save(&text) {
+        tracing::warn!("{message}");
+        drop(messages.send(Finished::Message(message)));
+    }
+    Ok(generation)
+}
+
+async fn explain(link: &DriverClient, slot: &LogicalNodeId) -> Result<Box<ExplainView>, Refusal> {
+    let views = link.explain(&slot.to_string()).await.map_err(refusal)?;
+    let missing = || Refusal {
+        kind: RefusalKind::Invalid,
+        message: format!("the driver has no information about {slot}"),
+        moved: Vec::new(),
+        hint: None,
+    };
+    views.into_iter().next().map(Box::new).ok_or_else(missing)
+}
+
+fn refusal(error: CallError) -> Refusal {
+    match error {
+        CallError::Refused(refusal) => refusal,
+        error @ (CallError::Socket { .. }
+        | CallError::Untrusted { .. }
+        | CallError::Broken(_)
+        | CallError::Answer(_)
+        | CallError::Call(_)) => Refusal {
+            kind: RefusalKind::Unavailable,
+            message: chain(&error),
+            moved: Vec::new(),
+            hint: Some("check the status before you retry".to_owned()),
+        },
+    }
+}

@@ -1,0 +1,120 @@
+//! `levelhead explain`: shows why a node is in its current state and what it is waiting for.
+//!
+//! The explanation comes from the reconciler. This module only formats it.
+
+use driver_api::CallError;
+use driver_controller::{StartMode, system_clock};
+use driver_protocol::{BundleView, ExplainView, Refusal};
+use driver_runtime::Offline;
+use reconciler_core::id::ResourceId;
+use tui_session::{
+    context::Context,
+    output::{
+        exit::{Exit, Failure, Outcome},
+        print, resource_text, style,
+    },
+    resources,
+};
+use tui_text::{explain_rows, node_status::NodeStatus};
+
+use super::status;
+
+/// Explains a node, every node of a group, or a resource. With `short`, prints one line per node.
+pub(crate) async fn run(context: &Context, subject: &str, short: bool) -> Outcome {
+    if let Ok(id) = subject.parse() {
+        return resource(context, &id, short).await;
+    }
+    let views = explained(context, subject).await?;
+    let views: Vec<ExplainView> =
+        views.into_iter().map(|view| context.hints.explained(view)).collect();
+    if context.global.json {
+        print::json(&views)?;
+        return Ok(Exit::Done);
+    }
+    if !views.iter().all(|view| view.driven) {
+        print::note("no driver is running; the nodes are not supervised");
+    }
+    for view in &views {
+        let shown = if short { vec![line(view)] } else { lines(view) };
+        for line in shown {
+            print::line(line);
+        }
+    }
+    Ok(Exit::Done)
+}
+
+async fn resource(context: &Context, id: &ResourceId, short: bool) -> Outcome {
+    let Some(found) = resources::list(context).await?.into_iter().find(|it| it.id == *id) else {
+        let text = format!("there is no {} `{}`", id.kind.as_str(), id.name);
+        return Err(Failure::new(Exit::Invalid, text).hint("levelhead status"));
+    };
+    if context.global.json {
+        print::json(&[found])?;
+    } else if short {
+        print::line(resource_text::headline(&found));
+    } else {
+        resource_text::explanation(&found).iter().for_each(print::line);
+    }
+    Ok(Exit::Done)
+}
+
+async fn explained(context: &Context, subject: &str) -> Result<Vec<ExplainView>, Failure> {
+    let unknown =
+        |refusal: Refusal| Failure::new(Exit::Invalid, refusal.message).hint("levelhead status");
+    if let Some(answer) = context.query_driver(async |link| link.explain(subject).await).await? {
+        return answer.map_err(|error| match error {
+            CallError::Refused(refusal) => unknown(refusal),
+            CallError::Socket { .. }
+            | CallError::Untrusted { .. }
+            | CallError::Broken(_)
+            | CallError::Answer(_)
+            | CallError::Call(_) => error.into(),
+        });
+    }
+    let (offline, shape) = (Offline::open(&context.paths)?, &context.loaded.shape);
+    let mut views = if let Some(leader) = status::leader(status::drivers(context).await.as_ref()) {
+        let journaled = offline.led_by(leader, &shape.run, shape.uuid, system_clock()());
+        journaled.explain(subject).map_err(unknown)?
+    } else {
+        let options = context.options(StartMode::Waiting, std::time::Duration::ZERO);
+        let inspected = offline.inspect(&options).await;
+        let mut views = inspected.published.explain(subject).map_err(unknown)?;
+        for view in &mut views {
+            status::mark_stale(&mut view.node, &inspected.stale);
+        }
+        views
+    };
+    BundleView::explain(&context.paths, &mut views);
+    Ok(views)
+}
+
+fn line(view: &ExplainView) -> String {
+    let due = view.node.due.map(|at| format!("; due {}", style::time(at)));
+    format!("{}: {}{}", view.node.slot, view.node.reason, due.unwrap_or_default())
+}
+
+fn lines(view: &ExplainView) -> Vec<String> {
+    let node = &view.node;
+    let mut lines = vec![format!("{}: {}", node.slot, node.reason)];
+    let mut add = |name: &str, value: &str| lines.push(format!("  {name:<19} {value}"));
+    add("status", NodeStatus::of(node).as_str());
+    for (name, value) in explain_rows::facts(view, style::time) {
+        add(name, &value);
+    }
+    add("ready", if node.ready { "yes" } else { "no" });
+    let extra = [
+        ("endpoint", node.endpoint.clone()),
+        ("last error", node.last_error.clone()),
+        ("due", node.due.map(style::time)),
+    ];
+    let is_listed = |name: &str| view.facts.iter().any(|fact| fact.name == name);
+    for (name, value) in extra {
+        if let Some(value) = value.filter(|_| !is_listed(name)) {
+            add(name, &value);
+        }
+    }
+    for (name, value) in explain_rows::obstacles(view) {
+        add(name, &value);
+    }
+    lines
+}

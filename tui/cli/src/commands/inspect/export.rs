@@ -1,0 +1,64 @@
+//! `levelhead export`: writes the live node counts into the file, keeping its comments.
+
+use std::{collections::BTreeMap, fs, io::Write as _, path::Path};
+
+use reconciler_core::id::GroupId;
+use tui_session::{
+    context::Context,
+    output::{
+        exit::{Exit, Failure, Outcome, chain},
+        print,
+    },
+};
+
+use super::status;
+
+/// Prints the file with the live counts, or writes it.
+pub(crate) async fn run(context: &Context, write: bool) -> Outcome {
+    let view = status::view(context).await?;
+    let source = driver_config::read(&context.file)
+        .map_err(|error| Failure::new(Exit::Invalid, chain(&error)))?;
+    let declared = |group: &GroupId| context.loaded.shape.group(group).is_some();
+    // An expired group has a count of zero that nobody asked for.
+    let expired = view.outstanding.iter().filter(|one| one.is_expiry());
+    let is_expired = |group: &GroupId| expired.clone().any(|one| one.subject == group.as_str());
+    let groups = view.groups.iter().filter(|it| declared(&it.group) && !is_expired(&it.group));
+    let counts: BTreeMap<GroupId, u32> = groups.map(|g| (g.group.clone(), g.want)).collect();
+    let text = driver_config::with_counts_for(&source, &context.config.inputs, &counts)
+        .map_err(|error| Failure::new(Exit::Invalid, chain(&error)))?;
+    if context.global.json {
+        print::json(&serde_json::json!({"file": context.file, "counts": counts, "text": text}))?;
+    }
+    if !write && context.global.json {
+        return Ok(Exit::Done);
+    }
+    if !write {
+        print::raw(text.as_bytes());
+        return Ok(Exit::Done);
+    }
+    if text == source.text {
+        print::note(format!("{} has the live counts already", context.file.display()));
+        return Ok(Exit::Done);
+    }
+    replace(&context.file, &text).map_err(|error| {
+        Failure::new(Exit::Invalid, format!("cannot write {}: {error}", context.file.display()))
+    })?;
+    print::note(format!("wrote the live counts into {}", context.file.display()));
+    Ok(Exit::Done)
+}
+
+/// Replaces the contents of `file` atomically.
+pub(crate) fn replace(file: &Path, text: &str) -> std::io::Result<()> {
+    // A link stays a link: the file that it points to is replaced.
+    let file = &fs::canonicalize(file)?;
+    let temp = file.with_extension("toml.new");
+    let mut new = fs::OpenOptions::new().write(true).create_new(true).open(&temp)?;
+    let written = new.write_all(text.as_bytes()).and_then(|()| new.sync_all());
+    let renamed = written
+        .and_then(|()| fs::set_permissions(&temp, fs::metadata(file)?.permissions()))
+        .and_then(|()| fs::rename(&temp, file));
+    if renamed.is_err() {
+        fs::remove_file(&temp)?;
+    }
+    renamed
+}

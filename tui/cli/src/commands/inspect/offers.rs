@@ -1,0 +1,132 @@
+//! `levelhead offers`: lists the machines for rent that match a group.
+
+use driver_protocol::Dollars;
+use executor_plugin::{ProviderEnv, offer::Offer, secret::Secrets};
+use reconciler_core::desired::RunNodeGroupSpec;
+use serde_json::{Value, json};
+use tui_session::{
+    args::flags::FileFlag,
+    context::Context,
+    output::{
+        escape,
+        exit::{Exit, Failure, Outcome},
+        print,
+    },
+};
+
+const HEADINGS: [&str; 10] = [
+    "OFFER",
+    "MACHINE",
+    "PRICE/H",
+    "GPUS",
+    "GPU MEM",
+    "CPUS",
+    "MEMORY",
+    "DISK",
+    "RELIABILITY",
+    "REGION",
+];
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Offers {
+    /// A group that runs on rented machines, or is to migrate to them.
+    #[arg(value_name = "GROUP")]
+    group: String,
+    /// Show at most this many offers.
+    #[arg(long, value_name = "N", default_value_t = 20, value_parser = clap::value_parser!(u16).range(1..))]
+    limit: u16,
+    #[command(flatten)]
+    pub(crate) file: FileFlag,
+}
+
+pub(crate) async fn run(context: &Context, args: &Offers) -> Outcome {
+    let shape = &context.loaded.shape;
+    let Some(group) = shape.groups().find(|group| group.group.as_str() == args.group) else {
+        let known: Vec<_> = shape.groups().map(|group| group.group.as_str()).collect();
+        let failure = Failure::new(Exit::Invalid, format!("there is no group `{}`", args.group));
+        return Err(failure.hint(format!("the groups are: {}", known.join(", "))));
+    };
+    let offers = search(context, group).await?;
+    let shown = &offers[..offers.len().min(args.limit.into())];
+    if context.global.json {
+        let offers: Vec<_> = shown.iter().map(as_json).collect();
+        print::json(&json!({"group": group.group, "offers": offers}))?;
+    } else if offers.is_empty() {
+        let names_gpu = group.spec.provider_settings("vast").any(|(key, _)| key == "gpu");
+        let gpu = if names_gpu {
+            "check the name in `vast.gpu` (without that key, this command lists the models), "
+        } else {
+            ""
+        };
+        print::note(format!(
+            "no offer matches group `{}`; {gpu}raise its `max_price`, or ask for less",
+            group.group
+        ));
+    } else {
+        table(shown);
+        if shown.len() < offers.len() {
+            print::note(format!("{} of {} offers; --limit shows more", shown.len(), offers.len()));
+        }
+    }
+    Ok(Exit::Done)
+}
+
+/// Asks the first provider that has offers: one of the group's own, or one that it can migrate to.
+async fn search(context: &Context, group: &RunNodeGroupSpec) -> Result<Vec<Offer>, Failure> {
+    let placement = &context.loaded.shape.run_settings().placement;
+    for name in placement
+        .providers_of(&group.group, &group.spec)
+        .iter()
+        .chain(context.loaded.providers.keys())
+    {
+        let Some(decl) = context.loaded.providers.get(name) else { continue };
+        let (state_dir, base_dir) = (context.paths.provider(name), context.base_dir());
+        let env = ProviderEnv { state_dir, secrets: Secrets::new(base_dir.clone()), base_dir };
+        let factory = context.catalogue.get(&decl.kind);
+        if let Some(found) = factory.and_then(|it| it.offers(&decl.options, &env, &group.spec)) {
+            let failed = |why| format!("cannot list the offers of provider `{name}`: {why}");
+            return found.await.map_err(|why| Failure::new(Exit::Unavailable, failed(why)));
+        }
+    }
+    let text = format!("no provider of group `{}` has machines for rent", group.group);
+    Err(Failure::new(Exit::Invalid, text).hint("give the group a provider with `kind = \"vast\"`"))
+}
+
+fn as_json(offer: &Offer) -> Value {
+    json!({
+        "id": offer.id, "machine": offer.machine,
+        "price_per_hour": Dollars::from(offer.price),
+        "gpu": offer.gpu, "gpus": offer.gpus, "gpu_memory_gb": offer.gpu_memory_gb,
+        "cpus": offer.cpus, "memory_gb": offer.memory_gb, "disk_gb": offer.disk_gb,
+        "reliability": offer.reliability, "region": offer.region, "avoided": offer.avoided,
+    })
+}
+
+fn cells(offer: &Offer) -> [String; 10] {
+    let size = |gb: f64| format!("{gb:.0} GB");
+    [
+        offer.id.clone(),
+        offer.machine.clone(),
+        offer.price.to_string(),
+        format!("{} x {}", offer.gpus, offer.gpu),
+        size(offer.gpu_memory_gb),
+        format!("{:.0}", offer.cpus),
+        size(offer.memory_gb),
+        size(offer.disk_gb),
+        format!("{:.3}", offer.reliability),
+        offer.region.clone(),
+    ]
+    .map(|cell| escape::line(&cell).into_owned())
+}
+
+fn table(offers: &[Offer]) {
+    let rows = offers.iter().map(|offer| (cells(offer), offer.avoided.as_deref()));
+    let rows: Vec<_> = [(HEADINGS.map(String::from), None)].into_iter().chain(rows).collect();
+    let width = |at: usize| rows.iter().map(|(row, _)| row[at].chars().count()).max().unwrap_or(0);
+    let widths: Vec<_> = (0..HEADINGS.len()).map(width).collect();
+    for (row, avoided) in &rows {
+        let padded = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:<width$}"));
+        let note = avoided.map(|why| format!("avoided: {}", escape::line(why)));
+        print::line(padded.chain(note).collect::<Vec<_>>().join("  ").trim_end());
+    }
+}

@@ -1,0 +1,180 @@
+//! `levelhead status --all`: lists every run in the default state directory.
+
+use std::{fs, time::Duration};
+
+use checkpoint::{local::paths::StatePaths, store::OpenError};
+use driver_api::Client;
+use driver_controller::system_clock;
+use driver_protocol::RunState;
+use driver_runtime::{Offline, OfflineError};
+use reconciler_core::id::{RunName, Uuid};
+use serde_json::{Value, json};
+use tui_session::{
+    args::global::Global,
+    known_runs::KnownRun,
+    output::{
+        escape,
+        exit::{Exit, Failure, Outcome, chain},
+        print,
+    },
+    ping::is_stopped,
+};
+
+/// The timeout for each driver's response. Drivers are queried concurrently.
+const TIMEOUT: Duration = Duration::from_secs(2);
+
+/// One row of the table.
+struct Line {
+    run: String,
+    uuid: String,
+    driver: Option<u32>,
+    state: String,
+    counts: Option<(u32, u32, usize)>,
+    /// True if the ready count comes from the journal and was not confirmed by a driver.
+    stale: bool,
+    /// True after `down`. Only the table says so; JSON keeps the state `unattended`.
+    is_down: bool,
+    dir: String,
+    /// The error, if the run cannot be read.
+    problem: Option<String>,
+}
+
+/// Lists all runs. A run that cannot be read gets a row too, and does not fail the command.
+pub(crate) async fn run(global: &Global) -> Outcome {
+    let home = StatePaths::home().map_err(|error| Failure::new(Exit::Journal, chain(&error)))?;
+    let mut dirs = match fs::read_dir(&home) {
+        Ok(dirs) => dirs.filter_map(Result::ok).map(|dir| dir.path()).collect::<Vec<_>>(),
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Vec::new(),
+        Err(error) => {
+            let message = format!("cannot read {}: {error}", home.display());
+            return Err(Failure::new(Exit::Journal, message));
+        }
+    };
+    dirs.retain(|dir| dir.is_dir());
+    dirs.sort();
+    let mut queries = tokio::task::JoinSet::new();
+    for (index, dir) in dirs.into_iter().enumerate() {
+        queries.spawn(async move { (index, line(&StatePaths::new(dir)).await) });
+    }
+    let mut lines = queries.join_all().await;
+    lines.sort_by_key(|(index, _)| *index);
+    let lines: Vec<Line> = lines.into_iter().map(|(_, line)| line).collect();
+    if global.json {
+        let runs: Vec<Value> = lines.iter().map(Line::json).collect();
+        print::json(&json!({ "schema": 1, "runs": runs }))?;
+        return Ok(Exit::Done);
+    }
+    print::line(format!(
+        "{:<20} {:<10} {:>8} {:<12} {:>11} {:>6}  STATE DIRECTORY",
+        "RUN", "UUID", "DRIVER", "STATE", "READY", "HELD"
+    ));
+    for line in &lines {
+        print::line(escape::line(&line.text()));
+    }
+    if lines.iter().any(|line| line.stale) {
+        print::note(
+            "* stale: from the journal, not inspected; `levelhead status FILE` inspects one run",
+        );
+    }
+    lines.iter().filter_map(|line| line.problem.as_ref()).for_each(print::note);
+    Ok(Exit::Done)
+}
+
+async fn line(paths: &StatePaths) -> Line {
+    let dir = paths.dir().display().to_string();
+    let unreadable = |state: &str, problem| {
+        let (run, uuid) = ("?".to_owned(), String::new());
+        Line {
+            run,
+            uuid,
+            driver: None,
+            state: state.to_owned(),
+            counts: None,
+            stale: false,
+            is_down: false,
+            problem,
+            dir: dir.clone(),
+        }
+    };
+    let offline = match Offline::open(paths) {
+        Ok(offline) => offline,
+        Err(error) => return unreadable(error_state(&error), Some(chain(&error))),
+    };
+    let Some((run, uuid)) = offline.identity() else { return unreadable("no shape yet", None) };
+    let driven = Offline::is_driven(paths).unwrap_or(false);
+    let owner = offline.recovery(driven).owner.filter(|owner| owner.drives).map(|owner| owner.pid);
+    let stopped = owner.is_some_and(is_stopped);
+    let live = if driven && !stopped { live_view(paths).await } else { None };
+    let view = live.unwrap_or_else(|| journal_view(&offline, &run, uuid));
+    let state = match view.state {
+        RunState::Converged => "converged",
+        RunState::Converging => "converging",
+        RunState::Held => "held",
+        // The driver holds the lock, but its process is suspended.
+        RunState::Unattended if stopped => "stopped",
+        // The driver holds the lock, but does not respond on its socket.
+        RunState::Unattended if driven => "silent",
+        RunState::Unattended => "unattended",
+    };
+    Line {
+        run: run.to_string(),
+        uuid: uuid.to_string(),
+        driver: view.driver.as_ref().map(|driver| driver.pid).or(owner),
+        state: state.to_owned(),
+        counts: Some((view.ready, view.want, view.holds.len())),
+        stale: view.driver.is_none() && view.ready > 0,
+        is_down: !driven
+            && view.nodes.is_empty()
+            && KnownRun::read(paths.dir()).is_some_and(|known| known.shape.origin().down),
+        dir,
+        problem: None,
+    }
+}
+
+/// A one-word form of the error, for the STATE column.
+const fn error_state(error: &OfflineError) -> &'static str {
+    match error {
+        OfflineError::Journal(OpenError::Damaged { .. }) => "damaged",
+        OfflineError::Journal(OpenError::NewerSchema { .. }) => "newer-schema",
+        OfflineError::Journal(OpenError::OlderSchema { .. }) => "older-schema",
+        OfflineError::Journal(_) | OfflineError::Start(_) | OfflineError::Refused(_) => {
+            "unreadable"
+        }
+    }
+}
+
+/// Fetches the driver's view, or `None` if it does not respond in time.
+async fn live_view(paths: &StatePaths) -> Option<driver_protocol::RunView> {
+    let client = Client::new(paths.socket());
+    tokio::time::timeout(TIMEOUT, client.snapshot(None)).await.ok()?.ok()
+}
+
+fn journal_view(offline: &Offline, run: &RunName, uuid: Uuid) -> driver_protocol::RunView {
+    offline.published(run, uuid, system_clock()()).view()
+}
+
+impl Line {
+    fn text(&self) -> String {
+        let uuid: String = self.uuid.chars().take(8).collect();
+        let driver = self.driver.map_or_else(|| "-".to_owned(), |pid| pid.to_string());
+        let mark = if self.stale { "*" } else { "" };
+        let (ready, held) = self.counts.map_or_else(
+            || ("-".to_owned(), "-".to_owned()),
+            |(ready, want, held)| (format!("{ready}/{want}{mark}"), held.to_string()),
+        );
+        let Self { run, dir, .. } = self;
+        let state = if self.is_down { "down" } else { &self.state };
+        format!("{run:<20} {uuid:<10} {driver:>8} {state:<12} {ready:>11} {held:>6}  {dir}")
+    }
+
+    fn json(&self) -> Value {
+        let (ready, want, held) = self.counts.map_or((None, None, None), |(ready, want, held)| {
+            (Some(ready), Some(want), Some(held))
+        });
+        json!({
+            "run": self.run, "uuid": self.uuid, "driver": self.driver, "state": self.state,
+            "ready": ready, "want": want, "held": held, "dir": self.dir, "problem": self.problem,
+            "stale": self.stale,
+        })
+    }
+}

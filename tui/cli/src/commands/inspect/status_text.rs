@@ -1,0 +1,336 @@
+//! The tables and remarks that `levelhead status` prints.
+
+use checkpoint::etcd::EtcdError;
+use driver_protocol::{
+    DriftView, Drivers, GroupView, NodeView, OutstandingView, ResourceView, RunState, RunView,
+    SurgeView, UpdateView,
+};
+use reconciler_core::{drift::DriftKind, hold::HoldCode, id::GroupId, observed::StageName};
+use tui_session::{
+    context::Context,
+    output::{
+        cost_text, drivers_text, escape, exit::Failure, print, resource_text, status_json::Extras,
+        style,
+    },
+};
+use tui_text::node_status::NodeStatus;
+
+/// Chooses the rows and columns.
+#[derive(Clone, Copy)]
+pub(super) struct Layout {
+    /// Hide healthy nodes and resources.
+    pub(super) problems: bool,
+    pub(super) wide: bool,
+    /// The view has only some of the run's groups or nodes.
+    pub(super) is_part: bool,
+}
+
+pub(super) fn show(
+    context: &Context,
+    view: &RunView,
+    (resources, extras): (&[ResourceView], &Extras),
+    drivers: Option<&Result<Drivers, String>>,
+    layout: Layout,
+) {
+    let is_leaderless = matches!(drivers, Some(Ok(it)) if it.leader.is_none());
+    let obstacle =
+        store_obstacle(context).or_else(|| is_leaderless.then(|| lack_of_space(context))?);
+    let absence = match drivers {
+        Some(Err(_)) => Some("no driver leads on this machine"),
+        _ if obstacle.is_some() && (drivers.is_none() || is_leaderless) => {
+            Some("no driver leads on this machine")
+        }
+        Some(Ok(it)) if !it.standbys.is_empty() => Some("waiting for a standby to take over"),
+        Some(Ok(_)) | None => None,
+    };
+    let driver = view.driver.as_ref().map_or_else(
+        || absence.unwrap_or("no driver is running; the nodes are not supervised").to_owned(),
+        |driver| format!("driver pid {} since {}", driver.pid, style::time(driver.since)),
+    );
+    print::line(format!(
+        "{}  generation {}  pass {}  {driver}",
+        view.run, view.generation, view.pass
+    ));
+    match drivers {
+        Some(Ok(drivers)) => drivers_text::lines(drivers).into_iter().for_each(print::line),
+        Some(Err(why)) => print::line(format!("leader and standbys: unknown; {why}")),
+        None => {}
+    }
+    print_groups(view, layout.wide);
+    print_nodes(view, layout);
+    resource_text::table(resources, layout.problems).into_iter().for_each(print::line);
+    print::line("");
+    remarks(context, view)
+        .into_iter()
+        .chain(resource_text::remarks(resources))
+        .for_each(print::line);
+    extras
+        .cost
+        .iter()
+        .flat_map(cost_text::remarks)
+        .chain(extras.features.lines())
+        .for_each(print::line);
+    let word = match view.state {
+        RunState::Converged => "converged",
+        RunState::Converging => "converging",
+        RunState::Held => "held",
+        RunState::Unattended => "unattended",
+    };
+    let scope = if layout.is_part { " in the whole run" } else { "" };
+    print::line(format!("{word}: {} of {} nodes ready{scope}", view.ready, view.want));
+    // An expired run without nodes needs no driver, and its next step is shown above.
+    let is_expired = view.outstanding.iter().any(OutstandingView::is_expiry);
+    let needs_driver = absence.is_none() && !(is_expired && view.nodes.is_empty());
+    if let Some(next) = obstacle.filter(|_| view.driver.is_none()) {
+        print::line(format!("next: {next}"));
+    } else if view.state == RunState::Unattended && needs_driver {
+        print::line(format!("next: {}", next_command(context, view, is_expired)));
+    }
+}
+
+/// The command to suggest for a run without a driver.
+fn next_command(context: &Context, view: &RunView, is_expired: bool) -> String {
+    // Starting a driver neither undoes `down` nor retries a rolled-back update.
+    let is_down =
+        view.want == 0 && !is_expired && view.file.iter().any(|file| !file.differs.is_empty());
+    let needs_up = is_down || view.outstanding.iter().any(OutstandingView::is_rollback);
+    if view.want == 0 && !view.orphans.is_empty() {
+        context.command("orphans list")
+    } else if needs_up {
+        context.command("up")
+    } else {
+        context.supervise_command()
+    }
+}
+
+/// What to do first, if no driver could use the store that the file names.
+fn store_obstacle(context: &Context) -> Option<String> {
+    let failure = context.cluster().err().or_else(|| context.config.stale.clone());
+    let hint = failure.filter(|_| context.remote.is_none())?.hint?;
+    Some(context.hints.text(&hint))
+}
+
+/// The remedy if etcd is full. No driver can then lead, or even be listed as a standby.
+fn lack_of_space(context: &Context) -> Option<String> {
+    context.cluster().ok()??.space().ok().filter(|space| space.is_full)?;
+    Some(format!("etcd is out of space; {}", Failure::from(EtcdError::Full).hint?))
+}
+
+/// True if the node is ready, or is stopped on request.
+fn is_healthy(node: &NodeView) -> bool {
+    let leased = [StageName::New, StageName::LeaseCreated, StageName::EndpointKnown];
+    let is_stopped = leased.contains(&node.stage) && node.hold.is_none();
+    if node.off { is_stopped || node.completed } else { node.ready }
+}
+
+/// The stopped and completed counts of a group, where they apply.
+fn group_notes(group: &GroupView) -> String {
+    let off = (group.off > 0).then(|| format!(", {} stopped", group.off));
+    let done = group.completed.map(|n| format!(", job: {n} of {} completed", group.want));
+    format!("{}{}", off.unwrap_or_default(), done.unwrap_or_default())
+}
+
+/// The providers that the nodes of a group are placed on, or else the group's own.
+fn providers(view: &RunView, group: &GroupView) -> String {
+    let first = view.nodes.partition_point(|node| node.slot.group < group.group);
+    let nodes = view.nodes.iter().skip(first).take_while(|node| node.slot.group == group.group);
+    let mut names = Vec::new();
+    for name in nodes.filter_map(|node| node.location_and_reason().0?.split('/').next()) {
+        if !names.contains(&name) {
+            names.push(name);
+        }
+    }
+    if names.is_empty() { group.provider.to_string() } else { names.join("+") }
+}
+
+fn print_groups(view: &RunView, wide: bool) {
+    let row = |group: &GroupView| {
+        let counts = [group.want, group.ready, group.held, group.deleting];
+        let mut row = vec![group.group.to_string()];
+        row.extend(counts.map(|count| count.to_string()));
+        row.push(format!("{}{}", providers(view, group), group_notes(group)));
+        if wide {
+            row.extend([group.revision.clone(), escape::line(&group.command.join(" ")).into()]);
+        }
+        row
+    };
+    let more = if wide { " REVISION COMMAND" } else { "" };
+    let heading = format!("GROUP >WANT >READY >HELD >DELETING PROVIDER{more}");
+    table(&heading, view.groups.iter().map(row)).into_iter().for_each(print::line);
+}
+
+fn print_nodes(view: &RunView, layout: Layout) {
+    let nodes: Vec<&NodeView> =
+        view.nodes.iter().filter(|node| !layout.problems || !is_healthy(node)).collect();
+    if nodes.is_empty() {
+        return;
+    }
+    let or_dash = |text: &Option<String>| text.as_deref().unwrap_or("-").to_owned();
+    let is_placed = nodes.iter().any(|node| node.location_and_reason().0.is_some());
+    let row = |node: &&NodeView| {
+        let (name, status) = (node.slot.to_string(), NodeStatus::of(node).as_str().to_owned());
+        let mut row = vec![name, status, node.attempt.to_string(), or_dash(&node.endpoint)];
+        row.extend(is_placed.then(|| node.location_and_reason().0.unwrap_or("-").to_owned()));
+        if layout.wide {
+            let since = style::length(view.at.since(node.since).get());
+            row.extend([node.failures.to_string(), since, or_dash(&node.lease)]);
+        }
+        row.push(reason(view, node));
+        row
+    };
+    let more = if layout.wide { " >FAILURES >SINCE LEASE" } else { "" };
+    let location = if is_placed { " LOCATION" } else { "" };
+    let heading = format!("NODE STATUS >ATTEMPT ENDPOINT{location}{more} REASON");
+    let mut lines = table(&heading, nodes.iter().map(row)).into_iter();
+    print::line("");
+    lines.next().into_iter().for_each(print::line);
+    for (node, line) in nodes.iter().zip(lines) {
+        print::line(line);
+        if let Some(surge) = &node.second {
+            print::line(format!("  {}", second(surge)));
+        }
+    }
+}
+
+/// Aligns `rows` under the words of `heading`. A word that starts with `>` is aligned to the right.
+pub(crate) fn table(heading: &str, rows: impl Iterator<Item = Vec<String>>) -> Vec<String> {
+    let names = heading.split(' ').map(|name| name.trim_start_matches('>').to_owned());
+    let rows: Vec<Vec<String>> = [names.collect()].into_iter().chain(rows).collect();
+    let column = |(index, name): (usize, &str)| {
+        let cells = rows.iter().filter_map(|row| row.get(index));
+        (cells.map(|cell| cell.chars().count()).max().unwrap_or(0), name.starts_with('>'))
+    };
+    let mut columns: Vec<_> = heading.split(' ').enumerate().map(column).collect();
+    // The last column is not padded.
+    columns.last_mut().into_iter().for_each(|(width, _)| *width = 0);
+    let padded = |(cell, &(width, is_right)): (&String, &(usize, bool))| {
+        if is_right { format!("{cell:>width$}") } else { format!("{cell:<width$}") }
+    };
+    let line = |row: &Vec<String>| row.iter().zip(&columns).map(padded).collect::<Vec<_>>();
+    rows.iter().map(|row| line(row).join("  ")).collect()
+}
+
+fn reason(view: &RunView, node: &NodeView) -> String {
+    let left = node.due.map(|at| style::length(at.since(view.at).get()));
+    if let (Some(_), Some(left), Some(error)) = (next_retry(node), &left, &node.last_error) {
+        return format!("crash loop, retry in {left}: {error}");
+    }
+    let wait = left.map(|left| format!(" ({left} left)"));
+
+    // Without a driver no event reports the failure, so show its cause here.
+    let is_dead = view.driver.is_none() && node.stage == StageName::Failed && node.hold.is_none();
+    let cause = node.last_error.as_ref().filter(|_| is_dead).map(|cause| format!(" ({cause})"));
+    format!("{}{}", node.location_and_reason().1, cause.or(wait).unwrap_or_default())
+}
+
+/// The time of the next retry of a node in a crash loop.
+fn next_retry(node: &NodeView) -> Option<reconciler_core::time::Timestamp> {
+    node.due.filter(|_| node.hold.is_some() && node.reason.contains(HoldCode::CrashLoop.as_str()))
+}
+
+/// Describes the next retry of a held node, if one is scheduled.
+pub(crate) fn retry_line(view: &RunView, subject: &str) -> Option<String> {
+    let mut held = view.nodes.iter().filter(|node| node.hold.is_some());
+    let at = next_retry(held.find(|node| node.slot.to_string() == subject)?)?;
+    let left = style::length(at.since(view.at).get());
+    Some(format!("{subject} is retried in {left} if a driver is running; release it to retry now"))
+}
+
+/// Describes a slot's surge attempt.
+fn second(second: &SurgeView) -> String {
+    let role = if second.deleting { "being replaced" } else { "replacement" };
+    format!("attempt {} ({role}): {}", second.attempt, second.reason)
+}
+
+/// Describes the progress of an update.
+fn update(view: &RunView, group: &GroupView, update: &UpdateView) -> String {
+    let what = match &update.prior {
+        _ if update.reverts => format!("rolling back to {}", update.target),
+        Some(prior) => format!("updating from {prior} to {}", update.target),
+        None => format!("updating to {}", update.target),
+    };
+    // The deadline does not run while there is no driver.
+    let deadline = update.deadline.filter(|_| view.driver.is_some());
+    let left = deadline.map(|at| style::length(at.since(view.at).get()));
+    let left = left.map_or_else(String::new, |left| format!(", progress deadline in {left}"));
+    let paused = if update.paused { ", paused" } else { "" };
+    format!("{}: {what}: {} of {} ready{left}{paused}", group.group, update.ready, group.want)
+}
+
+/// One line for each group that is waiting for its dependencies.
+fn gated(view: &RunView) -> impl Iterator<Item = String> {
+    let waiting = view.groups.iter().filter(|group| !group.waits_for.is_empty());
+    waiting.map(|group| format!("{} is waiting for {}", group.group, group.waits_for.join(", ")))
+}
+
+/// Describes the migration that keeps `group` on another provider than the file's.
+fn migration(context: &Context, group: &GroupId, path: &str) -> Option<String> {
+    let live = context.config.applied()?;
+    let from = live.migrations_under(&context.loaded.shape).remove(group)?.overridden?;
+    let to = &live.group(group)?.spec.provider;
+    (from != *to).then(|| {
+        format!("{group}: moved to provider {to} by `migrate`; {path} still has provider {from}")
+    })
+}
+
+/// The lines below the tables: updates, drift, holds and differences from the file.
+fn remarks(context: &Context, view: &RunView) -> Vec<String> {
+    let updates = view.groups.iter().filter_map(|group| Some((group, group.update.as_ref()?)));
+    let mut lines: Vec<String> = updates.map(|(group, it)| update(view, group, it)).collect();
+    // Without a driver nothing is observed, which the header already says.
+    let supervised = view.state != RunState::Unattended;
+    let is_reported = |drift: &&DriftView| {
+        let held = view.holds.iter().any(|hold| hold.subject == drift.subject);
+        // The lines about unreachable hosts say the same.
+        let provider = view.providers.iter().find(|it| it.name.as_str() == drift.subject);
+        let is_explained = drift.kind == DriftKind::PartlyObserved
+            && provider.is_some_and(|it| it.unreachable_hosts().next().is_some());
+        drift.needs_a_person()
+            && !held
+            && !is_explained
+            && (supervised || drift.kind != DriftKind::Unobserved)
+    };
+    for drift in view.drift.iter().filter(is_reported) {
+        lines.push(format!("drift: {}", drift.line()));
+    }
+    // With a driver, orphans are reported as drift.
+    for orphan in view.orphans.iter().filter(|_| !supervised) {
+        let place = orphan.place.as_ref().map_or_else(String::new, |place| format!(" ({place})"));
+        lines.push(format!(
+            "orphan {}: provider {} was last seen with untracked resource {}{place}",
+            orphan.slot, orphan.provider, orphan.lease
+        ));
+    }
+    lines.extend(view.providers.iter().flat_map(|it| it.unreachable_hosts().map(str::to_owned)));
+    lines.extend(gated(view));
+    lines
+        .extend(view.outstanding.iter().filter(|one| one.is_rollback()).map(OutstandingView::line));
+    for hold in &view.holds {
+        lines.push(format!("hold {}: {}: {}", hold.subject, hold.code.as_str(), hold.text));
+        lines.extend(retry_line(view, &hold.subject));
+        if hold.code == HoldCode::Unrecognised {
+            lines.push("`journal verify` finds damage, and `journal repair` fixes it".to_owned());
+        }
+        lines.push(format!("next: {}", hold.way_out));
+    }
+    if let Some(file) = &view.file {
+        let expired = view.outstanding.iter().filter(|one| one.is_expiry());
+        let is_expired = |group: &str| expired.clone().any(|one| one.subject == group);
+        for (group, in_file, live) in file.differs.iter().filter(|it| !is_expired(it.0.as_str())) {
+            lines.push(format!("{group}: count {in_file} in {}, {live} live", file.path));
+        }
+        for (group, in_file, live) in &file.off_differs {
+            let path = &file.path;
+            lines.push(format!("{group}: {in_file} stopped in {path}, {live} stopped live"));
+        }
+        for (group, declared, live) in &file.revised {
+            let path = &file.path;
+            let revision = || format!("{group}: revision {declared} in {path}, {live} live");
+            lines.push(migration(context, group, path).unwrap_or_else(revision));
+        }
+        if let Some(problem) = &file.problem {
+            lines.push(format!("{}: {problem}", file.path));
+        }
+    }
+    lines
+}

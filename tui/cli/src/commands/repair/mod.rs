@@ -1,0 +1,6 @@
+//! Verbs that repair a run.
+
+pub(crate) mod ownership;
+pub(crate) mod provider;
+pub(crate) mod recovery;
+pub(crate) mod release;

@@ -1,0 +1,69 @@
+//! `levelhead provider`, and the check that no provider has moved away from its leases.
+
+use std::time::Duration;
+
+use clap::Subcommand;
+use driver_controller::StartMode;
+use driver_runtime::Offline;
+use reconciler_core::id::ProviderName;
+use tui_session::{
+    args::flags::FileFlag,
+    context::Context,
+    output::{
+        exit::{Exit, Failure, Outcome},
+        print,
+    },
+};
+
+/// The subcommands of `levelhead provider`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum ProviderVerb {
+    /// Confirm that a provider still points to the backend that has its nodes.
+    Confirm {
+        /// The provider, as in `[provider.NAME]`.
+        name: ProviderName,
+        /// Confirm even if the backend has none of the nodes. They are forgotten, wherever they may
+        /// still run.
+        #[arg(long)]
+        force: bool,
+        #[command(flatten)]
+        file: FileFlag,
+    },
+}
+
+/// Confirms the backend of a provider.
+pub(crate) async fn run(context: &Context, verb: &ProviderVerb) -> Outcome {
+    let ProviderVerb::Confirm { name, force, .. } = verb;
+    context.migrate_journal()?;
+    let _shared = context.edit_shared()?;
+    let options = context.options(StartMode::Waiting, Duration::ZERO);
+    let done = Offline::open(&context.paths)?.confirm_backend(&options, name, *force).await?;
+    let (backend, generation) = (&done.backend, done.generation);
+    if context.global.json {
+        print::json(&done)?;
+    } else if done.changed {
+        print::line(format!("provider `{name}` now uses {backend}, as generation {generation}"));
+    } else {
+        print::line(format!("provider `{name}` already uses {backend}; nothing to confirm"));
+    }
+    Ok(Exit::Done)
+}
+
+/// Fails if a provider with leases is missing from the file or points to another backend.
+pub(crate) async fn check(context: &Context) -> Result<(), Failure> {
+    // A remote driver checks for itself, and a file that could not be read declares nothing.
+    if context.remote.is_some() || context.loaded.digest.is_empty() {
+        return Ok(());
+    }
+    // The command itself reports a journal that cannot be read.
+    let Ok(offline) = Offline::open(&context.paths) else { return Ok(()) };
+    Ok(offline.check_backends(&context.options(StartMode::Waiting, Duration::ZERO)).await?)
+}
+
+/// Like [`check`], but only warns. For commands that only read.
+pub(crate) async fn warn(context: &Context) {
+    if let Err(failure) = check(context).await {
+        let message = failure.message.trim_end_matches("; nothing was changed");
+        print::note(format!("warning: {message}"));
+    }
+}

@@ -1,0 +1,146 @@
+//! The volume that a snapshot, backup or restore works on, and the stopping of its nodes.
+
+use std::time::Duration;
+
+use clap::Args;
+use driver_protocol::Edit;
+use executor_plugin::volume::{Volume, VolumeError, VolumeStore, VolumeUser};
+use reconciler_core::id::{LogicalNodeId, ResourceName};
+use tui_session::{
+    args::{
+        flags::{ApplyFlags, ConfirmFlags, FileFlag, reason},
+        global::Global,
+    },
+    context::Context,
+    output::{
+        exit::{Exit, Failure},
+        print,
+    },
+    signals::{StopSignals, exit_of},
+};
+
+use super::known::{self, blocking};
+use crate::{
+    change::{entry, request::ChangeRequest},
+    commands::repair::provider,
+};
+
+/// The longest wait for nodes to stop or to start.
+const POWER_TIMEOUT: Duration = Duration::from_mins(10);
+
+/// The arguments that select a volume.
+#[derive(Debug, Args)]
+pub(crate) struct TargetArgs {
+    /// The volume, as in `[volume.NAME]`.
+    pub(super) volume: ResourceName,
+    /// Work on one slot's copy of a per-slot volume, such as `db-0`.
+    #[arg(long, value_name = "NODE")]
+    pub(super) slot: Option<LogicalNodeId>,
+    /// Stop the nodes that use the volume first, and start them again afterwards.
+    #[arg(long)]
+    pub(super) stop: bool,
+    /// Stop the nodes outside the maintenance windows. The reason is journaled.
+    #[arg(long, value_name = "REASON", value_parser = reason, requires = "stop")]
+    override_maintenance: Option<String>,
+    /// Accepted as on other commands. This one never asks.
+    #[arg(long, short, hide = true)]
+    yes: bool,
+    #[command(flatten)]
+    pub(super) file: FileFlag,
+}
+
+/// A volume with its store.
+#[derive(Clone)]
+pub(super) struct Target {
+    pub(super) store: VolumeStore,
+    pub(super) volume: Volume,
+    pub(super) slot: Option<LogicalNodeId>,
+    stop: bool,
+    /// The flags for stopping and starting nodes.
+    flags: ApplyFlags,
+}
+
+impl Target {
+    pub(super) async fn open(context: &Context, args: &TargetArgs) -> Result<Self, Failure> {
+        let Some(known) = known::volumes(context)?.remove(&args.volume) else {
+            let text = format!("volume `{}` is not declared", args.volume);
+            return Err(Failure::new(Exit::Invalid, text).hint("levelhead volume list"));
+        };
+        provider::check(context).await?;
+        let store = known::store(context, &known.volume)?;
+        let mut flags = ApplyFlags::unasked(POWER_TIMEOUT);
+        flags.override_maintenance.clone_from(&args.override_maintenance);
+        Ok(Self { store, volume: known.volume, slot: args.slot.clone(), stop: args.stop, flags })
+    }
+
+    /// Runs `job`. With `--stop`, the running nodes that are `in_the_way` are stopped meanwhile.
+    pub(super) async fn run<T: Send + 'static>(
+        &self,
+        context: &Context,
+        in_the_way: fn(&VolumeUser) -> bool,
+        job: impl FnOnce(Self) -> Result<T, VolumeError> + Send + 'static,
+    ) -> Result<T, Failure> {
+        let mut nodes = Vec::new();
+        if self.stop {
+            let this = self.clone();
+            let users =
+                blocking(move || this.store.users(&this.volume, this.slot.as_ref())).await?;
+            let users = users.into_iter().filter(|it| it.is_node && it.running && in_the_way(it));
+            nodes.extend(users.map(|user| user.name));
+            nodes.dedup();
+        }
+        if nodes.is_empty() {
+            return self.until_signal(job).await;
+        }
+        let start = format!("start {}", nodes.join(" "));
+        print::note(format!("if this command is killed, run `{}`", context.command(&start)));
+        print::note(format!("stopping {}", nodes.join(", ")));
+        let stopped = power(context, &self.flags, Edit::Stop { subjects: nodes.clone() }).await;
+        let result = match stopped {
+            Ok(()) => self.until_signal(job).await,
+            Err(failure) => Err(failure),
+        };
+        print::note(format!("starting {}", nodes.join(", ")));
+        match (result, power(context, &self.flags, Edit::Start { subjects: nodes }).await) {
+            (Ok(done), Ok(())) => Ok(done),
+            (Err(failure), Ok(())) => Err(failure),
+            (result, Err(late)) => {
+                let first = result.err().map_or("the data was copied".to_owned(), |it| it.message);
+                let text = format!("{first}, but the nodes are not ready again: {}", late.message);
+                Err(Failure::new(late.exit, text).hint(format!("levelhead {start}")))
+            }
+        }
+    }
+
+    /// On SIGINT or SIGTERM, cancels `job` and waits for it to undo its work.
+    async fn until_signal<T: Send + 'static>(
+        &self,
+        job: impl FnOnce(Self) -> Result<T, VolumeError> + Send + 'static,
+    ) -> Result<T, Failure> {
+        let (mut signals, this) = (StopSignals::listen()?, self.clone());
+        let mut job = std::pin::pin!(blocking(move || job(this)));
+        tokio::select! {
+            result = &mut job => result,
+            reason = signals.requested() => {
+                print::note("interrupted; cleaning up");
+                self.store.cancel();
+                job.await.map_err(|failure| Failure::new(exit_of(reason), failure.message))
+            }
+        }
+    }
+}
+
+/// Stops or starts nodes like the verbs of those names, but leaves stdout to this command.
+async fn power(context: &Context, flags: &ApplyFlags, edit: Edit) -> Result<(), Failure> {
+    let global = Global { json: false, ..context.global.clone() };
+    let context = Context::open(&global, &context.catalogue, &context.file)?;
+    let how = ConfirmFlags { dry_run: false, confirm: None };
+    let verb = if matches!(edit, Edit::Stop { .. }) { "stop" } else { "start" };
+    let request = ChangeRequest { is_step: true, ..ChangeRequest::new(&context, flags) };
+    let outcome = Box::pin(entry::run_request(request, edit, verb, &how)).await?;
+    // A hold has been printed, and may be that of another group.
+    if matches!(outcome, Exit::Done | Exit::Partial) {
+        return Ok(());
+    }
+    Err(Failure::new(outcome, format!("the nodes did not {verb}")))
+}

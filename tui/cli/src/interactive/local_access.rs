@@ -1,0 +1,77 @@
+//! Console actions that bypass the driver: reading the journal and writing the cluster file.
+
+use std::{collections::BTreeMap, path::PathBuf};
+
+use checkpoint::local::paths::StatePaths;
+use driver_protocol::{RecoveryOperationView, Refusal, RefusalKind};
+use driver_runtime::Offline;
+use reconciler_core::id::GroupId;
+use tui_session::{
+    context::Context,
+    output::exit::{Failure, chain},
+};
+
+use super::file_copy::FileCopy;
+use crate::commands::inspect::export;
+
+/// The paths of the cluster file and the state directory, if the run is local.
+#[derive(Clone, Debug)]
+pub(crate) struct LocalAccess {
+    here: Option<(PathBuf, StatePaths)>,
+    inputs: driver_config::Inputs,
+}
+
+impl LocalAccess {
+    /// With `--attach`, every action is refused.
+    pub(crate) fn of(context: &Context) -> Self {
+        let here = context.remote.is_none().then(|| (context.file.clone(), context.paths.clone()));
+        Self { here, inputs: context.config.inputs.clone() }
+    }
+
+    fn here(&self) -> Result<&(PathBuf, StatePaths), Refusal> {
+        self.here.as_ref().ok_or_else(|| Refusal {
+            kind: RefusalKind::Invalid,
+            message: "this action is only available on the driver's machine".to_owned(),
+            moved: Vec::new(),
+            hint: Some("open the console there, without --attach".to_owned()),
+        })
+    }
+
+    pub(crate) fn file_copy(&self) -> Result<FileCopy, Refusal> {
+        self.here().map(|(file, paths)| FileCopy::new(file, paths.dir()))
+    }
+
+    /// Reads the open operations from the journal.
+    pub(crate) fn operations(&self) -> Result<Vec<RecoveryOperationView>, Refusal> {
+        let (_, paths) = self.here()?;
+        let offline = Offline::open(paths).map_err(|error| refused(error.into()))?;
+        Ok(offline.recovery(true).operations)
+    }
+
+    /// Writes `counts` into the cluster file, keeping its comments. Returns the file's path.
+    pub(crate) fn write_back(&self, counts: &BTreeMap<GroupId, u32>) -> Result<String, Refusal> {
+        let (file, _) = self.here()?;
+        let invalid = |message: String| Refusal {
+            kind: RefusalKind::Invalid,
+            message,
+            moved: Vec::new(),
+            hint: None,
+        };
+        let source = driver_config::read(file).map_err(|error| invalid(chain(&error)))?;
+        let text = driver_config::with_counts_for(&source, &self.inputs, counts)
+            .map_err(|error| invalid(chain(&error)))?;
+        let shown = file.display().to_string();
+        export::replace(file, &text)
+            .map_err(|error| invalid(format!("cannot write {shown}: {error}")))?;
+        Ok(shown)
+    }
+}
+
+fn refused(failure: Failure) -> Refusal {
+    Refusal {
+        kind: RefusalKind::Journal,
+        message: failure.message,
+        moved: failure.details,
+        hint: failure.hint,
+    }
+}

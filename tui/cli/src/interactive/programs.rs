@@ -1,0 +1,129 @@
+//! Runs the console's programs: a shell or an editor on its terminal, or the reading of a report.
+
+use std::{io, path::Path, process::ExitStatus};
+
+use driver_config::Source;
+use driver_protocol::Edit;
+use driver_runtime::DriverClient;
+use rustix::process::{Pid, Signal, kill_process};
+use tokio::{
+    process::{Child, Command},
+    sync::mpsc,
+};
+use tui_console::{
+    model::external::{Finished, Program},
+    runtime::tools::Launch,
+    style::ansi::Styled,
+};
+use tui_session::{
+    config_file::{ConfigFile, Purpose},
+    context::Context,
+    output::{exit::Failure, print},
+};
+
+use super::{file_copy::FileCopy, line_diff, local_access::LocalAccess, reports};
+use crate::commands::{exec, inspect::trace};
+
+/// Runs the console's programs one at a time. Dropping the future ends the current one.
+pub(crate) async fn serve(
+    context: &Context,
+    link: &DriverClient,
+    mut launches: mpsc::UnboundedReceiver<Launch>,
+) {
+    while let Some((program, result)) = launches.recv().await {
+        let finished = match program {
+            Program::Shell(name) => Finished::Message(shell(context, link, &name).await),
+            Program::Trace(which) => match trace::read(context, which.as_deref()).await {
+                Ok(trace) => Finished::Trace(Box::new(trace)),
+                Err(failure) => Finished::Message(failure.message),
+            },
+            Program::Report(report) => Box::pin(reports::read(context, link, report))
+                .await
+                .unwrap_or_else(|failure| Finished::Message(failure.message)),
+            Program::Editor { fresh } => {
+                edit(context, fresh).await.unwrap_or_else(Finished::Message)
+            }
+        };
+        // The console may have exited.
+        drop(result.send(finished));
+    }
+}
+
+async fn shell(context: &Context, link: &DriverClient, name: &str) -> String {
+    print::note(format!("Shell in {name}. Exit it to return to the console."));
+    match exec::shell(link, name).await {
+        Ok(0) => format!("left the shell in {name}"),
+        Ok(code) => format!("the shell in {name} exited with {code}"),
+        Err(Failure { message, hint: None, .. }) => message,
+        Err(Failure { message, hint: Some(hint), .. }) => {
+            format!("{message}; {}", context.hints.text(&hint))
+        }
+    }
+}
+
+/// Lets the user edit a copy of the file, and loads the result. An error is a message for them.
+async fn edit(context: &Context, fresh: bool) -> Result<Finished, String> {
+    let copy = LocalAccess::of(context).file_copy().map_err(|refusal| refusal.message)?;
+    let file = context.file.display();
+    let aside = copy.prepare(fresh).map_err(|error| format!("cannot copy {file}: {error}"))?;
+    let aside = aside.map(|path| format!("your earlier edit is kept in {}", path.display()));
+    let mut named = ["VISUAL", "EDITOR"].into_iter().filter_map(|name| std::env::var(name).ok());
+    let editor = named.find(|it| !it.trim().is_empty()).unwrap_or("vi".to_owned());
+    let status = run_editor(&editor, copy.path()).await;
+    let status = status.map_err(|error| format!("cannot run {editor}: {error}"))?;
+    let (before, after) =
+        copy.texts().map_err(|error| format!("cannot read {}: {error}", copy.path().display()))?;
+    if before == after {
+        copy.remove_if(&before);
+        let message = match status.code() {
+            Some(126 | 127) => format!("cannot run {editor}; set VISUAL or EDITOR to your editor"),
+            _ => format!("{file} is unchanged"),
+        };
+        return Err([message].into_iter().chain(aside).collect::<Vec<_>>().join("; "));
+    }
+    if !status.success() {
+        return Err(format!("the editor failed ({status}); {}", copy.kept()));
+    }
+    let notes = aside.map(|note| format!("@{note}")).into_iter();
+    let diff = notes.chain(line_diff::unified(&before, &after)).collect();
+    Ok(match load(context, &copy, &after) {
+        Ok(edit) => Finished::Edited { edit: edit.map(Box::new), diff },
+        Err(failure) => invalid(failure, &copy),
+    })
+}
+
+/// Loads `text` as the driver would load the file: with the inputs of the last `up`.
+fn load(context: &Context, copy: &FileCopy, text: &str) -> Result<Option<Edit>, Failure> {
+    let mut config = ConfigFile::locate(&context.global, &context.file, Purpose::Manage);
+    config.source = Some(Source::new(&context.file, text));
+    let digest = config.load(&context.file, &context.catalogue)?.loaded.digest.clone();
+    let noted = copy.note_planned(&digest, text);
+    noted.map_err(|error| Failure::internal("cannot write to the state directory", &error))?;
+    Ok(config.shape_to_apply().map(|shape| Edit::File { shape: Box::new(shape), digest }))
+}
+
+fn invalid(failure: Failure, copy: &FileCopy) -> Finished {
+    let Failure { message, excerpt, hint, .. } = failure;
+    let text = excerpt.unwrap_or_else(|| format!("error: {message}\n{}", hint.unwrap_or_default()));
+    let lines = text.lines().map(|line| Styled::parse(line).text().to_owned());
+    Finished::Invalid(lines.chain([String::new(), copy.kept()]).collect())
+}
+
+/// Runs `editor`, which is a shell command as in other tools, with `path` as its last argument.
+async fn run_editor(editor: &str, path: &Path) -> io::Result<ExitStatus> {
+    let mut command = Command::new("sh");
+    command.arg("-c").arg(format!("exec {editor} \"$1\"")).arg("sh").arg(path);
+    Editor(command.spawn()?).0.wait().await
+}
+
+/// An editor that gets SIGTERM if the console exits first, so that it can save its recovery file.
+struct Editor(Child);
+
+impl Drop for Editor {
+    fn drop(&mut self) {
+        let pid = self.0.id().and_then(|pid| Pid::from_raw(pid.try_into().ok()?));
+        if let Some(Err(error)) = pid.map(|pid| kill_process(pid, Signal::TERM)) {
+            tracing::warn!(%error, "cannot stop the editor");
+        }
+    }
+}

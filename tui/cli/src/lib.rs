@@ -1,0 +1,19 @@
+//! Internal: the command line.
+//!
+//! Data goes to stdout and everything else to stderr. To add a verb, declare and dispatch it in
+//! one file of `verbs/`, describe it in `args/help.txt` and implement it under `commands/`.
+//!
+//! May depend on: `checkpoint`, `driver-api`, `driver-config`, `driver-controller`,
+//! `driver-import`, `driver-protocol`, `driver-runtime`, `executor-agent`, `executor-dispatch`,
+//! `executor-kit`, `executor-plugin`, `executor-proxy`, `reconciler-core`, `tui-console`,
+//! `tui-journal`, `tui-session`, `tui-systemd`, `tui-text`.
+#![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
+
+mod args;
+mod change;
+mod commands;
+mod interactive;
+mod run;
+mod verbs;
+
+pub use run::{ServeHost, main};

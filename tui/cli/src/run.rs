@@ -1,0 +1,196 @@
+//! Parses the command line, dispatches the verb and returns its exit code.
+
+use std::{
+    ffi::OsString,
+    io::{IsTerminal as _, Write as _},
+    path::PathBuf,
+    process::ExitCode,
+};
+
+use clap::{FromArgMatches as _, error::ErrorKind};
+use driver_config::ProviderRegistry;
+use reconciler_core::redact::excerpt;
+use tui_session::{
+    args::global::OutputFormat,
+    output::{
+        escape,
+        exit::{Exit, Failure, Outcome},
+        print, style,
+    },
+};
+use tui_text::command_hint::CommandHints;
+
+use super::{
+    args::{
+        commands::{Cli, RunVerb, StandaloneVerb, Verb},
+        file_option, help,
+    },
+    commands::{
+        daemon::agent,
+        default,
+        deploy::{init, node, validate},
+        exec,
+        setup::{completions, config, file, import, man, version},
+    },
+    verbs::{inspect::InspectVerb, target::Target},
+};
+
+/// Serves a driver on an SSH host. The caller supplies it, so that this crate links no provider.
+pub type ServeHost = fn() -> std::io::Result<()>;
+
+/// Runs the command line with the providers of `catalogue`.
+pub fn main(catalogue: &ProviderRegistry, serve_host: ServeHost) -> ExitCode {
+    let (cli, file) = match parse(std::env::args_os().collect()) {
+        Ok(parsed) => parsed,
+        Err(error) => return usage(&error),
+    };
+    style::set_color(cli.global.color);
+    let target = Target::new(&cli.global, catalogue, &file);
+    let Some(verb) = cli.verb else {
+        return ended(
+            default::run(&cli.global, catalogue, &file).map(print::code),
+            cli.global.json,
+        );
+    };
+    let as_json = cli.global.json || logs_json(&verb);
+    // On a terminal the user may be prompted, and has to see the plan even with `--json`.
+    if as_json && !std::io::stdin().is_terminal() {
+        print::set_quiet();
+    }
+    ended(run(verb, &target, serve_host), as_json)
+}
+
+/// Parses a command line. Help and usage errors come from the parser, so it gets `--color`
+/// beforehand.
+fn parse(words: Vec<OsString>) -> Result<(Cli, PathBuf), clap::Error> {
+    let mut command = help::command().color(style::requested(&words));
+    let words = file_option::normalize(&command, words);
+    let matches = command.try_get_matches_from_mut(words)?;
+    let mut cli = Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut command))?;
+    cli.global.json |= cli.global.output_format == OutputFormat::Json;
+    Ok((cli, file_option::chosen(&matches)))
+}
+
+/// Prints the failure, if any, and returns the exit code.
+fn ended(outcome: Result<ExitCode, Failure>, as_json: bool) -> ExitCode {
+    match outcome {
+        Ok(_) if print::was_lost() => {
+            let failure = Failure::new(Exit::Internal, "cannot write to stdout");
+            print::failure(&failure, as_json);
+            print::code(failure.exit)
+        }
+        Ok(code) => code,
+        Err(failure) => {
+            let failure = failure.with_default_hint();
+            print::failure(&failure, as_json);
+            print::code(failure.exit)
+        }
+    }
+}
+
+/// True for a verb whose stderr is read by a program.
+const fn logs_json(verb: &Verb) -> bool {
+    matches!(verb, Verb::Run(RunVerb::Manage(verb)) if verb.logs_json())
+}
+
+fn usage(error: &clap::Error) -> ExitCode {
+    if matches!(error.kind(), ErrorKind::DisplayHelp | ErrorKind::DisplayVersion) {
+        print::record_write(error.print().and_then(|()| std::io::stdout().flush()));
+        return ended(Ok(print::code(Exit::Done)), false);
+    }
+    // The error quotes the arguments, which may contain anything, so parse escaped copies again.
+    let words = std::env::args_os()
+        .map(|word| escape::line(&excerpt(&word.to_string_lossy())).into_owned().into());
+    let again = parse(words.collect()).err();
+    let error = again.as_ref().unwrap_or(error);
+    // Values from environment variables are still quoted unescaped.
+    let plain = error.render().to_string();
+    if plain.lines().all(|line| escape::line(line) == line) {
+        // A failed write to stderr cannot be reported.
+        drop(error.print());
+    } else {
+        print::notes(plain.trim_end());
+    }
+    print::code(Exit::Usage)
+}
+
+fn run(verb: Verb, target: &Target<'_>, serve_host: ServeHost) -> Result<ExitCode, Failure> {
+    match verb {
+        // The agent exits with its workload's status.
+        Verb::Agent { below: Some(agent), command } => Err(agent::below(agent, &command)),
+        Verb::Agent { below: None, command } => agent::run(&command),
+        Verb::Standalone(verb) => standalone(verb, target, serve_host).map(print::code),
+        Verb::Run(_) if super::commands::daemon::pid1::is_init() => {
+            super::commands::daemon::pid1::run()
+                .map_err(|error| Failure::internal("cannot run as process 1", &error))
+        }
+        Verb::Run(verb) => on_run(verb, target),
+    }
+}
+
+fn standalone(verb: StandaloneVerb, target: &Target<'_>, serve_host: ServeHost) -> Outcome {
+    let Target { global, catalogue, .. } = *target;
+    match verb {
+        StandaloneVerb::Init { file, run, uuid } => init::run(&file.file, &run, uuid, global),
+        StandaloneVerb::Import(args) => import::run(&args, global.json, catalogue),
+        StandaloneVerb::Validate { file } => {
+            let hints = CommandHints::new(&file.file, None)
+                .with_inputs(&global.inputs.overlay, &global.inputs.env_file);
+            validate::run(&file.file, global, catalogue)
+                .map_err(|failure| failure.with_run_flags(&hints))
+        }
+        StandaloneVerb::File(verb) => file::run(&verb, global, catalogue),
+        StandaloneVerb::Journal(verb) => {
+            tui_journal::run(verb, target.local("journal")?.global, catalogue)
+        }
+        StandaloneVerb::Config(verb) => config::run(&verb, global.json),
+        StandaloneVerb::Completions { shell } => {
+            completions::run(shell);
+            Ok(Exit::Done)
+        }
+        StandaloneVerb::Man { dir } => man::run(dir.as_deref()),
+        StandaloneVerb::Relay(args) => super::commands::daemon::relay::run(args),
+        StandaloneVerb::Version => version::run(global.json),
+        StandaloneVerb::ServeHost => serve_host()
+            .map(|()| Exit::Done)
+            .map_err(|error| Failure::internal("cannot serve the driver", &error)),
+        StandaloneVerb::Node { port } => node::run(port),
+    }
+}
+
+fn on_run(verb: RunVerb, target: &Target<'_>) -> Result<ExitCode, Failure> {
+    let runtime =
+        runtime(&verb).map_err(|error| Failure::internal("cannot start the runtime", &error))?;
+    let may_leave_run = match &verb {
+        RunVerb::Change(_) => true,
+        RunVerb::Inspect(verb) => matches!(verb, InspectVerb::Console { .. }),
+        RunVerb::Manage(verb) => !verb.logs_json() && !verb.shows_cost(),
+        RunVerb::Exec(_) => false,
+    };
+    let outcome = match verb {
+        RunVerb::Change(verb) => runtime.block_on(verb.run(target)).map(print::code),
+        RunVerb::Inspect(verb) => runtime.block_on(verb.run(target)).map(print::code),
+        // It exits with its command's status.
+        RunVerb::Exec(args) => runtime
+            .block_on(async { exec::run(&target.lenient()?, &args).await })
+            .map(ExitCode::from),
+        RunVerb::Manage(verb) => runtime.block_on(verb.run(target)).map(print::code),
+    };
+    // A blocking read of a terminal or pipe may never return, so do not wait for it.
+    runtime.shutdown_background();
+    if may_leave_run {
+        target.warn_if_unenforced();
+    }
+    outcome.map_err(|failure| target.with_hints(failure))
+}
+
+/// One thread is enough for a driver: its tasks are short, and blocking work has its own threads.
+/// The console needs a second one to draw.
+fn runtime(verb: &RunVerb) -> std::io::Result<tokio::runtime::Runtime> {
+    let mut builder = if matches!(verb, RunVerb::Inspect(InspectVerb::Console { .. })) {
+        tokio::runtime::Builder::new_multi_thread()
+    } else {
+        tokio::runtime::Builder::new_current_thread()
+    };
+    builder.worker_threads(2).enable_all().build()
+}

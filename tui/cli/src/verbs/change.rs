@@ -1,0 +1,165 @@
+//! Verbs that plan or change a run. Doc comments here are help text.
+
+use std::path::PathBuf;
+
+use clap::Subcommand;
+use reconciler_core::id::GroupId;
+use tui_session::{
+    args::{
+        flags::{ApplyFlags, ChangeFlags, ConfirmFlags, FileArg, UpdateArgs, Volumes},
+        hash::HashPrefix,
+        inputs::ResetFlags,
+        values::{UpdateAction, count},
+    },
+    output::exit::Outcome,
+};
+
+use super::target::Target;
+use crate::commands::deploy::{
+    apply, down, migrate, plan, scale,
+    start_stop::{self, Action},
+    up, update,
+};
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum ChangeVerb {
+    /// Show what `up` would change, without changing anything.
+    Plan {
+        #[command(flatten)]
+        file: FileArg,
+        /// Use only the journal and contact no provider; the plan cannot be applied.
+        #[arg(long)]
+        offline: bool,
+        /// Exit with 2 if there are changes, and 0 if there are none.
+        #[arg(long)]
+        detailed_exitcode: bool,
+        #[command(flatten)]
+        reset: ResetFlags,
+    },
+    /// Apply the file, or a plan that you reviewed earlier.
+    Apply {
+        #[command(flatten)]
+        file: FileArg,
+        /// The plan's hash, or at least its first 12 digits.
+        #[arg(long, value_name = "HASH", conflicts_with = "plan")]
+        confirm: Option<HashPrefix>,
+        /// A file with the unedited output of `levelhead plan --json`.
+        #[arg(long, value_name = "PLAN_FILE")]
+        plan: Option<PathBuf>,
+        #[command(flatten)]
+        reset: ResetFlags,
+        #[command(flatten)]
+        flags: ApplyFlags,
+    },
+    /// Create, update or remove nodes to match the file.
+    Up {
+        #[command(flatten)]
+        file: FileArg,
+        #[command(flatten)]
+        supervision: up::Supervision,
+        #[command(flatten)]
+        how: ConfirmFlags,
+        #[command(flatten)]
+        reset: ResetFlags,
+        #[command(flatten)]
+        flags: ApplyFlags,
+    },
+    /// Stop and remove all nodes, keeping their data.
+    Down(down::Down),
+    /// Change the number of nodes in a group.
+    Scale {
+        /// New node counts, such as `web=5`.
+        #[arg(value_name = "GROUP=N", required = true, value_parser = count)]
+        counts: Vec<(GroupId, u32)>,
+        #[command(flatten)]
+        data: Volumes,
+        #[command(flatten)]
+        change: ChangeFlags,
+    },
+    /// Stop nodes without removing them.
+    Stop {
+        #[command(flatten)]
+        subjects: start_stop::Subjects,
+        #[command(flatten)]
+        change: ChangeFlags,
+    },
+    /// Start stopped nodes.
+    Start {
+        #[command(flatten)]
+        subjects: start_stop::Subjects,
+        #[command(flatten)]
+        change: ChangeFlags,
+    },
+    /// Restart nodes in place, or replace them with --rolling.
+    Restart {
+        #[command(flatten)]
+        what: start_stop::RestartArgs,
+        #[command(flatten)]
+        change: ChangeFlags,
+    },
+    /// Run a job again.
+    Run {
+        /// Groups declared with `kind = "job"`.
+        #[arg(value_name = "GROUP", required = true)]
+        groups: Vec<GroupId>,
+        #[command(flatten)]
+        change: ChangeFlags,
+    },
+    /// Remove groups and all their nodes.
+    Rm {
+        /// The groups to remove.
+        #[arg(value_name = "GROUP", required = true)]
+        groups: Vec<GroupId>,
+        #[command(flatten)]
+        data: Volumes,
+        #[command(flatten)]
+        change: ChangeFlags,
+    },
+    /// Pause, resume or roll back a rolling update.
+    Update {
+        #[command(flatten)]
+        what: UpdateAction,
+        #[command(flatten)]
+        args: UpdateArgs,
+    },
+    /// Resume a paused rolling update.
+    Resume(UpdateArgs),
+    /// Roll back an update to the previous revision.
+    Rollback(UpdateArgs),
+    /// Move a group to another provider.
+    Migrate(migrate::Migrate),
+}
+
+impl ChangeVerb {
+    pub(crate) async fn run(self, target: &Target<'_>) -> Outcome {
+        let act = async |action, how| start_stop::run(&target.open()?, action, &how).await;
+        let update = async |what, args| update::run(&target.open()?, what, args).await;
+        match self {
+            Self::Plan { offline, detailed_exitcode, reset, .. } => {
+                let target = target.local_if(offline, "plan --offline")?;
+                plan::run(&target.applying(reset)?, offline, detailed_exitcode).await
+            }
+            Self::Apply { confirm, plan, flags, reset, .. } => {
+                let confirm = apply::Confirm { hash: confirm, plan };
+                apply::run(&target.applying(reset)?, confirm, &flags).await
+            }
+            Self::Up { supervision, how, flags, reset, .. } => {
+                let context = target.local_if(supervision.background, "up -d")?.applying(reset)?;
+                up::run(context, supervision, &how, &flags).await
+            }
+            Self::Down(args) => down::run(&target.for_down()?, &args).await,
+            Self::Scale { counts, data, change } => {
+                scale::run(&target.open()?, counts, data, &change).await
+            }
+            Self::Stop { subjects, change } => act(Action::Stop(subjects), change).await,
+            Self::Start { subjects, change } => act(Action::Start(subjects), change).await,
+            Self::Restart { what, change } => act(Action::Restart(what), change).await,
+            Self::Run { groups, change } => act(Action::Run(groups), change).await,
+            Self::Rm { groups, data, change } => act(Action::Remove(groups, data), change).await,
+            Self::Update { what, args } => update(what, args).await,
+            Self::Resume(args) => update(UpdateAction::RESUME, args).await,
+            Self::Rollback(args) => update(UpdateAction::ROLLBACK, args).await,
+            Self::Migrate(args) => migrate::run(&target.open()?, args).await,
+        }
+    }
+}

@@ -1,0 +1,20 @@
+//! Methods of release 0.1 that have since been renamed.
+
+use driver_protocol::NodeView;
+use reconciler_core::time::Timestamp;
+
+use crate::{model::filter::Filter, runtime::recording::Player};
+
+impl Filter {
+    #[doc(hidden)]
+    pub fn lets(&self, node: &NodeView, now: Timestamp) -> bool {
+        self.matches(node, now)
+    }
+}
+
+impl Player {
+    #[doc(hidden)]
+    pub fn told(&self) -> String {
+        self.last_event()
+    }
+}

@@ -1,0 +1,186 @@
+//! The commands that can be typed at the `:` prompt.
+
+use super::{
+    Intent::{self, Edit, View as Show},
+    Log, Verb, View,
+};
+use crate::style::layout::Pane;
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Command {
+    pub(crate) name: &'static str,
+    /// The argument syntax, or empty if the command takes no arguments.
+    pub(crate) takes: &'static str,
+    /// The action when no arguments are given, or `None` if they are required.
+    pub(crate) bare: Option<Intent>,
+    /// True for commands whose command line is copied instead of run, unless they only show a report.
+    pub(crate) in_shell: bool,
+}
+
+const fn plain(name: &'static str, intent: Intent) -> Command {
+    with(name, "", Some(intent))
+}
+
+const fn with(name: &'static str, takes: &'static str, bare: Option<Intent>) -> Command {
+    Command { name, takes, bare, in_shell: false }
+}
+
+const fn shell(name: &'static str) -> Command {
+    Command { name, takes: "", bare: None, in_shell: true }
+}
+
+pub(crate) const SUBJECT: &str = "GROUP|NODE";
+pub(crate) const GROUP: &str = "GROUP";
+pub(crate) const COUNT: &str = "GROUP N";
+pub(crate) const UPDATE: &str = "GROUP pause|resume|rollback";
+
+/// All commands, sorted by name.
+pub(crate) static COMMANDS: &[Command] = &[
+    shell("agent"),
+    shell("apply"),
+    plain("attempts", Show(View::Log(Log::Previous))),
+    plain("back", Show(View::Backward)),
+    shell("budget"),
+    shell("completions"),
+    shell("config"),
+    shell("console"),
+    plain("copy", Show(View::Copy)),
+    plain("discard", Edit(Verb::Discard)),
+    shell("doctor"),
+    plain("down", Edit(Verb::Down)),
+    shell("driver"),
+    with("edit", "fresh", Some(Edit(Verb::File))),
+    plain("events", Show(View::Pane(Pane::Events))),
+    with("explain", SUBJECT, Some(Show(View::Open))),
+    plain("export", Edit(Verb::WriteBack)),
+    shell("file"),
+    with("filter", "WORDS", Some(Show(View::Filter))),
+    plain("fleet", Show(View::Pane(Pane::Fleet))),
+    plain("follow", Show(View::Follow)),
+    plain("forward", Show(View::Forward)),
+    plain("fullscreen", Show(View::Log(Log::FullScreen))),
+    with("go", SUBJECT, None),
+    plain("groups", Show(View::Pane(Pane::Groups))),
+    plain("help", Show(View::Help)),
+    plain("holds", Show(View::Pane(Pane::Holds))),
+    shell("host"),
+    shell("exec"),
+    shell("image"),
+    shell("import"),
+    with("info", "", None),
+    shell("init"),
+    shell("journal"),
+    with("logs", SUBJECT, Some(Show(View::Log(Log::Focus)))),
+    shell("maintenance"),
+    shell("man"),
+    plain("match", Show(View::NextMatch)),
+    shell("metrics"),
+    shell("migrate"),
+    plain("mouse", Show(View::Mouse)),
+    shell("orphans"),
+    plain("overview", Show(View::Overview)),
+    shell("offers"),
+    shell("ownership"),
+    shell("provider"),
+    with("pass", "N", Some(Show(View::Pane(Pane::Passes)))),
+    plain("passes", Show(View::Pane(Pane::Passes))),
+    plain("pause", Show(View::Pause)),
+    plain("perf", Show(View::Perf)),
+    plain("plan", Edit(Verb::Preview)),
+    shell("port"),
+    plain("present", Intent::Response(super::Response::Back)),
+    plain("prior", Show(View::PreviousMatch)),
+    plain("problems", Show(View::Problems)),
+    plain("ps", Show(View::Overview)),
+    plain("quit", Show(View::Quit)),
+    plain("reconnect", Show(View::Reconnect)),
+    plain("recovery", Edit(Verb::Recover)),
+    with("release", SUBJECT, Some(Edit(Verb::Release))),
+    with("restart", SUBJECT, Some(Edit(Verb::Restart))),
+    with("resume", GROUP, None),
+    plain("reverse", Show(View::Reverse)),
+    with("rm", GROUP, None),
+    with("rollback", GROUP, None),
+    with("run", GROUP, None),
+    plain("save", Show(View::Save)),
+    with("scale", COUNT, None),
+    with("shell", SUBJECT, Some(Edit(Verb::Shell))),
+    with(
+        "sort",
+        "slot|stage|age|trouble|cpu|memory|restarts|status|address",
+        Some(Show(View::Sort)),
+    ),
+    with("start", SUBJECT, Some(Edit(Verb::Start))),
+    plain("status", Show(View::Overview)),
+    with("stop", SUBJECT, Some(Edit(Verb::Stop))),
+    shell("supply"),
+    shell("support"),
+    shell("systemd"),
+    plain("timestamps", Show(View::Log(Log::Times))),
+    shell("token"),
+    shell("top"),
+    with("trace", "OPERATION", None),
+    plain("undo", Edit(Verb::Undo)),
+    shell("up"),
+    with("update", UPDATE, None),
+    shell("validate"),
+    shell("version"),
+    shell("volume"),
+    shell("wait"),
+    shell("watch"),
+    plain("wrap", Show(View::Wrap)),
+    plain("write", Edit(Verb::WriteBack)),
+    plain("zone", Show(View::Zone)),
+];
+
+/// Finds a command by its full name or a unique prefix.
+pub(crate) fn named(word: &str) -> Option<&'static Command> {
+    let begins = || COMMANDS.iter().filter(|command| command.name.starts_with(word));
+    let whole = begins().find(|command| command.name == word);
+    whole.or_else(|| {
+        let mut all = begins();
+        all.next().filter(|_| all.next().is_none())
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{COMMANDS, named};
+    use crate::{
+        keymap::{Context, Intent, Keymap, View},
+        style::layout::Pane,
+    };
+
+    /// Every key binding of the panes has a command, so nobody has to memorise keys.
+    #[test]
+    fn every_pane_key_has_a_command() {
+        let by_other_means = |intent: Intent| {
+            matches!(
+                intent,
+                Intent::Move(_)
+                    | Intent::App(_)
+                    | Intent::Edit(super::Verb::Adjust(_) | super::Verb::Count)
+                    | Intent::View(
+                        View::Command | View::Open | View::NextPane | View::PreviousPane
+                    )
+            )
+        };
+        for pane in Pane::ALL {
+            for scope in Context::Browse(pane).scopes() {
+                let map = Keymap::default();
+                let bound = map.bindings(*scope, false).map(|it| it.of);
+                for binding in bound.filter(|it| !by_other_means(it.intent)) {
+                    let known = COMMANDS.iter().any(|it| it.bare == Some(binding.intent));
+                    assert!(known, "{binding:?}");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn unique_prefix_selects_a_command() {
+        assert_eq!(named("und").map(|it| it.name), Some("undo"));
+        assert_eq!(named("pass").map(|it| it.name), Some("pass"));
+        assert!(named("p").is_none() && named("x").is_none());
+    }
+}

@@ -1,0 +1,374 @@
+//! The actions that keys can be bound to, and the contexts in which bindings apply.
+
+use crate::{
+    model::{
+        Model,
+        popup::{PlanStage, Popup},
+        release::ReleaseStage,
+    },
+    style::layout::Pane,
+};
+
+/// The action that a key is bound to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Intent {
+    /// Moves the cursor or scrolls.
+    Move(Move),
+    /// Changes the view.
+    View(View),
+    /// Edits the draft or starts a change.
+    Edit(Verb),
+    /// Responds to a prompt.
+    Response(Response),
+    /// Edits a text field.
+    Text(Typing),
+    /// Works in every context.
+    App(App),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Move {
+    Up,
+    Down,
+    PageUp,
+    PageDown,
+    HalfUp,
+    HalfDown,
+    First,
+    Last,
+}
+
+/// An action that changes only the view.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum View {
+    Pane(Pane),
+    NextPane,
+    PreviousPane,
+    /// Opens the selected item.
+    Open,
+    Filter,
+    /// Toggles showing only nodes with problems.
+    Problems,
+    /// Freezes or unfreezes the view.
+    Pause,
+    /// Shows the previous pass.
+    Backward,
+    /// Shows the next pass.
+    Forward,
+    Sort,
+    Reverse,
+    /// Toggles the per-group overview.
+    Overview,
+    Command,
+    Copy,
+    /// Reconnects to the driver immediately.
+    Reconnect,
+    /// Saves the current view to files.
+    Save,
+    /// Toggles following the newest entry.
+    Follow,
+    /// Selects the next node that matches the filter.
+    NextMatch,
+    /// Selects the previous match.
+    PreviousMatch,
+    /// Toggles the full text of the selected event.
+    Wrap,
+    /// Toggles between local time and UTC.
+    Zone,
+    /// Toggles mouse capture.
+    Mouse,
+    /// Toggles between a node's details and its raw record.
+    Raw,
+    /// Toggles frame statistics.
+    Perf,
+    Log(Log),
+    Help,
+    Quit,
+}
+
+/// An action of the log pane.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Log {
+    /// Gives the pane focus, or leaves it.
+    Focus,
+    FullScreen,
+    /// Toggles between the current attempt and earlier ones.
+    Previous,
+    Times,
+    /// Selects the next node or group.
+    Below,
+    Above,
+    Left,
+    Right,
+}
+
+/// An action that edits the draft or leads to a change of the run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Verb {
+    /// Adds this number to the count.
+    Adjust(i32),
+    /// Prompts for a count.
+    Count,
+    Undo,
+    Discard,
+    /// Shows the plan for the draft.
+    Preview,
+    /// Inspects the selected hold and offers to release it.
+    Release,
+    /// Lists the open operations.
+    Recover,
+    /// Writes the live counts to the cluster file.
+    WriteBack,
+    /// Shows the plan that removes all nodes.
+    Down,
+    /// Shows the plan that restarts the selection.
+    Restart,
+    Stop,
+    Start,
+    /// Opens a shell in the selection.
+    Shell,
+    /// Opens the cluster file in an editor.
+    File,
+}
+
+/// A response to a prompt.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Response {
+    Apply,
+    Yes,
+    /// Enter: submits the text or presses the focused button.
+    Accept,
+    /// Focuses the other button.
+    Switch,
+    Replan,
+    /// Cancels or closes.
+    Back,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Typing {
+    Char(char),
+    /// Deletes the last character.
+    Erase,
+    /// Clears the field.
+    Clear,
+    /// Completes the command.
+    Complete,
+}
+
+/// An action that is available in every context.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum App {
+    Redraw,
+    Suspend,
+    /// Quits if pressed twice.
+    Interrupt,
+}
+
+/// A set of bindings that are active together.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Scope {
+    /// The logs and the editor, which can be opened from all panes and from details.
+    Tools,
+    /// The panes in which a node or group is selected.
+    Nodes,
+    /// The log pane.
+    Logs,
+    /// The panes in which a group can be scaled.
+    Counts,
+    /// The Holds pane.
+    Holds,
+    /// All panes.
+    Browse,
+    /// A plan that is confirmed with one key.
+    Prompt,
+    /// A plan or release that is confirmed by typing a name.
+    Typed,
+    /// The progress or result of a request.
+    Answer,
+    /// The help screen and detail popups.
+    Reading,
+    /// The list of open operations.
+    Choice,
+    /// The prompt to write counts to the cluster file.
+    Asked,
+    /// The prompt to quit.
+    Quit,
+    /// A text field in the footer.
+    Entry,
+    /// Vi-style movement keys.
+    Letters,
+    /// Arrow and paging keys.
+    Scroll,
+    Always,
+}
+
+impl Scope {
+    pub(crate) const ALL: [Self; 17] = [
+        Self::Tools,
+        Self::Nodes,
+        Self::Logs,
+        Self::Counts,
+        Self::Holds,
+        Self::Browse,
+        Self::Letters,
+        Self::Scroll,
+        Self::Prompt,
+        Self::Typed,
+        Self::Answer,
+        Self::Entry,
+        Self::Reading,
+        Self::Choice,
+        Self::Asked,
+        Self::Quit,
+        Self::Always,
+    ];
+
+    /// The scope's name in the key binding settings.
+    pub(crate) const fn name(self) -> &'static str {
+        match self {
+            Self::Tools => "tools",
+            Self::Nodes => "nodes",
+            Self::Logs => "logs",
+            Self::Counts => "counts",
+            Self::Holds => "holds",
+            Self::Browse => "panes",
+            Self::Prompt => "prompt",
+            Self::Typed => "typed",
+            Self::Answer => "answer",
+            Self::Reading => "reading",
+            Self::Choice => "choice",
+            Self::Asked => "asked",
+            Self::Quit => "leaving",
+            Self::Entry => "entry",
+            Self::Letters => "letters",
+            Self::Scroll => "scroll",
+            Self::Always => "always",
+        }
+    }
+
+    /// The scope's heading in the help screen.
+    pub(crate) const fn title(self) -> &'static str {
+        match self {
+            Self::Tools | Self::Nodes => "Nodes and the file",
+            Self::Logs => "Logs",
+            Self::Counts => "Scaling (panes 1 and 2)",
+            Self::Holds => "Holds (pane 5)",
+            Self::Browse => "Panes",
+            Self::Prompt => "Confirming a plan",
+            Self::Typed => "Confirming by name",
+            Self::Answer => "Plan results",
+            Self::Reading => "Help and details",
+            Self::Choice => "Open operations",
+            Self::Asked => "Saving counts to the cluster file",
+            Self::Quit => "Quitting",
+            Self::Entry => "Typing",
+            Self::Letters | Self::Scroll => "Navigation",
+            Self::Always => "Global",
+        }
+    }
+}
+
+/// The part of the screen that has keyboard focus. Variants match the [`Scope`] of the same name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Context {
+    Browse(Pane),
+    Logs,
+    Entry,
+    Prompt,
+    Typed,
+    Answer,
+    Reading,
+    Choice,
+    Asked,
+    Quit,
+}
+
+impl Context {
+    pub(crate) const ALL: [Self; 14] = [
+        Self::Logs,
+        Self::Browse(Pane::Groups),
+        Self::Browse(Pane::Fleet),
+        Self::Browse(Pane::Passes),
+        Self::Browse(Pane::Events),
+        Self::Browse(Pane::Holds),
+        Self::Entry,
+        Self::Prompt,
+        Self::Typed,
+        Self::Answer,
+        Self::Reading,
+        Self::Choice,
+        Self::Asked,
+        Self::Quit,
+    ];
+
+    /// Returns the context that currently has focus.
+    pub(crate) fn of(model: &Model) -> Self {
+        match &model.popup {
+            Some(
+                Popup::Help { .. }
+                | Popup::Detail { .. }
+                | Popup::Pass { .. }
+                | Popup::Trace { .. }
+                | Popup::Report { .. }
+                | Popup::Invalid { .. },
+            ) => Self::Reading,
+            Some(Popup::Operations(_)) => Self::Choice,
+            Some(Popup::WriteBack) => Self::Asked,
+            Some(Popup::Release { stage, .. }) => match stage.as_ref() {
+                ReleaseStage::Prompt(_) => Self::Typed,
+                ReleaseStage::Inspecting { .. }
+                | ReleaseStage::Waiting { .. }
+                | ReleaseStage::Refused(_)
+                | ReleaseStage::Unknown(_) => Self::Answer,
+            },
+            Some(Popup::Quit) => Self::Quit,
+            Some(Popup::Plan { stage, .. }) => match stage.as_ref() {
+                PlanStage::Prompt(prompt) if prompt.wants_name() => Self::Typed,
+                PlanStage::Prompt(_) => Self::Prompt,
+                PlanStage::Requested { .. }
+                | PlanStage::Waiting { .. }
+                | PlanStage::Stale(_)
+                | PlanStage::Refused(_)
+                | PlanStage::Failed(_)
+                | PlanStage::Unknown { .. } => Self::Answer,
+            },
+            None if model.entry.is_some() => Self::Entry,
+            None => Self::of_pane(model),
+        }
+    }
+
+    /// Returns the context of the focused pane, whether or not a popup covers it.
+    pub(crate) const fn of_pane(model: &Model) -> Self {
+        if model.logs.focused { Self::Logs } else { Self::Browse(model.pane) }
+    }
+
+    /// The scopes that are active in this context, most specific first.
+    pub(crate) const fn scopes(self) -> &'static [Scope] {
+        use Scope::{
+            Always, Answer, Asked, Browse, Choice, Counts, Entry, Holds, Letters, Logs, Nodes,
+            Prompt, Quit, Reading, Scroll, Tools, Typed,
+        };
+        match self {
+            Self::Browse(Pane::Groups | Pane::Fleet) => {
+                &[Tools, Nodes, Counts, Browse, Letters, Scroll, Always]
+            }
+            Self::Logs => &[Logs, Tools, Nodes, Browse, Letters, Scroll, Always],
+            Self::Browse(Pane::Passes | Pane::Events) => &[Tools, Browse, Letters, Scroll, Always],
+            Self::Browse(Pane::Holds) => &[Holds, Tools, Browse, Letters, Scroll, Always],
+            Self::Entry => &[Entry, Always],
+            Self::Prompt => &[Prompt, Letters, Scroll, Always],
+            Self::Typed => &[Typed, Scroll, Always],
+            Self::Answer => &[Answer, Letters, Scroll, Always],
+            Self::Reading => &[Reading, Tools, Letters, Scroll, Always],
+            Self::Choice => &[Choice, Letters, Scroll, Always],
+            Self::Asked => &[Asked, Always],
+            Self::Quit => &[Quit, Always],
+        }
+    }
+
+    /// True if printable characters are typed into a field.
+    pub(crate) const fn takes_text(self) -> bool {
+        matches!(self, Self::Entry | Self::Typed)
+    }
+}

@@ -1,0 +1,98 @@
+//! Commands that change the run without the draft, such as `:stop` and `:rollback`. They are
+//! planned and confirmed like a draft.
+
+use driver_protocol::Edit;
+use reconciler_core::id::GroupId;
+
+/// The actions of `:update`.
+pub(crate) const UPDATE_ACTIONS: [&str; 3] = ["pause", "resume", "rollback"];
+
+/// Parses the arguments of a command into an edit. Returns `None` if they are invalid.
+pub(crate) fn edit(verb: &str, words: &str) -> Option<Edit> {
+    let names: Vec<&str> = words.split_whitespace().collect();
+    let subjects = || names.iter().map(ToString::to_string).collect::<Vec<String>>();
+    let groups = |names: &[&str]| {
+        let all: Result<Vec<GroupId>, _> = names.iter().map(|name| name.parse()).collect();
+        all.ok().filter(|all| !all.is_empty())
+    };
+    match verb {
+        "stop" => Some(Edit::Stop { subjects: subjects() }),
+        "start" => Some(Edit::Start { subjects: subjects() }),
+        "restart" => Some(Edit::Restart { subjects: subjects() }),
+        "run" => Some(Edit::Run { groups: groups(&names)? }),
+        "rm" => Some(Edit::Remove { groups: groups(&names)? }),
+        "resume" | "rollback" => edit("update", &format!("{} {verb}", names.join(" "))),
+        "update" => {
+            let (action, names) = names.split_last()?;
+            let groups = groups(names)?;
+            match *action {
+                "pause" => Some(Edit::Pause { groups }),
+                "resume" => Some(Edit::Resume { groups }),
+                "rollback" => Some(Edit::Rollback { groups }),
+                _ => None,
+            }
+        }
+        _ => None,
+    }
+}
+
+/// Formats an edit as the command that requests it. Returns `None` for edits from the draft.
+pub(crate) fn describe(edit: &Edit) -> Option<String> {
+    let listed = |groups: &[GroupId]| {
+        let names: Vec<&str> = groups.iter().map(GroupId::as_str).collect();
+        names.join(" ")
+    };
+    match edit {
+        Edit::None | Edit::Counts { .. } => None,
+        Edit::File { .. } => Some("the file".to_owned()),
+        Edit::Down => Some("down".to_owned()),
+        Edit::Stop { subjects } => Some(format!("stop {}", subjects.join(" "))),
+        Edit::Start { subjects } => Some(format!("start {}", subjects.join(" "))),
+        Edit::Restart { subjects } => Some(format!("restart {}", subjects.join(" "))),
+        Edit::Run { groups } => Some(format!("run {}", listed(groups))),
+        Edit::Remove { groups } => Some(format!("rm {}", listed(groups))),
+        Edit::Pause { groups } => Some(format!("update {} pause", listed(groups))),
+        Edit::Resume { groups } => Some(format!("update {} resume", listed(groups))),
+        Edit::Rollback { groups } => Some(format!("update {} rollback", listed(groups))),
+        Edit::Recover { operation, verb } => {
+            Some(format!("recovery {} {operation}", verb.as_str()))
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Edit, describe, edit};
+
+    #[test]
+    fn commands_round_trip() {
+        for (verb, words) in [
+            ("stop", "web-0 db"),
+            ("start", "web"),
+            ("restart", "web-0"),
+            ("restart", "--rolling web"),
+            ("run", "batch"),
+            ("rm", "web db"),
+            ("update", "web pause"),
+            ("update", "web db rollback"),
+        ] {
+            let parsed = edit(verb, words).unwrap();
+            assert_eq!(describe(&parsed), Some(format!("{verb} {words}")));
+        }
+    }
+
+    #[test]
+    fn resume_and_rollback_are_verbs_as_well() {
+        let groups = vec!["web".parse().unwrap()];
+        assert_eq!(edit("resume", "web"), Some(Edit::Resume { groups: groups.clone() }));
+        assert_eq!(edit("rollback", "web"), Some(Edit::Rollback { groups }));
+    }
+
+    #[test]
+    fn invalid_arguments_give_no_edit() {
+        for (verb, words) in [("run", ""), ("rm", "no.group"), ("update", "web"), ("update", "x y")]
+        {
+            assert_eq!(edit(verb, words), None, "{verb} {words}");
+        }
+    }
+}

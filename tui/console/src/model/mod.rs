@@ -1,0 +1,22 @@
+//! State of the console.
+
+pub(crate) mod action;
+pub(crate) mod confirm;
+pub(crate) mod cursor;
+pub(crate) mod draft;
+#[doc(hidden)]
+pub mod external;
+pub mod filter;
+pub(crate) mod history;
+#[doc(hidden)]
+pub mod logs;
+pub(crate) mod node_counts;
+pub(crate) mod popup;
+pub(crate) mod release;
+pub(crate) mod rows;
+pub(crate) mod selection;
+pub(crate) mod sort;
+mod state;
+pub(crate) mod usage;
+
+pub use state::*;

@@ -1,0 +1,395 @@
+//! The console's event loop: wait for input, update the model, draw.
+
+use std::{
+    fs::File,
+    io,
+    time::{Duration, Instant},
+};
+
+use driver_protocol::{ResourceView, UsageView};
+use tokio::{sync::watch, time::sleep};
+
+use super::{
+    clock::Clock,
+    connection::{Ask, ConsoleLink, LinkState, Lost, Reply, Request},
+    error::ConsoleError,
+    files,
+    recording::Recorder,
+    redraw_timer,
+    tools::{Received, Tools},
+    usage::UsageFeed,
+};
+use crate::{
+    message::{Cmd, Farewell, Msg, Perf},
+    model::{
+        Model,
+        external::{Finished, Program},
+        logs::source::Status,
+    },
+    options::Options,
+    terminal::{Caught, Input, KeyEvent, Screen, Signals, guarded},
+    update::{change::tools, update},
+    view,
+};
+
+/// The minimum interval between frames that are not a response to the user.
+const FRAME: Duration = Duration::from_millis(16);
+
+/// Runs the console until the user quits, and records the session to `record` if given. The
+/// terminal is always restored before this returns.
+///
+/// # Errors
+///
+/// Fails if the terminal is missing, fails or is closed, or if a termination signal is received.
+pub async fn run(
+    link: ConsoleLink,
+    options: Options,
+    record: Option<File>,
+) -> Result<(), ConsoleError> {
+    let options = Options { keys: options.keys.without_tools(), ..options };
+    run_with_resources(
+        link,
+        watch::channel(Vec::new()).1,
+        Tools::new().0,
+        UsageFeed::new(None),
+        options,
+        record,
+    )
+    .await
+}
+
+/// Like [`run`], and also has `tools` and shows `resources`, which are read whenever a snapshot
+/// arrives.
+#[doc(hidden)]
+pub async fn run_with_resources(
+    link: ConsoleLink,
+    resources: watch::Receiver<Vec<ResourceView>>,
+    tools: Tools,
+    usage: UsageFeed,
+    options: Options,
+    record: Option<File>,
+) -> Result<(), ConsoleError> {
+    let signals = Signals::listen()?;
+    let screen = Screen::take(options.sync)?;
+    let input = Input::start()?;
+    let (width, height) = Screen::size()?;
+    let recorder =
+        record.map(|file| Recorder::begin(file, &options, (width, height))).transpose()?;
+    let model = Model::new(options, width, height);
+    let mut console = Console {
+        clock: Clock::start(),
+        link,
+        resources,
+        tools,
+        cost: usage.cost_feed(),
+        drivers: usage.drivers_feed(),
+        usage,
+        link_open: true,
+        replies_open: true,
+        signals,
+        screen,
+        input,
+        model,
+        recorder,
+        painted: None,
+        urgent: true,
+    };
+    let exit = console.serve().await?;
+    drop(console);
+    match exit {
+        Farewell::Asked => Ok(()),
+        Farewell::HungUp => Err(ConsoleError::HungUp),
+        Farewell::Signal(number) => Err(ConsoleError::Signalled(number)),
+    }
+}
+
+struct Console {
+    clock: Clock,
+    link: ConsoleLink,
+    resources: watch::Receiver<Vec<ResourceView>>,
+    tools: Tools,
+    usage: UsageFeed,
+    cost: super::cost::CostFeed,
+    drivers: super::drivers::DriversFeed,
+    link_open: bool,
+    replies_open: bool,
+    signals: Signals,
+    // Dropped before `input`, so that the terminal is restored even if that thread is slow to exit.
+    screen: Screen,
+    input: Input,
+    model: Model,
+    recorder: Option<Recorder>,
+    painted: Option<Instant>,
+    urgent: bool,
+}
+
+/// The event that woke the loop.
+enum Woken {
+    Key(Option<KeyEvent>),
+    Link(bool),
+    Reply(Option<Reply>),
+    Signal(Caught),
+    Tool(Received),
+    Usage(Option<UsageView>),
+    Cost(Option<driver_protocol::CostView>),
+    Drivers(driver_protocol::Drivers),
+    Time,
+}
+
+impl Console {
+    async fn serve(&mut self) -> Result<Farewell, ConsoleError> {
+        self.fold_quietly(Msg::Tick(self.clock.now()));
+        let first = self.link_message();
+        let mut exit = self.fold(first)?;
+        while exit.is_none() {
+            self.show_resources();
+            self.tools.want(self.model.logs.request.as_ref());
+            self.paint()?;
+            let woken = self.wait().await;
+            exit = self.handle(woken)?;
+            if let Some(program) = self.model.program.take().filter(|_| exit.is_none()) {
+                exit = self.run_program(program).await?;
+            }
+        }
+        Ok(exit.unwrap_or(Farewell::Asked))
+    }
+
+    /// Lends the terminal to `program`. An embedded driver keeps running meanwhile.
+    async fn run_program(&mut self, program: Program) -> Result<Option<Farewell>, ConsoleError> {
+        if matches!(program, Program::Trace(_) | Program::Report(_)) {
+            self.tools.start(program);
+            return Ok(None);
+        }
+        self.tools.want(None);
+        self.input.stop();
+        Screen::leave()?;
+        let finished = tokio::select! {
+            biased;
+            signal = self.signals.in_background() => return Ok(Some(Farewell::Signal(signal?))),
+            finished = self.tools.run(program) => finished,
+        };
+        self.screen.enter()?;
+        self.input = Input::start()?;
+        for msg in [Msg::Tick(self.clock.now()), self.resize_message()?] {
+            self.fold(msg)?;
+        }
+        self.finish(finished)
+    }
+
+    fn finish(&mut self, finished: Finished) -> Result<Option<Farewell>, ConsoleError> {
+        self.record(|recorder| recorder.note_finished(finished.clone()));
+        let cmds = guarded(|| tools::finished(&mut self.model, finished));
+        self.execute_all(cmds)
+    }
+
+    /// Waits for an event, or until the screen needs a redraw.
+    async fn wait(&mut self) -> Woken {
+        let timeout = self.timeout();
+        let takes_logs = !self.model.paused || self.model.logs.status == Status::Loading;
+        tokio::select! {
+            biased;
+            caught = self.signals.next() => Woken::Signal(caught),
+            key = self.input.next() => Woken::Key(key),
+            reply = self.link.replies.recv(), if self.replies_open => Woken::Reply(reply),
+            changed = self.link.snapshots.changed(), if self.link_open => Woken::Link(changed.is_ok()),
+            usage = self.usage.next(&self.model) => Woken::Usage(usage),
+            cost = self.cost.next(&self.model) => Woken::Cost(cost),
+            drivers = self.drivers.next() => Woken::Drivers(drivers),
+            () = async { sleep(timeout.unwrap_or_default()).await }, if timeout.is_some() => Woken::Time,
+            received = self.tools.next(takes_logs) => Woken::Tool(received),
+        }
+    }
+
+    /// The time until the next redraw, or `None` to sleep indefinitely.
+    fn timeout(&self) -> Option<Duration> {
+        if self.model.is_dirty() {
+            let since = self.painted.map_or(FRAME, |at| at.elapsed());
+            return Some(FRAME.saturating_sub(since));
+        }
+        redraw_timer::next_wake(&self.model).map(|wait| Duration::from_millis(wait.get()))
+    }
+
+    fn handle(&mut self, woken: Woken) -> Result<Option<Farewell>, ConsoleError> {
+        let mut batch = vec![Msg::Tick(self.clock.now())];
+        match woken {
+            Woken::Time => {}
+            Woken::Tool(Received::Logs(delivery)) => self.model.show_logs(delivery),
+            Woken::Tool(Received::Finished(result)) => return self.finish(result),
+            Woken::Usage(usage) => {
+                self.model.show_usage(usage.as_ref());
+                self.record(|recorder| recorder.note_usage(usage));
+            }
+            Woken::Cost(cost) => {
+                if self.model.show_cost(cost.clone()) {
+                    self.record(|recorder| recorder.note_cost(cost));
+                }
+            }
+            Woken::Drivers(drivers) => self.model.show_drivers(drivers),
+            Woken::Key(key) => self.keys(key, &mut batch),
+            Woken::Reply(Some(reply)) => {
+                self.urgent = true;
+                batch.push(Msg::Reply(reply));
+            }
+            Woken::Reply(None) => {
+                self.replies_open = false;
+                batch.push(self.lost("the connection was closed"));
+            }
+            Woken::Link(open) => {
+                self.link_open = open;
+                let msg =
+                    if open { self.link_message() } else { self.lost("the connection was closed") };
+                batch.push(msg);
+            }
+            Woken::Signal(Caught::Message(msg)) => batch.push(msg),
+            Woken::Signal(Caught::Continued) => {
+                self.screen.enter()?;
+                batch.push(self.resize_message()?);
+                batch.push(Msg::Resumed);
+            }
+            Woken::Signal(Caught::Resized) => batch.push(self.resize_message()?),
+        }
+        for msg in batch {
+            if let Some(exit) = self.fold(msg)? {
+                return Ok(Some(exit));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Adds all queued input to `batch`. A closed input channel counts as a hangup.
+    fn keys(&mut self, first: Option<KeyEvent>, batch: &mut Vec<Msg>) {
+        let mut next = Some(first.unwrap_or(KeyEvent::Hangup));
+        while let Some(event) = next {
+            batch.push(match event {
+                KeyEvent::Key(key, read) => Msg::Key(key, self.clock.at(read)),
+                KeyEvent::Click(column, row) => Msg::Click { column, row },
+                KeyEvent::Hangup => Msg::Hangup,
+            });
+            next = self.input.waiting();
+        }
+        self.urgent = true;
+    }
+
+    fn resize_message(&mut self) -> Result<Msg, ConsoleError> {
+        self.urgent = true;
+        let (width, height) = Screen::size()?;
+        Ok(Msg::Resize { width, height })
+    }
+
+    fn link_message(&mut self) -> Msg {
+        match &*self.link.snapshots.borrow_and_update() {
+            LinkState::Connecting => Msg::Connecting,
+            LinkState::Live(view) => Msg::Snapshot(view.clone()),
+            LinkState::Lagging(since) => Msg::Lagging(*since),
+            LinkState::Lost(lost) => Msg::LinkLost(lost.clone()),
+        }
+    }
+
+    fn lost(&self, why: &str) -> Msg {
+        Msg::LinkLost(Lost::new(self.clock.now().wall, why))
+    }
+
+    fn show_resources(&mut self) {
+        if self.model.show_resources(&self.resources.borrow()) {
+            let resources = self.model.resources.clone();
+            self.record(|recorder| recorder.note_resources(resources));
+        }
+    }
+
+    /// Writes to the recording. A write error stops the recording but not the console.
+    fn record(&mut self, write: impl FnOnce(&mut Recorder) -> io::Result<()>) {
+        let Some(recorder) = &mut self.recorder else { return };
+        if let Err(error) = write(recorder) {
+            tracing::warn!(%error, "cannot write the console recording; recording stopped");
+            self.recorder = None;
+        }
+    }
+
+    fn fold(&mut self, msg: Msg) -> Result<Option<Farewell>, ConsoleError> {
+        self.record(|recorder| recorder.note(&msg));
+        let cmds = guarded(|| update(&mut self.model, msg));
+        self.execute_all(cmds)
+    }
+
+    fn execute_all(&mut self, cmds: Vec<Cmd>) -> Result<Option<Farewell>, ConsoleError> {
+        for cmd in cmds {
+            if let Some(exit) = self.execute(cmd)? {
+                return Ok(Some(exit));
+            }
+        }
+        Ok(None)
+    }
+
+    fn execute(&mut self, cmd: Cmd) -> Result<Option<Farewell>, ConsoleError> {
+        match cmd {
+            Cmd::Plan { id, edit } => self.send(Request { id, ask: Ask::Plan(edit) }),
+            Cmd::Apply(confirmed) => self.send(confirmed.into_request()),
+            Cmd::Survey { id, subject } => {
+                self.send(Request { id, ask: Ask::Release { subject, confirm: None } });
+            }
+            Cmd::Release(confirmed) => self.send(confirmed.into_request()),
+            Cmd::Operations { id } => self.send(Request { id, ask: Ask::Operations }),
+            Cmd::Explain { id, subject } => {
+                self.send(Request { id, ask: Ask::Explain(subject) });
+            }
+            Cmd::WriteBack { id, counts } => {
+                self.send(Request { id, ask: Ask::WriteBack(counts) });
+            }
+            Cmd::Copy(text) => Screen::copy(&text)?,
+            Cmd::Save { stem, parts } => {
+                let saved = files::write(&stem, &parts).map_err(|error| error.to_string());
+                return self.fold(Msg::Saved(saved));
+            }
+            Cmd::Reconnect => self.link.again.notify_one(),
+            Cmd::Redraw => {
+                self.screen.clear()?;
+                self.urgent = true;
+                self.model.mark_dirty();
+            }
+            Cmd::Suspend => {
+                Screen::leave()?;
+                Signals::suspend()?;
+            }
+            Cmd::Quit(exit) => return Ok(Some(exit)),
+        }
+        Ok(None)
+    }
+
+    /// Sends a request. A closed channel counts as a lost connection.
+    fn send(&mut self, request: Request) {
+        if self.link.requests.send(request).is_err() {
+            let msg = self.lost("the connection was closed");
+            self.fold_quietly(msg);
+        }
+    }
+
+    fn fold_quietly(&mut self, msg: Msg) {
+        self.record(|recorder| recorder.note(&msg));
+        let cmds = guarded(|| update(&mut self.model, msg));
+        debug_assert!(cmds.is_empty(), "this message must not produce commands");
+    }
+
+    /// Draws if needed: immediately after keys, resizes and replies, otherwise at most once per
+    /// `FRAME`.
+    fn paint(&mut self) -> Result<(), ConsoleError> {
+        let due = self.painted.is_none_or(|at| at.elapsed() >= FRAME);
+        let urgent = std::mem::take(&mut self.urgent);
+        if !(urgent || due) || !self.model.take_dirty() {
+            return Ok(());
+        }
+        let (screen, model) = (&mut self.screen, &self.model);
+        Screen::mouse(model.takes_mouse())?;
+        let (begun, sent) = (Instant::now(), Screen::sent());
+        guarded(|| screen.paint(|frame| view::draw(model, frame)))?;
+        self.painted = Some(Instant::now());
+        let now = self.clock.now();
+        self.fold_quietly(Msg::Painted(now));
+        if self.model.perf.is_some() {
+            let micros = u64::try_from(begun.elapsed().as_micros()).unwrap_or(u64::MAX);
+            let (keys, replies) = (self.input.len(), self.link.replies.len());
+            let bytes = Screen::sent().saturating_sub(sent);
+            self.fold_quietly(Msg::Perf(Perf { micros, bytes, keys, replies }));
+        }
+        Ok(())
+    }
+}

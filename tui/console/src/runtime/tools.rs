@@ -1,0 +1,120 @@
+//! The channels that bring logs to the console and run programs on its terminal.
+
+use std::time::Duration;
+
+use tokio::{
+    sync::{mpsc, oneshot, watch},
+    time::{Instant, sleep_until},
+};
+
+use crate::model::{
+    external::{Finished, Program},
+    logs::source::{Delivery, Request},
+};
+
+/// The minimum interval between frames for new log lines.
+const LOG_PERIOD: Duration = Duration::from_millis(50);
+
+/// A program to run, and where to send its result.
+#[doc(hidden)]
+pub type Launch = (Program, oneshot::Sender<Finished>);
+
+/// The console's ends of the channels.
+#[doc(hidden)]
+pub struct Tools {
+    request: watch::Sender<Option<Request>>,
+    /// A shared, bounded buffer: its writer never waits, and the console takes all of it at once.
+    delivery: watch::Sender<Delivery>,
+    delivered: watch::Receiver<Delivery>,
+    next_delivery: Instant,
+    launches: mpsc::UnboundedSender<Launch>,
+    messages: mpsc::UnboundedReceiver<Finished>,
+    /// The result of a program that runs without the terminal.
+    pending: Option<oneshot::Receiver<Finished>>,
+}
+
+/// The other ends.
+#[doc(hidden)]
+pub struct ToolServer {
+    pub request: watch::Receiver<Option<Request>>,
+    pub delivery: watch::Sender<Delivery>,
+    pub launches: mpsc::UnboundedReceiver<Launch>,
+    /// Results that no program was started for.
+    pub messages: mpsc::UnboundedSender<Finished>,
+}
+
+pub(super) enum Received {
+    Logs(Delivery),
+    Finished(Finished),
+}
+
+impl Tools {
+    pub fn new() -> (Self, ToolServer) {
+        let (request, requested) = watch::channel(None);
+        let (delivery, delivered) = watch::channel(Delivery::default());
+        let (launches, queue) = mpsc::unbounded_channel();
+        let (sender, messages) = mpsc::unbounded_channel();
+        let server = ToolServer {
+            request: requested,
+            delivery: delivery.clone(),
+            launches: queue,
+            messages: sender,
+        };
+        let next_delivery = Instant::now();
+        let pending = None;
+        (Self { request, delivery, delivered, next_delivery, launches, messages, pending }, server)
+    }
+
+    /// Asks for these logs, or for none.
+    pub(super) fn want(&self, request: Option<&Request>) {
+        if self.request.borrow().as_ref() != request {
+            self.request.send_replace(request.cloned());
+        }
+    }
+
+    /// Waits for a message or, if `logs` is set, for log lines. Cancel safe.
+    pub(super) async fn next(&mut self, logs: bool) -> Received {
+        let arrived = async {
+            if self.next_delivery > Instant::now() {
+                sleep_until(self.next_delivery).await;
+            }
+            self.delivered.changed().await
+        };
+        let finished = async {
+            let result = self.pending.as_mut()?.await;
+            self.pending = None;
+            result.ok()
+        };
+        tokio::select! {
+            Some(message) = self.messages.recv() => return Received::Finished(message),
+            Some(result) = finished => return Received::Finished(result),
+            Ok(()) = arrived, if logs => {}
+            else => std::future::pending().await,
+        }
+        self.next_delivery = Instant::now() + LOG_PERIOD;
+        let mut taken = Delivery::default();
+        self.delivery.send_if_modified(|delivery| {
+            taken.request = delivery.request;
+            std::mem::swap(delivery, &mut taken);
+            false
+        });
+        Received::Logs(taken)
+    }
+
+    /// Starts `program`. [`Self::next`] returns its result.
+    pub(super) fn start(&mut self, program: Program) {
+        let (sender, result) = oneshot::channel();
+        // If nobody receives the request, there is no result.
+        drop(self.launches.send((program, sender)));
+        self.pending = Some(result);
+    }
+
+    /// Runs `program` to its end.
+    pub(super) async fn run(&self, program: Program) -> Finished {
+        let (sender, result) = oneshot::channel();
+        // If nobody receives the request, the wait below fails too.
+        drop(self.launches.send((program, sender)));
+        let unavailable = |_| Finished::Message("this console cannot run programs".to_owned());
+        result.await.unwrap_or_else(unavailable)
+    }
+}

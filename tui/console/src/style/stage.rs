@@ -1,0 +1,177 @@
+//! Displays lifecycle stages as letters, short names, a five-step track and a ribbon.
+//!
+//! A ribbon is a node's recent history, with one stage letter per pass.
+
+use driver_protocol::NodeView;
+use reconciler_core::{observed::StageName, time::Timestamp};
+
+/// The ribbon letter of a stage. A destroyed attempt shows as failed, since both await a new
+/// attempt.
+pub const fn letter(stage: StageName) -> char {
+    match stage {
+        StageName::New | StageName::LeaseRequested => 'N',
+        StageName::LeaseCreated => 'L',
+        StageName::EndpointKnown => 'E',
+        StageName::BootstrapRunning | StageName::SwactorJoined => 'B',
+        StageName::HandedOff => 'H',
+        StageName::Dormant => 'd',
+        StageName::Failed | StageName::Destroyed => 'F',
+    }
+}
+
+/// The name of a stage, shortened to at most nine columns.
+pub const fn word(stage: StageName) -> &'static str {
+    match stage {
+        StageName::New => "new",
+        StageName::LeaseRequested => "requested",
+        StageName::LeaseCreated => "created",
+        StageName::EndpointKnown => "endpoint",
+        StageName::BootstrapRunning => "starting",
+        StageName::SwactorJoined => "joined",
+        StageName::HandedOff => "running",
+        StageName::Dormant => "stable",
+        StageName::Failed => "FAILED",
+        StageName::Destroyed => "destroyed",
+    }
+}
+
+/// The full name of a ribbon letter.
+pub const fn letter_name(letter: char) -> &'static str {
+    match letter {
+        '.' => "absent",
+        'N' => "new",
+        'L' => "lease-created",
+        'E' => "endpoint-known",
+        'B' => "starting",
+        'H' => "running",
+        'd' => "stable",
+        'F' => "failed",
+        '?' => "held",
+        'X' => "deleting",
+        _ => "unknown",
+    }
+}
+
+/// `HOLD` if the node is held, else `DELETING` if it is being deleted, else its short stage name.
+pub const fn word_of(node: &NodeView) -> &'static str {
+    if node.hold.is_some() {
+        "HOLD"
+    } else if node.deleting {
+        "DELETING"
+    } else {
+        word(node.stage)
+    }
+}
+
+/// Like [`word_of`], but with the full stage name.
+pub const fn name_of(node: &NodeView) -> &'static str {
+    if node.hold.is_some() || node.deleting { word_of(node) } else { node.stage.as_str() }
+}
+
+/// The node's current ribbon letter.
+pub const fn letter_of(node: &NodeView) -> char {
+    if node.hold.is_some() {
+        '?'
+    } else if node.deleting {
+        'X'
+    } else {
+        letter(node.stage)
+    }
+}
+
+/// The state of one step of a stage track.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Place {
+    /// The step is complete.
+    Done,
+    /// The node is at this step.
+    Current,
+    /// The step has not been reached.
+    Ahead,
+    /// The node failed or is being deleted at this step.
+    Broken,
+    /// The node is held at this step.
+    Held,
+}
+
+/// The node's stage track. The steps are New, Lease, Endpoint, Bootstrap and Handoff.
+pub fn track(node: &NodeView) -> [Place; 5] {
+    let far = step_index(node.stage).or_else(|| step_index(node.reached)).unwrap_or(0);
+    let here = if node.hold.is_some() {
+        Place::Held
+    } else if node.deleting || node.stage == StageName::Failed {
+        Place::Broken
+    } else if node.stage == StageName::Destroyed {
+        return [Place::Ahead; 5];
+    } else if node.stage == StageName::Dormant {
+        Place::Done
+    } else {
+        Place::Current
+    };
+    std::array::from_fn(|at| match at.cmp(&far) {
+        std::cmp::Ordering::Less => Place::Done,
+        std::cmp::Ordering::Equal => here,
+        std::cmp::Ordering::Greater => Place::Ahead,
+    })
+}
+
+/// The time a failed node will be retried, if one is scheduled.
+pub fn retry_at(node: &NodeView) -> Option<Timestamp> {
+    let failed = matches!(node.stage, StageName::Failed | StageName::Destroyed);
+    node.due.filter(|_| failed && node.failures > 0)
+}
+
+const fn step_index(stage: StageName) -> Option<usize> {
+    match stage {
+        StageName::New | StageName::LeaseRequested => Some(0),
+        StageName::LeaseCreated => Some(1),
+        StageName::EndpointKnown => Some(2),
+        StageName::BootstrapRunning | StageName::SwactorJoined => Some(3),
+        StageName::HandedOff | StageName::Dormant => Some(4),
+        StageName::Failed | StageName::Destroyed => None,
+    }
+}
+
+/// True if `to` may follow `from` in a ribbon: they are equal, or one legal transition apart.
+///
+/// Besides moving forward, any node may fail, be held or be deleted. A deletion ends in `F` or `.`,
+/// a cancelled session returns to the endpoint stage, a finished job goes from bootstrap to
+/// dormant, and a released hold may continue at any stage.
+pub fn legal(from: char, to: char) -> bool {
+    next(from).is_some_and(|letters| from == to || letters.contains(to))
+}
+
+/// The other letters that may follow `letter`, or `None` if it is not a ribbon letter.
+const fn next(letter: char) -> Option<&'static str> {
+    match letter {
+        '.' => Some("N?"),
+        'N' => Some("LF?X"),
+        'L' => Some("EBF?X"),
+        'E' => Some("BF?X"),
+        'B' => Some("HdEF?X"),
+        'H' => Some("dEF?X"),
+        'd' => Some("EF?X"),
+        'F' => Some("N.?X"),
+        'X' => Some("F.?"),
+        '?' => Some(".NLEBHdFX"),
+        _ => None,
+    }
+}
+
+/// The last `width` letters of a ribbon, padded on the left with `.`. The flag is true for letters
+/// that are part of an illegal transition.
+pub fn ribbon(letters: &str, width: usize) -> Vec<(char, bool)> {
+    let all: Vec<char> = letters.chars().collect();
+    let cut = all.len().saturating_sub(width);
+    let tail = all.get(cut..).unwrap_or_default();
+    let broken = |at: usize| {
+        tail.get(at..at.saturating_add(2))
+            .is_some_and(|pair| matches!(pair, [a, b] if !legal(*a, *b)))
+    };
+    let fill = std::iter::repeat_n(('.', false), width.saturating_sub(tail.len()));
+    let shown = tail.iter().enumerate().map(|(at, c)| {
+        let bad = broken(at) || at.checked_sub(1).is_some_and(broken);
+        (*c, bad)
+    });
+    fill.chain(shown).collect()
+}

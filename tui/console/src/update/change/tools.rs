@@ -1,0 +1,73 @@
+//! Restarts, stops and starts the selection, and handles the shell and the editor.
+
+use driver_protocol::Edit;
+
+use super::{guards::may_edit, plan};
+use crate::{
+    message::Cmd,
+    model::{
+        Model,
+        external::{Finished, Program},
+        popup::Popup,
+    },
+};
+
+/// The name of the selected node or group. Shows a message if there is none.
+fn selected(model: &mut Model) -> Option<String> {
+    let name = model.subject().map(|subject| subject.name());
+    if name.is_none() {
+        model.flash("no node or group is selected");
+    }
+    name
+}
+
+/// Requests the plan for `edit`, which is given the selection's name.
+pub(crate) fn plan_for_selection(model: &mut Model, edit: fn(Vec<String>) -> Edit) -> Vec<Cmd> {
+    match selected(model) {
+        Some(name) if may_edit(model) => plan::request_for(model, edit(vec![name])),
+        Some(_) | None => Vec::new(),
+    }
+}
+
+pub(crate) fn shell(model: &mut Model) {
+    if let Some(name) = selected(model) {
+        launch(model, Program::Shell(name));
+    }
+}
+
+/// Asks the event loop to run `program`.
+pub(crate) fn launch(model: &mut Model, program: Program) {
+    if may_edit(model) {
+        model.file_diff.take_if(|_| matches!(program, Program::Editor { .. }));
+        model.program = Some(program);
+    }
+}
+
+/// Handles the result of a program.
+pub(crate) fn finished(model: &mut Model, result: Finished) -> Vec<Cmd> {
+    model.dirty = true;
+    match result {
+        Finished::Message(text) => model.flash(text),
+        Finished::Trace(trace) => {
+            // A popup that was opened meanwhile may be a prompt.
+            model.popup.get_or_insert(Popup::Trace { trace, top: 0 });
+        }
+        Finished::Report { title, lines } => {
+            model.flash = None;
+            model.popup.get_or_insert(Popup::Report { title, lines, top: 0 });
+        }
+        Finished::Features(features) => {
+            model.features = features;
+            model.sync_cursors();
+        }
+        Finished::Invalid(errors) => {
+            model.file_diff = Some(Vec::new());
+            model.popup = Some(Popup::Invalid { errors, top: 0 });
+        }
+        Finished::Edited { edit, diff } => {
+            model.file_diff = Some(diff);
+            return plan::request_for(model, edit.map_or(Edit::None, |edit| *edit));
+        }
+    }
+    Vec::new()
+}

@@ -1,0 +1,245 @@
+//! Runs and completes `:` commands.
+
+use reconciler_core::id::{GroupId, LogicalNodeId, PassNumber};
+
+use super::{
+    change::{count::bounded, guards::may_edit, plan, release, tools},
+    focus::{detail, filter_by, focus, resort},
+    history,
+    input::{browse, copy, logs},
+};
+use crate::{
+    keymap::{COMMANDS, COUNT, GROUP, SUBJECT, UPDATE, named},
+    message::Cmd,
+    model::{
+        Model, RowId,
+        action::{self, UPDATE_ACTIONS},
+        external::{Program, Report},
+        filter::Filter,
+        sort::SortKey,
+    },
+    style::layout::Pane,
+};
+
+/// The maximum number of completions shown in the footer.
+const SHOWN_MAX: usize = 12;
+
+/// Runs a command line.
+pub(super) fn run(model: &mut Model, text: &str) -> Vec<Cmd> {
+    let (name, rest) = text.trim().split_once(' ').unwrap_or((text.trim(), ""));
+    let rest = rest.trim();
+    if name.is_empty() {
+        return Vec::new();
+    }
+    let Some(command) = named(name) else {
+        let help = model.keys("?");
+        model.flash(format!("unknown command {name}; press {help} for help, or Tab to complete"));
+        return Vec::new();
+    };
+    if let Some(report) = Report::of(command.name, rest).filter(|_| model.options.keys.has_tools())
+    {
+        model.program = Some(Program::Report(report));
+        model.flash("loading...");
+        return Vec::new();
+    }
+    if command.name == "info" {
+        return in_shell(model, "status", "");
+    }
+    if command.in_shell || (command.name == "logs" && !model.options.keys.has_tools()) {
+        return in_shell(model, command.name, rest);
+    }
+    if command.name == "trace" {
+        model.program = Some(Program::Trace((!rest.is_empty()).then(|| rest.to_owned())));
+        return Vec::new();
+    }
+    let Some(rest) = take_override(model, rest) else { return Vec::new() };
+    match (rest.is_empty(), command.bare, command.takes) {
+        (true, Some(intent), _) if model.logs.focused => return logs::act(model, intent),
+        (true, Some(intent), _) => return browse::act(model, intent),
+        (true, None, takes) => model.flash(format!("usage: {} {takes}", command.name)),
+        (false, _, "") => model.flash(format!("{} takes no arguments", command.name)),
+        (false, ..) => return run_with_args(model, command.name, rest),
+    }
+    Vec::new()
+}
+
+/// Keeps the reason after `--override-maintenance`, which is the rest of the line, and returns the
+/// arguments before it. Returns `None` if the reason is missing.
+fn take_override<'a>(model: &mut Model, words: &'a str) -> Option<&'a str> {
+    model.override_reason = None;
+    let Some((words, reason)) = words.split_once("--override-maintenance") else {
+        return Some(words);
+    };
+    let reason = reason.trim_matches([' ', '=', '"', '\'']);
+    if reason.is_empty() {
+        model.flash("usage: COMMAND --override-maintenance REASON");
+        return None;
+    }
+    model.override_reason = Some(reason.to_owned());
+    Some(words.trim_end())
+}
+
+fn run_with_args(model: &mut Model, name: &str, rest: &str) -> Vec<Cmd> {
+    match name {
+        "scale" => scale(model, rest),
+        "filter" => {
+            let filter = Filter::new(rest);
+            if let Some(problem) = filter.complaint() {
+                model.flash(problem.to_owned());
+                return Vec::new();
+            }
+            focus(model, Pane::Fleet);
+            filter_by(model, filter);
+        }
+        "sort" => match SortKey::ALL.into_iter().find(|key| key.name() == rest) {
+            Some(key) => {
+                model.order.key = key;
+                resort(model);
+            }
+            None => {
+                model.flash(format!("usage: sort {}", SortKey::ALL.map(SortKey::name).join("|")));
+            }
+        },
+        "pass" => match rest.parse() {
+            Ok(pass) => history::enter(model, PassNumber::new(pass)),
+            Err(_) => model.flash("usage: pass N"),
+        },
+        "go" => go(model, rest),
+        "logs" => {
+            go(model, rest);
+            if model.subject().is_some_and(|subject| subject.name() == rest) {
+                logs::open(model);
+            }
+        }
+        "shell" => tools::launch(model, Program::Shell(rest.to_owned())),
+        "edit" if rest == "fresh" => tools::launch(model, Program::Editor { fresh: true }),
+        "release" => return release::inspect(model, rest.to_owned()),
+        "explain" => explain(model, rest),
+        verb => return request(model, verb, rest),
+    }
+    Vec::new()
+}
+
+/// Requests a plan for a command such as `:stop web`.
+fn request(model: &mut Model, verb: &str, rest: &str) -> Vec<Cmd> {
+    let Some(edit) = action::edit(verb, rest) else {
+        let takes = named(verb).map_or("", |command| command.takes);
+        model.flash(format!("usage: {verb} {takes}"));
+        return Vec::new();
+    };
+    if may_edit(model) { plan::request_for(model, edit) } else { Vec::new() }
+}
+
+/// Copies and shows the command line of a CLI-only command.
+fn in_shell(model: &mut Model, verb: &str, rest: &str) -> Vec<Cmd> {
+    let mut words = format!("{verb} {rest}").trim_end().to_owned();
+    if let ("logs", "", Some(RowId::Node(slot))) = (verb, rest, model.fleet.selected()) {
+        words = format!("logs {slot}");
+    }
+    let line = model.options.place.command(&words);
+    let cmds = copy::copied(model, Some(line.clone()));
+    model.flash(format!("run in a shell (sent to clipboard): {line}"));
+    cmds
+}
+
+fn scale(model: &mut Model, rest: &str) {
+    let words = rest.split([' ', '=']).filter(|word| !word.is_empty()).collect::<Vec<_>>();
+    let parsed = match words.as_slice() {
+        [group, count] => group.parse::<GroupId>().ok().zip(count.parse::<u64>().ok()),
+        _ => None,
+    };
+    let Some((group, want)) = parsed else { return model.flash("usage: scale GROUP N") };
+    let Some(live) = model.live_group(&group).map(|view| view.want) else {
+        return model.flash(format!("unknown group {group}"));
+    };
+    let want = match bounded(want) {
+        Ok(want) => want,
+        Err(error) => return model.flash(error),
+    };
+    if may_edit(model) {
+        model.draft.set(&group, live, want);
+        let key = model.keys("p");
+        model.flash(format!("draft: {group} {live}->{want}; press {key} to preview and apply"));
+    }
+}
+
+/// Opens the details of a node. For a group, only selects its heading.
+fn explain(model: &mut Model, name: &str) {
+    go(model, name);
+    if let Some(RowId::Node(slot)) = model.fleet.selected().cloned()
+        && slot.to_string() == name
+    {
+        detail(model, slot);
+    }
+}
+
+/// Selects a node or group, resetting the filter and view if they hide it.
+pub(super) fn go(model: &mut Model, name: &str) {
+    let Some(view) = model.shown.clone() else { return };
+    let slot = name.parse::<LogicalNodeId>().ok().filter(|slot| model.node(slot).is_some());
+    let group = name.parse::<GroupId>().ok();
+    let group = group.filter(|group| view.groups.iter().any(|it| it.group == *group));
+    let row = match (slot, group) {
+        (Some(slot), _) => RowId::Node(slot),
+        (None, Some(group)) => RowId::Group(group),
+        (None, None) => return model.flash(format!("unknown node or group {name}")),
+    };
+    if model.rows.find(&view, &row).is_none() {
+        model.filter = Filter::default();
+        model.problems = false;
+        model.overview = false;
+        model.folded.remove(row.group());
+        if matches!(row, RowId::Group(_)) {
+            model.order = crate::model::sort::Order::default();
+        }
+        model.rebuild_rows();
+    }
+    model.fleet.pick(row);
+    focus(model, Pane::Fleet);
+}
+
+/// The possible completions of `text`.
+pub(crate) fn candidates(model: &Model, text: &str) -> Vec<String> {
+    let Some((name, rest)) = text.split_once(' ') else {
+        let names = COMMANDS.iter().map(|command| command.name);
+        return names.filter(|name| name.starts_with(text)).map(str::to_owned).collect();
+    };
+    let Some(command) = named(name) else { return Vec::new() };
+    let all: Vec<String> = match (command.takes, rest.rsplit_once(' ')) {
+        (UPDATE, Some((group, _))) => UPDATE_ACTIONS.map(|step| format!("{group} {step}")).into(),
+        (COUNT | GROUP | UPDATE, None) => groups(model).collect(),
+        (SUBJECT, None) => groups(model).chain(nodes(model)).collect(),
+        (takes, None) if takes.contains('|') => takes.split('|').map(str::to_owned).collect(),
+        (_, Some(_) | None) => Vec::new(),
+    };
+    let begins = all.into_iter().filter(|word| word.starts_with(rest));
+    begins.take(SHOWN_MAX).map(|word| format!("{} {word}", command.name)).collect()
+}
+
+fn groups(model: &Model) -> impl Iterator<Item = String> {
+    let view = model.live.as_deref();
+    view.into_iter().flat_map(|view| &view.groups).map(|group| group.group.to_string())
+}
+
+fn nodes(model: &Model) -> impl Iterator<Item = String> {
+    let view = model.live.as_deref();
+    view.into_iter().flat_map(|view| &view.nodes).map(|node| node.slot.to_string())
+}
+
+/// Extends `text` to the common prefix of its completions. Adds a space after a unique completion
+/// that takes more arguments.
+pub(super) fn completed(model: &Model, text: &str) -> String {
+    let all = candidates(model, text);
+    let Some(first) = all.first() else { return text.to_owned() };
+    if all.len() == 1 {
+        let more = named(first).is_some_and(|command| !command.takes.is_empty());
+        let half = first.split(' ').count() == 2
+            && (first.starts_with("scale ") || first.starts_with("update "));
+        return if more || half { format!("{first} ") } else { first.clone() };
+    }
+    let mut common = first.clone();
+    while !all.iter().all(|one| one.starts_with(&common)) {
+        common.pop();
+    }
+    common
+}

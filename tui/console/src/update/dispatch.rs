@@ -1,0 +1,128 @@
+//! Routes each message to its handler.
+
+use ratatui::layout::Rect;
+
+use super::{
+    change::{plan, recover, release, write_back},
+    explain,
+    input::{click, key},
+    link,
+};
+use crate::{
+    message::{Cmd, Farewell, Moment, Msg},
+    model::{
+        Link, Model,
+        popup::{PlanStage, Popup},
+        release::ReleaseStage,
+    },
+    runtime::{connection::Reply, redraw_timer},
+    style::layout::Tier,
+};
+
+/// Applies a message to the model, and returns the commands to perform in order.
+pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
+    let mut cmds = dispatch(model, msg);
+    cmds.extend(explain::due(model));
+    model.sync_logs();
+    cmds
+}
+
+fn dispatch(model: &mut Model, msg: Msg) -> Vec<Cmd> {
+    match msg {
+        Msg::Tick(now) => tick(model, now),
+        Msg::Painted(now) => painted(model, now),
+        Msg::Key(key, at) => {
+            // The key may have been read before the last tick; time must not go backwards.
+            if at.mono > model.now.mono {
+                tick(model, at);
+            }
+            model.dirty = true;
+            return key::press(model, key, at);
+        }
+        Msg::Click { column, row } => {
+            model.dirty = true;
+            click::on(model, column, row);
+        }
+        Msg::Saved(saved) => {
+            model.dirty = true;
+            model.flash(match saved {
+                Ok(files) => format!("wrote {files}"),
+                Err(why) => format!("export failed: {why}"),
+            });
+        }
+        Msg::Resize { width, height } => {
+            model.screen = Rect::new(0, 0, width, height);
+            model.sync_cursors();
+            model.dirty = true;
+        }
+        Msg::Connecting => {
+            model.link = Link::Connecting;
+            model.dirty = true;
+        }
+        Msg::Snapshot(view) => link::snapshot(model, view),
+        Msg::Lagging(since) => {
+            model.link = Link::Lagging(since);
+            model.dirty = true;
+        }
+        Msg::LinkLost(lost) => link::lost(model, lost),
+        Msg::Reply(reply) => {
+            model.dirty = true;
+            replied(model, reply);
+        }
+        // Do not mark the screen dirty, or each frame would trigger another.
+        Msg::Perf(perf) => model.perf = model.perf.map(|_| perf),
+        Msg::Hangup => return vec![Cmd::Quit(Farewell::HungUp)],
+        Msg::Terminate(signal) => return vec![Cmd::Quit(Farewell::Signal(signal))],
+        Msg::Stop => return vec![Cmd::Suspend],
+        Msg::Resumed => {
+            model.dirty = true;
+            return vec![Cmd::Redraw];
+        }
+    }
+    Vec::new()
+}
+
+fn replied(model: &mut Model, reply: Reply) {
+    match reply {
+        Reply::Plan(id, answer) => plan::planned(model, id, answer),
+        Reply::Applied(id, answer) => plan::applied(model, id, answer),
+        Reply::Release(id, answer) => release::reply(model, id, answer),
+        Reply::Operations(id, answer) => recover::reply(model, id, answer),
+        Reply::Explained(id, answer) => explain::reply(model, id, answer),
+        Reply::Written(_, answer) => write_back::reply(model, answer),
+    }
+}
+
+/// Advances the clock, and requests a redraw only if visible text changes.
+fn tick(model: &mut Model, now: Moment) {
+    let elapsed = now.since(model.now.mono);
+    let wall = now.wall.since(model.now.wall);
+    let back = now.wall < model.now.wall;
+    let stale = redraw_timer::next_wake(model).is_some_and(|due| back || elapsed.max(wall) >= due);
+    model.now = now;
+    if model.rows_due.is_some_and(|due| back || now.wall >= due) {
+        model.rebuild_rows();
+    }
+    if model.flash.as_ref().is_some_and(|flash| now.mono > flash.until) {
+        model.flash = None;
+        model.dirty = true;
+    }
+    model.dirty |= stale;
+}
+
+/// Tells an open prompt that it has been drawn, unless the screen is too small to show it.
+fn painted(model: &mut Model, now: Moment) {
+    if model.layout().tier == Tier::TooSmall {
+        return;
+    }
+    if let Some(Popup::Plan { stage, .. }) = &mut model.popup
+        && let PlanStage::Prompt(prompt) = stage.as_mut()
+    {
+        prompt.painted(now.mono);
+    }
+    if let Some(Popup::Release { stage, .. }) = &mut model.popup
+        && let ReleaseStage::Prompt(prompt) = stage.as_mut()
+    {
+        prompt.painted(now.mono);
+    }
+}

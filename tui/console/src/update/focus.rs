@@ -1,0 +1,45 @@
+//! Helpers that change the focused pane, displayed snapshot, sort order and filter.
+
+use std::sync::Arc;
+
+use driver_protocol::RunView;
+use reconciler_core::id::LogicalNodeId;
+
+use crate::{
+    model::{Model, filter::Filter, popup::Popup},
+    style::layout::Pane,
+};
+
+/// Applies a new sort order and shows the node list.
+pub(super) fn resort(model: &mut Model) {
+    model.overview = false;
+    focus(model, Pane::Fleet);
+    model.rebuild_rows();
+}
+
+pub(super) fn focus(model: &mut Model, pane: Pane) {
+    model.pane = pane;
+    (model.logs.focused, model.logs.full_screen) = (false, false);
+    model.sync_cursors();
+}
+
+/// Displays a live or reconstructed snapshot.
+pub(super) fn show(model: &mut Model, view: Option<Arc<RunView>>) {
+    model.shown = view;
+    model.rebuild_rows();
+}
+
+pub(super) fn filter_by(model: &mut Model, filter: Filter) {
+    model.filter = filter;
+    model.rebuild_rows();
+}
+
+/// Opens the detail popup for a node.
+pub(super) fn detail(model: &mut Model, slot: LogicalNodeId) {
+    if model.past.is_some() {
+        let key = model.keys("Esc");
+        model.flash(format!("details are not available in history; press {key} to return"));
+        return;
+    }
+    model.popup = Some(Popup::Detail { slot, explanation: Box::default(), raw: false, top: 0 });
+}

@@ -1,0 +1,295 @@
+//! Handles keys while a pane has focus.
+
+use driver_protocol::Edit;
+use reconciler_core::{
+    id::{GroupId, LogicalNodeId},
+    limits::GROUP_COUNT_MAX,
+};
+
+use super::{copy, logs, scroll::moved};
+use crate::{
+    keymap::{Intent, Response, Verb, View},
+    message::{Cmd, Perf},
+    model::{
+        Model, RowId,
+        external::Program,
+        filter::Filter,
+        popup::{Entry, Popup},
+        rows::Row,
+    },
+    style::layout::Pane,
+    update::{
+        change::{guards::may_edit, plan, recover, release, save, tools, write_back},
+        focus::{detail, focus, resort, show},
+        history, popup,
+    },
+};
+
+/// Performs the action of a key.
+pub(crate) fn act(model: &mut Model, intent: Intent) -> Vec<Cmd> {
+    match intent {
+        Intent::Move(by) => {
+            let (at, len) = model.focus_position();
+            let page = model.list_height(model.pane).max(1);
+            model.move_cursor(model.pane, Some(moved(by, at, page, len)));
+        }
+        Intent::View(action) => return change_view(model, action),
+        Intent::Edit(Verb::Preview) => return preview(model),
+        Intent::Edit(Verb::Release) => return release::begin(model),
+        Intent::Edit(Verb::Recover) => return recover::begin(model),
+        Intent::Edit(Verb::WriteBack) => write_back::begin(model),
+        Intent::Edit(Verb::Down) if may_edit(model) => {
+            return plan::request_for(model, Edit::Down);
+        }
+        Intent::Edit(Verb::Restart) => {
+            return tools::plan_for_selection(model, |subjects| Edit::Restart { subjects });
+        }
+        Intent::Edit(Verb::Stop) => {
+            return tools::plan_for_selection(model, |subjects| Edit::Stop { subjects });
+        }
+        Intent::Edit(Verb::Start) => {
+            return tools::plan_for_selection(model, |subjects| Edit::Start { subjects });
+        }
+        Intent::Edit(Verb::Shell) => tools::shell(model),
+        Intent::Edit(Verb::File) => tools::launch(model, Program::Editor { fresh: false }),
+        Intent::Edit(verb) => edit(model, verb),
+        Intent::Response(Response::Back) => back(model),
+        Intent::Response(
+            Response::Apply
+            | Response::Yes
+            | Response::Accept
+            | Response::Switch
+            | Response::Replan,
+        )
+        | Intent::Text(_)
+        | Intent::App(_) => {}
+    }
+    Vec::new()
+}
+
+fn change_view(model: &mut Model, action: View) -> Vec<Cmd> {
+    match action {
+        View::Pane(pane) => focus(model, pane),
+        View::NextPane => focus(model, model.pane.step(1)),
+        View::PreviousPane => focus(model, model.pane.step(Pane::ALL.len().saturating_sub(1))),
+        View::Open => open(model),
+        View::Filter => type_filter(model),
+        View::Command => model.open_entry(Entry::Command { text: String::new() }),
+        View::Copy => return copy::selected(model),
+        View::Backward => history::step(model, history::Direction::Backward),
+        View::Forward => history::step(model, history::Direction::Forward),
+        View::Reconnect => {
+            model.flash("reconnecting to the driver");
+            return vec![Cmd::Reconnect];
+        }
+        View::Save => return save::shown(model),
+        View::Follow => follow(model),
+        View::NextMatch => select_match(model, 1),
+        View::PreviousMatch => select_match(model, -1),
+        View::Wrap => {
+            model.wraps = !model.wraps;
+            focus(model, Pane::Events);
+        }
+        View::Zone => {
+            model.utc = !model.utc;
+            model.flash(format!("showing times in {}", model.zone().name()));
+        }
+        View::Mouse => toggle_mouse(model),
+        View::Sort => {
+            model.order.key = model.order.key.next();
+            resort(model);
+        }
+        View::Reverse => {
+            model.order.reversed = !model.order.reversed;
+            resort(model);
+        }
+        View::Overview => {
+            model.overview = !model.overview;
+            focus(model, Pane::Fleet);
+            model.rebuild_rows();
+        }
+        View::Problems => {
+            model.problems = !model.problems;
+            model.rebuild_rows();
+        }
+        View::Pause => pause(model),
+        // Applies only to the detail popup.
+        View::Raw => {}
+        View::Perf => model.perf = if model.perf.is_some() { None } else { Some(Perf::default()) },
+        View::Log(action) => logs::perform(model, action),
+        View::Help => model.popup = Some(Popup::Help { top: 0 }),
+        View::Quit => return popup::quit(model),
+    }
+    Vec::new()
+}
+
+fn toggle_mouse(model: &mut Model) {
+    model.mouse = !model.mouse;
+    model.flash(if model.mouse { "mouse on; Shift-drag selects text" } else { "mouse off" });
+}
+
+/// Toggles between following the newest entry and keeping the current selection.
+fn follow(model: &mut Model) {
+    let view = model.shown.clone();
+    match model.pane {
+        Pane::Passes if model.passes.is_following() => {
+            if let Some(pass) = view.as_ref().and_then(|view| view.passes.first()) {
+                model.passes.pick(pass.pass);
+            }
+        }
+        Pane::Events if model.events.is_following() => {
+            if let Some(event) = view.as_ref().and_then(|view| view.events.first()) {
+                model.events.pick(event.seq);
+            }
+        }
+        Pane::Passes | Pane::Events => model.move_cursor(model.pane, Some(0)),
+        Pane::Groups | Pane::Fleet | Pane::Holds => {
+            model.flash("follow works only in the Logs, Passes and Events panes");
+        }
+    }
+}
+
+/// Selects the next matching node. `step` is 1 or -1.
+fn select_match(model: &mut Model, step: isize) {
+    if model.filter.is_empty() && !model.problems {
+        let key = model.keys("/");
+        return model.flash(format!("no filter is set; press {key} to enter one"));
+    }
+    focus(model, Pane::Fleet);
+    let mut at = model.fleet.at();
+    while let Some(next) = at.checked_add_signed(step).filter(|next| *next < model.rows.len()) {
+        at = next;
+        if let [Row::Node(_)] = model.rows.window(at, 1) {
+            return model.move_cursor(Pane::Fleet, Some(at));
+        }
+    }
+    model.flash("no more matches");
+}
+
+fn open(model: &mut Model) {
+    match model.pane {
+        Pane::Groups => {
+            if let Some(group) = model.groups.selected().cloned() {
+                model.fleet.pick(RowId::Group(group));
+                focus(model, Pane::Fleet);
+            }
+        }
+        Pane::Fleet => match model.fleet.selected().cloned() {
+            Some(RowId::Group(_)) if model.overview => {
+                model.overview = false;
+                model.rebuild_rows();
+            }
+            Some(RowId::Group(group)) => fold(model, group),
+            Some(RowId::Node(slot)) => detail(model, slot),
+            None => {}
+        },
+        Pane::Passes => history::open(model),
+        Pane::Events => {
+            let view = model.shown.as_deref();
+            let subject = view.and_then(|view| view.events.get(model.events.at()));
+            detail_of(model, subject.map(|event| event.subject.clone()));
+        }
+        Pane::Holds => {
+            let subject = model.holds.selected().map(|(subject, _)| subject.clone());
+            detail_of(model, subject);
+        }
+    }
+}
+
+fn fold(model: &mut Model, group: GroupId) {
+    if !model.folded.remove(&group) {
+        model.folded.insert(group);
+    }
+    model.rebuild_rows();
+}
+
+fn detail_of(model: &mut Model, subject: Option<String>) {
+    let slot = subject.and_then(|subject| subject.parse::<LogicalNodeId>().ok());
+    match slot.filter(|slot| model.node(slot).is_some()) {
+        Some(slot) => detail(model, slot),
+        None => model.flash("this entry does not refer to an existing node"),
+    }
+}
+
+fn back(model: &mut Model) {
+    if model.past.is_some() {
+        return history::leave(model);
+    }
+    if model.filter.is_empty() && !model.problems {
+        return;
+    }
+    model.filter = Filter::default();
+    model.problems = false;
+    model.rebuild_rows();
+}
+
+fn type_filter(model: &mut Model) {
+    focus(model, Pane::Fleet);
+    let text = model.filter.as_str().to_owned();
+    model.open_entry(Entry::Filter { before: text.clone(), text });
+}
+
+fn pause(model: &mut Model) {
+    model.paused = !model.paused;
+    if !model.paused && model.past.is_none() {
+        show(model, model.live.clone());
+    }
+}
+
+fn edit(model: &mut Model, verb: Verb) {
+    if !may_edit(model) {
+        return;
+    }
+    match verb {
+        Verb::Undo => undo(model),
+        Verb::Discard => model.draft.clear(),
+        Verb::Adjust(by) => {
+            if let Some((group, live)) = chosen(model) {
+                model.draft.adjust(&group, live, by);
+                if by > 0 && model.draft.get(&group).is_some_and(|it| it.want == GROUP_COUNT_MAX) {
+                    model.flash(format!("a group can have at most {GROUP_COUNT_MAX} nodes"));
+                }
+            }
+        }
+        Verb::Count => {
+            if let Some((group, _)) = chosen(model) {
+                model.open_entry(Entry::Count { group, text: String::new() });
+            }
+        }
+        Verb::Preview
+        | Verb::Release
+        | Verb::Recover
+        | Verb::WriteBack
+        | Verb::Down
+        | Verb::Restart
+        | Verb::Stop
+        | Verb::Start
+        | Verb::Shell
+        | Verb::File => {}
+    }
+}
+
+/// The selected group and its live count. Shows a message if no group is selected.
+fn chosen(model: &mut Model) -> Option<(GroupId, u32)> {
+    let group = model.selected_group().cloned();
+    let live = group.as_ref().and_then(|group| model.live_group(group)).map(|view| view.want);
+    let both = group.zip(live);
+    if both.is_none() {
+        model.flash("no group is selected");
+    }
+    both
+}
+
+/// The restored edit may match the live count by now, or its group may be gone.
+fn undo(model: &mut Model) {
+    if !model.draft.undo() {
+        model.flash("nothing to undo");
+    }
+    if let Some(live) = model.live.clone() {
+        model.draft.follow(&live);
+    }
+}
+
+fn preview(model: &mut Model) -> Vec<Cmd> {
+    if may_edit(model) { plan::request(model) } else { Vec::new() }
+}

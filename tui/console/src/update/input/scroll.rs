@@ -1,0 +1,33 @@
+//! Cursor movement in lists and scrolling in popups.
+
+use crate::{
+    keymap::{Intent, Move},
+    model::{Model, popup::Popup},
+    view,
+};
+
+/// The index reached by moving from `at` in a list of `len` items.
+pub(crate) fn moved(by: Move, at: usize, page: usize, len: usize) -> usize {
+    let half = (page / 2).max(1);
+    let to = match by {
+        Move::Up => at.saturating_sub(1),
+        Move::Down => at.saturating_add(1),
+        Move::PageUp => at.saturating_sub(page),
+        Move::PageDown => at.saturating_add(page),
+        Move::HalfUp => at.saturating_sub(half),
+        Move::HalfDown => at.saturating_add(half),
+        Move::First => 0,
+        Move::Last => len,
+    };
+    to.min(len.saturating_sub(1))
+}
+
+/// Scrolls the open popup.
+pub(crate) fn scroll(model: &mut Model, intent: Intent) {
+    let Intent::Move(by) = intent else { return };
+    let (lines, page) = view::popup_size(model);
+    let positions = lines.saturating_sub(page).saturating_add(1);
+    if let Some(top) = model.popup.as_mut().and_then(Popup::top_mut) {
+        *top = moved(by, (*top).min(positions.saturating_sub(1)), page, positions);
+    }
+}

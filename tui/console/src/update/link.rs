@@ -1,0 +1,97 @@
+//! Handles snapshots and the loss of the connection.
+
+use std::sync::Arc;
+
+use driver_protocol::{Refusal, RefusalKind, RunView};
+
+use super::{
+    change::{recover, release},
+    explain,
+};
+use crate::{
+    model::{
+        Link, Model,
+        popup::{PlanStage, Popup},
+    },
+    runtime::connection::Lost,
+};
+
+/// Stores a new snapshot, and displays it unless the view is paused or in history mode.
+pub(super) fn snapshot(model: &mut Model, view: Arc<RunView>) {
+    model.link = Link::Live;
+    model.dirty = true;
+    let other_run = model.live.as_ref().is_some_and(|old| old.uuid != view.uuid);
+    if other_run {
+        model.draft.clear();
+        model.past = None;
+        model.flash("connected to a different run; the draft was discarded");
+    }
+    if let Some(pid) = takeover(model, &view) {
+        model.flash(format!("another driver took over: pid {pid}"));
+        interrupt(model, "another driver took over");
+        release::interrupt(model, "another driver took over");
+        recover::interrupt(model);
+        explain::interrupt(model);
+    }
+    let before = model.live.as_ref().filter(|old| !other_run && old.pass < view.pass);
+    let apart = before.map_or(0, |old| view.pass.get().saturating_sub(old.pass.get()));
+    model.skipped = model.skipped.saturating_add(apart.saturating_sub(1));
+    let gone = model.draft.follow(&view);
+    if let Some(group) = gone.first() {
+        model.flash(format!("group {group} was removed; its draft was discarded"));
+    }
+    model.live = Some(view);
+    let frozen = model.paused || model.past.is_some();
+    if !frozen || model.shown.is_none() {
+        model.shown.clone_from(&model.live);
+        model.rebuild_rows();
+    }
+}
+
+/// The pid of the new driver, if a different one has taken over.
+fn takeover(model: &Model, view: &RunView) -> Option<u32> {
+    let before = model.live.as_ref()?.driver.as_ref()?;
+    let after = view.driver.as_ref()?;
+    (before.fence != after.fence || before.pid != after.pid).then_some(after.pid)
+}
+
+/// Handles a lost connection: plan requests fail, and the outcome of an apply becomes unknown.
+pub(super) fn lost(model: &mut Model, lost: Lost) {
+    model.dirty = true;
+    // Failed reconnect attempts have no requests to interrupt.
+    if !matches!(model.link, Link::Lost(_)) {
+        interrupt(model, &lost.why);
+        release::interrupt(model, &lost.why);
+        recover::interrupt(model);
+        explain::interrupt(model);
+    }
+    model.link = Link::Lost(lost);
+}
+
+/// Updates the plan popup when its request can no longer be answered.
+fn interrupt(model: &mut Model, why: &str) {
+    let detached = model.is_applying();
+    let Some(Popup::Plan { stage, .. }) = &mut model.popup else {
+        if detached {
+            model.flash("lost the driver during an apply; its outcome is unknown");
+        }
+        return;
+    };
+    let next = match stage.as_ref() {
+        PlanStage::Requested { .. } => Some(PlanStage::Failed(Refusal {
+            kind: RefusalKind::Unavailable,
+            message: format!("cannot get a plan: {why}"),
+            moved: Vec::new(),
+            hint: None,
+        })),
+        PlanStage::Waiting { id, .. } => Some(PlanStage::Unknown { id: *id, why: why.to_owned() }),
+        PlanStage::Prompt(_)
+        | PlanStage::Stale(_)
+        | PlanStage::Refused(_)
+        | PlanStage::Failed(_)
+        | PlanStage::Unknown { .. } => None,
+    };
+    if let Some(next) = next {
+        **stage = next;
+    }
+}

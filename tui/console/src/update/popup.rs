@@ -1,0 +1,57 @@
+//! Handles keys in read-only popups and in the quit prompt.
+
+use super::{
+    history,
+    input::{browse, copy, logs, scroll::scroll},
+};
+use crate::{
+    keymap::{Intent, Response, Verb, View},
+    message::{Cmd, Farewell},
+    model::{Model, popup::Popup},
+};
+
+/// Performs the action of a key.
+pub(super) fn act(model: &mut Model, intent: Intent) -> Vec<Cmd> {
+    match (&model.popup, intent) {
+        (Some(Popup::Quit), Intent::Response(Response::Yes)) => {
+            return vec![Cmd::Quit(Farewell::Asked)];
+        }
+        (_, Intent::Response(Response::Back)) => model.popup = None,
+        (_, Intent::View(View::Copy)) => return copy::of_popup(model),
+        (Some(Popup::Pass { .. }), Intent::View(View::Backward)) => {
+            history::step(model, history::Direction::Backward);
+        }
+        (Some(Popup::Pass { .. }), Intent::View(View::Forward)) => {
+            history::step(model, history::Direction::Forward);
+        }
+        (Some(Popup::Detail { .. }), Intent::View(View::Raw)) => toggle_raw(model),
+        (_, Intent::View(View::Log(_))) => {
+            if let Some(Popup::Detail { slot, .. }) = model.popup.take() {
+                super::command::go(model, &slot.to_string());
+            }
+            logs::open(model);
+        }
+        (_, Intent::Edit(Verb::File)) => {
+            model.popup = None;
+            return browse::act(model, intent);
+        }
+        (_, _) => scroll(model, intent),
+    }
+    Vec::new()
+}
+
+/// Toggles between a node's details and its raw record.
+fn toggle_raw(model: &mut Model) {
+    if let Some(Popup::Detail { raw, top, .. }) = &mut model.popup {
+        (*raw, *top) = (!*raw, 0);
+    }
+}
+
+/// Quits, but asks first if there is an embedded driver, an apply in flight or a draft.
+pub(super) fn quit(model: &mut Model) -> Vec<Cmd> {
+    if !model.options.embedded && !model.is_applying() && model.draft.is_empty() {
+        return vec![Cmd::Quit(Farewell::Asked)];
+    }
+    model.popup = Some(Popup::Quit);
+    Vec::new()
+}

@@ -1,0 +1,298 @@
+//! The Fleet pane: one row per node, with its status, stage track, ribbon, address and usage.
+//!
+//! Only visible rows are read, so the cost of a frame does not depend on the size of the fleet.
+
+use driver_protocol::{GroupView, NodeView, RunView, SurgeView};
+use ratatui::{buffer::Buffer, layout::Rect};
+use tui_text::node_status::NodeStatus;
+
+use super::{legend, overview, rollout};
+use crate::{
+    model::{Model, rows::Row, usage::Reading},
+    style::{
+        badge::Badge,
+        clock,
+        columns::{CPU, Columns, MEMORY, STATUS, TRACK, USAGE},
+        layout::{Pane, Tier},
+        palette::Role,
+        stage, text,
+    },
+    view::paint::{Line, Pen, Theme},
+};
+
+/// The width of the longest name among desired slots and visible rows. Including all desired slots
+/// keeps the columns still while scrolling.
+fn longest_name(view: &RunView, rows: &[Row]) -> usize {
+    let of = |group: &str, index: u32| {
+        let digits = index.checked_ilog10().unwrap_or(0);
+        let digits = usize::try_from(digits).unwrap_or(0).saturating_add(1);
+        // Add the indent and the hyphen.
+        group.len().saturating_add(digits).saturating_add(2)
+    };
+    let wanted = view.groups.iter().map(|it| of(it.group.as_str(), it.want.saturating_sub(1)));
+    let seen = rows.iter().filter_map(|row| match row {
+        Row::Node(at) => view.nodes.get(*at).map(|it| of(it.slot.group.as_str(), it.slot.index)),
+        Row::Group(_) => None,
+    });
+    wanted.chain(seen).max().unwrap_or(0)
+}
+
+pub(crate) fn title(model: &Model, view: &RunView, head: &str) -> String {
+    let total = view.nodes.len();
+    let mut out = format!("{head} {total}");
+    let shown = model.rows.matching();
+    if !model.order.is_grouped() {
+        out = format!("{out}  {}", model.order.title());
+    }
+    if model.problems {
+        out.push_str("  problems");
+    }
+    if !model.filter.is_empty() {
+        out.push_str("  filter:");
+        out.push_str(model.filter.as_str());
+    }
+    if model.problems || !model.filter.is_empty() {
+        out = format!("{out}  {shown}/{total}");
+    }
+    out
+}
+
+pub(crate) fn draw(model: &Model, view: &RunView, buf: &mut Buffer, area: Rect, tier: Tier) {
+    if model.overview {
+        return overview::draw(model, view, buf, area);
+    }
+    let theme = Theme::of(model);
+    let top = model.fleet.top();
+    let rows = model.rows.window(top, usize::from(area.height.saturating_sub(1)));
+    let columns = Columns::of(longest_name(view, rows), usize::from(area.width), tier);
+    if columns.ribbon > 0 {
+        legend::draw(model, buf, area, rows.len().saturating_add(1));
+    }
+    if let Some(mut pen) = Pen::new(buf, theme, area, 0) {
+        heading(&mut pen, columns, model.past.is_some());
+    }
+    for (at, row) in rows.iter().enumerate() {
+        let Some(mut pen) = Pen::new(buf, theme, area, at.saturating_add(1)) else { break };
+        let here = top.saturating_add(at) == model.fleet.at();
+        pen.put(Role::Plain, if here { ">" } else { " " });
+        match row {
+            Row::Group(at) => {
+                if let Some(group) = view.groups.get(*at) {
+                    group_row(&mut pen, model, view, group, columns);
+                }
+            }
+            Row::Node(at) => {
+                if let Some(node) = view.nodes.get(*at) {
+                    node_row(&mut pen, model, node, columns);
+                }
+            }
+        }
+        if here && model.pane == Pane::Fleet {
+            pen.cover(Role::Selected);
+        }
+    }
+}
+
+fn heading(pen: &mut Pen<'_>, columns: Columns, past: bool) {
+    pen.put(Role::Strong, " ");
+    pen.cell(Role::Strong, "NODE", columns.name);
+    pen.cell(Role::Strong, if past { "STAGE" } else { "STATUS" }, STATUS);
+    pen.cell(Role::Strong, "PROGRESS", TRACK);
+    if columns.ribbon > 0 {
+        pen.cell(Role::Strong, "HISTORY", columns.ribbon);
+    }
+    if past {
+        return pen.put(Role::Strong, "INFO");
+    }
+    if columns.restarts > 0 {
+        let name = if columns.restarts >= "RESTARTS".len() { "RESTARTS" } else { "RST" };
+        pen.number(Role::Strong, name, columns.restarts);
+    }
+    if columns.age > 0 {
+        pen.number(Role::Strong, "AGE", columns.age);
+    }
+    let shared = columns.info == 0 && columns.address >= "ADDRESS/INFO".len();
+    pen.cell(Role::Strong, if shared { "ADDRESS/INFO" } else { "ADDRESS" }, columns.address);
+    if columns.usage {
+        pen.number(Role::Strong, "CPU", CPU);
+        pen.number(Role::Strong, "MEM", MEMORY);
+    }
+    if columns.info > 0 {
+        pen.put(Role::Strong, "INFO");
+    }
+}
+
+/// Writes the CPU and memory columns.
+pub(super) fn usage(pen: &mut Pen<'_>, role: Role, reading: Reading) {
+    let [cpu, memory] = reading.cells();
+    pen.number(if reading.cpu.is_some() { role } else { Role::Faint }, &cpu, CPU);
+    pen.number(if reading.memory.is_some() { role } else { Role::Faint }, &memory, MEMORY);
+}
+
+fn group_row(
+    pen: &mut Pen<'_>,
+    model: &Model,
+    view: &RunView,
+    group: &GroupView,
+    columns: Columns,
+) {
+    let mark = if model.folded.contains(&group.group) { ">" } else { "v" };
+    pen.cell(Role::Strong, &format!("{mark} {}", group.group), columns.name);
+    if model.past.is_some() {
+        // Past desired counts are not recorded.
+        return pen.counts(model.counts.of(&group.group));
+    }
+    let draft = model.draft.get(&group.group);
+    let wanted = draft.map_or(String::new(), |entry| format!(" (draft {})", entry.want));
+    pen.put(Role::Plain, &format!("want {}", group.want));
+    pen.put(Role::Draft, &wanted);
+    pen.put(Role::Plain, &format!("  ready {}", group.ready));
+    for (badge, count) in model.counts.of(&group.group) {
+        if badge.name != NodeStatus::Running.as_str() {
+            pen.put(Role::Plain, "  ");
+            pen.put(badge.role, &format!("{count} {}", badge.name));
+        }
+    }
+    if let Some((role, state)) = rollout::state(group) {
+        pen.line(&rollout::bar(Line::of(role, format!("  {state} ")), model, group, 8));
+    }
+    if group.orphans > 0 {
+        pen.put(Role::Bad, &format!("  orphans {}", group.orphans));
+    }
+    if revised(view, group) {
+        pen.put(Role::Draft, "  differs from file");
+    }
+    if !group.waits_for.is_empty() {
+        pen.put(Role::Hold, &format!("  waiting for {}", group.waits_for.join(", ")));
+    }
+    let total = model.usage.of_group(&group.group);
+    let gap = pen.room().checked_sub(USAGE + 2 + columns.info);
+    if let Some(gap) = gap.filter(|_| columns.usage && total.memory.is_some()) {
+        pen.cell(Role::Plain, "", gap);
+        usage(pen, Role::Strong, total);
+    }
+}
+
+/// True if the group's live revision differs from the cluster file's.
+fn revised(view: &RunView, group: &GroupView) -> bool {
+    let revised = view.file.iter().flat_map(|file| &file.revised);
+    revised.map(|(name, ..)| name).any(|name| *name == group.group)
+}
+
+fn node_row(pen: &mut Pen<'_>, model: &Model, node: &NodeView, columns: Columns) {
+    let past = model.past.is_some();
+    let Badge { role, name: status, .. } = Badge::of(node, past);
+    let name = if moved(node) { Role::Strong } else { Role::Plain };
+    let room = columns.name.saturating_sub(1);
+    let slot = text::fit_slot(node.slot.group.as_str(), node.slot.index, room);
+    pen.cell(name, &format!(" {slot}"), columns.name);
+    pen.cell(role, if past { stage::word_of(node) } else { status }, STATUS);
+    let (role, track) = match replacement(node) {
+        Some(&SurgeView { stage, .. }) if !past => {
+            (Role::Busy, stage::track(&NodeView { stage, reached: stage, ..node.clone() }))
+        }
+        Some(_) | None => (role, stage::track(node)),
+    };
+    pen.cell(role, &model.glyphs().track(track), TRACK);
+    if columns.ribbon > 0 {
+        ribbon(pen, node, columns.ribbon);
+    }
+    if past {
+        return pen.put(role, &node.reason);
+    }
+    if columns.restarts > 0 {
+        let (role, count) = match model.usage.restarts(&node.slot) {
+            None => (Role::Faint, "-".to_owned()),
+            Some(0) => (Role::Faint, "0".to_owned()),
+            Some(count) if node.failures > 0 => (Role::Draft, count.to_string()),
+            Some(count) => (Role::Plain, count.to_string()),
+        };
+        pen.number(role, &count, columns.restarts);
+    }
+    if columns.age > 0 {
+        pen.number(Role::Faint, &clock::length(model.now.wall.since(node.since)), columns.age);
+    }
+    address_and_usage(pen, model, node, columns, role);
+}
+
+/// Without an INFO column, a node that is not serving has its reason in place of the address, and
+/// of the usage too if it has none.
+fn address_and_usage(
+    pen: &mut Pen<'_>,
+    model: &Model,
+    node: &NodeView,
+    columns: Columns,
+    role: Role,
+) {
+    let reading = model.usage.of(node);
+    let serves = NodeStatus::of(node) == NodeStatus::Running
+        && node.hold.is_none()
+        && replacement(node).is_none();
+    let address = node.endpoint.as_deref().and_then(first_address);
+    match address {
+        Some(address) if serves || columns.info > 0 => {
+            pen.cell(Role::Plain, &fit_address(address, columns.address), columns.address);
+        }
+        None if columns.info > 0 => pen.cell(Role::Faint, "-", columns.address),
+        _ if reading.memory.is_none() => return pen.put(role, &info(model, node)),
+        _ => pen.cell(role, &info(model, node), columns.address),
+    }
+    if columns.usage {
+        usage(pen, Role::Plain, reading);
+    }
+    if columns.info > 0 {
+        pen.put(role, &info(model, node));
+    }
+}
+
+/// The attempt that an update is starting beside the node's own, which keeps serving meanwhile.
+fn replacement(node: &NodeView) -> Option<&SurgeView> {
+    node.second.as_ref().filter(|second| !second.deleting)
+}
+
+/// The first address in a list such as `http=10.0.0.1:80 admin=10.0.0.1:81`.
+fn first_address(endpoint: &str) -> Option<&str> {
+    endpoint.split(' ').next()?.rsplit('=').next()
+}
+
+/// Shortens the host of an address, but keeps its port.
+fn fit_address(address: &str, width: usize) -> String {
+    let Some((host, port)) = address.rsplit_once(':') else { return address.to_owned() };
+    format!("{}:{port}", text::fit(host, width.saturating_sub(port.len() + 1)))
+}
+
+fn ribbon(pen: &mut Pen<'_>, node: &NodeView, width: usize) {
+    for (letter, illegal) in stage::ribbon(&node.ribbon, width) {
+        let (role, mut bytes) = (legend::role(letter), [0; 4]);
+        let letter: &str = letter.encode_utf8(&mut bytes);
+        if illegal {
+            pen.underlined(Role::Bad, letter);
+        } else {
+            pen.put(role, letter);
+        }
+    }
+    pen.put(Role::Plain, " ");
+}
+
+/// True if the node's stage changed in the last pass.
+fn moved(node: &NodeView) -> bool {
+    let mut letters = node.ribbon.chars().rev();
+    matches!((letters.next(), letters.next()), (Some(last), Some(before)) if last != before)
+}
+
+/// The INFO column: the step in flight, the retry countdown, the hold or the reason.
+fn info(model: &Model, node: &NodeView) -> String {
+    if let Some(second) = replacement(node).filter(|_| node.hold.is_none()) {
+        return format!("replacement {}", stage::word(second.stage));
+    }
+    if let Some(command) = node.pending {
+        return format!("* {}", command.as_str());
+    }
+    if let Some(left) = stage::retry_at(node).and_then(|due| clock::left(due, model.now.wall)) {
+        if node.reason.contains("waiting for the restart budget") {
+            return format!("restart budget: {left}");
+        }
+        return format!("retry {} in {left}", node.failures);
+    }
+    node.hold.map_or_else(|| node.reason.clone(), |code| code.as_str().to_owned())
+}

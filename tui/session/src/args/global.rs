@@ -1,0 +1,76 @@
+//! Flags that every verb accepts.
+
+use std::path::{Path, PathBuf};
+
+use clap::{Args, ValueEnum};
+use tui_text::command_hint::CommandHints;
+
+use super::{inputs::InputFlags, values::Attach};
+use crate::output::style::When;
+
+#[derive(Clone, Debug, Args)]
+#[command(next_help_heading = "Global options")]
+pub struct Global {
+    /// Directory for the run's state, by default under `~/.local/state/levelhead`.
+    #[arg(long, global = true, value_name = "DIR", env = "LEVELHEAD_STATE_DIR")]
+    pub state_dir: Option<PathBuf>,
+    /// Print JSON on stdout, and errors as JSON on stderr.
+    #[arg(long, global = true)]
+    pub json: bool,
+    /// Output format. `json` is the same as --json, and `wide` adds columns to `status`.
+    #[arg(short = 'o', long = "output", global = true, value_name = "FORMAT")]
+    #[arg(default_value = "text")]
+    pub output_format: OutputFormat,
+    /// When to use colour. `auto` honours `NO_COLOR` and `CLICOLOR_FORCE`.
+    #[arg(long, global = true, value_name = "WHEN", default_value = "auto")]
+    pub color: When,
+    #[command(flatten)]
+    pub inputs: InputFlags,
+    #[command(flatten)]
+    pub driver: Attach,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, ValueEnum)]
+pub enum OutputFormat {
+    Text,
+    Wide,
+    Json,
+    /// Only a verb with [`OutputFile`] accepts this.
+    #[value(skip)]
+    File(PathBuf),
+}
+
+// Replaces the global `--output` in a verb that can write to a file. The parser shares one value
+// between both, so they have the same name and type.
+#[derive(Debug, Args)]
+pub struct OutputFile {
+    /// Write to this new file, with mode 0600. `text` and `json` choose a format instead.
+    #[arg(short = 'o', long = "output", value_name = "FILE", value_parser = format_or_file)]
+    #[arg(value_hint = clap::ValueHint::FilePath)]
+    output_format: Option<OutputFormat>,
+}
+
+impl OutputFile {
+    pub fn path(&self) -> Option<&Path> {
+        let Some(OutputFormat::File(path)) = &self.output_format else { return None };
+        Some(path)
+    }
+}
+
+fn format_or_file(text: &str) -> Result<OutputFormat, &'static str> {
+    if text.is_empty() {
+        return Err("expected the name of a new file");
+    }
+    Ok(OutputFormat::from_str(text, false).unwrap_or_else(|_file| OutputFormat::File(text.into())))
+}
+
+impl Global {
+    /// Completes suggested commands with `file` and the flags that select its run.
+    pub fn hints(&self, file: &Path) -> CommandHints {
+        // A pasted command gets the variable from the same shell.
+        let inherited = std::env::var_os("LEVELHEAD_STATE_DIR").map(PathBuf::from);
+        let state_dir = self.state_dir.as_ref().filter(|dir| inherited.as_ref() != Some(dir));
+        let hints = CommandHints::new(file, state_dir.map(PathBuf::as_path));
+        hints.with_inputs(&self.inputs.overlay, &self.inputs.env_file).attached(self.driver.flags())
+    }
+}

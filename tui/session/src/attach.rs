@@ -1,0 +1,84 @@
+//! Provides a driver for the duration of a verb: the running one, or an embedded one.
+
+use std::time::Duration;
+
+use driver_api::{Handle, StopReason};
+use driver_controller::StartMode;
+use driver_runtime::{DriveError, DriverClient, Ended};
+use tokio::task::{JoinError, JoinHandle};
+
+use super::context::Context;
+use crate::output::{
+    exit::{Exit, Failure},
+    print,
+};
+
+/// A client for the driver, and the driver itself if it is embedded.
+pub struct Session {
+    pub link: DriverClient,
+    pub own: OwnDriver,
+}
+
+/// The embedded driver, if there is one.
+pub struct OwnDriver(Option<Running>);
+
+struct Running {
+    handle: Handle,
+    task: JoinHandle<Result<Ended, DriveError>>,
+}
+
+impl Session {
+    /// Connects to the running driver, or starts an embedded one.
+    pub async fn open(
+        context: &Context,
+        begin: StartMode,
+        pace: Duration,
+    ) -> Result<Self, Failure> {
+        if let Some(launcher) = &context.launcher {
+            let link = Box::pin(launcher.connect(context, begin, pace)).await?;
+            return Ok(Self { link, own: OwnDriver(None) });
+        }
+        if let Some(link) = context.attached().await? {
+            return Ok(Self { link, own: OwnDriver(None) });
+        }
+        let driver = context.take(begin, pace)?;
+        let handle = driver.handle();
+        let task = tokio::spawn(driver.run());
+        let link = DriverClient::Embedded(handle.clone());
+        Ok(Self { link, own: OwnDriver(Some(Running { handle, task })) })
+    }
+
+    /// True if the driver is embedded, and so exits with this verb.
+    pub const fn is_own(&self) -> bool {
+        self.own.0.is_some()
+    }
+
+    /// Shuts the embedded driver down gracefully. Any other driver keeps running.
+    pub async fn close(self, reason: StopReason) -> Result<Option<Ended>, Failure> {
+        let Some(own) = self.own.0 else { return Ok(None) };
+        own.handle.stop(reason);
+        let ended = own.task.await.map_err(|error| crashed(&error))?;
+        if let Some(problem) = own.handle.trace_export().and_then(|view| view.problem) {
+            print::note(format!("warning: cannot export traces: {problem}"));
+        }
+        Ok(Some(ended?))
+    }
+}
+
+impl OwnDriver {
+    /// Resolves when the embedded driver exits unexpectedly, and never if there is none.
+    pub async fn failed(&mut self) -> Failure {
+        let Some(own) = &mut self.0 else { return std::future::pending().await };
+        let ended = (&mut own.task).await;
+        self.0 = None;
+        match ended {
+            Ok(Err(error)) => error.into(),
+            Ok(Ok(_)) => Failure::new(Exit::Unavailable, "the driver has stopped"),
+            Err(error) => crashed(&error),
+        }
+    }
+}
+
+fn crashed(error: &JoinError) -> Failure {
+    Failure::new(Exit::Internal, format!("the driver crashed: {error}"))
+}

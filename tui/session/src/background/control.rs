@@ -1,0 +1,109 @@
+//! The named pipe through which commands control a background driver.
+//!
+//! Only a background driver reads the pipe, and opening it for writing fails without a reader. No
+//! process ID is stored, so a request can never reach another driver or an unrelated process.
+
+use std::{
+    fs::{self, File},
+    io::{self, Write as _},
+    os::unix::fs::FileTypeExt as _,
+    path::PathBuf,
+    time::Duration,
+};
+
+use checkpoint::local::paths::StatePaths;
+use rustix::fs::{CWD, Mode, OFlags};
+use tokio::{io::AsyncReadExt as _, net::unix::pipe, time::Instant};
+
+use crate::{
+    context::Context,
+    output::exit::{Exit, Failure},
+};
+
+/// Well above the time that a graceful shutdown takes.
+const STOP_TIMEOUT: Duration = Duration::from_secs(15);
+const POLL_PERIOD: Duration = Duration::from_millis(10);
+
+/// A request to a background driver. Each is one byte.
+#[derive(Clone, Copy, PartialEq, Eq)]
+#[repr(u8)]
+pub enum Request {
+    Stop = b's',
+    /// Stop once the run has converged without nodes. A later `up` cancels this.
+    StopWhenDown = b'd',
+    /// Outlive the `up --logs` that started the driver.
+    Stay = b'k',
+}
+
+fn path(paths: &StatePaths) -> PathBuf {
+    paths.dir().join("background.fifo")
+}
+
+/// The driver's end of the pipe.
+pub struct Requests(pipe::Receiver);
+
+impl Requests {
+    /// Creates a new pipe. The caller must hold the run's lock, or a [claim](super::claim).
+    pub fn listen(paths: &StatePaths) -> io::Result<Self> {
+        let path = path(paths);
+        // If the old pipe is still there, creating the new one reports it.
+        drop(fs::remove_file(&path));
+        rustix::fs::mkfifoat(CWD, &path, Mode::RUSR | Mode::WUSR)?;
+        pipe::OpenOptions::new().read_write(true).open_receiver(path).map(Self)
+    }
+
+    /// Reads one byte. It is cancel safe.
+    pub async fn next(&mut self) -> Option<Request> {
+        let Ok(byte) = self.0.read_u8().await else { return std::future::pending().await };
+        let all = [Request::Stop, Request::StopWhenDown, Request::Stay];
+        all.into_iter().find(|request| *request as u8 == byte)
+    }
+}
+
+/// A command's end of the pipe.
+pub struct BackgroundDriver(File);
+
+impl BackgroundDriver {
+    /// Returns `None` if the run has no background driver.
+    pub fn find(paths: &StatePaths) -> Option<Self> {
+        let flags = OFlags::WRONLY | OFlags::NONBLOCK | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+        let file = File::from(rustix::fs::open(path(paths), flags, Mode::empty()).ok()?);
+        file.metadata().ok()?.file_type().is_fifo().then_some(Self(file))
+    }
+
+    /// Returns false if the driver has exited.
+    pub fn send(&self, request: Request) -> bool {
+        self.write(request as u8)
+    }
+
+    fn write(&self, byte: u8) -> bool {
+        !(&self.0).write(&[byte]).is_err_and(|error| error.kind() == io::ErrorKind::BrokenPipe)
+    }
+
+    /// Sends `request`, and waits until the driver has exited.
+    pub async fn stop(&self, request: Request) -> Result<(), Failure> {
+        let deadline = Instant::now() + STOP_TIMEOUT;
+        self.send(request);
+        // The driver ignores a zero.
+        while self.write(0) {
+            if Instant::now() >= deadline {
+                let text = "the background driver was asked to stop, but is still running";
+                return Err(Failure::new(Exit::TimedOut, text).hint("levelhead status"));
+            }
+            tokio::time::sleep(POLL_PERIOD).await;
+        }
+        Ok(())
+    }
+}
+
+pub const STOP_HINT: &str =
+    "stop it where it was started: with Ctrl-C in its terminal, or with systemctl";
+
+/// The refusal to replace or stop a driver that is not a background driver.
+pub async fn other_driver(context: &Context) -> Failure {
+    let view = context.query_driver(async |link| link.view(None).await).await;
+    let pid = view.ok().flatten().and_then(|view| Some(view.ok()?.driver.as_ref()?.pid));
+    let pid = pid.map_or_else(String::new, |pid| format!(" (process {pid})"));
+    let text = format!("the run's driver{pid} is not a background driver; nothing was changed");
+    Failure::new(Exit::Refused, text).hint(STOP_HINT)
+}

@@ -1,0 +1,160 @@
+//! Starts a driver as a separate process, in place of an embedded one.
+//!
+//! The driver's stdin is a pipe from this process. When it closes, the driver exits unless a plan
+//! was confirmed, so a failed or killed `up -d` leaves nothing behind. The driver closes its stdout
+//! once it has decided.
+
+use std::{
+    io,
+    process::Stdio,
+    sync::{Mutex, PoisonError},
+    time::Duration,
+};
+
+use driver_config::absolute_path;
+use driver_controller::StartMode;
+use driver_runtime::DriverClient;
+use serde_json::Value;
+use tokio::process::{Child, Command};
+
+use crate::{
+    context::Context,
+    driver_gone::{DRIVERS_TRIED, is_gone},
+    output::exit::{Exit, Failure},
+};
+
+const POLL_PERIOD: Duration = Duration::from_millis(10);
+/// Well above the time that a graceful shutdown takes.
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// Starts background drivers for one command.
+pub struct Launcher {
+    /// True if the driver exits with this command.
+    is_tied: bool,
+    started: Mutex<Option<Child>>,
+}
+
+impl Launcher {
+    pub const fn new(is_tied: bool) -> Self {
+        Self { is_tied, started: Mutex::new(None) }
+    }
+
+    /// Connects to the run's driver, and starts one if there is none. The run's lock decides
+    /// between commands that do so at the same time.
+    pub async fn connect(
+        &self,
+        context: &Context,
+        begin: StartMode,
+        pace: Duration,
+    ) -> Result<DriverClient, Failure> {
+        let failed = |error| Failure::internal("cannot start the background driver", &error);
+        let mut tries = 0;
+        loop {
+            if let Some(link) = context.attached().await? {
+                return Ok(link);
+            }
+            tries += 1;
+            let mut child =
+                self.command(context, begin, pace).and_then(|mut it| it.spawn()).map_err(failed)?;
+            while child.try_wait().map_err(failed)?.is_none() {
+                if let Some(link) = context.attached().await? {
+                    *self.started.lock().unwrap_or_else(PoisonError::into_inner) = Some(child);
+                    return Ok(link);
+                }
+                tokio::time::sleep(POLL_PERIOD).await;
+            }
+            let output = child.wait_with_output().await.map_err(failed)?;
+            let failure = reported(&output);
+            // A refusal usually means that another command took the lock first.
+            if failure.exit != Exit::Refused || tries == DRIVERS_TRIED {
+                return Err(failure);
+            }
+        }
+    }
+
+    /// Like [`Self::connect`], but waits out the temporary driver of another command. Also returns
+    /// the driver's process ID.
+    pub async fn connect_lasting(
+        &self,
+        context: &Context,
+        pace: Duration,
+    ) -> Result<(DriverClient, u32), Failure> {
+        loop {
+            let link = self.connect(context, StartMode::Driving, pace).await?;
+            match link.view(None).await {
+                // A temporary driver does not watch the file.
+                Ok(view) if view.file.is_some() => {
+                    return Ok((link, view.driver.as_ref().map_or(0, |driver| driver.pid)));
+                }
+                Err(error) if !is_gone(&error) => return Err(error.into()),
+                Ok(_) | Err(_) => tokio::time::sleep(POLL_PERIOD * 10).await,
+            }
+        }
+    }
+
+    /// Lets go of the driver that this command started, and waits until it exits or stays.
+    pub async fn release(&self) {
+        let child = self.started.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let Some(mut child) = child else { return };
+        drop(child.stdin.take());
+        if let Some(mut stdout) = child.stdout.take() {
+            let mut sink = tokio::io::sink();
+            let closed = tokio::io::copy(&mut stdout, &mut sink);
+            drop(tokio::time::timeout(RELEASE_TIMEOUT, closed).await);
+        }
+    }
+
+    /// Starts a driver of a run in etcd, waits until it leads or stands by, and returns its pid.
+    pub async fn start_candidate(&self, context: &Context, pace: Duration) -> Result<u32, Failure> {
+        let failed = |error| Failure::internal("cannot start the background driver", &error);
+        let mut command = self.command(context, StartMode::Driving, pace).map_err(failed)?;
+        let mut child = command.arg("--may-stand-by").spawn().map_err(failed)?;
+        let mut ready = Vec::new();
+        if let Some(mut stdout) = child.stdout.take() {
+            tokio::io::copy(&mut stdout, &mut ready).await.map_err(failed)?;
+        }
+        if ready.is_empty() {
+            return Err(reported(&child.wait_with_output().await.map_err(failed)?));
+        }
+        Ok(child.id().unwrap_or_default())
+    }
+
+    fn command(&self, context: &Context, begin: StartMode, pace: Duration) -> io::Result<Command> {
+        let mut command = Command::new(std::env::current_exe()?);
+        command.arg("driver").arg(absolute_path(&context.file));
+        command.args(["--json", "--launched"]);
+        command.args((begin == StartMode::Waiting).then_some("--await-plan"));
+        command.args(self.is_tied.then_some("--tied"));
+        if !pace.is_zero() {
+            command.arg(format!("--pace={}ms", pace.as_millis()));
+        }
+        // The UUID of a new run depends on whether the directory was given.
+        if let Some(dir) = &context.global.state_dir {
+            command.arg("--state-dir").arg(absolute_path(dir));
+        }
+        let inputs = &context.config.inputs;
+        for (flag, files) in [("--overlay", &inputs.overlays), ("--env-file", &inputs.env_files)] {
+            for file in files {
+                command.arg(flag).arg(file);
+            }
+        }
+        command.env_remove("NOTIFY_SOCKET");
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        Ok(command)
+    }
+}
+
+/// The failure that a driver printed as JSON before it exited.
+fn reported(output: &std::process::Output) -> Failure {
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    let last = stderr.lines().last().unwrap_or_default();
+    let json: Value = serde_json::from_str(last).unwrap_or_default();
+    let field = |name: &str| Some(json.get("error")?.get(name)?.as_str()?.to_owned());
+    let known = [Exit::Usage, Exit::Invalid, Exit::Journal, Exit::Unavailable, Exit::Refused];
+    let exit = known.into_iter().find(|exit| output.status.code() == Some(*exit as i32));
+    let why = field("message").unwrap_or_else(|| format!("{} {last}", output.status));
+    let text = format!("the background driver did not start: {}", why.trim_end());
+    // The driver has already completed its own hint, which must not be done twice.
+    let failure = Failure::new(exit.unwrap_or(Exit::Internal), text);
+    failure.hint("`levelhead driver` runs it in the foreground, and shows the whole error")
+}

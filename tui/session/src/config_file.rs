@@ -1,0 +1,389 @@
+//! Loads the cluster file together with what its run remembers: its UUID, overlays, env files and
+//! variables.
+
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+};
+
+use checkpoint::{
+    etcd::{self, Location},
+    local::paths::StatePaths,
+};
+use driver_config::{
+    AgentListenConfig, ConfigError, Confirm, Inputs, Loaded, ProviderRegistry, Resolved, Source,
+};
+use driver_runtime::Offline;
+use reconciler_core::{
+    desired::ClusterShape,
+    id::{RunName, Uuid},
+    limits,
+};
+use tui_text::command_hint::{CommandHints, quoted};
+
+use super::{
+    absolute_path::absolute,
+    known_runs::{KnownRun, new_uuid},
+    store,
+};
+use crate::{
+    args::{global::Global, inputs::ResetFlags},
+    output::exit::{Exit, Failure, chain},
+};
+
+/// The reason that a verb reads the file.
+#[derive(Clone, Copy)]
+pub enum Purpose {
+    /// To plan or apply it. Variables come from the environment.
+    Apply(ResetFlags),
+    /// To work on the run as it is. Variables are those of the last `up`.
+    Manage,
+}
+
+/// A cluster file and its run.
+pub struct ConfigFile {
+    /// The absolute path, with links unresolved.
+    path: PathBuf,
+    purpose: Purpose,
+    /// The text, if it could be read.
+    pub source: Option<Source>,
+    /// The inputs to load it with.
+    pub inputs: Inputs,
+    /// The run's name and UUID. An invalid or missing file may still have them.
+    pub identity: Option<(RunName, Uuid)>,
+    /// The run, if it has been applied and its state is on this machine.
+    applied: Option<KnownRun>,
+    /// The content, once it has been loaded.
+    pub resolved: Option<Resolved>,
+    /// The reason that the copy of a journal in etcd could not be updated.
+    pub stale: Option<Failure>,
+}
+
+impl ConfigFile {
+    /// Finds the run of `file` and its inputs. Creates nothing.
+    pub fn locate(global: &Global, file: &Path, purpose: Purpose) -> Self {
+        let (path, source) = (driver_config::absolute_path(file), driver_config::read(file).ok());
+        let state_dir = global.state_dir.as_deref().map(driver_config::absolute_path);
+        let mut inputs = global.inputs.given();
+        let in_file = |inputs: &Inputs| driver_config::identify_with(source.as_ref()?, inputs);
+        let (declared, is_remote) = (in_file(&inputs), global.driver.attach.is_some());
+        let applied = if is_remote {
+            None
+        } else {
+            find_applied(declared.as_ref(), &path, state_dir.as_deref())
+        };
+        if let Some(applied) = &applied {
+            let origin = applied.shape.origin();
+            let last = if matches!(etcd::location(&applied.dir), Ok(Location::Etcd(_))) {
+                Inputs::of_applied_elsewhere(origin, &path)
+            } else {
+                Inputs::of_applied(&origin.inputs)
+            };
+            reuse(&mut inputs, last, purpose);
+        }
+        let journaled = applied.as_ref().map(|it| (it.shape.run.clone(), it.shape.uuid));
+        let identity = match in_file(&inputs).or(declared) {
+            Some((run, Some(uuid))) => Some((run, uuid)),
+            // Only the remote driver knows the UUID, and it accepts this one for its run's name.
+            Some((run, None)) if is_remote => Some((run, Uuid::from_bytes([0; 16]))),
+            Some((run, None)) => journaled.or_else(|| {
+                let uuid = new_uuid(&run, &path, state_dir.as_deref());
+                Some((run, uuid))
+            }),
+            None => journaled,
+        };
+        if in_file(&inputs).is_none_or(|(_, uuid)| uuid.is_none()) {
+            // Without any identity the file is invalid, but a missing UUID is not among its errors.
+            inputs.uuid = Some(identity.as_ref().map_or(Uuid::from_bytes([0; 16]), |it| it.1));
+        }
+        Self { path, purpose, source, inputs, identity, applied, resolved: None, stale: None }
+    }
+
+    /// Validates the file, which the user named `file`.
+    pub fn load(
+        &mut self,
+        file: &Path,
+        catalogue: &ProviderRegistry,
+    ) -> Result<&Resolved, Failure> {
+        let resolved = self.resolve(file, catalogue)?;
+        self.check_name(&resolved.loaded.shape)?;
+        Ok(self.resolved.insert(resolved))
+    }
+
+    /// Like [`Self::load`], and updates the copy of a journal that is in etcd.
+    pub(super) fn load_current(
+        &mut self,
+        global: &Global,
+        file: &Path,
+        catalogue: &ProviderRegistry,
+    ) -> Result<Loaded, Failure> {
+        let resolved = self.load(file, catalogue)?;
+        let loaded = resolved.loaded.clone();
+        if resolved.store.kind != driver_config::StoreKind::Etcd || global.driver.attach.is_some() {
+            return Ok(loaded);
+        }
+        match store::catch_up(resolved, &state_paths(global, &loaded.shape)?) {
+            Ok(false) => {}
+            // The last `up` may have had other inputs than the old copy says.
+            Ok(true) => {
+                *self = Self::locate(global, file, self.purpose);
+                return Ok(self.load(file, catalogue)?.loaded.clone());
+            }
+            Err(failure) => self.stale = Some(failure),
+        }
+        Ok(loaded)
+    }
+
+    /// Like [`Self::load`], but keeps nothing.
+    pub fn resolve(
+        &self,
+        file: &Path,
+        catalogue: &ProviderRegistry,
+    ) -> Result<Resolved, ConfigError> {
+        let source = self.source.clone().map_or_else(|| driver_config::read(file), Ok)?;
+        let result = driver_config::resolve(&source, &self.inputs, catalogue);
+        if result.is_ok() || self.applied.is_none() || !matches!(self.purpose, Purpose::Manage) {
+            return result;
+        }
+        // The file may have gained a variable since the last `up`, or lost an env file. Neither
+        // must prevent `down`.
+        let mut inputs = self.inputs.clone();
+        inputs.variables = Inputs::from_environment().variables;
+        inputs.variables.extend(self.inputs.variables.clone());
+        inputs.env_files.retain(|file| file.exists());
+        driver_config::resolve(&source, &inputs, catalogue).or(result)
+    }
+
+    /// Refuses to give the UUID of a run to a file that names another run.
+    fn check_name(&self, file: &ClusterShape) -> Result<(), Failure> {
+        let by_path = self.applied.as_ref().filter(|_| self.inputs.uuid.is_some());
+        let Some(other) = by_path.filter(|it| it.shape.run != file.run) else { return Ok(()) };
+        let (dir, run) = (other.dir.display(), &other.shape.run);
+        let text =
+            format!("{dir} belongs to the run `{run}`, but the file declares `{}`", file.run);
+        let hint = format!(
+            "set `run = \"{run}\"` again; or, for a separate run, pass its --overlay and use \
+             another --state-dir or none"
+        );
+        Err(Failure::new(Exit::Journal, text).hint(hint))
+    }
+
+    /// True if the verb plans or applies the file.
+    pub(super) const fn is_being_applied(&self) -> bool {
+        matches!(self.purpose, Purpose::Apply(_))
+    }
+
+    /// The live shape as the journal had it when the verb started.
+    pub fn applied(&self) -> Option<&ClusterShape> {
+        self.applied.as_ref().map(|known| known.shape.as_ref())
+    }
+
+    /// True if the run has nodes to keep, and this content was the last to be applied.
+    pub fn is_applied(&self) -> bool {
+        self.applied.as_ref().zip(self.resolved.as_ref()).is_some_and(|(run, file)| {
+            run.file_digest.as_ref() == Some(&file.loaded.digest)
+                && run.shape.counts().values().any(|count| *count > 0)
+        })
+    }
+
+    /// The shape that applies the file, if it is valid.
+    pub fn shape_to_apply(&self) -> Option<ClusterShape> {
+        let shape = self.resolved.as_ref()?.shape_to_apply(&self.inputs);
+        let mut origin = shape.origin().clone();
+        if let Purpose::Apply(flags) = self.purpose {
+            origin.options.merge &= !flags.reset;
+            origin.options.reset_inputs = flags.reset_inputs;
+        }
+        Some(shape.with_origin(origin))
+    }
+
+    /// `hints` with everything that a repeated `plan`, `apply` or `up` needs.
+    pub fn complete(&self, hints: CommandHints) -> CommandHints {
+        let flags = match self.purpose {
+            Purpose::Apply(flags) => flags,
+            Purpose::Manage => ResetFlags::default(),
+        };
+        let flags = [(flags.reset, " --reset"), (flags.reset_inputs, " --reset-inputs")];
+        let flags = flags.into_iter().filter_map(|(is_set, flag)| is_set.then_some(flag));
+        // A credential is recorded as a marker, which differs from its value in the environment.
+        let is_plain = |(name, value): &(&String, &String)| {
+            std::env::var(name).is_ok_and(|given| given == **value)
+        };
+        let variables = self.resolved.iter().flat_map(|resolved| &resolved.variables);
+        hints.applying(variables.filter(is_plain), flags.collect())
+    }
+
+    /// The hints for a verb that has failed. `reset` is given if it plans or applies the file.
+    pub fn hints_after_failure(
+        global: &Global,
+        catalogue: &ProviderRegistry,
+        file: &Path,
+        reset: Option<ResetFlags>,
+    ) -> CommandHints {
+        let Some(reset) = reset else { return global.hints(file) };
+        let mut config = Self::locate(global, file, Purpose::Apply(reset));
+        config.resolved = config.resolve(file, catalogue).ok();
+        config.complete(global.hints(file))
+    }
+
+    /// The variables that the file would take from the environment if they were not overridden by
+    /// those of the last `up`.
+    pub(crate) fn ignored_variables(&self, catalogue: &ProviderRegistry) -> Vec<String> {
+        let mut inputs = self.inputs.clone();
+        inputs.variables.extend(Inputs::from_environment().variables);
+        let resolve = |source| driver_config::resolve(source, &inputs, catalogue).ok();
+        let used = self.source.as_ref().filter(|_| self.applied.is_some()).and_then(resolve);
+        let used = used.into_iter().flat_map(|resolved| resolved.variables);
+        let ignored = used.filter(|(name, value)| self.inputs.variables.get(name) != Some(value));
+        ignored.map(|(name, _)| name).collect()
+    }
+
+    /// One line for each problem that leaves the file valid.
+    pub fn warnings(&self) -> Vec<String> {
+        let all = self.resolved.as_ref().map_or(&[][..], |resolved| &resolved.warnings);
+        let more = all.len().saturating_sub(driver_config::SHOWN_MAX);
+        let shown = all.iter().take(driver_config::SHOWN_MAX).map(|it| format!("warning: {it}"));
+        shown.chain((more > 0).then(|| format!("and {more} more warnings"))).collect()
+    }
+
+    /// Says which overlays and env files are those of the last `up`, if any are.
+    pub fn reused_inputs_note(&self, global: &Global) -> Option<String> {
+        reused_note(global, &self.inputs)
+    }
+
+    /// Tells the user about runs that the file has left behind, and about what `up` carries over.
+    pub fn notes(&self, global: &Global) -> Vec<String> {
+        let mut notes = Vec::new();
+        if let Purpose::Apply(_) = self.purpose {
+            notes.extend(self.warnings());
+        }
+        if let (Some((run, _)), Some(_)) = (&self.identity, self.inputs.uuid)
+            && global.state_dir.is_none()
+            && global.driver.attach.is_none()
+        {
+            // Runs of other names matter only until this one exists, and an overlay is meant to add one.
+            let is_expected = self.applied.is_some() || !self.inputs.overlays.is_empty();
+            let others = KnownRun::all(is_expected.then_some(run));
+            notes.extend(others.iter().filter_map(|other| other.warning(&self.path, run)));
+        }
+        if let (Purpose::Apply(_), Some(live), Some(file)) =
+            (self.purpose, self.applied(), self.shape_to_apply())
+        {
+            notes.extend(reused_note(global, &self.inputs));
+            notes.extend(unset_note(live, &self.inputs));
+            notes.extend(kept_edits_note(live, &file));
+        }
+        notes
+    }
+}
+
+/// The state directory of the run of `shape`.
+pub(super) fn state_paths(global: &Global, shape: &ClusterShape) -> Result<StatePaths, Failure> {
+    match &global.state_dir {
+        Some(dir) => Ok(StatePaths::new(absolute(dir)?)),
+        None => StatePaths::of_run(&shape.run, shape.uuid).map_err(|error| {
+            Failure::new(Exit::Journal, chain(&error))
+                .hint("choose a state directory with --state-dir DIR")
+        }),
+    }
+}
+
+/// The run that a file was applied to. `declared` is the identity in the file.
+fn find_applied(
+    declared: Option<&(RunName, Option<Uuid>)>,
+    file: &Path,
+    state_dir: Option<&Path>,
+) -> Option<KnownRun> {
+    let is_by_path = |known: &KnownRun| known.shape.origin().found_by_path;
+    match (state_dir, declared) {
+        (Some(dir), _) => KnownRun::read(dir).filter(|known| {
+            let is_declared =
+                |(_, uuid): &(_, Option<Uuid>)| uuid.is_none_or(|uuid| uuid == known.shape.uuid);
+            declared.is_some_and(is_declared) || is_by_path(known)
+        }),
+        (None, Some((run, Some(uuid)))) => {
+            KnownRun::read(StatePaths::of_run(run, *uuid).ok()?.dir())
+        }
+        (None, Some((run, None))) => {
+            KnownRun::all(Some(run)).into_iter().find(|known| known.is_from(file))
+        }
+        // The file is gone or has lost its name, so only its path can identify the run.
+        (None, None) => {
+            let all = KnownRun::all(None).into_iter();
+            let mut found = all.filter(|known| is_by_path(known) && known.is_from(file));
+            found.next().filter(|_| found.next().is_none())
+        }
+    }
+}
+
+/// Completes `inputs` with those that the run was `last` applied with.
+fn reuse(inputs: &mut Inputs, last: Inputs, purpose: Purpose) {
+    match purpose {
+        Purpose::Apply(flags) if flags.reset_inputs => return,
+        Purpose::Apply(_) => {}
+        Purpose::Manage => inputs.variables = last.variables,
+    }
+    if inputs.overlays.is_empty() {
+        inputs.overlays = last.overlays;
+    }
+    if inputs.env_files.is_empty() {
+        inputs.env_files = last.env_files;
+    }
+}
+
+fn reused_note(global: &Global, inputs: &Inputs) -> Option<String> {
+    let kinds = [
+        ("--overlay", &global.inputs.overlay, &inputs.overlays),
+        ("--env-file", &global.inputs.env_file, &inputs.env_files),
+    ];
+    let reused = kinds.into_iter().filter(|(_, given, _)| given.is_empty());
+    let flags = reused.flat_map(|(flag, _, files)| {
+        files.iter().map(move |file| format!("{flag} {}", quoted(file)))
+    });
+    let flags = flags.collect::<Vec<_>>().join(" ");
+    (!flags.is_empty())
+        .then(|| format!("note: using {flags} from the last `up`; --reset-inputs drops that"))
+}
+
+fn unset_note(live: &ClusterShape, inputs: &Inputs) -> Option<String> {
+    let before = live.origin().inputs.variables.keys();
+    let unset = before.filter(|name| !inputs.variables.contains_key(*name));
+    let names = unset.map(String::as_str).collect::<Vec<_>>().join(", ");
+    (!names.is_empty())
+        .then(|| format!("warning: set in the environment of the last `up`, but not now: {names}"))
+}
+
+fn kept_edits_note(live: &ClusterShape, file: &ClusterShape) -> Option<String> {
+    let merged = file.with_live_edits_of(&live.without_expiry());
+    let counts = driver_config::differs(&file.counts(), &merged.counts()).into_iter();
+    let counts = counts.map(|(group, _, live)| format!("{group} scaled to {live}"));
+    let offs = driver_config::differs(&file.offs(), &merged.offs()).into_iter();
+    let offs = offs.map(|(group, _, live)| format!("{live} of {group} stopped"));
+    let edits = counts.chain(offs).collect::<Vec<_>>().join(", ");
+    (!edits.is_empty()).then(|| format!("note: keeping live edits ({edits}); --reset undoes them"))
+}
+
+/// An empty configuration that replaces a file that could not be loaded.
+pub(super) fn placeholder(file: &Path, (run, uuid): (RunName, Uuid)) -> Loaded {
+    Loaded {
+        path: file.to_owned(),
+        digest: String::new(),
+        shape: ClusterShape::empty(run, uuid),
+        providers: BTreeMap::new(),
+        agents: AgentListenConfig::default(),
+        confirm: Confirm::Manual,
+        parallelism: limits::PARALLELISM_DEFAULT,
+    }
+}
+
+/// A dummy identity for a remote run. The remote driver knows the real one.
+pub(super) fn remote_identity() -> (RunName, Uuid) {
+    ("elsewhere".parse().expect("the literal is a valid run name"), Uuid::from_bytes([0; 16]))
+}
+
+/// The run in `--state-dir`, if a driver is running there.
+pub(super) fn identity_from_journal(global: &Global) -> Option<(RunName, Uuid)> {
+    let paths = StatePaths::new(absolute(global.state_dir.as_deref()?).ok()?);
+    let is_driven = Offline::is_driven(&paths).ok()?;
+    is_driven.then(|| Offline::open(&paths).ok()?.identity())?
+}

@@ -1,0 +1,395 @@
+//! The inputs of a verb: the cluster file, the state directory and access to the driver.
+
+use std::{
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use checkpoint::{
+    etcd::Cluster,
+    local::{network_filesystem, paths::StatePaths},
+    read_journal,
+    store::OpenError,
+};
+use driver_api::{CallError, Client};
+use driver_config::{Loaded, ProviderRegistry};
+use driver_controller::{Options, StartMode, system_clock};
+use driver_protocol::Edit;
+use driver_runtime::{Driver, DriverClient, Offline, start, start_leading};
+use executor_plugin::secret::Secrets;
+use reconciler_core::id::ProviderName;
+use tokio::time::Instant;
+use tui_text::command_hint::CommandHints;
+
+use super::{
+    background::launcher::Launcher,
+    config_file::{
+        ConfigFile, Purpose, identity_from_journal, placeholder, remote_identity, state_paths,
+    },
+    driver_gone::{DRIVERS_TRIED, is_gone},
+    logging, ping,
+    remote::{self, Remote},
+    store,
+};
+use crate::{
+    args::global::Global,
+    output::{
+        exit::{Exit, Failure},
+        print,
+    },
+};
+
+/// How long a driver may hold the lock without accepting connections. Well above the time that a
+/// graceful shutdown takes.
+const SHUTDOWN_GRACE: Duration = Duration::from_secs(15);
+/// Interval between connection attempts.
+const ATTACH_PERIOD: Duration = Duration::from_millis(25);
+
+pub struct Context {
+    pub global: Global,
+    pub catalogue: ProviderRegistry,
+    pub file: PathBuf,
+    pub loaded: Loaded,
+    /// The inputs of the file, and the run as it was last applied.
+    pub config: Box<ConfigFile>,
+    pub paths: StatePaths,
+    /// Completes suggested commands with the user's file, state directory and driver flags.
+    pub hints: CommandHints,
+    /// The driver given with `--attach`.
+    pub remote: Option<Remote>,
+    /// If set, it starts the driver that the verb needs, and none is embedded.
+    pub launcher: Option<Box<Launcher>>,
+}
+
+impl Context {
+    /// Loads the file as it was last applied, and locates the run's state.
+    pub fn open(
+        global: &Global,
+        catalogue: &ProviderRegistry,
+        file: &Path,
+    ) -> Result<Self, Failure> {
+        Self::open_for(global, catalogue, file, Purpose::Manage)
+    }
+
+    /// Like [`Self::open`], for any purpose.
+    pub fn open_for(
+        global: &Global,
+        catalogue: &ProviderRegistry,
+        file: &Path,
+        purpose: Purpose,
+    ) -> Result<Self, Failure> {
+        let mut config = ConfigFile::locate(global, file, purpose);
+        let loaded = read(global, catalogue, file, &mut config)?;
+        Self::with(global, catalogue, file, (config, loaded))
+    }
+
+    /// Like [`Self::open`], for verbs that only read. An invalid file is tolerated if it still
+    /// identifies the run. A missing one is tolerated if the run is found by its path, or while a
+    /// driver runs on the given `--state-dir`.
+    pub fn open_lenient(
+        global: &Global,
+        catalogue: &ProviderRegistry,
+        file: &Path,
+    ) -> Result<Self, Failure> {
+        let mut config = ConfigFile::locate(global, file, Purpose::Manage);
+        let failure = match read(global, catalogue, file, &mut config) {
+            Ok(loaded) => return Self::with(global, catalogue, file, (config, loaded)),
+            Err(failure) if failure.exit == Exit::Journal => return Err(failure),
+            Err(failure) => failure,
+        };
+        let Some(identity) = config.identity.clone().or_else(|| identity_from_journal(global))
+        else {
+            return Err(failure);
+        };
+        let what = if file.exists() { "is not valid" } else { "does not exist" };
+        print::note(format!("warning: {} {what}; showing the run without it", file.display()));
+        Self::with(global, catalogue, file, (config, placeholder(file, identity)))
+    }
+
+    /// Opens a run whose file was refused with `failure`, using only the file's providers. Returns
+    /// `failure` if the run is unknown, or if no driver runs and a provider in use is unreadable.
+    pub fn open_salvaged(
+        global: &Global,
+        catalogue: &ProviderRegistry,
+        file: &Path,
+        failure: Failure,
+    ) -> Result<Self, Failure> {
+        let config = ConfigFile::locate(global, file, Purpose::Manage);
+        let is_known = config.applied().is_some() || global.driver.attach.is_some();
+        let (Some(source), Some(identity), true) =
+            (&config.source, config.identity.clone(), is_known && failure.exit == Exit::Invalid)
+        else {
+            return Err(failure);
+        };
+        let providers = config
+            .applied()
+            .and_then(|live| driver_config::providers_for(live, source, &config.inputs, catalogue));
+        let is_complete = providers.is_some();
+        let loaded =
+            Loaded { providers: providers.unwrap_or_default(), ..placeholder(file, identity) };
+        let context = Self::with(global, catalogue, file, (config, loaded))?;
+        if !is_complete && !context.is_driven()? {
+            let hint = "fix the file and try again: its providers are needed to reach the nodes";
+            return Err(failure.hint(hint));
+        }
+        let shown = file.display();
+        print::note(format!("warning: {shown} is not valid; using the run as it was last applied"));
+        Ok(context)
+    }
+
+    fn with(
+        global: &Global,
+        catalogue: &ProviderRegistry,
+        file: &Path,
+        (config, loaded): (ConfigFile, Loaded),
+    ) -> Result<Self, Failure> {
+        config.notes(global).iter().for_each(print::note);
+        let paths = state_paths(global, &loaded.shape)?;
+        let mut context = Self {
+            global: global.clone(),
+            catalogue: catalogue.clone(),
+            file: file.to_owned(),
+            loaded,
+            paths,
+            hints: config.complete(global.hints(file)),
+            config: Box::new(config),
+            remote: remote::from_flags(&global.driver)?,
+            launcher: None,
+        };
+        if let Err(failure) = context.refresh_shared() {
+            context.config.stale = Some(failure);
+        }
+        Ok(context)
+    }
+
+    /// The complete command line for `words`, a verb with its arguments.
+    pub fn command(&self, words: &str) -> String {
+        self.hints.command(words)
+    }
+
+    /// The command that starts a background driver. It is `up -d`, unless that could undo live
+    /// edits or lose the variables of the last `up`.
+    pub fn supervise_command(&self) -> String {
+        let file = &self.loaded.shape;
+        let is_as_declared = self.config.applied().is_none_or(|live| {
+            let has_variables = !live.origin().inputs.variables.is_empty();
+            !has_variables && live.counts() == file.counts() && live.offs() == file.offs()
+        });
+        self.command(if is_as_declared { "up -d" } else { "driver -d" })
+    }
+
+    /// The edit that makes the file's content the desired shape.
+    ///
+    /// # Errors
+    ///
+    /// Fails if there is no file, which is possible with `--attach`.
+    pub fn file_edit(&self) -> Result<Edit, Failure> {
+        let Some(shape) = self.config.shape_to_apply() else {
+            let text = format!("there is no {} to apply", self.file.display());
+            let hint = "name the file, or change counts with `levelhead scale GROUP=N`";
+            return Err(Failure::new(Exit::Invalid, text).hint(hint));
+        };
+        Ok(Edit::File { shape: Box::new(shape), digest: self.loaded.digest.clone() })
+    }
+
+    /// Describes a wait for `thing`, which needs a first inspection of every provider.
+    pub fn waiting_for(&self, thing: &str) -> String {
+        let names: Vec<&str> = self.loaded.providers.keys().map(ProviderName::as_str).collect();
+        let first = format!(" (providers to inspect first: {})", names.join(", "));
+        format!("{thing}{}", if names.is_empty() { "" } else { &first })
+    }
+
+    /// The directory against which relative paths in the file are resolved.
+    pub fn base_dir(&self) -> PathBuf {
+        let dir = self.file.parent().filter(|dir| !dir.as_os_str().is_empty());
+        dir.unwrap_or(Path::new(".")).to_owned()
+    }
+
+    /// The options for a driver of this run.
+    pub fn options(&self, begin: StartMode, pace: Duration) -> Options {
+        Options {
+            paths: self.paths.clone(),
+            run: self.loaded.shape.run.clone(),
+            uuid: self.loaded.shape.uuid,
+            providers: self.providers(),
+            catalogue: self.catalogue.clone(),
+            base_dir: self.base_dir(),
+            secrets: Secrets::new(self.base_dir()),
+            parallelism: self.loaded.parallelism,
+            pace,
+            agents: Some(self.loaded.agents.clone()),
+            follow: None,
+            begin,
+            clock: system_clock(),
+        }
+    }
+
+    /// Locks the run and creates a driver that supervises it and reloads its file.
+    pub fn supervisor(&self, pace: Duration) -> Result<Driver, Failure> {
+        Ok(self.watching(self.take(StartMode::Driving, pace)?))
+    }
+
+    /// Makes `driver` reload the run's file.
+    pub fn watching(&self, driver: Driver) -> Driver {
+        let ignored = self.config.ignored_variables(&self.catalogue).join(", ");
+        if !ignored.is_empty() {
+            tracing::warn!(
+                "using the variables of the last `up`, not those of this environment ({ignored}); \
+                 run `levelhead up` to change them"
+            );
+        }
+        driver.watching(self.file.clone(), self.config.inputs.clone())
+    }
+
+    /// Starts logging to the state directory, unless the driver is remote.
+    pub fn log(&self) -> Result<Option<logging::Guard>, Failure> {
+        // Logging starts once per process, but a command may make several changes.
+        if self.remote.is_some() || tracing::dispatcher::has_been_set() {
+            return Ok(None);
+        }
+        self.filesystem_warning().into_iter().for_each(print::note);
+        logging::start(&self.paths, &self.loaded.shape, None).map(Some)
+    }
+
+    /// A warning, if the state directory is on a network file system.
+    pub fn filesystem_warning(&self) -> Option<String> {
+        let (dir, kind) = (self.paths.dir(), network_filesystem(self.paths.dir())?);
+        Some(format!(
+            "warning: {} is on {kind}; using it from two hosts at once corrupts the journal, so prefer a local --state-dir",
+            dir.display()
+        ))
+    }
+
+    /// True if a driver holds the run's lock, or `--attach` was given.
+    pub fn is_driven(&self) -> Result<bool, Failure> {
+        Ok(self.remote.is_some() || Offline::is_driven(&self.paths)?)
+    }
+
+    /// True if a driver supervises the run, here or as the leader on another machine.
+    pub fn is_supervised(&self) -> Result<bool, Failure> {
+        let is_led = |cluster: Cluster| cluster.drivers().is_ok_and(|it| it.leader.is_some());
+        Ok(self.is_driven()? || self.cluster().ok().flatten().is_some_and(is_led))
+    }
+
+    /// Connects to the run's driver and pings it. Returns `None` if no driver is running.
+    ///
+    /// A driver that is exiting holds its lock longer than its socket. After a kill, a child that
+    /// it was spawning may briefly hold both. A failed connection is therefore retried for as long
+    /// as the lock is held.
+    pub async fn attached(&self) -> Result<Option<DriverClient>, Failure> {
+        if let Some(Remote { client, .. }) = &self.remote {
+            client.answers().await?;
+            return Ok(Some(DriverClient::Attached(client.clone())));
+        }
+        let client = Client::new(self.paths.socket());
+        let deadline = Instant::now() + SHUTDOWN_GRACE;
+        while self.is_driven()? {
+            match ping::answer(&self.paths, &client).await? {
+                Ok(()) => return Ok(Some(DriverClient::Attached(client))),
+                Err(error) if !is_gone(&error) || Instant::now() >= deadline => {
+                    return Err(error.into());
+                }
+                Err(_gone) => tokio::time::sleep(ATTACH_PERIOD).await,
+            }
+        }
+        Ok(None)
+    }
+
+    /// Sends a request to the driver. Returns `None` if no driver is running.
+    ///
+    /// If the driver exits before responding, the request goes to its successor, so it must be free
+    /// of side effects.
+    pub async fn query_driver<T>(
+        &self,
+        ask: impl AsyncFn(&DriverClient) -> Result<T, CallError>,
+    ) -> Result<Option<Result<T, CallError>>, Failure> {
+        for _ in 1..DRIVERS_TRIED {
+            let Some(link) = self.attached().await? else { return Ok(None) };
+            match ask(&link).await {
+                Err(error) if self.remote.is_none() && is_gone(&error) => {}
+                answer => return Ok(Some(answer)),
+            }
+        }
+        let Some(link) = self.attached().await? else { return Ok(None) };
+        Ok(Some(ask(&link).await))
+    }
+
+    /// Migrates a journal with an older schema, which cannot be planned on. Returns true if it did.
+    pub fn migrate_journal(&self) -> Result<bool, Failure> {
+        if self.is_driven()? {
+            return Ok(false);
+        }
+        let Err(OpenError::OlderSchema { found, known, .. }) = read_journal(self.paths.dir())
+        else {
+            return Ok(false);
+        };
+        drop(self.take(StartMode::Waiting, Duration::ZERO)?);
+        print::note(format!("migrated the journal from schema {found} to {known}"));
+        Ok(true)
+    }
+
+    /// The etcd cluster that has the run's journal. Fails if `[store]` changed without a move.
+    pub fn cluster(&self) -> Result<Option<Cluster>, Failure> {
+        store::cluster(self.config.resolved.as_ref(), &self.paths)
+    }
+
+    /// The etcd cluster that the file names, wherever the journal is.
+    pub fn configured_cluster(&self) -> Result<Option<Cluster>, Failure> {
+        self.config.resolved.as_ref().map_or(Ok(None), |file| store::configured(file, &self.paths))
+    }
+
+    /// Fails if the verb has no driver to use, and must not start one: another driver leads the run,
+    /// or `[store]` was changed.
+    pub fn check_may_lead(&self) -> Result<(), Failure> {
+        if self.is_driven()? {
+            return Ok(());
+        }
+        let refused = self.cluster()?.as_ref().map_or(Ok(()), store::refuse_if_led);
+        // A standby on this machine may have been elected meanwhile.
+        refused.or_else(|failure| if self.is_driven()? { Ok(()) } else { Err(failure) })
+    }
+
+    /// Creates the driver for one term of a leader. Every driver of a run in etcd starts here.
+    pub fn lead(
+        &self,
+        leadership: checkpoint::etcd::Leadership,
+        begin: StartMode,
+        pace: Duration,
+    ) -> Result<Driver, Failure> {
+        Ok(start_leading(self.options(begin, pace), leadership)?)
+    }
+
+    /// Locks the run, or becomes its leader, and creates an embedded driver.
+    pub fn take(&self, begin: StartMode, pace: Duration) -> Result<Driver, Failure> {
+        match self.cluster()? {
+            Some(cluster) => self.lead(store::lead(&cluster)?, begin, pace),
+            None => Ok(start(self.options(begin, pace))?),
+        }
+    }
+}
+
+/// Loads the file. With `--attach` it may be missing.
+fn read(
+    global: &Global,
+    catalogue: &ProviderRegistry,
+    file: &Path,
+    config: &mut ConfigFile,
+) -> Result<Loaded, Failure> {
+    if file.exists() {
+        return config.load_current(global, file, catalogue);
+    }
+    if global.driver.attach.is_some() {
+        return Ok(placeholder(file, remote_identity()));
+    }
+    let message = format!("there is no {}", file.display());
+    Err(Failure::new(Exit::Invalid, message).hint("`levelhead init` writes a starter file"))
+}
+
+/// The user's name, as recorded in the journal.
+pub fn who() -> String {
+    let name = std::env::var("USER").or_else(|_unset| std::env::var("LOGNAME"));
+    name.map_or_else(
+        |_unset| format!("uid {}", rustix::process::getuid().as_raw()),
+        |n| format!("op:{n}"),
+    )
+}

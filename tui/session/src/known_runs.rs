@@ -1,0 +1,128 @@
+//! Finds the run of a file that declares no UUID, and the runs that such a file has left behind.
+
+use std::{
+    os::unix::ffi::OsStrExt as _,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use checkpoint::{
+    local::{paths::StatePaths, this_machine},
+    read_journal,
+};
+use reconciler_core::{
+    desired::ClusterShape,
+    id::{RevisionDigest, RunName, Uuid},
+    time::Timestamp,
+};
+use tui_text::command_hint::{CommandHints, quoted};
+
+/// A run that has been applied before.
+#[derive(Clone)]
+pub struct KnownRun {
+    pub dir: PathBuf,
+    /// The live shape in its journal.
+    pub shape: Arc<ClusterShape>,
+    /// The digest of the file that was last applied.
+    pub file_digest: Option<String>,
+    changed: Timestamp,
+}
+
+impl KnownRun {
+    /// Reads the run in `dir`. An unreadable journal is reported by whatever needs it next.
+    pub fn read(dir: &Path) -> Option<Self> {
+        let row = read_journal(dir).ok()?.shape().ok()??;
+        Some(Self {
+            dir: dir.to_owned(),
+            shape: row.shape,
+            file_digest: row.file_digest,
+            changed: row.at,
+        })
+    }
+
+    /// The runs in the default state directory, or only those named `run`. The one that changed
+    /// last comes first.
+    pub fn all(run: Option<&RunName>) -> Vec<Self> {
+        let prefix = run.map(|run| format!("{run}-")).unwrap_or_default();
+        let entries = StatePaths::home().ok().and_then(|home| home.read_dir().ok());
+        let entries = entries.into_iter().flatten().flatten();
+        let named = entries.filter(|it| it.file_name().as_bytes().starts_with(prefix.as_bytes()));
+        let mut runs: Vec<Self> = named.filter_map(|it| Self::read(&it.path())).collect();
+        runs.retain(|known| run.is_none_or(|run| known.shape.run == *run));
+        runs.sort_by_key(|known| std::cmp::Reverse(known.changed));
+        runs
+    }
+
+    /// The file that the run was last applied from.
+    fn file(&self) -> Option<&Path> {
+        self.shape.origin().path.as_deref().map(Path::new)
+    }
+
+    /// True if the run was last applied from the absolute path `file`.
+    pub(crate) fn is_from(&self, file: &Path) -> bool {
+        self.shape.origin().path.as_deref() == Some(&file.to_string_lossy())
+    }
+
+    /// A warning if this run has nodes, and the user probably means it when naming `file`, which
+    /// now leads to the run `name`.
+    pub fn warning(&self, file: &Path, name: &RunName) -> Option<String> {
+        let (origin, run, from) = (self.shape.origin(), &self.shape.run, self.file()?);
+        if !origin.found_by_path || self.shape.groups().all(|group| group.count == 0) {
+            return None;
+        }
+        if self.is_from(file) {
+            let overlays: Vec<_> = origin.inputs.overlays.iter().map(PathBuf::from).collect();
+            let status =
+                CommandHints::new(file, None).with_inputs(&overlays, &[]).command("status");
+            return (run != name).then(|| {
+                let how = if overlays.is_empty() {
+                    format!("set `run = \"{run}\"` again to reach them")
+                } else {
+                    format!("`{status}` shows them")
+                };
+                format!("note: this file also has nodes in the run `{run}`; {how}")
+            });
+        }
+        let dir = |file: &Path| file.parent().and_then(|dir| dir.canonicalize().ok());
+        let is_same = dir(from) == dir(file) && from.file_name() == file.file_name();
+        let what = if is_same { "another path to this file" } else { "which no longer exists" };
+        (run == name && (is_same || !from.exists())).then(|| {
+            let old = CommandHints::new(file, Some(&self.dir));
+            format!(
+                "warning: another run named `{run}` still has nodes. It was started from {}, {what}. \
+                 `{}` moves it to this path, and `{}` removes its nodes",
+                quoted(from),
+                old.command("up"),
+                old.command("down")
+            )
+        })
+    }
+}
+
+/// The UUID for a run that has not been applied yet.
+///
+/// It is derived, so that a plan stays valid until it is applied and two first `up`s agree. It
+/// covers the machine and the state directory, because nodes are identified by it and a backend may
+/// be shared.
+pub(crate) fn new_uuid(run: &RunName, file: &Path, state_dir: Option<&Path>) -> Uuid {
+    let state = state_dir.map(Path::to_owned).or_else(|| StatePaths::home().ok());
+    let (state, machine) = (state.unwrap_or_default(), this_machine());
+    let parts = [machine.as_ref(), state.as_os_str(), run.as_str().as_ref(), file.as_os_str()];
+    let mut uuid = hashed(&parts.map(std::ffi::OsStr::as_bytes).join(&0));
+    // The run that was first made for this path may have moved to another one.
+    let is_taken = |uuid| {
+        let known = StatePaths::of_run(run, uuid).ok().and_then(|it| KnownRun::read(it.dir()));
+        known.is_some_and(|known| !known.is_from(file))
+    };
+    while state_dir.is_none() && is_taken(uuid) {
+        uuid = hashed(uuid.as_bytes());
+    }
+    uuid
+}
+
+fn hashed(bytes: &[u8]) -> Uuid {
+    let digest = RevisionDigest::of(bytes).to_string();
+    let bits = digest.get(..32).and_then(|hex| u128::from_str_radix(hex, 16).ok());
+    let bytes = bits.expect("a digest has 64 hexadecimal digits").to_be_bytes();
+    Uuid::from_bytes(uuid::Builder::from_custom_bytes(bytes).into_uuid().into_bytes())
+}

@@ -1,0 +1,25 @@
+//! Internal: finds a run, reaches its driver and prints, for every verb.
+//!
+//! May depend on: `checkpoint`, `driver-api`, `driver-config`, `driver-controller`,
+//! `driver-protocol`, `driver-runtime`, `executor-plugin`, `reconciler-core`, `tui-console`,
+//! `tui-text`.
+#![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
+
+pub mod absolute_path;
+pub mod args;
+pub mod attach;
+pub mod background;
+pub mod config_file;
+pub mod context;
+pub mod driver_gone;
+pub mod known_runs;
+pub mod logging;
+pub mod output;
+pub mod ping;
+mod remote;
+pub mod resources;
+pub mod settings;
+mod shared;
+pub mod signals;
+pub mod store;
+pub mod systemd;

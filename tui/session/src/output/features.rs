@@ -1,0 +1,137 @@
+//! The optional features of a run. Each one in use has lines in `status`, and a few words in the
+//! console.
+
+use driver_protocol::{
+    BundleView, LimitsView, MaintenanceView, RestartBudgetView, TraceExportView,
+};
+use reconciler_core::{image::ImageLease, supply::ImageVerdict};
+use serde::Serialize;
+use tui_console::model::external::Brief;
+
+use super::style;
+
+/// The most bundles that are named.
+const BUNDLES_SHOWN: usize = 3;
+
+/// The state of the features that a run may not use. One that is off is left out of the JSON.
+#[derive(Default, Serialize)]
+pub struct Features {
+    #[serde(flatten)]
+    pub limits: LimitsView,
+    /// The leases of rollback targets and open operations.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub image_leases: Vec<ImageLease>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub maintenance: Option<MaintenanceView>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub supply: Vec<ImageVerdict>,
+    /// True if the run has a `[supply]` policy, but no driver that could have verdicts.
+    #[serde(skip)]
+    pub is_unchecked: bool,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub support_bundles: Vec<BundleView>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub traces: Option<TraceExportView>,
+}
+
+/// The state of one feature.
+struct Entry {
+    lines: Vec<String>,
+    brief: Brief,
+}
+
+impl Entry {
+    fn new(lines: impl IntoIterator<Item = String>, text: String, is_problem: bool) -> Self {
+        Self { lines: lines.into_iter().collect(), brief: Brief { text, is_problem } }
+    }
+}
+
+impl Features {
+    /// The lines of `status`.
+    pub fn lines(&self) -> impl Iterator<Item = String> + use<> {
+        self.entries().flat_map(|entry| entry.lines)
+    }
+
+    /// The entries of the console's row.
+    pub fn briefs(&self) -> Vec<Brief> {
+        self.entries().map(|entry| entry.brief).collect()
+    }
+
+    /// The description of the file's deferred change, if there is one.
+    pub fn deferral(&self) -> Option<&str> {
+        Some(&self.maintenance.as_ref()?.deferred.as_ref()?.summary)
+    }
+
+    fn entries(&self) -> impl Iterator<Item = Entry> + use<> {
+        let retention = self.limits.retention.map(|limits| {
+            Entry::new([format!("retention: {limits}")], "retention set".to_owned(), false)
+        });
+        let entries = [
+            self.maintenance.as_ref().map(maintenance),
+            self.limits.restart_budget.as_ref().map(restart_budget),
+            supply(&self.supply, self.is_unchecked),
+            image_leases(&self.image_leases),
+            self.traces.as_ref().map(traces),
+            bundles(&self.support_bundles),
+            retention,
+        ];
+        entries.into_iter().flatten()
+    }
+}
+
+fn maintenance(view: &MaintenanceView) -> Entry {
+    let lines = std::iter::once(&view.summary).chain(view.deferred.iter().map(|it| &it.summary));
+    let waits = view.deferred.as_ref().is_some_and(|it| !it.cancelled);
+    let brief = match (waits, view.open) {
+        (true, _) => "change deferred",
+        (false, true) => "maintenance open",
+        (false, false) => "maintenance closed",
+    };
+    Entry::new(lines.map(|line| format!("maintenance: {line}")), brief.to_owned(), waits)
+}
+
+fn restart_budget(budget: &RestartBudgetView) -> Entry {
+    let until = budget.blocked_until.map(|at| format!("; no restart until {}", style::time(at)));
+    let line = format!("restart budget: {budget}{}", until.as_deref().unwrap_or_default());
+    Entry::new([line], format!("restarts {}/{}", budget.spent, budget.attempts), until.is_some())
+}
+
+fn supply(verdicts: &[ImageVerdict], is_unchecked: bool) -> Option<Entry> {
+    if is_unchecked {
+        let line = "supply: no verdicts without a driver; `supply verify` checks the images now";
+        return Some(Entry::new([line.to_owned()], "supply unchecked".to_owned(), false));
+    }
+    let (all, allowed) = (verdicts.len(), verdicts.iter().filter(|it| it.is_allowed()).count());
+    let line = format!("supply: {allowed} of {all} images passed the driver's last check");
+    (all > 0).then(|| Entry::new([line], format!("supply {allowed}/{all} passed"), allowed < all))
+}
+
+fn image_leases(leases: &[ImageLease]) -> Option<Entry> {
+    let lines = leases.iter().filter_map(ImageLease::remark).map(|line| format!("image: {line}"));
+    let brief = format!("{} kept", counted(leases.len(), "image"));
+    (!leases.is_empty()).then(|| Entry::new(lines, brief, false))
+}
+
+fn traces(view: &TraceExportView) -> Entry {
+    let counts = view.collector.as_ref().map_or_else(
+        || "not exported".to_owned(),
+        |to| format!("{} spans exported to {to}, {} dropped", view.exported, view.dropped),
+    );
+    let problem = view.problem.as_ref().map(|it| format!("; {it}"));
+    let line = format!("traces: {counts}{}", problem.as_deref().unwrap_or_default());
+    let brief = if problem.is_some() { "traces failing" } else { "traces on" };
+    Entry::new([line], brief.to_owned(), problem.is_some())
+}
+
+fn bundles(all: &[BundleView]) -> Option<Entry> {
+    let line =
+        |it: &BundleView| format!("support bundle: {}, made {}", it.path, style::time(it.created));
+    let older = all.len().saturating_sub(BUNDLES_SHOWN);
+    let more = (older > 0).then(|| format!("support bundle: {older} more; --json lists all"));
+    let lines = all.iter().rev().take(BUNDLES_SHOWN).map(line).chain(more);
+    (!all.is_empty()).then(|| Entry::new(lines, counted(all.len(), "bundle"), false))
+}
+
+fn counted(count: usize, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}

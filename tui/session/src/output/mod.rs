@@ -1,0 +1,17 @@
+//! Printing.
+
+pub mod cost_text;
+pub mod drivers_text;
+pub mod escape;
+mod etcd_error;
+pub mod exit;
+pub mod features;
+pub mod journal_error;
+pub mod new_file;
+pub mod plan_text;
+pub mod print;
+pub mod progress;
+pub mod resource_text;
+pub(crate) mod setbacks;
+pub mod status_json;
+pub mod style;

@@ -1,0 +1,189 @@
+//! Formats a plan as text: a section per changed group, then the totals and the hash.
+//!
+//! ```text
+//! ~ group web
+//!     ~ count: 1 -> 2
+//!     ~ boot.env.VERSION: "1" -> "2" (forces replacement)
+//!
+//!   -/+ replace web-0  (configuration changed; currently ready)
+//!     + create  web-1  (does not exist yet)
+//!
+//! Plan: 1 to create, 1 to replace, 0 to repair, 0 to destroy, 0 unchanged, 0 held.
+//! ```
+
+use std::collections::BTreeMap;
+
+use driver_protocol::{ChangeKind, ChangeView, PlanGroupView, PlanView, ResourceChangeView};
+use reconciler_core::{effect::ActionKind, plan::ResourceChangeKind};
+
+/// The lines of a plan, without the final `next:` line.
+pub fn lines(plan: &PlanView) -> Vec<String> {
+    let mut paragraphs: Vec<_> = plan.groups.iter().flat_map(|it| group(plan, it)).collect();
+    let resources = plan.resources();
+    paragraphs.push(resources.iter().flat_map(resource).collect());
+    paragraphs.push(plan.config_changes(None));
+    // Drift that the driver repairs by itself is already listed as changes.
+    let drift = plan.drift.iter().filter(|drift| drift.needs_a_person());
+    let drift = drift.map(|drift| format!("drift: {}", drift.line()));
+    let window = plan.outside_window().map(|outside| outside.summary);
+    paragraphs.push(
+        drift
+            .chain(guardrails(plan))
+            .chain(window)
+            .chain(plan.history_note().map(str::to_owned))
+            .collect(),
+    );
+    let cost = plan.cost().map(|cost| cost.to_string());
+    let totals = [Some(summary(plan)), resource_totals(&resources), cost, Some(footer(plan))];
+    paragraphs.push(totals.into_iter().flatten().collect());
+    paragraphs.retain(|paragraph| !paragraph.is_empty());
+    paragraphs.join(&String::new())
+}
+
+/// The flags that confirm this plan: its hash, and the word that a guardrail requires.
+pub fn confirmation(plan: &PlanView) -> String {
+    let typed = plan.demand.as_ref().map(|demand| format!(" --typed {}", demand.word()));
+    format!("--confirm {}{}", plan.hash, typed.unwrap_or_default())
+}
+
+/// The paragraphs of one group: changed keys, nodes and notes. Empty if the group is unchanged.
+fn group(plan: &PlanView, group: &PlanGroupView) -> Vec<Vec<String>> {
+    let (from, to) = (group.from, group.to);
+    let count = (from != to).then(|| format!("~ count: {from} -> {to}"));
+    let keys: Vec<_> = count.into_iter().chain(plan.config_changes(Some(&group.group))).collect();
+    if keys.is_empty() && group.changes.is_empty() && plan.notes(&group.group).is_empty() {
+        return Vec::new();
+    }
+    let mark = match (from, to) {
+        (0, 1..) => '+',
+        (1.., 0) => '-',
+        _ => '~',
+    };
+    let mut head = vec![format!("{mark} group {}", group.group)];
+    head.extend(keys.iter().map(|key| format!("    {key}")));
+    let mut nodes: Vec<_> = group.changes.iter().map(node).collect();
+    if keys.is_empty() {
+        head.append(&mut nodes);
+    }
+    let remarks = [
+        group.impact.as_ref().map(|impact| format!("This {}.", impact.summary)),
+        plan.images.get(&group.group).map(|id| format!("New nodes run image {id}")),
+        hooks(plan, group),
+    ];
+    let remarks = remarks.into_iter().flatten().chain(plan.notes(&group.group));
+    vec![head, nodes, remarks.map(|note| format!("    {note}")).collect()]
+}
+
+/// The line of one resource, and its changed keys.
+fn resource(change: &ResourceChangeView) -> Vec<String> {
+    let mark = match change.action {
+        ResourceChangeKind::Create => "+",
+        ResourceChangeKind::Replace => "-/+",
+        ResourceChangeKind::Remove | ResourceChangeKind::Delete => "-",
+        ResourceChangeKind::Keep => "=",
+        ResourceChangeKind::Held => "!",
+        ResourceChangeKind::Update | _ => "~",
+    };
+    let head = format!("{mark} {} {}  ({})", change.action.as_str(), change.id, change.why);
+    let keys = change.config_changes().into_iter().map(|key| format!("    {key}"));
+    [head].into_iter().chain(keys).collect()
+}
+
+fn resource_totals(changes: &[ResourceChangeView]) -> Option<String> {
+    let mut counts: BTreeMap<ResourceChangeKind, u32> = BTreeMap::new();
+    for change in changes {
+        *counts.entry(change.action).or_default() += 1;
+    }
+    let total = |(action, count): (ResourceChangeKind, u32)| {
+        let to = if action == ResourceChangeKind::Held { "" } else { "to " };
+        format!("{count} {to}{}", action.as_str())
+    };
+    let totals: Vec<_> = counts.into_iter().map(total).collect();
+    (!totals.is_empty()).then(|| format!("Resources: {}.", totals.join(", ")))
+}
+
+fn node(change: &ChangeView) -> String {
+    let (mark, action) = match change.kind {
+        ChangeKind::Create => ("+", "create"),
+        ChangeKind::Replace => ("-/+", "replace"),
+        ChangeKind::Repair if change.is_awaited() => ("..", "await"),
+        ChangeKind::Repair => ("~", "repair"),
+        ChangeKind::Destroy => ("-", "destroy"),
+        ChangeKind::Stop => (".", "stop"),
+        ChangeKind::Start => (">", "start"),
+        ChangeKind::Restart => ("~", "restart"),
+        ChangeKind::Waits => ("..", "waiting"),
+        ChangeKind::Held => ("!", "held"),
+    };
+    let ready = if change.ready { "; currently ready" } else { "" };
+    format!("  {mark:>3} {action:<7} {}  ({}{ready})", change.slot, change.why)
+}
+
+/// The hooks that the plan runs in a group, and how often.
+fn hooks(plan: &PlanView, group: &PlanGroupView) -> Option<String> {
+    let mut runs: BTreeMap<_, u32> = BTreeMap::new();
+    for step in plan.steps.iter().filter(|step| step.slot.group == group.group) {
+        if let Some(ActionKind::Hook(point)) = ActionKind::from_name(&step.action) {
+            *runs.entry(point).or_default() += 1;
+        }
+    }
+    let runs: Vec<_> = runs.iter().map(|(point, n)| format!("{} x{n}", point.as_str())).collect();
+    (!runs.is_empty()).then(|| format!("Runs hooks that cannot be undone: {}", runs.join(", ")))
+}
+
+/// The confirmation that guardrails require, with the reasons from the config file.
+fn guardrails(plan: &PlanView) -> Vec<String> {
+    let Some(demand) = &plan.demand else { return Vec::new() };
+    let required = if demand.confirm == "name" {
+        format!("typing the name `{}`", demand.name)
+    } else {
+        "an explicit yes".to_owned()
+    };
+    demand.reasons.iter().map(|reason| format!("guardrail requires {required}: {reason}")).collect()
+}
+
+/// The totals of a plan in one line.
+pub(crate) fn summary(plan: &PlanView) -> String {
+    // The count, its label, and whether it is shown when it is zero.
+    let totals = [
+        (plan.create, "to create", true),
+        (plan.replace, "to replace", true),
+        (plan.repair.saturating_sub(plan.awaited()), "to repair", true),
+        (plan.destroy, "to destroy", true),
+        (plan.stop, "to stop", false),
+        (plan.start, "to start", false),
+        (plan.restart, "to restart", false),
+        (plan.awaited(), "to await", false),
+        (plan.unchanged, "unchanged", true),
+        (plan.waits, "waiting", false),
+        (plan.held, "held", true),
+    ];
+    if plan.empty {
+        return no_changes(plan);
+    }
+    let shown = totals.iter().filter(|(count, _, always)| *always || *count > 0);
+    let shown: Vec<_> = shown.map(|(count, label, _)| format!("{count} {label}")).collect();
+    format!("Plan: {}.", shown.join(", "))
+}
+
+/// The summary of an empty plan. Waiting and held nodes are not up to date, so they are listed.
+fn no_changes(plan: &PlanView) -> String {
+    let nodes = if plan.unchanged == 1 { "node is" } else { "nodes are" };
+    let mut parts = vec![format!("{} {nodes} up to date", plan.unchanged)];
+    for (count, label) in [(plan.waits, "waiting"), (plan.held, "held")] {
+        parts.extend((count > 0).then(|| format!("{count} {label}")));
+    }
+    format!("No changes: {}.", parts.join(", "))
+}
+
+fn footer(plan: &PlanView) -> String {
+    let generations = format!("generation {} -> {}", plan.base, plan.target);
+    if plan.offline {
+        format!(
+            "offline: based on the journal only ({generations}); the nodes were not inspected, \
+             so this plan cannot be applied"
+        )
+    } else {
+        format!("plan {}  {generations}", plan.hash)
+    }
+}

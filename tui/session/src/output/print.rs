@@ -1,0 +1,132 @@
+//! Writes to stdout and stderr, escaping anything that could control a terminal.
+
+use std::{
+    io::{self, Write as _},
+    sync::atomic::{AtomicBool, AtomicU8, Ordering},
+};
+
+use reconciler_core::redact::excerpt;
+use serde::Serialize;
+
+use super::{
+    escape,
+    exit::{Exit, Failure},
+};
+
+/// The state of stdout: `WORKS`, `READER_GONE` or `LOST`.
+static STDOUT: AtomicU8 = AtomicU8::new(WORKS);
+/// Set when a program reads stderr, to suppress notes.
+static QUIET: AtomicBool = AtomicBool::new(false);
+const WORKS: u8 = 0;
+const READER_GONE: u8 = 1;
+const LOST: u8 = 2;
+
+/// Prints one line on stdout. A closed pipe is recorded, and does not end the program.
+pub fn line(text: impl AsRef<str>) {
+    record_write(writeln!(io::stdout().lock(), "{}", escape::lines(text.as_ref())));
+}
+
+/// Prints on stdout without escaping.
+pub fn raw(bytes: &[u8]) {
+    let mut stdout = io::stdout().lock();
+    record_write(stdout.write_all(bytes).and_then(|()| stdout.flush()));
+}
+
+/// Records the result of a write to stdout.
+pub fn record_write(result: io::Result<()>) {
+    if let Err(error) = result {
+        let gone = error.kind() == io::ErrorKind::BrokenPipe;
+        STDOUT.fetch_max(if gone { READER_GONE } else { LOST }, Ordering::Relaxed);
+    }
+}
+
+/// True once a write to stdout has failed, so that a command that only prints can exit.
+pub fn is_stdout_closed() -> bool {
+    STDOUT.load(Ordering::Relaxed) != WORKS
+}
+
+/// True if output was lost for a reason other than a closed pipe, such as a full disk.
+pub fn was_lost() -> bool {
+    STDOUT.load(Ordering::Relaxed) == LOST
+}
+
+/// Prints one line on stderr, unless notes are suppressed.
+pub fn note(text: impl AsRef<str>) {
+    if !QUIET.load(Ordering::Relaxed) {
+        write_stderr(&escape::line(text.as_ref()));
+    }
+}
+
+/// Suppresses notes, so that stderr carries only the final error.
+pub fn set_quiet() {
+    QUIET.store(true, Ordering::Relaxed);
+}
+
+/// Suppresses notes until the result is dropped.
+pub fn mute() -> impl Drop {
+    struct Restore(bool);
+    impl Drop for Restore {
+        fn drop(&mut self) {
+            QUIET.store(self.0, Ordering::Relaxed);
+        }
+    }
+    Restore(QUIET.swap(true, Ordering::Relaxed))
+}
+
+/// True if notes are suppressed.
+pub(crate) fn is_quiet() -> bool {
+    QUIET.load(Ordering::Relaxed)
+}
+
+/// Prints each line of `text` as a note.
+pub fn notes(text: &str) {
+    for line in text.lines() {
+        note(line);
+    }
+}
+
+fn write_stderr(text: &str) {
+    drop(writeln!(io::stderr().lock(), "{text}"));
+}
+
+/// Prints one JSON document on one line.
+pub fn json(value: &impl Serialize) -> Result<(), Failure> {
+    let text = serde_json::to_string(value)
+        .map_err(|error| Failure::internal("cannot serialize the output", &error))?;
+    line(text);
+    Ok(())
+}
+
+/// Prints a failure on stderr.
+pub fn failure(failure: &Failure, as_json: bool) {
+    if as_json {
+        let short = |text: &String| escape::short(text).into_owned();
+        let details = || failure.details.iter().map(short).collect();
+        let json = failure.json.clone().map(|json| escape::shortened(*json));
+        let value = serde_json::json!({
+            "error": {
+                "code": failure.exit as u8,
+                "message": excerpt(&failure.message),
+                "details": json.unwrap_or_else(details),
+                "hint": failure.hint.as_ref().map(short),
+            }
+        });
+        write_stderr(&escape::lines(&value.to_string()));
+        return;
+    }
+    // The excerpt may contain colours, which are kept.
+    for line in failure.excerpt.iter().flat_map(|excerpt| excerpt.lines()) {
+        write_stderr(&escape::styled(&escape::short(line)));
+    }
+    for detail in &failure.details {
+        note(detail);
+    }
+    note(format!("error: {}", excerpt(&failure.message)));
+    if let Some(hint) = &failure.hint {
+        note(format!("next: {hint}"));
+    }
+}
+
+pub fn code(exit: Exit) -> std::process::ExitCode {
+    std::process::ExitCode::from(exit as u8)
+}

@@ -1,0 +1,126 @@
+//! Progress on stderr: bars that are redrawn on a terminal, and one line per change elsewhere.
+
+use std::{
+    collections::BTreeMap,
+    io::{self, IsTerminal as _, Write as _},
+};
+
+use driver_protocol::{GroupView, NodeView, RunView};
+use reconciler_core::id::GroupId;
+use tui_text::{command_hint::CommandHints, node_status::NodeStatus};
+
+use super::{escape, print, setbacks::Setbacks};
+
+/// Maximum number of bars. Further groups are only counted.
+const BARS_MAX: usize = 12;
+const BAR_WIDTH: usize = 24;
+/// A longer line could wrap, and would then be redrawn in the wrong place.
+const LINE_WIDTH: usize = 79;
+
+pub struct Progress {
+    terminal: bool,
+    drawn: usize,
+    last_printed: BTreeMap<GroupId, String>,
+    setbacks: Setbacks,
+}
+
+impl Progress {
+    /// Uses bars if stderr is an interactive terminal.
+    pub fn new(hints: &CommandHints) -> Self {
+        let dumb = std::env::var_os("TERM").is_none_or(|term| term == "dumb");
+        let ci = std::env::var_os("CI").is_some();
+        let terminal = io::stderr().is_terminal() && !dumb && !ci && !print::is_quiet();
+        Self { terminal, drawn: 0, last_printed: BTreeMap::new(), setbacks: Setbacks::new(hints) }
+    }
+
+    /// Draws the next bars below whatever was printed since the last ones.
+    pub const fn keep_screen(&mut self) {
+        self.drawn = 0;
+    }
+
+    pub fn show(&mut self, view: &RunView) {
+        let notes = self.setbacks.news(view);
+        if !notes.is_empty() && self.drawn > 0 {
+            // The notes take the place of the bars, which move below them.
+            drop(write!(io::stderr().lock(), "\x1b[{}A\r\x1b[J", self.drawn));
+            self.drawn = 0;
+        }
+        notes.iter().for_each(print::note);
+        if self.terminal { self.draw(view) } else { self.print_changes(view) }
+    }
+
+    fn print_changes(&mut self, view: &RunView) {
+        for group in &view.groups {
+            let text = counts(view, group);
+            if self.last_printed.get(&group.group) != Some(&text) {
+                print::note(format!("{}: {text}", group.group));
+                self.last_printed.insert(group.group.clone(), text);
+            }
+        }
+    }
+
+    fn draw(&mut self, view: &RunView) {
+        let mut groups: Vec<&GroupView> = view.groups.iter().collect();
+        groups.sort_by_key(|group| (group.ready == running_target(group), group.group.clone()));
+        let more = groups.len().saturating_sub(BARS_MAX);
+        let bars = groups.iter().take(BARS_MAX);
+        let width = bars.clone().map(|group| group.group.as_str().len()).max().unwrap_or(0);
+        let line = |group: &&GroupView| {
+            let (bar, name, counts) = (bar(group), group.group.as_str(), counts(view, group));
+            format!("{bar} {name:<width$} {counts}").chars().take(LINE_WIDTH).collect()
+        };
+        let mut lines: Vec<String> = bars.map(line).collect();
+        if more > 0 {
+            lines.push(format!("+{more} more groups"));
+        }
+        let back = if self.drawn > 0 { format!("\x1b[{}A", self.drawn) } else { String::new() };
+        self.drawn = lines.len();
+        let drawn = lines.join("\x1b[K\n\r");
+        drop(io::stderr().lock().write_all(format!("{back}\r{drawn}\x1b[K\n").as_bytes()));
+    }
+}
+
+fn bar(group: &GroupView) -> String {
+    let total = usize::try_from(running_target(group).max(1)).unwrap_or(1);
+    let done = usize::try_from(group.ready).unwrap_or(0) * BAR_WIDTH / total;
+    format!("[{}{}]", "#".repeat(done), ".".repeat(BAR_WIDTH - done.min(BAR_WIDTH)))
+}
+
+fn counts(view: &RunView, group: &GroupView) -> String {
+    let failing = failing(view, group);
+    let parts = [("deleting", group.deleting), ("failing", failing), ("held", group.held)];
+    let counted = parts.into_iter().filter(|(_, n)| *n > 0);
+    let more: Vec<String> = counted.map(|(word, n)| format!(", {n} {word}")).collect();
+    let stopped = (group.off > 0).then(|| format!(", {} stopped", group.off));
+    let gates = (!group.waits_for.is_empty()).then(|| group.waits_for.join(", "));
+    let gates = gates.map(|gates| format!(", waiting for {}", escape::line(&gates)));
+    let update = group.update.as_ref().filter(|update| !update.reverts);
+    let updated = update.map(|update| format!(", {} updated", update.ready));
+    let more: String = more.into_iter().chain(stopped).chain(updated).chain(gates).collect();
+    let word = if group.completed.is_some() { "completed" } else { "ready" };
+    format!("{}/{} {word}{more}", group.ready, running_target(group))
+}
+
+/// The number of failing nodes, without those that are being deleted or are on their first retry.
+///
+/// A node counts as failing whenever it has recent failures and is not ready, which includes a
+/// recovered node on its way out, and the replacement of a node that was killed once.
+fn failing(view: &RunView, group: &GroupView) -> u32 {
+    if group.failing == 0 {
+        return 0;
+    }
+    let is_recovering = |node: &NodeView| {
+        let is_starting =
+            matches!(NodeStatus::of(node), NodeStatus::Pending | NodeStatus::Starting);
+        node.deleting || (node.failures == 1 && is_starting)
+    };
+    let nodes = view.nodes.iter().filter(|node| node.slot.group == group.group);
+    let counted = nodes.filter(|node| node.failures > 0 && !node.ready && !node.completed);
+    let recovering = counted.filter(|node| is_recovering(node)).count();
+    group.failing.saturating_sub(u32::try_from(recovering).unwrap_or(u32::MAX))
+}
+
+/// The number of nodes that should be running.
+const fn running_target(group: &GroupView) -> u32 {
+    group.want.saturating_sub(group.off)
+}

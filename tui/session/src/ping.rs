@@ -1,0 +1,54 @@
+//! Pings the driver, and diagnoses one that does not respond.
+
+use std::{fs, time::Duration};
+
+use checkpoint::local::paths::StatePaths;
+use driver_api::{CallError, Client};
+use driver_runtime::Offline;
+
+use crate::output::{
+    exit::{Exit, Failure},
+    print,
+};
+
+/// A ping that takes longer than this is reported on stderr.
+const TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Waits for the driver to respond to a ping. The inner result is that of the ping.
+///
+/// # Errors
+///
+/// Fails without further waiting if the driver's process is suspended.
+pub(crate) async fn answer(
+    paths: &StatePaths,
+    client: &Client,
+) -> Result<Result<(), CallError>, Failure> {
+    let mut answers = std::pin::pin!(client.answers());
+    if let Ok(answer) = tokio::time::timeout(TIMEOUT, &mut answers).await {
+        return Ok(answer);
+    }
+    match driver_of(paths) {
+        Some(pid) if is_stopped(pid) => {
+            let text =
+                format!("the driver of this run, process {pid}, is stopped and cannot respond");
+            let hint = format!("resume it with `kill -CONT {pid}`");
+            return Err(Failure::new(Exit::Unavailable, text).hint(hint));
+        }
+        Some(pid) => print::note(format!("waiting for the driver, process {pid}, to answer")),
+        None => print::note("waiting for the driver to answer"),
+    }
+    Ok(answers.await)
+}
+
+fn driver_of(paths: &StatePaths) -> Option<u32> {
+    let recovery = Offline::open(paths).ok()?.recovery(true);
+    recovery.owner.filter(|owner| owner.drives).map(|owner| owner.pid)
+}
+
+/// True if a local process is suspended, for example by `SIGSTOP` or a debugger.
+pub fn is_stopped(pid: u32) -> bool {
+    let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
+    // The command name is in parentheses, and may itself contain parentheses.
+    let state = stat.rsplit_once(") ").and_then(|(_, rest)| rest.chars().next());
+    matches!(state, Some('T' | 't'))
+}

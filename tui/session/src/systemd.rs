@@ -1,0 +1,164 @@
+//! Reports readiness, status and watchdog pings to systemd through `NOTIFY_SOCKET`, if it is set.
+//!
+//! The `sd-notify` crate is not used because it supports no abstract sockets, and because its
+//! blocking send could stall the driver, which shares this thread.
+
+use std::{
+    env, io,
+    os::{
+        linux::net::SocketAddrExt as _,
+        unix::{
+            ffi::OsStrExt as _,
+            net::{SocketAddr, UnixDatagram},
+        },
+    },
+    time::Duration,
+};
+
+use driver_protocol::RunState;
+
+/// A sender for the `sd_notify` protocol.
+#[derive(Debug)]
+pub struct Notifier {
+    socket: Option<(UnixDatagram, SocketAddr)>,
+    watchdog: Option<Duration>,
+    /// Remembered so that an unchanged status is not sent again.
+    last_status: String,
+    /// True if the last send failed. A series of failures is logged once.
+    is_lost: bool,
+}
+
+/// The data of the status line.
+#[derive(Clone, Copy, Debug)]
+pub struct RunSummary {
+    pub state: RunState,
+    /// The numbers of ready, desired and held nodes.
+    pub counts: (u32, u32, u32),
+    /// Time until the next retry of a node in backoff.
+    pub retry: Option<Duration>,
+}
+
+impl Notifier {
+    /// Reads `NOTIFY_SOCKET` and the watchdog variables.
+    ///
+    /// # Errors
+    ///
+    /// Fails if `NOTIFY_SOCKET` is not a valid socket address.
+    pub fn from_env() -> io::Result<Self> {
+        let named = env::var_os("NOTIFY_SOCKET").filter(|name| !name.is_empty());
+        let socket = match named {
+            None => None,
+            Some(name) => {
+                let address = match name.as_bytes().strip_prefix(b"@") {
+                    Some(name) => SocketAddr::from_abstract_name(name)?,
+                    None => SocketAddr::from_pathname(&name)?,
+                };
+                let socket = UnixDatagram::unbound()?;
+                socket.set_nonblocking(true)?;
+                Some((socket, address))
+            }
+        };
+        Ok(Self { socket, watchdog: watchdog(), last_status: String::new(), is_lost: false })
+    }
+
+    /// True if `NOTIFY_SOCKET` is set.
+    pub const fn is_active(&self) -> bool {
+        self.socket.is_some()
+    }
+
+    /// The interval between watchdog pings: half the watchdog's timeout.
+    pub fn period(&self) -> Option<Duration> {
+        self.watchdog.filter(|_| self.socket.is_some()).map(|timeout| timeout / 2)
+    }
+
+    /// Reports that the driver has inspected every provider and is serving requests.
+    pub fn ready(&mut self, summary: RunSummary) {
+        self.send(&format!("READY=1\nMAINPID={}", std::process::id()));
+        self.status(summary);
+    }
+
+    /// Sends the status line if it has changed.
+    pub fn status(&mut self, summary: RunSummary) {
+        self.set_status(line(summary));
+    }
+
+    /// Reports that the driver is a standby, which counts as ready.
+    pub fn standing_by(&mut self, text: String) {
+        if self.last_status.is_empty() {
+            self.send(&format!("READY=1\nMAINPID={}", std::process::id()));
+        }
+        self.set_status(text);
+    }
+
+    fn set_status(&mut self, text: String) {
+        if text != self.last_status {
+            self.send(&format!("STATUS={text}"));
+            self.last_status = text;
+        }
+    }
+
+    /// Pings the watchdog.
+    pub fn alive(&mut self) {
+        self.send("WATCHDOG=1");
+    }
+
+    /// Reports that a graceful shutdown has begun.
+    pub fn stopping(&mut self) {
+        self.send("STOPPING=1\nSTATUS=shutting down; the nodes keep running");
+    }
+
+    fn send(&mut self, text: &str) {
+        let Some((socket, address)) = &self.socket else { return };
+        let sent = socket.send_to_addr(text.as_bytes(), address);
+        let was_lost = std::mem::replace(&mut self.is_lost, sent.is_err());
+        match sent {
+            Err(error) if !was_lost => {
+                let what = text.lines().next().unwrap_or_default();
+                tracing::warn!(%error, what, "cannot notify the service manager; continuing without it");
+            }
+            Ok(_sent) if was_lost => tracing::info!("the service manager is reachable again"),
+            Ok(_) | Err(_) => {}
+        }
+    }
+}
+
+/// The watchdog's timeout, if one is enabled for this process.
+fn watchdog() -> Option<Duration> {
+    let number = |name| env::var(name).ok()?.parse::<u64>().ok();
+    let ours = number("WATCHDOG_PID").is_none_or(|pid| pid == u64::from(std::process::id()));
+    let micros = number("WATCHDOG_USEC").filter(|micros| ours && *micros > 0)?;
+    Some(Duration::from_micros(micros))
+}
+
+/// The line that `systemctl status` shows.
+fn line(RunSummary { state, counts: (ready, want, held), retry }: RunSummary) -> String {
+    let word = match state {
+        RunState::Converged => "converged",
+        RunState::Converging => "converging",
+        RunState::Held => "held, needs an operator",
+        RunState::Unattended => "unattended",
+    };
+    let held = if held > 0 { format!(", {held} held") } else { String::new() };
+    let retry = retry.filter(|_| state != RunState::Converged);
+    let retry =
+        retry.map_or_else(String::new, |wait| format!(", next try in {} s", wait.as_secs()));
+    format!("{word}: {ready} of {want} ready{held}{retry}")
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use driver_protocol::RunState;
+
+    use super::{RunSummary, line};
+
+    #[test]
+    fn status_shows_holds_and_the_next_retry() {
+        let retry = Some(Duration::from_secs(12));
+        let summary = RunSummary { state: RunState::Converging, counts: (3, 5, 1), retry };
+        assert_eq!(line(summary), "converging: 3 of 5 ready, 1 held, next try in 12 s");
+        let summary = RunSummary { state: RunState::Converged, counts: (5, 5, 0), retry };
+        assert_eq!(line(summary), "converged: 5 of 5 ready");
+    }
+}

@@ -1,7 +1,0 @@
-//! Verbs that repair a run.
-
-pub(crate) mod journal;
-pub(crate) mod ownership;
-pub(crate) mod provider;
-pub(crate) mod recovery;
-pub(crate) mod release;

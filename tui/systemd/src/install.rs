@@ -1,0 +1,151 @@
+//! `levelhead systemd install` and `uninstall`. Every step can be repeated.
+
+use std::{env, fs, path::Path, time::Duration};
+
+use tui_session::{
+    args::values::ListenFlags,
+    context::Context,
+    output::{
+        exit::{Exit, Failure, Outcome},
+        print,
+    },
+};
+
+use super::{
+    files,
+    manager::{Manager, unit_path},
+    service::{self, CURRENT, PREVIOUS, Record, Service},
+    status, switch, unit,
+};
+
+/// The binary of this process, even if its file has been replaced.
+pub(super) const OWN_BINARY: &str = "/proc/self/exe";
+
+pub(super) fn preview(context: &Context, is_system: bool, listening: &ListenFlags) -> Outcome {
+    let text = unit::render(context, &service::path(context, CURRENT), is_system, listening)?;
+    let unit = unit_path(context, is_system)?;
+    if context.global.json {
+        print::json(&serde_json::json!({ "path": unit, "text": text }))?;
+    } else {
+        print::note(format!("would write {}", unit.display()));
+        print::line(text.trim_end());
+    }
+    Ok(Exit::Done)
+}
+
+pub(super) async fn run(
+    context: &Context,
+    is_system: bool,
+    listening: &ListenFlags,
+    limit: Duration,
+) -> Outcome {
+    let mut service = lock(context, is_system).await?;
+    let (binary, unit) = (service.path(CURRENT), service.record.unit.clone());
+    let text = unit::render(context, &binary, is_system, listening)?;
+    let written = service.unit_text()?;
+    service.require_control().await?;
+    if Record::read(context)?.is_none() || !binary.exists() {
+        service::copy_binary(Path::new(OWN_BINARY), &binary)?;
+        service.save()?;
+    }
+    if written.as_ref() != Some(&text) {
+        // Stopping first lets a repeated command tell that the driver still needs to be started.
+        if service.manager.properties().await?.pid().is_some() {
+            service.manager.call("stop").await?;
+        }
+        let dir = unit.parent().unwrap_or(&unit);
+        fs::create_dir_all(dir).map_err(files::unwritable(dir))?;
+        files::write(&unit, text.as_bytes(), 0o644)?;
+        print::note(format!("wrote {}", unit.display()));
+    }
+    service.manager.reload().await?;
+    service.manager.call("enable").await?;
+    if service.record.pending.is_some() {
+        return switch::finish(&mut service, limit).await;
+    }
+    if !service.manager.properties().await?.is_active() {
+        service.stop().await?;
+    }
+    service.start(limit).await?;
+    advise(&service);
+    status::run(context).await
+}
+
+/// Checks that a unit can be installed, and locks the service.
+async fn lock(context: &Context, is_system: bool) -> Result<Service<'_>, Failure> {
+    // A driver would apply the file without showing a plan.
+    if context.config.applied().is_none() && Record::read(context)?.is_none() {
+        let text = "the run has not been started yet; nothing was changed";
+        return Err(Failure::new(Exit::Refused, text).hint("levelhead up"));
+    }
+    if is_system && !rustix::process::geteuid().is_root() {
+        let hint = "run `up` and this command as root, or leave out --system for a user unit";
+        return Err(Failure::new(Exit::Refused, "only root can install a system unit").hint(hint));
+    }
+    let unit = unit_path(context, is_system)?;
+    Manager::of(&unit).properties().await?;
+    let service = Service::lock(context, unit)?;
+    if service.manager.is_system != is_system {
+        let text = format!("the run already has a {} unit", service.manager.scope());
+        return Err(Failure::new(Exit::Refused, text).hint("levelhead systemd uninstall"));
+    }
+    Ok(service)
+}
+
+/// Warns about what would keep the unit from working later.
+fn advise(service: &Service<'_>) {
+    let user = env::var("USER").unwrap_or_default();
+    let lingers = !user.is_empty() && Path::new("/var/lib/systemd/linger").join(user).exists();
+    if !service.manager.is_system && !lingers {
+        print::note(
+            "warning: systemd stops a user unit and its process nodes when you log out; \
+             `loginctl enable-linger` prevents that, and starts the unit at boot",
+        );
+    }
+    if fs::read_to_string(&service.context.file).is_ok_and(|text| text.contains("\"env:")) {
+        print::note(
+            "warning: the unit does not get `env:` secrets from this shell; use `file:` secrets, \
+             or add an EnvironmentFile= with `systemctl edit`",
+        );
+    }
+}
+
+pub(super) async fn remove(context: &Context) -> Outcome {
+    let record = Record::read(context)?;
+    if context.global.json && record.is_none() {
+        print::json(&serde_json::json!({ "removed": null }))?;
+    }
+    let Some(record) = record else {
+        print::note("this run has no systemd unit");
+        return Ok(Exit::Done);
+    };
+    let service = Service::lock(context, record.unit)?;
+    let (manager, unit) = (&service.manager, &service.record.unit);
+    let exists = service.unit_text()?.is_some();
+    service.require_settled()?;
+    if manager.properties().await?.pid().is_some() || exists {
+        manager.reload().await?;
+        manager.call("stop").await?;
+    }
+    if exists {
+        manager.call("disable").await?;
+        // This fails unless the unit has failed.
+        drop(manager.call("reset-failed").await);
+        files::remove(unit)?;
+    }
+    manager.reload().await?;
+    // The current binary stays, because containers may have it mounted as their agent.
+    files::remove(&service.path(PREVIOUS))?;
+    service.forget()?;
+    if context.global.json {
+        print::json(&serde_json::json!({ "removed": unit }))?;
+    }
+    print::note(format!("removed {}", unit.display()));
+    let has_nodes =
+        context.config.applied().is_some_and(|live| live.counts().values().any(|n| *n > 0));
+    if has_nodes && !context.is_driven()? {
+        print::note("the nodes keep running but are not supervised");
+        print::note(format!("next: {}", context.supervise_command()));
+    }
+    Ok(Exit::Done)
+}

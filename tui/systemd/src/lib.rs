@@ -1,0 +1,16 @@
+//! Internal: `levelhead systemd`, which runs a driver as a service and upgrades it.
+//!
+//! May depend on: `checkpoint`, `driver-config`, `driver-runtime`, `reconciler-core`,
+//! `tui-session`, `tui-text`.
+#![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
+
+mod args;
+mod files;
+mod install;
+mod manager;
+mod service;
+mod status;
+mod switch;
+mod unit;
+
+pub use args::SystemdVerb;

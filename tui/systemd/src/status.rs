@@ -1,0 +1,72 @@
+//! `levelhead systemd status`.
+
+use std::path::Path;
+
+use tui_session::{
+    context::Context,
+    output::{
+        exit::{Exit, Outcome},
+        print,
+    },
+};
+
+use super::{
+    files,
+    install::OWN_BINARY,
+    manager::Manager,
+    service::{self, CURRENT, PREVIOUS, Record, Switch},
+    unit::{self, Found},
+};
+
+/// Shows the service. Succeeds only if its driver runs and no switch is unfinished.
+pub(crate) async fn run(context: &Context) -> Outcome {
+    let record = Record::read(context)?.ok_or_else(service::not_installed)?;
+    let manager = Manager::of(&record.unit);
+    let properties = manager.properties().await?;
+    let (state, enabled) = (properties.get("ActiveState"), properties.get("UnitFileState"));
+    let file = match unit::inspect(&record.unit, context.paths.dir()) {
+        Found::Ours(_) => "managed",
+        Found::Missing => "missing",
+        Found::Edited => "edited",
+        Found::Foreign => "foreign",
+    };
+    let binary = service::path(context, CURRENT);
+    let version = service::version(&binary).await;
+    let previous = service::version(&service::path(context, PREVIOUS)).await;
+    let pending = record.pending.as_ref().map(Switch::verb);
+    let is_well = properties.is_active() && pending.is_none();
+    let exit = if is_well { Exit::Done } else { Exit::NotConverged };
+    if context.global.json {
+        print::json(&serde_json::json!({
+            "unit": manager.name, "scope": manager.scope(), "path": record.unit, "file": file,
+            "state": state, "enabled": enabled == "enabled", "pid": properties.pid(),
+            "binary": binary, "version": version, "previous_version": previous,
+            "backup": record.backup, "unfinished": pending,
+        }))?;
+        return Ok(exit);
+    }
+    let row = |name: &str, value: String| print::line(format!("{name:<10}{value}"));
+    let pid = properties.pid().map(|pid| format!(", process {pid}")).unwrap_or_default();
+    let enabled = if enabled.is_empty() { "not enabled" } else { enabled };
+    row("unit", format!("{} ({} unit, {enabled})", manager.name, manager.scope()));
+    row("state", format!("{state}{pid}"));
+    row("file", format!("{} ({file})", record.unit.display()));
+    row("binary", format!("{} ({})", binary.display(), version.as_deref().unwrap_or("broken")));
+    if let Some(version) = previous {
+        row("previous", version);
+    }
+    record.backup.iter().for_each(|backup| row("backup", backup.display().to_string()));
+    row("log", manager.log_command());
+    let next = match pending {
+        _ if file == "missing" => Some(("install", "the unit file is missing")),
+        Some(verb) => Some((verb, "it was interrupted")),
+        None if file != "managed" => None,
+        None if !is_well => Some(("restart", "the driver is not running")),
+        None => (!files::are_equal(Path::new(OWN_BINARY), &binary))
+            .then_some(("upgrade", "the unit runs another binary than this command")),
+    };
+    if let Some((verb, why)) = next {
+        print::line(format!("next: {}   # {why}", context.command(&format!("systemd {verb}"))));
+    }
+    Ok(exit)
+}

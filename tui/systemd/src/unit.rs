@@ -1,0 +1,136 @@
+//! Renders a run's unit, and recognises a unit that is still as it was written.
+
+use std::{env, fs, io, path::Path};
+
+use driver_config::absolute_path;
+use reconciler_core::id::RevisionDigest;
+use tui_session::{
+    args::values::ListenFlags,
+    context::Context,
+    output::exit::{Exit, Failure},
+};
+
+/// The first line, which ends with the digest of all other lines.
+const MARK: &str = "# Written by `levelhead systemd install`. Checksum: ";
+/// The variables that the unit gets from the installing shell. They hold no credentials.
+const PASSED: [&str; 8] = [
+    "PATH",
+    "LANG",
+    "DOCKER_HOST",
+    "DOCKER_CONTEXT",
+    "DOCKER_CONFIG",
+    "DOCKER_CERT_PATH",
+    "DOCKER_TLS_VERIFY",
+    "KUBECONFIG",
+];
+const SUPERVISION: &str = "\
+TimeoutStartSec=120
+WatchdogSec=60
+Restart=on-failure
+RestartSec=5
+# A restart does not fix a usage error (64), an invalid file (65) or a refusal (71). 143 is SIGTERM.
+RestartPreventExitStatus=64 65 71
+SuccessExitStatus=143
+# Nodes and proxies outlive their driver, so only the driver gets the stop signal.
+KillMode=process
+TimeoutStopSec=30
+# When the kernel kills a node for lack of memory, the driver must stay to replace it.
+OOMPolicy=continue
+";
+
+/// The state of a unit file.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Found {
+    Missing,
+    /// As it was written for this run, with its text.
+    Ours(String),
+    Edited,
+    /// Written by someone else or for another state directory, or masked.
+    Foreign,
+}
+
+/// Reads the unit at `path`, which should belong to the run in `state`.
+pub(super) fn inspect(path: &Path, state: &Path) -> Found {
+    match fs::symlink_metadata(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Found::Missing,
+        Ok(found) if found.is_file() => {}
+        Ok(_) | Err(_) => return Found::Foreign,
+    }
+    let text = fs::read_to_string(path).unwrap_or_default();
+    match text.strip_prefix(MARK).and_then(|rest| rest.split_once('\n')) {
+        Some((sum, body)) if sum != checksum(body) => Found::Edited,
+        Some((_, body)) if body.starts_with(&owner_line(state)) => Found::Ours(text),
+        None if text.contains(MARK) => Found::Edited,
+        Some(_) | None => Found::Foreign,
+    }
+}
+
+fn checksum(body: &str) -> String {
+    RevisionDigest::of(body.as_bytes()).to_string()
+}
+
+fn owner_line(state: &Path) -> String {
+    format!("# For the run in {}.\n", state.display())
+}
+
+/// The unit that runs `binary` as the driver of the run.
+pub(super) fn render(
+    context: &Context,
+    binary: &Path,
+    is_system: bool,
+    listening: &ListenFlags,
+) -> Result<String, Failure> {
+    let file = absolute_path(&context.file);
+    let program = text(binary)?;
+    if program.contains(['"', '\'', '\\', '$']) {
+        return Err(unsupported(binary));
+    }
+    let mut words = vec![program, "driver".to_owned(), text(&file)?];
+    words.extend(["--state-dir".to_owned(), text(context.paths.dir())?]);
+    words.extend(listening.listen.map(|address| format!("--listen={address}")));
+    let ListenFlags { tls_cert, tls_key, client_ca, .. } = listening;
+    for (flag, file) in [("tls-cert", tls_cert), ("tls-key", tls_key), ("client-ca", client_ca)] {
+        if let Some(file) = file {
+            words.push(format!("--{flag}={}", text(&absolute_path(file))?));
+        }
+    }
+    let words: Vec<String> = words.iter().map(|word| quote(&word.replace('$', "$$"))).collect();
+    let variable = |name: &str| {
+        let value = env::var(name).ok().filter(|value| !value.contains(char::is_control))?;
+        Some(format!("Environment={}\n", quote(&format!("{name}={value}"))))
+    };
+    let environment: String = PASSED.into_iter().filter_map(variable).collect();
+    // `User=` makes systemd set HOME.
+    let (after, user, target) = if is_system {
+        let after = "Wants=network-online.target\nAfter=network-online.target docker.service\n";
+        (after, "User=root\n", "multi-user.target")
+    } else {
+        ("", "", "default.target")
+    };
+    let body = format!(
+        "{owner}# Add your own settings with `systemctl edit`. Levelhead does not manage an edited unit.\n\
+         [Unit]\nDescription=Levelhead run {run}\n{after}\
+         StartLimitIntervalSec=600\nStartLimitBurst=5\n\n\
+         [Service]\nType=notify\nNotifyAccess=main\n{user}WorkingDirectory={dir}/\n\
+         ExecStart={command}\n{environment}{SUPERVISION}\n[Install]\nWantedBy={target}\n",
+        owner = owner_line(context.paths.dir()),
+        run = context.loaded.shape.run,
+        dir = text(file.parent().unwrap_or(&file))?.replace('%', "%%"),
+        command = words.join(" "),
+    );
+    Ok(format!("{MARK}{}\n{body}", checksum(&body)))
+}
+
+fn text(path: &Path) -> Result<String, Failure> {
+    let text = path.to_str().filter(|text| !text.contains(char::is_control));
+    text.map(str::to_owned).ok_or_else(|| unsupported(path))
+}
+
+fn unsupported(path: &Path) -> Failure {
+    Failure::new(Exit::Invalid, format!("a systemd unit cannot use the path {}", path.display()))
+        .hint("use a path without quotes, backslashes, dollar signs or control characters")
+}
+
+fn quote(word: &str) -> String {
+    format!("\"{}\"", word.replace('\\', "\\\\").replace('"', "\\\"").replace('%', "%%"))
+}

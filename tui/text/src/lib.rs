@@ -1,0 +1,10 @@
+//! Internal: wording that the command line and the console share.
+//!
+//! May depend on: `driver-protocol`, `reconciler-core`.
+#![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
+
+pub mod command_hint;
+pub mod explain_rows;
+pub mod node_status;
+pub mod timeline;
+pub mod usage_text;

@@ -1,0 +1,209 @@
+//! A one-word summary of a node's state, like the STATUS column of `kubectl get pods`.
+
+use std::fmt;
+
+use driver_protocol::{EventView, NodeView};
+use reconciler_core::{
+    desired::HookPoint,
+    effect::{ActionKind, CommandKind},
+    hold::HoldCode,
+    observed::StageName,
+};
+
+/// The status of a node, as shown to people. JSON output has the underlying stage instead.
+///
+/// It is derived only from fields that release 0.1 already sent, so it also works for views from
+/// an older driver, a recording or the journal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum NodeStatus {
+    /// The workload has not been started: the node waits for a lease or a dependency.
+    Pending,
+    /// The workload is starting.
+    Starting,
+    /// The workload is running and ready.
+    Running,
+    /// The workload is running, but its readiness probe does not pass.
+    NotReady,
+    /// The job exited successfully.
+    Completed,
+    /// The node was stopped on request.
+    Stopped,
+    /// The node failed and will be retried automatically.
+    Backoff,
+    /// Nothing happens to the node until an operator releases a hold.
+    Held,
+    /// The workload is being stopped, or the node is being deleted.
+    Terminating,
+    /// The node's host cannot be reached, so its state is unknown.
+    Unreachable,
+}
+
+impl NodeStatus {
+    pub const ALL: [Self; 10] = [
+        Self::Pending,
+        Self::Starting,
+        Self::Running,
+        Self::NotReady,
+        Self::Completed,
+        Self::Stopped,
+        Self::Backoff,
+        Self::Held,
+        Self::Terminating,
+        Self::Unreachable,
+    ];
+
+    /// Derives the status of `node`.
+    pub fn of(node: &NodeView) -> Self {
+        if node.is_unreachable() {
+            return Self::Unreachable;
+        }
+        match node.hold {
+            Some(HoldCode::CrashLoop) if is_blocked(node) => return Self::Held,
+            Some(HoldCode::CrashLoop) if !node.ready => return Self::Backoff,
+            Some(HoldCode::CrashLoop) | None => {}
+            Some(_) => return Self::Held,
+        }
+        if node.completed {
+            return Self::Completed;
+        }
+        if node.deleting || is_stopping(node) {
+            return Self::Terminating;
+        }
+        match node.stage {
+            StageName::HandedOff | StageName::Dormant if node.ready => Self::Running,
+            StageName::HandedOff | StageName::Dormant => Self::NotReady,
+            StageName::BootstrapRunning | StageName::SwactorJoined => Self::Starting,
+            StageName::Failed | StageName::Destroyed if is_blocked(node) => Self::Held,
+            StageName::Failed => Self::Backoff,
+            StageName::Destroyed if node.failures > 0 => Self::Backoff,
+            StageName::New
+            | StageName::LeaseRequested
+            | StageName::LeaseCreated
+            | StageName::EndpointKnown
+            | StageName::Destroyed => Self::without_workload(node),
+        }
+    }
+
+    fn without_workload(node: &NodeView) -> Self {
+        match node.pending {
+            _ if node.off => Self::Stopped,
+            Some(
+                ActionKind::Command(CommandKind::StartBootstrap)
+                | ActionKind::Hook(HookPoint::PreStart),
+            ) => Self::Starting,
+            // A provider call failed and is retried at `due`.
+            None if node.last_error.is_some() && node.due.is_some() => Self::Backoff,
+            Some(_) | None => Self::Pending,
+        }
+    }
+
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Pending => "Pending",
+            Self::Starting => "Starting",
+            Self::Running => "Running",
+            Self::NotReady => "NotReady",
+            Self::Completed => "Completed",
+            Self::Stopped => "Stopped",
+            Self::Backoff => "Backoff",
+            Self::Held => "Held",
+            Self::Terminating => "Terminating",
+            Self::Unreachable => "Unreachable",
+        }
+    }
+}
+
+impl fmt::Display for NodeStatus {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(self.as_str())
+    }
+}
+
+/// The text of an event for people: the stages of a running workload get everyday names.
+pub fn event_text(event: &EventView) -> String {
+    let names = [
+        (StageName::BootstrapRunning, "starting"),
+        (StageName::SwactorJoined, "joined"),
+        (StageName::HandedOff, "running"),
+        (StageName::Dormant, "stable"),
+    ];
+    let names = names.iter().filter(|_| event.kind == "stage");
+    names.fold(event.text.clone(), |text, (stage, name)| text.replace(stage.as_str(), name))
+}
+
+/// True if the node waits on its own or its group's hold, and no retry is scheduled.
+///
+/// A view has no field for this. The reason names a hold's code only while that hold blocks the
+/// node, and not while a crash loop is being retried.
+fn is_blocked(node: &NodeView) -> bool {
+    node.due.is_none() && HoldCode::ALL.iter().any(|code| node.reason.contains(code.as_str()))
+}
+
+const fn is_stopping(node: &NodeView) -> bool {
+    matches!(
+        node.pending,
+        Some(
+            ActionKind::Command(CommandKind::CancelBootstrap)
+                | ActionKind::Hook(HookPoint::PreStop | HookPoint::PostStop)
+        )
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use reconciler_core::{reconcile::Rule, redact::Redacted};
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    /// Builds a node from the fields that every driver sends, overridden by `fields`.
+    fn node(stage: &str, fields: &Value) -> NodeView {
+        let mut node = json!({
+            "slot": "web-0", "stage": stage, "reached": stage, "ready": false, "deleting": false,
+            "attempt": 1, "since": 0, "failures": 0, "reason": "", "ribbon": "",
+        });
+        node.as_object_mut().unwrap().extend(fields.as_object().unwrap().clone());
+        serde_json::from_value(node).unwrap()
+    }
+
+    #[test]
+    fn status_follows_stage_holds_and_pending_step() {
+        let looping = HoldCode::CrashLoop;
+        let held = Rule::Held(looping, Redacted::new("exit code 1")).to_string();
+        let group_held = Rule::GroupHeld(HoldCode::MassUnhealthy).to_string();
+        let held_by_0_1 = "held, restart.crash-loop: exit code 1";
+        let start = ActionKind::Command(CommandKind::StartBootstrap);
+        let stop = ActionKind::Command(CommandKind::CancelBootstrap);
+        let cases = [
+            ("new", json!({}), "Pending"),
+            ("endpoint-known", json!({}), "Pending"),
+            ("destroyed", json!({}), "Pending"),
+            ("endpoint-known", json!({"pending": start}), "Starting"),
+            ("bootstrap-running", json!({"failures": 1}), "Starting"),
+            ("swactor-joined", json!({}), "Starting"),
+            ("handed-off", json!({"ready": true}), "Running"),
+            ("dormant", json!({"ready": true}), "Running"),
+            ("dormant", json!({"ready": true, "off": true}), "Running"),
+            ("dormant", json!({"ready": true, "hold": looping}), "Running"),
+            ("dormant", json!({}), "NotReady"),
+            ("dormant", json!({"ready": true, "completed": true}), "Completed"),
+            ("endpoint-known", json!({"off": true}), "Stopped"),
+            ("failed", json!({"failures": 1}), "Backoff"),
+            ("destroyed", json!({"failures": 2, "due": 9}), "Backoff"),
+            ("new", json!({"last_error": "timeout", "due": 9}), "Backoff"),
+            ("failed", json!({"hold": looping, "reason": held, "due": 9}), "Backoff"),
+            ("bootstrap-running", json!({"hold": looping}), "Backoff"),
+            ("failed", json!({"hold": looping, "reason": held}), "Held"),
+            ("failed", json!({"hold": looping, "reason": held_by_0_1}), "Held"),
+            ("failed", json!({"reason": group_held}), "Held"),
+            ("new", json!({"hold": "effect.refused"}), "Held"),
+            ("dormant", json!({"hold": "cleanup.refused", "deleting": true}), "Held"),
+            ("dormant", json!({"deleting": true}), "Terminating"),
+            ("dormant", json!({"ready": true, "pending": stop}), "Terminating"),
+        ];
+        for (stage, fields, expected) in cases {
+            let status = NodeStatus::of(&node(stage, &fields));
+            assert_eq!(status.to_string(), expected, "{stage} {fields}");
+        }
+    }
+}
