@@ -239,6 +239,8 @@ impl EventKind {
     }
 }
 
+const IS_ORPHAN: &str = "is an orphan that no node record tracks; leaving it alone";
+
 impl fmt::Display for EventKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -278,12 +280,7 @@ impl fmt::Display for EventKind {
             }
             Self::Held(code, text) => write!(f, "on hold ({}): {text}", code.as_str()),
             Self::Released(code) => write!(f, "no longer on hold ({})", code.as_str()),
-            Self::Orphan(provider, lease) => {
-                write!(
-                    f,
-                    "{provider} lease {lease} is an orphan that no node record tracks; leaving it alone"
-                )
-            }
+            Self::Orphan(provider, lease) => write!(f, "{provider} lease {lease} {IS_ORPHAN}"),
             Self::OrphanGone(provider, lease) => {
                 write!(f, "{provider} lease {lease} is no longer an orphan")
             }
