@@ -290,7 +290,7 @@ mod tests {
         assert_eq!(cursor.read().unwrap().unwrap().time, modified);
         assert_eq!(rest(&mut Cursor::new(path.clone(), None, Some(modified + 1))).0, "");
         fs::write(&path, "one\ntwo\nthree\n").unwrap();
-        rotate(&path, 10).unwrap();
+        rotate::rotate(&path, 10).unwrap();
         fs::write(&path, "four\n").unwrap();
         assert_eq!(rest(&mut cursor), ("three\nfour\n".to_owned(), false));
     }
