@@ -6,6 +6,7 @@
 #![cfg(test)]
 
 mod first;
+mod program;
 
 #[macro_use]
 #[expect(unused, reason = "this code is type-checked and never run")]
