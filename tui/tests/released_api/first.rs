@@ -100,7 +100,7 @@ fn a_spec_built_from_literals_keeps_its_revision() {
         boot: BootSpec { command: vec!["sleep".into(), "600".into()], ..BootSpec::default() },
         join: JoinMode::None,
     };
-    let released = include_str!("../it/released/fixtures/revisions.txt");
+    let released = include_str!("../it/released/7a3f68c/revisions.txt");
     let line = format!("plain {}", spec.revision());
     assert!(released.lines().any(|known| known == line), "{line}");
 }

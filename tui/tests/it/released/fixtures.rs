@@ -4,7 +4,7 @@ use std::{fs, path::Path, process::Command};
 
 use crate::support::world::World;
 
-const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it/released/fixtures");
+const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it/released/7a3f68c");
 
 pub(super) fn fixture(name: &str) -> String {
     fs::read_to_string(Path::new(FIXTURES).join(name)).unwrap()

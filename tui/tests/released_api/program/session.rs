@@ -145,7 +145,7 @@ async fn drive(cloud: &Cloud, provider: Arc<dyn Provider>) -> Vec<String> {
         handle.stop(StopReason::Done);
         hosts.into_iter().map(|host| host.name).collect()
     };
-    let both = timeout(TIMEOUT, async { tokio::join!(driver.run(), script) }).await;
+    let both = timeout(TIMEOUT, Box::pin(async { tokio::join!(driver.run(), script) })).await;
     let (ended, hosts) = both.unwrap_or_else(|_| panic!("timed out after {:?}", cloud.calls()));
     ended.unwrap();
     hosts

@@ -80,8 +80,8 @@ fn upgrade_keeps_comments_and_replaces_no_node() {
 fn files_of_the_last_release_upgrade() {
     let site = Site::new();
     for text in [
-        include_str!("../../released/fixtures/all-keys.toml"),
-        include_str!("../../released/fixtures/cluster.toml"),
+        include_str!("../../released/7a3f68c/all-keys.toml"),
+        include_str!("../../released/7a3f68c/cluster.toml"),
     ] {
         site.write("cluster.toml", &text.replace('\n', "\r\n"));
         let new = site

@@ -1,0 +1,98 @@
+//! Repeats the scenarios of release 0c5449bb, and compares exit codes and JSON with what its binary printed.
+//!
+//! | Folder of `0c5449bb/` | Content |
+//! |---|---|
+//! | `scenarios/` | Shell scripts, in the functions of `transcript/steps.sh` |
+//! | `expected/` | The release's output for each step, as patterns of `transcript/pattern.py` |
+//! | `stored/` | A state directory, an etcd and two SSH hosts as the release left them, and the scripts that made them |
+//!
+//! `transcript/run.py` makes the last two again, from the released binary only. JSON may gain fields, and sentences
+//! may be reworded. List any other intended difference in `expected/corrections.txt`.
+//! The stored runs need a clock that is later than their last event.
+
+use std::{path::Path, process::Command};
+
+use crate::{etcd::cluster::tool, skip};
+
+const RUNNER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it/released/transcript/run.py");
+
+fn assert_as_released(scenario: &str, programs: &[&str]) {
+    let mut unshare = Command::new("unshare");
+    unshare.args(["--net", "--mount", "--pid", "--fork", "--mount-proc", "true"]);
+    if !unshare.output().is_ok_and(|output| output.status.success()) {
+        return skip::because("needs the privilege to create namespaces");
+    }
+    let is_installed = |name: &str| {
+        ["/usr/bin", "/usr/sbin"].iter().any(|folder| Path::new(folder).join(name).exists())
+    };
+    if let Some(name) = ["curl", "ip", "jq"].iter().chain(programs).find(|name| !is_installed(name))
+    {
+        return skip::missing(name);
+    }
+    let mut runner = Command::new("python3");
+    runner.args(["-B", RUNNER, "check", "0c5449bb", env!("CARGO_BIN_EXE_levelhead"), scenario]);
+    let output = runner.output().unwrap();
+    let [out, err] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
+    assert!(output.status.success(), "{out}{err}");
+}
+
+#[test]
+fn commands_keep_their_flags_defaults_and_variables() {
+    assert_as_released("flags", &[]);
+}
+
+#[test]
+fn files_keep_their_revisions_and_diagnostics() {
+    assert_as_released("files", &[]);
+}
+
+#[test]
+fn changes_keep_their_plans_hashes_and_refusals() {
+    assert_as_released("changes", &[]);
+}
+
+#[test]
+fn routes_keep_their_responses_and_errors() {
+    assert_as_released("routes", &["openssl"]);
+}
+
+#[test]
+fn volumes_services_and_jobs_keep_their_output() {
+    assert_as_released("resources", &[]);
+}
+
+#[test]
+fn budgets_windows_and_policies_keep_their_output() {
+    assert_as_released("limits", &[]);
+}
+
+#[test]
+fn holds_orphans_and_recovery_keep_their_output() {
+    assert_as_released("trouble", &[]);
+}
+
+#[test]
+fn hosts_and_placement_keep_their_output() {
+    assert_as_released("hosts", &["sshd"]);
+}
+
+#[test]
+fn offers_keep_their_output() {
+    assert_as_released("offers", &[]);
+}
+
+#[test]
+fn state_directory_archives_and_backup_open_whole() {
+    assert_as_released("stored-state", &[]);
+}
+
+#[test]
+fn etcd_journal_opens_on_a_new_machine() {
+    assert!(tool("etcd").exists());
+    assert_as_released("stored-etcd", &["openssl"]);
+}
+
+#[test]
+fn host_directories_are_recognised() {
+    assert_as_released("stored-hosts", &["sshd"]);
+}

@@ -1,0 +1,154 @@
+"""Runs a scenario with a `levelhead` binary, to record its output or to compare it with a record.
+
+    run.py check RELEASE BINARY [--driver OTHER] [SCENARIO...]
+    run.py record RELEASE BINARY [SCENARIO...]     writes RELEASE/expected, from several runs
+    run.py store RELEASE BINARY [SCENARIO...]      writes RELEASE/stored; record again afterwards
+
+Only the binary of RELEASE may record or store. With --driver, drivers run from another binary than
+commands do. It needs root: see sandbox.sh.
+"""
+
+import argparse
+import gzip
+import json
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+from collections import Counter
+from functools import reduce
+from pathlib import Path
+
+from pattern import Json, compare, loosen, merge
+
+HERE = Path(__file__).resolve().parent
+TIMEOUT_SECONDS = 900
+Steps = dict[str, tuple[str, Json]]
+
+
+def parse(file: Path) -> Json:
+    """A JSON value, a list for JSON lines, or else only the fact that there is text."""
+    text = file.read_text().strip() if file.exists() else ""
+    try:
+        return json.loads(text) if text else None
+    except ValueError:
+        try:
+            return [json.loads(line) for line in text.splitlines()]
+        except ValueError:
+            return "$string"
+
+
+def read_step(stem: Path) -> tuple[str, str, Json]:
+    kind, code, name = stem.with_suffix(".step").read_text().rstrip("\n").split(" ", 2)
+    name = re.sub(r"\b[0-9a-f]{64}\b", "HASH", name)[:120]
+    if kind == "words":
+        return (
+            name,
+            kind,
+            {"$includes": sorted(set(stem.with_suffix(".out").read_text().splitlines()))},
+        )
+    out, err = (parse(stem.with_suffix(suffix)) for suffix in (".out", ".err"))
+    step = {"code": int(code), "out": out, "err": err if isinstance(err, dict) else None}
+    return name, kind, {key: value for key, value in step.items() if value is not None}
+
+
+def play(options: argparse.Namespace, script: Path, folder: Path) -> Steps:
+    """Runs a script in a sandbox. A step's name is its command, numbered if it is repeated."""
+    isolate = [
+        "unshare",
+        "--net",
+        "--mount",
+        "--uts",
+        "--ipc",
+        "--pid",
+        "--mount-proc",
+        "--kill-child",
+    ]
+    paths = [script, folder, options.binary, options.driver or options.binary, sys.executable]
+    command = [
+        *isolate,
+        "bash",
+        f"{HERE}/sandbox.sh",
+        *(str(Path(path).resolve()) for path in paths),
+    ]
+    ended = subprocess.run(command, stdin=subprocess.DEVNULL, timeout=TIMEOUT_SECONDS, check=False)
+    if ended.returncode != 0:
+        raise SystemExit(f"{script.name} exited with {ended.returncode}")
+    steps: Steps = {}
+    seen: Counter[str] = Counter()
+    for file in sorted(folder.glob("*.step")):
+        name, kind, value = read_step(file)
+        seen[name] += 1
+        steps[name if seen[name] == 1 else f"{name} #{seen[name]}"] = (kind, value)
+    return steps
+
+
+def recording(options: argparse.Namespace, script: Path) -> Json:
+    begun_ms = int(time.time() * 1000)
+    with tempfile.TemporaryDirectory() as folder:
+        steps = play(options, script, Path(folder))
+    return {
+        name: loosen(value, begun_ms, kind == "stored") for name, (kind, value) in steps.items()
+    }
+
+
+def record(options: argparse.Namespace, script: Path, expected: Path) -> bool:
+    patterns = reduce(merge, (recording(options, script) for _ in range(options.runs)))
+    lines = "".join(json.dumps(step, separators=(",", ":")) + "\n" for step in patterns.items())
+    expected.write_bytes(gzip.compress(lines.encode(), mtime=0))
+    return True
+
+
+def check(options: argparse.Namespace, script: Path, expected: Path) -> bool:
+    patterns = dict(
+        json.loads(line) for line in gzip.decompress(expected.read_bytes()).splitlines()
+    )
+    listed = (expected.parent / "corrections.txt").read_text().splitlines()
+    corrected = tuple(line for line in listed if line and not line.startswith("#"))
+    with tempfile.TemporaryDirectory() as folder:
+        steps = play(options, script, Path(folder))
+    broken = 0
+    for name, pattern in patterns.items():
+        for difference in compare(pattern, steps[name][1] if name in steps else "missing"):
+            place = f"{script.stem}: {name}: {difference.path}"
+            if place.startswith(corrected):
+                continue
+            broken += not difference.is_rewording
+            verdict = "reworded" if difference.is_rewording else "BROKEN"
+            released, found = json.dumps(difference.released), json.dumps(difference.found)
+            print(f"{verdict}: {place}\n  was {released:.500}\n  now {found:.500}")
+    print(f"{script.stem}: {len(patterns)} steps, {broken} broken values")
+    return broken == 0
+
+
+def store(options: argparse.Namespace, script: Path, _: Path) -> bool:
+    with tempfile.TemporaryDirectory() as folder:
+        play(options, script, Path(folder))
+        shutil.copy(Path(folder) / "stored.tar.gz", script.with_suffix(".tar.gz"))
+    return True
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(usage=__doc__)
+    actions = {"check": check, "record": record, "store": store}
+    parser.add_argument("action", choices=actions)
+    parser.add_argument("release")
+    parser.add_argument("binary")
+    parser.add_argument("scenarios", nargs="*")
+    parser.add_argument("--driver")
+    parser.add_argument("--runs", type=int, default=5)
+    options = parser.parse_intermixed_args()
+    release = HERE.parent / options.release
+    folder = release / ("stored" if options.action == "store" else "scenarios")
+    scripts = [folder / f"{name}.sh" for name in options.scenarios] or sorted(folder.glob("*.sh"))
+    act = actions[options.action]
+    results = [
+        act(options, script, release / f"expected/{script.stem}.jsonl.gz") for script in scripts
+    ]
+    return 0 if results and all(results) else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())
