@@ -60,9 +60,12 @@ pub(crate) enum Verb {
         /// Parts of test names [default: all tests]
         names: Vec<String>,
     },
-    /// Compare the public Rust API with the last release, using cargo-semver-checks
+    /// Compare the public Rust API with each release
+    ///
+    /// cargo-semver-checks judges reconciler-core and checkpoint. It cannot follow the re-exports of the facades executor,
+    /// driver and tui, so only the compile test `released_api` covers those.
     Semver,
-    /// Start real servers with the last release, and check that this build adopts them
+    /// Start real servers with each release, and check that this build adopts them and works with their drivers
     Upgrade,
     /// Run all tests of the Kubernetes provider, including the slow faults; needs root
     Kubernetes,
