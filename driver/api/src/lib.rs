@@ -13,6 +13,7 @@ mod exec;
 mod log_wire;
 pub mod mailbox;
 mod pulls;
+pub mod query;
 mod security;
 mod server;
 pub mod usage;
@@ -33,7 +34,6 @@ pub use security::{
     tokens::{Token, TokenError, Tokens},
 };
 pub use server::{
-    metrics::render as render_metrics,
     serve::{Serving, serve},
     standby::serve_standby,
 };

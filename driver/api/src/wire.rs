@@ -2,7 +2,7 @@
 
 use driver_protocol::{Edit, requester::Requester};
 use reconciler_core::{
-    id::{Generation, LogicalNodeId, PassNumber, PlanHash},
+    id::{Generation, PassNumber, PlanHash},
     plan::DeleteVolumes,
 };
 use serde::{Deserialize, Serialize};
@@ -58,44 +58,11 @@ pub(crate) struct ReleaseCall {
     pub(super) confirm: Option<PlanHash>,
 }
 
-/// The query of `GET /v1/explain`: a slot or a group.
-#[derive(Debug, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct ExplainQuery {
-    pub(super) subject: String,
-}
-
-/// The query of `GET /v1/explain/past`: a slot or a group, and either a pass or a time.
-#[derive(Debug, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct PastQuery {
-    pub(super) subject: String,
-    pub(super) pass: Option<PassNumber>,
-    pub(super) time: Option<reconciler_core::time::Timestamp>,
-}
-
-/// The query of `GET /v1/output`.
-#[derive(Debug, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct OutputQuery {
-    pub(super) slot: LogicalNodeId,
-}
-
 /// The query of `GET /v1/watch`. With `cursor`, the watch resumes from there.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct WatchQuery {
     pub(super) cursor: Option<String>,
-}
-
-/// The query of `GET /v1/events`: events after a cursor, or the newest. `wait` long-polls for one.
-#[derive(Debug, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct EventsQuery {
-    pub(super) after: Option<String>,
-    pub(super) limit: Option<u32>,
-    #[serde(default)]
-    pub(super) wait: bool,
 }
 
 /// The query of `GET /v1/operations`.
@@ -110,10 +77,4 @@ pub(crate) struct OperationsQuery {
 #[serde(deny_unknown_fields)]
 pub(crate) struct SnapshotQuery {
     pub(super) after: Option<PassNumber>,
-}
-
-/// The response of `GET /v1/pulls`.
-#[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct PullsBody {
-    pub(crate) pulls: Vec<executor_plugin::PullProgress>,
 }

@@ -4,7 +4,7 @@ use super::{
     refusal::refuse,
     request::{Refusal, RefusalKind},
 };
-use checkpoint::etcd::{Drivers, Member};
+use checkpoint::etcd::Member;
 use reconciler_core::id::{Generation, PassNumber};
 use serde::{Deserialize, Serialize};
 
@@ -52,12 +52,6 @@ pub struct StandbyHealth {
     pub leader: Option<Member>,
     /// How long a failover may take to begin.
     pub lease_ms: u32,
-}
-
-/// The response of `GET /v1/drivers`. It is `None` for a run that is not in etcd.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct DriversBody {
-    pub drivers: Option<Drivers>,
 }
 
 /// The refusal of a standby.

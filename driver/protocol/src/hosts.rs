@@ -74,12 +74,6 @@ pub struct HostView {
     pub non_exhaustive: (),
 }
 
-/// The body of `GET /v1/hosts`.
-#[derive(Debug, Deserialize)]
-pub struct HostsBody {
-    pub hosts: Vec<HostView>,
-}
-
 /// Follows a host's name in a line of [`ProviderView::trouble`].
 pub const UNREACHABLE_SINCE: &str = " is unreachable since ";
 /// Ends the reason that a provider cannot be listed, if its nodes are on another driver's machine.

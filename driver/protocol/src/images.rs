@@ -71,9 +71,3 @@ pub struct PrunedView {
     /// For each image of the plan that was not removed, its name and the reason.
     pub failed: Vec<String>,
 }
-
-/// The response of `GET /v1/images/leases`.
-#[derive(Serialize, Deserialize)]
-pub struct LeasesBody {
-    pub leases: Vec<ImageLease>,
-}

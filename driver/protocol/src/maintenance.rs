@@ -87,9 +87,3 @@ impl OutsideWindow {
         Refusal { kind, message, moved: Vec::new(), hint: Some(hint) }
     }
 }
-
-/// The response of `GET /v1/maintenance`.
-#[derive(Serialize, Deserialize)]
-pub struct MaintenanceBody {
-    pub maintenance: Option<MaintenanceView>,
-}

@@ -49,8 +49,7 @@ pub struct ServiceNodesView {
     pub non_exhaustive: (),
 }
 
-/// The `resources` field that the API adds to a snapshot or a watch line, and the body of
-/// `GET /v1/resources`.
+/// The `resources` field that the API adds to a snapshot or a watch line.
 #[derive(Debug, Deserialize)]
 pub struct ResourcesField {
     pub resources: Option<Vec<ResourceView>>,

@@ -22,12 +22,6 @@ pub struct BundleView {
     pub created: Timestamp,
 }
 
-/// The response of `GET /v1/support`.
-#[derive(Serialize, Deserialize)]
-pub struct BundlesBody {
-    pub bundles: Vec<BundleView>,
-}
-
 impl BundleView {
     /// The bundles that were made for the run in `paths`, oldest first. This reads files.
     pub fn all(paths: &StatePaths) -> Vec<Self> {

@@ -153,9 +153,3 @@ pub struct TraceExportView {
     /// The reason that spans do not arrive. The next successful export clears it.
     pub problem: Option<String>,
 }
-
-/// The response of `GET /v1/trace/export`.
-#[derive(Serialize, Deserialize)]
-pub struct TraceExportBody {
-    pub traces: Option<TraceExportView>,
-}

@@ -35,10 +35,11 @@ mod traces;
 
 pub use client::{
     connection::DriverClient,
-    history::events::events_after,
     inspected::Inspected,
     logs::LogStream,
     offline::{Offline, OfflineError, events},
+    offline_reads::events_after,
+    offline_source::OfflineSource,
     watcher::Watcher,
 };
 pub use election::candidate::{Candidate, Duties, Role};

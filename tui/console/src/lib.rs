@@ -3,9 +3,9 @@
 //! It follows the Elm architecture. [`update::update`] applies a [`message::Msg`] to the
 //! [`model::Model`] and returns commands, and [`view::draw`] renders the model. These are pure; all
 //! I/O is in [`runtime`] and the `terminal` module. The driver is reached through a
-//! [`runtime::connection::ConsoleLink`].
+//! [`runtime::connection::ConsoleLink`], and is polled through the protocol's queries.
 //!
-//! May depend on: `driver-api`, `driver-protocol`, `driver-runtime`, `reconciler-core`, `tui-text`.
+//! May depend on: `driver-protocol`, `reconciler-core`, `tui-text`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod compat;

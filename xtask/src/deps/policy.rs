@@ -25,7 +25,7 @@ const PROVIDERS: &[&str] = &[
     "executor-vast",
 ];
 
-pub(super) const BARRIERS: [Barrier; 4] = [
+pub(super) const BARRIERS: [Barrier; 5] = [
     Barrier {
         from: &["driver", "tui-", "executor-agent", "executor-dispatch", "executor-remote"],
         to: PROVIDERS,
@@ -47,6 +47,11 @@ pub(super) const BARRIERS: [Barrier; 4] = [
         from: &["executor"],
         to: &["checkpoint"],
         reason: "effects reach the journal only through the driver",
+    },
+    Barrier {
+        from: &["tui-console", "tui-text"],
+        to: &["driver-api", "driver-controller", "driver-runtime"],
+        reason: "the console reaches a driver only through `driver-protocol`",
     },
     Barrier {
         from: &["checkpoint"],

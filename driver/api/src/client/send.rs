@@ -1,7 +1,7 @@
 //! Sends a request to the leader, and decides whether it may be repeated after a failover.
 
 use axum::body::{Body, Bytes};
-use driver_protocol::{Refusal, RefusalKind, health::NOT_LEADER, refusal::refuse};
+use driver_protocol::{Refusal, RefusalKind, health::NOT_LEADER, query, refusal::refuse};
 use hyper::Method;
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::time::{sleep, timeout};
@@ -18,17 +18,8 @@ use crate::pulls::timeout_unless_pulling;
 pub(super) const FAILOVERS_MAX: u32 = 5;
 
 impl Client {
-    #[doc(hidden)]
-    pub async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, CallError> {
-        let reply = self.read(Method::GET, path, Bytes::new()).await?;
-        serde_json::from_slice(&reply).map_err(CallError::Answer)
-    }
-
-    /// Gets a response that is not JSON.
-    #[doc(hidden)]
-    pub async fn get_text(&self, path: &str) -> Result<String, CallError> {
-        let reply = self.read(Method::GET, path, Bytes::new()).await?;
-        Ok(String::from_utf8_lossy(&reply).into_owned())
+    pub(super) async fn get(&self, path: &str) -> Result<Bytes, CallError> {
+        self.read(Method::GET, path, Bytes::new()).await
     }
 
     /// Posts a call that changes nothing.
@@ -69,7 +60,8 @@ impl Client {
         loop {
             let leader = Box::pin(self.find_leader()).await?;
             let request = Box::pin(leader.exchange(Method::POST, path, Body::from(body.clone())));
-            let is_pulling = || async { leader.pulls().await.is_ok_and(|all| !all.is_empty()) };
+            let is_pulling =
+                || async { leader.query(query::Pulls).await.is_ok_and(|all| !all.is_empty()) };
             let request = Box::pin(timeout_unless_pulling(REQUEST_TIMEOUT, request, is_pulling));
             let reply = leader.while_leading(request).await;
             match reply.and_then(|it| it.unwrap_or_else(|| Err(timed_out(leader.target())))) {

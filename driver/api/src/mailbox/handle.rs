@@ -13,7 +13,7 @@ use reconciler_core::id::{Generation, LogicalNodeId, PlanHash};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::message::{Message, Request, Responder, StopReason};
-use crate::usage::sampler::UsageSampler;
+use crate::{query::Reading, usage::sampler::UsageSampler};
 
 /// Sends requests to a driver in this process, and reads its snapshots.
 ///
@@ -88,13 +88,8 @@ impl Handle {
     /// # Errors
     /// Fails if there is no such slot or group.
     pub fn explain(&self, subject: &str) -> Result<Vec<ExplainView>, Refusal> {
-        let latest = self.published.borrow().clone();
-        let mut views = latest.explain(subject)?;
-        if let Some(traces) = &self.reach.traces {
-            traces.explain(&mut views);
-        }
-        driver_protocol::BundleView::explain(&self.reach.paths, &mut views);
-        Ok(views)
+        let latest = Reading::of(Arc::clone(&self.published.borrow()));
+        latest.explain(subject, &self.reach.paths, self.reach.traces.as_ref())
     }
 
     /// Returns the state of the trace export, or `None` if the environment names no collector.

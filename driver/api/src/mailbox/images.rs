@@ -1,10 +1,10 @@
-//! Lists and prunes images through a handle. The event loop only journals the events.
+//! Prunes images through a handle. The event loop only journals the events.
 
 use std::sync::Arc;
 
 use checkpoint::model::event::Subject;
 use driver_controller::snapshot::published::Snapshot;
-use driver_protocol::{ImageView, ImagesView, PrunedView, Refusal, RefusalKind, refusal::refuse};
+use driver_protocol::{ImageView, PrunedView, Refusal, RefusalKind, query, refusal::refuse};
 use executor_plugin::AccessError;
 use reconciler_core::id::PlanHash;
 
@@ -12,21 +12,15 @@ use super::{handle::Handle, message::Request};
 
 impl Handle {
     /// A snapshot that includes every change which a client was told about.
-    async fn current(&self) -> Result<Arc<Snapshot>, Refusal> {
+    pub(crate) async fn current(&self) -> Result<Arc<Snapshot>, Refusal> {
         self.ping().await?;
         Ok(Arc::clone(&self.published().borrow()))
-    }
-
-    #[doc(hidden)]
-    pub async fn images(&self) -> Result<ImagesView, Refusal> {
-        let providers = self.reach().access.providers();
-        Ok(self.current().await?.images(&providers).await)
     }
 
     /// Removes the unused images, if they are still those of the plan `hash`.
     #[doc(hidden)]
     pub async fn prune_images(&self, hash: PlanHash, who: &str) -> Result<PrunedView, Refusal> {
-        let view = self.images().await?;
+        let view = self.query(query::Images).await?;
         if view.hash != hash {
             let text = "the unused images are not those of that plan";
             let hint = Some("levelhead image prune --dry-run".to_owned());

@@ -9,8 +9,7 @@ use super::handle::Handle;
 
 impl Handle {
     /// The usage of every node, with CPU rates over at most `longest`.
-    #[doc(hidden)]
-    pub async fn usage(&self, longest: Duration) -> UsageView {
+    pub(crate) async fn usage(&self, longest: Duration) -> UsageView {
         let (reach, snapshot) = (self.reach(), Arc::clone(&self.published().borrow()));
         let providers = |name: &_| reach.access.provider(name);
         reach.usage.view(&snapshot, &providers, longest, || system_clock()()).await

@@ -6,7 +6,7 @@ use axum::http::StatusCode;
 use prometheus_client::metrics::{counter::Counter, gauge::Gauge};
 
 #[derive(Debug, Default)]
-pub struct ApiCounters {
+pub(crate) struct ApiCounters {
     /// Responses with a status below 400.
     pub(crate) success: Counter,
     pub(crate) client_error: Counter,

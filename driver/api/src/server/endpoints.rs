@@ -17,7 +17,8 @@ use reconciler_core::{
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{response::Refused, routes::blocking, state::Api};
+use super::{response::Refused, state::Api};
+use crate::query::answer::blocking;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -56,7 +57,7 @@ pub(super) async fn endpoints(
     if let Some(group) = query.group.as_ref().filter(|it| snapshot.shape().group(it).is_none()) {
         return Err(refuse(RefusalKind::Invalid, format!("there is no group `{group}`")).into());
     }
-    blocking(move || Json(list(&snapshot, &query)).into_response()).await
+    Ok(blocking(move || Json(list(&snapshot, &query)).into_response()).await?)
 }
 
 fn list(snapshot: &Snapshot, query: &EndpointsQuery) -> Value {

@@ -5,6 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use driver_protocol::{Refusal, RefusalKind, refusal::refuse};
 use executor_kit::token_bucket::TokenBucket;
 
 /// The maximum number of connections per listener. It allows hundreds of idle clients and is half
@@ -35,6 +36,8 @@ pub(crate) const REQUEST_TIME: Duration = Duration::from_mins(1);
 pub(crate) const LONG_POLL_WAIT: Duration = Duration::from_secs(10);
 /// The maximum number of events or operations per response.
 pub(crate) const PAGE: u32 = 1_000;
+/// The page size if the request has no `limit`.
+pub(crate) const PAGE_DEFAULT: u32 = 100;
 
 /// The rate limit cost of a `POST`, which makes the driver work. Other requests cost 1.
 pub(crate) const WORK_COST: u32 = 20;
@@ -42,6 +45,16 @@ pub(crate) const WORK_COST: u32 = 20;
 const BURST: u32 = 4_000;
 /// The refill rate of the token bucket.
 const PER_SECOND: u32 = 1_000;
+
+/// Validates the requested page size.
+pub(crate) fn page_size(limit: Option<u32>) -> Result<u32, Refusal> {
+    match limit.unwrap_or(PAGE_DEFAULT) {
+        limit @ 1..=PAGE => Ok(limit),
+        limit => {
+            Err(refuse(RefusalKind::Invalid, format!("`limit` must be 1 to {PAGE}, not {limit}")))
+        }
+    }
+}
 
 /// The rate limiter of one listener.
 #[derive(Debug)]

@@ -14,6 +14,5 @@ pub(crate) mod routes;
 pub(crate) mod serve;
 pub(crate) mod standby;
 pub(crate) mod state;
-mod traces;
 pub(crate) mod unix_socket;
 pub(crate) mod watch;

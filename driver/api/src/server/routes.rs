@@ -11,8 +11,8 @@ use axum::{
     routing::{get, post},
 };
 use driver_protocol::{
-    BundleView, Change, HealthView, ReadyView, RefusalKind, consent::Consent, refusal::refuse,
-    resource::WithResources, support::BundlesBody,
+    Change, HealthView, ReadyView, RefusalKind, consent::Consent, refusal::refuse,
+    resource::WithResources,
 };
 use tokio::time::timeout;
 
@@ -24,14 +24,14 @@ use super::{
     metrics,
     response::{Body, Refused, body},
     state::Api,
-    traces,
     watch::handler,
 };
 use crate::{
     mailbox::handle::Handle,
     pulls::timeout_unless_pulling,
+    query::{answer::blocking, answers},
     security::auth::{Caller, Guard},
-    wire::{ApplyCall, ExplainQuery, OutputQuery, PlanCall, PullsBody, ReleaseCall, SnapshotQuery},
+    wire::{ApplyCall, PlanCall, ReleaseCall, SnapshotQuery},
 };
 
 /// The per-listener state of the request middleware.
@@ -47,39 +47,20 @@ struct Middleware {
 /// Builds the router for one listener.
 pub(crate) fn router(api: Api, guard: Guard) -> Router {
     let (counters, handle) = (Arc::clone(&api.counters), api.handle.clone());
-    let routes = Router::new()
+    let routes = answers::routes()
         .route("/metrics", get(metrics))
         .route("/v1/apply", post(apply))
-        .route("/v1/cost", get(cost))
-        .route("/v1/limits", get(run_limits))
-        .route("/v1/drivers", get(drivers))
         .route("/v1/endpoints", get(endpoints))
-        .route("/v1/events", get(history::events))
         .route("/v1/exec", crate::exec::server::route())
-        .route("/v1/explain", get(explain))
-        .route("/v1/explain/past", get(history::past))
         .route("/v1/health", get(health))
-        .route("/v1/images", get(super::images::list))
-        .route("/v1/images/leases", get(super::images::leases))
         .route("/v1/images/prune", post(super::images::prune))
         .route("/v1/logs", get(super::logs::logs))
-        .route("/v1/maintenance", get(maintenance))
         .route("/v1/operations", get(history::operations))
         .route("/v1/operations/{id}", get(history::operation))
-        .route("/v1/output", get(output))
         .route("/v1/plan", post(plan))
-        .route("/v1/hosts", get(hosts))
-        .route("/v1/pulls", get(pulls))
         .route("/v1/ready", get(ready))
-        .route("/v1/orphans", get(orphans))
         .route("/v1/release", post(release))
-        .route("/v1/resources", get(resources))
         .route("/v1/snapshot", get(snapshot))
-        .route("/v1/supply", get(supply))
-        .route("/v1/support", get(support))
-        .route("/v1/trace", get(traces::trace))
-        .route("/v1/trace/export", get(traces::export))
-        .route("/v1/usage", get(usage))
         .route("/v1/watch", get(handler::watch))
         .fallback(not_found)
         .method_not_allowed_fallback(wrong_method)
@@ -183,17 +164,10 @@ async fn metrics(State(api): State<Api>) -> Result<Response, Refused> {
     let usage = usage.map(|view| view.groups).unwrap_or_default();
     let published = api.handle.published().borrow().clone();
     let (counters, now) = (Arc::clone(&api.counters), (api.clock)());
-    let traces = traces::metrics(&api);
+    let traces = metrics::traces::render(&api);
     let kind = [(header::CONTENT_TYPE, metrics::CONTENT_TYPE)];
-    blocking(move || {
-        (kind, metrics::render(published, usage, counters, now) + &etcd + &traces).into_response()
-    })
-    .await
-}
-
-async fn drivers(State(api): State<Api>) -> Result<Response, Refused> {
-    let drivers = api.handle.drivers().await?;
-    Ok(Json(driver_protocol::health::DriversBody { drivers }).into_response())
+    let text = blocking(move || metrics::render(published, usage, counters, now)).await?;
+    Ok((kind, text + &etcd + &traces).into_response())
 }
 
 async fn snapshot(
@@ -210,88 +184,12 @@ async fn snapshot(
         }
     }
     let latest = published.borrow().clone();
-    blocking(move || {
+    let response = blocking(move || {
         let resources = latest.resources();
         let resources = (!resources.is_empty()).then_some(resources.as_slice());
         Json(WithResources { released: latest.view(), resources }).into_response()
-    })
-    .await
-}
-
-async fn run_limits(State(api): State<Api>) -> Response {
-    let limits = api.handle.published().borrow().limits((api.clock)());
-    Json(limits).into_response()
-}
-
-async fn cost(State(api): State<Api>) -> Response {
-    let cost = api.handle.published().borrow().cost((api.clock)());
-    Json(driver_protocol::cost::run::CostBody { cost }).into_response()
-}
-
-async fn maintenance(State(api): State<Api>) -> Response {
-    let maintenance = api.handle.published().borrow().maintenance((api.clock)());
-    Json(driver_protocol::maintenance::MaintenanceBody { maintenance }).into_response()
-}
-
-async fn supply(State(api): State<Api>) -> Response {
-    let images = api.handle.published().borrow().supply();
-    Json(serde_json::json!({ "images": images })).into_response()
-}
-
-async fn support(State(api): State<Api>) -> Result<Response, Refused> {
-    blocking(move || Json(BundlesBody { bundles: BundleView::all(&api.paths) }).into_response())
-        .await
-}
-
-async fn hosts(State(api): State<Api>) -> Result<Response, Refused> {
-    let latest = api.handle.published().borrow().clone();
-    blocking(move || Json(serde_json::json!({ "hosts": latest.hosts() })).into_response()).await
-}
-
-async fn pulls(State(api): State<Api>) -> Response {
-    Json(PullsBody { pulls: api.handle.pulls() }).into_response()
-}
-
-async fn orphans(State(api): State<Api>) -> Response {
-    let latest = api.handle.published().borrow().clone();
-    Json(latest.orphan_details((api.clock)(), |_| None)).into_response()
-}
-
-async fn resources(State(api): State<Api>) -> Response {
-    let latest = api.handle.published().borrow().clone();
-    Json(serde_json::json!({ "resources": latest.resources() })).into_response()
-}
-
-async fn usage(State(api): State<Api>) -> Result<Response, Refused> {
-    let view = api.handle.usage(crate::usage::sampler::RECENT).await;
-    blocking(move || Json(view).into_response()).await
-}
-
-/// Builds a response on a blocking thread, because that is slow for a large fleet.
-pub(super) async fn blocking(
-    make: impl FnOnce() -> Response + Send + 'static,
-) -> Result<Response, Refused> {
-    let response = tokio::task::spawn_blocking(make).await;
-    response.map_err(|_panic| refuse(RefusalKind::Unavailable, "cannot build the response").into())
-}
-
-async fn explain(
-    State(api): State<Api>,
-    query: Result<Query<ExplainQuery>, QueryRejection>,
-) -> Result<Response, Refused> {
-    let query = query.map_err(|bad| refuse(RefusalKind::Invalid, bad.body_text()))?;
-    blocking(move || {
-        api.handle.explain(&query.subject).map(Json).map_err(Refused::from).into_response()
-    })
-    .await
-}
-
-async fn output(
-    State(api): State<Api>,
-    query: Result<Query<OutputQuery>, QueryRejection>,
-) -> Result<Response, Refused> {
-    let Query(query) = query.map_err(|bad| refuse(RefusalKind::Invalid, bad.body_text()))?;
-    Ok(Json(api.handle.output(query.slot).await?).into_response())
+    });
+    Ok(response.await?)
 }
 
 async fn plan(State(api): State<Api>, call: Body<PlanCall>) -> Result<Response, Refused> {

@@ -12,7 +12,8 @@ use axum::{
 use checkpoint::etcd::{Cluster, Member};
 use driver_protocol::{
     ReadyView,
-    health::{DriversBody, StandbyHealth, not_leader},
+    health::{StandbyHealth, not_leader},
+    query::{self, Query as _},
 };
 use tokio::{net::TcpListener, sync::watch};
 
@@ -25,6 +26,7 @@ use super::{
 };
 use crate::{
     mailbox::drivers::read_etcd,
+    query::route::respond,
     security::{auth::Guard, tls_listener::Listen},
 };
 
@@ -44,7 +46,7 @@ pub async fn serve_standby(
     let counters = Arc::new(ApiCounters::default());
     let routes = Router::new()
         .route("/metrics", get(metrics))
-        .route("/v1/drivers", get(drivers))
+        .route(query::Drivers::PATH, get(drivers))
         .route("/v1/health", get(health))
         .route("/v1/ready", get(ready))
         .fallback(refuse)
@@ -68,7 +70,7 @@ async fn ready(State(standby): State<Standby>) -> Response {
 
 async fn drivers(State(standby): State<Standby>) -> Result<Response, Refused> {
     let drivers = Some(read_etcd(&standby.cluster, Cluster::drivers).await?);
-    Ok(Json(DriversBody { drivers }).into_response())
+    Ok(respond::<query::Drivers>(&drivers)?)
 }
 
 async fn refuse(State(standby): State<Standby>) -> Response {

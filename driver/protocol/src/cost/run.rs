@@ -89,9 +89,3 @@ impl OutstandingView {
         self.why.starts_with(Self::EXPIRED)
     }
 }
-
-/// The body of `GET /v1/cost`.
-#[derive(Debug, Serialize, Deserialize)]
-pub struct CostBody {
-    pub cost: Option<CostView>,
-}

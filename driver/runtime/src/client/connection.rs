@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use driver_api::{CallError, Client, Watch, mailbox::handle::Handle};
+use driver_api::{CallError, Client, Watch, mailbox::handle::Handle, wire::PruneCall};
 use driver_protocol::{
-    AcceptedView, Change, Edit, ExplainView, OutputView, PlanView, ReleaseView, ResourceView,
-    RunView, consent::Consent, requester::Requester,
+    AcceptedView, Change, Edit, PlanView, PrunedView, ReleaseView, RunView, consent::Consent,
+    requester::Requester,
 };
-use reconciler_core::id::{Generation, LogicalNodeId, PassNumber, PlanHash};
+use reconciler_core::id::{Generation, PassNumber, PlanHash};
 
 use super::watcher::Watcher;
 
@@ -41,55 +41,11 @@ impl DriverClient {
         }
     }
 
-    /// Returns the run's volumes, networks and services.
-    ///
-    /// # Errors
-    /// Fails if the driver does not respond.
-    pub async fn resources(&self) -> Result<Vec<ResourceView>, CallError> {
-        match self {
-            Self::Embedded(handle) => Ok(Arc::clone(&handle.published().borrow()).resources()),
-            Self::Attached(client) => client.resources().await,
-        }
-    }
-
-    /// Returns the image pulls in progress.
-    ///
-    /// # Errors
-    /// Fails if the driver does not respond, or is of release 0.1.
-    pub async fn pulls(&self) -> Result<Vec<executor_plugin::PullProgress>, CallError> {
-        match self {
-            Self::Embedded(handle) => Ok(handle.pulls()),
-            Self::Attached(client) => client.pulls().await,
-        }
-    }
-
     /// Starts watching the run.
     pub fn watch(&self) -> Watcher {
         match self {
             Self::Embedded(handle) => Watcher::embedded(handle.published()),
             Self::Attached(client) => Watcher::attached(Watch::new(client.clone())),
-        }
-    }
-
-    /// Explains a slot, or every slot of a group.
-    ///
-    /// # Errors
-    /// Fails if there is no such slot or group, or if the driver does not respond.
-    pub async fn explain(&self, subject: &str) -> Result<Vec<ExplainView>, CallError> {
-        match self {
-            Self::Embedded(handle) => Ok(handle.explain(subject)?),
-            Self::Attached(client) => client.explain(subject).await,
-        }
-    }
-
-    /// Returns the last output that the agent of `slot` reported.
-    ///
-    /// # Errors
-    /// Fails if the slot has no connected agent, or if the driver does not respond.
-    pub async fn output(&self, slot: &LogicalNodeId) -> Result<OutputView, CallError> {
-        match self {
-            Self::Embedded(handle) => Ok(handle.output(slot.clone()).await?),
-            Self::Attached(client) => client.output(slot).await,
         }
     }
 
@@ -170,6 +126,20 @@ impl DriverClient {
         match self {
             Self::Embedded(handle) => Ok(handle.release(subject, confirm).await?),
             Self::Attached(client) => client.release(subject, confirm).await,
+        }
+    }
+
+    /// Removes the unused images of the listing that has `hash`. The events name `who`.
+    ///
+    /// # Errors
+    /// Fails, and removes nothing, if other images are unused by now. Also fails if the driver
+    /// stops.
+    pub async fn prune_images(&self, hash: PlanHash, who: String) -> Result<PrunedView, CallError> {
+        match self {
+            Self::Embedded(handle) => Ok(handle.prune_images(hash, &who).await?),
+            Self::Attached(client) => {
+                client.change("/v1/images/prune", &PruneCall { hash, who }).await
+            }
         }
     }
 }

@@ -37,11 +37,22 @@ pub struct Inspected {
 impl Offline {
     /// Inspects the nodes of providers that are cheap to ask. Takes no lock and writes nothing.
     pub async fn inspect(&self, options: &Options) -> Inspected {
-        let leased = self.records().iter().filter(|record| record.stage.lease().is_some());
-        let mut unchecked: BTreeSet<_> = leased.clone().map(|record| record.slot.clone()).collect();
-        let (providers, mut state) = self.with_cheap(options, leased.map(|it| &it.spec.provider));
+        self.inspect_nodes(options, false).await
+    }
+
+    /// Like [`Self::inspect`]. If `with_resources` is set, the same snapshot also has the result of
+    /// [`Self::inspect_resources`].
+    pub(super) async fn inspect_nodes(&self, options: &Options, with_resources: bool) -> Inspected {
+        let leased = || self.records().iter().filter(|record| record.stage.lease().is_some());
+        let mut unchecked: BTreeSet<_> = leased().map(|record| record.slot.clone()).collect();
+        let of_nodes: BTreeSet<_> = leased().map(|record| &record.spec.provider).collect();
+        let of_resources = self.resource_providers().filter(|_| with_resources);
+        let (providers, mut state) = self.with_cheap(options, of_resources.chain(of_nodes.clone()));
         let mut warnings = BTreeMap::new();
         for (name, provider) in &providers {
+            if !of_nodes.contains(name) {
+                continue;
+            }
             let inspect = async {
                 let only = [(name.clone(), Arc::clone(provider))].into();
                 let (open, listed) = offline_inspect::list(&mut state, options, &only).await;
@@ -67,6 +78,9 @@ impl Offline {
             };
             tokio::time::timeout(INSPECT_TIMEOUT, inspect).await.unwrap_or_default();
         }
+        if with_resources {
+            inspect_resources(&mut state, options, &providers).await;
+        }
         let published = self.publish(state, (options.clock)());
         Inspected {
             published: Snapshot { warnings: Arc::new(warnings), ..published },
@@ -77,11 +91,13 @@ impl Offline {
     /// Returns the journal's state after inspecting the services, and the volumes and networks of
     /// providers that are cheap to ask. Takes no lock and writes nothing.
     pub async fn inspect_resources(&self, options: &Options) -> Snapshot {
-        let in_use = self.holdings().resources.iter().filter_map(|it| it.spec.provider());
-        let (providers, mut state) = self.with_cheap(options, in_use);
-        let inspect = offline_inspect::inspect_resources(&mut state, options, &providers);
-        tokio::time::timeout(INSPECT_TIMEOUT, inspect).await.unwrap_or_default();
+        let (providers, mut state) = self.with_cheap(options, self.resource_providers());
+        inspect_resources(&mut state, options, &providers).await;
         self.publish(state, (options.clock)())
+    }
+
+    fn resource_providers(&self) -> impl Iterator<Item = &ProviderName> {
+        self.holdings().resources.iter().filter_map(|resource| resource.spec.provider())
     }
 
     /// The providers among `in_use` that can be built and are cheap to ask, and the controller.
@@ -100,4 +116,10 @@ impl Offline {
         let state = self.controller(options, &providers, ProviderGuards::default(), false);
         (providers, state)
     }
+}
+
+/// Folds the inspections of resources, unless they take too long.
+async fn inspect_resources(state: &mut Controller, options: &Options, providers: &Providers) {
+    let inspect = offline_inspect::inspect_resources(state, options, providers);
+    tokio::time::timeout(INSPECT_TIMEOUT, inspect).await.unwrap_or_default();
 }

@@ -1,9 +1,11 @@
 //! Asks the driver for the run's cost: after a change, and at intervals while that moves.
 
-use std::{future::pending, pin::Pin, time::Duration};
+use std::{future::pending, pin::Pin, sync::Arc, time::Duration};
 
-use driver_protocol::CostView;
-use driver_runtime::DriverClient;
+use driver_protocol::{
+    CostView,
+    query::{self, Queryable},
+};
 use reconciler_core::id::{Generation, PassNumber};
 use tokio::time::{Instant, sleep_until, timeout};
 
@@ -12,13 +14,14 @@ use crate::model::Model;
 const INTERVAL: Duration = Duration::from_secs(1);
 const TIMEOUT: Duration = Duration::from_secs(10);
 
+type Client = Arc<dyn Queryable<query::Cost>>;
 /// Yields `None` if the request fails.
 type Request = Pin<Box<dyn Future<Output = Option<Reading>> + Send>>;
 type Reading = Option<CostView>;
 
 /// The source of cost readings. At most one request is in flight.
 pub(crate) struct CostFeed {
-    client: Option<DriverClient>,
+    client: Option<Client>,
     due: Instant,
     /// The state of the run at the last request.
     asked: Option<(Generation, PassNumber)>,
@@ -27,7 +30,7 @@ pub(crate) struct CostFeed {
 
 impl CostFeed {
     /// Creates a feed. Without a client it never yields a reading.
-    pub(crate) fn new(client: Option<DriverClient>) -> Self {
+    pub(crate) fn new(client: Option<Client>) -> Self {
         Self { client, due: Instant::now(), asked: None, request: None }
     }
 
@@ -44,7 +47,7 @@ impl CostFeed {
             self.asked = state;
             Box::pin(async move {
                 sleep_until(due).await;
-                timeout(TIMEOUT, client.cost()).await.ok()?.ok()
+                timeout(TIMEOUT, client.ask(query::Cost)).await.ok()?.ok()
             })
         });
         let reading = request.await;

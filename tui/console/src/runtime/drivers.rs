@@ -1,22 +1,25 @@
 //! Asks the driver for the leader and the standbys at intervals.
 
-use std::{future::pending, pin::Pin, time::Duration};
+use std::{error::Error, future::pending, pin::Pin, sync::Arc, time::Duration};
 
-use driver_api::CallError;
-use driver_protocol::Drivers;
-use driver_runtime::DriverClient;
+use driver_protocol::{
+    Drivers,
+    query::{self, Queryable},
+};
 use tokio::time::sleep;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 
-type Request = Pin<Box<dyn Future<Output = Result<Option<Drivers>, CallError>> + Send>>;
+type Client = Arc<dyn Queryable<query::Drivers>>;
+type Reading = Result<Option<Drivers>, Box<dyn Error + Send + Sync>>;
+type Request = Pin<Box<dyn Future<Output = Reading> + Send>>;
 
 /// The source of readings. It stops once it finds that the run is not in etcd.
-pub(crate) struct DriversFeed(Option<(DriverClient, Request)>);
+pub(crate) struct DriversFeed(Option<(Client, Request)>);
 
 impl DriversFeed {
     /// Creates a feed. Without a client it never yields a reading.
-    pub(crate) fn new(client: Option<DriverClient>) -> Self {
+    pub(crate) fn new(client: Option<Client>) -> Self {
         Self(client.map(|client| (client.clone(), ask(client, Duration::ZERO))))
     }
 
@@ -35,9 +38,9 @@ impl DriversFeed {
     }
 }
 
-fn ask(client: DriverClient, pause: Duration) -> Request {
+fn ask(client: Client, pause: Duration) -> Request {
     Box::pin(async move {
         sleep(pause).await;
-        client.drivers().await
+        client.ask(query::Drivers).await
     })
 }

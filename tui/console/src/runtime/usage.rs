@@ -1,9 +1,11 @@
 //! Asks the driver for the nodes' usage at intervals, but only while the screen shows it.
 
-use std::{future::pending, pin::Pin, time::Duration};
+use std::{future::pending, pin::Pin, sync::Arc, time::Duration};
 
-use driver_protocol::UsageView;
-use driver_runtime::DriverClient;
+use driver_protocol::{
+    UsageView,
+    query::{self, Queryable},
+};
 use tokio::time::{Instant, sleep_until, timeout};
 
 use crate::model::Model;
@@ -18,28 +20,39 @@ const TIMEOUT: Duration = Duration::from_mins(1);
 
 type Request = Pin<Box<dyn Future<Output = Option<UsageView>> + Send>>;
 
+/// A driver that answers the queries which the console polls.
+pub trait Polled:
+    Queryable<query::Usage> + Queryable<query::Cost> + Queryable<query::Drivers>
+{
+}
+
+impl<T> Polled for T where
+    T: Queryable<query::Usage> + Queryable<query::Cost> + Queryable<query::Drivers>
+{
+}
+
 /// The source of usage readings. At most one request is in flight.
 #[doc(hidden)]
 pub struct UsageFeed {
-    client: Option<DriverClient>,
+    client: Option<Arc<dyn Polled>>,
     due: Instant,
     request: Option<Request>,
 }
 
 impl UsageFeed {
     /// Creates a feed. Without a client it never yields a reading.
-    pub fn new(client: Option<DriverClient>) -> Self {
+    pub fn new(client: Option<Arc<dyn Polled>>) -> Self {
         Self { client, due: Instant::now(), request: None }
     }
 
     /// A feed of the same driver's cost.
     pub(crate) fn cost_feed(&self) -> super::cost::CostFeed {
-        super::cost::CostFeed::new(self.client.clone())
+        super::cost::CostFeed::new(self.client.clone().map(|client| client as _))
     }
 
     /// A feed of the same driver's leader and standbys.
     pub(super) fn drivers_feed(&self) -> super::drivers::DriversFeed {
-        super::drivers::DriversFeed::new(self.client.clone())
+        super::drivers::DriversFeed::new(self.client.clone().map(|client| client as _))
     }
 
     /// Waits for the next reading, which is `None` if the request failed. It waits forever if the
@@ -53,7 +66,7 @@ impl UsageFeed {
             let (client, due) = (client.clone(), self.due);
             Box::pin(async move {
                 sleep_until(due).await;
-                timeout(TIMEOUT, client.usage()).await.ok()?.ok()
+                timeout(TIMEOUT, client.ask(query::Usage)).await.ok()?.ok()
             })
         });
         let usage = request.await;

@@ -2,6 +2,6 @@
 
 pub(super) mod etcd;
 mod run;
+pub(super) mod traces;
 
-pub use run::render;
-pub(crate) use run::{CONTENT_TYPE, RATE_INTERVAL_MAX, USAGE_WAIT};
+pub(crate) use run::{CONTENT_TYPE, RATE_INTERVAL_MAX, USAGE_WAIT, render};

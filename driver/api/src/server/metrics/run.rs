@@ -35,7 +35,7 @@ pub(crate) const RATE_INTERVAL_MAX: Duration = Duration::from_mins(5);
 pub(crate) const USAGE_WAIT: Duration = Duration::from_secs(5);
 
 /// Renders all metrics as of `now`.
-pub fn render(
+pub(crate) fn render(
     snapshot: Arc<Snapshot>,
     usage: Vec<GroupUsage>,
     api: Arc<ApiCounters>,

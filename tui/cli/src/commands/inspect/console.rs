@@ -221,7 +221,7 @@ async fn shown(
     let (shown_resources, resources) = watch::channel(Vec::new());
     let mut feed =
         tokio::spawn(feed::feed(link.clone(), shown, shown_resources, Arc::clone(&reconnect_now)));
-    let usage = UsageFeed::new(Some(link.clone()));
+    let usage = UsageFeed::new(Some(Arc::new(link.clone())));
     let (tools, ToolServer { request, delivery, launches, messages }) = Tools::new();
     let mut logs = tokio::spawn(log_feed::feed(link.clone(), request, delivery));
     let mut features = tokio::spawn(reports::feed(link.clone(), messages.clone()));

@@ -1,0 +1,43 @@
+//! The trait that answers a query, and helpers for its implementations.
+
+use driver_controller::{clock::system_clock, snapshot::published::Snapshot};
+use driver_protocol::{Refusal, RefusalKind, query::Query, refusal::refuse};
+use reconciler_core::time::Timestamp;
+
+use super::source::{Inspect, Live, Source};
+use crate::mailbox::handle::Handle;
+
+/// A query with its one implementation, which must change nothing.
+pub trait Answer: Query {
+    fn answer<S: Source>(self, source: &S) -> impl Future<Output = Answered<Self, S>> + Send;
+}
+
+/// The outcome of the query `Q` at the source `S`.
+pub type Answered<Q, S> = Result<<Q as Query>::Answer, <S as Source>::Error>;
+
+impl Handle {
+    /// Answers `query` in this process.
+    #[doc(hidden)]
+    pub async fn query<Q: Answer>(&self, query: Q) -> Result<Q::Answer, Refusal> {
+        query.answer(&Live { handle: self, clock: &system_clock() }).await
+    }
+}
+
+/// Builds an answer from one snapshot and the current time.
+pub(super) async fn from_snapshot<S: Source, T: Send + 'static>(
+    source: &S,
+    inspect: Inspect,
+    build: impl FnOnce(&Snapshot, Timestamp) -> T + Send + 'static,
+) -> Result<T, S::Error> {
+    let (snapshot, now) = (source.read(inspect).await?.snapshot, source.now());
+    Ok(blocking(move || build(&snapshot, now)).await?)
+}
+
+/// Runs `work` on a blocking thread. It may read files or take long for a large fleet, and the
+/// event loop shares the caller's thread.
+pub(crate) async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, Refusal> {
+    let done = tokio::task::spawn_blocking(work).await;
+    done.map_err(|_panic| refuse(RefusalKind::Unavailable, "cannot build the response"))
+}

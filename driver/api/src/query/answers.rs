@@ -1,0 +1,229 @@
+//! The answer to each query, whatever its source, and the list of their routes.
+
+use std::sync::Arc;
+
+use axum::Router;
+use checkpoint::local::paths::StatePaths;
+use driver_controller::{explain_past, read_trace, snapshot::published::Snapshot};
+use driver_protocol::{
+    BundleView, RefusalKind, query,
+    refusal::refuse,
+    status::{Features, Status},
+};
+use reconciler_core::time::Timestamp;
+
+use super::{
+    answer::{Answer, Answered, blocking, from_snapshot},
+    events,
+    route::route,
+    source::{Inspect, Source},
+};
+use crate::{
+    mailbox::handle::Handle,
+    server::{metrics, state::Api},
+};
+
+/// `Run` and `Metrics` are not listed, because their routes add to the answer.
+pub(crate) fn routes() -> Router<Api> {
+    Router::new()
+        .merge(route::<query::Bundles>())
+        .merge(route::<query::Cost>())
+        .merge(route::<query::Drivers>())
+        .merge(route::<query::Events>())
+        .merge(route::<query::Explain>())
+        .merge(route::<query::ExplainPast>())
+        .merge(route::<query::Features>())
+        .merge(route::<query::Hosts>())
+        .merge(route::<query::ImageLeases>())
+        .merge(route::<query::Images>())
+        .merge(route::<query::Limits>())
+        .merge(route::<query::Maintenance>())
+        .merge(route::<query::Orphans>())
+        .merge(route::<query::Output>())
+        .merge(route::<query::Pulls>())
+        .merge(route::<query::Resources>())
+        .merge(route::<query::Status>())
+        .merge(route::<query::Supply>())
+        .merge(route::<query::Trace>())
+        .merge(route::<query::TraceExport>())
+        .merge(route::<query::Usage>())
+}
+
+impl Answer for query::Status {
+    async fn answer<S: Source>(self, source: &S) -> Answered<Self, S> {
+        // This may wait for etcd, so the snapshot is taken afterwards.
+        let drivers = source.drivers().await;
+        let reading = source.read(Inspect::NodesAndResources).await?;
+        let (now, features) = (source.now(), features_of(source.paths(), source.driver()));
+        let status = blocking(move || {
+            let snapshot = &reading.snapshot;
+            let status = Status::new(reading.view(), snapshot.resources());
+            let (cost, features) = (snapshot.cost(now), features(snapshot, now));
+            Status { cost, features, stale: reading.stale, ..status }
+        });
+        Ok(status.await?.with_drivers(drivers))
+    }
+}
+
+impl Answer for query::Features {
+    async fn answer<S: Source>(self, source: &S) -> Answered<Self, S> {
+        from_snapshot(source, Inspect::Nothing, features_of(source.paths(), source.driver())).await
+    }
+}
+
+/// Returns the function that reads the features from a snapshot. That function reads files.
+fn features_of(
+    paths: &StatePaths,
+    driver: Option<&Handle>,
+) -> impl FnOnce(&Snapshot, Timestamp) -> Features + use<> {
+    let (paths, has_driver) = (paths.clone(), driver.is_some());
+    let traces = driver.and_then(Handle::trace_export);
+    move |snapshot, now| Features {
+        limits: snapshot.limits(now),
+        image_leases: Features::kept_images(snapshot.image_leases()),
+        maintenance: snapshot.maintenance(now),
+        supply: snapshot.supply(),
+        is_supply_unchecked: !has_driver && snapshot.shape().supply().is_on(),
+        support_bundles: BundleView::all(&paths),
+        traces,
+    }
+}
+
+impl Answer for query::Run {
+    async fn answer<S: Source>(self, source: &S) -> Answered<Self, S> {
+        let reading = source.read(Inspect::Nodes).await?;
+        Ok(blocking(move || reading.view()).await?)
+    }
+}
+
+impl Answer for query::Resources {
+    async fn answer<S: Source>(self, source: &S) -> Answered<Self, S> {
+        from_snapshot(source, Inspect::Resources, |snapshot, _| snapshot.resources()).await
+    }
+}
+
+impl Answer for query::Cost {
+    async fn answer<S: Source>(self, source: &S) -> Answered<Self, S> {
+        from_snapshot(source, Inspect::Nothing, Snapshot::cost).await
+    }
+}
+
+impl Answer for query::Limits {
+    async fn answer<S: Source>(self, source: &S) -> Answered<Self, S> {
+        from_snapshot(source, Inspect::Nothing, Snapshot::limits).await
+    }
+}
+
+impl Answer for query::Maintenance {
+    async fn answer<S: Source>(self, source: &S) -> Answered<Self, S> {
+        from_snapshot(source, Inspect::Nothing, Snapshot::maintenance).await
+    }
+}
+
+impl Answer for query::Supply {
+    async fn answer<S: Source>(self, source: &S) -> Answered<Self, S> {
+        from_snapshot(source, Inspect::Nothing, |snapshot, _| snapshot.supply()).await
+    }
+}
+
+impl Answer for query::Bundles {
+    async fn answer<S: Source>(self, source: &S) -> Answered<Self, S> {
+        let paths = source.paths().clone();
+        Ok(blocking(move || BundleView::all(&paths)).await?)
+    }
+}
+
+impl Answer for query::Images {
+    async fn answer<S: Source>(self, source: &S) -> Answered<Self, S> {
+        let (snapshot, providers) = source.providers().await?;
+        Ok(snapshot.images(&providers).await)
+    }
+}
+
+impl Answer for query::ImageLeases {
+    async fn answer<S: Source>(self, source: &S) -> Answered<Self, S> {
+        from_snapshot(source, Inspect::Nothing, |snapshot, _| snapshot.image_leases()).await
+    }
+}
+
+impl Answer for query::Pulls {
+    async fn answer<S: Source>(self, source: &S) -> Answered<Self, S> {
+        Ok(source.driver().map(Handle::pulls).unwrap_or_default())
+    }
+}
+
+impl Answer for query::Hosts {
+    async fn answer<S: Source>(self, source: &S) -> Answered<Self, S> {
+        from_snapshot(source, Inspect::Hosts, |snapshot, _| snapshot.hosts()).await
+    }
+}
+
+impl Answer for query::Orphans {
+    async fn answer<S: Source>(self, source: &S) -> Answered<Self, S> {
+        let snapshot = source.read(Inspect::Orphans).await?.snapshot;
+        Ok(snapshot.orphan_details(source.now(), |orphan| source.first_reported(orphan)))
+    }
+}
+
+impl Answer for query::Usage {
+    async fn answer<S: Source>(self, source: &S) -> Answered<Self, S> {
+        source.usage().await
+    }
+}
+
+impl Answer for query::Metrics {
+    async fn answer<S: Source>(self, source: &S) -> Answered<Self, S> {
+        let usage = source.usage().await?.groups;
+        let (snapshot, now) = (source.read(Inspect::Nodes).await?.snapshot, source.now());
+        Ok(blocking(move || metrics::render(snapshot, usage, Arc::default(), now)).await?)
+    }
+}
+
+impl Answer for query::Drivers {
+    async fn answer<S: Source>(self, source: &S) -> Answered<Self, S> {
+        Ok(source.drivers().await?)
+    }
+}
+
+impl Answer for query::TraceExport {
+    async fn answer<S: Source>(self, source: &S) -> Answered<Self, S> {
+        Ok(source.driver().and_then(Handle::trace_export))
+    }
+}
+
+impl Answer for query::Trace {
+    async fn answer<S: Source>(self, source: &S) -> Answered<Self, S> {
+        let (paths, now) = (source.paths().clone(), source.now());
+        Ok(blocking(move || read_trace(&paths, self.operation.as_deref(), now)).await??)
+    }
+}
+
+impl Answer for query::Explain {
+    async fn answer<S: Source>(self, source: &S) -> Answered<Self, S> {
+        let reading = source.read(Inspect::Nodes).await?;
+        let paths = source.paths().clone();
+        let traces = source.driver().and_then(|driver| driver.reach().traces.clone());
+        Ok(blocking(move || reading.explain(&self.subject, &paths, traces.as_ref())).await??)
+    }
+}
+
+impl Answer for query::ExplainPast {
+    async fn answer<S: Source>(self, source: &S) -> Answered<Self, S> {
+        let unclear = || refuse(RefusalKind::Invalid, "give either `pass` or `time`");
+        let (moment, paths) = (self.moment().ok_or_else(unclear)?, source.paths().clone());
+        Ok(blocking(move || explain_past(&paths, &self.subject, moment)).await??)
+    }
+}
+
+impl Answer for query::Output {
+    async fn answer<S: Source>(self, source: &S) -> Answered<Self, S> {
+        let no_driver = || refuse(RefusalKind::Unavailable, "agents report only to a driver");
+        Ok(source.driver().ok_or_else(no_driver)?.output(self.slot).await?)
+    }
+}
+
+impl Answer for query::Events {
+    async fn answer<S: Source>(self, source: &S) -> Answered<Self, S> {
+        Ok(events::read(self, source).await?)
+    }
+}

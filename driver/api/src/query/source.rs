@@ -1,0 +1,161 @@
+//! What a query may read, and the source of a running driver.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use checkpoint::{etcd::Cluster, local::paths::StatePaths};
+use driver_controller::{backend::Providers, clock::Clock, snapshot::published::Snapshot};
+use driver_protocol::{BundleView, Drivers, ExplainView, NodeView, Refusal, RunView, UsageView};
+use reconciler_core::{
+    drift::DriftKind,
+    effect::OwnedLease,
+    id::{LogicalNodeId, Uuid},
+    time::Timestamp,
+};
+
+use crate::{
+    mailbox::{drivers::read_etcd, handle::Handle, traces::ExportState},
+    usage::sampler::RECENT,
+};
+
+/// A run that can be read: through its driver, or from its journal if it has none.
+pub trait Source: Sync {
+    type Error: From<Refusal> + Send;
+
+    fn paths(&self) -> &StatePaths;
+
+    fn uuid(&self) -> Uuid;
+
+    fn now(&self) -> Timestamp;
+
+    /// The driver, for state that exists only while one runs.
+    fn driver(&self) -> Option<&Handle>;
+
+    /// The state of the run. A query reads it once, so that its answer is consistent.
+    fn read(&self, inspect: Inspect) -> impl Future<Output = Result<Reading, Self::Error>> + Send;
+
+    /// The state of the run with all its providers, for a query that calls them itself.
+    fn providers(
+        &self,
+    ) -> impl Future<Output = Result<(Arc<Snapshot>, Providers), Self::Error>> + Send;
+
+    /// Measures the nodes.
+    fn usage(&self) -> impl Future<Output = Result<UsageView, Self::Error>> + Send;
+
+    /// The drivers of a run in etcd, or `None` for another run.
+    fn drivers(&self) -> impl Future<Output = Result<Option<Drivers>, Refusal>> + Send;
+
+    /// When an orphan was first reported, if that was before the snapshot knew it.
+    fn first_reported(&self, _orphan: &OwnedLease) -> Option<Timestamp> {
+        None
+    }
+}
+
+/// What to inspect before a run without a driver is read. A driver keeps all of it current.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Inspect {
+    /// The journal is enough.
+    Nothing,
+    /// The nodes of providers that are cheap to ask.
+    Nodes,
+    /// The services, and the volumes and networks of providers that are cheap to ask.
+    Resources,
+    NodesAndResources,
+    /// The hosts that the file declares.
+    Hosts,
+    /// The listing of every provider.
+    Orphans,
+}
+
+/// The state of a run, and how far it can be trusted.
+#[derive(Debug)]
+pub struct Reading {
+    pub snapshot: Arc<Snapshot>,
+    /// The slots that should have been inspected, and were not.
+    pub stale: BTreeSet<LogicalNodeId>,
+    /// True if the state is the one that a leader on another machine has journaled.
+    pub is_led_elsewhere: bool,
+}
+
+impl Reading {
+    pub fn of(snapshot: impl Into<Arc<Snapshot>>) -> Self {
+        Self { snapshot: snapshot.into(), stale: BTreeSet::new(), is_led_elsewhere: false }
+    }
+
+    pub(super) fn view(&self) -> RunView {
+        let mut view = self.snapshot.view();
+        view.nodes.iter_mut().for_each(|node| self.mark_stale(node));
+        if self.is_led_elsewhere {
+            // The leader lists the providers, and its listings are not journaled.
+            view.drift.retain(|drift| drift.kind != DriftKind::Unobserved);
+        }
+        view
+    }
+
+    pub(crate) fn explain(
+        &self,
+        subject: &str,
+        paths: &StatePaths,
+        traces: Option<&ExportState>,
+    ) -> Result<Vec<ExplainView>, Refusal> {
+        let mut views = self.snapshot.explain(subject)?;
+        for view in &mut views {
+            self.mark_stale(&mut view.node);
+        }
+        if let Some(traces) = traces {
+            traces.explain(&mut views);
+        }
+        BundleView::explain(paths, &mut views);
+        Ok(views)
+    }
+
+    /// Notes in the node's reason if it was not inspected.
+    fn mark_stale(&self, node: &mut NodeView) {
+        if self.stale.contains(&node.slot) {
+            let start = node.reason.len() - node.location_and_reason().1.len();
+            node.reason.insert_str(start, "stale, not inspected: ");
+        }
+    }
+}
+
+/// A driver in this process.
+pub(crate) struct Live<'a> {
+    pub(crate) handle: &'a Handle,
+    pub(crate) clock: &'a Clock,
+}
+
+impl Source for Live<'_> {
+    type Error = Refusal;
+
+    fn paths(&self) -> &StatePaths {
+        &self.handle.reach().paths
+    }
+
+    fn uuid(&self) -> Uuid {
+        self.handle.published().borrow().shape().uuid
+    }
+
+    fn now(&self) -> Timestamp {
+        (self.clock)()
+    }
+
+    fn driver(&self) -> Option<&Handle> {
+        Some(self.handle)
+    }
+
+    async fn read(&self, _inspect: Inspect) -> Result<Reading, Refusal> {
+        Ok(Reading::of(Arc::clone(&self.handle.published().borrow())))
+    }
+
+    async fn providers(&self) -> Result<(Arc<Snapshot>, Providers), Refusal> {
+        Ok((self.handle.current().await?, self.handle.reach().access.providers()))
+    }
+
+    async fn usage(&self) -> Result<UsageView, Refusal> {
+        Ok(self.handle.usage(RECENT).await)
+    }
+
+    async fn drivers(&self) -> Result<Option<Drivers>, Refusal> {
+        let Some(cluster) = &self.handle.reach().cluster else { return Ok(None) };
+        read_etcd(cluster, Cluster::drivers).await.map(Some)
+    }
+}

@@ -1,0 +1,166 @@
+//! Answers queries about a run that has no driver here. It takes no lock and writes nothing.
+
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, OnceLock},
+};
+
+use checkpoint::{etcd::Cluster, local::paths::StatePaths};
+use driver_api::{
+    Handle, UsageSampler,
+    query::{Inspect, Reading, Source},
+};
+use driver_controller::{
+    backend::Providers, hosts::declared, options::Options, snapshot::published::Snapshot,
+};
+use driver_protocol::{Drivers, Refusal, RefusalKind, UsageView, refusal::refuse};
+use reconciler_core::{
+    desired::ClusterShape, effect::OwnedLease, id::Uuid, observed::EventKind, time::Timestamp,
+};
+use tokio::sync::OnceCell;
+
+use super::{
+    offline::{Offline, OfflineError},
+    offline_inspect,
+};
+
+/// The source of one query. It reads the journal and etcd at most once, and only if asked.
+pub struct OfflineSource<'a> {
+    options: &'a Options,
+    /// The config file. Without it, the hosts are those of the journal.
+    pub file: Option<&'a ClusterShape>,
+    /// Set if the journal is in etcd, so that a driver on another machine may lead.
+    pub cluster: Option<Cluster>,
+    /// Keeps readings from one query to the next.
+    pub sampler: Arc<UsageSampler>,
+    /// The journal, if the caller has already read it.
+    given: Option<&'a Offline>,
+    opened: OnceLock<Offline>,
+    drivers: OnceCell<Result<Drivers, Refusal>>,
+}
+
+impl<'a> OfflineSource<'a> {
+    pub fn new(options: &'a Options) -> Self {
+        Self {
+            options,
+            file: None,
+            cluster: None,
+            sampler: Arc::default(),
+            given: None,
+            opened: OnceLock::new(),
+            drivers: OnceCell::new(),
+        }
+    }
+
+    pub(super) fn of(journal: &'a Offline, options: &'a Options) -> Self {
+        Self { given: Some(journal), ..Self::new(options) }
+    }
+
+    fn journal(&self) -> Result<&Offline, OfflineError> {
+        if let Some(journal) = self.given.or(self.opened.get()) {
+            return Ok(journal);
+        }
+        let journal = Offline::open(&self.options.paths)?;
+        Ok(self.opened.get_or_init(|| journal))
+    }
+
+    /// The nodes as a leader elsewhere has journaled them, or else after an inspection.
+    async fn nodes(&self, with_resources: bool) -> Result<Reading, OfflineError> {
+        let drivers = self.drivers().await.unwrap_or_default();
+        let (journal, Options { run, uuid, .. }) = (self.journal()?, self.options);
+        if let Some(leader) = drivers.and_then(|drivers| drivers.leader) {
+            let snapshot = journal.led_by(&leader, run, *uuid, self.now());
+            return Ok(Reading { is_led_elsewhere: true, ..Reading::of(snapshot) });
+        }
+        let inspected = journal.inspect_nodes(self.options, with_resources).await;
+        Ok(Reading { stale: inspected.stale, ..Reading::of(inspected.published) })
+    }
+
+    /// Connects to the declared hosts.
+    async fn hosts(&self) -> Result<Snapshot, OfflineError> {
+        let journal = self.journal()?;
+        let (mut providers, mut state) = journal.checked_controller(self.options, false)?;
+        let live = Arc::clone(state.shape());
+        let file = self.file.unwrap_or(&live);
+        let with_hosts: BTreeSet<_> = declared(file).map(|(provider, _)| provider).collect();
+        providers.retain(|name, _| with_hosts.contains(name));
+        offline_inspect::list(&mut state, self.options, &providers).await;
+        let mut snapshot = journal.publish(state, self.now());
+        snapshot.shape = Arc::new(file.with_live_edits_of(&live));
+        Ok(snapshot)
+    }
+
+    /// Lists every provider that may have orphans.
+    async fn listed(&self) -> Result<Snapshot, OfflineError> {
+        let journal = self.journal()?;
+        let (mut providers, mut state) = journal.checked_controller(self.options, true)?;
+        let unused = state.providers().standby().filter(|name| !journal.holdings().uses(name));
+        providers.retain(|name, _| Some(name) != unused);
+        offline_inspect::list(&mut state, self.options, &providers).await;
+        Ok(Snapshot::unattended(&state, self.now()))
+    }
+}
+
+impl Source for OfflineSource<'_> {
+    type Error = OfflineError;
+
+    fn paths(&self) -> &StatePaths {
+        &self.options.paths
+    }
+
+    fn uuid(&self) -> Uuid {
+        self.options.uuid
+    }
+
+    fn now(&self) -> Timestamp {
+        (self.options.clock)()
+    }
+
+    fn driver(&self) -> Option<&Handle> {
+        None
+    }
+
+    async fn read(&self, inspect: Inspect) -> Result<Reading, OfflineError> {
+        let Options { run, uuid, .. } = self.options;
+        Ok(Reading::of(match inspect {
+            Inspect::Nodes | Inspect::NodesAndResources => {
+                return Box::pin(self.nodes(inspect == Inspect::NodesAndResources)).await;
+            }
+            Inspect::Nothing => self.journal()?.published(run, *uuid, self.now()),
+            Inspect::Resources => Box::pin(self.journal()?.inspect_resources(self.options)).await,
+            Inspect::Hosts => Box::pin(self.hosts()).await?,
+            Inspect::Orphans => Box::pin(self.listed()).await?,
+        }))
+    }
+
+    async fn providers(&self) -> Result<(Arc<Snapshot>, Providers), OfflineError> {
+        let journal = self.journal()?;
+        let (providers, state) = journal.checked_controller(self.options, false)?;
+        Ok((Arc::new(journal.publish(state, self.now())), providers))
+    }
+
+    async fn usage(&self) -> Result<UsageView, OfflineError> {
+        Ok(Box::pin(self.journal()?.usage(self.options, &self.sampler)).await)
+    }
+
+    async fn drivers(&self) -> Result<Option<Drivers>, Refusal> {
+        let Some(cluster) = self.cluster.clone() else { return Ok(None) };
+        let read = async {
+            let read = tokio::task::spawn_blocking(move || cluster.drivers()).await;
+            let unknown = |why: String| refuse(RefusalKind::Unavailable, why);
+            let drivers = read.map_err(|error| unknown(error.to_string()))?;
+            drivers.map_err(|error| unknown(error.to_string()))
+        };
+        self.drivers.get_or_init(|| read).await.clone().map(Some)
+    }
+
+    fn first_reported(&self, owned: &OwnedLease) -> Option<Timestamp> {
+        let (slot, lease) = (owned.slot.to_string(), owned.lease.id.as_str());
+        let reports = self.journal().ok()?.recovered.events.iter().filter(|event| {
+            event.kind == EventKind::ORPHAN
+                && event.subject == slot
+                && event.text.as_str().contains(lease)
+        });
+        reports.map(|event| event.at).min()
+    }
+}

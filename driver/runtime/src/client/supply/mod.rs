@@ -1,4 +1,0 @@
-//! Supply-chain checks on request.
-
-mod live;
-mod offline;
