@@ -128,20 +128,21 @@ pub mod sim {
 /// They are plain data with stable JSON names. Free text in them is already redacted.
 pub mod view {
     pub use driver_protocol::{
-        AcceptedView, Basis, BlockerView, BoundView, BundleView, Change, ChangeKind, ChangeView,
-        CheckpointView, CostView, DeferredView, DemandView, Difference, Dollars, DriftView,
-        DriverView, Drivers, Edit, EventView, EventsView, ExecRequest, ExplainView, FactValue,
-        FactView, FileView, FleetEdit, GroupCostView, GroupUsage, GroupView, HealthView, HoldView,
-        HostAction, HostPlacement, HostView, ImageView, ImagesView, ImpactView, LimitsView,
-        LogBatch, LogLine, LogNotice, LogNoticeKind, LogOrigin, LogQuery, LogRun, MaintenanceView,
-        Member, Moment, NodeUsage, NodeView, OperationStepView, OperationView, OrphanDetails,
-        OrphanView, OrphansView, OutputView, OutsideWindow, OutstandingView, OwnerView, PassView,
-        PastView, PlanCostView, PlanGroupView, PlanView, ProviderView, PrunedView, ReadyView,
-        RecoveryOperationView, RecoveryStepView, RecoveryVerb, RecoveryView, Refusal, RefusalKind,
-        ReleaseView, ResourceChangeView, ResourceView, RestartBudgetView, RunDelta, RunState,
-        RunView, ServiceNodesView, ShownOperationView, StepView, SurgeView, TraceExportView,
-        TraceStepView, TraceView, UnreadOperationView, UpdateView, UsageView, VIEW_SCHEMA,
-        WaitsForView, WatchLine, WindowView, diff,
+        Basis, BlockerView, BoundView, BundleView, ChangeKind, ChangeView, CheckpointView,
+        CostView, DeferredView, DemandView, Difference, Dollars, DriftView, DriverView, Drivers,
+        EventView, EventsView, ExecRequest, ExplainView, FactValue, FactView, FileView,
+        GroupCostView, GroupUsage, GroupView, HealthView, HoldView, HostAction, HostPlacement,
+        HostView, ImageView, ImagesView, ImpactView, LimitsView, LogBatch, LogLine, LogNotice,
+        LogNoticeKind, LogOrigin, LogQuery, LogRun, MaintenanceView, Member, Moment, NodeUsage,
+        NodeView, OperationStepView, OperationView, OrphanDetails, OrphanView, OrphansView,
+        OutputView, OutsideWindow, OutstandingView, OwnerView, PassView, PastView, PlanCostView,
+        PlanGroupView, ProviderView, PrunedView, ReadyView, RecoveryOperationView,
+        RecoveryStepView, RecoveryVerb, RecoveryView, RefusalKind, ReleaseView, ResourceChangeView,
+        ResourceView, RestartBudgetView, RunDelta, RunState, RunView, ServiceNodesView,
+        ShownOperationView, StepView, SurgeView, TraceExportView, TraceStepView, TraceView,
+        UnreadOperationView, UpdateView, UsageView, VIEW_SCHEMA, WaitsForView, WatchLine,
+        WindowView, diff,
+        released::{AcceptedView, Change, Edit, FleetEdit, PlanView, Refusal},
     };
 
     #[doc(hidden)]

@@ -20,7 +20,7 @@ pub mod usage;
 pub mod wire;
 
 pub use client::{
-    error::CallError,
+    error::{CallError, RequestError},
     http::Client,
     logs::RemoteLogs,
     tls::{Credentials, RemoteError},

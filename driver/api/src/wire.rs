@@ -1,6 +1,10 @@
 //! Request bodies and query strings of the API. The path carries their version.
 
-use driver_protocol::{Edit, requester::Requester};
+use driver_protocol::{
+    Change, Consent, Refusal,
+    released::{self, Edit, FleetEdit},
+    requester::Requester,
+};
 use reconciler_core::{
     id::{Generation, PassNumber, PlanHash},
     plan::DeleteVolumes,
@@ -15,7 +19,7 @@ pub(crate) struct PlanCall {
     #[serde(default, skip_serializing_if = "deletes_nothing")]
     pub(super) delete_volumes: DeleteVolumes,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) fleet: Option<driver_protocol::FleetEdit>,
+    pub(super) fleet: Option<FleetEdit>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) override_maintenance: Option<String>,
 }
@@ -28,13 +32,44 @@ pub(crate) struct ApplyCall {
     #[serde(default, skip_serializing_if = "deletes_nothing")]
     pub(super) delete_volumes: DeleteVolumes,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) fleet: Option<driver_protocol::FleetEdit>,
+    pub(super) fleet: Option<FleetEdit>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) override_maintenance: Option<String>,
     pub(super) hash: PlanHash,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) since: Option<Generation>,
     pub(super) source: Requester,
+}
+
+impl From<Change> for PlanCall {
+    fn from(change: Change) -> Self {
+        let released::Change { edit, delete_volumes, fleet, override_maintenance, .. } =
+            change.into();
+        Self { edit, delete_volumes, fleet, override_maintenance }
+    }
+}
+
+impl TryFrom<PlanCall> for Change {
+    type Error = Refusal;
+
+    fn try_from(call: PlanCall) -> Result<Self, Refusal> {
+        let PlanCall { edit, delete_volumes, fleet, override_maintenance } = call;
+        released::Change { delete_volumes, fleet, override_maintenance, ..edit.into() }.try_into()
+    }
+}
+
+impl ApplyCall {
+    pub(crate) fn new(change: Change, consent: Consent, source: Requester) -> Self {
+        let PlanCall { edit, delete_volumes, fleet, override_maintenance } = change.into();
+        let Consent { hash, since } = consent;
+        Self { edit, delete_volumes, fleet, override_maintenance, hash, since, source }
+    }
+
+    pub(crate) fn into_parts(self) -> Result<(Change, Consent, Requester), Refusal> {
+        let Self { edit, delete_volumes, fleet, override_maintenance, hash, since, source } = self;
+        let change = PlanCall { edit, delete_volumes, fleet, override_maintenance }.try_into()?;
+        Ok((change, Consent { hash, since }, source))
+    }
 }
 
 /// Drivers of release 0.1 refuse the field, so it is sent only if it is used.

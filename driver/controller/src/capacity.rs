@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use driver_config::ProviderDecl;
-use driver_protocol::{Refusal, RefusalKind, refusal::refuse};
+use driver_protocol::{Refusal, RefusalCode, RefusalKind, refusal::refuse};
 use reconciler_core::{
     desired::{ClusterShape, RunNodeGroupSpec},
     effect::{ActionKind, CommandKind},
@@ -89,7 +89,10 @@ fn capacity_refusal(group: &RunNodeGroupSpec, peak: u32, shortage: &Shortage) ->
         let hint = format!("lower `max_surge` (with `max_unavailable` above 0), or {HINT}");
         (format!("group {name}: {needs}; counting its current nodes as free, {shortage}"), hint)
     };
-    Refusal { hint: Some(hint), ..refuse(RefusalKind::Forbidden, message) }
+    Refusal {
+        hint: Some(hint),
+        ..refuse(RefusalKind::Forbidden, message).with_code(RefusalCode::NoCapacity)
+    }
 }
 
 /// The evidence for each lease of a pass that fits its provider's capacity.

@@ -185,7 +185,7 @@ impl Desired {
             origin.groups.clone_from(&file.groups);
             origin.defaults.clone_from(&file.defaults);
             origin.migrations = self.shape.migrations_under(shape);
-        } else if *edit == Edit::None {
+        } else if edit.keeps_workloads() {
             origin.migrations.extend(target.origin().migrations.clone());
         }
         // What `down` or a recovery undoes is no live edit: the next file sets it again.

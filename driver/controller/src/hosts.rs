@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use driver_protocol::{Change, FleetEdit, HostAction, Refusal, RefusalKind, refusal::refuse};
+use driver_protocol::{Change, Edit, HostAction, Refusal, RefusalKind, refusal::refuse};
 use reconciler_core::{
     desired::{ClusterShape, SiteMark},
     id::{GroupId, LogicalNodeId, ProviderName},
@@ -39,7 +39,7 @@ pub(crate) fn forget(
     change: &Change,
     now: Timestamp,
 ) -> Vec<LogicalNodeId> {
-    let Some(FleetEdit::Hosts { action: HostAction::Forget, hosts, .. }) = &change.fleet else {
+    let Edit::Hosts { action: HostAction::Forget, hosts, .. } = &change.edit else {
         return Vec::new();
     };
     let named = declared(shape).filter(|(_, host)| hosts.iter().any(|name| name == host));
@@ -61,14 +61,6 @@ fn named<'a>(mut slots: impl Iterator<Item = &'a LogicalNodeId>) -> String {
         0 => first.join(", "),
         more => format!("{} and {more} more", first.join(", ")),
     }
-}
-
-/// True if `change` may replace nodes, so that guardrails apply to it.
-pub(crate) const fn moves_nodes(change: &Change) -> bool {
-    matches!(
-        change.fleet,
-        Some(FleetEdit::Hosts { action: HostAction::Drain | HostAction::Forget, .. })
-    )
 }
 
 impl StateRef<'_> {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use driver_protocol::{Edit, Refusal, RefusalKind, refusal::refuse};
+use driver_protocol::{Edit, Refusal, RefusalCode, RefusalKind, refusal::refuse};
 use reconciler_core::{
     desired::{ClusterShape, Location},
     id::{GroupId, LogicalNodeId},
@@ -77,7 +77,10 @@ pub(super) fn check(forecast: &Forecast) -> Result<(), Refusal> {
     } else {
         format!("request fewer or smaller nodes, {more_room}")
     };
-    Err(Refusal { hint: Some(hint), ..refuse(RefusalKind::Forbidden, message) })
+    Err(Refusal {
+        hint: Some(hint),
+        ..refuse(RefusalKind::Forbidden, message).with_code(RefusalCode::NoCapacity)
+    })
 }
 
 fn subject(Unplaced { slot, count, is_surge, .. }: &Unplaced) -> String {

@@ -1,33 +1,27 @@
-//! An edit with the options that are newer than [`Edit`], which cannot gain variants or fields.
+//! A requested change to a run.
 
-use reconciler_core::plan::DeleteVolumes;
-use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
-use super::request::Edit;
+use reconciler_core::{
+    desired::ClusterShape,
+    id::{GroupId, OperationId, ProviderName},
+    orphan::OrphanAction,
+    plan::DeleteVolumes,
+};
 
-/// A requested change to a run: an edit and its options. The plan's hash covers all of it, except
-/// for the override.
+use crate::{HostAction, RecoveryVerb};
+
+/// An edit and its options. The plan's hash covers all of it, except for the override.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Change {
-    /// The edit of the desired state.
     pub edit: Edit,
     /// The volumes to delete with it.
     pub delete_volumes: DeleteVolumes,
-    /// A change to the machines. `edit` must then be [`Edit::None`].
-    pub fleet: Option<FleetEdit>,
     /// The reason to apply it although no maintenance window allows that. It is journaled.
     pub override_maintenance: Option<String>,
-    #[doc(hidden)]
-    pub non_exhaustive: (),
 }
 
 impl Change {
-    /// True if it claims orphans or migrates a group.
-    #[doc(hidden)]
-    pub const fn is_move(&self) -> bool {
-        matches!(self.fleet, Some(FleetEdit::Orphans { .. } | FleetEdit::Migrate { .. }))
-    }
-
     /// The same change, which also deletes `volumes`.
     #[must_use]
     pub fn deleting(self, volumes: DeleteVolumes) -> Self {
@@ -37,60 +31,84 @@ impl Change {
 
 impl From<Edit> for Change {
     fn from(edit: Edit) -> Self {
-        Self {
-            edit,
-            delete_volumes: DeleteVolumes::None,
-            fleet: None,
-            override_maintenance: None,
-            non_exhaustive: (),
-        }
+        Self { edit, delete_volumes: DeleteVolumes::None, override_maintenance: None }
     }
 }
 
-impl From<FleetEdit> for Change {
-    fn from(edit: FleetEdit) -> Self {
-        Self { fleet: Some(edit), ..Edit::None.into() }
-    }
-}
-
-/// A change that is requested with [`Edit::None`], since that type cannot gain
-/// variants.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(tag = "edit", rename_all = "kebab-case", deny_unknown_fields)]
-pub enum FleetEdit {
-    /// Ends the expiry of groups, which get their counts back.
-    ClearExpiry {
-        /// The groups. If empty, all of them and the run's `max_total`.
-        #[serde(default)]
-        groups: Vec<reconciler_core::id::GroupId>,
-        /// Also counts the spend from zero again.
-        #[serde(default)]
-        reset: bool,
-    },
+/// The action of a [`Change`]. A `subject` is the name of a group or a slot.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Edit {
+    /// Changes nothing, and plans the work needed to reach the live shape.
+    None,
+    /// Scales groups.
+    Counts { counts: BTreeMap<GroupId, u32> },
+    /// Applies the config file. `digest` detects a change of it between plan and apply.
+    File { shape: Box<ClusterShape>, digest: String },
+    /// Destroys all nodes.
+    Down,
+    /// Stops workloads, and keeps their leases.
+    Stop { subjects: Vec<String> },
+    /// Starts stopped workloads.
+    Start { subjects: Vec<String> },
+    /// Restarts workloads in place, one node at a time per group.
+    Restart { subjects: Vec<String> },
+    /// Replaces the nodes of groups through an update. The driver refuses a slot.
+    RollingRestart { subjects: Vec<String> },
+    /// Runs jobs again, with a new attempt for each node.
+    Run { groups: Vec<GroupId> },
+    /// Rolls back the updates in progress to the previous revision.
+    Rollback { groups: Vec<GroupId> },
+    /// Pauses updates.
+    Pause { groups: Vec<GroupId> },
+    /// Resumes paused updates.
+    Resume { groups: Vec<GroupId> },
+    /// Resumes, rolls back or closes an open operation.
+    Recover { operation: OperationId, verb: RecoveryVerb },
+    /// Removes groups and destroys their nodes.
+    Remove { groups: Vec<GroupId> },
+    /// Gives expired groups their counts back. Without groups, it clears all of them and the run's
+    /// `max_total`. With `reset`, the spend is counted from zero again.
+    ClearExpiry { groups: Vec<GroupId>, reset: bool },
     /// Drops the change of the config file that waits for a maintenance window.
     CancelDeferred,
-    /// Takes hosts out of service, or puts them back.
-    Hosts {
-        /// The change.
-        action: super::HostAction,
-        /// The names of the hosts.
-        hosts: Vec<String>,
-        /// True if nodes may move although they have a volume or slot data.
-        #[serde(default)]
-        abandon_data: bool,
-    },
-    /// Destroys or adopts orphans.
-    Orphans {
-        /// What to do with them.
-        action: reconciler_core::orphan::OrphanAction,
-        /// Leases, slots or groups. If empty, every orphan for which `action` is possible.
-        orphans: Vec<String>,
-    },
+    /// Takes hosts out of service, or puts them back. With `abandon_data`, nodes may move although
+    /// they have a volume or slot data.
+    Hosts { action: HostAction, hosts: Vec<String>, abandon_data: bool },
+    /// Destroys or adopts orphans, named by lease, slot or group. Without names, it takes every
+    /// orphan for which `action` is possible.
+    Orphans { action: OrphanAction, orphans: Vec<String> },
     /// Moves a group to another provider.
-    Migrate {
-        /// The group.
-        group: reconciler_core::id::GroupId,
-        /// The provider.
-        to: reconciler_core::id::ProviderName,
-    },
+    Migrate { group: GroupId, to: ProviderName },
+}
+
+impl Edit {
+    /// True if it claims orphans or migrates a group.
+    pub const fn is_move(&self) -> bool {
+        matches!(self, Self::Orphans { .. } | Self::Migrate { .. })
+    }
+
+    /// True if it asks for the same workloads as before, though perhaps on other machines.
+    pub const fn keeps_workloads(&self) -> bool {
+        match self {
+            Self::None
+            | Self::ClearExpiry { .. }
+            | Self::CancelDeferred
+            | Self::Hosts { .. }
+            | Self::Orphans { .. }
+            | Self::Migrate { .. } => true,
+            Self::Counts { .. }
+            | Self::File { .. }
+            | Self::Down
+            | Self::Stop { .. }
+            | Self::Start { .. }
+            | Self::Restart { .. }
+            | Self::RollingRestart { .. }
+            | Self::Run { .. }
+            | Self::Rollback { .. }
+            | Self::Pause { .. }
+            | Self::Resume { .. }
+            | Self::Recover { .. }
+            | Self::Remove { .. } => false,
+        }
+    }
 }

@@ -1,14 +1,10 @@
 //! The responses of `GET /v1/health` and `GET /v1/ready`.
 
-use super::{
-    refusal::refuse,
-    request::{Refusal, RefusalKind},
-};
 use checkpoint::etcd::Member;
 use reconciler_core::id::{Generation, PassNumber};
 use serde::{Deserialize, Serialize};
 
-use super::run::RunState;
+use crate::{Refusal, RefusalCode, RefusalKind, RunState, refusal::refuse};
 
 /// A summary of a run's state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,12 +34,6 @@ pub struct ReadyView {
     pub why: Option<String>,
 }
 
-/// The start of the message with which a standby refuses a request.
-pub const NOT_LEADER: &str = "not the leader";
-
-/// The end of that message if the leader cannot be reached over the network.
-pub const NOT_LISTENING: &str = "without --listen";
-
 /// The response of a standby to `GET /v1/health`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct StandbyHealth {
@@ -61,11 +51,13 @@ pub fn not_leader(leader: Option<&Member>) -> Refusal {
             (format!("the leader is at {address}"), "list every driver, as in --attach URL,URL")
         }
         Some(Member { host, .. }) => (
-            format!("the leader runs on {host} {NOT_LISTENING}"),
+            format!("the leader runs on {host} without --listen"),
             "run the command on the leader's machine, without --attach",
         ),
         None => ("no leader is known".to_owned(), "retry in a few seconds"),
     };
-    let refusal = refuse(RefusalKind::Unavailable, format!("{NOT_LEADER}; {rest}"));
-    Refusal { hint: Some(hint.to_owned()), ..refusal }
+    // Clients of release 0c5449bb recognise this refusal by the start and the end of its message.
+    refuse(RefusalKind::Unavailable, format!("not the leader; {rest}"))
+        .with_hint(hint)
+        .with_code(RefusalCode::NotLeader { leader: leader.cloned().map(Box::new) })
 }

@@ -16,6 +16,7 @@ pub mod health;
 pub mod hosts;
 pub mod images;
 mod journal;
+mod legacy;
 mod limits;
 pub mod maintenance;
 mod orphans;
@@ -23,6 +24,7 @@ pub mod plan;
 pub mod query;
 mod recovery;
 pub mod refusal;
+pub mod released;
 mod request;
 pub mod requester;
 pub mod resource;
@@ -43,7 +45,7 @@ pub use crate::{
     trace::{TraceExportView, TraceStepView, TraceView},
     usage::{GroupUsage, NodeUsage, UsageView},
 };
-pub use change::{Change, FleetEdit};
+pub use change::{Change, Edit};
 pub use checkpoint::etcd::{Drivers, Member};
 pub use consent::Consent;
 pub use cost::{
@@ -60,21 +62,18 @@ pub use executor_plugin::logs::{
 pub use explain::{BlockerView, ExplainView, FactValue, FactView, Moment, PastView};
 pub use health::{HealthView, ReadyView};
 pub use journal::{EventsView, OperationStepView, OperationView};
+pub use plan::model::{Accepted, Plan};
 pub use plan::{
     inputs::Basis,
-    model::{
-        BoundView, ChangeKind, ChangeView, DemandView, ImpactView, PlanGroupView, PlanView,
-        StepView,
-    },
+    model::{BoundView, ChangeKind, ChangeView, DemandView, ImpactView, PlanGroupView, StepView},
     resource_change::ResourceChangeView,
 };
 pub use recovery::{
-    CheckpointView, OwnerView, RecoveryOperationView, RecoveryStepView, RecoveryView,
-    ShownOperationView, UnreadOperationView,
+    CheckpointView, OperationHold, OwnerView, RecoveryOperationView, RecoveryStepView,
+    RecoveryView, ShownOperationView, UnreadOperationView,
 };
-pub use request::{
-    AcceptedView, Edit, ExecRequest, OutputView, RecoveryVerb, Refusal, RefusalKind, ReleaseView,
-};
+pub use refusal::{Refusal, RefusalCode};
+pub use request::{ExecRequest, OutputView, RecoveryVerb, RefusalKind, ReleaseView};
 pub use requester::{Frontend, Requester};
 pub use resource::{ResourceView, ServiceNodesView};
 pub use run::{

@@ -3,7 +3,7 @@
 use reconciler_core::{desired::Disruptions, time::Timestamp};
 use serde::{Deserialize, Serialize};
 
-use crate::request::{Refusal, RefusalKind};
+use crate::{Refusal, RefusalCode, RefusalKind, refusal::refuse};
 
 /// The windows in force, and the change that waits for one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -79,11 +79,10 @@ pub struct OutsideWindow {
     pub non_exhaustive: (),
 }
 
-impl OutsideWindow {
-    /// The refusal of the plan.
-    pub fn refusal(&self) -> Refusal {
-        let hint = "to apply it now, add --override-maintenance REASON".to_owned();
-        let (kind, message) = (RefusalKind::Forbidden, self.summary.clone());
-        Refusal { kind, message, moved: Vec::new(), hint: Some(hint) }
+impl From<&OutsideWindow> for Refusal {
+    fn from(outside: &OutsideWindow) -> Self {
+        refuse(RefusalKind::Forbidden, &outside.summary)
+            .with_hint("to apply it now, add --override-maintenance REASON")
+            .with_code(RefusalCode::OutsideWindow { until: outside.until })
     }
 }

@@ -167,3 +167,19 @@ pub struct RecoveryStepView {
     /// When the step finished, or `None` while its outcome is unknown.
     pub finished_at: Option<Timestamp>,
 }
+
+/// A hold on the group of an operation, or on one of its slots.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct OperationHold {
+    pub subject: String,
+    /// The name of its `HoldCode`.
+    pub code: &'static str,
+    pub text: String,
+}
+
+/// The line in [`RecoveryOperationView::holds`].
+impl std::fmt::Display for OperationHold {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}: {}: {}", self.subject, self.code, self.text)
+    }
+}

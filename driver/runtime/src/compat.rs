@@ -17,8 +17,8 @@ impl crate::Offline {
     pub fn plan_unseen(
         &self,
         options: &driver_controller::Options,
-        edit: &driver_protocol::Edit,
-    ) -> Result<driver_protocol::PlanView, crate::OfflineError> {
+        edit: &driver_protocol::released::Edit,
+    ) -> Result<driver_protocol::released::PlanView, crate::OfflineError> {
         self.plan_from_journal(options, edit)
     }
 }

@@ -33,6 +33,7 @@ mod supply;
 mod time_gap;
 mod traces;
 
+pub use client::change::PlanError;
 pub use client::{
     connection::DriverClient,
     inspected::Inspected,

@@ -11,7 +11,7 @@ use checkpoint::{
     read_journal,
     store::OpenError,
 };
-use driver_api::{CallError, Client};
+use driver_api::Client;
 use driver_config::{Loaded, ProviderRegistry};
 use driver_controller::{Options, StartMode, system_clock};
 use driver_protocol::Edit;
@@ -26,7 +26,7 @@ use super::{
     config_file::{
         ConfigFile, Purpose, identity_from_journal, placeholder, remote_identity, state_paths,
     },
-    driver_gone::{DRIVERS_TRIED, is_gone},
+    driver_gone::{DRIVERS_TRIED, DriverError, is_gone},
     logging, ping,
     remote::{self, Remote},
     store,
@@ -299,10 +299,10 @@ impl Context {
     ///
     /// If the driver exits before responding, the request goes to its successor, so it must be free
     /// of side effects.
-    pub async fn query_driver<T>(
+    pub async fn query_driver<T, E: DriverError>(
         &self,
-        ask: impl AsyncFn(&DriverClient) -> Result<T, CallError>,
-    ) -> Result<Option<Result<T, CallError>>, Failure> {
+        ask: impl AsyncFn(&DriverClient) -> Result<T, E>,
+    ) -> Result<Option<Result<T, E>>, Failure> {
         for _ in 1..DRIVERS_TRIED {
             let Some(link) = self.attached().await? else { return Ok(None) };
             match ask(&link).await {

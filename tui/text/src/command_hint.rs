@@ -3,7 +3,9 @@
 
 use std::path::{Path, PathBuf};
 
-use driver_protocol::{DriftView, ExplainView, FactValue, PlanView, ResourceView, RunView};
+use driver_protocol::{
+    DriftView, ExplainView, FactValue, Plan, ResourceView, RunView, released::PlanView,
+};
 use reconciler_core::redact::shows;
 
 /// The prefix of every suggested command.
@@ -137,6 +139,14 @@ impl CommandHints {
     pub fn plan(&self, mut view: PlanView) -> PlanView {
         self.drifts(&mut view.drift);
         view
+    }
+
+    /// Like [`Self::plan`], for the internal type.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn proposed(&self, mut plan: Plan) -> Plan {
+        self.drifts(&mut plan.drift);
+        plan
     }
 
     /// Completes every command in an explanation.

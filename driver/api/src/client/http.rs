@@ -3,36 +3,23 @@
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use axum::body::{Body, Bytes};
-use driver_protocol::{
-    AcceptedView, Change, Edit, PlanView, Refusal, ReleaseView, consent::Consent,
-    health::not_leader, requester::Requester,
-};
+use driver_protocol::{RefusalCode, ReleaseView, health::not_leader};
 use http_body_util::BodyExt as _;
 use hyper::{Method, Request, StatusCode, header};
 use hyper_util::rt::TokioIo;
-use reconciler_core::id::{Generation, PlanHash};
+use reconciler_core::id::PlanHash;
 use serde::de::DeserializeOwned;
 
 use super::{
-    error::CallError,
+    error::{CallError, RequestError},
     leader::Candidates,
     tls::{Credentials, Remote, RemoteError},
     transport::{Target, timed_out},
 };
-use crate::wire::{ApplyCall, PlanCall, ReleaseCall};
+use crate::wire::ReleaseCall;
 
 /// The timeout of a request. It is longer than the server's long-poll wait.
 pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
-
-impl CallError {
-    /// Parses the body of an error response.
-    pub(crate) fn refused(body: &[u8]) -> Self {
-        match serde_json::from_slice::<Refusal>(body) {
-            Ok(refusal) => refusal.into(),
-            Err(error) => Self::Answer(error),
-        }
-    }
-}
 
 /// A client for a driver in another process.
 #[derive(Clone, Debug)]
@@ -69,66 +56,11 @@ impl Client {
     /// Fails if it does not, or is a standby.
     pub async fn answers(&self) -> Result<(), CallError> {
         if self.candidates.is_some() {
-            return self.find_leader().await.map(drop);
+            return Ok(self.find_leader().await.map(drop)?);
         }
         let standby = tokio::time::timeout(REQUEST_TIMEOUT, self.standby()).await;
         let standby = standby.map_err(|_late| timed_out(&self.target))??;
         standby.map_or(Ok(()), |it| Err(not_leader(it.leader.as_ref()).into()))
-    }
-
-    /// Returns the plan for `edit` without applying it.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the driver refuses the request or does not respond.
-    pub async fn plan(&self, edit: Edit) -> Result<PlanView, CallError> {
-        self.plan_change(edit.into()).await
-    }
-
-    #[doc(hidden)]
-    pub async fn plan_change(&self, change: Change) -> Result<PlanView, CallError> {
-        let Change { edit, delete_volumes, fleet, override_maintenance, .. } = change;
-        self.post("/v1/plan", &PlanCall { edit, delete_volumes, fleet, override_maintenance }).await
-    }
-
-    /// Applies `edit` if its plan still has the given `hash`.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the driver refuses the request or does not respond.
-    pub async fn apply(
-        &self,
-        edit: Edit,
-        hash: PlanHash,
-        source: Requester,
-    ) -> Result<Generation, CallError> {
-        Ok(self.accept(edit, Consent::to(hash), source).await?.generation)
-    }
-
-    /// Applies `edit` if `consent` covers its current plan.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the driver refuses the request or does not respond.
-    pub async fn accept(
-        &self,
-        edit: Edit,
-        consent: Consent,
-        source: Requester,
-    ) -> Result<AcceptedView, CallError> {
-        self.accept_change(edit.into(), consent, source).await
-    }
-
-    #[doc(hidden)]
-    pub async fn accept_change(
-        &self,
-        Change { edit, delete_volumes, fleet, override_maintenance, .. }: Change,
-        Consent { hash, since }: Consent,
-        source: Requester,
-    ) -> Result<AcceptedView, CallError> {
-        let call =
-            ApplyCall { edit, delete_volumes, fleet, override_maintenance, hash, since, source };
-        self.change("/v1/apply", &call).await
     }
 
     /// Previews the release of a hold, or performs it if `confirm` is the preview's hash.
@@ -143,9 +75,9 @@ impl Client {
     ) -> Result<ReleaseView, CallError> {
         let call = ReleaseCall { subject, confirm };
         if call.confirm.is_some() {
-            return self.change("/v1/release", &call).await;
+            return Ok(self.change("/v1/release", &call).await?);
         }
-        self.post("/v1/release", &call).await
+        Ok(self.post("/v1/release", &call).await?)
     }
 
     /// Builds a request with the headers that the driver expects.
@@ -175,8 +107,9 @@ impl Client {
         method: Method,
         path: &str,
         body: Body,
-    ) -> Result<T, CallError> {
-        serde_json::from_slice(&self.fetch(method, path, body).await?).map_err(CallError::Answer)
+    ) -> Result<T, RequestError> {
+        Ok(serde_json::from_slice(&self.fetch(method, path, body).await?)
+            .map_err(CallError::Answer)?)
     }
 
     pub(super) async fn fetch(
@@ -184,7 +117,7 @@ impl Client {
         method: Method,
         path: &str,
         body: Body,
-    ) -> Result<Bytes, CallError> {
+    ) -> Result<Bytes, RequestError> {
         let stream = self.target.connect().await?;
         let handshake = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await;
         let (mut sender, connection) = handshake.map_err(CallError::Broken)?;
@@ -198,8 +131,10 @@ impl Client {
         if status == StatusCode::OK {
             return Ok(bytes);
         }
-        let mut error = CallError::refused(&bytes);
-        if let (StatusCode::NOT_FOUND, CallError::Refused(refusal)) = (status, &mut error) {
+        let mut error = RequestError::refused(&bytes);
+        if let RequestError::Refused(refusal) = &mut error
+            && refusal.code == RefusalCode::NoRoute
+        {
             refusal.hint = Some("restart the driver with this version of Levelhead".to_owned());
         }
         Err(error)

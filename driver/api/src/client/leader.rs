@@ -10,8 +10,8 @@ use std::{
 
 use axum::body::Body;
 use driver_protocol::{
-    Refusal, RefusalKind,
-    health::{NOT_LEADER, NOT_LISTENING, StandbyHealth, not_leader},
+    Refusal, RefusalCode, RefusalKind,
+    health::{StandbyHealth, not_leader},
     refusal::refuse,
 };
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
@@ -19,7 +19,7 @@ use hyper::Method;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::{
-    error::CallError,
+    error::{CallError, RequestError},
     http::Client,
     transport::{Target, timed_out},
 };
@@ -65,7 +65,7 @@ impl Client {
     }
 
     /// A client for the last known leader, or else for the current one.
-    pub(super) async fn leader(&self) -> Result<Self, CallError> {
+    pub(super) async fn leader(&self) -> Result<Self, RequestError> {
         let known = self.candidates.as_ref().and_then(|it| it.known().clone());
         match known {
             Some(target) => Ok(self.at(&target)),
@@ -74,7 +74,7 @@ impl Client {
     }
 
     /// Asks all drivers at once, and again while one of them may yet take over.
-    pub(crate) async fn find_leader(&self) -> Result<Self, CallError> {
+    pub(crate) async fn find_leader(&self) -> Result<Self, RequestError> {
         let Some(candidates) = &self.candidates else { return Ok(self.clone()) };
         let ask = |index: usize, client: Self, pause| async move {
             sleep(pause).await;
@@ -84,7 +84,8 @@ impl Client {
         let all = candidates.all.iter().enumerate();
         let mut asked: FuturesUnordered<_> =
             all.map(|(index, target)| ask(index, self.at(target), Duration::ZERO)).collect();
-        let mut errors: Vec<_> = candidates.all.iter().map(timed_out).collect();
+        let mut errors: Vec<_> =
+            candidates.all.iter().map(|target| timed_out(target).into()).collect();
         let began = Instant::now();
         let mut deadline = began + SEARCH_TIME;
         while let Ok(Some((index, client, role))) = timeout_at(deadline, asked.next()).await {
@@ -108,12 +109,12 @@ impl Client {
     }
 
     /// The health of a standby, or `None` for a driver that supervises its run.
-    pub(super) async fn standby(&self) -> Result<Option<StandbyHealth>, CallError> {
+    pub(super) async fn standby(&self) -> Result<Option<StandbyHealth>, RequestError> {
         let health = self.exchange(Method::GET, "/v1/health", Body::empty()).await?;
         Ok(serde_json::from_value(health).ok())
     }
 
-    async fn role(&self) -> Result<Option<StandbyHealth>, CallError> {
+    async fn role(&self) -> Result<Option<StandbyHealth>, RequestError> {
         timeout(PROBE_TIME, self.standby()).await.map_err(|_late| timed_out(&self.target))?
     }
 
@@ -148,46 +149,60 @@ impl Client {
     }
 
     /// True if, after `error`, another driver may lead. The next request then searches for it.
-    pub(super) fn lost_leader(&self, error: &CallError) -> bool {
-        let is_lost = matches!(error, CallError::Broken(_) | CallError::Socket { .. })
-            || is_refusal(error, NOT_LEADER)
-            || is_refusal(error, "the driver has stopped");
-        let candidates = self.candidates.as_ref().filter(|_| is_lost);
-        candidates.map(|it| it.known().take()).is_some()
+    pub(super) fn lost_leader(&self, error: &RequestError) -> bool {
+        match error {
+            RequestError::Failed(error) => self.lost_connection(error),
+            RequestError::Refused(refusal) => {
+                matches!(refusal.code, RefusalCode::NotLeader { .. } | RefusalCode::DriverStopped)
+                    && self.forget_leader()
+            }
+        }
+    }
+
+    /// Like [`Self::lost_leader`], for the error of an open stream.
+    pub(super) fn lost_connection(&self, error: &CallError) -> bool {
+        matches!(error, CallError::Broken(_) | CallError::Socket { .. }) && self.forget_leader()
+    }
+
+    /// Returns false if there is no other driver to ask.
+    fn forget_leader(&self) -> bool {
+        self.candidates.as_ref().map(|candidates| candidates.known().take()).is_some()
     }
 }
 
-pub(super) fn is_refusal(error: &CallError, start: &str) -> bool {
-    matches!(error, CallError::Refused(refusal) if refusal.message.starts_with(start))
+pub(super) const fn is_standby(error: &RequestError) -> bool {
+    matches!(error.code(), Some(RefusalCode::NotLeader { .. }))
 }
 
 /// True if the driver is a standby, or may only be slow.
-fn may_lead_soon(error: &CallError) -> bool {
+fn may_lead_soon(error: &RequestError) -> bool {
     match error {
-        CallError::Refused(refusal) => refusal.kind != RefusalKind::Forbidden,
-        CallError::Socket { source, .. } => source.kind() == io::ErrorKind::TimedOut,
-        CallError::Broken(_) => true,
-        CallError::Untrusted { .. } | CallError::Answer(_) | CallError::Call(_) => false,
+        RequestError::Refused(refusal) => refusal.kind != RefusalKind::Forbidden,
+        RequestError::Failed(CallError::Socket { source, .. }) => {
+            source.kind() == io::ErrorKind::TimedOut
+        }
+        RequestError::Failed(error) => matches!(error, CallError::Broken(_)),
     }
 }
 
 /// Lists what each driver answered. If all that answered reject the credentials, that is the error.
-fn no_leader(targets: &[Target], mut errors: Vec<CallError>) -> CallError {
-    let rejects = |error: &CallError| {
-        matches!(error, CallError::Untrusted { .. })
-            || matches!(error, CallError::Refused(it) if it.kind == RefusalKind::Forbidden)
+fn no_leader(targets: &[Target], mut errors: Vec<RequestError>) -> RequestError {
+    let rejects = |error: &RequestError| match error {
+        RequestError::Refused(refusal) => refusal.kind == RefusalKind::Forbidden,
+        RequestError::Failed(error) => matches!(error, CallError::Untrusted { .. }),
     };
-    let has_standby = errors.iter().any(|error| is_refusal(error, NOT_LEADER));
+    let has_standby = errors.iter().any(is_standby);
     if let Some(index) = errors.iter().position(rejects).filter(|_| !has_standby) {
         return errors.swap_remove(index);
     }
-    let describe = |(target, error): (&Target, &CallError)| {
+    let describe = |(target, error): (&Target, &RequestError)| {
         let cause = std::error::Error::source(error);
         format!("{target}: {}", cause.map_or_else(|| error.to_string(), ToString::to_string))
     };
     let answers: Vec<_> = targets.iter().zip(&errors).map(describe).collect();
     let message = format!("found no leader ({})", answers.join("; "));
-    let hint = if answers.iter().any(|answer| answer.contains(NOT_LISTENING)) {
+    let names_unreachable_leader = |error: &RequestError| matches!(error.code(), Some(RefusalCode::NotLeader { leader: Some(leader) }) if leader.address.is_none());
+    let hint = if errors.iter().any(names_unreachable_leader) {
         "restart the leader with --listen, or stop it so that a standby takes over, or run the \
          command on its machine without --attach"
     } else {

@@ -3,13 +3,19 @@
 use std::{collections::BTreeMap, io};
 
 use driver_protocol::Refusal;
+use driver_protocol::RefusalCode;
 use executor_plugin::logs::{LogBatch, LogQuery, LogRun};
 use http_body_util::BodyExt as _;
 use hyper::body::Incoming;
 use reconciler_core::id::LogicalNodeId;
 use tokio::time::timeout;
 
-use super::{error::CallError, http::Client, transport::timed_out, watch::SILENCE_MAX};
+use super::{
+    error::{CallError, RequestError},
+    http::Client,
+    transport::timed_out,
+    watch::SILENCE_MAX,
+};
 use crate::log_wire::{self, LogMessage};
 
 /// The output of nodes, from a driver in another process.
@@ -43,12 +49,12 @@ impl Client {
                 newest: BTreeMap::new(),
                 shown: BTreeMap::new(),
             }),
-            Err(CallError::Refused(refusal)) if refusal.message.starts_with("no such") => {
+            Err(RequestError::Refused(refusal)) if refusal.code == RefusalCode::NoRoute => {
                 let message = "the driver is too old to serve logs".to_owned();
                 let hint = Some("restart the driver with this version".to_owned());
                 Err(Refusal { message, hint, ..refusal }.into())
             }
-            Err(error) => Err(error),
+            Err(error) => Err(error.into()),
         }
     }
 }
@@ -67,7 +73,7 @@ impl RemoteLogs {
             let batch = self.read().await;
             let Err(error) = &batch else { return batch };
             self.body = None;
-            if !self.client.lost_leader(error) || !self.query.follow {
+            if !self.client.lost_connection(error) || !self.query.follow {
                 return batch;
             }
             self.buffer.clear();

@@ -1,5 +1,6 @@
 //! The HTTP client.
 
+mod change;
 pub(crate) mod error;
 pub(crate) mod http;
 mod leader;

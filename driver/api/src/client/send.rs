@@ -1,15 +1,15 @@
 //! Sends a request to the leader, and decides whether it may be repeated after a failover.
 
 use axum::body::{Body, Bytes};
-use driver_protocol::{Refusal, RefusalKind, health::NOT_LEADER, query, refusal::refuse};
+use driver_protocol::{RefusalCode, RefusalKind, query, refusal::refuse};
 use hyper::Method;
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::time::{sleep, timeout};
 
 use super::{
-    error::CallError,
+    error::{CallError, RequestError},
     http::{Client, REQUEST_TIMEOUT},
-    leader::{RETRY_PAUSE, is_refusal},
+    leader::{RETRY_PAUSE, is_standby},
     transport::timed_out,
 };
 use crate::pulls::timeout_unless_pulling;
@@ -19,7 +19,7 @@ pub(super) const FAILOVERS_MAX: u32 = 5;
 
 impl Client {
     pub(super) async fn get(&self, path: &str) -> Result<Bytes, CallError> {
-        self.read(Method::GET, path, Bytes::new()).await
+        Ok(self.read(Method::GET, path, Bytes::new()).await?)
     }
 
     /// Posts a call that changes nothing.
@@ -27,19 +27,24 @@ impl Client {
         &self,
         path: &str,
         call: &impl Serialize,
-    ) -> Result<T, CallError> {
+    ) -> Result<T, RequestError> {
         let body = serde_json::to_vec(call).map_err(CallError::Answer)?;
         let reply = self.read(Method::POST, path, body.into()).await?;
-        serde_json::from_slice(&reply).map_err(CallError::Answer)
+        Ok(serde_json::from_slice(&reply).map_err(CallError::Answer)?)
     }
 
-    async fn read(&self, method: Method, path: &str, body: Bytes) -> Result<Bytes, CallError> {
+    async fn read(&self, method: Method, path: &str, body: Bytes) -> Result<Bytes, RequestError> {
         let mut failovers = 0;
         loop {
             let leader = Box::pin(self.leader()).await?;
             let request = Box::pin(leader.fetch(method.clone(), path, body.clone().into()));
-            let reply = leader.while_leading(timeout(REQUEST_TIMEOUT, request)).await;
-            match reply.and_then(|it| it.unwrap_or_else(|_late| Err(timed_out(leader.target())))) {
+            let reply = leader
+                .while_leading(timeout(REQUEST_TIMEOUT, request))
+                .await
+                .map_err(RequestError::from);
+            match reply.and_then(|reply| {
+                reply.unwrap_or_else(|_late| Err(timed_out(leader.target()).into()))
+            }) {
                 Err(error) if leader.lost_leader(&error) && failovers < FAILOVERS_MAX => {}
                 reply => return reply,
             }
@@ -54,7 +59,7 @@ impl Client {
         &self,
         path: &str,
         call: &impl Serialize,
-    ) -> Result<T, CallError> {
+    ) -> Result<T, RequestError> {
         let body = Bytes::from(serde_json::to_vec(call).map_err(CallError::Answer)?);
         let mut failovers = 0;
         loop {
@@ -63,10 +68,12 @@ impl Client {
             let is_pulling =
                 || async { leader.query(query::Pulls).await.is_ok_and(|all| !all.is_empty()) };
             let request = Box::pin(timeout_unless_pulling(REQUEST_TIMEOUT, request, is_pulling));
-            let reply = leader.while_leading(request).await;
-            match reply.and_then(|it| it.unwrap_or_else(|| Err(timed_out(leader.target())))) {
+            let reply = leader.while_leading(request).await.map_err(RequestError::from);
+            match reply
+                .and_then(|reply| reply.unwrap_or_else(|| Err(timed_out(leader.target()).into())))
+            {
                 Err(error) if !leader.lost_leader(&error) => return Err(error),
-                Err(error) if !is_refusal(&error, NOT_LEADER) => return Err(unknown(&leader)),
+                Err(error) if !is_standby(&error) => return Err(unknown(&leader)),
                 Err(_) if failovers < FAILOVERS_MAX => failovers += 1,
                 reply => return reply,
             }
@@ -74,11 +81,11 @@ impl Client {
     }
 }
 
-fn unknown(leader: &Client) -> CallError {
+fn unknown(leader: &Client) -> RequestError {
     let message = format!(
         "lost the leader at {} before it responded; the change may or may not have been applied",
         leader.target()
     );
-    let hint = Some("levelhead status".to_owned());
-    Refusal { hint, ..refuse(RefusalKind::Unavailable, message) }.into()
+    let refusal = refuse(RefusalKind::Unavailable, message).with_hint("levelhead status");
+    refusal.with_code(RefusalCode::OutcomeUnknown).into()
 }

@@ -10,7 +10,11 @@ use hyper_util::rt::TokioIo;
 use tokio::time::timeout;
 
 use super::{
-    error::CallError, http::Client, leader::RETRY_PAUSE, send::FAILOVERS_MAX, transport::timed_out,
+    error::{CallError, RequestError},
+    http::Client,
+    leader::RETRY_PAUSE,
+    send::FAILOVERS_MAX,
+    transport::timed_out,
 };
 use crate::server::watch::view_cache::ViewCache;
 
@@ -83,7 +87,7 @@ impl Watch {
         let Err(error) = &seen else { return seen };
         let was_open = self.body.take().is_some();
         self.buffer.clear();
-        if self.client.lost_leader(error) && was_open {
+        if self.client.lost_connection(error) && was_open {
             self.cursor = None;
             return Ok(Seen::Gap(FAILOVER.to_owned()));
         }
@@ -176,12 +180,12 @@ impl Watch {
 impl Client {
     /// Requests `path`. Returns the client for the leader, and the body as it arrives.
     #[doc(hidden)]
-    pub async fn stream(&self, path: &str) -> Result<(Self, Incoming), CallError> {
+    pub async fn stream(&self, path: &str) -> Result<(Self, Incoming), RequestError> {
         let mut failovers = 0;
         loop {
             let leader = Box::pin(self.leader()).await?;
             let opened = leader.while_leading(Box::pin(leader.open(path))).await;
-            match opened.and_then(|opened| opened) {
+            match opened.unwrap_or_else(|error| Err(error.into())) {
                 Err(error) if leader.lost_leader(&error) && failovers < FAILOVERS_MAX => {}
                 opened => return Ok((leader, opened?)),
             }
@@ -190,7 +194,7 @@ impl Client {
         }
     }
 
-    async fn open(&self, path: &str) -> Result<Incoming, CallError> {
+    async fn open(&self, path: &str) -> Result<Incoming, RequestError> {
         let stream = self.target().connect().await?;
         let handshake = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await;
         let (mut sender, connection) = handshake.map_err(CallError::Broken)?;
@@ -211,6 +215,6 @@ impl Client {
             return Ok(response.into_body());
         }
         let bytes = response.into_body().collect().await.map_err(CallError::Broken)?.to_bytes();
-        Err(CallError::refused(&bytes))
+        Err(RequestError::refused(&bytes))
     }
 }

@@ -20,7 +20,7 @@ use tokio::{
 };
 
 use super::frame::{Frame, PROTOCOL, SLOT_HEADER};
-use crate::{CallError, Client, client::transport::timed_out};
+use crate::{CallError, Client, RequestError, client::transport::timed_out};
 
 /// How long the driver may stay silent. It sends a frame every few seconds.
 const SILENCE_MAX: Duration = Duration::from_mins(1);
@@ -73,7 +73,7 @@ impl Client {
             }
             if response.status() != StatusCode::SWITCHING_PROTOCOLS {
                 let body = response.into_body().collect().await.map_err(CallError::Broken)?;
-                return Err(CallError::refused(&body.to_bytes()));
+                return Err(RequestError::refused(&body.to_bytes()).into());
             }
             let slot = response.headers().get(SLOT_HEADER).and_then(|it| it.to_str().ok());
             let slot = serde_json::from_value(slot.into()).map_err(CallError::Answer)?;

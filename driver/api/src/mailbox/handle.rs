@@ -4,12 +4,12 @@ use std::{panic::AssertUnwindSafe, sync::Arc};
 
 use driver_controller::snapshot::published::Snapshot;
 use driver_protocol::{
-    AcceptedView, Change, Edit, ExplainView, OutputView, PlanView, Refusal, RefusalKind,
-    ReleaseView, consent::Consent, requester::Requester,
+    Accepted, Change, ExplainView, OutputView, Plan, Refusal, ReleaseView, consent::Consent,
+    released, requester::Requester,
 };
 use executor_dispatch::{Access, Pulls};
 use executor_plugin::PullProgress;
-use reconciler_core::id::{Generation, LogicalNodeId, PlanHash};
+use reconciler_core::id::{LogicalNodeId, PlanHash};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::message::{Message, Request, Responder, StopReason};
@@ -67,29 +67,13 @@ impl Handle {
         self.published.clone()
     }
 
-    /// Plans `edit` without changing anything.
-    ///
-    /// # Errors
-    /// Fails if the edit is invalid or forbidden, or if the driver is stopping.
-    pub async fn plan(&self, edit: Edit) -> Result<PlanView, Refusal> {
-        self.plan_change(edit.into()).await
-    }
-
-    /// Like [`plan`](Self::plan), for an edit with options.
-    ///
-    /// # Errors
-    /// Fails if the change is invalid or forbidden, or if the driver is stopping.
-    pub async fn plan_change(&self, change: Change) -> Result<PlanView, Refusal> {
-        self.request(|answer| Request::Plan(change, answer)).await
-    }
-
     /// Explains a slot, or every slot of a group, from the latest snapshot.
     ///
     /// # Errors
     /// Fails if there is no such slot or group.
-    pub fn explain(&self, subject: &str) -> Result<Vec<ExplainView>, Refusal> {
+    pub fn explain(&self, subject: &str) -> Result<Vec<ExplainView>, released::Refusal> {
         let latest = Reading::of(Arc::clone(&self.published.borrow()));
-        latest.explain(subject, &self.reach.paths, self.reach.traces.as_ref())
+        Ok(latest.explain(subject, &self.reach.paths, self.reach.traces.as_ref())?)
     }
 
     /// Returns the state of the trace export, or `None` if the environment names no collector.
@@ -97,45 +81,20 @@ impl Handle {
         self.reach.traces.as_ref().map(super::traces::ExportState::view)
     }
 
-    /// Confirms the plan of `edit` that has `hash`, and returns the new generation.
-    ///
-    /// Returns once the change is in the journal. The nodes converge afterwards.
-    ///
-    /// # Errors
-    /// Fails if the plan is stale or was already used. Nothing is changed then.
-    pub async fn apply(
-        &self,
-        edit: Edit,
-        hash: PlanHash,
-        source: Requester,
-    ) -> Result<Generation, Refusal> {
-        Ok(self.accept(edit, Consent::to(hash), source).await?.generation)
+    /// Plans `change` without changing anything.
+    #[doc(hidden)]
+    pub async fn propose(&self, change: Change) -> Result<Plan, Refusal> {
+        self.request(|answer| Request::Plan(change, answer)).await
     }
 
-    /// Like [`apply`](Self::apply), but `consent` may also cover a plan that has changed since it
-    /// was shown.
-    ///
-    /// # Errors
-    /// Fails if `consent` does not cover the current plan. Nothing is changed then.
-    pub async fn accept(
-        &self,
-        edit: Edit,
-        consent: Consent,
-        source: Requester,
-    ) -> Result<AcceptedView, Refusal> {
-        self.accept_change(edit.into(), consent, source).await
-    }
-
-    /// Like [`accept`](Self::accept), for an edit with options.
-    ///
-    /// # Errors
-    /// Fails if `consent` does not cover the current plan. Nothing is changed then.
-    pub async fn accept_change(
+    /// Applies `change` if `consent` covers its current plan. Returns once it is in the journal.
+    #[doc(hidden)]
+    pub async fn confirm(
         &self,
         change: Change,
         consent: Consent,
         source: Requester,
-    ) -> Result<AcceptedView, Refusal> {
+    ) -> Result<Accepted, Refusal> {
         self.request(|answer| Request::Apply { change, consent, source, answer }).await
     }
 
@@ -147,16 +106,16 @@ impl Handle {
         &self,
         subject: String,
         confirm: Option<PlanHash>,
-    ) -> Result<ReleaseView, Refusal> {
-        self.request(|answer| Request::Release { subject, confirm, answer }).await
+    ) -> Result<ReleaseView, released::Refusal> {
+        Ok(self.request(|answer| Request::Release { subject, confirm, answer }).await?)
     }
 
     /// Returns the last output that the agent of `slot` reported.
     ///
     /// # Errors
     /// Fails if the slot has no connected agent.
-    pub async fn output(&self, slot: LogicalNodeId) -> Result<OutputView, Refusal> {
-        self.request(|answer| Request::Output(slot, answer)).await
+    pub async fn output(&self, slot: LogicalNodeId) -> Result<OutputView, released::Refusal> {
+        Ok(self.request(|answer| Request::Output(slot, answer)).await?)
     }
 
     /// Returns once the event loop is responsive and not blocked on the journal. Meant for
@@ -164,8 +123,8 @@ impl Handle {
     ///
     /// # Errors
     /// Fails if the driver has stopped.
-    pub async fn ping(&self) -> Result<(), Refusal> {
-        self.request(Request::Ping).await
+    pub async fn ping(&self) -> Result<(), released::Refusal> {
+        Ok(self.request(Request::Ping).await?)
     }
 
     /// Asks the driver to shut down gracefully. The nodes keep running.
@@ -174,17 +133,12 @@ impl Handle {
         drop(self.inbox.send(Message::Stop(reason)));
     }
 
-    pub(super) async fn request<T>(
+    pub(crate) async fn request<T>(
         &self,
         request: impl FnOnce(Responder<T>) -> Request,
     ) -> Result<T, Refusal> {
         let (answer, reply) = oneshot::channel();
-        let gone = || Refusal {
-            kind: RefusalKind::Unavailable,
-            message: "the driver has stopped".to_owned(),
-            moved: Vec::new(),
-            hint: None,
-        };
+        let gone = Refusal::driver_stopped;
         self.inbox.send(Message::Request(request(answer))).map_err(|_closed| gone())?;
         reply.await.map_err(|_dropped| gone())?
     }

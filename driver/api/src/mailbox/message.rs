@@ -3,7 +3,7 @@
 use checkpoint::model::event::Subject;
 use driver_controller::plan::prerequisites::Checks;
 use driver_protocol::{
-    AcceptedView, Change, Edit, OutputView, PlanView, Refusal, ReleaseView, consent::Consent,
+    Accepted, Change, Edit, OutputView, Plan, Refusal, ReleaseView, consent::Consent,
     requester::Requester,
 };
 use executor_dispatch::Report;
@@ -88,7 +88,7 @@ pub struct Checked {
 #[derive(Debug)]
 pub enum DeferredApply {
     /// A client's request.
-    Apply { change: Change, consent: Consent, source: Requester, answer: Responder<AcceptedView> },
+    Apply { change: Change, consent: Consent, source: Requester, answer: Responder<Accepted> },
     /// The content of the watched config file.
     File(Edit),
 }
@@ -100,9 +100,9 @@ pub type Responder<T> = oneshot::Sender<Result<T, Refusal>>;
 #[derive(Debug)]
 pub enum Request {
     /// Plans an edit.
-    Plan(Change, Responder<PlanView>),
+    Plan(Change, Responder<Plan>),
     /// Confirms a plan.
-    Apply { change: Change, consent: Consent, source: Requester, answer: Responder<AcceptedView> },
+    Apply { change: Change, consent: Consent, source: Requester, answer: Responder<Accepted> },
     /// Gets the last output that a slot's agent reported.
     Output(LogicalNodeId, Responder<OutputView>),
     /// Journals an event about work outside the event loop.

@@ -7,5 +7,6 @@ pub mod handle;
 mod images;
 pub mod logs;
 pub mod message;
+mod released;
 pub mod traces;
 mod usage;

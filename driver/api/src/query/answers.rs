@@ -6,7 +6,7 @@ use axum::Router;
 use checkpoint::local::paths::StatePaths;
 use driver_controller::{explain_past, read_trace, snapshot::published::Snapshot};
 use driver_protocol::{
-    BundleView, RefusalKind, query,
+    BundleView, Refusal, RefusalKind, query,
     refusal::refuse,
     status::{Features, Status},
 };
@@ -194,7 +194,9 @@ impl Answer for query::TraceExport {
 impl Answer for query::Trace {
     async fn answer<S: Source>(self, source: &S) -> Answered<Self, S> {
         let (paths, now) = (source.paths().clone(), source.now());
-        Ok(blocking(move || read_trace(&paths, self.operation.as_deref(), now)).await??)
+        Ok(blocking(move || read_trace(&paths, self.operation.as_deref(), now))
+            .await?
+            .map_err(Refusal::from)?)
     }
 }
 
@@ -211,14 +213,16 @@ impl Answer for query::ExplainPast {
     async fn answer<S: Source>(self, source: &S) -> Answered<Self, S> {
         let unclear = || refuse(RefusalKind::Invalid, "give either `pass` or `time`");
         let (moment, paths) = (self.moment().ok_or_else(unclear)?, source.paths().clone());
-        Ok(blocking(move || explain_past(&paths, &self.subject, moment)).await??)
+        Ok(blocking(move || explain_past(&paths, &self.subject, moment))
+            .await?
+            .map_err(Refusal::from)?)
     }
 }
 
 impl Answer for query::Output {
     async fn answer<S: Source>(self, source: &S) -> Answered<Self, S> {
         let no_driver = || refuse(RefusalKind::Unavailable, "agents report only to a driver");
-        Ok(source.driver().ok_or_else(no_driver)?.output(self.slot).await?)
+        Ok(source.driver().ok_or_else(no_driver)?.output(self.slot).await.map_err(Refusal::from)?)
     }
 }
 

@@ -6,7 +6,7 @@ use axum::{
     http::{StatusCode, header},
     response::{IntoResponse, Response},
 };
-use driver_protocol::{Refusal, RefusalKind, refusal::refuse};
+use driver_protocol::{Refusal, RefusalKind, refusal::refuse, released};
 use reconciler_core::redact::excerpt;
 
 /// The `Retry-After` value of a busy driver, in seconds.
@@ -53,6 +53,12 @@ impl From<Refusal> for Refused {
             RefusalKind::Busy => StatusCode::TOO_MANY_REQUESTS,
         };
         Self { refusal, status }
+    }
+}
+
+impl From<released::Refusal> for Refused {
+    fn from(refusal: released::Refusal) -> Self {
+        Refusal::from(refusal).into()
     }
 }
 

@@ -11,7 +11,7 @@ use axum::{
     routing::{get, post},
 };
 use driver_protocol::{
-    Change, HealthView, ReadyView, RefusalKind, consent::Consent, refusal::refuse,
+    HealthView, ReadyView, Refusal, RefusalCode, RefusalKind, refusal::refuse,
     resource::WithResources,
 };
 use tokio::time::timeout;
@@ -27,7 +27,7 @@ use super::{
     watch::handler,
 };
 use crate::{
-    mailbox::handle::Handle,
+    mailbox::{handle::Handle, message},
     pulls::timeout_unless_pulling,
     query::{answer::blocking, answers},
     security::auth::{Caller, Guard},
@@ -106,8 +106,11 @@ async fn handle_request(
             || {
                 let text =
                     "the request timed out; a requested change may or may not have been applied";
-                Refused::with(StatusCode::REQUEST_TIMEOUT, refuse(RefusalKind::Unavailable, text))
-                    .into_response()
+                Refused::with(
+                    StatusCode::REQUEST_TIMEOUT,
+                    refuse(RefusalKind::Unavailable, text).with_code(RefusalCode::OutcomeUnknown),
+                )
+                .into_response()
             },
         )
     };
@@ -180,7 +183,7 @@ async fn snapshot(
         // On timeout, return the current state. The client compares pass numbers.
         let changed = timeout(LONG_POLL_WAIT, published.wait_for(|p| p.pass() != after)).await;
         if let Ok(Err(_closed)) = changed {
-            return Err(refuse(RefusalKind::Unavailable, "the driver has stopped").into());
+            return Err(Refusal::driver_stopped().into());
         }
     }
     let latest = published.borrow().clone();
@@ -193,19 +196,7 @@ async fn snapshot(
 }
 
 async fn plan(State(api): State<Api>, call: Body<PlanCall>) -> Result<Response, Refused> {
-    let PlanCall { edit, delete_volumes, fleet, override_maintenance } = body(call)?;
-    Ok(Json(
-        api.handle
-            .plan_change(Change {
-                edit,
-                delete_volumes,
-                fleet,
-                override_maintenance,
-                non_exhaustive: (),
-            })
-            .await?,
-    )
-    .into_response())
+    Ok(Json(api.handle.propose(body(call)?.try_into()?).await?).into_response())
 }
 
 async fn apply(
@@ -213,26 +204,27 @@ async fn apply(
     caller: Option<Extension<Caller>>,
     call: Body<ApplyCall>,
 ) -> Result<Response, Refused> {
-    let ApplyCall { edit, delete_volumes, fleet, override_maintenance, hash, since, mut source } =
-        body(call)?;
+    let (change, consent, mut source) = body(call)?.into_parts()?;
     if let Some(Extension(Caller(caller))) = caller {
         // The client chooses `who` freely, so prefix it with the authenticated identity.
         source.who = format!("{caller}: {}", source.who);
     }
-    let (change, consent) = (
-        Change { edit, delete_volumes, fleet, override_maintenance, non_exhaustive: () },
-        Consent { hash, since },
-    );
-    Ok(Json(api.handle.accept_change(change, consent, source).await?).into_response())
+    Ok(Json(api.handle.confirm(change, consent, source).await?).into_response())
 }
 
 async fn release(State(api): State<Api>, call: Body<ReleaseCall>) -> Result<Response, Refused> {
     let ReleaseCall { subject, confirm } = body(call)?;
-    Ok(Json(api.handle.release(subject, confirm).await?).into_response())
+    Ok(Json(
+        api.handle.request(|answer| message::Request::Release { subject, confirm, answer }).await?,
+    )
+    .into_response())
 }
 
 async fn not_found() -> Refused {
-    Refused::with(StatusCode::NOT_FOUND, refuse(RefusalKind::Invalid, "no such API route"))
+    Refused::with(
+        StatusCode::NOT_FOUND,
+        refuse(RefusalKind::Invalid, "no such API route").with_code(RefusalCode::NoRoute),
+    )
 }
 
 async fn wrong_method() -> Refused {

@@ -74,10 +74,8 @@ async fn drivers(State(standby): State<Standby>) -> Result<Response, Refused> {
 }
 
 async fn refuse(State(standby): State<Standby>) -> Response {
-    let leader = standby.leader.borrow().clone();
-    let mut body = serde_json::json!(not_leader(leader.as_ref()));
-    body["leader"] = serde_json::json!(leader);
-    (StatusCode::MISDIRECTED_REQUEST, Json(body)).into_response()
+    let refusal = not_leader(standby.leader.borrow().as_ref());
+    Refused::with(StatusCode::MISDIRECTED_REQUEST, refusal).into_response()
 }
 
 async fn metrics(State(standby): State<Standby>) -> Response {

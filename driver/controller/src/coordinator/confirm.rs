@@ -2,7 +2,7 @@
 
 use checkpoint::{model::event::Subject, store::Commit};
 use driver_protocol::{
-    Change, Edit, PlanView, Refusal,
+    Change, Edit, Plan, Refusal,
     consent::Consent,
     requester::{Frontend, Requester},
 };
@@ -31,7 +31,7 @@ pub struct Confirmed {
     /// The reply to the client must wait until this is durable.
     pub commit: Commit,
     /// The confirmed plan, if the client was shown a different one.
-    pub instead: Option<Box<PlanView>>,
+    pub instead: Option<Box<Plan>>,
 }
 
 /// The result of an attempt to confirm a plan.

@@ -3,9 +3,7 @@
 
 use checkpoint::{model::event::Subject, store::Commit};
 use driver_config::calendar::Calendar;
-use driver_protocol::{
-    Change, Edit, FleetEdit, OutsideWindow, Refusal, RefusalKind, refusal::refuse,
-};
+use driver_protocol::{Change, Edit, OutsideWindow, Refusal, RefusalKind, refusal::refuse};
 use reconciler_core::{
     desired::{DeferredFile, Disruption},
     time::Timestamp,
@@ -34,7 +32,7 @@ impl Controller {
             return Err(refuse(RefusalKind::Invalid, "a maintenance override needs a reason"));
         }
         let Some(outside) = self.outside_window(change, now) else { return Ok(None) };
-        let reason = reason.ok_or_else(|| outside.refusal())?;
+        let reason = reason.ok_or_else(|| Refusal::from(&outside))?;
         let (kinds, from) = (Disruption::list(&outside.kinds), self.shape().generation);
         Ok(Some(format!("overridden by {who} at generation {from} ({kinds}): {reason}")))
     }
@@ -50,7 +48,7 @@ impl Controller {
             self.recorder.record(Subject::Run, "maintenance", text, commit.at, commit);
         }
         // After `down`, the file would bring the run up again when the window opens.
-        let cancels = change.edit == Edit::Down || change.fleet == Some(FleetEdit::CancelDeferred);
+        let cancels = matches!(change.edit, Edit::Down | Edit::CancelDeferred);
         let waiting = self.desired.deferred().filter(|it| cancels && !it.cancelled);
         let Some(mut deferred) = waiting.cloned() else { return };
         deferred.cancelled = true;

@@ -1,7 +1,7 @@
 //! Journals claimed orphans, cleans up orphans automatically, and commits migrations.
 
 use checkpoint::{model::event::Subject, store::Commit};
-use driver_protocol::FleetEdit;
+use driver_protocol::Edit;
 use reconciler_core::{
     id::LogicalNodeId,
     orphan::{self, OrphanAction},
@@ -44,7 +44,7 @@ impl Controller {
             return None;
         }
         let orphans = due.iter().map(|(provider, lease)| full_name(provider, lease)).collect();
-        let change = FleetEdit::Orphans { action: OrphanAction::Destroy, orphans }.into();
+        let change = Edit::Orphans { action: OrphanAction::Destroy, orphans }.into();
         let who = "the driver (orphans.destroy_after)".to_owned();
         Some(self.confirm_own(&change, who, now).unwrap_or_else(|refusal| {
             let text = format!("cannot clean up orphans: {}", refusal.message);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use driver_protocol::{Change, FleetEdit, Refusal, RefusalKind, refusal::refuse};
+use driver_protocol::{Change, Edit, Refusal, RefusalKind, refusal::refuse};
 use reconciler_core::{
     effect::OwnedLease,
     id::{GroupId, ProviderName},
@@ -53,7 +53,7 @@ impl StateRef<'_> {
         now: Timestamp,
     ) -> Result<Claims, Refusal> {
         let mut claims = Claims::default();
-        let Some(FleetEdit::Orphans { action, orphans: names }) = &change.fleet else {
+        let Edit::Orphans { action, orphans: names } = &change.edit else {
             return Ok(claims);
         };
         let all = || self.cluster.groups().flat_map(|(_, group)| group.orphans());

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use checkpoint::{
     local::paths::StatePaths, model::event::EventRow, read_journal, store::OpenError,
 };
-use driver_protocol::{EventView, Moment, PastView, Refusal, RefusalKind, refusal::refuse};
+use driver_protocol::{EventView, Moment, PastView, RefusalKind, refusal::refuse, released};
 use reconciler_core::{id::LogicalNodeId, observed::NodeRecord};
 
 use super::{replay::Attempt, timeline::Timeline};
@@ -24,7 +24,7 @@ pub fn explain_past(
     paths: &StatePaths,
     subject: &str,
     moment: Moment,
-) -> Result<Vec<PastView>, Refusal> {
+) -> Result<Vec<PastView>, released::Refusal> {
     let read = || -> Result<_, OpenError> {
         let mut reader = read_journal(paths.dir())?;
         let records = reader.recovered()?.records;
@@ -43,12 +43,12 @@ pub fn explain_past(
     slots.retain(|slot, _| slot.group.as_str() == subject || slot.to_string() == subject);
     if slots.is_empty() {
         let text = format!("the journal's history has no node or group `{subject}`");
-        return Err(refuse(RefusalKind::Invalid, text));
+        return Err(refuse(RefusalKind::Invalid, text).into());
     }
     let timeline = Timeline::new(events, &passes, moment)?;
     let views: Vec<_> = slots.into_iter().map(|(slot, it)| view(&timeline, slot, it)).collect();
     if !timeline.is_covered() && views.iter().all(|view| view.stage.is_none()) {
-        return Err(timeline.too_old());
+        return Err(timeline.too_old().into());
     }
     Ok(views)
 }

@@ -5,7 +5,7 @@ use checkpoint::{
     read_journal,
     store::{OpenError, ReadStore},
 };
-use driver_protocol::{Refusal, RefusalKind, TraceView, refusal::refuse};
+use driver_protocol::{Refusal, RefusalKind, TraceView, refusal::refuse, released};
 use reconciler_core::{
     id::{LogicalNodeId, OperationId},
     time::Timestamp,
@@ -21,7 +21,7 @@ pub fn read_trace(
     paths: &StatePaths,
     which: Option<&str>,
     now: Timestamp,
-) -> Result<TraceView, Refusal> {
+) -> Result<TraceView, released::Refusal> {
     let found = read_journal(paths.dir()).and_then(|reader| find(&*reader, which));
     let mut trace = match found {
         Err(OpenError::Missing { .. }) => Err(nothing_yet()),

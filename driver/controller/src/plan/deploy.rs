@@ -1,6 +1,6 @@
 //! The target shapes of the edits that deploy something: a file, and a rolling restart.
 
-use driver_protocol::{Edit, Refusal, RefusalKind, refusal::refuse};
+use driver_protocol::{Edit, Refusal, RefusalCode, RefusalKind, refusal::refuse};
 use executor_plugin::{ImageRequest, ImageResponse, ImageWant};
 use reconciler_core::{
     desired::{
@@ -36,7 +36,7 @@ impl StateRef<'_> {
     }
 
     /// The next generation, in which an update replaces the nodes of the groups `names`.
-    pub(super) fn restarted_rolling(&self, names: &[&str]) -> Result<ClusterShape, Refusal> {
+    pub(super) fn restarted_rolling(&self, names: &[String]) -> Result<ClusterShape, Refusal> {
         let groups: Result<Vec<_>, _> = names.iter().map(|name| self.restartable(name)).collect();
         Ok(self.shape.restarted_rolling(&groups?))
     }
@@ -60,7 +60,10 @@ impl StateRef<'_> {
         let reason = Redacted::new(&rail.reason);
         let message = format!("a guardrail forbids restarting group `{group}`: {reason}");
         let hint = Some("first apply a config file that only relaxes the guardrail".to_owned());
-        Err(Refusal { hint, ..refuse(RefusalKind::Forbidden, message) })
+        Err(Refusal {
+            hint,
+            ..refuse(RefusalKind::Forbidden, message).with_code(RefusalCode::Guardrail)
+        })
     }
 }
 

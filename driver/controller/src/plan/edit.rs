@@ -6,7 +6,7 @@ use std::{
 };
 
 use driver_config::validate::claims;
-use driver_protocol::{Change, Edit, FleetEdit, Refusal, RefusalKind, refusal::refuse};
+use driver_protocol::{Change, Edit, Refusal, RefusalCode, RefusalKind, refusal::refuse};
 use reconciler_core::{
     desired::{ClusterShape, DesiredRunState, GroupKind, RunNodeGroupSpec, ShapeError},
     id::{GroupId, LogicalNodeId, RevisionDigest},
@@ -32,14 +32,16 @@ impl StateRef<'_> {
     /// Like [`Self::target`], for a live shape in which nothing is expired.
     pub(super) fn edited(&self, change: &Change) -> Result<Arc<ClusterShape>, Refusal> {
         let (live, edit) = (self.shape, &change.edit);
-        if change.fleet.is_some() && *edit != Edit::None {
-            return Err(refuse(RefusalKind::Invalid, "`fleet` needs the edit `none`"));
-        }
+
         let target = match edit {
-            Edit::None => match &change.fleet {
-                Some(edit) => self.with_fleet_edit(edit)?,
-                None => return Ok(Arc::clone(live)),
-            },
+            Edit::None => return Ok(Arc::clone(live)),
+            Edit::CancelDeferred | Edit::Orphans { .. } | Edit::ClearExpiry { .. } => {
+                ClusterShape::clone(live)
+            }
+            Edit::Migrate { group, to } => self.migrated(group, to)?,
+            Edit::Hosts { action, hosts, abandon_data } => {
+                self.with_hosts(*action, hosts, *abandon_data)?
+            }
             Edit::Pause { groups } => return self.may_pause(groups, true),
             Edit::Resume { groups } => return self.may_pause(groups, false),
             Edit::Rollback { groups } => self.rolled_back(groups)?,
@@ -55,10 +57,8 @@ impl StateRef<'_> {
             Edit::File { shape, .. } => self.with_file(shape)?,
             Edit::Stop { subjects } => self.with_run_state(subjects, RunStateChange::Stop)?,
             Edit::Start { subjects } => self.with_run_state(subjects, RunStateChange::Start)?,
-            Edit::Restart { subjects } => match edit.rolling_subjects() {
-                Some(names) => self.restarted_rolling(&names)?,
-                None => self.with_run_state(subjects, RunStateChange::Restart)?,
-            },
+            Edit::Restart { subjects } => self.with_run_state(subjects, RunStateChange::Restart)?,
+            Edit::RollingRestart { subjects } => self.restarted_rolling(subjects)?,
             Edit::Run { groups } => self.run_again(groups)?,
             Edit::Remove { groups } => {
                 self.all_known(groups)?;
@@ -81,19 +81,6 @@ impl StateRef<'_> {
         let is_same = live.same_content(&target)
             && (origin.down == live.origin().down || target.resources().is_empty());
         Ok(if is_same { Arc::clone(live) } else { Arc::new(target.with_origin(origin)) })
-    }
-
-    /// The next generation after a change to the machines.
-    fn with_fleet_edit(&self, edit: &FleetEdit) -> Result<ClusterShape, Refusal> {
-        match edit {
-            FleetEdit::CancelDeferred
-            | FleetEdit::Orphans { .. }
-            | FleetEdit::ClearExpiry { .. } => Ok(ClusterShape::clone(self.shape)),
-            FleetEdit::Migrate { group, to } => self.migrated(group, to),
-            FleetEdit::Hosts { action, hosts, abandon_data } => {
-                self.with_hosts(*action, hosts, *abandon_data)
-            }
-        }
     }
 
     /// True if nodes of `group` run `revision`, or a rollback may restore it.
@@ -163,6 +150,7 @@ impl StateRef<'_> {
         Refusal {
             hint: Some(format!("the groups are: {}", known.join(", "))),
             ..refuse(RefusalKind::Invalid, format!("there is no {what} `{name}`"))
+                .with_code(RefusalCode::UnknownSubject { name: name.to_owned() })
         }
     }
 

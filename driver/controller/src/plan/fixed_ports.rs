@@ -7,7 +7,7 @@ use std::{
 };
 
 use driver_config::validate::claims::port_of;
-use driver_protocol::{Refusal, RefusalKind, refusal::refuse};
+use driver_protocol::{Refusal, RefusalCode, RefusalKind, refusal::refuse};
 use executor_os::host_port::is_in_use;
 use executor_proxy::service::Services;
 use reconciler_core::{
@@ -73,7 +73,10 @@ impl NewPorts {
             if port.udp { 'u' } else { 't' },
             port.host_port.unwrap_or_default()
         );
-        Err(Refusal { hint: Some(hint), ..refuse(RefusalKind::Forbidden, message) })
+        Err(Refusal {
+            hint: Some(hint),
+            ..refuse(RefusalKind::Forbidden, message).with_code(RefusalCode::PortInUse)
+        })
     }
 }
 

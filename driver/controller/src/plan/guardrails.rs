@@ -1,6 +1,8 @@
 //! Applies guardrails to plans, and words their refusals.
 
-use driver_protocol::{DemandView, Edit, Refusal, RefusalKind, refusal::refuse};
+use driver_protocol::{
+    DemandView, Edit, HostAction, Refusal, RefusalCode, RefusalKind, refusal::refuse,
+};
 use reconciler_core::{
     desired::ClusterShape,
     id::ResourceId,
@@ -19,12 +21,18 @@ pub(crate) const fn is_judged(edit: &Edit) -> bool {
         | Edit::Start { .. }
         | Edit::Restart { .. }
         | Edit::Run { .. }
-        | Edit::Remove { .. } => true,
+        | Edit::Remove { .. }
+        | Edit::RollingRestart { .. }
+        | Edit::Orphans { .. }
+        | Edit::Migrate { .. } => true,
+        Edit::Hosts { action, .. } => matches!(action, HostAction::Drain | HostAction::Forget),
         Edit::None
         | Edit::Rollback { .. }
         | Edit::Pause { .. }
         | Edit::Resume { .. }
-        | Edit::Recover { .. } => false,
+        | Edit::Recover { .. }
+        | Edit::ClearExpiry { .. }
+        | Edit::CancelDeferred => false,
     }
 }
 
@@ -43,7 +51,10 @@ pub(crate) fn demanded(
         let text = Redacted::new(&breach.to_string());
         let hint =
             "make a smaller change, or first apply a config file that only relaxes the guardrail";
-        Refusal { hint: Some(hint.to_owned()), ..refuse(RefusalKind::Forbidden, text.as_str()) }
+        Refusal {
+            hint: Some(hint.to_owned()),
+            ..refuse(RefusalKind::Forbidden, text.as_str()).with_code(RefusalCode::Guardrail)
+        }
     })
 }
 
@@ -58,5 +69,5 @@ pub(crate) fn demand_view(demanded: &Demanded) -> DemandView {
 
 /// Checks that `typed` meets the required confirmation.
 pub(crate) fn check(demanded: Option<&Demanded>, typed: Option<&str>) -> Result<(), Refusal> {
-    demanded.map_or(Ok(()), |demanded| demand_view(demanded).check(typed))
+    demanded.map_or(Ok(()), |demanded| demand_view(demanded).require(typed))
 }

@@ -3,15 +3,13 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use driver_protocol::{Refusal, RefusalKind, refusal::refuse};
+use driver_protocol::{
+    Refusal, RefusalCode, RefusalKind, plan::bindings::ImageBinding, refusal::refuse,
+};
 use executor_dispatch::supply::Subject;
 use executor_plugin::{ImageRequest, ImageResponse, ImageWant};
 use reconciler_core::{
-    desired::RunNodeGroupSpec,
-    effect::FailureClass,
-    id::{GroupId, ProviderName},
-    plan::ImageNeed,
-    supply::Supply,
+    desired::RunNodeGroupSpec, effect::FailureClass, id::GroupId, plan::ImageNeed, supply::Supply,
 };
 
 use super::supply::SupplyCheck;
@@ -74,13 +72,14 @@ impl Images {
         self.needs.iter().filter(|need| !need.is_in_use).zip(answers).try_for_each(check_response)
     }
 
-    /// Adds the image ids to the provider texts that the plan's hash covers.
-    pub fn bind(&self, texts: &mut BTreeMap<ProviderName, String>) {
-        self.supply.bind(texts);
-        for (need, id) in self.ids() {
-            let text = texts.entry(need.group.spec.provider.clone()).or_default();
-            text.extend([" image.", need.group.group.as_str(), "=", id]);
-        }
+    /// The image ids, which the plan's hash covers.
+    pub(crate) fn bindings(&self) -> Vec<ImageBinding> {
+        let binding = |(need, id): (&ImageNeed, &str)| ImageBinding {
+            provider: need.group.spec.provider.clone(),
+            group: need.group.group.clone(),
+            id: id.to_owned(),
+        };
+        self.ids().map(binding).collect()
     }
 
     /// The image id of each group.
@@ -127,7 +126,11 @@ fn check_response((need, answer): (&ImageNeed, &ImageResponse)) -> Result<(), Re
             let message = format!("the image of group {group} is unavailable: {why}");
             let hint =
                 "check `shape.image` and that the provider can get that image, then plan again";
-            Err(Refusal { hint: Some(hint.to_owned()), ..refuse(RefusalKind::Forbidden, message) })
+            Err(Refusal {
+                hint: Some(hint.to_owned()),
+                ..refuse(RefusalKind::Forbidden, message)
+                    .with_code(RefusalCode::ImageUnavailable { group: group.clone() })
+            })
         }
         Ok(_) | Err(_) => Ok(()),
     }

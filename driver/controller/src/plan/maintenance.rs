@@ -2,7 +2,7 @@
 //! change cannot open a window for itself.
 
 use driver_config::calendar::Calendar;
-use driver_protocol::{Change, Edit, FleetEdit, HostAction, OutsideWindow};
+use driver_protocol::{Change, Edit, HostAction, OutsideWindow};
 use reconciler_core::{
     desired::{ClusterShape, Disruption, Disruptions},
     plan::disruptions,
@@ -36,19 +36,16 @@ impl StateRef<'_> {
     fn disruptions(&self, change: &Change, target: &ClusterShape) -> Disruptions {
         let found = || disruptions(self.cluster, self.shape, target);
         match &change.edit {
-            Edit::Rollback { .. } | Edit::Recover { .. } | Edit::Pause { .. } => Disruptions::new(),
-            // This replaces nodes that are lost.
-            Edit::None
-                if matches!(
-                    change.fleet,
-                    Some(FleetEdit::Hosts { action: HostAction::Forget, .. })
-                ) =>
-            {
-                Disruptions::new()
-            }
+            // Forgetting a host replaces nodes that are lost.
+            Edit::Hosts { action: HostAction::Forget, .. }
+            | Edit::Rollback { .. }
+            | Edit::Recover { .. }
+            | Edit::Pause { .. } => Disruptions::new(),
             Edit::Resume { .. } => [Disruption::Update].into(),
             // A rolling restart is carried out as an update.
-            Edit::Restart { .. } => found().iter().map(|_| Disruption::Restart).collect(),
+            Edit::Restart { .. } | Edit::RollingRestart { .. } => {
+                found().iter().map(|_| Disruption::Restart).collect()
+            }
             Edit::None
             | Edit::Counts { .. }
             | Edit::File { .. }
@@ -56,7 +53,12 @@ impl StateRef<'_> {
             | Edit::Stop { .. }
             | Edit::Start { .. }
             | Edit::Run { .. }
-            | Edit::Remove { .. } => found(),
+            | Edit::Remove { .. }
+            | Edit::ClearExpiry { .. }
+            | Edit::CancelDeferred
+            | Edit::Hosts { .. }
+            | Edit::Orphans { .. }
+            | Edit::Migrate { .. } => found(),
         }
     }
 }

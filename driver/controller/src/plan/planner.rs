@@ -7,8 +7,8 @@ use std::{
 
 use checkpoint::model::record::UsedPlan;
 use driver_protocol::{
-    Change, DriftView, Edit, PlanView, RecoveryVerb, Refusal, RefusalKind,
-    plan::extras::PlanExtras, refusal::refuse, requester::Frontend,
+    Change, DriftView, Edit, Plan, RecoveryVerb, Refusal, RefusalCode, RefusalKind,
+    plan::bindings::Bindings, refusal::refuse, requester::Frontend,
 };
 use executor_plugin::{ImageRequest, ImageResponse, Warning, secret::Secrets};
 use reconciler_core::{
@@ -119,7 +119,7 @@ impl PlanJob {
     pub(super) fn approve(
         &self,
         plan: LifecyclePlan,
-        instead: Option<Box<PlanView>>,
+        instead: Option<Box<Plan>>,
         checked: Checks,
     ) -> Approval {
         let is_deferred = self.face == Frontend::File && self.outside_window.is_some();
@@ -144,9 +144,12 @@ impl PlanJob {
 
     /// Makes the plan. Takes time proportional to the number of nodes.
     pub fn plan(&self) -> Result<LifecyclePlan, Refusal> {
-        let mut capabilities = self.capabilities.clone();
-        self.images.bind(&mut capabilities);
-        self.resources.bind(&self.cluster, &mut capabilities);
+        let bindings = Bindings {
+            evidence: self.images.supply.bindings(),
+            images: self.images.bindings(),
+            deletions: self.resources.bindings(&self.cluster),
+        };
+        let capabilities = bindings.hashed_with(&self.capabilities);
         let input = PlanInput {
             base: &self.base,
             target: &self.target,
@@ -157,11 +160,10 @@ impl PlanJob {
         };
         let run = |input: &PlanInput<'_>| project_placed(&self.cluster, input, self.now);
         let (mut plan, forecast, placed) = run(&input).map_err(|error| {
-            let hint = match &error {
-                ProjectError::Refused { drifts } => drifts.first().and_then(Drift::way_out),
-                ProjectError::NeverSettles { .. } | ProjectError::Graph(_) => None,
-            };
-            Refusal { hint, ..refuse(RefusalKind::Forbidden, error.to_string()) }
+            let refusal = refuse(RefusalKind::Forbidden, error.to_string());
+            let ProjectError::Refused { drifts } = &error else { return refusal };
+            let hint = drifts.first().and_then(Drift::way_out);
+            Refusal { hint, code: RefusalCode::Drift, ..refusal }
         })?;
         Claim::describe(&self.claims.taken, &mut plan, &self.target);
         self.new_ports.check()?;
@@ -202,38 +204,36 @@ impl PlanJob {
     }
 
     /// Makes the plan, checks its guardrails and secrets, and returns its view. Reads files.
-    pub fn view(&self) -> Result<PlanView, Refusal> {
+    pub fn view(&self) -> Result<Plan, Refusal> {
         let plan = self.plan()?;
         let demanded = self.demanded(&plan)?;
         self.needs(&plan).check(&self.secrets)?;
         let demand = demanded.as_ref().map(guardrails::demand_view);
-        Ok(PlanView { demand, ..self.view_of(&plan) })
+        Ok(Plan { demand, ..self.view_of(&plan) })
     }
 
-    pub(super) fn view_of(&self, plan: &LifecyclePlan) -> PlanView {
+    pub(super) fn view_of(&self, plan: &LifecyclePlan) -> Plan {
         let drift = classify(&self.cluster, &self.target, None);
         let warnings =
             warnings::as_drift(&self.warnings, &self.cluster, (&self.base, &self.target));
         let drift = drift.iter().map(DriftView::from).chain(warnings).collect();
-        let mut view = PlanView { drift, images: self.images.view(), ..plan_view(plan) };
+        let mut view = Plan { drift, images: self.images.view(), ..plan_view(plan) };
         note_surge_data(&mut view, plan, &self.with_data, self.goes_back);
         view.bound.observed = observation_text(&self.cluster);
         let mut notes = downtime_notes(plan, &self.target);
         note_lease_data(&mut notes, plan, (&self.cluster, &self.target), &self.losing_data);
         cost::note_ttls(&mut notes, [&self.base, &self.target]);
-        let mut extras = PlanExtras {
-            config_changes: config_changes(plan, &self.cluster, &self.base, &self.target),
-            resources: self.resources.views().to_vec(),
-            outside_window: self.outside_window.clone(),
-            deletes_history: self.loses_history(),
-            notes: placement::with_notes(notes, self.placed.get()),
-            cost: self.forecast.get().and_then(|it| cost::view(it, self.spent, &self.target)),
-        };
-        self.images.add_notes(&mut extras.notes);
-        self.claims.add_notes(&mut extras.notes);
-        migrate::add_notes(&mut extras.notes, &self.base, &self.target);
-        hosts::note_forgotten(&mut extras.notes, &self.forgotten);
-        view.bound.set_extras(&extras);
+        view.config_changes = config_changes(plan, &self.cluster, &self.base, &self.target);
+        view.resources = self.resources.views().to_vec();
+        view.outside_window.clone_from(&self.outside_window);
+        view.deletes_history = self.loses_history();
+        view.notes = placement::with_notes(notes, self.placed.get());
+        view.cost =
+            self.forecast.get().and_then(|forecast| cost::view(forecast, self.spent, &self.target));
+        self.images.add_notes(&mut view.notes);
+        self.claims.add_notes(&mut view.notes);
+        migrate::add_notes(&mut view.notes, &self.base, &self.target);
+        hosts::note_forgotten(&mut view.notes, &self.forgotten);
         view.empty &= self.forgotten.is_empty();
         // A recovery changes its operation even if no step follows.
         view.empty &= self.recovers.is_none() && self.resources.is_empty();
@@ -250,7 +250,7 @@ pub(crate) enum Approval {
         plan: Box<LifecyclePlan>,
         verdicts: Vec<ImageVerdict>,
         resources: ResourcePlan,
-        instead: Option<Box<PlanView>>,
+        instead: Option<Box<Plan>>,
     },
     /// A prerequisite must be checked outside the event loop first.
     Needs(MissingPrerequisite),
@@ -325,7 +325,7 @@ impl Planner {
         let with_data = target.groups().filter(|group| {
             // Such a group surges only if its nodes have no data.
             let spares_data = target.settings(&group.group).is_some_and(|it| it.surge_unless_data);
-            state.providers.fit().keeps_data(group) && !spares_data && !change.is_move()
+            state.providers.fit().keeps_data(group) && !spares_data && !edit.is_move()
         });
         // Other edits, and rollbacks in particular, must not be blocked by a port.
         let adds_ports = matches!(edit, Edit::Counts { .. } | Edit::File { .. });
@@ -359,9 +359,7 @@ impl Planner {
             is_budgeted: cost::is_budgeted(edit, face),
             spent: state.ledger.total(now).spent,
             forecast: OnceLock::new(),
-            is_judged: guardrails::is_judged(edit)
-                || hosts::moves_nodes(change)
-                || change.is_move(),
+            is_judged: guardrails::is_judged(edit),
         })
     }
 }

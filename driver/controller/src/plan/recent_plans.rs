@@ -6,7 +6,7 @@ use std::{
 };
 
 use checkpoint::model::event::Subject;
-use driver_protocol::{Basis, EventView, PlanView};
+use driver_protocol::{Basis, EventView, Plan};
 use reconciler_core::id::PlanHash;
 
 /// The number of plans to keep. People compare one or two, and each entry describes the whole
@@ -23,7 +23,7 @@ pub struct RecentPlans {
 
 impl RecentPlans {
     /// Stores the inputs of `plan`.
-    pub fn keep(&self, plan: &PlanView) {
+    pub fn keep(&self, plan: &Plan) {
         let mut plans = self.plans.lock().unwrap_or_else(PoisonError::into_inner);
         plans.retain(|(hash, _)| *hash != plan.hash);
         plans.truncate(PLANS_MAX.saturating_sub(1));
@@ -35,7 +35,7 @@ impl RecentPlans {
     pub(crate) fn moved(
         &self,
         hash: PlanHash,
-        present: &PlanView,
+        present: &Plan,
         events: impl Iterator<Item = EventView>,
     ) -> Vec<String> {
         let mut lines = vec![

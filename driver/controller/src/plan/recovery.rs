@@ -3,7 +3,7 @@
 //! A recovery is planned and confirmed like any other edit. Its hash also covers the operation,
 //! that operation's plan and its fence.
 
-use driver_protocol::{Edit, RecoveryVerb, Refusal, RefusalKind, refusal::refuse};
+use driver_protocol::{Edit, RecoveryVerb, Refusal, RefusalCode, RefusalKind, refusal::refuse};
 use reconciler_core::{
     canonical::Canon,
     desired::ClusterShape,
@@ -156,7 +156,8 @@ impl StateRef<'_> {
                 let hint = format!("run `levelhead recovery show {id}` to see the options");
                 (format!("operation {id} of `{group}` was handed off for rollback"), hint)
             };
-            return Err(Refusal { hint: Some(hint), ..refuse(RefusalKind::Forbidden, message) });
+            let code = RefusalCode::RollbackInProgress { operation: id };
+            return Err(refuse(RefusalKind::Forbidden, message).with_hint(hint).with_code(code));
         }
         Ok(())
     }

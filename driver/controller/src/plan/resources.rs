@@ -1,14 +1,16 @@
 //! Plans the volumes, networks and services of a change, and words the result.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use driver_protocol::{
-    Change, Edit, Refusal, RefusalKind, ResourceChangeView, plan::config_change::ConfigChange,
-    refusal::refuse, requester::Frontend,
+    Change, Edit, Refusal, RefusalKind, ResourceChangeView,
+    plan::{bindings::DeletionBinding, config_change::ConfigChange},
+    refusal::refuse,
+    requester::Frontend,
 };
 use reconciler_core::{
     desired::{ClusterShape, ResourceSpec},
-    id::{ProviderName, ResourceId},
+    id::ResourceId,
     observed::ClusterState,
     plan::{
         DeleteVolumes, Deletions, ResourceChange, ResourceChangeKind, ResourceRefusal,
@@ -34,8 +36,8 @@ impl ResourcePlan {
         now: Timestamp,
     ) -> Result<Self, Refusal> {
         let mut deletions = Deletions::default();
-        deletions.withdraws =
-            !matches!(change.edit, Edit::None | Edit::Pause { .. } | Edit::Resume { .. });
+        deletions.withdraws = !change.edit.keeps_workloads()
+            && !matches!(change.edit, Edit::Pause { .. } | Edit::Resume { .. });
         if matches!(face, Frontend::Cli | Frontend::Console) {
             deletions.requested = change.delete_volumes.clone();
             deletions.reclaims = matches!(change.edit, Edit::File { .. } | Edit::Down);
@@ -66,15 +68,14 @@ impl ResourcePlan {
         deleted.map(|(id, _)| id.clone()).collect()
     }
 
-    /// Adds each deletion to the hashed text of its provider.
-    pub(crate) fn bind(&self, cluster: &ClusterState, texts: &mut BTreeMap<ProviderName, String>) {
-        for (id, fact) in self.facts() {
-            let provider = cluster.resource(id).and_then(|record| record.spec.provider());
-            if let (Some(provider), ResourceFact::Deletion(action)) = (provider, fact) {
-                let text = serde_json::json!(["deletion", id, action]).to_string();
-                texts.entry(provider.clone()).or_default().push_str(&text);
-            }
-        }
+    /// The deletions, which the plan's hash covers.
+    pub(crate) fn bindings(&self, cluster: &ClusterState) -> Vec<DeletionBinding> {
+        let binding = |(volume, fact): (&ResourceId, &ResourceFact)| {
+            let ResourceFact::Deletion(action) = *fact else { return None };
+            let provider = cluster.resource(volume)?.spec.provider()?.clone();
+            Some(DeletionBinding { provider, volume: volume.clone(), action })
+        };
+        self.facts().filter_map(binding).collect()
     }
 }
 
@@ -152,7 +153,13 @@ fn deletion(change: &ResourceChange, record: &ResourceRecord) -> String {
 }
 
 fn changed_keys(old: &ResourceSpec, new: &ResourceSpec, replaces: bool) -> Vec<ConfigChange> {
-    let (old, new) = (old.keys(), new.keys());
+    let [old, new] = [old, new].map(|spec| {
+        let mut keys = spec.keys();
+        if let ResourceSpec::Service(service) = spec {
+            keys.insert("drain", format!("\"{}\"", service.drain));
+        }
+        keys
+    });
     let keys: BTreeSet<&str> = old.keys().chain(new.keys()).copied().collect();
     let changed = keys.into_iter().filter(|key| old.get(key) != new.get(key));
     let values = |key| [&old, &new].map(|of| of.get(key).cloned().unwrap_or_default());

@@ -1,9 +1,8 @@
 //! Checks requests to confirm a plan.
 
 use driver_protocol::{
-    Change, Edit, Refusal, RefusalKind,
+    Change, Edit, Refusal,
     consent::Consent,
-    refusal::refuse,
     requester::{Frontend, Requester},
 };
 use reconciler_core::time::Timestamp;
@@ -30,7 +29,7 @@ impl Planner {
             if let Edit::Recover { operation, .. } = &change.edit {
                 state.still_open(*operation)?;
             }
-            return Err(stale("this plan was confirmed before; a plan can be applied only once"));
+            return Err(Refusal::plan_used());
         }
         state.providers.backends().check(state.cluster)?;
         // The plan was shown to a person, whichever front end the client claims to be.
@@ -42,7 +41,7 @@ impl Planner {
         if !consent.covers(&plan) {
             let present = job.view_of(&plan);
             let moved = self.recent().moved(consent.hash, &present, history.events());
-            return Err(Refusal { moved, ..stale("the hash does not match the current plan") });
+            return Err(Refusal::plan_stale(moved));
         }
         guardrails::check(job.demanded(&plan)?.as_ref(), source.typed.as_deref())?;
         let instead = (!consent.is_to(&plan)).then(|| Box::new(job.view_of(&plan)));
@@ -68,9 +67,4 @@ impl Planner {
         guardrails::check(job.demanded(&plan)?.as_ref(), source.typed.as_deref())?;
         Ok(job.approve(plan, None, checked))
     }
-}
-
-fn stale(message: &str) -> Refusal {
-    let hint = "plan again, review the result and confirm the new hash".to_owned();
-    Refusal { hint: Some(hint), ..refuse(RefusalKind::Stale, message) }
 }

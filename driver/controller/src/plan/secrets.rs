@@ -7,7 +7,7 @@ use std::{
 };
 
 use checkpoint::model::recovered::Recovered;
-use driver_protocol::{Refusal, RefusalKind, refusal::refuse};
+use driver_protocol::{Refusal, RefusalCode, RefusalKind, refusal::refuse};
 use executor_plugin::secret::{Missing, Secrets, credential};
 use reconciler_core::{
     desired::{BootSpec, ClusterShape},
@@ -90,7 +90,11 @@ impl SecretNeeds {
             n => format!("{n} secrets are unavailable"),
         };
         let hint = Some(HINT.to_owned());
-        Err(Refusal { moved: lines, hint, ..refuse(RefusalKind::Forbidden, message) })
+        Err(Refusal {
+            moved: lines,
+            hint,
+            ..refuse(RefusalKind::Forbidden, message).with_code(RefusalCode::SecretUnavailable)
+        })
     }
 }
 

@@ -2,11 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use driver_protocol::{Refusal, RefusalKind, refusal::refuse};
+use driver_protocol::{
+    Refusal, RefusalCode, RefusalKind, plan::bindings::EvidenceBinding, refusal::refuse,
+};
 use executor_dispatch::supply::Subject;
 use reconciler_core::{
     desired::ClusterShape,
-    id::{GroupId, PlanHash, ProviderName},
+    id::{GroupId, PlanHash},
     supply::{ImageVerdict, Supply, groups_to_verify},
 };
 
@@ -50,16 +52,21 @@ impl SupplyCheck {
         let mut lines = refused.map(|it| format!("group {}: {}", it.group, it.summary()));
         let Some(message) = lines.next() else { return Ok(()) };
         let hint = Some("levelhead supply verify".to_owned());
-        Err(Refusal { moved: lines.collect(), hint, ..refuse(RefusalKind::Forbidden, message) })
+        Err(Refusal {
+            moved: lines.collect(),
+            hint,
+            ..refuse(RefusalKind::Forbidden, message).with_code(RefusalCode::SupplyCheck)
+        })
     }
 
-    /// Adds the evidence to the provider texts that the plan's hash covers.
-    pub fn bind(&self, texts: &mut BTreeMap<ProviderName, String>) {
-        for (subject, verdict) in self.subjects.iter().zip(&self.verdicts) {
-            let digest = PlanHash::of(serde_json::json!(verdict).to_string().as_bytes());
-            let text = texts.entry(subject.request.provider.clone()).or_default();
-            text.extend([" supply.", subject.group.as_str(), "=", digest.to_string().as_str()]);
-        }
+    /// The evidence, which the plan's hash covers.
+    pub(crate) fn bindings(&self) -> Vec<EvidenceBinding> {
+        let binding = |(subject, verdict): (&Subject, &ImageVerdict)| EvidenceBinding {
+            provider: subject.request.provider.clone(),
+            group: subject.group.clone(),
+            verdict: PlanHash::of(serde_json::json!(verdict).to_string().as_bytes()),
+        };
+        self.subjects.iter().zip(&self.verdicts).map(binding).collect()
     }
 
     pub(crate) fn add_notes(&self, notes: &mut BTreeMap<GroupId, Vec<String>>) {

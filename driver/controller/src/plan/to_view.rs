@@ -1,9 +1,9 @@
-//! Converts a [`LifecyclePlan`] into the [`PlanView`] that front ends display.
+//! Converts a [`LifecyclePlan`] into the [`Plan`] that front ends display.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use driver_protocol::{
-    BoundView, ChangeKind, ChangeView, ImpactView, PlanGroupView, PlanView, StepView, VIEW_SCHEMA,
+    BoundView, ChangeKind, ChangeView, ImpactView, Plan, PlanGroupView, StepView, VIEW_SCHEMA,
 };
 use reconciler_core::{
     canonical::Canon,
@@ -15,7 +15,7 @@ use reconciler_core::{
 };
 
 /// Converts a plan. The planner fills in drift, changed keys, images and guardrails.
-pub(crate) fn plan_view(plan: &LifecyclePlan) -> PlanView {
+pub(crate) fn plan_view(plan: &LifecyclePlan) -> Plan {
     let mut groups: BTreeMap<GroupId, PlanGroupView> = BTreeMap::new();
     for (group, (from, to)) in &plan.counts {
         let view = PlanGroupView {
@@ -40,13 +40,19 @@ pub(crate) fn plan_view(plan: &LifecyclePlan) -> PlanView {
         group.changes.push(change_view(change));
     }
     show_blocked(plan, &mut groups);
-    let mut view = PlanView {
+    let mut view = Plan {
         schema: VIEW_SCHEMA,
         hash: plan.hash,
         serial: plan.header.serial,
         base: plan.header.base,
         target: plan.header.target,
         bound: Box::new(bound_view(plan)),
+        config_changes: Vec::new(),
+        resources: Vec::new(),
+        notes: BTreeMap::new(),
+        cost: None,
+        outside_window: None,
+        deletes_history: false,
         steps: step_views(plan),
         create: 0,
         replace: 0,
@@ -75,7 +81,7 @@ pub(crate) fn plan_view(plan: &LifecyclePlan) -> PlanView {
 
 /// Notes which data the new node gets, for each surge replacement in the groups `with_data`.
 pub(crate) fn note_surge_data(
-    view: &mut PlanView,
+    view: &mut Plan,
     plan: &LifecyclePlan,
     with_data: &BTreeSet<GroupId>,
     is_rollback: bool,
@@ -188,7 +194,7 @@ fn show_blocked(plan: &LifecyclePlan, groups: &mut BTreeMap<GroupId, PlanGroupVi
     }
 }
 
-fn count(view: &mut PlanView, group: &mut PlanGroupView) {
+fn count(view: &mut Plan, group: &mut PlanGroupView) {
     let of =
         |kind| u32::try_from(group.changes.iter().filter(|c| c.kind == kind).count()).unwrap_or(0);
     view.create += of(ChangeKind::Create);

@@ -27,7 +27,13 @@ pub(crate) fn pauses(edit: &Edit) -> impl Iterator<Item = Fact> + '_ {
         | Edit::Restart { .. }
         | Edit::Run { .. }
         | Edit::Recover { .. }
-        | Edit::Remove { .. } => (&[] as &[GroupId], false),
+        | Edit::Remove { .. }
+        | Edit::RollingRestart { .. }
+        | Edit::ClearExpiry { .. }
+        | Edit::CancelDeferred
+        | Edit::Hosts { .. }
+        | Edit::Orphans { .. }
+        | Edit::Migrate { .. } => (&[] as &[GroupId], false),
     };
     groups.iter().map(move |group| Fact::Paused(group.clone(), paused))
 }

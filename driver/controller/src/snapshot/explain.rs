@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use driver_protocol::{
-    DriftView, ExplainView, NodeView, OrphanView, Refusal, RefusalKind, refusal::refuse,
+    DriftView, ExplainView, NodeView, OrphanView, Refusal, RefusalKind, refusal::refuse, released,
 };
 use reconciler_core::{
     drift::{DriftSubject, classify},
@@ -22,7 +22,7 @@ impl Snapshot {
     ///
     /// # Errors
     /// Fails if there is no such slot or group.
-    pub fn explain(&self, subject: &str) -> Result<Vec<ExplainView>, Refusal> {
+    pub fn explain(&self, subject: &str) -> Result<Vec<ExplainView>, released::Refusal> {
         let plan = self.decided();
         let reasons: BTreeMap<&LogicalNodeId, &Reason> =
             plan.reasons.iter().map(|(slot, reason)| (slot, reason)).collect();
@@ -76,11 +76,11 @@ impl Snapshot {
         if found.is_empty() {
             if let Some(expired) = self.expired().find(|one| one.subject == subject) {
                 let refusal = refuse(RefusalKind::Invalid, expired.line());
-                return Err(Refusal { hint: expired.way_out, ..refusal });
+                return Err(Refusal { hint: expired.way_out, ..refusal }.into());
             }
             let message = format!("there is no slot or group `{subject}`");
             let hint = Some("run `levelhead status` to list them".to_owned());
-            return Err(Refusal { hint, ..refuse(RefusalKind::Invalid, message) });
+            return Err(Refusal { hint, ..refuse(RefusalKind::Invalid, message) }.into());
         }
         Ok(found)
     }

@@ -2,7 +2,7 @@
 
 use reconciler_core::plan::Change;
 
-use super::model::{ChangeKind, ChangeView, PlanView};
+use super::model::{ChangeKind, ChangeView, Plan, PlanGroupView};
 
 impl ChangeView {
     /// True for a node that is still starting, or whose job is still running.
@@ -11,10 +11,14 @@ impl ChangeView {
     }
 }
 
-impl PlanView {
+impl Plan {
     /// The number of nodes in [`Self::repair`] that the plan only waits for.
     pub fn awaited(&self) -> u32 {
-        let changes = self.groups.iter().flat_map(|group| &group.changes);
-        u32::try_from(changes.filter(|change| change.is_awaited()).count()).unwrap_or(u32::MAX)
+        count_awaited(&self.groups)
     }
+}
+
+pub(crate) fn count_awaited(groups: &[PlanGroupView]) -> u32 {
+    let changes = groups.iter().flat_map(|group| &group.changes);
+    u32::try_from(changes.filter(|change| change.is_awaited()).count()).unwrap_or(u32::MAX)
 }

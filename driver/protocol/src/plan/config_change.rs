@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 pub struct ConfigChange {
     /// The full key, such as `group.web.boot.env.VERSION`.
     key: String,
-    old: Option<String>,
-    new: Option<String>,
+    pub(crate) old: Option<String>,
+    pub(crate) new: Option<String>,
     forces_replacement: bool,
 }
 
@@ -31,9 +31,11 @@ impl ConfigChange {
         self.key.strip_prefix("group.")?.split_once('.')
     }
 
-    /// The group that the key belongs to.
-    pub(super) fn group(&self) -> Option<&str> {
-        self.in_group().map(|(group, _)| group)
+    /// The lines of those `changes` that are in `group`, or outside the groups for `None`.
+    pub(crate) fn lines(changes: &[Self], group: Option<&GroupId>) -> Vec<String> {
+        let is_of_group =
+            |change: &&Self| change.in_group().map(|(name, _)| name) == group.map(GroupId::as_str);
+        changes.iter().filter(is_of_group).map(Self::line).collect()
     }
 
     pub fn line(&self) -> String {

@@ -8,7 +8,7 @@ use std::{
 use reconciler_core::id::{Fence, Generation, GroupId, PlanHash, PlanSerial};
 use serde_json::{Map, Value};
 
-use super::{model::PlanView, resource_change::ResourceChangeView};
+use super::model::Plan;
 
 /// The maximum number of lines about individual slots and groups.
 const MOVED_MAX: usize = 8;
@@ -28,10 +28,10 @@ pub struct Basis {
     deleted: Vec<String>,
 }
 
-impl PlanView {
+impl Plan {
     /// Returns the inputs that the plan's hash depends on.
     pub fn basis(&self) -> Basis {
-        let deleted = self.resources().into_iter().filter(ResourceChangeView::is_deletion);
+        let deleted = self.resources.iter().filter(|change| change.is_deletion());
         Basis {
             deleted: deleted.map(|change| change.id.to_string()).collect(),
             base: self.base,
@@ -41,7 +41,7 @@ impl PlanView {
             spec: self.bound.spec,
             capability: self.bound.capability,
             wanted: self.groups.iter().map(|group| (group.group.clone(), group.to)).collect(),
-            observed: self.bound.observed_state().to_owned(),
+            observed: self.bound.observed.clone(),
         }
     }
 }

@@ -1,9 +1,8 @@
 //! A plan as it is displayed, saved and confirmed.
 
-mod awaited;
+pub(crate) mod awaited;
+pub mod bindings;
 pub mod config_change;
-pub mod extras;
 pub(super) mod inputs;
-mod legacy;
 pub(super) mod model;
 pub(super) mod resource_change;

@@ -13,11 +13,15 @@ use reconciler_core::{
     plan::{Impact, PlanHeader, PlanStep, StepKey, StoredPlan, StoredPlanError},
     time::Millis,
 };
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
-use super::{extras, legacy};
-use crate::{Refusal, RefusalKind, drift::DriftView, refusal::refuse};
+use super::config_change::ConfigChange;
+use crate::{
+    DriftView, OutsideWindow, PlanCostView, Refusal, RefusalCode, RefusalKind, ResourceChangeView,
+    legacy::{plan_header, plan_wording},
+    refusal::refuse,
+};
 
 /// The kind of change that a plan makes to a slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -137,8 +141,8 @@ pub struct BoundView {
     /// The digest of the observed state.
     pub observation: PlanHash,
     /// The text behind that digest: one JSON line per attempt, per group with a hold or orphans,
-    /// and per paused update. In memory, but not in JSON, a first line that starts with `#` holds
-    /// newer fields, such as [`PlanView::resources`]. The digest does not cover that line.
+    /// and per paused update. In a `PlanView`, but not in JSON, a first line that starts with `#`
+    /// holds newer fields, such as its resources. The digest does not cover that line.
     #[serde(default)]
     pub observed: String,
     /// The digest of the providers' capabilities and options.
@@ -166,10 +170,8 @@ impl DemandView {
     }
 
     /// Checks that `typed` meets this demand.
-    ///
-    /// # Errors
-    /// Fails with the confirmation that is required, and a hint on how to give it.
-    pub fn check(&self, typed: Option<&str>) -> Result<(), Refusal> {
+    #[doc(hidden)]
+    pub fn require(&self, typed: Option<&str>) -> Result<(), Refusal> {
         let by_name = self.confirm == Demand::Name.as_str();
         let demand = if by_name { Demand::Name } else { Demand::Yes };
         if demand.is_met(&self.name, typed) {
@@ -181,13 +183,14 @@ impl DemandView {
         };
         let text = format!("a guardrail requires {what}: {}", self.reasons.join("; "));
         let hint = format!("confirm it interactively, or add --typed {}", self.word());
-        Err(Refusal { hint: Some(hint), ..refuse(RefusalKind::Forbidden, text) })
+        let code = RefusalCode::ConfirmationRequired { typed: self.word().to_owned() };
+        Err(refuse(RefusalKind::Forbidden, text).with_hint(hint).with_code(code))
     }
 }
 
 /// A plan: the changes, the steps that make them, and the hash that confirms them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PlanView {
+pub struct Plan {
     /// The version of this format.
     pub schema: u32,
     /// The hash that confirms the plan. It covers the plan's inputs and steps.
@@ -201,8 +204,26 @@ pub struct PlanView {
     /// Every group that exists before or after the plan.
     pub groups: Vec<PlanGroupView>,
     /// The inputs that the plan is bound to.
-    #[serde(flatten, with = "extras")]
+    #[serde(deserialize_with = "deserialize_bound")]
     pub bound: Box<BoundView>,
+    /// The changed keys, apart from those of resources.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub config_changes: Vec<ConfigChange>,
+    /// The changes to volumes, networks and services. Unchanged ones are left out.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub resources: Vec<ResourceChangeView>,
+    /// Sentences to show with a group.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub notes: BTreeMap<GroupId, Vec<String>>,
+    /// The hourly price and the spend, if the run has prices or a budget.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cost: Option<PlanCostView>,
+    /// Set if the plan needs a maintenance window that was not open when it was made.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outside_window: Option<OutsideWindow>,
+    /// True if the plan lowers `[retention]` for the journal.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub deletes_history: bool,
     /// The steps in a stable topological order.
     pub steps: Vec<StepView>,
     /// Nodes to create.
@@ -245,10 +266,53 @@ pub struct PlanView {
     pub images: BTreeMap<GroupId, String>,
 }
 
-impl PlanView {
+/// The result of confirming a change.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Accepted {
+    /// The new live generation.
+    pub generation: Generation,
+    /// The plan that was applied, if it differs from the one that the user saw.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub plan: Option<Box<Plan>>,
+}
+
+/// Refuses the header line of a released plan, because the deletions in it would go unnoticed.
+pub(crate) fn deserialize_bound<'de, D: Deserializer<'de>>(
+    input: D,
+) -> Result<Box<BoundView>, D::Error> {
+    let bound = Box::<BoundView>::deserialize(input)?;
+    if plan_header::split(&bound.observed).0.is_some() {
+        return Err(serde::de::Error::custom("`observed` holds fields that belong to the plan"));
+    }
+    Ok(bound)
+}
+
+impl Plan {
+    pub(crate) const HISTORY_NOTE: &str = "History beyond the new [retention] is deleted, after a \
+                                           backup to backups/ in the state directory.";
+
+    /// One line for each key that the plan changes in `group`, or outside the groups for `None`.
+    pub fn changed_keys(&self, group: Option<&GroupId>) -> Vec<String> {
+        ConfigChange::lines(&self.config_changes, group)
+    }
+
+    /// Sentences to show with the changes of `group`.
+    pub fn notes_of(&self, group: &GroupId) -> &[String] {
+        self.notes.get(group).map_or(&[], Vec::as_slice)
+    }
+
+    /// A sentence to show if the plan lowers `[retention]` for the journal.
+    pub fn history_note(&self) -> Option<&'static str> {
+        self.deletes_history.then_some(Self::HISTORY_NOTE)
+    }
+
+    pub fn deletes_volumes(&self) -> bool {
+        self.resources.iter().any(ResourceChangeView::is_deletion)
+    }
+
     /// Checks that a saved plan still matches its hash and that its steps form an acyclic graph.
     ///
-    /// The hash does not cover the changes listed per slot. Use [`PlanView::is_shown_as`] to
+    /// The hash does not cover the changes listed per slot. Use [`Self::is_shown_as`] to
     /// compare those with a fresh plan.
     ///
     /// # Errors
@@ -281,7 +345,7 @@ impl PlanView {
         if !self.steps.iter().map(|step| step.wave).eq(waves) {
             return Err(StoredPlanError::Member("wave"));
         }
-        if PlanHash::of(bound.observed_state().as_bytes()) != bound.observation {
+        if PlanHash::of(bound.observed.as_bytes()) != bound.observation {
             return Err(StoredPlanError::Member("observed"));
         }
         self.check_sums()
@@ -314,16 +378,10 @@ impl PlanView {
     /// hash.
     ///
     /// Drift is ignored, because it varies over time, but changed config keys are compared. The
-    /// wording of release 0.1 is accepted.
+    /// wording of earlier releases is accepted.
     pub fn is_shown_as(&self, made: &Self) -> bool {
         let mut saved = Self { drift: made.drift.clone(), ..self.clone() };
-        for (saved, made) in saved.groups.iter_mut().zip(&made.groups) {
-            saved.update_wording(made);
-        }
-        // Plans that release 0.1 saved have none of the newer fields, and no resources.
-        if saved.bound.extras() == extras::PlanExtras::default() && made.resources().is_empty() {
-            saved.bound.set_extras(&made.bound.extras());
-        }
+        plan_wording::update(&mut saved, made);
         saved == *made
     }
 }
@@ -344,7 +402,7 @@ impl ImpactView {
 
 impl PlanGroupView {
     /// The hashed form of the impact. Fails if the summary does not match the numbers.
-    pub(super) fn stored_impact(&self) -> Option<Result<Impact, StoredPlanError>> {
+    pub(crate) fn stored_impact(&self) -> Option<Result<Impact, StoredPlanError>> {
         let view = self.impact.as_ref()?;
         let Some(mode) = Impact::mode_of(&view.reason) else {
             return Some(Err(StoredPlanError::Member("reason")));
@@ -358,7 +416,8 @@ impl PlanGroupView {
             peak: view.peak,
             downtime: view.downtime,
         };
-        let same = view.summary == impact.summary() || view.summary == legacy::summary(&impact);
+        let same =
+            view.summary == impact.summary() || view.summary == plan_wording::summary(&impact);
         Some(if same { Ok(impact) } else { Err(StoredPlanError::Member("summary")) })
     }
 }

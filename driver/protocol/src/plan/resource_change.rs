@@ -24,7 +24,7 @@ pub struct ResourceChangeView {
 
 impl ResourceChangeView {
     /// One line for each changed key, like those of
-    /// [`PlanView::config_changes`](crate::PlanView::config_changes).
+    /// [`PlanView::config_changes`](crate::released::PlanView::config_changes).
     pub fn config_changes(&self) -> Vec<String> {
         self.config_changes.iter().map(ConfigChange::line).collect()
     }

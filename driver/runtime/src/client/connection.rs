@@ -3,11 +3,8 @@
 use std::sync::Arc;
 
 use driver_api::{CallError, Client, Watch, mailbox::handle::Handle, wire::PruneCall};
-use driver_protocol::{
-    AcceptedView, Change, Edit, PlanView, PrunedView, ReleaseView, RunView, consent::Consent,
-    requester::Requester,
-};
-use reconciler_core::id::{Generation, PassNumber, PlanHash};
+use driver_protocol::{PrunedView, ReleaseView, RunView};
+use reconciler_core::id::{PassNumber, PlanHash};
 
 use super::watcher::Watcher;
 
@@ -49,71 +46,6 @@ impl DriverClient {
         }
     }
 
-    /// Plans `edit` without changing anything.
-    ///
-    /// # Errors
-    /// Fails if the driver refuses or does not respond.
-    pub async fn plan(&self, edit: Edit) -> Result<PlanView, CallError> {
-        self.plan_change(edit.into()).await
-    }
-
-    /// Like [`plan`](Self::plan), for an edit with options.
-    ///
-    /// # Errors
-    /// Fails if the driver refuses or does not respond.
-    pub async fn plan_change(&self, change: Change) -> Result<PlanView, CallError> {
-        match self {
-            Self::Embedded(handle) => Ok(handle.plan_change(change).await?),
-            Self::Attached(client) => client.plan_change(change).await,
-        }
-    }
-
-    /// Confirms the plan of `edit` that has `hash`. Returns once the change is in the journal.
-    ///
-    /// # Errors
-    /// Fails if the driver refuses or does not respond.
-    pub async fn apply(
-        &self,
-        edit: Edit,
-        hash: PlanHash,
-        source: Requester,
-    ) -> Result<Generation, CallError> {
-        match self {
-            Self::Embedded(handle) => Ok(handle.apply(edit, hash, source).await?),
-            Self::Attached(client) => client.apply(edit, hash, source).await,
-        }
-    }
-
-    /// Like [`apply`](Self::apply), but `consent` may also cover a plan that has changed since it
-    /// was shown.
-    ///
-    /// # Errors
-    /// Fails if the driver refuses or does not respond.
-    pub async fn accept(
-        &self,
-        edit: Edit,
-        consent: Consent,
-        source: Requester,
-    ) -> Result<AcceptedView, CallError> {
-        self.accept_change(edit.into(), consent, source).await
-    }
-
-    /// Like [`accept`](Self::accept), for an edit with options.
-    ///
-    /// # Errors
-    /// Fails if the driver refuses or does not respond.
-    pub async fn accept_change(
-        &self,
-        change: Change,
-        consent: Consent,
-        source: Requester,
-    ) -> Result<AcceptedView, CallError> {
-        match self {
-            Self::Embedded(handle) => Ok(handle.accept_change(change, consent, source).await?),
-            Self::Attached(client) => client.accept_change(change, consent, source).await,
-        }
-    }
-
     /// Describes the holds on a slot or group, and ends them if `confirm` is their hash.
     ///
     /// # Errors
@@ -138,7 +70,7 @@ impl DriverClient {
         match self {
             Self::Embedded(handle) => Ok(handle.prune_images(hash, &who).await?),
             Self::Attached(client) => {
-                client.change("/v1/images/prune", &PruneCall { hash, who }).await
+                Ok(client.change("/v1/images/prune", &PruneCall { hash, who }).await?)
             }
         }
     }

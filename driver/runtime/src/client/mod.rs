@@ -1,5 +1,6 @@
 //! How a front end reaches a driver: in process, over the API, or from the journal alone.
 
+pub(crate) mod change;
 pub(crate) mod connection;
 mod exec;
 pub(crate) mod inspected;
@@ -13,4 +14,5 @@ pub(crate) mod offline_reads;
 pub(crate) mod offline_source;
 mod offline_supply;
 mod reads;
+mod released_change;
 pub(crate) mod watcher;

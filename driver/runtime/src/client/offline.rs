@@ -11,15 +11,15 @@ use driver_controller::{
     Controller, Setup,
     backend::{Holdings, ProviderGuards, Providers, check_declared},
     options::Options,
-    plan::{deploy::FollowedTags, recent_plans, secrets},
+    plan::{recent_plans, secrets},
     providers::ProviderInfo,
     restore::event_view,
     snapshot::{orphans, published::Snapshot},
     state::Mode,
 };
 use driver_protocol::{
-    Change, Edit, EventView, PlanView, RecoveryView, Refusal, RefusalKind, ReleaseView,
-    ShownOperationView, refusal::refuse,
+    EventView, OperationHold, RecoveryView, Refusal, RefusalKind, ReleaseView, ShownOperationView,
+    refusal::refuse, released,
 };
 use executor_plugin::secret::Secrets;
 use reconciler_core::{
@@ -32,8 +32,9 @@ use reconciler_core::{
 };
 
 use super::{
-    offline_inspect::{images, observe},
-    offline_operations::{listed, operation_view, unread_view},
+    change::PlanError,
+    offline_inspect::observe,
+    offline_operations::{holds, listed, operation_view, unread_view},
 };
 use crate::start::{StartError, build_providers};
 
@@ -48,7 +49,7 @@ pub enum OfflineError {
     Start(#[from] StartError),
     /// The plan was refused.
     #[error(transparent)]
-    Refused(#[from] Refusal),
+    Refused(#[from] released::Refusal),
 }
 
 /// A run as recorded in its journal.
@@ -151,6 +152,13 @@ impl Offline {
         listed(&self.recovered, driven)
     }
 
+    /// The holds that the open operation `id` lists.
+    #[doc(hidden)]
+    pub fn operation_holds(&self, id: OperationId) -> Vec<OperationHold> {
+        let open = self.recovered.open_operations.iter().find(|open| open.row.id == id);
+        open.map(|open| holds(&open.row, &self.recovered)).unwrap_or_default()
+    }
+
     /// Returns an open or closed operation with its steps.
     ///
     /// # Errors
@@ -159,6 +167,15 @@ impl Offline {
         paths: &StatePaths,
         id: OperationId,
     ) -> Result<ShownOperationView, OfflineError> {
+        Ok(Self::operation_with_holds(paths, id)?.0)
+    }
+
+    /// Like [`Self::operation`], with the holds that it lists.
+    #[doc(hidden)]
+    pub fn operation_with_holds(
+        paths: &StatePaths,
+        id: OperationId,
+    ) -> Result<(ShownOperationView, Vec<OperationHold>), OfflineError> {
         let missing = || {
             let message = format!("operation {id} does not exist, or was pruned from the journal");
             let hint = Some("run `levelhead recovery` to list the open operations".to_owned());
@@ -172,13 +189,14 @@ impl Offline {
         let bad = reader.unreadable(id)?;
         if let Some(found) = reader.operation(id)? {
             let recovered = Self::open(paths)?.recovered;
-            return Ok(ShownOperationView::Read(operation_view(&found, &bad, &recovered).into()));
+            let view = ShownOperationView::Read(operation_view(&found, &bad, &recovered).into());
+            return Ok((view, holds(&found.row, &recovered)));
         }
         let columns = reader.raw_operation(id)?;
         if columns.is_empty() {
             return Err(missing());
         }
-        Ok(ShownOperationView::Unread(unread_view(id, &bad, columns).into()))
+        Ok((ShownOperationView::Unread(unread_view(id, &bad, columns).into()), Vec::new()))
     }
 
     /// Every node record in the journal.
@@ -194,64 +212,6 @@ impl Offline {
     /// their output, or withhold it if a secret cannot be read.
     pub fn expect_secrets(&self, secrets: &Secrets) {
         secrets::expect(&self.recovered, secrets);
-    }
-
-    /// Observes every provider and plans `edit`. The hash is the one that a driver computes for the
-    /// same state.
-    ///
-    /// # Errors
-    /// Fails if a provider cannot be built, or if the edit is invalid or forbidden.
-    pub async fn plan(&self, options: &Options, edit: &Edit) -> Result<PlanView, OfflineError> {
-        self.plan_change(options, &edit.clone().into()).await
-    }
-
-    /// Like [`plan`](Self::plan), for an edit with options.
-    ///
-    /// # Errors
-    /// Fails if a provider cannot be built, or if the change is invalid or forbidden.
-    pub async fn plan_change(
-        &self,
-        options: &Options,
-        change: &Change,
-    ) -> Result<PlanView, OfflineError> {
-        let edit = &change.edit;
-        let (providers, mut state) = self.checked_controller(options, true)?;
-        observe(&mut state, options, &providers, |state| state.state().recovery_inspections(edit))
-            .await;
-        state.providers().backends().check(state.cluster())?;
-        let (tags, mut change) = (FollowedTags::of(edit, state.shape()), change.clone());
-        tags.note_moved(&images(&providers, tags.lookups()).await, &mut change.edit);
-        let mut job = state.prepare_plan(&change, (options.clock)())?;
-        let found = images(&providers, job.image_requests()).await;
-        job.set_images(found)?;
-        let (base_dir, clock) = (options.base_dir.clone(), std::sync::Arc::clone(&options.clock));
-        let verifier = executor_dispatch::supply::Verifier::new(providers.clone(), base_dir, clock);
-        let (policy, subjects) = job.images.to_verify();
-        job.images.supply.verified(verifier.verify_all(&policy, &subjects).await)?;
-        for provider in state
-            .providers()
-            .providers_with_warnings(state.cluster())
-            .iter()
-            .filter_map(|it| providers.get(it))
-        {
-            job.add_warnings(provider.warnings(options.uuid).await.unwrap_or_default());
-        }
-        Ok(job.view()?)
-    }
-
-    /// Plans `edit` from the journal alone. The plan is marked as offline, and cannot be confirmed.
-    ///
-    /// # Errors
-    /// Fails if a provider cannot be built, or if the edit is invalid or forbidden.
-    pub fn plan_from_journal(
-        &self,
-        options: &Options,
-        edit: &Edit,
-    ) -> Result<PlanView, OfflineError> {
-        let (_, mut state) = self.checked_controller(options, false)?;
-        state.recall_orphans(orphans::remembered(&self.recovered).iter().map(orphans::as_listed));
-        let view = state.prepare_plan(&edit.clone().into(), (options.clock)())?.view()?;
-        Ok(PlanView { offline: true, ..view })
     }
 
     /// Inspects the subject, and returns what a release would do. Returns `None` if the inspection
@@ -288,7 +248,7 @@ impl Offline {
         &self,
         options: &Options,
         take_over: bool,
-    ) -> Result<(Providers, Controller), OfflineError> {
+    ) -> Result<(Providers, Controller), PlanError> {
         check_declared(options, self.holdings())?;
         let (providers, backends) = build_providers(options, self.holdings(), false)?;
         let state = self.controller(options, &providers, backends, take_over);

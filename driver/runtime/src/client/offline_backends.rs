@@ -4,7 +4,7 @@ use driver_controller::{
     backend::{ConfirmedBackend, check_declared, confirm_provider},
     options::Options,
 };
-use driver_protocol::Refusal;
+use driver_protocol::released;
 use reconciler_core::id::ProviderName;
 
 use super::offline::{Offline, OfflineError};
@@ -19,7 +19,7 @@ impl Offline {
     ///
     /// # Errors
     /// Refuses with [`RefusalKind::Forbidden`](driver_protocol::RefusalKind::Forbidden) and a hint.
-    pub async fn check_backends(&self, options: &Options) -> Result<(), Refusal> {
+    pub async fn check_backends(&self, options: &Options) -> Result<(), released::Refusal> {
         check_declared(options, self.holdings())?;
         // A provider that cannot be built is reported when it is used.
         let Ok((_, mut backends)) = build_providers(options, self.holdings(), false) else {
@@ -29,7 +29,7 @@ impl Offline {
             backends.keep_changed();
         }
         backends.refresh().await;
-        backends.refusal().map_or(Ok(()), Err)
+        backends.refusal().map_or(Ok(()), |refusal| Err(refusal.into()))
     }
 
     /// Records that the backend which `provider` now points to is the one on which its leases were

@@ -11,7 +11,7 @@ use driver_api::{
     mailbox::logs::{slots, start, tail},
 };
 use driver_controller::{backend::ProviderGuards, options::Options, snapshot::published::Snapshot};
-use driver_protocol::Refusal;
+use driver_protocol::released;
 use executor_plugin::{
     AccessError, BoxFuture, LogRequest, LogSender, Provider, ProviderEnv,
     logs::{LogQuery, LogSlot, LogSource, from_factory, from_tail},
@@ -41,7 +41,7 @@ impl Offline {
     ///
     /// # Errors
     /// Fails if a subject does not exist, or the query is invalid.
-    pub fn logs(&self, options: Options, query: LogQuery) -> Result<LogStream, Refusal> {
+    pub fn logs(&self, options: Options, query: LogQuery) -> Result<LogStream, released::Refusal> {
         let snapshot = self.for_logs(&options);
         let (mut built, mut providers) = (BTreeMap::new(), BTreeMap::new());
         for (name, decl) in options.all_providers() {
@@ -63,7 +63,7 @@ impl Offline {
             first: Some(slots(&snapshot, &query.subjects)),
             due: Instant::now(),
         };
-        start(&snapshot, source, query).map(LogStream::local)
+        Ok(LogStream::local(start(&snapshot, source, query)?))
     }
 
     fn for_logs(&self, options: &Options) -> Snapshot {

@@ -10,8 +10,8 @@ use checkpoint::model::{
 };
 use driver_controller::operation::handoff::{handed_over, handoff_hold};
 use driver_protocol::{
-    CheckpointView, OwnerView, RecoveryOperationView, RecoveryStepView, RecoveryVerb, RecoveryView,
-    UnreadOperationView, VIEW_SCHEMA,
+    CheckpointView, OperationHold, OwnerView, RecoveryOperationView, RecoveryStepView,
+    RecoveryVerb, RecoveryView, UnreadOperationView, VIEW_SCHEMA,
 };
 use reconciler_core::{
     checkpoint::{CheckpointError, CheckpointRow, Direction},
@@ -119,7 +119,7 @@ pub(crate) fn operation_view(
         opened_at: row.opened_at,
         updated_at: row.updated_at,
         closed_at: row.closed_at,
-        holds: holds(row, recovered),
+        holds: holds(row, recovered).iter().map(ToString::to_string).collect(),
         modes: modes(of, problems.is_empty()),
         problems,
         steps: steps.iter().map(&mut view).collect(),
@@ -197,19 +197,24 @@ fn modes(of: &OpenOperation, is_readable: bool) -> Vec<RecoveryVerb> {
 }
 
 /// The journaled holds on an operation's group and its slots.
-fn holds(row: &OperationRow, recovered: &Recovered) -> Vec<String> {
-    let line = |at: &str, hold: &Hold| format!("{at}: {}: {}", hold.code.as_str(), hold.text);
+pub(crate) fn holds(row: &OperationRow, recovered: &Recovered) -> Vec<OperationHold> {
+    let held = |subject: &str, hold: &Hold| OperationHold {
+        subject: subject.to_owned(),
+        code: hold.code.as_str(),
+        text: hold.text.to_string(),
+    };
     let of_group = recovered.group_holds.iter().filter(|(group, _)| *group == row.group);
     // This hold is derived from the operation lease. A stored hold takes precedence.
     let waits = of_group.clone().next().is_none() && handed_over(recovered).contains(&row.id);
     let handed = waits.then(|| handoff_hold(row, row.updated_at));
-    let of_group = of_group.chain(&handed).map(|(group, hold)| line(group.as_str(), hold));
+    let of_group = of_group.chain(&handed).map(|(group, hold)| held(group.as_str(), hold));
     let attempts = recovered.records.iter().flat_map(NodeRecord::attempts);
     let of_slots = attempts.filter(|one| one.slot.group == row.group);
-    let of_slots = of_slots.filter_map(|one| Some(line(&one.slot.to_string(), one.hold.as_ref()?)));
-    let own =
-        row.checkpoint.as_ref().err().map(|error| {
-            format!("{}: {}: {error}", row.group, HoldCode::PlanningIncomplete.as_str())
-        });
+    let of_slots = of_slots.filter_map(|one| Some(held(&one.slot.to_string(), one.hold.as_ref()?)));
+    let own = row.checkpoint.as_ref().err().map(|error| OperationHold {
+        subject: row.group.to_string(),
+        code: HoldCode::PlanningIncomplete.as_str(),
+        text: error.to_string(),
+    });
     own.into_iter().chain(of_group).chain(of_slots).collect()
 }

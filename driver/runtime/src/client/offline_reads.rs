@@ -18,7 +18,7 @@ use driver_controller::{
 };
 use driver_protocol::{
     CostView, DriverView, EventsView, HostView, ImagesView, LimitsView, MaintenanceView,
-    OrphansView, Refusal, UsageView, query,
+    OrphansView, UsageView, query, released,
 };
 use executor_plugin::AccessError;
 use reconciler_core::{
@@ -151,6 +151,6 @@ pub fn events_after(
     run: Uuid,
     cursor: &str,
     limit: u32,
-) -> Result<EventsView, Refusal> {
-    events::page(paths, run, &Cursor::parse(cursor, run)?, limit)
+) -> Result<EventsView, released::Refusal> {
+    Ok(events::page(paths, run, &Cursor::parse(cursor, run)?, limit)?)
 }

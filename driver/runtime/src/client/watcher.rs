@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use driver_api::{CallError, Seen, Watch};
 use driver_controller::snapshot::published::Snapshot;
-use driver_protocol::{RefusalKind, ResourceView, refusal::refuse};
+use driver_protocol::{Refusal, ResourceView};
 use tokio::sync::watch;
 
 /// A stream of the states of a run.
@@ -51,7 +51,7 @@ impl Watcher {
             Source::Attached(watch) => watch.next().await,
             Source::Embedded { published, started, resources } => {
                 if *started && published.changed().await.is_err() {
-                    return Err(refuse(RefusalKind::Unavailable, "the driver has stopped").into());
+                    return Err(Refusal::driver_stopped().into());
                 }
                 *started = true;
                 let latest = published.borrow_and_update().clone();

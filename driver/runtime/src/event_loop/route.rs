@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use driver_api::mailbox::message::{Checked, DeferredApply, Message, Request, Responder};
 use driver_controller::{clock::millis, plan::prerequisites::Checks};
-use driver_protocol::{AcceptedView, Change, consent::Consent, requester::Requester};
+use driver_protocol::{Accepted, Change, consent::Consent, requester::Requester};
 use executor_dispatch::Report;
 use reconciler_core::fold::Fact;
 
@@ -220,7 +220,7 @@ impl EventLoop {
         &mut self,
         change: (Change, Consent, Requester),
         checks: Checks,
-        responder: Responder<AcceptedView>,
+        responder: Responder<Accepted>,
     ) {
         self.catch_up();
         if let Some(edit) = handlers::apply(&mut self.cx, change, checks, responder) {

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use checkpoint::{local::paths::StatePaths, store::StoreError};
 use driver_api::mailbox::message::{Message, StopReason};
 use driver_config::watch_file::watch_files;
-use driver_protocol::{RefusalKind, refusal::refuse};
+use driver_protocol::Refusal;
 use tokio::{
     sync::{mpsc, oneshot},
     task::JoinSet,
@@ -167,7 +167,7 @@ impl EventLoop {
     fn refuse_all(&mut self, error: Option<&DriveError>) {
         let refusal = match error {
             Some(DriveError::Journal(error)) => journal_refusal(error),
-            None => refuse(RefusalKind::Unavailable, "the driver has stopped"),
+            None => Refusal::driver_stopped(),
         };
         self.cx.journal.refuse_all(&refusal);
         self.requests.refuse_all(&refusal);

@@ -173,7 +173,7 @@ impl Inventory {
         change: &Change,
     ) -> BTreeSet<ProviderName> {
         let mut holders = providers_with_orphans(cx);
-        if change.is_move() {
+        if change.edit.is_move() {
             holders.extend(self.listings.providers());
         }
         for name in &holders {

@@ -13,7 +13,7 @@ use driver_controller::{
     },
 };
 use driver_protocol::{
-    AcceptedView, Change, Edit, PlanView, Refusal, RefusalKind, consent::Consent, refusal::refuse,
+    Accepted, Change, Edit, Plan, Refusal, RefusalKind, consent::Consent, refusal::refuse,
     requester::Requester,
 };
 use reconciler_core::time::Timestamp;
@@ -50,7 +50,7 @@ pub(crate) fn refresh_backends(cx: &Context, mut request: Request) -> Option<Req
 }
 
 /// Plans `change` on a blocking thread, because a large plan must not delay passes.
-pub(crate) fn plan(cx: &Context, change: &Change, responder: Responder<PlanView>) {
+pub(crate) fn plan(cx: &Context, change: &Change, responder: Responder<Plan>) {
     let (controller, providers) = (&cx.controller, cx.controller.providers());
     let checked = providers.backends().check(controller.cluster());
     let mut job = match checked.and_then(|()| controller.prepare_plan(change, cx.now())) {
@@ -88,7 +88,7 @@ pub(crate) fn apply(
     cx: &mut Context,
     (change, consent, source): (Change, Consent, Requester),
     checks: Checks,
-    answer: Responder<AcceptedView>,
+    answer: Responder<Accepted>,
 ) -> Option<Edit> {
     let now = cx.now();
     let used = cx.journal.is_used(&consent.hash);
@@ -103,7 +103,7 @@ pub(crate) fn apply(
         }
         Ok(Confirming::Done(confirmed)) => {
             let ticket = cx.submit(confirmed.commit);
-            let view = AcceptedView { generation: confirmed.generation, plan: confirmed.instead };
+            let view = Accepted { generation: confirmed.generation, plan: confirmed.instead };
             cx.journal.defer(ticket, view, answer);
             cx.facts.set_trigger("shape");
             return Some(change.edit);

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use driver_api::mailbox::message::{Message, Request};
 use driver_controller::Controller;
 use driver_protocol::{
-    AcceptedView, Change, Consent, Edit, Frontend, Refusal, RefusalKind, ReleaseView, Requester,
+    Accepted, Change, Consent, Edit, Frontend, Refusal, RefusalKind, ReleaseView, Requester,
 };
 use driver_runtime::event_loop::EventLoop;
 use reconciler_core::{id::PlanHash, plan::DeleteVolumes};
@@ -27,7 +27,7 @@ type Reply<T> = oneshot::Receiver<Result<T, Refusal>>;
 
 /// A request that is waiting for its response.
 enum Pending {
-    Change(Reply<AcceptedView>),
+    Change(Reply<Accepted>),
     Preview(Reply<ReleaseView>),
     Release(Reply<ReleaseView>),
 }

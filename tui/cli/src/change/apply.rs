@@ -1,10 +1,8 @@
 //! Plans a change, has it confirmed and applies it.
 
-use driver_api::{CallError, StopReason};
+use driver_api::{RequestError, StopReason};
 use driver_controller::StartMode;
-use driver_protocol::{
-    AcceptedView, Consent, Edit, Frontend, RecoveryVerb, RefusalKind, Requester,
-};
+use driver_protocol::{Accepted, Consent, Edit, Frontend, RecoveryVerb, RefusalKind, Requester};
 use driver_runtime::Offline;
 use reconciler_core::id::{Generation, PlanHash};
 use tokio::time::Instant;
@@ -82,7 +80,7 @@ pub(crate) async fn change(
         if since.is_some()
             && let Some(demand) = &plan.demand
         {
-            demand.check(flags.confirmation().as_deref())?;
+            demand.require(flags.confirmation().as_deref())?;
         }
         let shown = ConfirmedPlan { hash, since };
         match execute(&confirmed_request, edit.clone(), shown, &mut log).await {
@@ -162,7 +160,7 @@ async fn execute(
         let present = deadline.wait(&context.waiting_for("a plan"), holds).await??;
         request.check_window(&present)?;
         if let Some(demand) = &present.demand {
-            demand.check(flags.confirmation().as_deref())?;
+            demand.require(flags.confirmation().as_deref())?;
         }
     }
     if log.is_none() {
@@ -199,7 +197,7 @@ async fn apply_and_wait(
         print::note("operation closed; the driver will plan any remaining work");
         return Ok(Exit::Done);
     }
-    if request.fleet == Some(&driver_protocol::FleetEdit::CancelDeferred) {
+    if edit == Edit::CancelDeferred {
         return Ok(Exit::Done);
     }
     if flags.detach {
@@ -231,7 +229,7 @@ async fn apply(
         let answer = accept(request, session, edit, Consent::to(shown.hash)).await?;
         match (answer, shown.since) {
             (Ok(accepted), _) => return Ok(accepted.generation),
-            (Err(CallError::Refused(refusal)), Some(since))
+            (Err(RequestError::Refused(refusal)), Some(since))
                 if refusal.kind == RefusalKind::Stale =>
             {
                 let consent = Consent::since(shown.hash, since);
@@ -285,7 +283,7 @@ async fn apply_current_plan(
     };
     if let Some(plan) = accepted.plan.filter(|_| !request.is_step) {
         print::note("the nodes have changed in the meantime; applying this plan instead:");
-        let plan = request.context.hints.plan(*plan);
+        let plan = request.context.hints.proposed(*plan);
         plan_text::lines(&plan).iter().for_each(print::note);
     }
     Ok(accepted.generation)
@@ -297,10 +295,10 @@ async fn accept(
     session: &mut Session,
     edit: &Edit,
     consent: Consent,
-) -> Result<Result<AcceptedView, CallError>, Failure> {
+) -> Result<Result<Accepted, RequestError>, Failure> {
     let source = Requester { face: Frontend::Cli, who: who(), typed: request.flags.confirmation() };
     tokio::select! {
-        answer = session.link.accept_change(request.change(edit), consent, source) => Ok(answer),
+        answer = session.link.confirm(request.change(edit), consent, source) => Ok(answer),
         failure = session.own.failed() => Err(failure),
         never = Box::pin(super::pulls::report(&session.link)) => match never {},
     }

@@ -2,12 +2,12 @@
 
 use std::io::{self, BufRead as _, IsTerminal as _, Write as _};
 
-use driver_protocol::PlanView;
+use driver_protocol::Plan;
 use tui_session::output::{escape, exit::Failure, print};
 
 /// Returns the word that confirmed the plan, or `None` if the user declined or stdin is not a
 /// terminal.
-pub(crate) async fn ask(plan: &PlanView, deletes_data: bool) -> Result<Option<String>, Failure> {
+pub(crate) async fn ask(plan: &Plan, deletes_data: bool) -> Result<Option<String>, Failure> {
     let named = plan.demand.as_ref().filter(|demand| demand.confirm == "name");
     let risky =
         deletes_data || plan.destroy.max(plan.replace) > 0 || plan.stop.max(plan.restart) > 0;

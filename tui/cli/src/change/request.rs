@@ -1,6 +1,6 @@
 //! The state that planning, applying and waiting share.
 
-use driver_protocol::{Change, Edit, FleetEdit, PlanView};
+use driver_protocol::{Change, Edit, Plan, Refusal};
 use reconciler_core::plan::DeleteVolumes;
 use tui_session::{args::flags::ApplyFlags, context::Context, output::exit::Failure};
 
@@ -16,8 +16,6 @@ pub(crate) struct ChangeRequest<'c> {
     pub(crate) delete_volumes: &'c DeleteVolumes,
     /// True for a step of another command, which prints neither a plan nor a summary of success.
     pub(crate) is_step: bool,
-    /// The change to the machines, which goes with [`Edit::None`].
-    pub(crate) fleet: Option<&'c FleetEdit>,
 }
 
 impl<'c> ChangeRequest<'c> {
@@ -29,16 +27,16 @@ impl<'c> ChangeRequest<'c> {
             deadline: Deadline::of(flags.timeout),
             delete_volumes: &DeleteVolumes::None,
             is_step: false,
-            fleet: None,
         }
     }
 
     /// `edit` with the options of this request.
     pub(crate) fn change(&self, edit: &Edit) -> Change {
-        let mut change = Change::from(edit.clone()).deleting(self.delete_volumes.clone());
-        change.fleet = self.fleet.cloned();
-        change.override_maintenance.clone_from(&self.flags.override_maintenance);
-        change
+        Change {
+            edit: edit.clone(),
+            delete_volumes: self.delete_volumes.clone(),
+            override_maintenance: self.flags.override_maintenance.clone(),
+        }
     }
 
     /// `words` with the override, which a suggested command needs as well.
@@ -49,9 +47,10 @@ impl<'c> ChangeRequest<'c> {
     }
 
     /// Refuses `plan` like the driver would, before the user is asked or the run is locked.
-    pub(crate) fn check_window(&self, plan: &PlanView) -> Result<(), Failure> {
-        let outside = plan.outside_window().filter(|_| self.flags.override_maintenance.is_none());
-        outside.map_or(Ok(()), |outside| Err(outside.refusal().into()))
+    pub(crate) fn check_window(&self, plan: &Plan) -> Result<(), Failure> {
+        let outside =
+            plan.outside_window.as_ref().filter(|_| self.flags.override_maintenance.is_none());
+        outside.map_or(Ok(()), |outside| Err(Refusal::from(outside).into()))
     }
 
     /// Adds to the refusal of a file that its driver still applies it later.
@@ -70,7 +69,7 @@ impl<'c> ChangeRequest<'c> {
     }
 
     /// Plans `edit` within the deadline.
-    pub(crate) async fn planned(&self, edit: &Edit) -> Result<PlanView, Failure> {
+    pub(crate) async fn planned(&self, edit: &Edit) -> Result<Plan, Failure> {
         let change = self.change(edit);
         let planned = plan::dry_run(self.context, &change);
         self.deadline.wait(&self.context.waiting_for("a plan"), planned).await?

@@ -169,8 +169,10 @@ fn as_held(view: Arc<RunView>) -> Arc<RunView> {
 fn is_done_in_pause(edit: &Edit, view: &RunView) -> bool {
     // Unlike the whole text of `Rule::UpdatePaused`, this ending is the same in release 0.1.
     let paused = "; the update is paused";
-    matches!(edit, Edit::Stop { .. } | Edit::Start { .. } | Edit::Restart { .. })
-        && view.state == RunState::Held
+    matches!(
+        edit,
+        Edit::Stop { .. } | Edit::Start { .. } | Edit::Restart { .. } | Edit::RollingRestart { .. }
+    ) && view.state == RunState::Held
         && view.holds.is_empty()
         && view.outstanding.iter().all(|one| one.why.ends_with(paused))
 }
@@ -212,7 +214,7 @@ fn summary(
         print::note(format!("to delete the kept volumes: {}", context.command(words)));
     }
     problem_lines(context, view).iter().for_each(print::note);
-    if let Some(groups) = edit.rolling_subjects()
+    if let Edit::RollingRestart { subjects: groups } = edit
         && view.outstanding.iter().any(OutstandingView::is_rollback)
     {
         let again = context.command(&format!("restart --rolling {}", groups.join(" ")));

@@ -157,10 +157,10 @@ impl Menu<'_> {
             print::note("this console is read-only");
             return Ok(());
         }
-        let plan = self.context.hints.plan(self.link.plan(edit.clone()).await?);
+        let plan = self.context.hints.proposed(self.link.propose(edit.clone().into()).await?);
         plan_text::lines(&plan).into_iter().for_each(print::note);
         let mut change = Change::from(edit);
-        if plan.outside_window().is_some() {
+        if plan.outside_window.is_some() {
             let reason = self.answer("To override the maintenance windows, type a reason:").await;
             if reason.is_empty() {
                 print::note("nothing was changed");
@@ -185,7 +185,7 @@ impl Menu<'_> {
         let typed = if named { response } else { "yes".to_owned() };
         let source = Requester { face: Frontend::Console, who: who(), typed: Some(typed) };
         let generation =
-            self.link.accept_change(change, Consent::to(plan.hash), source).await?.generation;
+            self.link.confirm(change, Consent::to(plan.hash), source).await?.generation;
         print::note(format!("accepted as generation {generation}"));
         Ok(())
     }

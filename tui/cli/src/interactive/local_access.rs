@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, path::PathBuf};
 
 use checkpoint::local::paths::StatePaths;
-use driver_protocol::{RecoveryOperationView, Refusal, RefusalKind};
+use driver_protocol::{RecoveryOperationView, Refusal, RefusalCode, RefusalKind, refusal::refuse};
 use driver_runtime::Offline;
 use reconciler_core::id::GroupId;
 use tui_session::{
@@ -29,11 +29,9 @@ impl LocalAccess {
     }
 
     fn here(&self) -> Result<&(PathBuf, StatePaths), Refusal> {
-        self.here.as_ref().ok_or_else(|| Refusal {
-            kind: RefusalKind::Invalid,
-            message: "this action is only available on the driver's machine".to_owned(),
-            moved: Vec::new(),
-            hint: Some("open the console there, without --attach".to_owned()),
+        self.here.as_ref().ok_or_else(|| {
+            refuse(RefusalKind::Invalid, "this action is only available on the driver's machine")
+                .with_hint("open the console there, without --attach")
         })
     }
 
@@ -51,12 +49,7 @@ impl LocalAccess {
     /// Writes `counts` into the cluster file, keeping its comments. Returns the file's path.
     pub(crate) fn write_back(&self, counts: &BTreeMap<GroupId, u32>) -> Result<String, Refusal> {
         let (file, _) = self.here()?;
-        let invalid = |message: String| Refusal {
-            kind: RefusalKind::Invalid,
-            message,
-            moved: Vec::new(),
-            hint: None,
-        };
+        let invalid = |message: String| refuse(RefusalKind::Invalid, message);
         let source = driver_config::read(file).map_err(|error| invalid(chain(&error)))?;
         let text = driver_config::with_counts_for(&source, &self.inputs, counts)
             .map_err(|error| invalid(chain(&error)))?;
@@ -73,5 +66,6 @@ fn refused(failure: Failure) -> Refusal {
         message: failure.message,
         moved: failure.details,
         hint: failure.hint,
+        code: RefusalCode::Other,
     }
 }

@@ -1,11 +1,14 @@
 //! Commands that change the run without the draft, such as `:stop` and `:rollback`. They are
 //! planned and confirmed like a draft.
 
-use driver_protocol::Edit;
+use driver_protocol::{Change, Edit, released};
 use reconciler_core::id::GroupId;
 
 /// The actions of `:update`.
 pub(crate) const UPDATE_ACTIONS: [&str; 3] = ["pause", "resume", "rollback"];
+
+/// The flag of `:restart` that replaces nodes through an update.
+const ROLLING: &str = "--rolling";
 
 /// Parses the arguments of a command into an edit. Returns `None` if they are invalid.
 pub(crate) fn edit(verb: &str, words: &str) -> Option<Edit> {
@@ -18,6 +21,11 @@ pub(crate) fn edit(verb: &str, words: &str) -> Option<Edit> {
     match verb {
         "stop" => Some(Edit::Stop { subjects: subjects() }),
         "start" => Some(Edit::Start { subjects: subjects() }),
+        "restart" if names.contains(&ROLLING) => {
+            let mut subjects = subjects();
+            subjects.retain(|name| name != ROLLING);
+            Some(Edit::RollingRestart { subjects })
+        }
         "restart" => Some(Edit::Restart { subjects: subjects() }),
         "run" => Some(Edit::Run { groups: groups(&names)? }),
         "rm" => Some(Edit::Remove { groups: groups(&names)? }),
@@ -43,12 +51,22 @@ pub(crate) fn describe(edit: &Edit) -> Option<String> {
         names.join(" ")
     };
     match edit {
-        Edit::None | Edit::Counts { .. } => None,
+        // The console has no commands for the edits after the first two.
+        Edit::None
+        | Edit::Counts { .. }
+        | Edit::ClearExpiry { .. }
+        | Edit::CancelDeferred
+        | Edit::Hosts { .. }
+        | Edit::Orphans { .. }
+        | Edit::Migrate { .. } => None,
         Edit::File { .. } => Some("the file".to_owned()),
         Edit::Down => Some("down".to_owned()),
         Edit::Stop { subjects } => Some(format!("stop {}", subjects.join(" "))),
         Edit::Start { subjects } => Some(format!("start {}", subjects.join(" "))),
         Edit::Restart { subjects } => Some(format!("restart {}", subjects.join(" "))),
+        Edit::RollingRestart { subjects } => {
+            Some(format!("restart {ROLLING} {}", subjects.join(" ")))
+        }
         Edit::Run { groups } => Some(format!("run {}", listed(groups))),
         Edit::Remove { groups } => Some(format!("rm {}", listed(groups))),
         Edit::Pause { groups } => Some(format!("update {} pause", listed(groups))),
@@ -58,6 +76,11 @@ pub(crate) fn describe(edit: &Edit) -> Option<String> {
             Some(format!("recovery {} {operation}", verb.as_str()))
         }
     }
+}
+
+/// The form of `edit` in the console's public messages, which cover every edit that it makes.
+pub(crate) fn released(edit: &Edit) -> released::Edit {
+    released::Change::from(Change::from(edit.clone())).edit
 }
 
 #[cfg(test)]

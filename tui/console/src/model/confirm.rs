@@ -1,12 +1,15 @@
 //! Plan confirmation. The more destructive a plan is, the more the user must type to apply it.
 
-use driver_protocol::{ChangeKind, Edit, PlanGroupView, PlanView, ResourceChangeView};
+use driver_protocol::{
+    Change, ChangeKind, Edit, Plan, PlanGroupView, ResourceChangeView, released,
+};
 use reconciler_core::{
     id::{Generation, PlanHash, RunName},
     plan::ResourceChangeKind,
     time::Millis,
 };
 
+use super::action;
 use crate::{
     runtime::connection::{Ask, Request},
     style::time::Moment,
@@ -32,7 +35,7 @@ pub enum Confirmation {
 impl Confirmation {
     /// Chooses the confirmation for `plan`. A disruptive plan needs the group's name, or the run's
     /// name if it affects several groups.
-    pub fn of(plan: &PlanView, run: &RunName) -> Self {
+    pub fn of(plan: &Plan, run: &RunName) -> Self {
         if plan.empty {
             return Self::Nothing;
         }
@@ -51,7 +54,7 @@ impl Confirmation {
             (Some(only), None) => Self::Name(only.group.as_str().to_owned()),
             (Some(_), Some(_)) => Self::Name(run.as_str().to_owned()),
             (None, _) if plan.replace > 0 => Self::Name(run.as_str().to_owned()),
-            (None, _) if plan.resources().iter().any(is_removal) => {
+            (None, _) if plan.resources.iter().any(is_removal) => {
                 Self::Name(run.as_str().to_owned())
             }
             (None, _) if plan.destroy > 0 || plan.demand.is_some() => Self::Yes,
@@ -61,12 +64,12 @@ impl Confirmation {
 }
 
 /// True if the plan only stops or restarts a single node, which keeps its lease and its data.
-fn stops_one_node(plan: &PlanView) -> bool {
+fn stops_one_node(plan: &Plan) -> bool {
     let mut changes = plan.groups.iter().flat_map(|group| &group.changes);
     let first = changes.next().map(|change| change.kind);
     matches!(first, Some(ChangeKind::Stop | ChangeKind::Restart))
         && changes.next().is_none()
-        && plan.resources().is_empty()
+        && plan.resources.is_empty()
 }
 
 const fn is_removal(change: &ResourceChangeView) -> bool {
@@ -128,7 +131,7 @@ pub(crate) enum Rejection {
 /// A displayed plan that awaits confirmation.
 #[derive(Clone, Debug)]
 pub(crate) struct Prompt {
-    pub(crate) plan: Box<PlanView>,
+    pub(crate) plan: Box<Plan>,
     pub(crate) confirmation: Confirmation,
     pub(crate) button: Button,
     pub(crate) typed: String,
@@ -140,7 +143,7 @@ pub(crate) struct Prompt {
 
 impl Prompt {
     /// Creates the prompt for `plan`, which was made for `edit`.
-    pub(crate) fn new(plan: Box<PlanView>, edit: Edit, run: &RunName) -> Self {
+    pub(crate) fn new(plan: Box<Plan>, edit: Edit, run: &RunName) -> Self {
         // An edited file must be saved even if it changes no node.
         let only_saves = plan.empty && matches!(edit, Edit::File { .. });
         let confirmation =
@@ -209,8 +212,10 @@ impl Prompt {
         if !enough {
             return Err(Rejection::Insufficient);
         }
-        let typed = Ask::join_typed(self.typed_for_guardrails(), self.override_reason.as_deref());
-        Ok(Confirmed { id, edit: self.edit.clone(), hash: self.plan.hash, typed })
+        let override_maintenance = self.override_reason.clone();
+        let change = Change { override_maintenance, ..self.edit.clone().into() };
+        let (edit, typed) = (action::released(&self.edit), self.typed_for_guardrails());
+        Ok(Confirmed { id, change, edit, hash: self.plan.hash, typed })
     }
 }
 
@@ -219,7 +224,9 @@ impl Prompt {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Confirmed {
     id: u64,
-    edit: Edit,
+    change: Change,
+    /// The edit of `change`, for [`Self::edit`] to refer to.
+    edit: released::Edit,
     hash: PlanHash,
     typed: Option<String>,
 }
@@ -231,7 +238,7 @@ impl Confirmed {
     }
 
     /// The edit that was planned.
-    pub const fn edit(&self) -> &Edit {
+    pub const fn edit(&self) -> &released::Edit {
         &self.edit
     }
 
@@ -240,9 +247,19 @@ impl Confirmed {
         self.hash
     }
 
+    /// The change, and the confirmation text if a guardrail requires one.
+    #[doc(hidden)]
+    pub fn into_change(self) -> (Change, Option<String>) {
+        (self.change, self.typed)
+    }
+
     /// Converts this into the request for the driver.
     pub fn into_request(self) -> Request {
-        let Self { id, edit, hash, typed } = self;
+        let Self { id, change, edit, hash, mut typed } = self;
+        // The released request has no field for the override.
+        if let Some(reason) = change.override_maintenance {
+            typed = Some(format!("{}\n{reason}", typed.unwrap_or_default()));
+        }
         Request { id, ask: Ask::Apply { edit, hash, typed } }
     }
 }

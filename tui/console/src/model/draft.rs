@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use driver_protocol::{Edit, PlanView, RunView};
+use driver_protocol::{Edit, Plan, RunView};
 use reconciler_core::{id::GroupId, limits::GROUP_COUNT_MAX};
 
 const UNDO_MAX: usize = 200;
@@ -92,7 +92,7 @@ impl Draft {
     }
 
     /// Rebases the edits on the counts in a plan that the user has seen, which clears conflicts.
-    pub(crate) fn seen(&mut self, plan: &PlanView) {
+    pub(crate) fn seen(&mut self, plan: &Plan) {
         for group in &plan.groups {
             if let Some(entry) = self.entries.get_mut(&group.group) {
                 entry.base = group.from;

@@ -6,7 +6,8 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use driver_protocol::{
-    Edit, ExplainView, PlanView, RecoveryOperationView, Refusal, ReleaseView, RunView,
+    ExplainView, RecoveryOperationView, ReleaseView, RunView,
+    released::{Edit, PlanView, Refusal},
 };
 use reconciler_core::{
     id::{Generation, GroupId, LogicalNodeId, PlanHash},
@@ -92,7 +93,8 @@ pub enum Ask {
         edit: Edit,
         /// The hash that was shown and confirmed.
         hash: PlanHash,
-        /// The confirmation text, if a guardrail requires one.
+        /// The confirmation text, if a guardrail requires one. A second line, if there is one,
+        /// is the reason for a maintenance override.
         typed: Option<String>,
     },
     /// Inspects a held slot or group, or with `confirm` releases its holds.
@@ -108,24 +110,6 @@ pub enum Ask {
     Explain(LogicalNodeId),
     /// Writes these counts to the cluster file.
     WriteBack(BTreeMap<GroupId, u32>),
-}
-
-impl Ask {
-    /// [`Self::Apply`] cannot gain a field, so the reason for a maintenance override follows `typed`
-    /// on a second line.
-    pub(crate) fn join_typed(typed: Option<String>, reason: Option<&str>) -> Option<String> {
-        let Some(reason) = reason else { return typed };
-        Some(format!("{}\n{reason}", typed.unwrap_or_default()))
-    }
-
-    /// The inverse of [`Self::join_typed`].
-    #[doc(hidden)]
-    pub fn split_typed(text: Option<String>) -> (Option<String>, Option<String>) {
-        let Some((typed, reason)) = text.as_deref().and_then(|text| text.split_once('\n')) else {
-            return (text, None);
-        };
-        ((!typed.is_empty()).then(|| typed.to_owned()), Some(reason.to_owned()))
-    }
 }
 
 /// A reply from the driver, with the id of its request.

@@ -47,10 +47,12 @@ pub async fn run(
     record: Option<File>,
 ) -> Result<(), ConsoleError> {
     let options = Options { keys: options.keys.without_tools(), ..options };
+    // The other ends are dropped at once, so confirmed plans go through `link`.
+    let (tools, _) = Tools::new();
     run_with_resources(
         link,
         watch::channel(Vec::new()).1,
-        Tools::new().0,
+        tools,
         UsageFeed::new(None),
         options,
         record,
@@ -323,7 +325,11 @@ impl Console {
     fn execute(&mut self, cmd: Cmd) -> Result<Option<Farewell>, ConsoleError> {
         match cmd {
             Cmd::Plan { id, edit } => self.send(Request { id, ask: Ask::Plan(edit) }),
-            Cmd::Apply(confirmed) => self.send(confirmed.into_request()),
+            Cmd::Apply(confirmed) => {
+                if let Some(unsent) = self.tools.apply(confirmed) {
+                    self.send(unsent.into_request());
+                }
+            }
             Cmd::Survey { id, subject } => {
                 self.send(Request { id, ask: Ask::Release { subject, confirm: None } });
             }

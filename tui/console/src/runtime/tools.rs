@@ -1,4 +1,5 @@
-//! The channels that bring logs to the console and run programs on its terminal.
+//! The channels that bring logs to the console, run programs on its terminal, and carry its
+//! confirmed plans.
 
 use std::time::Duration;
 
@@ -8,6 +9,7 @@ use tokio::{
 };
 
 use crate::model::{
+    confirm::Confirmed,
     external::{Finished, Program},
     logs::source::{Delivery, Request},
 };
@@ -28,6 +30,7 @@ pub struct Tools {
     delivered: watch::Receiver<Delivery>,
     next_delivery: Instant,
     launches: mpsc::UnboundedSender<Launch>,
+    confirmed: mpsc::UnboundedSender<Confirmed>,
     messages: mpsc::UnboundedReceiver<Finished>,
     /// The result of a program that runs without the terminal.
     pending: Option<oneshot::Receiver<Finished>>,
@@ -39,6 +42,7 @@ pub struct ToolServer {
     pub request: watch::Receiver<Option<Request>>,
     pub delivery: watch::Sender<Delivery>,
     pub launches: mpsc::UnboundedReceiver<Launch>,
+    pub confirmed: mpsc::UnboundedReceiver<Confirmed>,
     /// Results that no program was started for.
     pub messages: mpsc::UnboundedSender<Finished>,
 }
@@ -54,7 +58,9 @@ impl Tools {
         let (delivery, delivered) = watch::channel(Delivery::default());
         let (launches, queue) = mpsc::unbounded_channel();
         let (sender, messages) = mpsc::unbounded_channel();
+        let (confirmed, confirmations) = mpsc::unbounded_channel();
         let server = ToolServer {
+            confirmed: confirmations,
             request: requested,
             delivery: delivery.clone(),
             launches: queue,
@@ -62,7 +68,24 @@ impl Tools {
         };
         let next_delivery = Instant::now();
         let pending = None;
-        (Self { request, delivery, delivered, next_delivery, launches, messages, pending }, server)
+        (
+            Self {
+                request,
+                delivery,
+                delivered,
+                next_delivery,
+                launches,
+                confirmed,
+                messages,
+                pending,
+            },
+            server,
+        )
+    }
+
+    /// Sends a confirmed plan to be applied. Returns it if nothing serves these tools.
+    pub(super) fn apply(&self, confirmed: Confirmed) -> Option<Confirmed> {
+        self.confirmed.send(confirmed).err().map(|unsent| unsent.0)
     }
 
     /// Asks for these logs, or for none.

@@ -1,5 +1,6 @@
 //! Routes each message to its handler.
 
+use driver_protocol::{Plan, Refusal, RefusalKind, refusal::refuse, released};
 use ratatui::layout::Rect;
 
 use super::{
@@ -84,12 +85,12 @@ fn dispatch(model: &mut Model, msg: Msg) -> Vec<Cmd> {
 
 fn replied(model: &mut Model, reply: Reply) {
     match reply {
-        Reply::Plan(id, answer) => plan::planned(model, id, answer),
-        Reply::Applied(id, answer) => plan::applied(model, id, answer),
-        Reply::Release(id, answer) => release::reply(model, id, answer),
-        Reply::Operations(id, answer) => recover::reply(model, id, answer),
-        Reply::Explained(id, answer) => explain::reply(model, id, answer),
-        Reply::Written(_, answer) => write_back::reply(model, answer),
+        Reply::Plan(id, answer) => plan::planned(model, id, read_plan(answer)),
+        Reply::Applied(id, answer) => plan::applied(model, id, answer.map_err(Into::into)),
+        Reply::Release(id, answer) => release::reply(model, id, answer.map_err(Into::into)),
+        Reply::Operations(id, answer) => recover::reply(model, id, answer.map_err(Into::into)),
+        Reply::Explained(id, answer) => explain::reply(model, id, answer.map_err(Into::into)),
+        Reply::Written(_, answer) => write_back::reply(model, answer.map_err(Into::into)),
     }
 }
 
@@ -125,4 +126,12 @@ fn painted(model: &mut Model, now: Moment) {
     {
         prompt.painted(now.mono);
     }
+}
+
+/// Fails for a damaged plan, which would be shown without the volumes that it deletes.
+fn read_plan(
+    answer: Result<Box<released::PlanView>, released::Refusal>,
+) -> Result<Box<Plan>, Refusal> {
+    let unreadable = |error| refuse(RefusalKind::Invalid, format!("cannot read the plan: {error}"));
+    Plan::try_from(*answer?).map(Box::new).map_err(unreadable)
 }

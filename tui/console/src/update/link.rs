@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use driver_protocol::{Refusal, RefusalKind, RunView};
+use driver_protocol::{Refusal, RefusalCode, RefusalKind, RunView};
 
 use super::{
     change::{recover, release},
@@ -80,6 +80,7 @@ fn interrupt(model: &mut Model, why: &str) {
     let next = match stage.as_ref() {
         PlanStage::Requested { .. } => Some(PlanStage::Failed(Refusal {
             kind: RefusalKind::Unavailable,
+            code: RefusalCode::Other,
             message: format!("cannot get a plan: {why}"),
             moved: Vec::new(),
             hint: None,

@@ -1,6 +1,6 @@
 //! The plan popup: the changes, the hash, and the confirmation required.
 
-use driver_protocol::{ChangeKind, ChangeView, Edit, PlanGroupView, PlanView, ResourceChangeView};
+use driver_protocol::{ChangeKind, ChangeView, Edit, Plan, PlanGroupView, ResourceChangeView};
 use reconciler_core::plan::ResourceChangeKind;
 
 use super::{
@@ -23,21 +23,21 @@ pub(super) fn content(model: &Model, prompt: &Prompt, width: usize) -> Content {
     let theme = Theme::of(model);
     let plan = &prompt.plan;
     let mut body = summary(plan, width);
-    let cost = plan.cost().map(|cost| text::wrap(&cost.to_string(), width)).unwrap_or_default();
+    let cost = plan.cost.map(|cost| text::wrap(&cost.to_string(), width)).unwrap_or_default();
     body.extend(cost.into_iter().map(|line| Line::of(Role::Strong, line)));
     body.extend(identity(model, plan, width));
     body.extend(guardrails(theme, plan, width));
     body.extend(maintenance(theme, prompt, width));
     let history = plan.history_note().into_iter().flat_map(|note| text::wrap(note, width));
     body.extend(history.map(|line| Line::of(Role::Strong, line)));
-    body.extend(plan.resources().iter().flat_map(|it| resource(theme, it, width)));
+    body.extend(plan.resources.iter().flat_map(|it| resource(theme, it, width)));
     if matches!(prompt.edit(), Edit::File { .. }) {
         body.extend(file_diff(model, width));
     }
     let mut room = CHANGES_MAX;
-    body.extend(changed_keys(theme, &plan.config_changes(None), width));
+    body.extend(changed_keys(theme, &plan.changed_keys(None), width));
     for group in &plan.groups {
-        let keys = plan.config_changes(Some(&group.group));
+        let keys = plan.changed_keys(Some(&group.group));
         if group.from == group.to && group.changes.is_empty() && keys.is_empty() {
             continue;
         }
@@ -45,7 +45,7 @@ pub(super) fn content(model: &Model, prompt: &Prompt, width: usize) -> Content {
         body.push(heading(group));
         body.extend(changed_keys(theme, &keys, width));
         let impact = group.impact.iter().map(|impact| impact.summary.clone());
-        for note in impact.chain(plan.notes(&group.group)) {
+        for note in impact.chain(plan.notes_of(&group.group).iter().cloned()) {
             let lines = text::wrap(&theme.clean(&note), width.saturating_sub(2));
             body.extend(lines.into_iter().map(|it| Line::of(Role::Plain, format!("  {it}"))));
         }
@@ -60,7 +60,7 @@ pub(super) fn content(model: &Model, prompt: &Prompt, width: usize) -> Content {
 
 /// Says that no maintenance window allows the plan, and whether that is overridden.
 fn maintenance(theme: Theme, prompt: &Prompt, width: usize) -> Vec<Line> {
-    let Some(outside) = prompt.plan.outside_window() else { return Vec::new() };
+    let Some(outside) = prompt.plan.outside_window.as_ref() else { return Vec::new() };
     let next = match &prompt.override_reason {
         Some(reason) => format!("Overridden: {reason}"),
         None => "To override, end a command with --override-maintenance REASON, as in \
@@ -98,7 +98,7 @@ fn title(prompt: &Prompt) -> String {
     format!("Apply plan?  {}", edits.join(", "))
 }
 
-fn identity(model: &Model, plan: &PlanView, width: usize) -> Vec<Line> {
+fn identity(model: &Model, plan: &Plan, width: usize) -> Vec<Line> {
     let view = model.live.as_deref();
     let run = view.map(|view| view.run.to_string()).unwrap_or_default();
     let seen = view.map(|view| view.pass.get()).unwrap_or_default();
@@ -115,7 +115,7 @@ fn identity(model: &Model, plan: &PlanView, width: usize) -> Vec<Line> {
 }
 
 /// The number of changes of each kind, wrapped to `width`.
-fn summary(plan: &PlanView, width: usize) -> Vec<Line> {
+fn summary(plan: &Plan, width: usize) -> Vec<Line> {
     let counts = [
         (Role::Bad, "- destroy", plan.destroy),
         (Role::Draft, "~ replace", plan.replace),
@@ -146,7 +146,7 @@ fn summary(plan: &PlanView, width: usize) -> Vec<Line> {
 }
 
 /// The reasons of the guardrails that apply, as written in the cluster file.
-fn guardrails(theme: Theme, plan: &PlanView, width: usize) -> Vec<Line> {
+fn guardrails(theme: Theme, plan: &Plan, width: usize) -> Vec<Line> {
     let reasons = plan.demand.iter().flat_map(|demand| &demand.reasons);
     let text = |reason: &String| text::wrap(&format!("guardrail: {}", theme.clean(reason)), width);
     reasons.flat_map(text).map(|line| Line::of(Role::Strong, line)).collect()
@@ -263,7 +263,7 @@ fn demand(model: &Model, prompt: &Prompt) -> String {
 }
 
 /// Summarises the disruption that a plan causes.
-fn disruption(plan: &PlanView, ready: usize) -> String {
+fn disruption(plan: &Plan, ready: usize) -> String {
     let mut parts = Vec::new();
     if plan.destroy > 0 {
         parts.push(format!("destroys {} ({ready} ready)", plan.destroy));
@@ -275,7 +275,7 @@ fn disruption(plan: &PlanView, ready: usize) -> String {
             parts.push(format!("{verb} {count}"));
         }
     }
-    let resources = plan.resources();
+    let resources = &plan.resources;
     let deleted = resources.iter().filter(|change| change.is_deletion());
     parts.extend(deleted.map(|change| format!("deletes {}", change.id)));
     if parts.is_empty() && plan.demand.is_some() {

@@ -3,10 +3,10 @@
 use std::error::Error;
 
 use checkpoint::store::{OpenError, StoreError};
-use driver_api::CallError;
+use driver_api::{CallError, RequestError};
 use driver_config::ConfigError;
-use driver_protocol::{Refusal, RefusalKind};
-use driver_runtime::{DriveError, OfflineError, StartError};
+use driver_protocol::{Refusal, RefusalCode, RefusalKind, released};
+use driver_runtime::{DriveError, OfflineError, PlanError, StartError};
 use tui_text::command_hint::CommandHints;
 
 /// The documented exit codes. They report a command's final outcome, not its first error.
@@ -77,6 +77,8 @@ pub struct Failure {
     pub hint: Option<String>,
     /// Structured details that replace `details` under `--json`.
     pub json: Option<Box<serde_json::Value>>,
+    /// The code and data of the refusal behind this failure, if it has one.
+    pub refusal: Option<Box<RefusalCode>>,
 }
 
 /// The result of a verb.
@@ -91,6 +93,7 @@ impl Failure {
             details: Vec::new(),
             hint: None,
             json: None,
+            refusal: None,
         }
     }
 
@@ -160,7 +163,32 @@ impl From<Refusal> for Failure {
         };
         let room = (exit == Exit::Journal).then(|| DISK_HINT.to_owned());
         let hint = refusal.hint.or(room);
-        Self { details: refusal.moved, hint, ..Self::new(exit, message) }
+        let code = (refusal.code != RefusalCode::Other).then(|| Box::new(refusal.code));
+        Self { details: refusal.moved, hint, refusal: code, ..Self::new(exit, message) }
+    }
+}
+
+impl From<released::Refusal> for Failure {
+    fn from(refusal: released::Refusal) -> Self {
+        Refusal::from(refusal).into()
+    }
+}
+
+impl From<RequestError> for Failure {
+    fn from(error: RequestError) -> Self {
+        match error {
+            RequestError::Refused(refusal) => refusal.into(),
+            RequestError::Failed(error) => error.into(),
+        }
+    }
+}
+
+impl From<PlanError> for Failure {
+    fn from(error: PlanError) -> Self {
+        match error {
+            PlanError::Start(error) => error.into(),
+            PlanError::Refused(refusal) => refusal.into(),
+        }
     }
 }
 

@@ -13,19 +13,25 @@
 
 use std::collections::BTreeMap;
 
-use driver_protocol::{ChangeKind, ChangeView, PlanGroupView, PlanView, ResourceChangeView};
+use driver_protocol::{ChangeKind, ChangeView, Plan, PlanGroupView, ResourceChangeView};
 use reconciler_core::{effect::ActionKind, plan::ResourceChangeKind};
 
 /// The lines of a plan, without the final `next:` line.
-pub fn lines(plan: &PlanView) -> Vec<String> {
-    let mut paragraphs: Vec<_> = plan.groups.iter().flat_map(|it| group(plan, it)).collect();
-    let resources = plan.resources();
+pub fn lines(plan: &Plan) -> Vec<String> {
+    lines_with(plan, Vec::new())
+}
+
+/// Like [`lines`], with `additions` just before the totals.
+pub fn lines_with(plan: &Plan, mut additions: Vec<String>) -> Vec<String> {
+    let mut paragraphs: Vec<_> =
+        plan.groups.iter().flat_map(|changed| group(plan, changed)).collect();
+    let resources = &plan.resources;
     paragraphs.push(resources.iter().flat_map(resource).collect());
-    paragraphs.push(plan.config_changes(None));
+    paragraphs.push(plan.changed_keys(None));
     // Drift that the driver repairs by itself is already listed as changes.
     let drift = plan.drift.iter().filter(|drift| drift.needs_a_person());
     let drift = drift.map(|drift| format!("drift: {}", drift.line()));
-    let window = plan.outside_window().map(|outside| outside.summary);
+    let window = plan.outside_window.as_ref().map(|outside| outside.summary.clone());
     paragraphs.push(
         drift
             .chain(guardrails(plan))
@@ -33,25 +39,26 @@ pub fn lines(plan: &PlanView) -> Vec<String> {
             .chain(plan.history_note().map(str::to_owned))
             .collect(),
     );
-    let cost = plan.cost().map(|cost| cost.to_string());
-    let totals = [Some(summary(plan)), resource_totals(&resources), cost, Some(footer(plan))];
-    paragraphs.push(totals.into_iter().flatten().collect());
+    let cost = plan.cost.map(|cost| cost.to_string());
+    let totals = [Some(summary(plan)), resource_totals(resources), cost, Some(footer(plan))];
+    additions.extend(totals.into_iter().flatten());
+    paragraphs.push(additions);
     paragraphs.retain(|paragraph| !paragraph.is_empty());
     paragraphs.join(&String::new())
 }
 
 /// The flags that confirm this plan: its hash, and the word that a guardrail requires.
-pub fn confirmation(plan: &PlanView) -> String {
+pub fn confirmation(plan: &Plan) -> String {
     let typed = plan.demand.as_ref().map(|demand| format!(" --typed {}", demand.word()));
     format!("--confirm {}{}", plan.hash, typed.unwrap_or_default())
 }
 
 /// The paragraphs of one group: changed keys, nodes and notes. Empty if the group is unchanged.
-fn group(plan: &PlanView, group: &PlanGroupView) -> Vec<Vec<String>> {
+fn group(plan: &Plan, group: &PlanGroupView) -> Vec<Vec<String>> {
     let (from, to) = (group.from, group.to);
     let count = (from != to).then(|| format!("~ count: {from} -> {to}"));
-    let keys: Vec<_> = count.into_iter().chain(plan.config_changes(Some(&group.group))).collect();
-    if keys.is_empty() && group.changes.is_empty() && plan.notes(&group.group).is_empty() {
+    let keys: Vec<_> = count.into_iter().chain(plan.changed_keys(Some(&group.group))).collect();
+    if keys.is_empty() && group.changes.is_empty() && plan.notes_of(&group.group).is_empty() {
         return Vec::new();
     }
     let mark = match (from, to) {
@@ -70,7 +77,7 @@ fn group(plan: &PlanView, group: &PlanGroupView) -> Vec<Vec<String>> {
         plan.images.get(&group.group).map(|id| format!("New nodes run image {id}")),
         hooks(plan, group),
     ];
-    let remarks = remarks.into_iter().flatten().chain(plan.notes(&group.group));
+    let remarks = remarks.into_iter().flatten().chain(plan.notes_of(&group.group).iter().cloned());
     vec![head, nodes, remarks.map(|note| format!("    {note}")).collect()]
 }
 
@@ -120,7 +127,7 @@ fn node(change: &ChangeView) -> String {
 }
 
 /// The hooks that the plan runs in a group, and how often.
-fn hooks(plan: &PlanView, group: &PlanGroupView) -> Option<String> {
+fn hooks(plan: &Plan, group: &PlanGroupView) -> Option<String> {
     let mut runs: BTreeMap<_, u32> = BTreeMap::new();
     for step in plan.steps.iter().filter(|step| step.slot.group == group.group) {
         if let Some(ActionKind::Hook(point)) = ActionKind::from_name(&step.action) {
@@ -132,7 +139,7 @@ fn hooks(plan: &PlanView, group: &PlanGroupView) -> Option<String> {
 }
 
 /// The confirmation that guardrails require, with the reasons from the config file.
-fn guardrails(plan: &PlanView) -> Vec<String> {
+fn guardrails(plan: &Plan) -> Vec<String> {
     let Some(demand) = &plan.demand else { return Vec::new() };
     let required = if demand.confirm == "name" {
         format!("typing the name `{}`", demand.name)
@@ -143,7 +150,7 @@ fn guardrails(plan: &PlanView) -> Vec<String> {
 }
 
 /// The totals of a plan in one line.
-pub(crate) fn summary(plan: &PlanView) -> String {
+pub(crate) fn summary(plan: &Plan) -> String {
     // The count, its label, and whether it is shown when it is zero.
     let totals = [
         (plan.create, "to create", true),
@@ -167,7 +174,7 @@ pub(crate) fn summary(plan: &PlanView) -> String {
 }
 
 /// The summary of an empty plan. Waiting and held nodes are not up to date, so they are listed.
-fn no_changes(plan: &PlanView) -> String {
+fn no_changes(plan: &Plan) -> String {
     let nodes = if plan.unchanged == 1 { "node is" } else { "nodes are" };
     let mut parts = vec![format!("{} {nodes} up to date", plan.unchanged)];
     for (count, label) in [(plan.waits, "waiting"), (plan.held, "held")] {
@@ -176,7 +183,7 @@ fn no_changes(plan: &PlanView) -> String {
     format!("No changes: {}.", parts.join(", "))
 }
 
-fn footer(plan: &PlanView) -> String {
+fn footer(plan: &Plan) -> String {
     let generations = format!("generation {} -> {}", plan.base, plan.target);
     if plan.offline {
         format!(

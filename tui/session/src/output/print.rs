@@ -103,7 +103,7 @@ pub fn failure(failure: &Failure, as_json: bool) {
         let short = |text: &String| escape::short(text).into_owned();
         let details = || failure.details.iter().map(short).collect();
         let json = failure.json.clone().map(|json| escape::shortened(*json));
-        let value = serde_json::json!({
+        let mut value = serde_json::json!({
             "error": {
                 "code": failure.exit as u8,
                 "message": excerpt(&failure.message),
@@ -111,6 +111,9 @@ pub fn failure(failure: &Failure, as_json: bool) {
                 "hint": failure.hint.as_ref().map(short),
             }
         });
+        if let Some(refusal) = &failure.refusal {
+            value["error"]["refusal"] = escape::shortened(serde_json::json!(refusal));
+        }
         write_stderr(&escape::lines(&value.to_string()));
         return;
     }

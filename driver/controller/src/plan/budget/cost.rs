@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use driver_protocol::{
-    Edit, PlanCostView, Refusal, RefusalKind, refusal::refuse, requester::Frontend,
+    Edit, PlanCostView, Refusal, RefusalCode, RefusalKind, refusal::refuse, requester::Frontend,
 };
 use reconciler_core::{
     cost::{Forecast, Money, OverBudget},
@@ -30,7 +30,10 @@ pub(crate) fn refusal(over: &OverBudget) -> Refusal {
              `max_per_hour`; `levelhead budget status` shows what is counted"
             .to_owned(),
     };
-    Refusal { hint: Some(hint), ..refuse(RefusalKind::Forbidden, over.to_string()) }
+    Refusal {
+        hint: Some(hint),
+        ..refuse(RefusalKind::Forbidden, over.to_string()).with_code(RefusalCode::OverBudget)
+    }
 }
 
 /// The cost to show with a plan. `None` for a run without prices or a limit on them.

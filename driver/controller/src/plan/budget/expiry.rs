@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use driver_protocol::{Change, Dollars, Edit, FleetEdit, Refusal, RefusalKind, refusal::refuse};
+use driver_protocol::{Change, Dollars, Edit, Refusal, RefusalCode, RefusalKind, refusal::refuse};
 use reconciler_core::{
     cost::keeping_expiry,
     desired::{ClusterShape, Expiry},
@@ -39,7 +39,7 @@ impl StateRef<'_> {
     /// The expiry that is in force after `change`.
     fn expiry_after(&self, change: &Change) -> Result<Expiry, Refusal> {
         let mut expiry = self.shape.budget().expiry.clone();
-        let Some(FleetEdit::ClearExpiry { groups, reset }) = &change.fleet else {
+        let Edit::ClearExpiry { groups, reset } = &change.edit else {
             return Ok(expiry);
         };
         expiry.resets = expiry.resets.saturating_add((*reset).into());
@@ -66,7 +66,7 @@ impl StateRef<'_> {
     ) -> Result<(), Refusal> {
         let (budget, is_spent) = (self.shape.budget(), self.ledger.is_spent(self.shape, now));
         if let Some(limit) = budget.max_total.filter(|_| is_spent)
-            && matches!(change.fleet, Some(FleetEdit::ClearExpiry { reset: false, .. }))
+            && matches!(change.edit, Edit::ClearExpiry { reset: false, .. })
         {
             let spent = Dollars::from(self.ledger.total(now).spent);
             let message = format!(
@@ -85,5 +85,8 @@ impl StateRef<'_> {
 }
 
 fn with_hint(message: String, hint: &str) -> Refusal {
-    Refusal { hint: Some(hint.to_owned()), ..refuse(RefusalKind::Forbidden, message) }
+    Refusal {
+        hint: Some(hint.to_owned()),
+        ..refuse(RefusalKind::Forbidden, message).with_code(RefusalCode::Expired)
+    }
 }

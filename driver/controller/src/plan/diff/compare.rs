@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use driver_protocol::plan::config_change::ConfigChange;
 use reconciler_core::{
-    desired::{ClusterShape, Guardrail, RunNodeGroupSpec},
+    desired::{ClusterShape, Guardrail, RunNodeGroupSpec, RunSettings},
     id::GroupId,
     observed::ClusterState,
     plan::{ChangeKind, LifecyclePlan},
@@ -12,7 +12,7 @@ use reconciler_core::{
 
 use super::{
     deploy,
-    keys::Keys,
+    keys::{Keys, duration},
     value::{Value, format_pair, quoted},
 };
 
@@ -78,16 +78,25 @@ fn compare(group: &GroupId, replaces: bool, old: &Keys, new: &Keys) -> Vec<Confi
 
 /// The settings of a new run are not listed, like the keys of a new group.
 fn run_settings(base: &ClusterShape, target: &ClusterShape) -> Vec<ConfigChange> {
-    let [old, new] = [base, target].map(|shape| {
-        let keys = shape.run_settings().keys().into_iter();
-        keys.map(|(key, value)| (key, Value::Literal(value))).collect::<BTreeMap<_, _>>()
-    });
+    let [old, new] = [base, target].map(|shape| shown_settings(shape.run_settings()));
     let keys: BTreeSet<&String> = old.keys().chain(new.keys()).collect();
     let changed =
         keys.into_iter().filter(|key| base.groups().len() > 0 && old.get(*key) != new.get(*key));
     changed
         .map(|key| ConfigChange::new(None, key, format_pair(old.get(key), new.get(key)), false))
         .collect()
+}
+
+/// The settings as a plan shows them. The hashed form of two durations is hard to read.
+fn shown_settings(settings: &RunSettings) -> BTreeMap<String, Value> {
+    let keys = settings.keys().into_iter().map(|(key, value)| (key, Value::Literal(value)));
+    let replace_after = settings.replace_after.iter();
+    let replace_after = replace_after
+        .map(|(name, after)| (format!("provider.{name}.replace_after"), duration(*after)));
+    let destroy_after = settings
+        .destroy_orphans_after
+        .map(|after| ("orphans.destroy_after".to_owned(), duration(after)));
+    keys.chain(replace_after).chain(destroy_after).collect()
 }
 
 /// Guardrails have no name, so an edited one is listed as removed and added.
@@ -116,7 +125,10 @@ fn guardrail(rail: &Guardrail) -> Value {
 
 #[cfg(test)]
 mod tests {
-    use reconciler_core::desired::{BootSpec, DesiredNodeShape, JoinMode, NodeSpec};
+    use reconciler_core::{
+        desired::{BootSpec, DesiredNodeShape, JoinMode, NodeSpec},
+        time::Millis,
+    };
 
     use super::*;
 
@@ -124,6 +136,17 @@ mod tests {
         let (role, provider) = ("web".to_owned(), "box".parse().unwrap());
         let (boot, join) = (BootSpec::default(), JoinMode::None);
         Keys::of_spec(&NodeSpec { role, provider, shape, boot, join })
+    }
+
+    #[test]
+    fn durations_are_shown_in_their_largest_units() {
+        let mut settings = RunSettings::default();
+        settings.destroy_orphans_after = Some(Millis::new(1_800_000));
+        settings.replace_after.insert("box".parse().unwrap(), Millis::new(7_200_000));
+        let shown = shown_settings(&settings);
+        let value = |key: &str| format_pair(None, shown.get(key))[1].clone();
+        assert_eq!(value("orphans.destroy_after"), r#""30m""#);
+        assert_eq!(value("provider.box.replace_after"), r#""2h""#);
     }
 
     #[test]

@@ -55,6 +55,11 @@ impl Keys {
             let value = if is_secret { Value::Reference(value.to_owned()) } else { text(value) };
             keys.set(&format!("{table}.{key}"), value);
         }
+        // These are stored in milliseconds.
+        let health = spec.container().healthcheck.unwrap_or_default();
+        keys.set("boot.healthcheck.interval", health.interval.map(duration));
+        keys.set("boot.healthcheck.timeout", health.timeout.map(duration));
+        keys.set("boot.healthcheck.start_period", health.start_period.map(duration));
         let settings = spec.settings();
         keys.set("boot.stop_signal", settings.stop_signal.map(|signal| text(&signal.to_string())));
         keys.set("boot.stop_target", settings.stop_target.map(|target| text(target.as_str())));
@@ -265,7 +270,7 @@ fn number(number: u32) -> Value {
     Value::Literal(number.to_string())
 }
 
-fn duration(length: Millis) -> Value {
+pub(super) fn duration(length: Millis) -> Value {
     text(&quantity::show(length))
 }
 

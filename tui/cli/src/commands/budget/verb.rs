@@ -1,7 +1,7 @@
 //! The subcommands of `levelhead budget`.
 
 use clap::Subcommand;
-use driver_protocol::{Edit, FleetEdit};
+use driver_protocol::Edit;
 use reconciler_core::id::GroupId;
 use tui_session::{
     args::flags::{ChangeFlags, FileFlag},
@@ -10,7 +10,7 @@ use tui_session::{
 };
 
 use super::status;
-use crate::change::{entry, request::ChangeRequest};
+use crate::change::entry;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum BudgetVerb {
@@ -37,9 +37,7 @@ impl BudgetVerb {
         let Self::Clear { groups, reset, change } = self else { return status::run(context).await };
         let names = groups.iter().map(GroupId::as_str).chain(reset.then_some("--reset"));
         let words = ["budget", "clear"].into_iter().chain(names).collect::<Vec<_>>().join(" ");
-        let fleet = FleetEdit::ClearExpiry { groups, reset };
-        let request =
-            ChangeRequest { fleet: Some(&fleet), ..ChangeRequest::new(context, &change.flags) };
-        Box::pin(entry::run_request(request, Edit::None, &words, &change.how)).await
+        let edit = Edit::ClearExpiry { groups, reset };
+        Box::pin(entry::run(context, edit, &words, &change.how, &change.flags)).await
     }
 }

@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use driver_protocol::{PlanView, VIEW_SCHEMA};
+use driver_protocol::{Plan, VIEW_SCHEMA};
 use tui_session::{
     args::{
         flags::{ApplyFlags, ConfirmFlags},
@@ -61,7 +61,7 @@ fn invalid_saved_plan(message: String) -> Failure {
 }
 
 /// Reads a saved plan and checks it against its hash.
-fn read_saved(path: &Path) -> Result<PlanView, Failure> {
+fn read_saved(path: &Path) -> Result<Plan, Failure> {
     let shown = path.display();
     let mut text = String::new();
     let read =
@@ -70,7 +70,7 @@ fn read_saved(path: &Path) -> Result<PlanView, Failure> {
         let failure = Failure::new(Exit::Invalid, format!("cannot read {shown}: {error}"));
         return Err(failure.hint("save the output of `levelhead plan --json` to a file"));
     }
-    let plan: PlanView = serde_json::from_str(&text).map_err(|error| {
+    let plan: Plan = serde_json::from_str(&text).map_err(|error| {
         invalid_saved_plan(format!("{shown} is not a plan that this version can read: {error}"))
     })?;
     if plan.schema != VIEW_SCHEMA {

@@ -1,7 +1,7 @@
 //! `levelhead migrate`: moves a group to another provider.
 
 use clap::Args;
-use driver_protocol::{Edit, FleetEdit};
+use driver_protocol::Edit;
 use reconciler_core::{
     desired::ClusterShape,
     id::{GroupId, ProviderName},
@@ -12,7 +12,7 @@ use tui_session::{
     output::exit::{Exit, Failure, Outcome},
 };
 
-use crate::change::{entry, request::ChangeRequest};
+use crate::change::entry;
 
 #[derive(Debug, Args)]
 pub(crate) struct Migrate {
@@ -38,8 +38,6 @@ pub(crate) async fn run(context: &Context, Migrate { group, to, change }: Migrat
         return Err(Failure::new(Exit::Invalid, text).hint(context.command("up")));
     }
     let words = format!("migrate {group} --to {to}");
-    let fleet = FleetEdit::Migrate { group, to };
-    let request =
-        ChangeRequest { fleet: Some(&fleet), ..ChangeRequest::new(context, &change.flags) };
-    entry::run_request(request, Edit::None, &words, &change.how).await
+    let edit = Edit::Migrate { group, to };
+    entry::run(context, edit, &words, &change.how, &change.flags).await
 }

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use checkpoint::{read_journal, store::OpenError};
 use driver_controller::StartMode;
-use driver_protocol::{Change, Edit, PlanView, Refusal, RefusalKind};
+use driver_protocol::{Change, Edit, Plan, Refusal};
 use driver_runtime::Offline;
 use reconciler_core::id::PlanHash;
 use serde::Serialize;
@@ -21,13 +21,13 @@ use tui_session::{
 pub(crate) async fn run(context: &Context, offline: bool, detailed: bool) -> Outcome {
     let edit = context.file_edit()?;
     let plan = if offline {
-        plan_offline(context, &edit)?
+        plan_offline(context, &edit.into())?
     } else {
         dry_run(context, &edit.into()).await?
     };
     let next = if offline {
         context.command("plan")
-    } else if plan.outside_window().is_some() {
+    } else if plan.outside_window.is_some() {
         context.command("maintenance status")
     } else {
         context.command(&format!("apply {}", plan_text::confirmation(&plan)))
@@ -36,28 +36,28 @@ pub(crate) async fn run(context: &Context, offline: bool, detailed: bool) -> Out
     Ok(if detailed && !plan.empty { Exit::Changes } else { Exit::Done })
 }
 
-/// Plans `edit` from the journal alone.
-fn plan_offline(context: &Context, edit: &Edit) -> Result<PlanView, Failure> {
+/// Plans `change` from the journal alone.
+fn plan_offline(context: &Context, change: &Change) -> Result<Plan, Failure> {
     let options = context.options(StartMode::Waiting, std::time::Duration::ZERO);
-    let plan = Offline::open(&context.paths)?.plan_from_journal(&options, edit)?;
-    Ok(context.hints.plan(plan))
+    let plan = Offline::open(&context.paths)?.propose_from_journal(&options, change)?;
+    Ok(context.hints.proposed(plan))
 }
 
 /// Plans `change` without changing anything: through the running driver, or else by inspecting the
 /// providers directly.
-pub(crate) async fn dry_run(context: &Context, change: &Change) -> Result<PlanView, Failure> {
+pub(crate) async fn dry_run(context: &Context, change: &Change) -> Result<Plan, Failure> {
     // Without a driver, the plan below makes this check.
     if context.is_driven()? {
         crate::commands::repair::provider::check(context).await?;
     }
     if let Some(answer) =
-        context.query_driver(async |link| link.plan_change(change.clone()).await).await?
+        context.query_driver(async |link| link.propose(change.clone()).await).await?
     {
-        return Ok(context.hints.plan(answer?));
+        return Ok(context.hints.proposed(answer?));
     }
     let options = context.options(StartMode::Waiting, std::time::Duration::ZERO);
     let offline = Offline::open(&context.paths)?;
-    Ok(context.hints.plan(Box::pin(offline.plan_change(&options, change)).await?))
+    Ok(context.hints.proposed(Box::pin(offline.propose(&options, change.clone())).await?))
 }
 
 /// True if the plan `hash` has succeeded and `change` has nothing left to do, which makes repeating a
@@ -94,17 +94,13 @@ pub(crate) async fn check_current(
     context: &Context,
     change: &Change,
     hash: PlanHash,
-) -> Result<PlanView, Failure> {
+) -> Result<Plan, Failure> {
     let present = dry_run(context, change).await?;
     if present.hash == hash {
         return Ok(present);
     }
     let used = Offline::was_used(&context.paths, hash)?;
-    let message = if used {
-        "this plan was confirmed before; a plan can be applied only once"
-    } else {
-        "the hash does not match the current plan"
-    };
+
     let mut moved = vec![
         format!("the live generation is {}", present.base),
         format!("plans confirmed so far: {}", present.serial),
@@ -116,13 +112,9 @@ pub(crate) async fn check_current(
         moved.extend(file_age(context, &change.edit));
         moved.extend(Offline::open(&context.paths)?.recent_events());
     }
-    Err(Refusal {
-        kind: RefusalKind::Stale,
-        message: message.to_owned(),
-        moved,
-        hint: Some("plan again, review the result and confirm the new hash".to_owned()),
-    }
-    .into())
+    let refusal =
+        if used { Refusal { moved, ..Refusal::plan_used() } } else { Refusal::plan_stale(moved) };
+    Err(refusal.into())
 }
 
 /// Says when the file was last modified, if the plan is made from it.
@@ -160,13 +152,13 @@ pub(crate) fn path_note(context: &Context, path: &str) -> String {
 #[derive(Serialize)]
 struct PlanJson<'a> {
     #[serde(flatten)]
-    plan: &'a PlanView,
+    plan: &'a Plan,
     #[serde(skip_serializing_if = "Option::is_none")]
     last_applied_from: Option<String>,
 }
 
 /// Prints a plan on stdout, with the command that applies it.
-pub(crate) fn show(context: &Context, plan: &PlanView, next: &str) -> Result<(), Failure> {
+pub(crate) fn show(context: &Context, plan: &Plan, next: &str) -> Result<(), Failure> {
     let applied_from = applied_elsewhere(context);
     if context.global.json {
         return print::json(&PlanJson { plan, last_applied_from: applied_from });

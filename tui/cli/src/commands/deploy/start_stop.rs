@@ -85,10 +85,12 @@ pub(crate) async fn run(context: &Context, action: Action, change: &ChangeFlags)
         Action::Restart(RestartArgs { subjects, rolling }) => {
             // Restarting a job runs it again, which should never happen in passing.
             let serves = |group: &GroupView| group.completed.is_none() && group.off < group.want;
-            let names = subjects.resolve(context, "restart", serves).await?;
-            let flag = rolling.then(|| Edit::ROLLING.to_owned());
-            let subjects: Vec<String> = flag.into_iter().chain(names).collect();
-            (words("restart", &subjects), Edit::Restart { subjects })
+            let subjects = subjects.resolve(context, "restart", serves).await?;
+            if rolling {
+                (words("restart --rolling", &subjects), Edit::RollingRestart { subjects })
+            } else {
+                (words("restart", &subjects), Edit::Restart { subjects })
+            }
         }
         Action::Run(groups) => (words("run", &groups), Edit::Run { groups }),
         Action::Remove(groups, data) => {

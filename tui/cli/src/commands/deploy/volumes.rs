@@ -6,7 +6,7 @@
 
 use std::{collections::BTreeSet, fs, io};
 
-use driver_protocol::{Edit, PlanView};
+use driver_protocol::{Edit, Plan};
 use executor_plugin::{DataStore, ProviderEnv, ProviderOptions, SlotData, secret::Secrets};
 use reconciler_core::id::{GroupId, LogicalNodeId, PlanHash, ProviderName};
 use serde_json::{Value, json};
@@ -57,7 +57,7 @@ impl Deletion {
     }
 
     /// `plan` as it is shown and confirmed: its hash also covers the data.
-    pub(crate) fn bind(&self, mut plan: PlanView) -> PlanView {
+    pub(crate) fn bind(&self, mut plan: Plan) -> Plan {
         if self.0.is_some() {
             let ids: Vec<_> = self.data().map(|data| &data.id).collect();
             plan.hash = PlanHash::of(json!([plan.hash, "volumes", ids]).to_string().as_bytes());
@@ -67,18 +67,14 @@ impl Deletion {
     }
 
     /// The lines of a plan that was bound, with the data before the summary.
-    pub(crate) fn lines(&self, plan: &PlanView) -> Vec<String> {
-        let mut lines = plan_text::lines(plan);
+    pub(crate) fn lines(&self, plan: &Plan) -> Vec<String> {
         let deletes =
             self.locations().into_iter().map(|(slot, at)| format!("delete data of {slot}: {at}"));
-        let summary = lines.iter().position(|line| line.starts_with("Plan:"));
-        let summary = summary.unwrap_or(lines.len());
-        lines.splice(summary..summary, deletes);
-        lines
+        plan_text::lines_with(plan, deletes.collect())
     }
 
     /// Prints a plan that was bound, with the command that applies it.
-    pub(crate) fn show(&self, context: &Context, plan: &PlanView, next: &str) -> Outcome {
+    pub(crate) fn show(&self, context: &Context, plan: &Plan, next: &str) -> Outcome {
         if context.global.json {
             let env = |(slot, location)| json!({ "slot": slot, "location": location });
             let mut document = json!(plan);
@@ -163,7 +159,13 @@ fn removes(edit: &Edit, slot: &LogicalNodeId) -> bool {
         | Edit::Stop { .. }
         | Edit::Start { .. }
         | Edit::Restart { .. }
-        | Edit::Run { .. } => false,
+        | Edit::RollingRestart { .. }
+        | Edit::Run { .. }
+        | Edit::ClearExpiry { .. }
+        | Edit::CancelDeferred
+        | Edit::Hosts { .. }
+        | Edit::Orphans { .. }
+        | Edit::Migrate { .. } => false,
     }
 }
 
@@ -173,8 +175,13 @@ async fn report_kept(context: &Context, edit: &Edit) {
         removes(edit, slot)
             || matches!(edit, Edit::File { shape, .. } if shape.wanted(slot).is_none())
     };
-    let updates = matches!(edit, Edit::File { .. } | Edit::Resume { .. } | Edit::Rollback { .. })
-        || edit.rolling_subjects().is_some();
+    let updates = matches!(
+        edit,
+        Edit::File { .. }
+            | Edit::Resume { .. }
+            | Edit::Rollback { .. }
+            | Edit::RollingRestart { .. }
+    );
     if !updates && !matches!(edit, Edit::Down | Edit::Remove { .. } | Edit::Counts { .. }) {
         return;
     }

@@ -1,7 +1,7 @@
 //! The subcommands of `levelhead host`. Doc comments here are help text.
 
 use clap::{Args, Subcommand};
-use driver_protocol::{Edit, FleetEdit, HostAction};
+use driver_protocol::{Edit, HostAction};
 use tui_session::{
     args::flags::{ChangeFlags, FileFlag},
     context::Context,
@@ -10,7 +10,7 @@ use tui_session::{
 use tui_text::command_hint::quoted;
 
 use super::list;
-use crate::change::{entry, request::ChangeRequest};
+use crate::change::entry;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum HostVerb {
@@ -61,9 +61,7 @@ impl HostVerb {
         let words: Vec<_> = names.iter().map(|name| quoted(name.as_ref())).collect();
         let flag = if abandon_data { " --abandon-data" } else { "" };
         let words = format!("host {verb} {}{flag}", words.join(" "));
-        let fleet = FleetEdit::Hosts { action, hosts: names, abandon_data };
-        let request =
-            ChangeRequest { fleet: Some(&fleet), ..ChangeRequest::new(context, &change.flags) };
-        entry::run_request(request, Edit::None, &words, &change.how).await
+        let edit = Edit::Hosts { action, hosts: names, abandon_data };
+        entry::run(context, edit, &words, &change.how, &change.flags).await
     }
 }

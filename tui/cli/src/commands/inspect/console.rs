@@ -8,16 +8,16 @@ use std::{
     sync::Arc,
 };
 
-use driver_api::{CallError, StopReason};
+use driver_api::{RequestError, StopReason};
 use driver_protocol::{
-    Change, Consent, Edit, ExplainView, Frontend, Refusal, RefusalKind, Requester,
+    Change, Consent, Edit, ExplainView, Frontend, Refusal, RefusalKind, Requester, refusal::refuse,
 };
 use driver_runtime::{Driver, DriverClient};
-use reconciler_core::id::{Generation, LogicalNodeId, PlanHash};
+use reconciler_core::id::{Generation, LogicalNodeId};
 use rustix::process::Signal;
 use tokio::sync::{Notify, mpsc, watch};
 use tui_console::{
-    ConsoleError,
+    Confirmed, ConsoleError,
     keymap::Keymap,
     model::external::Finished,
     options::{Color, Options, ascii_from_locale},
@@ -222,12 +222,18 @@ async fn shown(
     let mut feed =
         tokio::spawn(feed::feed(link.clone(), shown, shown_resources, Arc::clone(&reconnect_now)));
     let usage = UsageFeed::new(Some(Arc::new(link.clone())));
-    let (tools, ToolServer { request, delivery, launches, messages }) = Tools::new();
+    let (tools, ToolServer { request, delivery, launches, messages, confirmed }) = Tools::new();
     let mut logs = tokio::spawn(log_feed::feed(link.clone(), request, delivery));
     let mut features = tokio::spawn(reports::feed(link.clone(), messages.clone()));
     let local = LocalAccess::of(context);
-    let mut serve =
-        tokio::spawn(serve(link.clone(), local, source, requests_rx, answers, messages));
+    let mut serve = tokio::spawn(serve(
+        link.clone(),
+        local,
+        source,
+        Inbox { confirmed, requests: requests_rx },
+        answers,
+        messages,
+    ));
     let console_link = ConsoleLink { snapshots, requests, replies, again: reconnect_now };
     let console =
         tui_console::run_with_resources(console_link, resources, tools, usage, options, record);
@@ -259,38 +265,57 @@ fn ended(ended: Result<(), ConsoleError>) -> Outcome {
     }
 }
 
-/// Serves the console's requests in order.
+/// The channels on which the console asks for something.
+struct Inbox {
+    confirmed: mpsc::UnboundedReceiver<Confirmed>,
+    requests: mpsc::UnboundedReceiver<Request>,
+}
+
+/// Serves the console's requests in order. A confirmation goes first, so that no later plan
+/// overtakes it.
 async fn serve(
     link: DriverClient,
     local: LocalAccess,
     source: Requester,
-    mut requests_rx: mpsc::UnboundedReceiver<Request>,
+    mut inbox: Inbox,
     answers: mpsc::UnboundedSender<Reply>,
     messages: mpsc::UnboundedSender<Finished>,
 ) {
-    while let Some(Request { id, ask }) = requests_rx.recv().await {
-        let reply = match ask {
-            Ask::Plan(edit) => {
-                Reply::Plan(id, link.plan(edit).await.map(Box::new).map_err(refusal))
+    loop {
+        let reply = tokio::select! {
+            biased;
+            Some(confirmed) = inbox.confirmed.recv() => {
+                let id = confirmed.id();
+                let applied = apply(&link, &local, confirmed, &source, &messages).await;
+                Reply::Applied(id, applied.map_err(Into::into))
             }
-            Ask::Apply { edit, hash, typed } => {
-                let mut change = Change::from(edit);
-                let (typed, reason) = Ask::split_typed(typed);
-                change.override_maintenance = reason;
-                let source = Requester { typed, ..source.clone() };
-                Reply::Applied(id, apply(&link, &local, (change, hash, source), &messages).await)
-            }
-            Ask::Release { subject, confirm } => {
-                let released = link.release(subject, confirm).await;
-                Reply::Release(id, released.map(Box::new).map_err(refusal))
-            }
-            Ask::Operations => Reply::Operations(id, local.operations()),
-            Ask::Explain(slot) => Reply::Explained(id, explain(&link, &slot).await),
-            Ask::WriteBack(counts) => Reply::Written(id, local.write_back(&counts)),
+            Some(request) = inbox.requests.recv() => answer(&link, &local, request).await,
+            else => return,
         };
         if answers.send(reply).is_err() {
             return;
         }
+    }
+}
+
+async fn answer(link: &DriverClient, local: &LocalAccess, Request { id, ask }: Request) -> Reply {
+    match ask {
+        Ask::Plan(edit) => {
+            let plan = link.propose(Edit::from(edit).into()).await.map_err(refusal);
+            Reply::Plan(id, plan.map(|plan| Box::new(plan.into())).map_err(Into::into))
+        }
+        // A console with tools sends its confirmations through those.
+        Ask::Apply { .. } => Reply::Applied(
+            id,
+            Err(refuse(RefusalKind::Invalid, "the plan was not confirmed").into()),
+        ),
+        Ask::Release { subject, confirm } => {
+            let released = link.release(subject, confirm).await.map_err(refusal);
+            Reply::Release(id, released.map(Box::new).map_err(Into::into))
+        }
+        Ask::Operations => Reply::Operations(id, local.operations().map_err(Into::into)),
+        Ask::Explain(slot) => Reply::Explained(id, explain(link, &slot).await.map_err(Into::into)),
+        Ask::WriteBack(counts) => Reply::Written(id, local.write_back(&counts).map_err(Into::into)),
     }
 }
 
@@ -299,21 +324,22 @@ async fn serve(
 async fn apply(
     link: &DriverClient,
     local: &LocalAccess,
-    (change, hash, source): (Change, PlanHash, Requester),
+    confirmed: Confirmed,
+    source: &Requester,
     messages: &mpsc::UnboundedSender<Finished>,
 ) -> Result<Generation, Refusal> {
+    let consent = Consent::to(confirmed.hash());
+    let (change, typed) = confirmed.into_change();
+    let source = Requester { typed, ..source.clone() };
     let accept = |change: Change| async move {
-        let accepted = link.accept_change(change, Consent::to(hash), source).await;
+        let accepted = link.confirm(change, consent, source).await;
         accepted.map(|accepted| accepted.generation).map_err(refusal)
     };
     let Edit::File { digest, .. } = &change.edit else { return accept(change).await };
     let copy = local.file_copy()?;
-    let text = copy.to_save(digest).map_err(|message| Refusal {
-        kind: RefusalKind::Invalid,
-        message,
-        moved: Vec::new(),
-        hint: Some(copy.kept()),
-    })?;
+    let text = copy
+        .to_save(digest)
+        .map_err(|message| refuse(RefusalKind::Invalid, message).with_hint(copy.kept()))?;
     let generation = accept(change).await?;
     if let Err(message) = copy.save(&text) {
         tracing::warn!("{message}");
@@ -324,27 +350,15 @@ async fn apply(
 
 async fn explain(link: &DriverClient, slot: &LogicalNodeId) -> Result<Box<ExplainView>, Refusal> {
     let views = link.explain(&slot.to_string()).await.map_err(refusal)?;
-    let missing = || Refusal {
-        kind: RefusalKind::Invalid,
-        message: format!("the driver has no information about {slot}"),
-        moved: Vec::new(),
-        hint: None,
-    };
+    let missing =
+        || refuse(RefusalKind::Invalid, format!("the driver has no information about {slot}"));
     views.into_iter().next().map(Box::new).ok_or_else(missing)
 }
 
-fn refusal(error: CallError) -> Refusal {
-    match error {
-        CallError::Refused(refusal) => refusal,
-        error @ (CallError::Socket { .. }
-        | CallError::Untrusted { .. }
-        | CallError::Broken(_)
-        | CallError::Answer(_)
-        | CallError::Call(_)) => Refusal {
-            kind: RefusalKind::Unavailable,
-            message: chain(&error),
-            moved: Vec::new(),
-            hint: Some("check the status before you retry".to_owned()),
-        },
+fn refusal(error: impl Into<RequestError>) -> Refusal {
+    match error.into() {
+        RequestError::Refused(refusal) => refusal,
+        RequestError::Failed(error) => refuse(RefusalKind::Unavailable, chain(&error))
+            .with_hint("check the status before you retry"),
     }
 }

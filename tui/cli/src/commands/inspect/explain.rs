@@ -4,7 +4,7 @@
 
 use driver_api::CallError;
 use driver_controller::{StartMode, system_clock};
-use driver_protocol::{BundleView, ExplainView, Refusal};
+use driver_protocol::{BundleView, ExplainView, released::Refusal};
 use driver_runtime::Offline;
 use reconciler_core::id::ResourceId;
 use tui_session::{

@@ -1,7 +1,7 @@
 //! `levelhead explain --at`: shows the state of a node at an earlier pass or time.
 
 use driver_api::CallError;
-use driver_protocol::{EventView, Moment, PastView, Refusal, RefusalKind};
+use driver_protocol::{EventView, Moment, PastView, RefusalKind, released::Refusal};
 use jiff::ZonedDateTime;
 use reconciler_core::{
     id::{PassNumber, ResourceId},

@@ -5,7 +5,7 @@ use std::io;
 use clap::Args;
 use driver_api::CallError;
 use driver_controller::system_clock;
-use driver_protocol::{Refusal, RefusalKind, TraceView};
+use driver_protocol::{RefusalKind, TraceView, released::Refusal};
 use tui_session::{
     args::{flags::FileFlag, global::OutputFile},
     context::Context,

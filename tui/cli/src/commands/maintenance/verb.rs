@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use clap::Subcommand;
-use driver_protocol::{Edit, FleetEdit};
+use driver_protocol::Edit;
 use tui_session::{
     args::flags::{ApplyFlags, FileFlag},
     context::Context,
@@ -49,13 +49,9 @@ async fn cancel(context: &Context) -> Outcome {
     let deferred = status::read(context).await?.and_then(|view| view.deferred);
     let waits = deferred.is_some_and(|deferred| !deferred.cancelled);
     if waits {
-        let (flags, edit) = (ApplyFlags::unasked(TIMEOUT), FleetEdit::CancelDeferred);
-        let request = ChangeRequest {
-            fleet: Some(&edit),
-            is_step: true,
-            ..ChangeRequest::new(context, &flags)
-        };
-        apply::change(request, Edit::None, "maintenance cancel", None).await?;
+        let flags = ApplyFlags::unasked(TIMEOUT);
+        let request = ChangeRequest { is_step: true, ..ChangeRequest::new(context, &flags) };
+        apply::change(request, Edit::CancelDeferred, "maintenance cancel", None).await?;
     }
     if context.global.json {
         print::json(&serde_json::json!({ "cancelled": waits }))?;

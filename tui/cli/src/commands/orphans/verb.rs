@@ -1,7 +1,7 @@
 //! The subcommands of `levelhead orphans`. Doc comments here are help text.
 
 use clap::{Args, Subcommand};
-use driver_protocol::{Edit, FleetEdit};
+use driver_protocol::Edit;
 use reconciler_core::orphan::OrphanAction;
 use tui_session::{
     args::flags::{ChangeFlags, FileFlag},
@@ -11,7 +11,7 @@ use tui_session::{
 use tui_text::command_hint::quoted;
 
 use super::list;
-use crate::change::{entry, request::ChangeRequest};
+use crate::change::entry;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum OrphansVerb {
@@ -49,9 +49,7 @@ impl OrphansVerb {
         let words: Vec<_> = names.iter().map(|name| quoted(name.as_ref())).collect();
         let words = if all { "--all".to_owned() } else { words.join(" ") };
         let words = format!("orphans {verb} {words}");
-        let fleet = FleetEdit::Orphans { action, orphans: names };
-        let request =
-            ChangeRequest { fleet: Some(&fleet), ..ChangeRequest::new(context, &change.flags) };
-        entry::run_request(request, Edit::None, &words, &change.how).await
+        let edit = Edit::Orphans { action, orphans: names };
+        entry::run(context, edit, &words, &change.how, &change.flags).await
     }
 }

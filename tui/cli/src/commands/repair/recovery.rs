@@ -1,8 +1,8 @@
 //! `levelhead recovery`: lists unfinished operations, and resumes, rolls back or closes one.
 
 use driver_protocol::{
-    CheckpointView, Edit, RecoveryOperationView, RecoveryStepView, RecoveryVerb, RecoveryView,
-    ShownOperationView, UnreadOperationView,
+    CheckpointView, Edit, OperationHold, RecoveryOperationView, RecoveryStepView, RecoveryVerb,
+    RecoveryView, ShownOperationView, UnreadOperationView,
 };
 use driver_runtime::Offline;
 use reconciler_core::id::OperationId;
@@ -46,11 +46,15 @@ async fn change(
 }
 
 fn list(context: &Context) -> Outcome {
-    let view = Offline::open(&context.paths)?.recovery(context.is_supervised()?);
+    let offline = Offline::open(&context.paths)?;
+    let view = offline.recovery(context.is_supervised()?);
     if context.global.json {
         let mut json = json!(view);
-        json["operations"] =
-            view.operations.iter().map(|one| operation_json(context, one)).collect();
+        json["operations"] = view
+            .operations
+            .iter()
+            .map(|one| operation_json(context, one, &offline.operation_holds(one.id)))
+            .collect();
         print::json(&json)?;
         return Ok(Exit::Done);
     }
@@ -66,15 +70,15 @@ fn list(context: &Context) -> Outcome {
 }
 
 /// An operation, with the parts of its holds and the commands that recover it.
-fn operation_json(context: &Context, one: &RecoveryOperationView) -> Value {
-    let hold = |line: &String| {
-        let mut parts = line.splitn(3, ": ");
-        json!({"subject": parts.next(), "code": parts.next(), "text": parts.next()})
-    };
+fn operation_json(
+    context: &Context,
+    one: &RecoveryOperationView,
+    holds: &[OperationHold],
+) -> Value {
     let command =
         |mode: &RecoveryVerb| context.command(&format!("recovery {} {}", mode.as_str(), one.id));
     let mut json = json!(one);
-    json["hold_details"] = one.holds.iter().map(hold).collect();
+    json["hold_details"] = json!(holds);
     json["commands"] = one.modes.iter().map(command).collect();
     json
 }
@@ -156,10 +160,10 @@ fn checkpoint(view: &CheckpointView) -> String {
 }
 
 fn show(context: &Context, id: OperationId) -> Outcome {
-    let view = Offline::operation(&context.paths, id)?;
+    let (view, holds) = Offline::operation_with_holds(&context.paths, id)?;
     if context.global.json {
         print::json(&match &view {
-            ShownOperationView::Read(one) => operation_json(context, one),
+            ShownOperationView::Read(one) => operation_json(context, one, &holds),
             ShownOperationView::Unread(one) => json!(one),
         })?;
         return Ok(Exit::Done);

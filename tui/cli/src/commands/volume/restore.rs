@@ -41,7 +41,7 @@ pub(super) async fn run(context: &Context, args: RestoreArgs) -> Outcome {
     let restored = target.run(context, |_| true, job).await?;
     // A driver inspects lost volumes before it plans, and so sees at once that this one is back.
     if let Ok(Some(driver)) = context.attached().await {
-        drop(driver.plan(Edit::None).await);
+        drop(driver.propose(Edit::None.into()).await);
     }
     if context.global.json {
         print::json(&restored)?;

@@ -1,6 +1,6 @@
 //! The plan popup: request a plan, confirm it, and show the result.
 
-use driver_protocol::{Edit, PlanView, Refusal, RefusalKind};
+use driver_protocol::{Edit, Plan, Refusal, RefusalKind};
 use reconciler_core::id::Generation;
 
 use super::guards::may_edit;
@@ -28,8 +28,9 @@ pub(crate) fn request(model: &mut Model) -> Vec<Cmd> {
 pub(crate) fn request_for(model: &mut Model, edit: Edit) -> Vec<Cmd> {
     let id = model.take_id();
     model.last_edit = Some(edit.clone());
-    show(model, PlanStage::Requested { id, edit: edit.clone(), since: model.now });
-    vec![Cmd::Plan { id, edit }]
+    let request = Cmd::Plan { id, edit: action::released(&edit) };
+    show(model, PlanStage::Requested { id, edit, since: model.now });
+    vec![request]
 }
 
 fn show(model: &mut Model, stage: PlanStage) {
@@ -37,7 +38,7 @@ fn show(model: &mut Model, stage: PlanStage) {
 }
 
 /// Handles the reply to a plan request. Replies to superseded requests are ignored.
-pub(crate) fn planned(model: &mut Model, id: u64, answer: Result<Box<PlanView>, Refusal>) {
+pub(crate) fn planned(model: &mut Model, id: u64, answer: Result<Box<Plan>, Refusal>) {
     let Some(PlanStage::Requested { id: requested, edit, .. }) = model.plan_stage() else { return };
     if *requested != id {
         return;
@@ -172,7 +173,7 @@ fn demand(model: &Model, confirmation: &Confirmation) -> String {
 }
 
 fn send(model: &mut Model, confirmed: Confirmed) -> Vec<Cmd> {
-    model.pending.push(Pending { id: confirmed.id(), edit: confirmed.edit().clone() });
+    model.pending.push(Pending { id: confirmed.id(), edit: confirmed.edit().clone().into() });
     show(model, PlanStage::Waiting { id: confirmed.id(), since: model.now });
     vec![Cmd::Apply(confirmed)]
 }

@@ -1,10 +1,10 @@
-//! Recognises the wording of plans that release 0.1 saved, so that they can still be applied.
+//! Recognises the wording of plans that earlier releases saved, so that they can still be applied.
 //!
 //! `apply --plan` refuses a plan whose descriptions were edited. The texts here must not change.
 
-use reconciler_core::{desired::UpdateMode, plan::Impact};
+use reconciler_core::{desired::UpdateMode, plan::Impact, time::Millis};
 
-use super::model::{ChangeKind, ChangeView, PlanGroupView};
+use crate::{ChangeKind, ChangeView, Plan, PlanGroupView, plan::config_change::ConfigChange};
 
 /// The reasons that release 0.1 gave for a change.
 const REASONS: [&str; 23] = [
@@ -33,9 +33,54 @@ const REASONS: [&str; 23] = [
     "it is not ready yet",
 ];
 
+/// Replaces the texts of `saved` that are in an earlier wording with those of `current`.
+pub(crate) fn update(saved: &mut Plan, current: &Plan) {
+    for (saved, current) in saved.groups.iter_mut().zip(&current.groups) {
+        saved.update_wording(current);
+    }
+    for (saved, current) in saved.config_changes.iter_mut().zip(&current.config_changes) {
+        update_durations(saved, current);
+    }
+    for (saved, current) in saved.resources.iter_mut().zip(&current.resources) {
+        for (saved, current) in saved.config_changes.iter_mut().zip(&current.config_changes) {
+            update_durations(saved, current);
+        }
+    }
+    // Plans that release 0.1 saved have none of the newer fields, and no resources.
+    let has_newer_fields = !saved.config_changes.is_empty()
+        || !saved.resources.is_empty()
+        || !saved.notes.is_empty()
+        || saved.cost.is_some()
+        || saved.outside_window.is_some()
+        || saved.deletes_history;
+    if !has_newer_fields && current.resources.is_empty() {
+        saved.config_changes.clone_from(&current.config_changes);
+        saved.notes.clone_from(&current.notes);
+        saved.outside_window.clone_from(&current.outside_window);
+        (saved.cost, saved.deletes_history) = (current.cost, current.deletes_history);
+    }
+}
+
+/// Release 0c5449bb wrote some durations in one unit, such as `"1800000ms"` for `"30m"`.
+fn update_durations(saved: &mut ConfigChange, current: &ConfigChange) {
+    let reworded = |value: &str| {
+        let number = value.strip_prefix('"')?.strip_suffix("s\"")?;
+        let millis = match number.strip_suffix('m') {
+            Some(millis) => millis.parse().ok()?,
+            None => number.parse::<u64>().ok()?.checked_mul(1_000)?,
+        };
+        Some(format!("\"{}\"", Millis::new(millis)))
+    };
+    for (saved, current) in [(&mut saved.old, &current.old), (&mut saved.new, &current.new)] {
+        if current.is_some() && saved.as_deref().and_then(reworded) == *current {
+            saved.clone_from(current);
+        }
+    }
+}
+
 impl PlanGroupView {
     /// Replaces texts in the wording of release 0.1 with those of `current`.
-    pub(super) fn update_wording(&mut self, current: &Self) {
+    fn update_wording(&mut self, current: &Self) {
         if let (Some(Ok(_)), Some(saved), Some(current)) =
             (self.stored_impact(), &mut self.impact, &current.impact)
         {
@@ -60,7 +105,7 @@ fn is_reason(change: &ChangeView) -> bool {
 }
 
 /// The summary that release 0.1 wrote for `impact`.
-pub(super) fn summary(impact: &Impact) -> String {
+pub(crate) fn summary(impact: &Impact) -> String {
     let Impact { replaced, minimum_available, desired, peak, .. } = impact;
     let how = match impact.mode {
         UpdateMode::Rolling | UpdateMode::Recreate if *replaced == 1 => "node",

@@ -1,0 +1,9 @@
+//! Parsers of Levelhead's own text, for data from before it had fields.
+//!
+//! Drivers of releases 7a3f68c and 0c5449bb send some facts only inside their messages, and their
+//! journal rows do the same. Each parser here knows the wording of those releases, which never
+//! changes, and is used only if the field is absent. Nothing else may match on our own messages.
+
+pub(crate) mod plan_header;
+pub(crate) mod plan_wording;
+pub(crate) mod refusal;
