@@ -110,19 +110,20 @@ pub mod output {
 ///
 /// 1. Implement [`ProviderPlugin`], which gets a machine, and [`ProvisionPlugin`], which runs the
 ///    workload on it.
-/// 2. Implement [`ProviderFactory`]. Its `build` joins the two in a [`CompositeProvider`].
-/// 3. Test the result with the conformance suite, `executor::conformance`.
+/// 2. Implement the traits of the optional [`Abilities`] that it has, such as [`Logs`].
+/// 3. Implement [`ProviderFactory`]. Its `build` joins the two in a [`CompositeProvider`].
+/// 4. Test the result with the conformance suite, `executor::conformance`.
 pub mod plugin {
     pub use executor_plugin::{
-        AccessError, Backend, BoxFuture, BuildError, Capabilities, ChunkStart, CompositeProvider,
-        DataStore, EffectContext, ExecCall, ExecInput, ExecIo, ExecOutput, Exit, FENCE_FILE,
-        FailedProbe, Fencing, ImageRequest, ImageResponse, ImageStore, ImageWant, Leased, LogChunk,
-        LogRequest, LogSender, NodeRef, OptionProblem, OutputRequest, OutputSink, Preflight,
-        ProbeCall, Provider, ProviderEnv, ProviderFactory, ProviderOptions, ProviderPlugin,
-        ProvisionPlugin, PullProgress, Rate, ResourceCall, ResourceDirectory, ResourceHandler,
-        SessionObservation, SessionSink, SiteDecl, Sites, SlotData, StartRequest, Stopped,
-        TerminalSize, Tunnels, UsageSample, Warning, WorkloadInspection, WorkloadQuery,
-        highest_fence,
+        Abilities, AccessError, Backend, BoxFuture, BuildError, Capabilities, ChunkStart,
+        CompositeProvider, DataStore, EffectContext, Exec, ExecCall, ExecInput, ExecIo, ExecOutput,
+        Exit, FENCE_FILE, FailedProbe, Fencing, ImageRequest, ImageResponse, ImageStore, ImageWant,
+        Images, Leased, LogChunk, LogRequest, LogSender, Logs, NodeRef, Offers, OptionProblem,
+        OutputRequest, OutputSink, Preflight, ProbeCall, Provider, ProviderEnv, ProviderFactory,
+        ProviderOptions, ProviderPlugin, ProvisionPlugin, PullProgress, Rate, ResourceCall,
+        ResourceDirectory, ResourceHandler, SessionObservation, SessionSink, SiteDecl, Sites,
+        SlotData, StartRequest, Stopped, TerminalSize, Tunnels, Usage, UsageSample, Warning,
+        Warnings, WorkloadInspection, WorkloadQuery, highest_fence,
     };
 
     #[doc(hidden)]

@@ -3,15 +3,15 @@
 use std::{collections::BTreeSet, net::IpAddr, sync::Arc, time::Duration};
 
 use executor_plugin::{
-    AccessError, BoxFuture, Capabilities, EffectContext, ExecCall, ExecIo, Exit, Fencing,
-    ImageRequest, ImageResponse, Leased, NodeRef, ProbeCall, ProviderPlugin, ProvisionPlugin,
-    PullProgress, ResourceDirectory, ResourceHandler, SessionSink, StartRequest, Stopped,
-    UsageSample, Warning,
+    Abilities, AccessError, BoxFuture, Capabilities, EffectContext, Exec, ExecCall, ExecIo, Exit,
+    Fencing, ImageRequest, ImageResponse, Images, Leased, LogRequest, LogSender, Logs, NodeRef,
+    ProbeCall, ProviderPlugin, ProvisionPlugin, PullProgress, ResourceDirectory, SessionSink,
+    StartRequest, Stopped, Usage, UsageSample, Warning, Warnings,
 };
 use reconciler_core::{
     desired::NodeSpec,
     effect::{EffectFailure, ExitStatus, HookRun, Inspection, Listing, NodeRequest},
-    id::{AttemptId, Fence, LogicalNodeId, ResourceKind, RevisionDigest, Uuid},
+    id::{AttemptId, Fence, LogicalNodeId, RevisionDigest, Uuid},
     observed::{Endpoint, LeaseFacts, ProbeAnswer, ProviderMetadata},
     redact::Redacted,
 };
@@ -74,6 +74,17 @@ impl DockerPlugin {
 }
 
 impl ProviderPlugin for DockerPlugin {
+    fn abilities(&self) -> Abilities<'_> {
+        Abilities {
+            warnings: Some(self),
+            images: Some(self),
+            image_store: Some(self.provider.as_ref()),
+            volumes: Some(&self.provider.volumes),
+            networks: Some(self.provider.as_ref()),
+            ..Abilities::default()
+        }
+    }
+
     fn is_cheap_to_inspect(&self) -> bool {
         true
     }
@@ -89,50 +100,9 @@ impl ProviderPlugin for DockerPlugin {
         Some(self.provider.as_ref())
     }
 
-    fn resource_handler(&self, kind: ResourceKind) -> Option<&dyn ResourceHandler> {
-        if kind == ResourceKind::Network {
-            return Some(self.provider.as_ref());
-        }
-        (kind == ResourceKind::Volume).then_some(&self.provider.volumes)
-    }
-
     fn set_resources(&self, resources: ResourceDirectory) {
         self.provider.volumes.set_records(&resources);
         self.provider.resources.get_or_init(|| resources);
-    }
-
-    fn image_store(&self) -> Option<&dyn executor_plugin::ImageStore> {
-        Some(self.provider.as_ref())
-    }
-
-    fn image_digests<'a>(
-        &'a self,
-        image: &'a str,
-        id: Option<&'a str>,
-    ) -> BoxFuture<'a, Result<Vec<String>, EffectFailure>> {
-        Box::pin(super::images::digests(&self.provider.engine, image, id))
-    }
-
-    fn image<'a>(&'a self, request: &'a ImageRequest) -> BoxFuture<'a, ImageResponse> {
-        let response = self.provider.images.handle(&self.provider.engine, request);
-        Box::pin(async move { response.await.map_err(|problem| problem.failure()) })
-    }
-
-    fn pulls(&self) -> Vec<PullProgress> {
-        self.provider.images.pulls()
-    }
-
-    fn retain_images(&self, run: Uuid, in_use: &BTreeSet<RevisionDigest>) {
-        self.provider.pins.want(run, in_use.clone());
-        self.update_pins();
-    }
-
-    fn warnings(&self, run: Uuid) -> BoxFuture<'_, Option<Vec<Warning>>> {
-        Box::pin(async move { warnings::collect(&self.provider, run).await.ok() })
-    }
-
-    fn warnings_stale(&self) -> Option<Arc<Notify>> {
-        Some(Arc::clone(&self.provider.warnings_stale))
     }
 
     fn create_lease<'a>(
@@ -221,6 +191,10 @@ impl ProviderPlugin for DockerPlugin {
 }
 
 impl ProvisionPlugin for DockerPlugin {
+    fn workload_abilities(&self) -> Abilities<'_> {
+        Abilities { logs: Some(self), exec: Some(self), usage: Some(self), ..Abilities::default() }
+    }
+
     fn start_workload<'a>(
         &'a self,
         ctx: &'a EffectContext,
@@ -255,35 +229,8 @@ impl ProvisionPlugin for DockerPlugin {
         })
     }
 
-    fn usage<'a>(
-        &'a self,
-        nodes: &'a [NodeRef],
-    ) -> BoxFuture<'a, Result<Vec<Option<UsageSample>>, AccessError>> {
-        Box::pin(super::usage::read(&self.provider, nodes))
-    }
-
-    fn exec<'a>(
-        &'a self,
-        call: &'a ExecCall,
-        io: ExecIo,
-    ) -> BoxFuture<'a, Result<ExitStatus, AccessError>> {
-        Box::pin(exec::run(&self.provider, call, io))
-    }
-
     fn probe<'a>(&'a self, request: &'a ProbeCall) -> BoxFuture<'a, ProbeAnswer> {
         Box::pin(probe::run(&self.provider, request))
-    }
-
-    fn logs<'a>(
-        &'a self,
-        request: &'a executor_plugin::LogRequest,
-        sink: executor_plugin::LogSender,
-    ) -> BoxFuture<'a, Result<(), executor_plugin::AccessError>> {
-        Box::pin(async move { logs::send(&self.provider, request, &sink).await })
-    }
-
-    fn log_tail<'a>(&'a self, lease: &'a LeaseFacts) -> BoxFuture<'a, Redacted> {
-        Box::pin(tail(&self.provider, lease.id.as_str()))
     }
 
     fn watch(
@@ -298,5 +245,72 @@ impl ProvisionPlugin for DockerPlugin {
 
     fn remove_logs(&self, slot: &LogicalNodeId, _fence: Fence) {
         logs::forget(&self.provider, slot);
+    }
+}
+
+impl Logs for DockerPlugin {
+    fn stream<'a>(
+        &'a self,
+        request: &'a LogRequest,
+        sink: LogSender,
+    ) -> BoxFuture<'a, Result<(), AccessError>> {
+        Box::pin(async move { logs::send(&self.provider, request, &sink).await })
+    }
+
+    fn tail<'a>(&'a self, lease: &'a LeaseFacts) -> BoxFuture<'a, Redacted> {
+        Box::pin(tail(&self.provider, lease.id.as_str()))
+    }
+}
+
+impl Exec for DockerPlugin {
+    fn run<'a>(
+        &'a self,
+        call: &'a ExecCall,
+        io: ExecIo,
+    ) -> BoxFuture<'a, Result<ExitStatus, AccessError>> {
+        Box::pin(exec::run(&self.provider, call, io))
+    }
+}
+
+impl Usage for DockerPlugin {
+    fn sample<'a>(
+        &'a self,
+        nodes: &'a [NodeRef],
+    ) -> BoxFuture<'a, Result<Vec<Option<UsageSample>>, AccessError>> {
+        Box::pin(super::usage::read(&self.provider, nodes))
+    }
+}
+
+impl Images for DockerPlugin {
+    fn resolve<'a>(&'a self, request: &'a ImageRequest) -> BoxFuture<'a, ImageResponse> {
+        let response = self.provider.images.handle(&self.provider.engine, request);
+        Box::pin(async move { response.await.map_err(|problem| problem.failure()) })
+    }
+
+    fn digests<'a>(
+        &'a self,
+        image: &'a str,
+        id: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<Vec<String>, EffectFailure>> {
+        Box::pin(super::images::digests(&self.provider.engine, image, id))
+    }
+
+    fn retain(&self, run: Uuid, in_use: &BTreeSet<RevisionDigest>) {
+        self.provider.pins.want(run, in_use.clone());
+        self.update_pins();
+    }
+
+    fn progress(&self) -> Vec<PullProgress> {
+        self.provider.images.pulls()
+    }
+}
+
+impl Warnings for DockerPlugin {
+    fn current(&self, run: Uuid) -> BoxFuture<'_, Option<Vec<Warning>>> {
+        Box::pin(async move { warnings::collect(&self.provider, run).await.ok() })
+    }
+
+    fn stale(&self) -> Option<Arc<Notify>> {
+        Some(Arc::clone(&self.provider.warnings_stale))
     }
 }

@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use executor_kit::template::{TemplateError, Values};
 use executor_plugin::{
-    AccessError, Backend, BoxFuture, Capabilities, EffectContext, Leased, LogRequest, LogSender,
-    ProviderPlugin, ProvisionPlugin, SessionObservation, SessionSink, StartRequest, Stopped,
+    Abilities, AccessError, Backend, BoxFuture, Capabilities, EffectContext, Leased, LogRequest,
+    LogSender, Logs, ProviderPlugin, ProvisionPlugin, SessionObservation, SessionSink,
+    StartRequest, Stopped,
 };
 use reconciler_core::{
     desired::JoinMode,
@@ -174,12 +175,8 @@ impl ProviderPlugin for ExecPlugin {
 }
 
 impl ProvisionPlugin for ExecPlugin {
-    fn logs<'a>(
-        &'a self,
-        request: &'a LogRequest,
-        sink: LogSender,
-    ) -> BoxFuture<'a, Result<(), AccessError>> {
-        Box::pin(async move { self.send_logs(request, &sink).await })
+    fn workload_abilities(&self) -> Abilities<'_> {
+        Abilities { logs: self.log_calls.is_some().then_some(self), ..Abilities::default() }
     }
 
     fn start_workload<'a>(
@@ -329,5 +326,15 @@ fn absent_is_done<T>(result: Result<T, EffectFailure>, done: T) -> Result<T, Eff
             ..
         }) => Ok(done),
         other => other,
+    }
+}
+
+impl Logs for ExecPlugin {
+    fn stream<'a>(
+        &'a self,
+        request: &'a LogRequest,
+        sink: LogSender,
+    ) -> BoxFuture<'a, Result<(), AccessError>> {
+        Box::pin(async move { self.send_logs(request, &sink).await })
     }
 }

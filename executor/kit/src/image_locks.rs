@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use crate::registry::client::digest;
 use crate::registry::reference::Reference;
 use crate::{fence_file::write_atomically, options::OptionReader};
-use executor_plugin::{ImageRequest, ImageResponse, ImageWant, mutex::locked};
+use executor_plugin::{BoxFuture, ImageRequest, ImageResponse, ImageWant, Images, mutex::locked};
 
 /// The provider option that turns locks off.
 pub const OPTION: &str = "lock_images";
@@ -54,6 +54,12 @@ pub struct Locks {
     resolving: tokio::sync::Mutex<()>,
 }
 
+impl Images for Locks {
+    fn resolve<'a>(&'a self, request: &'a ImageRequest) -> BoxFuture<'a, ImageResponse> {
+        Box::pin(self.handle(request))
+    }
+}
+
 impl Locks {
     pub fn new(dir: &Path, is_on: bool) -> Self {
         let (writing, resolving) = Default::default();
@@ -61,7 +67,7 @@ impl Locks {
     }
 
     /// Handles an image request of a plan.
-    pub async fn handle(&self, request: &ImageRequest) -> ImageResponse {
+    async fn handle(&self, request: &ImageRequest) -> ImageResponse {
         // The digest of an index covers all platforms.
         let image = request.image.split(' ').next().unwrap_or_default();
         if !self.applies_to(image) {

@@ -4,15 +4,15 @@ use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use executor_kit::volumes::Volumes;
 use executor_plugin::{
-    AccessError, Backend, BoxFuture, Capabilities, EffectContext, ExecCall, ExecIo, Exit,
-    ImageRequest, ImageResponse, Leased, LogRequest, LogSender, NodeRef, ProbeCall, ProviderPlugin,
-    ProvisionPlugin, ResourceDirectory, ResourceHandler, SessionSink, StartRequest, Stopped,
-    UsageSample, Warning, output::Archive,
+    Abilities, AccessError, Backend, BoxFuture, Capabilities, EffectContext, Exec, ExecCall,
+    ExecIo, Exit, Leased, LogRequest, LogSender, Logs, NodeRef, ProbeCall, ProviderPlugin,
+    ProvisionPlugin, ResourceDirectory, SessionSink, StartRequest, Stopped, Usage, UsageSample,
+    Warning, Warnings, output::Archive,
 };
 use reconciler_core::{
     desired::NodeSpec,
     effect::{EffectFailure, ExitStatus, HookRun, Inspection, Listing, NodeRequest},
-    id::{AttemptId, Fence, LogicalNodeId, ResourceKind, Uuid},
+    id::{AttemptId, Fence, LogicalNodeId, Uuid},
     observed::{Endpoint, LeaseFacts, ProbeAnswer, ProviderMetadata},
     redact::Redacted,
 };
@@ -69,6 +69,17 @@ impl KubernetesPlugin {
 }
 
 impl ProviderPlugin for KubernetesPlugin {
+    fn abilities(&self) -> Abilities<'_> {
+        Abilities {
+            warnings: Some(self),
+            images: Some(&self.cluster.images),
+            volumes: Some(&self.volumes),
+            networks: Some(&self.networks),
+            services: Some(&self.services),
+            ..Abilities::default()
+        }
+    }
+
     fn capabilities(&self) -> Capabilities {
         capabilities(&self.cluster.options)
     }
@@ -132,19 +143,6 @@ impl ProviderPlugin for KubernetesPlugin {
         Box::pin(lifecycle::destroy(&self.cluster, ctx, lease))
     }
 
-    fn image<'a>(&'a self, request: &'a ImageRequest) -> BoxFuture<'a, ImageResponse> {
-        Box::pin(self.cluster.images.handle(request))
-    }
-
-    fn warnings(&self, run: Uuid) -> BoxFuture<'_, Option<Vec<Warning>>> {
-        let warnings = inspect::warnings(&self.cluster, run);
-        Box::pin(async move { tokio::time::timeout(Duration::from_secs(5), warnings).await.ok()? })
-    }
-
-    fn warnings_stale(&self) -> Option<Arc<Notify>> {
-        Some(self.cluster.cache.troubles_changed())
-    }
-
     fn proxy_close_delay(&self) -> Option<Duration> {
         self.cluster.forwards_ports().then_some(forward::CLOSE_DELAY)
     }
@@ -163,15 +161,6 @@ impl ProviderPlugin for KubernetesPlugin {
         Box::pin(std::future::ready(self.cluster.options.driver_address.ok_or_else(unset)))
     }
 
-    fn resource_handler(&self, kind: ResourceKind) -> Option<&dyn ResourceHandler> {
-        let all: [(_, &dyn ResourceHandler); 3] = [
-            (ResourceKind::Volume, &self.volumes),
-            (ResourceKind::Network, &self.networks),
-            (ResourceKind::Service, &self.services),
-        ];
-        all.into_iter().find_map(|(known, handler)| (known == kind).then_some(handler))
-    }
-
     fn set_resources(&self, resources: ResourceDirectory) {
         self.volumes.set_records(&resources);
         self.cluster.resources.get_or_init(|| resources);
@@ -179,6 +168,10 @@ impl ProviderPlugin for KubernetesPlugin {
 }
 
 impl ProvisionPlugin for KubernetesPlugin {
+    fn workload_abilities(&self) -> Abilities<'_> {
+        Abilities { logs: Some(self), exec: Some(self), usage: Some(self), ..Abilities::default() }
+    }
+
     fn start_workload<'a>(
         &'a self,
         ctx: &'a EffectContext,
@@ -221,11 +214,16 @@ impl ProvisionPlugin for KubernetesPlugin {
         Some(Box::pin(watch::exit(Arc::clone(&self.cluster), run, pod)))
     }
 
-    fn log_tail<'a>(&'a self, lease: &'a LeaseFacts) -> BoxFuture<'a, Redacted> {
-        Box::pin(logs::tail(&self.cluster, lease.id.as_str(), names::NODE))
+    fn remove_logs(&self, slot: &LogicalNodeId, _fence: Fence) {
+        self.cluster.cache.forget(&names::label(&slot.to_string()));
+        if let Err(error) = Archive::new(&self.cluster.env.state_dir, slot).remove() {
+            tracing::warn!(%error, %slot, "cannot remove the output of previous attempts");
+        }
     }
+}
 
-    fn logs<'a>(
+impl Logs for KubernetesPlugin {
+    fn stream<'a>(
         &'a self,
         request: &'a LogRequest,
         sink: LogSender,
@@ -233,7 +231,13 @@ impl ProvisionPlugin for KubernetesPlugin {
         Box::pin(async move { logs::send(&self.cluster, request, &sink).await })
     }
 
-    fn exec<'a>(
+    fn tail<'a>(&'a self, lease: &'a LeaseFacts) -> BoxFuture<'a, Redacted> {
+        Box::pin(logs::tail(&self.cluster, lease.id.as_str(), names::NODE))
+    }
+}
+
+impl Exec for KubernetesPlugin {
+    fn run<'a>(
         &'a self,
         call: &'a ExecCall,
         io: ExecIo,
@@ -244,18 +248,24 @@ impl ProvisionPlugin for KubernetesPlugin {
             exec::run(&self.cluster, &command, io).await.map_err(AccessError::failed)
         })
     }
+}
 
-    fn usage<'a>(
+impl Usage for KubernetesPlugin {
+    fn sample<'a>(
         &'a self,
         nodes: &'a [NodeRef],
     ) -> BoxFuture<'a, Result<Vec<Option<UsageSample>>, AccessError>> {
         Box::pin(usage::read(&self.cluster, nodes))
     }
+}
 
-    fn remove_logs(&self, slot: &LogicalNodeId, _fence: Fence) {
-        self.cluster.cache.forget(&names::label(&slot.to_string()));
-        if let Err(error) = Archive::new(&self.cluster.env.state_dir, slot).remove() {
-            tracing::warn!(%error, %slot, "cannot remove the output of previous attempts");
-        }
+impl Warnings for KubernetesPlugin {
+    fn current(&self, run: Uuid) -> BoxFuture<'_, Option<Vec<Warning>>> {
+        let warnings = inspect::warnings(&self.cluster, run);
+        Box::pin(async move { tokio::time::timeout(Duration::from_secs(5), warnings).await.ok()? })
+    }
+
+    fn stale(&self) -> Option<Arc<Notify>> {
+        Some(self.cluster.cache.troubles_changed())
     }
 }

@@ -7,13 +7,13 @@ use std::{sync::Arc, time::Duration};
 
 use executor_os::identity::Process;
 use executor_plugin::{
-    AccessError, BoxFuture, Capabilities, EffectContext, ExecCall, ExecIo, Exit, Fencing, Leased,
-    NodeRef, ProbeCall, ProviderEnv, ProviderPlugin, ProvisionPlugin, ResourceDirectory,
-    ResourceHandler, SessionSink, StartRequest, Stopped, UsageSample,
+    Abilities, AccessError, BoxFuture, Capabilities, EffectContext, Exec, ExecCall, ExecIo, Exit,
+    Fencing, Leased, LogRequest, LogSender, Logs, NodeRef, ProbeCall, ProviderEnv, ProviderPlugin,
+    ProvisionPlugin, ResourceDirectory, SessionSink, StartRequest, Stopped, Usage, UsageSample,
 };
 use reconciler_core::{
     effect::{EffectFailure, ExitStatus, HookRun, Inspection, Listing, NodeRequest},
-    id::{AttemptId, Fence, LogicalNodeId, ResourceKind, Uuid},
+    id::{AttemptId, Fence, LogicalNodeId, Uuid},
     observed::{Endpoint, LeaseFacts, ProbeAnswer, ProviderMetadata},
     redact::Redacted,
 };
@@ -100,16 +100,16 @@ fn on_blocking_thread<T: Send + 'static>(
 }
 
 impl ProviderPlugin for ProcessPlugin {
+    fn abilities(&self) -> Abilities<'_> {
+        Abilities { volumes: Some(&self.provider.volumes), ..Abilities::default() }
+    }
+
     fn is_cheap_to_inspect(&self) -> bool {
         true
     }
 
     fn capabilities(&self) -> Capabilities {
         capabilities()
-    }
-
-    fn resource_handler(&self, kind: ResourceKind) -> Option<&dyn ResourceHandler> {
-        (kind == ResourceKind::Volume).then_some(&self.provider.volumes)
     }
 
     fn set_resources(&self, resources: ResourceDirectory) {
@@ -193,6 +193,10 @@ impl ProviderPlugin for ProcessPlugin {
 }
 
 impl ProvisionPlugin for ProcessPlugin {
+    fn workload_abilities(&self) -> Abilities<'_> {
+        Abilities { logs: Some(self), exec: Some(self), usage: Some(self), ..Abilities::default() }
+    }
+
     fn start_workload<'a>(
         &'a self,
         ctx: &'a EffectContext,
@@ -235,27 +239,6 @@ impl ProvisionPlugin for ProcessPlugin {
         self.effect(move |provider| hook::run(provider, &ctx, &run))
     }
 
-    fn usage<'a>(
-        &'a self,
-        nodes: &'a [NodeRef],
-    ) -> BoxFuture<'a, Result<Vec<Option<UsageSample>>, AccessError>> {
-        let nodes = nodes.to_vec();
-        let result = on_blocking_thread(&self.provider, move |provider| {
-            super::tree::usage(provider, &nodes).map_err(|problem| problem.message())
-        });
-        Box::pin(async move {
-            result.await.unwrap_or_else(|_| Err(crashed())).map_err(AccessError::Failed)
-        })
-    }
-
-    fn exec<'a>(
-        &'a self,
-        call: &'a ExecCall,
-        io: ExecIo,
-    ) -> BoxFuture<'a, Result<ExitStatus, AccessError>> {
-        Box::pin(exec::run(&self.provider, call, io))
-    }
-
     fn probe<'a>(&'a self, call: &'a ProbeCall) -> BoxFuture<'a, ProbeAnswer> {
         let call = call.clone();
         let result =
@@ -270,27 +253,6 @@ impl ProvisionPlugin for ProcessPlugin {
         }
     }
 
-    fn logs<'a>(
-        &'a self,
-        request: &'a executor_plugin::LogRequest,
-        sink: executor_plugin::LogSender,
-    ) -> BoxFuture<'a, Result<(), executor_plugin::AccessError>> {
-        let state_dir = &self.provider.env.state_dir;
-        let list = || files::log_paths(state_dir, &request.slot);
-        Box::pin(
-            async move { executor_plugin::logs::send_files(state_dir, list, request, &sink).await },
-        )
-    }
-
-    fn log_tail<'a>(&'a self, lease: &'a LeaseFacts) -> BoxFuture<'a, Redacted> {
-        let lease = lease.id.clone();
-        let result = on_blocking_thread(&self.provider, move |provider| {
-            let dir = provider.leased(lease.as_str());
-            dir.map(|dir| files::tail(&dir, &provider.env.secrets)).unwrap_or_default()
-        });
-        Box::pin(async move { result.await.unwrap_or_default() })
-    }
-
     fn watch(
         &self,
         lease: &LeaseFacts,
@@ -303,4 +265,52 @@ impl ProvisionPlugin for ProcessPlugin {
 
 fn crashed() -> Redacted {
     Problem::Crashed.message()
+}
+
+impl Logs for ProcessPlugin {
+    fn stream<'a>(
+        &'a self,
+        request: &'a LogRequest,
+        sink: LogSender,
+    ) -> BoxFuture<'a, Result<(), AccessError>> {
+        let state_dir = &self.provider.env.state_dir;
+        let list = || files::log_paths(state_dir, &request.slot);
+        Box::pin(
+            async move { executor_plugin::logs::send_files(state_dir, list, request, &sink).await },
+        )
+    }
+
+    fn tail<'a>(&'a self, lease: &'a LeaseFacts) -> BoxFuture<'a, Redacted> {
+        let lease = lease.id.clone();
+        let result = on_blocking_thread(&self.provider, move |provider| {
+            let dir = provider.leased(lease.as_str());
+            dir.map(|dir| files::tail(&dir, &provider.env.secrets)).unwrap_or_default()
+        });
+        Box::pin(async move { result.await.unwrap_or_default() })
+    }
+}
+
+impl Exec for ProcessPlugin {
+    fn run<'a>(
+        &'a self,
+        call: &'a ExecCall,
+        io: ExecIo,
+    ) -> BoxFuture<'a, Result<ExitStatus, AccessError>> {
+        Box::pin(exec::run(&self.provider, call, io))
+    }
+}
+
+impl Usage for ProcessPlugin {
+    fn sample<'a>(
+        &'a self,
+        nodes: &'a [NodeRef],
+    ) -> BoxFuture<'a, Result<Vec<Option<UsageSample>>, AccessError>> {
+        let nodes = nodes.to_vec();
+        let result = on_blocking_thread(&self.provider, move |provider| {
+            super::tree::usage(provider, &nodes).map_err(|problem| problem.message())
+        });
+        Box::pin(async move {
+            result.await.unwrap_or_else(|_| Err(crashed())).map_err(AccessError::Failed)
+        })
+    }
 }

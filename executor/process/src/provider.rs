@@ -1,7 +1,6 @@
 //! The public type of the process provider.
 
 use std::{
-    collections::BTreeSet,
     net::IpAddr,
     path::{Path, PathBuf},
     sync::Arc,
@@ -9,19 +8,16 @@ use std::{
 };
 
 use executor_plugin::{
-    AccessError, Backend, BoxFuture, Capabilities, CompositeProvider, EffectContext, ExecCall,
-    ExecIo, Exit, ImageRequest, ImageResponse, Leased, LogRequest, LogSender, NodeRef, ProbeCall,
-    Provider, ProviderEnv, ResourceDirectory, ResourceHandler, SessionSink, StartRequest, Stopped,
-    UsageSample, Warning,
+    Abilities, Backend, BoxFuture, Capabilities, CompositeProvider, EffectContext, Exit, Leased,
+    ProbeCall, Provider, ProviderEnv, ResourceDirectory, SessionSink, StartRequest, Stopped,
 };
 use reconciler_core::{
     desired::NodeSpec,
-    effect::{EffectFailure, ExitStatus, HookRun, Inspection, Listing, NodeRequest},
-    id::{AttemptId, Fence, LogicalNodeId, ResourceKind, RevisionDigest, Uuid},
+    effect::{EffectFailure, HookRun, Inspection, Listing, NodeRequest},
+    id::{AttemptId, Fence, LogicalNodeId, Uuid},
     observed::{Endpoint, LeaseFacts, ProbeAnswer, ProviderMetadata},
     redact::Redacted,
 };
-use tokio::sync::Notify;
 
 use super::{logs::files, plugin::ProcessPlugin};
 
@@ -54,23 +50,13 @@ macro_rules! delegate {
     )*};
 }
 
-#[deny(clippy::missing_trait_methods, reason = "a default would bypass the plugins")]
 impl Provider for ProcessProvider {
     delegate! {
         fn capabilities(&self) -> &Capabilities;
+        fn abilities(&self) -> Abilities<'_>;
         fn is_cheap_to_inspect(&self) -> bool;
         fn backend(&self) -> Option<&dyn Backend>;
         fn recognizes(&self, lease: &LeaseFacts) -> bool;
-        fn image<'a>(&'a self, request: &'a ImageRequest) -> BoxFuture<'a, ImageResponse>;
-        fn image_store(&self) -> Option<&dyn executor_plugin::ImageStore>;
-        fn image_digests<'a>(
-            &'a self, image: &'a str, id: Option<&'a str>
-        ) -> BoxFuture<'a, Result<Vec<String>, EffectFailure>>;
-        fn confirm_sites(&self, force: bool) -> std::io::Result<Vec<String>>;
-        fn pulls(&self) -> Vec<executor_plugin::PullProgress>;
-        fn retain_images(&self, run: Uuid, in_use: &BTreeSet<RevisionDigest>);
-        fn warnings(&self, run: Uuid) -> BoxFuture<'_, Option<Vec<Warning>>>;
-        fn warnings_stale(&self) -> Option<Arc<Notify>>;
         fn create_lease<'a>(
             &'a self, ctx: &'a EffectContext, request: &'a NodeRequest
         ) -> BoxFuture<'a, Result<Leased, EffectFailure>>;
@@ -119,24 +105,11 @@ impl Provider for ProcessProvider {
         fn port_address<'a>(
             &'a self, lease: &'a LeaseFacts, endpoint: &'a Endpoint, port: u16
         ) -> BoxFuture<'a, Result<(String, u16), Redacted>>;
-        fn last_lines<'a>(&'a self, lease: &'a LeaseFacts) -> BoxFuture<'a, Redacted>;
         fn watch(
             &self, lease: &LeaseFacts, workload: &ProviderMetadata
         ) -> Option<BoxFuture<'static, Exit>>;
-        fn logs<'a>(
-            &'a self, request: &'a LogRequest, sink: LogSender
-        ) -> BoxFuture<'a, Result<(), AccessError>>;
-        fn exec<'a>(
-            &'a self, call: &'a ExecCall, io: ExecIo
-        ) -> BoxFuture<'a, Result<ExitStatus, AccessError>>;
-        fn usage<'a>(
-            &'a self, nodes: &'a [NodeRef]
-        ) -> BoxFuture<'a, Result<Vec<Option<UsageSample>>, AccessError>>;
-        fn sites(&self) -> Option<&dyn executor_plugin::Sites>;
-        fn tunnels(&self) -> Option<&dyn executor_plugin::Tunnels>;
         fn forget(&self, slot: &LogicalNodeId, fence: Fence);
         fn serves(&self, slot: &LogicalNodeId, attempt: AttemptId);
-        fn resource_handler(&self, kind: ResourceKind) -> Option<&dyn ResourceHandler>;
         fn set_resources(&self, resources: ResourceDirectory);
         fn close(&self) -> BoxFuture<'_, ()>;
     }

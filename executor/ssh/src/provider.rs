@@ -14,10 +14,10 @@ use executor_kit::{
     image_locks::Locks,
 };
 use executor_plugin::{
-    AccessError, BoxFuture, Capabilities, EffectContext, ExecCall, ExecIo, Exit, ImageRequest,
-    ImageResponse, ImageStore, Leased, LogRequest, LogSender, NodeRef, ProbeCall, Provider,
-    ProviderEnv, ResourceDirectory, ResourceHandler, SessionSink, Sites, StartRequest, Stopped,
-    UsageSample, Warning, volume::create_private_dir,
+    Abilities, AccessError, BoxFuture, Capabilities, EffectContext, Exec, ExecCall, ExecIo, Exit,
+    ImageStore, Leased, LogRequest, LogSender, Logs, NodeRef, ProbeCall, Provider, ProviderEnv,
+    ResourceDirectory, SessionSink, Sites, StartRequest, Stopped, Usage, UsageSample, Warning,
+    Warnings, volume::create_private_dir,
 };
 use executor_remote::host_of;
 use reconciler_core::{
@@ -26,7 +26,7 @@ use reconciler_core::{
         Certainty, EffectFailure, ExitStatus, FailureClass, HookRun, Inspection, Listing,
         NodeRequest,
     },
-    id::{AttemptId, Fence, LogicalNodeId, ResourceKind, Uuid},
+    id::{AttemptId, Fence, LogicalNodeId, Uuid},
     image::StoredImage,
     observed::{Endpoint, LeaseFacts, ProbeAnswer, ProviderMetadata},
     redact::Redacted,
@@ -119,6 +119,12 @@ impl Sites for SshProvider {
     fn locate(&self, attempt: AttemptId, site: &str) {
         self.hosts.locate(attempt.uuid, Some(site));
     }
+
+    fn confirm_replaced(&self, force: bool) -> io::Result<Vec<String>> {
+        let changed: Vec<_> = self.hosts.iter().filter(|host| host.remote.has_changed()).collect();
+        self.hosts.iter().filter(|_| force).try_for_each(|host| host.remote.confirm())?;
+        Ok(changed.iter().map(|host| host.name.to_string()).collect())
+    }
 }
 
 impl ImageStore for SshProvider {
@@ -136,34 +142,27 @@ impl ImageStore for SshProvider {
 }
 
 impl Provider for SshProvider {
+    fn abilities(&self) -> Abilities<'_> {
+        Abilities {
+            logs: Some(self),
+            exec: Some(self),
+            usage: Some(self),
+            warnings: Some(self),
+            images: Some(&self.images),
+            image_store: Some(self),
+            volumes: Some(&self.storage),
+            hosts: Some(self),
+            tunnels: Some(&self.hosts),
+            ..Abilities::default()
+        }
+    }
+
     fn capabilities(&self) -> &Capabilities {
         &self.capabilities
     }
 
-    fn sites(&self) -> Option<&dyn Sites> {
-        Some(self)
-    }
-
     fn recognizes(&self, lease: &LeaseFacts) -> bool {
         host_of(lease).is_some()
-    }
-
-    fn confirm_sites(&self, force: bool) -> io::Result<Vec<String>> {
-        let changed: Vec<_> = self.hosts.iter().filter(|it| it.remote.has_changed()).collect();
-        self.hosts.iter().filter(|_| force).try_for_each(|host| host.remote.confirm())?;
-        Ok(changed.iter().map(|host| host.name.to_string()).collect())
-    }
-
-    fn warnings(&self, run: Uuid) -> BoxFuture<'_, Option<Vec<Warning>>> {
-        Box::pin(async move {
-            let ask = |host: Host| async move { host.provider.warnings(run).await };
-            let found = self.hosts.each(ask).await.into_iter();
-            Some(found.filter_map(|(_, warnings)| warnings.flatten()).flatten().collect())
-        })
-    }
-
-    fn warnings_stale(&self) -> Option<Arc<Notify>> {
-        Some(Arc::clone(&self.listed))
     }
 
     fn create_lease<'a>(
@@ -278,23 +277,11 @@ impl Provider for SshProvider {
         })
     }
 
-    fn image<'a>(&'a self, request: &'a ImageRequest) -> BoxFuture<'a, ImageResponse> {
-        Box::pin(self.images.handle(request))
-    }
-
-    fn image_store(&self) -> Option<&dyn ImageStore> {
-        Some(self)
-    }
-
     fn probe<'a>(&'a self, call: &'a ProbeCall) -> BoxFuture<'a, ProbeAnswer> {
         match self.provider_of(&call.lease) {
             Ok(host) => host.probe(call),
             Err(why) => Box::pin(std::future::ready(ProbeAnswer::Unknown(why))),
         }
-    }
-
-    fn tunnels(&self) -> Option<&dyn executor_plugin::Tunnels> {
-        Some(&self.hosts)
     }
 
     fn relay(&self) -> Option<Duration> {
@@ -320,44 +307,12 @@ impl Provider for SshProvider {
         })
     }
 
-    fn last_lines<'a>(&'a self, lease: &'a LeaseFacts) -> BoxFuture<'a, Redacted> {
-        match self.provider_of(lease) {
-            Ok(host) => host.last_lines(lease),
-            Err(_) => Box::pin(std::future::ready(Redacted::default())),
-        }
-    }
-
     fn watch(
         &self,
         lease: &LeaseFacts,
         workload: &ProviderMetadata,
     ) -> Option<BoxFuture<'static, Exit>> {
         self.provider_of(lease).ok()?.watch(lease, workload)
-    }
-
-    fn logs<'a>(
-        &'a self,
-        request: &'a LogRequest,
-        sink: LogSender,
-    ) -> BoxFuture<'a, Result<(), AccessError>> {
-        Box::pin(gather::logs(&self.hosts, request, sink, self.arrivals.subscribe()))
-    }
-
-    fn exec<'a>(
-        &'a self,
-        call: &'a ExecCall,
-        io: ExecIo,
-    ) -> BoxFuture<'a, Result<ExitStatus, AccessError>> {
-        Box::pin(async move {
-            self.provider_of(&call.node.lease).map_err(AccessError::Failed)?.exec(call, io).await
-        })
-    }
-
-    fn usage<'a>(
-        &'a self,
-        nodes: &'a [NodeRef],
-    ) -> BoxFuture<'a, Result<Vec<Option<UsageSample>>, AccessError>> {
-        Box::pin(async move { Ok(gather::usage(&self.hosts, nodes).await) })
     }
 
     fn forget(&self, slot: &LogicalNodeId, fence: Fence) {
@@ -368,10 +323,6 @@ impl Provider for SshProvider {
         self.hosts.iter().for_each(|host| host.provider.serves(slot, attempt));
     }
 
-    fn resource_handler(&self, kind: ResourceKind) -> Option<&dyn ResourceHandler> {
-        (kind == ResourceKind::Volume).then_some(&self.storage)
-    }
-
     fn set_resources(&self, resources: ResourceDirectory) {
         self.hosts.iter().for_each(|host| host.provider.set_resources(resources.clone()));
     }
@@ -380,5 +331,57 @@ impl Provider for SshProvider {
         Box::pin(async move {
             self.hosts.each(|host| async move { host.provider.close().await }).await;
         })
+    }
+}
+
+impl Logs for SshProvider {
+    fn stream<'a>(
+        &'a self,
+        request: &'a LogRequest,
+        sink: LogSender,
+    ) -> BoxFuture<'a, Result<(), AccessError>> {
+        Box::pin(gather::logs(&self.hosts, request, sink, self.arrivals.subscribe()))
+    }
+
+    fn tail<'a>(&'a self, lease: &'a LeaseFacts) -> BoxFuture<'a, Redacted> {
+        match self.provider_of(lease) {
+            Ok(host) => host.last_lines(lease),
+            Err(_) => Box::pin(std::future::ready(Redacted::default())),
+        }
+    }
+}
+
+impl Exec for SshProvider {
+    fn run<'a>(
+        &'a self,
+        call: &'a ExecCall,
+        io: ExecIo,
+    ) -> BoxFuture<'a, Result<ExitStatus, AccessError>> {
+        Box::pin(async move {
+            self.provider_of(&call.node.lease).map_err(AccessError::Failed)?.exec(call, io).await
+        })
+    }
+}
+
+impl Usage for SshProvider {
+    fn sample<'a>(
+        &'a self,
+        nodes: &'a [NodeRef],
+    ) -> BoxFuture<'a, Result<Vec<Option<UsageSample>>, AccessError>> {
+        Box::pin(async move { Ok(gather::usage(&self.hosts, nodes).await) })
+    }
+}
+
+impl Warnings for SshProvider {
+    fn current(&self, run: Uuid) -> BoxFuture<'_, Option<Vec<Warning>>> {
+        Box::pin(async move {
+            let ask = |host: Host| async move { host.provider.warnings(run).await };
+            let found = self.hosts.each(ask).await.into_iter();
+            Some(found.filter_map(|(_, warnings)| warnings.flatten()).flatten().collect())
+        })
+    }
+
+    fn stale(&self) -> Option<Arc<Notify>> {
+        Some(Arc::clone(&self.listed))
     }
 }

@@ -4,21 +4,18 @@ use std::{sync::Arc, time::Duration};
 
 use executor_kit::options::reject_invalid;
 use executor_plugin::{
-    BoxFuture, BuildError, Capabilities, OptionProblem, Provider, ProviderEnv, ProviderFactory,
-    ProviderOptions, offer::Offer,
+    BuildError, Capabilities, OptionProblem, Provider, ProviderEnv, ProviderFactory,
+    ProviderOptions,
 };
 use executor_remote::rented;
 use reconciler_core::{
     cost::Money,
     desired::{NodeSpec, RunNodeGroupSpec},
-    redact::Redacted,
 };
 
 use super::{
     api::Api,
-    avoided::Avoided,
     machines::Machines,
-    market,
     options::{DURATIONS, Options},
     wanted::{Wanted, problem},
 };
@@ -61,23 +58,6 @@ impl ProviderFactory for VastFactory {
 
     fn max_price(&self, _options: &ProviderOptions, spec: &NodeSpec) -> Option<Money> {
         Wanted::read(spec).ok().map(|wanted| wanted.max_price)
-    }
-
-    fn offers<'a>(
-        &'a self,
-        options: &'a ProviderOptions,
-        env: &'a ProviderEnv,
-        spec: &'a NodeSpec,
-    ) -> Option<BoxFuture<'a, Result<Vec<Offer>, Redacted>>> {
-        Some(Box::pin(async move {
-            let api = api(&Options::read(options).0, env).map_err(|it| it.to_string())?;
-            let found = market::search(&api, &Wanted::of(spec).map_err(|it| it.message)?).await;
-            let avoided = Avoided::new(&env.state_dir).read();
-            let offers = found.map_err(|error| error.message)?.into_iter();
-            Ok(offers
-                .map(|it| Offer { avoided: avoided.get(&it.machine).cloned(), ..it.offer })
-                .collect())
-        }))
     }
 
     fn boot_time(&self, options: &ProviderOptions) -> Option<Duration> {

@@ -3,10 +3,11 @@
 use std::time::{Duration, Instant};
 
 use executor_plugin::{
-    Backend, BoxFuture, Capabilities, EffectContext, ImageRequest, ImageResponse, Leased,
-    ProviderPlugin,
+    Abilities, Backend, BoxFuture, Capabilities, EffectContext, Leased, Offers, ProviderPlugin,
+    offer::Offer,
 };
 use reconciler_core::{
+    desired::NodeSpec,
     effect::{
         EffectFailure, ExitStatus, HookSight, Inspection, Listing, NodeRequest, OwnedLease, Site,
         WorkloadState,
@@ -20,6 +21,7 @@ use super::{
     api::{ApiError, Kind},
     instance::{self, Instance, MACHINE},
     machines::Machines,
+    market,
     wanted::Wanted,
 };
 
@@ -59,6 +61,10 @@ impl Machines {
 }
 
 impl ProviderPlugin for Machines {
+    fn abilities(&self) -> Abilities<'_> {
+        Abilities { images: Some(&self.images), offers: Some(self), ..Abilities::default() }
+    }
+
     fn capabilities(&self) -> Capabilities {
         self.options.capabilities()
     }
@@ -85,10 +91,6 @@ impl ProviderPlugin for Machines {
                 self.images.name(request.revision, &Wanted::of(&request.spec)?.image).await?;
             Ok(Leased { lease: self.rent(ctx, request, image).await?.lease(None), endpoint: None })
         })
-    }
-
-    fn image<'a>(&'a self, request: &'a ImageRequest) -> BoxFuture<'a, ImageResponse> {
-        Box::pin(self.images.handle(request))
     }
 
     fn lookup_endpoint<'a>(
@@ -159,6 +161,21 @@ impl ProviderPlugin for Machines {
         Box::pin(async move {
             let Some(id) = id_of(lease) else { return Ok(()) };
             Ok(self.destroy(ctx, id).await?)
+        })
+    }
+}
+
+impl Offers for Machines {
+    fn search<'a>(&'a self, spec: &'a NodeSpec) -> BoxFuture<'a, Result<Vec<Offer>, Redacted>> {
+        Box::pin(async move {
+            let wanted = Wanted::of(spec).map_err(|error| error.message)?;
+            let found = market::search(&self.api, &wanted).await.map_err(|error| error.message)?;
+            let avoided = self.avoided.read();
+            let offer = |candidate: market::Candidate| Offer {
+                avoided: avoided.get(&candidate.machine).cloned(),
+                ..candidate.offer
+            };
+            Ok(found.into_iter().map(offer).collect())
         })
     }
 }

@@ -11,9 +11,10 @@ use std::{
 };
 
 use executor_plugin::{
-    AccessError, Backend, BoxFuture, Capabilities, EffectContext, ExecCall, ExecIo, Exit,
-    ImageRequest, ImageResponse, Leased, LogRequest, LogSender, NodeRef, ProbeCall, Provider,
-    ResourceDirectory, ResourceHandler, SessionSink, StartRequest, Stopped, UsageSample, Warning,
+    Abilities, AccessError, Backend, BoxFuture, Capabilities, EffectContext, Exec, ExecCall,
+    ExecIo, Exit, ImageRequest, ImageResponse, Leased, LogRequest, LogSender, Logs, NodeRef,
+    ProbeCall, Provider, ResourceDirectory, ResourceHandler, SessionSink, StartRequest, Stopped,
+    Usage, UsageSample, Warning,
 };
 use reconciler_core::{
     desired::NodeSpec,
@@ -33,9 +34,25 @@ fn unstamp(node: &mut NodeRef) {
     node.lease = unstamped(&node.lease);
 }
 
-// A default method would hide the provider's own implementation.
-#[deny(clippy::missing_trait_methods)]
 impl Provider for Guarded {
+    /// An ability that is not named here is passed on unchecked. One that takes a lease, or changes
+    /// anything at the backend, has to be wrapped.
+    fn abilities(&self) -> Abilities<'_> {
+        let (provider, is_here) = (&self.0.provider, self.0.check_machine().is_ok());
+        Abilities {
+            logs: Some(self),
+            exec: Some(self),
+            usage: Some(self),
+            image_store: provider.image_store().map(|store| if is_here { store } else { self }),
+            volumes: self.resource_handler(ResourceKind::Volume),
+            networks: self.resource_handler(ResourceKind::Network),
+            services: self.resource_handler(ResourceKind::Service),
+            hosts: provider.sites(),
+            tunnels: if is_here { provider.tunnels() } else { Some(self) },
+            ..provider.abilities()
+        }
+    }
+
     fn capabilities(&self) -> &Capabilities {
         self.0.provider.capabilities()
     }
@@ -48,49 +65,8 @@ impl Provider for Guarded {
         self.0.provider.backend()
     }
 
-    fn sites(&self) -> Option<&dyn executor_plugin::Sites> {
-        self.0.provider.sites()
-    }
-
     fn recognizes(&self, lease: &LeaseFacts) -> bool {
         self.0.provider.recognizes(lease)
-    }
-
-    fn image_store(&self) -> Option<&dyn executor_plugin::ImageStore> {
-        let store = self.0.provider.image_store()?;
-        Some(if self.0.check_machine().is_ok() { store } else { self })
-    }
-
-    fn image_digests<'a>(
-        &'a self,
-        image: &'a str,
-        id: Option<&'a str>,
-    ) -> BoxFuture<'a, Result<Vec<String>, EffectFailure>> {
-        self.0.provider.image_digests(image, id)
-    }
-
-    fn image<'a>(&'a self, request: &'a ImageRequest) -> BoxFuture<'a, ImageResponse> {
-        self.0.provider.image(request)
-    }
-
-    fn confirm_sites(&self, force: bool) -> std::io::Result<Vec<String>> {
-        self.0.provider.confirm_sites(force)
-    }
-
-    fn pulls(&self) -> Vec<executor_plugin::PullProgress> {
-        self.0.provider.pulls()
-    }
-
-    fn retain_images(&self, run: Uuid, in_use: &BTreeSet<RevisionDigest>) {
-        self.0.provider.retain_images(run, in_use);
-    }
-
-    fn warnings(&self, run: Uuid) -> BoxFuture<'_, Option<Vec<Warning>>> {
-        self.0.provider.warnings(run)
-    }
-
-    fn warnings_stale(&self) -> Option<Arc<Notify>> {
-        self.0.provider.warnings_stale()
     }
 
     fn create_lease<'a>(
@@ -228,10 +204,6 @@ impl Provider for Guarded {
         self.0.provider.host_address(spec)
     }
 
-    fn tunnels(&self) -> Option<&dyn executor_plugin::Tunnels> {
-        if self.0.check_machine().is_ok() { self.0.provider.tunnels() } else { Some(self) }
-    }
-
     fn relay(&self) -> Option<Duration> {
         self.0.provider.relay()
     }
@@ -244,48 +216,6 @@ impl Provider for Guarded {
     ) -> BoxFuture<'a, Result<(String, u16), Redacted>> {
         let own = unstamped(lease);
         Box::pin(async move { self.0.provider.port_address(&own, endpoint, port).await })
-    }
-
-    fn last_lines<'a>(&'a self, lease: &'a LeaseFacts) -> BoxFuture<'a, Redacted> {
-        Box::pin(async move { self.0.provider.last_lines(&unstamped(lease)).await })
-    }
-
-    fn logs<'a>(
-        &'a self,
-        request: &'a LogRequest,
-        sink: LogSender,
-    ) -> BoxFuture<'a, Result<(), AccessError>> {
-        Box::pin(async move {
-            let mut request = request.clone();
-            request.attempts.iter_mut().for_each(unstamp);
-            self.0.provider.logs(&request, sink).await
-        })
-    }
-
-    fn exec<'a>(
-        &'a self,
-        call: &'a ExecCall,
-        io: ExecIo,
-    ) -> BoxFuture<'a, Result<ExitStatus, AccessError>> {
-        Box::pin(async move {
-            let mut call = call.clone();
-            self.admit(Some(&call.node.lease))
-                .await
-                .map_err(|it| AccessError::Failed(it.message))?;
-            unstamp(&mut call.node);
-            self.0.provider.exec(&call, io).await
-        })
-    }
-
-    fn usage<'a>(
-        &'a self,
-        nodes: &'a [NodeRef],
-    ) -> BoxFuture<'a, Result<Vec<Option<UsageSample>>, AccessError>> {
-        Box::pin(async move {
-            let mut nodes = nodes.to_vec();
-            nodes.iter_mut().for_each(unstamp);
-            self.0.provider.usage(&nodes).await
-        })
     }
 
     fn watch(
@@ -311,10 +241,6 @@ impl Provider for Guarded {
         }))
     }
 
-    fn resource_handler(&self, kind: ResourceKind) -> Option<&dyn ResourceHandler> {
-        self.0.provider.resource_handler(kind).and(Some(self))
-    }
-
     fn set_resources(&self, resources: ResourceDirectory) {
         self.0.provider.set_resources(resources);
     }
@@ -329,5 +255,91 @@ impl Provider for Guarded {
 
     fn close(&self) -> BoxFuture<'_, ()> {
         self.0.provider.close()
+    }
+
+    // The provider may override these released methods instead of returning an ability.
+
+    fn confirm_sites(&self, force: bool) -> std::io::Result<Vec<String>> {
+        self.0.provider.confirm_sites(force)
+    }
+
+    fn image<'a>(&'a self, request: &'a ImageRequest) -> BoxFuture<'a, ImageResponse> {
+        self.0.provider.image(request)
+    }
+
+    fn image_digests<'a>(
+        &'a self,
+        image: &'a str,
+        id: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<Vec<String>, EffectFailure>> {
+        self.0.provider.image_digests(image, id)
+    }
+
+    fn pulls(&self) -> Vec<executor_plugin::PullProgress> {
+        self.0.provider.pulls()
+    }
+
+    fn retain_images(&self, run: Uuid, in_use: &BTreeSet<RevisionDigest>) {
+        self.0.provider.retain_images(run, in_use);
+    }
+
+    fn warnings(&self, run: Uuid) -> BoxFuture<'_, Option<Vec<Warning>>> {
+        self.0.provider.warnings(run)
+    }
+
+    fn warnings_stale(&self) -> Option<Arc<Notify>> {
+        self.0.provider.warnings_stale()
+    }
+
+    fn resource_handler(&self, kind: ResourceKind) -> Option<&dyn ResourceHandler> {
+        self.0.provider.resource_handler(kind).and(Some(self))
+    }
+}
+
+impl Logs for Guarded {
+    fn stream<'a>(
+        &'a self,
+        request: &'a LogRequest,
+        sink: LogSender,
+    ) -> BoxFuture<'a, Result<(), AccessError>> {
+        Box::pin(async move {
+            let mut request = request.clone();
+            request.attempts.iter_mut().for_each(unstamp);
+            self.0.provider.logs(&request, sink).await
+        })
+    }
+
+    fn tail<'a>(&'a self, lease: &'a LeaseFacts) -> BoxFuture<'a, Redacted> {
+        Box::pin(async move { self.0.provider.last_lines(&unstamped(lease)).await })
+    }
+}
+
+impl Exec for Guarded {
+    fn run<'a>(
+        &'a self,
+        call: &'a ExecCall,
+        io: ExecIo,
+    ) -> BoxFuture<'a, Result<ExitStatus, AccessError>> {
+        Box::pin(async move {
+            let mut call = call.clone();
+            self.admit(Some(&call.node.lease))
+                .await
+                .map_err(|failure| AccessError::Failed(failure.message))?;
+            unstamp(&mut call.node);
+            self.0.provider.exec(&call, io).await
+        })
+    }
+}
+
+impl Usage for Guarded {
+    fn sample<'a>(
+        &'a self,
+        nodes: &'a [NodeRef],
+    ) -> BoxFuture<'a, Result<Vec<Option<UsageSample>>, AccessError>> {
+        Box::pin(async move {
+            let mut nodes = nodes.to_vec();
+            nodes.iter_mut().for_each(unstamp);
+            self.0.provider.usage(&nodes).await
+        })
     }
 }

@@ -7,7 +7,8 @@ use std::{
 };
 
 use executor_plugin::{
-    BoxFuture, Capabilities, EffectContext, Exit, Leased, Provider, SessionSink, StartRequest,
+    Abilities, BoxFuture, Capabilities, EffectContext, Exit, Leased, Provider, SessionSink,
+    StartRequest,
 };
 use reconciler_core::{
     effect::{Certainty, EffectFailure, ExitStatus, Inspection, Listing, NodeRequest},
@@ -60,6 +61,10 @@ impl Faulty {
 impl Provider for Faulty {
     fn capabilities(&self) -> &Capabilities {
         self.inner.capabilities()
+    }
+
+    fn abilities(&self) -> Abilities<'_> {
+        self.inner.abilities()
     }
 
     fn create_lease<'a>(

@@ -10,7 +10,8 @@ use reconciler_core::{
 };
 
 use super::{
-    BoxFuture, Capabilities, EffectContext, Exit, ProbeCall, SessionSink, StartRequest, Stopped,
+    Abilities, BoxFuture, Capabilities, EffectContext, Exit, ProbeCall, SessionSink, StartRequest,
+    Stopped,
     access::{
         AccessError, ExecCall, ExecIo, LogRequest, LogSender, NodeRef, UsageSample, unsupported,
     },
@@ -117,9 +118,15 @@ pub trait ProvisionPlugin: Send + Sync {
         Box::pin(ready(Ok(None)))
     }
 
-    /// Adds this plugin's abilities, such as `hooks`, `probes` and `secrets`, to the capabilities
+    /// Adds this plugin's features, such as `hooks`, `probes` and `secrets`, to the capabilities
     /// of the provider plugin. Called once.
     fn extend_capabilities(&self, _capabilities: &mut Capabilities) {}
+
+    /// The optional abilities that concern workloads, such as logs and exec. They take precedence
+    /// over those of the provider plugin. Must return at once.
+    fn workload_abilities(&self) -> Abilities<'_> {
+        Abilities::default()
+    }
 
     /// Releases whatever the start needed, once the node has joined. The workload keeps running.
     ///
@@ -164,21 +171,17 @@ pub trait ProvisionPlugin: Send + Sync {
         None
     }
 
-    /// The tunnels to nodes, if those cannot reach the ports of this machine directly.
+    /// Used in place of [`Abilities::tunnels`] if that is missing.
     fn tunnels(&self) -> Option<&dyn super::Tunnels> {
         None
     }
 
-    /// The last lines of the workload's output, redacted. Empty if the plugin keeps no output.
+    /// Used in place of [`Logs::tail`](super::Logs::tail) if that ability is missing.
     fn log_tail<'a>(&'a self, _lease: &'a LeaseFacts) -> BoxFuture<'a, Redacted> {
         Box::pin(ready(Redacted::default()))
     }
 
-    /// Sends the output of a slot to `sink`, oldest first.
-    ///
-    /// With `follow`, it continues until `sink` is closed, also with later attempts. If it returns
-    /// earlier, it is called again for the next attempt. The future is polled on a thread that may
-    /// block on local files.
+    /// Used in place of [`Logs::stream`](super::Logs::stream) if that ability is missing.
     fn logs<'a>(
         &'a self,
         _request: &'a LogRequest,
@@ -187,10 +190,7 @@ pub trait ProvisionPlugin: Send + Sync {
         unsupported()
     }
 
-    /// Runs a command in a node, and returns its exit status.
-    ///
-    /// If the output is closed, it ends the command and then returns. A program that cannot be
-    /// started has a message on standard error, and the code 127 if it is missing or else 126.
+    /// Used in place of [`Exec::run`](super::Exec::run) if that ability is missing.
     fn exec<'a>(
         &'a self,
         _call: &'a ExecCall,
@@ -199,9 +199,7 @@ pub trait ProvisionPlugin: Send + Sync {
         unsupported()
     }
 
-    /// Reads the usage of `nodes`, in the same order. A node that does not run has `None`.
-    ///
-    /// It is called only while someone asks for usage, and must do no work between calls.
+    /// Used in place of [`Usage::sample`](super::Usage::sample) if that ability is missing.
     fn usage<'a>(
         &'a self,
         _nodes: &'a [NodeRef],

@@ -122,13 +122,21 @@ pub trait ProviderFactory: Send + Sync {
 
     /// The machines for rent that match `spec`, in the order in which they would be tried. `None`
     /// if providers of this kind have no offers.
+    ///
+    /// If the provider [rents machines](Self::rents_machines), the default builds one and asks its
+    /// [`Offers`](super::Offers).
     fn offers<'a>(
         &'a self,
-        _options: &'a ProviderOptions,
-        _env: &'a ProviderEnv,
-        _spec: &'a NodeSpec,
+        options: &'a ProviderOptions,
+        env: &'a ProviderEnv,
+        spec: &'a NodeSpec,
     ) -> Option<BoxFuture<'a, Result<Vec<Offer>, Redacted>>> {
-        None
+        let provider = self.rents_machines(options).then(|| self.build(options, env))?.ok()?;
+        provider.abilities().offers?;
+        Some(Box::pin(async move {
+            let Some(offers) = provider.abilities().offers else { return Ok(Vec::new()) };
+            offers.search(spec).await
+        }))
     }
 
     /// The longest that a machine may take to boot, if that is long. The default time limits of

@@ -18,8 +18,8 @@ use reconciler_core::{
 use tokio::sync::Notify;
 
 use super::{
-    Backend, BoxFuture, Capabilities, EffectContext, ImageRequest, ImageResponse, Leased,
-    ResourceDirectory, ResourceHandler, Warning,
+    Abilities, Backend, BoxFuture, Capabilities, EffectContext, ImageRequest, ImageResponse,
+    Leased, ResourceDirectory, ResourceHandler, Warning,
 };
 
 /// Creates, finds and destroys the machines that nodes run on.
@@ -70,6 +70,12 @@ use super::{
 pub trait ProviderPlugin: Send + Sync {
     /// Returns the provider's capabilities. Called once; start from [`Capabilities::new`].
     fn capabilities(&self) -> Capabilities;
+
+    /// The optional abilities that concern machines, such as images and volumes. Must return at
+    /// once.
+    fn abilities(&self) -> Abilities<'_> {
+        Abilities::default()
+    }
 
     /// Allocates a machine for an attempt, without starting the workload.
     ///
@@ -145,41 +151,39 @@ pub trait ProviderPlugin: Send + Sync {
         true
     }
 
-    /// The registry digests of `image`, given the id that [`image`](Self::image) returned for it.
-    /// Signatures are checked for these. By default, the id is the digest.
+    /// Used in place of [`Images::digests`](super::Images::digests) if that ability is missing.
     fn image_digests<'a>(
         &'a self,
         _image: &'a str,
         id: Option<&'a str>,
     ) -> BoxFuture<'a, Result<Vec<String>, EffectFailure>> {
-        Box::pin(ready(Ok(id.map(str::to_owned).into_iter().collect())))
+        super::abilities::id_as_digest(id)
     }
 
-    /// The images on its engines. `None` if it runs no images, or if its backend owns them.
+    /// Used in place of [`Abilities::image_store`] if that is missing.
     fn image_store(&self) -> Option<&dyn super::ImageStore> {
         None
     }
 
-    /// Resolves, pulls or locks the image of a revision. The default knows no image ids.
+    /// Used in place of [`Images::resolve`](super::Images::resolve) if that ability is missing.
     fn image<'a>(&'a self, _request: &'a ImageRequest) -> BoxFuture<'a, ImageResponse> {
         Box::pin(ready(Ok(None)))
     }
 
-    /// Names the revisions whose locked images must stay available. Must return at once.
+    /// Used in place of [`Images::retain`](super::Images::retain) if that ability is missing.
     fn retain_images(&self, _run: Uuid, _in_use: &BTreeSet<RevisionDigest>) {}
 
-    /// The pulls in progress. Must return at once.
+    /// Used in place of [`Images::progress`](super::Images::progress) if that ability is missing.
     fn pulls(&self) -> Vec<super::PullProgress> {
         Vec::new()
     }
 
-    /// The current warnings about the nodes of `run`, or `None` if they cannot be determined within
-    /// a few seconds.
+    /// Used in place of [`Warnings::current`](super::Warnings::current) if that ability is missing.
     fn warnings(&self, _run: Uuid) -> BoxFuture<'_, Option<Vec<Warning>>> {
         Box::pin(ready(Some(Vec::new())))
     }
 
-    /// Gets `notify_one` whenever the warnings may have changed. `None` if there are never any.
+    /// Used in place of [`Warnings::stale`](super::Warnings::stale) if that ability is missing.
     fn warnings_stale(&self) -> Option<Arc<Notify>> {
         None
     }
@@ -218,7 +222,7 @@ pub trait ProviderPlugin: Send + Sync {
     /// called repeatedly, and must return at once.
     fn promote_data(&self, _slot: &LogicalNodeId, _attempt: AttemptId) {}
 
-    /// The handler for resources of `kind`, or `None` if the provider has no such resources.
+    /// Used if no ability, such as [`Abilities::volumes`], handles resources of `kind`.
     fn resource_handler(&self, _kind: ResourceKind) -> Option<&dyn ResourceHandler> {
         None
     }

@@ -7,6 +7,7 @@
 //! 2. Implement [`ProviderFactory`]. Its `build` joins the two in a [`CompositeProvider`].
 //! 3. Test the result with the conformance suite, `executor::conformance`.
 
+mod abilities;
 mod access;
 mod backend;
 mod bootstrap;
@@ -25,6 +26,7 @@ mod resource;
 mod session;
 mod warning;
 
+pub use abilities::{Abilities, Exec, Images, Logs, Offers, Usage, Warnings};
 pub use access::{
     AccessError, ChunkStart, ExecCall, ExecInput, ExecIo, ExecOutput, FailedProbe, ImageStore,
     LogChunk, LogRequest, LogSender, NodeRef, Sites, TerminalSize, Tunnels, UsageSample,

@@ -23,6 +23,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 
 use super::{
+    abilities::{Abilities, id_as_digest},
     access::{
         AccessError, ExecCall, ExecIo, LogRequest, LogSender, NodeRef, Sites, UsageSample,
         unsupported,
@@ -74,6 +75,13 @@ pub enum Stopped {
 /// [`ProvisionPlugin`](super::ProvisionPlugin), which document the contract in full, and use
 /// [`CompositeProvider`](super::CompositeProvider).
 ///
+/// # Optional abilities
+///
+/// A provider returns them from [`abilities`](Self::abilities). The methods that are documented as
+/// calling an ability, such as [`logs`](Self::logs), do so by default, and give a neutral result if
+/// it is missing. Call those methods where they exist, because a provider may override them instead
+/// of returning the ability. A new ability is only a field of [`Abilities`], and gets no method here.
+///
 /// # Guarantees that callers rely on
 /// - If `create_lease` or `start_bootstrap` is repeated with the same key, it adopts the earlier
 ///   result and never creates a second one.
@@ -89,6 +97,11 @@ pub trait Provider: Send + Sync {
     /// The provider's capabilities.
     fn capabilities(&self) -> &Capabilities;
 
+    /// The provider's optional abilities. Must return at once.
+    fn abilities(&self) -> Abilities<'_> {
+        Abilities::default()
+    }
+
     /// True if listing and inspecting are fast and cost nothing, so that `status` may do so without
     /// a driver.
     fn is_cheap_to_inspect(&self) -> bool {
@@ -100,9 +113,9 @@ pub trait Provider: Send + Sync {
         None
     }
 
-    /// Its sites, if [`ProviderFactory::sites`](super::ProviderFactory::sites) declares any.
+    /// Returns [`Abilities::hosts`].
     fn sites(&self) -> Option<&dyn Sites> {
-        None
+        self.abilities().hosts
     }
 
     /// False if a provider of this kind cannot have made `lease`. Asked for leases that record no
@@ -111,58 +124,62 @@ pub trait Provider: Send + Sync {
         true
     }
 
-    /// The sites that the last listing found replaced by another machine. With `force`, their
-    /// responses count from now on, so the leases that they lack are gone.
+    /// Calls [`Sites::confirm_replaced`].
     ///
     /// # Errors
     /// Fails if the confirmation cannot be recorded.
-    fn confirm_sites(&self, _force: bool) -> std::io::Result<Vec<String>> {
-        Ok(Vec::new())
+    fn confirm_sites(&self, force: bool) -> std::io::Result<Vec<String>> {
+        self.sites().map_or(Ok(Vec::new()), |sites| sites.confirm_replaced(force))
     }
 
-    /// The registry digests of `image`, given the id that [`image`](Self::image) returned for it.
-    /// Signatures are checked for these. By default, the id is the digest.
+    /// Calls [`Images::digests`](super::Images::digests).
     fn image_digests<'a>(
         &'a self,
-        _image: &'a str,
+        image: &'a str,
         id: Option<&'a str>,
     ) -> BoxFuture<'a, Result<Vec<String>, EffectFailure>> {
-        Box::pin(std::future::ready(Ok(id.map(str::to_owned).into_iter().collect())))
+        match self.abilities().images {
+            Some(images) => images.digests(image, id),
+            None => id_as_digest(id),
+        }
     }
 
-    /// Resolves, pulls or locks the image of a revision, under its own timeout. The default knows
-    /// no image ids.
-    fn image<'a>(&'a self, _request: &'a ImageRequest) -> BoxFuture<'a, ImageResponse> {
-        Box::pin(std::future::ready(Ok(None)))
+    /// Calls [`Images::resolve`](super::Images::resolve).
+    fn image<'a>(&'a self, request: &'a ImageRequest) -> BoxFuture<'a, ImageResponse> {
+        match self.abilities().images {
+            Some(images) => images.resolve(request),
+            None => Box::pin(std::future::ready(Ok(None))),
+        }
     }
 
-    /// Reports the revisions whose locked images must stay available. The images of other revisions
-    /// may be released.
-    ///
-    /// Returns at once, and is called within the runtime. `close` finishes any work that this
-    /// begins.
-    fn retain_images(&self, _run: Uuid, _in_use: &BTreeSet<RevisionDigest>) {}
+    /// Calls [`Images::retain`](super::Images::retain).
+    fn retain_images(&self, run: Uuid, in_use: &BTreeSet<RevisionDigest>) {
+        if let Some(images) = self.abilities().images {
+            images.retain(run, in_use);
+        }
+    }
 
-    /// The images on its engines. `None` if it runs no images, or if its backend owns them.
+    /// Returns [`Abilities::image_store`].
     fn image_store(&self) -> Option<&dyn super::ImageStore> {
-        None
+        self.abilities().image_store
     }
 
-    /// The pulls in progress. Must return at once.
+    /// Calls [`Images::progress`](super::Images::progress).
     fn pulls(&self) -> Vec<super::PullProgress> {
-        Vec::new()
+        self.abilities().images.map(super::Images::progress).unwrap_or_default()
     }
 
-    /// The current warnings about the nodes of `run`; `None` if they cannot be determined within a
-    /// few seconds.
-    fn warnings(&self, _run: Uuid) -> BoxFuture<'_, Option<Vec<Warning>>> {
-        Box::pin(std::future::ready(Some(Vec::new())))
+    /// Calls [`Warnings::current`](super::Warnings::current).
+    fn warnings(&self, run: Uuid) -> BoxFuture<'_, Option<Vec<Warning>>> {
+        match self.abilities().warnings {
+            Some(warnings) => warnings.current(run),
+            None => Box::pin(std::future::ready(Some(Vec::new()))),
+        }
     }
 
-    /// Gets `notify_one` whenever the warnings may have changed; `None` if the provider has no
-    /// warnings.
+    /// Calls [`Warnings::stale`](super::Warnings::stale).
     fn warnings_stale(&self) -> Option<Arc<Notify>> {
-        None
+        self.abilities().warnings?.stale()
     }
 
     /// Allocates a lease for an attempt without running anything.
@@ -286,14 +303,17 @@ pub trait Provider: Send + Sync {
         Box::pin(std::future::ready(Ok(Ipv4Addr::LOCALHOST.into())))
     }
 
-    /// The tunnels to nodes, if those cannot reach the ports of this machine directly.
+    /// Returns [`Abilities::tunnels`].
     fn tunnels(&self) -> Option<&dyn super::Tunnels> {
-        None
+        self.abilities().tunnels
     }
 
-    /// The last lines of a lease's output, redacted. Empty if the provider keeps no output.
-    fn last_lines<'a>(&'a self, _lease: &'a LeaseFacts) -> BoxFuture<'a, Redacted> {
-        Box::pin(std::future::ready(Redacted::default()))
+    /// Calls [`Logs::tail`](super::Logs::tail).
+    fn last_lines<'a>(&'a self, lease: &'a LeaseFacts) -> BoxFuture<'a, Redacted> {
+        match self.abilities().logs {
+            Some(logs) => logs.tail(lease),
+            None => Box::pin(std::future::ready(Redacted::default())),
+        }
     }
 
     /// Returns a future that resolves when the workload exits, or `None` if only inspections can
@@ -304,30 +324,39 @@ pub trait Provider: Send + Sync {
         workload: &ProviderMetadata,
     ) -> Option<BoxFuture<'static, Exit>>;
 
-    /// See [`ProvisionPlugin::logs`](super::ProvisionPlugin::logs).
+    /// Calls [`Logs::stream`](super::Logs::stream).
     fn logs<'a>(
         &'a self,
-        _request: &'a LogRequest,
-        _sink: LogSender,
+        request: &'a LogRequest,
+        sink: LogSender,
     ) -> BoxFuture<'a, Result<(), AccessError>> {
-        unsupported()
+        match self.abilities().logs {
+            Some(logs) => logs.stream(request, sink),
+            None => unsupported(),
+        }
     }
 
-    /// See [`ProvisionPlugin::exec`](super::ProvisionPlugin::exec).
+    /// Calls [`Exec::run`](super::Exec::run).
     fn exec<'a>(
         &'a self,
-        _call: &'a ExecCall,
-        _io: ExecIo,
+        call: &'a ExecCall,
+        io: ExecIo,
     ) -> BoxFuture<'a, Result<ExitStatus, AccessError>> {
-        unsupported()
+        match self.abilities().exec {
+            Some(exec) => exec.run(call, io),
+            None => unsupported(),
+        }
     }
 
-    /// See [`ProvisionPlugin::usage`](super::ProvisionPlugin::usage).
+    /// Calls [`Usage::sample`](super::Usage::sample).
     fn usage<'a>(
         &'a self,
-        _nodes: &'a [NodeRef],
+        nodes: &'a [NodeRef],
     ) -> BoxFuture<'a, Result<Vec<Option<UsageSample>>, AccessError>> {
-        unsupported()
+        match self.abilities().usage {
+            Some(usage) => usage.sample(nodes),
+            None => unsupported(),
+        }
     }
 
     /// Deletes the saved output of a slot that was removed for good.
@@ -342,9 +371,9 @@ pub trait Provider: Send + Sync {
     /// called repeatedly, and must return at once.
     fn serves(&self, _slot: &LogicalNodeId, _attempt: AttemptId) {}
 
-    /// The handler for resources of `kind`, or `None` if the provider has no such resources.
-    fn resource_handler(&self, _kind: ResourceKind) -> Option<&dyn ResourceHandler> {
-        None
+    /// Returns the ability that handles resources of `kind`, such as [`Abilities::volumes`].
+    fn resource_handler(&self, kind: ResourceKind) -> Option<&dyn ResourceHandler> {
+        self.abilities().handler(kind)
     }
 
     /// Gives the provider the run's resource records, in which it finds the volumes and networks

@@ -3,14 +3,14 @@
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use executor_plugin::{
-    AccessError, BoxFuture, Capabilities, EffectContext, ExecCall, ExecIo, Exit, Leased,
-    LogRequest, LogSender, NodeRef, ProbeCall, Provider, ResourceDirectory, ResourceHandler,
-    SessionSink, StartRequest, Stopped, UsageSample, Warning, mutex::locked,
+    Abilities, AccessError, BoxFuture, Capabilities, EffectContext, Exec, ExecCall, ExecIo, Exit,
+    Leased, LogRequest, LogSender, Logs, NodeRef, ProbeCall, Provider, ResourceDirectory,
+    SessionSink, StartRequest, Stopped, Usage, UsageSample, Warning, Warnings, mutex::locked,
 };
 use reconciler_core::{
     desired::NodeSpec,
     effect::{EffectFailure, ExitStatus, HookRun, Inspection, Listing, NodeRequest},
-    id::{AttemptId, Fence, LogicalNodeId, ResourceKind, Uuid},
+    id::{AttemptId, Fence, LogicalNodeId, Uuid},
     observed::{Endpoint, LeaseFacts, ProbeAnswer, ProviderMetadata},
     redact::Redacted,
 };
@@ -102,12 +102,19 @@ impl Host {
 }
 
 impl Provider for RemoteProvider {
-    fn capabilities(&self) -> &Capabilities {
-        &self.0.capabilities
+    fn abilities(&self) -> Abilities<'_> {
+        Abilities {
+            logs: Some(self),
+            exec: Some(self),
+            usage: Some(self),
+            warnings: Some(self),
+            volumes: Some(self),
+            ..Abilities::default()
+        }
     }
 
-    fn warnings(&self, _run: Uuid) -> BoxFuture<'_, Option<Vec<Warning>>> {
-        Box::pin(async move { self.0.query(None, Query::Warnings, Supplies::default()).await.ok() })
+    fn capabilities(&self) -> &Capabilities {
+        &self.0.capabilities
     }
 
     fn create_lease<'a>(
@@ -229,16 +236,6 @@ impl Provider for RemoteProvider {
         Box::pin(async move { self.0.query(None, query, Supplies::default()).await? })
     }
 
-    fn last_lines<'a>(&'a self, lease: &'a LeaseFacts) -> BoxFuture<'a, Redacted> {
-        Box::pin(async move {
-            if let Some(Ok(session)) = self.0.connector.current() {
-                self.0.introduce_group_of(&session, lease);
-            }
-            let query = Query::LastLines(lease.clone());
-            self.0.query(Some(lease), query, Supplies::default()).await.unwrap_or_default()
-        })
-    }
-
     fn watch(
         &self,
         lease: &LeaseFacts,
@@ -259,33 +256,6 @@ impl Provider for RemoteProvider {
         }))
     }
 
-    fn logs<'a>(
-        &'a self,
-        request: &'a LogRequest,
-        sink: LogSender,
-    ) -> BoxFuture<'a, Result<(), AccessError>> {
-        Box::pin(streams::logs(&self.0, request.clone(), sink))
-    }
-
-    fn exec<'a>(
-        &'a self,
-        call: &'a ExecCall,
-        io: ExecIo,
-    ) -> BoxFuture<'a, Result<ExitStatus, AccessError>> {
-        Box::pin(streams::exec(&self.0, call, io))
-    }
-
-    fn usage<'a>(
-        &'a self,
-        nodes: &'a [NodeRef],
-    ) -> BoxFuture<'a, Result<Vec<Option<UsageSample>>, AccessError>> {
-        Box::pin(async move {
-            let (lease, query) = (nodes.first().map(|it| &it.lease), Query::Usage(nodes.to_vec()));
-            let samples = self.0.query(lease, query, Supplies::default()).await;
-            samples.map_err(|failure| AccessError::Failed(failure.message))?
-        })
-    }
-
     fn forget(&self, slot: &LogicalNodeId, fence: Fence) {
         locked(&self.0.serving).remove(slot);
         self.0.notify(Call::Forget(slot.clone(), fence));
@@ -294,10 +264,6 @@ impl Provider for RemoteProvider {
     fn serves(&self, slot: &LogicalNodeId, attempt: AttemptId) {
         locked(&self.0.serving).insert(slot.clone(), attempt);
         self.0.notify(Call::Serves(slot.clone(), attempt));
-    }
-
-    fn resource_handler(&self, kind: ResourceKind) -> Option<&dyn ResourceHandler> {
-        (kind == ResourceKind::Volume).then_some(self)
     }
 
     fn set_resources(&self, resources: ResourceDirectory) {
@@ -318,5 +284,54 @@ impl Provider for RemoteProvider {
             // The session ends with its last user, because a person's command outlives the driver.
             self.0.is_closed.send_replace(true);
         })
+    }
+}
+
+impl Logs for RemoteProvider {
+    fn stream<'a>(
+        &'a self,
+        request: &'a LogRequest,
+        sink: LogSender,
+    ) -> BoxFuture<'a, Result<(), AccessError>> {
+        Box::pin(streams::logs(&self.0, request.clone(), sink))
+    }
+
+    fn tail<'a>(&'a self, lease: &'a LeaseFacts) -> BoxFuture<'a, Redacted> {
+        Box::pin(async move {
+            if let Some(Ok(session)) = self.0.connector.current() {
+                self.0.introduce_group_of(&session, lease);
+            }
+            let query = Query::LastLines(lease.clone());
+            self.0.query(Some(lease), query, Supplies::default()).await.unwrap_or_default()
+        })
+    }
+}
+
+impl Exec for RemoteProvider {
+    fn run<'a>(
+        &'a self,
+        call: &'a ExecCall,
+        io: ExecIo,
+    ) -> BoxFuture<'a, Result<ExitStatus, AccessError>> {
+        Box::pin(streams::exec(&self.0, call, io))
+    }
+}
+
+impl Usage for RemoteProvider {
+    fn sample<'a>(
+        &'a self,
+        nodes: &'a [NodeRef],
+    ) -> BoxFuture<'a, Result<Vec<Option<UsageSample>>, AccessError>> {
+        Box::pin(async move {
+            let (lease, query) = (nodes.first().map(|it| &it.lease), Query::Usage(nodes.to_vec()));
+            let samples = self.0.query(lease, query, Supplies::default()).await;
+            samples.map_err(|failure| AccessError::Failed(failure.message))?
+        })
+    }
+}
+
+impl Warnings for RemoteProvider {
+    fn current(&self, _run: Uuid) -> BoxFuture<'_, Option<Vec<Warning>>> {
+        Box::pin(async move { self.0.query(None, Query::Warnings, Supplies::default()).await.ok() })
     }
 }

@@ -4,14 +4,14 @@
 //! Only that plugin decides whether a machine exists, and destroying one never depends on SSH.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     sync::{Arc, Mutex},
     time::{Duration, Instant},
 };
 
 use executor_plugin::{
-    Backend, BoxFuture, Capabilities, EffectContext, ImageRequest, ImageResponse, Leased,
-    Provider as _, ProviderPlugin, ResourceDirectory, Warning, mutex::locked,
+    Abilities, Backend, BoxFuture, Capabilities, EffectContext, Leased, Provider as _,
+    ProviderPlugin, ResourceDirectory, Warning, Warnings, mutex::locked,
 };
 use reconciler_core::{
     drift::DriftKind,
@@ -19,7 +19,7 @@ use reconciler_core::{
         Certainty, EffectFailure, FailureClass, HookSight, Inspection, Listing, NodeRequest,
         WorkloadState,
     },
-    id::{AttemptId, Fence, LogicalNodeId, RevisionDigest, Uuid},
+    id::{AttemptId, Fence, LogicalNodeId, Uuid},
     observed::{Endpoint, LeaseFacts},
     redact::Redacted,
 };
@@ -77,7 +77,7 @@ fn found(machines: &Machines, machine: &Machine, inspection: Option<Inspection>)
 
 impl Leases {
     pub(super) fn new(renter: Arc<dyn ProviderPlugin>, machines: Arc<Machines>) -> Self {
-        let stale = renter.warnings_stale().unwrap_or_default();
+        let stale = renter.abilities().warnings.and_then(Warnings::stale).unwrap_or_default();
         Self { renter, machines, booting: Mutex::default(), stale }
     }
 
@@ -193,6 +193,10 @@ impl Leases {
 }
 
 impl ProviderPlugin for Leases {
+    fn abilities(&self) -> Abilities<'_> {
+        Abilities { warnings: Some(self), ..self.renter.abilities() }
+    }
+
     fn capabilities(&self) -> Capabilities {
         self.renter.capabilities()
     }
@@ -301,25 +305,6 @@ impl ProviderPlugin for Leases {
         Some(CLOSE_DELAY)
     }
 
-    fn warnings(&self, run: Uuid) -> BoxFuture<'_, Option<Vec<Warning>>> {
-        Box::pin(async move {
-            let unreachable = |machine: Machine| {
-                let Record { slot, lease, node, .. } = &*machine.record;
-                let why = machine.connection.remote.unreachable().filter(|_| node.is_some())?;
-                let (expected, found) = ("reachable".to_owned(), "unknown".to_owned());
-                let warning = Warning::new(slot.clone(), lease.clone(), DriftKind::Unhealthy);
-                Some(Warning { reason: why.to_string(), expected, found, ..warning })
-            };
-            let mut all = self.renter.warnings(run).await?;
-            all.extend(self.machines.all().into_iter().filter_map(unreachable));
-            Some(all)
-        })
-    }
-
-    fn warnings_stale(&self) -> Option<Arc<Notify>> {
-        Some(Arc::clone(&self.stale))
-    }
-
     fn check_fence(&self, fence: Fence) -> Result<(), EffectFailure> {
         self.renter.check_fence(fence)
     }
@@ -332,31 +317,35 @@ impl ProviderPlugin for Leases {
         self.renter.recognizes(lease)
     }
 
-    fn image_store(&self) -> Option<&dyn executor_plugin::ImageStore> {
-        self.renter.image_store()
-    }
-
-    fn image_digests<'a>(
-        &'a self,
-        image: &'a str,
-        id: Option<&'a str>,
-    ) -> BoxFuture<'a, Result<Vec<String>, EffectFailure>> {
-        self.renter.image_digests(image, id)
-    }
-
-    fn image<'a>(&'a self, request: &'a ImageRequest) -> BoxFuture<'a, ImageResponse> {
-        self.renter.image(request)
-    }
-
-    fn retain_images(&self, run: Uuid, in_use: &BTreeSet<RevisionDigest>) {
-        self.renter.retain_images(run, in_use);
-    }
-
     fn set_resources(&self, resources: ResourceDirectory) {
         self.renter.set_resources(self.machines.resources.get_or_init(|| resources).clone());
     }
 
     fn close(&self) -> BoxFuture<'_, ()> {
         self.renter.close()
+    }
+}
+
+impl Warnings for Leases {
+    fn current(&self, run: Uuid) -> BoxFuture<'_, Option<Vec<Warning>>> {
+        Box::pin(async move {
+            let unreachable = |machine: Machine| {
+                let Record { slot, lease, node, .. } = &*machine.record;
+                let why = machine.connection.remote.unreachable().filter(|_| node.is_some())?;
+                let (expected, found) = ("reachable".to_owned(), "unknown".to_owned());
+                let warning = Warning::new(slot.clone(), lease.clone(), DriftKind::Unhealthy);
+                Some(Warning { reason: why.to_string(), expected, found, ..warning })
+            };
+            let mut all = match self.renter.abilities().warnings {
+                Some(warnings) => warnings.current(run).await?,
+                None => Vec::new(),
+            };
+            all.extend(self.machines.all().into_iter().filter_map(unreachable));
+            Some(all)
+        })
+    }
+
+    fn stale(&self) -> Option<Arc<Notify>> {
+        Some(Arc::clone(&self.stale))
     }
 }

@@ -3,9 +3,9 @@
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use executor_plugin::{
-    AccessError, BoxFuture, Capabilities, EffectContext, ExecCall, ExecIo, Exit, FailedProbe,
-    LogRequest, LogSender, NodeRef, ProbeCall, Provider as _, ProvisionPlugin, SessionSink,
-    StartRequest, Stopped, Tunnels, UsageSample,
+    Abilities, AccessError, BoxFuture, Capabilities, EffectContext, Exec, ExecCall, ExecIo, Exit,
+    FailedProbe, LogRequest, LogSender, Logs, NodeRef, ProbeCall, Provider as _, ProvisionPlugin,
+    SessionSink, StartRequest, Stopped, Tunnels, Usage, UsageSample,
 };
 use reconciler_core::{
     effect::{Certainty, EffectFailure, ExitStatus, FailureClass, HookRun, NodeRequest},
@@ -49,12 +49,18 @@ impl Machines {
 }
 
 impl ProvisionPlugin for SshBootstrap {
-    fn extend_capabilities(&self, capabilities: &mut Capabilities) {
-        *capabilities = super::capabilities(capabilities.clone());
+    fn workload_abilities(&self) -> Abilities<'_> {
+        Abilities {
+            logs: Some(self),
+            exec: Some(self),
+            usage: Some(self),
+            tunnels: Some(self),
+            ..Abilities::default()
+        }
     }
 
-    fn tunnels(&self) -> Option<&dyn Tunnels> {
-        Some(self)
+    fn extend_capabilities(&self, capabilities: &mut Capabilities) {
+        *capabilities = super::capabilities(capabilities.clone());
     }
 
     fn start_workload<'a>(
@@ -145,61 +151,8 @@ impl ProvisionPlugin for SshBootstrap {
         machine.connection.provider.watch(&node, &on_machine(workload))
     }
 
-    fn log_tail<'a>(&'a self, lease: &'a LeaseFacts) -> BoxFuture<'a, Redacted> {
-        Box::pin(async move {
-            let Ok((machine, node)) = self.0.node(lease, None) else { return Redacted::default() };
-            machine.connection.provider.last_lines(&node).await
-        })
-    }
-
-    fn logs<'a>(
-        &'a self,
-        request: &'a LogRequest,
-        sink: LogSender,
-    ) -> BoxFuture<'a, Result<(), AccessError>> {
-        Box::pin(logs::send(&self.0, request, sink))
-    }
-
     fn remove_logs(&self, slot: &LogicalNodeId, _fence: Fence) {
         logs::remove(&self.0, slot);
-    }
-
-    fn exec<'a>(
-        &'a self,
-        call: &'a ExecCall,
-        io: ExecIo,
-    ) -> BoxFuture<'a, Result<ExitStatus, AccessError>> {
-        Box::pin(async move {
-            let found = self.0.of_node(&call.node);
-            let (machine, node) =
-                found.ok_or_else(|| AccessError::Failed(not_prepared().message))?;
-            machine.connection.provider.exec(&ExecCall { node, ..call.clone() }, io).await
-        })
-    }
-
-    fn usage<'a>(
-        &'a self,
-        nodes: &'a [NodeRef],
-    ) -> BoxFuture<'a, Result<Vec<Option<UsageSample>>, AccessError>> {
-        Box::pin(async move {
-            let mut readings = JoinSet::new();
-            for (index, node) in nodes.iter().enumerate() {
-                let Some((machine, node)) = self.0.of_node(node) else { continue };
-                readings.spawn(async move {
-                    let samples = machine.connection.provider.usage(&[node]).await;
-                    (index, samples.ok().and_then(|mut samples| samples.pop()).flatten())
-                });
-            }
-            let mut samples = vec![None; nodes.len()];
-            while let Some(joined) = readings.join_next().await {
-                if let Ok((index, sample)) = joined
-                    && let Some(place) = samples.get_mut(index)
-                {
-                    *place = sample;
-                }
-            }
-            Ok(samples)
-        })
     }
 
     fn close(&self) -> BoxFuture<'_, ()> {
@@ -242,6 +195,65 @@ impl Tunnels for SshBootstrap {
         Box::pin(async move {
             let (machine, node) = self.0.node(probe.lease, None).map_err(|it| it.message)?;
             machine.connection.provider.check(FailedProbe { lease: &node, ..probe }).await
+        })
+    }
+}
+
+impl Logs for SshBootstrap {
+    fn stream<'a>(
+        &'a self,
+        request: &'a LogRequest,
+        sink: LogSender,
+    ) -> BoxFuture<'a, Result<(), AccessError>> {
+        Box::pin(logs::send(&self.0, request, sink))
+    }
+
+    fn tail<'a>(&'a self, lease: &'a LeaseFacts) -> BoxFuture<'a, Redacted> {
+        Box::pin(async move {
+            let Ok((machine, node)) = self.0.node(lease, None) else { return Redacted::default() };
+            machine.connection.provider.last_lines(&node).await
+        })
+    }
+}
+
+impl Exec for SshBootstrap {
+    fn run<'a>(
+        &'a self,
+        call: &'a ExecCall,
+        io: ExecIo,
+    ) -> BoxFuture<'a, Result<ExitStatus, AccessError>> {
+        Box::pin(async move {
+            let found = self.0.of_node(&call.node);
+            let (machine, node) =
+                found.ok_or_else(|| AccessError::Failed(not_prepared().message))?;
+            machine.connection.provider.exec(&ExecCall { node, ..call.clone() }, io).await
+        })
+    }
+}
+
+impl Usage for SshBootstrap {
+    fn sample<'a>(
+        &'a self,
+        nodes: &'a [NodeRef],
+    ) -> BoxFuture<'a, Result<Vec<Option<UsageSample>>, AccessError>> {
+        Box::pin(async move {
+            let mut readings = JoinSet::new();
+            for (index, node) in nodes.iter().enumerate() {
+                let Some((machine, node)) = self.0.of_node(node) else { continue };
+                readings.spawn(async move {
+                    let samples = machine.connection.provider.usage(&[node]).await;
+                    (index, samples.ok().and_then(|mut samples| samples.pop()).flatten())
+                });
+            }
+            let mut samples = vec![None; nodes.len()];
+            while let Some(joined) = readings.join_next().await {
+                if let Ok((index, sample)) = joined
+                    && let Some(place) = samples.get_mut(index)
+                {
+                    *place = sample;
+                }
+            }
+            Ok(samples)
         })
     }
 }

@@ -1,21 +1,19 @@
 //! Passes each call to the provider of the host, with the addresses that are valid there.
 
-use std::{collections::BTreeSet, net::IpAddr, sync::Arc, time::Duration};
+use std::{net::IpAddr, time::Duration};
 
 use executor_plugin::{
-    AccessError, Backend, BoxFuture, Capabilities, EffectContext, ExecCall, ExecIo, Exit,
-    ImageRequest, ImageResponse, Leased, LogRequest, LogSender, NodeRef, ProbeCall, Provider,
-    PullProgress, ResourceDirectory, SessionSink, StartRequest, Stopped, Tunnels, UsageSample,
-    Warning,
+    Abilities, AccessError, Backend, BoxFuture, Capabilities, EffectContext, Exec, ExecCall,
+    ExecIo, Exit, Leased, ProbeCall, Provider, ResourceDirectory, SessionSink, StartRequest,
+    Stopped,
 };
 use reconciler_core::{
     desired::NodeSpec,
     effect::{EffectFailure, ExitStatus, HookRun, Inspection, Listing, NodeRequest},
-    id::{AttemptId, Fence, LogicalNodeId, ResourceKind, RevisionDigest, Uuid},
+    id::{AttemptId, Fence, LogicalNodeId, Uuid},
     observed::{Endpoint, LeaseFacts, ProbeAnswer, ProviderMetadata},
     redact::Redacted,
 };
-use tokio::sync::Notify;
 
 use super::{
     provider::{CLOSE_DELAY, Tunnelled},
@@ -25,8 +23,8 @@ use super::{
 type Effect<'a, T> = BoxFuture<'a, Result<T, EffectFailure>>;
 
 impl Provider for Tunnelled {
-    fn tunnels(&self) -> Option<&dyn Tunnels> {
-        Some(self)
+    fn abilities(&self) -> Abilities<'_> {
+        Abilities { exec: Some(self), tunnels: Some(self), ..self.remote.abilities() }
     }
 
     fn relay(&self) -> Option<Duration> {
@@ -130,15 +128,6 @@ impl Provider for Tunnelled {
         Box::pin(self.numbered_port(lease, endpoint, port))
     }
 
-    fn exec<'a>(
-        &'a self,
-        call: &'a ExecCall,
-        io: ExecIo,
-    ) -> BoxFuture<'a, Result<ExitStatus, AccessError>> {
-        let call = ExecCall { node: self.node_on_host(&call.node), ..call.clone() };
-        Box::pin(async move { self.remote.exec(&call, io).await })
-    }
-
     fn close(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             self.leave_open().await;
@@ -158,38 +147,6 @@ impl Provider for Tunnelled {
 
     fn recognizes(&self, lease: &LeaseFacts) -> bool {
         self.remote.recognizes(lease)
-    }
-
-    fn image_store(&self) -> Option<&dyn executor_plugin::ImageStore> {
-        self.remote.image_store()
-    }
-
-    fn image_digests<'a>(
-        &'a self,
-        image: &'a str,
-        id: Option<&'a str>,
-    ) -> BoxFuture<'a, Result<Vec<String>, EffectFailure>> {
-        self.remote.image_digests(image, id)
-    }
-
-    fn image<'a>(&'a self, request: &'a ImageRequest) -> BoxFuture<'a, ImageResponse> {
-        self.remote.image(request)
-    }
-
-    fn retain_images(&self, run: Uuid, in_use: &BTreeSet<RevisionDigest>) {
-        self.remote.retain_images(run, in_use);
-    }
-
-    fn pulls(&self) -> Vec<PullProgress> {
-        self.remote.pulls()
-    }
-
-    fn warnings(&self, run: Uuid) -> BoxFuture<'_, Option<Vec<Warning>>> {
-        self.remote.warnings(run)
-    }
-
-    fn warnings_stale(&self) -> Option<Arc<Notify>> {
-        self.remote.warnings_stale()
     }
 
     fn cancel_bootstrap<'a>(
@@ -229,10 +186,6 @@ impl Provider for Tunnelled {
         self.remote.host_address(spec)
     }
 
-    fn last_lines<'a>(&'a self, lease: &'a LeaseFacts) -> BoxFuture<'a, Redacted> {
-        self.remote.last_lines(lease)
-    }
-
     fn watch(
         &self,
         lease: &LeaseFacts,
@@ -246,21 +199,6 @@ impl Provider for Tunnelled {
         self.remote.watch(lease, workload)
     }
 
-    fn logs<'a>(
-        &'a self,
-        request: &'a LogRequest,
-        sink: LogSender,
-    ) -> BoxFuture<'a, Result<(), AccessError>> {
-        self.remote.logs(request, sink)
-    }
-
-    fn usage<'a>(
-        &'a self,
-        nodes: &'a [NodeRef],
-    ) -> BoxFuture<'a, Result<Vec<Option<UsageSample>>, AccessError>> {
-        self.remote.usage(nodes)
-    }
-
     fn forget(&self, slot: &LogicalNodeId, fence: Fence) {
         self.remote.forget(slot, fence);
     }
@@ -269,14 +207,18 @@ impl Provider for Tunnelled {
         self.remote.serves(slot, attempt);
     }
 
-    fn resource_handler(
-        &self,
-        kind: ResourceKind,
-    ) -> Option<&dyn executor_plugin::ResourceHandler> {
-        self.remote.resource_handler(kind)
-    }
-
     fn set_resources(&self, resources: ResourceDirectory) {
         self.remote.set_resources(resources);
+    }
+}
+
+impl Exec for Tunnelled {
+    fn run<'a>(
+        &'a self,
+        call: &'a ExecCall,
+        io: ExecIo,
+    ) -> BoxFuture<'a, Result<ExitStatus, AccessError>> {
+        let call = ExecCall { node: self.node_on_host(&call.node), ..call.clone() };
+        Box::pin(async move { self.remote.exec(&call, io).await })
     }
 }

@@ -14,4 +14,13 @@ pub trait Sites: Send + Sync {
     /// Learns the site of an attempt that is about to be inspected without a lease, so that the
     /// result does not depend on other sites.
     fn locate(&self, attempt: AttemptId, site: &str);
+
+    /// The sites that the last listing found replaced by another machine. With `force`, their
+    /// responses count from now on, so the leases that they lack are gone.
+    ///
+    /// # Errors
+    /// Fails if the confirmation cannot be recorded.
+    fn confirm_replaced(&self, _force: bool) -> std::io::Result<Vec<String>> {
+        Ok(Vec::new())
+    }
 }

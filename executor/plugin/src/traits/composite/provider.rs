@@ -12,8 +12,8 @@ use reconciler_core::{
 use tokio::sync::Notify;
 
 use crate::traits::{
-    AccessError, Backend, BoxFuture, Capabilities, EffectContext, ExecCall, ExecIo, Exit,
-    ImageRequest, ImageResponse, Leased, LogRequest, LogSender, NodeRef, ProbeCall, Provider,
+    Abilities, AccessError, Backend, BoxFuture, Capabilities, EffectContext, ExecCall, ExecIo,
+    Exit, ImageRequest, ImageResponse, Leased, LogRequest, LogSender, NodeRef, ProbeCall, Provider,
     ProviderPlugin, ProvisionPlugin, ResourceDirectory, ResourceHandler, SessionSink, StartRequest,
     Stopped, UsageSample, Warning, WorkloadQuery,
 };
@@ -27,6 +27,7 @@ use crate::traits::{
 /// - **Fencing.** An effect of the provision plugin runs only if
 ///   [`check_fence`](ProviderPlugin::check_fence) accepts its fence.
 /// - **Capabilities.** The provision plugin extends those of the provider plugin.
+/// - **Abilities.** It has those of both. If both have the same one, the provision plugin's is used.
 ///
 /// One value may be both plugins:
 ///
@@ -73,6 +74,10 @@ impl<M: ProviderPlugin + ?Sized, W: ProvisionPlugin + ?Sized> Provider for Compo
         &self.capabilities
     }
 
+    fn abilities(&self) -> Abilities<'_> {
+        self.workloads.workload_abilities().or(self.machines.abilities())
+    }
+
     fn is_cheap_to_inspect(&self) -> bool {
         self.machines.is_cheap_to_inspect()
     }
@@ -83,38 +88,6 @@ impl<M: ProviderPlugin + ?Sized, W: ProvisionPlugin + ?Sized> Provider for Compo
 
     fn recognizes(&self, lease: &LeaseFacts) -> bool {
         self.machines.recognizes(lease)
-    }
-
-    fn image_store(&self) -> Option<&dyn crate::traits::ImageStore> {
-        self.machines.image_store()
-    }
-
-    fn image_digests<'a>(
-        &'a self,
-        image: &'a str,
-        id: Option<&'a str>,
-    ) -> BoxFuture<'a, Result<Vec<String>, EffectFailure>> {
-        self.machines.image_digests(image, id)
-    }
-
-    fn image<'a>(&'a self, request: &'a ImageRequest) -> BoxFuture<'a, ImageResponse> {
-        self.machines.image(request)
-    }
-
-    fn pulls(&self) -> Vec<crate::traits::PullProgress> {
-        self.machines.pulls()
-    }
-
-    fn retain_images(&self, run: Uuid, in_use: &BTreeSet<RevisionDigest>) {
-        self.machines.retain_images(run, in_use);
-    }
-
-    fn warnings(&self, run: Uuid) -> BoxFuture<'_, Option<Vec<Warning>>> {
-        self.machines.warnings(run)
-    }
-
-    fn warnings_stale(&self) -> Option<Arc<Notify>> {
-        self.machines.warnings_stale()
     }
 
     fn create_lease<'a>(
@@ -226,10 +199,6 @@ impl<M: ProviderPlugin + ?Sized, W: ProvisionPlugin + ?Sized> Provider for Compo
         self.machines.host_address(spec)
     }
 
-    fn tunnels(&self) -> Option<&dyn crate::traits::Tunnels> {
-        self.workloads.tunnels()
-    }
-
     fn relay(&self) -> Option<Duration> {
         self.machines.proxy_close_delay()
     }
@@ -243,10 +212,6 @@ impl<M: ProviderPlugin + ?Sized, W: ProvisionPlugin + ?Sized> Provider for Compo
         self.machines.port_address(lease, endpoint, port)
     }
 
-    fn last_lines<'a>(&'a self, lease: &'a LeaseFacts) -> BoxFuture<'a, Redacted> {
-        self.workloads.log_tail(lease)
-    }
-
     fn watch(
         &self,
         lease: &LeaseFacts,
@@ -255,37 +220,10 @@ impl<M: ProviderPlugin + ?Sized, W: ProvisionPlugin + ?Sized> Provider for Compo
         self.workloads.watch(lease, workload)
     }
 
-    fn logs<'a>(
-        &'a self,
-        request: &'a LogRequest,
-        sink: LogSender,
-    ) -> BoxFuture<'a, Result<(), AccessError>> {
-        self.workloads.logs(request, sink)
-    }
-
-    fn exec<'a>(
-        &'a self,
-        call: &'a ExecCall,
-        io: ExecIo,
-    ) -> BoxFuture<'a, Result<ExitStatus, AccessError>> {
-        self.workloads.exec(call, io)
-    }
-
-    fn usage<'a>(
-        &'a self,
-        nodes: &'a [NodeRef],
-    ) -> BoxFuture<'a, Result<Vec<Option<UsageSample>>, AccessError>> {
-        self.workloads.usage(nodes)
-    }
-
     fn forget(&self, slot: &LogicalNodeId, fence: Fence) {
         if self.machines.check_fence(fence).is_ok() {
             self.workloads.remove_logs(slot, fence);
         }
-    }
-
-    fn resource_handler(&self, kind: ResourceKind) -> Option<&dyn ResourceHandler> {
-        self.machines.resource_handler(kind)
     }
 
     fn set_resources(&self, resources: ResourceDirectory) {
@@ -301,5 +239,105 @@ impl<M: ProviderPlugin + ?Sized, W: ProvisionPlugin + ?Sized> Provider for Compo
             self.workloads.close().await;
             self.machines.close().await;
         })
+    }
+
+    // A plugin may override these released methods instead of returning an ability. New abilities
+    // have no such method.
+
+    fn logs<'a>(
+        &'a self,
+        request: &'a LogRequest,
+        sink: LogSender,
+    ) -> BoxFuture<'a, Result<(), AccessError>> {
+        match self.abilities().logs {
+            Some(logs) => logs.stream(request, sink),
+            None => self.workloads.logs(request, sink),
+        }
+    }
+
+    fn exec<'a>(
+        &'a self,
+        call: &'a ExecCall,
+        io: ExecIo,
+    ) -> BoxFuture<'a, Result<ExitStatus, AccessError>> {
+        match self.abilities().exec {
+            Some(exec) => exec.run(call, io),
+            None => self.workloads.exec(call, io),
+        }
+    }
+
+    fn usage<'a>(
+        &'a self,
+        nodes: &'a [NodeRef],
+    ) -> BoxFuture<'a, Result<Vec<Option<UsageSample>>, AccessError>> {
+        match self.abilities().usage {
+            Some(usage) => usage.sample(nodes),
+            None => self.workloads.usage(nodes),
+        }
+    }
+
+    fn last_lines<'a>(&'a self, lease: &'a LeaseFacts) -> BoxFuture<'a, Redacted> {
+        match self.abilities().logs {
+            Some(logs) => logs.tail(lease),
+            None => self.workloads.log_tail(lease),
+        }
+    }
+
+    fn image<'a>(&'a self, request: &'a ImageRequest) -> BoxFuture<'a, ImageResponse> {
+        match self.abilities().images {
+            Some(images) => images.resolve(request),
+            None => self.machines.image(request),
+        }
+    }
+
+    fn image_digests<'a>(
+        &'a self,
+        image: &'a str,
+        id: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<Vec<String>, EffectFailure>> {
+        match self.abilities().images {
+            Some(images) => images.digests(image, id),
+            None => self.machines.image_digests(image, id),
+        }
+    }
+
+    fn retain_images(&self, run: Uuid, in_use: &BTreeSet<RevisionDigest>) {
+        match self.abilities().images {
+            Some(images) => images.retain(run, in_use),
+            None => self.machines.retain_images(run, in_use),
+        }
+    }
+
+    fn pulls(&self) -> Vec<crate::traits::PullProgress> {
+        match self.abilities().images {
+            Some(images) => images.progress(),
+            None => self.machines.pulls(),
+        }
+    }
+
+    fn warnings(&self, run: Uuid) -> BoxFuture<'_, Option<Vec<Warning>>> {
+        match self.abilities().warnings {
+            Some(warnings) => warnings.current(run),
+            None => self.machines.warnings(run),
+        }
+    }
+
+    fn warnings_stale(&self) -> Option<Arc<Notify>> {
+        match self.abilities().warnings {
+            Some(warnings) => warnings.stale(),
+            None => self.machines.warnings_stale(),
+        }
+    }
+
+    fn image_store(&self) -> Option<&dyn crate::traits::ImageStore> {
+        self.abilities().image_store.or_else(|| self.machines.image_store())
+    }
+
+    fn tunnels(&self) -> Option<&dyn crate::traits::Tunnels> {
+        self.abilities().tunnels.or_else(|| self.workloads.tunnels())
+    }
+
+    fn resource_handler(&self, kind: ResourceKind) -> Option<&dyn ResourceHandler> {
+        self.abilities().handler(kind).or_else(|| self.machines.resource_handler(kind))
     }
 }
