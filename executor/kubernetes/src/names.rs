@@ -62,3 +62,21 @@ fn shorten(text: &str, max: usize) -> String {
 fn digest(text: &str) -> String {
     hex::encode(Sha256::digest(text))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn illegal_names_become_legal_and_stay_distinct() {
+        assert_eq!((label("web-0"), port("http")), ("web-0".to_owned(), "http".to_owned()));
+        let names =
+            ["8080", "a_b", "a.b", "a--b", "ab-", "a-very-long-port-1", "a-very-long-port-2"]
+                .map(port);
+        for name in &names {
+            assert_eq!(port(name), *name);
+        }
+        assert_eq!(names.iter().collect::<std::collections::BTreeSet<_>>().len(), names.len());
+        assert!(label(&"a".repeat(64)).len() <= 63);
+    }
+}

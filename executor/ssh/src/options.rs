@@ -166,3 +166,62 @@ fn mebibytes(text: &str) -> Option<u64> {
     };
     Some(thousandths(number.trim())?.checked_mul(factor)? / 1_000)
 }
+
+#[cfg(test)]
+mod tests {
+    use executor_testing::{assert_problem, options};
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_host_is_an_address_or_a_table() {
+        let capacity = json!({"nodes": 4, "cpus": 7.5, "memory": "1.5G", "gpus": 2});
+        let db = json!({"address": "db.invalid:2222", "name": "db", "labels": {"zone": "a"}, "capacity": capacity});
+        let (read, problems) = read(&options(&json!({"hosts": ["deploy@web.invalid", db]})));
+        assert_eq!(problems, []);
+        let [web, db] = &read.hosts[..] else { panic!("{read:?}") };
+        assert_eq!((&*web.site.name, web.site.capacity), ("web.invalid", None));
+        assert_eq!((&*db.site.name, &*db.site.labels["zone"]), ("db", "a"));
+        assert_eq!(db.target.to_string(), "db.invalid:2222");
+        let Capacity { nodes, cpu_millis, memory_mib, gpus, .. } = db.site.capacity.unwrap();
+        assert_eq!([nodes, cpu_millis, memory_mib, gpus], [4, 7_500, 1_536, 2].map(Some));
+    }
+
+    #[test]
+    fn mistakes_in_the_hosts_are_explained() {
+        assert_problem(&read(&ProviderOptions::new()).1, "", "`hosts` is missing");
+        let table = |key: &str, value: Value| json!([{"address": "a.invalid", key: value}]);
+        for (hosts, expected) in [
+            (json!([]), "a list of 1 to 1024 hosts"),
+            (json!(["a.invalid", "-oProxyCommand=x"]), "entry 2"),
+            (json!([{"name": "a"}]), "a table with `address`"),
+            (json!(["a.invalid", "ssh://a.invalid"]), "a.invalid is listed twice"),
+            (json!(["a.invalid:1", "a.invalid:2"]), "two hosts are named `a.invalid`"),
+            (table("port", json!(22)), "unknown key `port`"),
+            (table("name", json!("../a")), "`name` must be"),
+            (table("labels", json!({"zone": 1})), "a table of strings"),
+            (table("capacity", json!({"memory": 4})), "`capacity.memory`"),
+            (table("capacity", json!({"cpus": 0.000_5})), "`capacity.cpus`"),
+            (table("capacity", json!({"disk": "1G"})), "but no `disk`"),
+        ] {
+            assert_problem(&read(&options(&json!({"hosts": hosts}))).1, "hosts", expected);
+        }
+    }
+
+    #[test]
+    fn images_are_locked_unless_they_are_never_pulled() {
+        let with = |key: &str, value: Value| {
+            read(&options(&json!({"hosts": ["a.invalid"], key: value}))).0
+        };
+        let limited = with("log_max_bytes", json!(8_192));
+        assert!(limited.lock_images);
+        assert_eq!(limited.remote.process, options(&json!({"log_max_bytes": 8_192})));
+        assert_eq!(
+            limited.remote.docker,
+            Some(options(&json!({"log_max_bytes": 8_192, "pull": "missing"})))
+        );
+        assert!(!with("docker.pull", json!("never")).lock_images);
+        assert!(!with("lock_images", json!(false)).lock_images);
+    }
+}

@@ -1,12 +1,5 @@
-//! Integration tests of the executor's public API, in one binary so that they link once.
+//! Tests of all built-in providers together. Each provider's own tests are in its crate.
+#![cfg(all(feature = "docker", feature = "kubernetes", feature = "vast"))]
 #![expect(clippy::unwrap_used, reason = "a panic is how a test fails")]
 
-mod dispatch;
-#[cfg(feature = "docker")]
-mod docker;
-mod exec;
-mod probes;
-mod process;
-mod skip;
-mod support;
-mod trees;
+mod support_table;

@@ -154,3 +154,82 @@ fn state(row: &Value) -> State {
         _ => State::Booting,
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use executor_testing::{RUN, attempt, slot};
+    use serde_json::json;
+
+    use super::*;
+
+    fn read(mut row: Value) -> Instance {
+        row["id"] = 7.into();
+        Instance::read(&row).unwrap()
+    }
+
+    #[test]
+    fn a_row_needs_only_an_id() {
+        assert!(Instance::read(&json!({"id": null, "label": "x"})).is_none());
+        let bare = read(json!({"label": null, "ports": null, "extra_env": null, "start_date": -1}));
+        assert_eq!((bare.owner(RUN), bare.endpoint(), bare.rented_at), (None, None, None));
+        assert_eq!((bare.state, bare.fence), (State::Booting, Fence::new(0)));
+    }
+
+    #[test]
+    fn only_the_label_of_this_run_gives_an_owner() {
+        let (slot, uuid) = (slot(1), attempt(&slot(1)).uuid);
+        let ours = read(json!({"label": label(RUN, &slot, uuid)}));
+        assert_eq!(ours.owner(Uuid::from_bytes([8; 16])), None);
+        assert_eq!(ours.owner(RUN), Some((slot, uuid)));
+        assert_eq!(read(json!({"label": format!("{}-copy", ours.label)})).owner(RUN), None);
+    }
+
+    #[test]
+    fn variables_come_as_pairs_or_as_a_table() {
+        for env in [
+            json!([["-p 22:22", "1"], [FENCE_VARIABLE, "4"], [ORDINAL_VARIABLE, "2"]]),
+            json!({FENCE_VARIABLE: "4", ORDINAL_VARIABLE: "2"}),
+        ] {
+            let instance = read(json!({"extra_env": env}));
+            assert_eq!(instance.lease(None).fence, Fence::new(4));
+            assert_eq!(instance.ordinal, Some(AttemptOrdinal::new(2)));
+        }
+    }
+
+    #[test]
+    fn the_direct_address_is_preferred_if_it_is_a_host_and_the_instance_runs() {
+        let address = |status: &str, ip: &str| {
+            let instance = read(json!({
+                "actual_status": status, "public_ipaddr": ip, "ports": {"22/tcp": [{"HostPort": "4022"}]},
+                "ssh_host": "proxy.invalid", "ssh_port": 2_200,
+            }));
+            instance
+                .endpoint()
+                .map(|endpoint| format!("{}:{}", endpoint.host, endpoint.ports["ssh"]))
+        };
+        assert_eq!(address("running", "192.0.2.1\n").unwrap(), "192.0.2.1:4022");
+        assert_eq!(address("loading", "192.0.2.1"), None);
+        for ip in ["", "-v", "a b"] {
+            assert_eq!(address("running", ip).unwrap(), "proxy.invalid:2200");
+        }
+    }
+
+    #[test]
+    fn an_unknown_status_is_not_a_failure() {
+        let broken = |why: &str| State::Broken(why.to_owned());
+        let outbid = json!({"actual_status": "exited", "cur_state": "stopped", "next_state": "stopped", "intended_status": "stopped"});
+        for (row, expected) in [
+            (json!({"actual_status": "rebalancing"}), State::Booting),
+            (json!({"actual_status": "created", "status_msg": "pulling"}), State::Booting),
+            (json!({"actual_status": "running", "intended_status": "stopped"}), State::Running),
+            (outbid, State::Stopped),
+            (json!({"actual_status": "offline"}), broken("its status is `offline`")),
+            (
+                json!({"actual_status": "created", "status_msg": "OCI runtime"}),
+                broken("its container did not start (OCI runtime)"),
+            ),
+        ] {
+            assert_eq!(state(&row), expected, "{row}");
+        }
+    }
+}

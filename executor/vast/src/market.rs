@@ -155,3 +155,88 @@ fn no_offer(wanted: &Wanted) -> ApiError {
     );
     ApiError::new(Kind::NoOffer, text)
 }
+
+#[cfg(test)]
+mod tests {
+    use executor_plugin::secret::Secrets;
+    use executor_testing::spec_for;
+    use serde_json::json;
+
+    use super::*;
+
+    fn wanted(table: &Value) -> Wanted {
+        Wanted::of(&spec_for("vast", table)).unwrap()
+    }
+
+    fn cents(amount: u64) -> Money {
+        Money::from_micros(amount * 10_000)
+    }
+
+    #[test]
+    fn an_offer_needs_a_price_within_the_limit() {
+        let wanted = wanted(&json!({"max_price": 0.5}));
+        let mut row = json!({
+            "id": 1, "machine_id": 2, "dph_total": 0.5, "gpu_name": "RTX 4090", "num_gpus": 2,
+            "geolocation": ", DE", "gpu_ram": null,
+        });
+        let Candidate { bid, offer, .. } = Candidate::read(&row, &wanted).unwrap();
+        assert_eq!((bid, offer.price, offer.gpus), (None, cents(50), 2));
+        assert_eq!((&*offer.gpu, &*offer.region), ("RTX 4090", "DE"));
+        for price in [json!(0.500_001), json!(-1), json!("0.1"), Value::Null] {
+            row["dph_total"] = price;
+            assert!(Candidate::read(&row, &wanted).is_none(), "{row}");
+        }
+    }
+
+    #[test]
+    fn a_bid_and_the_disk_together_stay_within_the_limit() {
+        let row = json!({"id": 1, "machine_id": 2, "dph_total": 0.22, "min_bid": 0.2, "storage_total_cost": 0.05});
+        let terms = |table| {
+            Candidate::read(&row, &wanted(&table)).map(|found| (found.bid, found.offer.price))
+        };
+        let bidding =
+            |bid: f64| terms(json!({"max_price": 0.5, "interruptible": true, "bid": bid}));
+        assert_eq!(
+            terms(json!({"max_price": 0.5, "interruptible": true})),
+            Some((Some(cents(20)), cents(25)))
+        );
+        assert_eq!(bidding(0.45), Some((Some(cents(45)), cents(50))));
+        assert_eq!((bidding(0.46), bidding(0.19)), (None, None));
+    }
+
+    #[tokio::test]
+    async fn without_quota_each_usable_old_offer_is_handed_out_once() {
+        let dir = tempfile::tempdir().unwrap();
+        // Without a key, no request can be sent.
+        let (url, key_file) =
+            ("https://vast.invalid".parse().unwrap(), "file:none".parse().unwrap());
+        let api = Api::new(url, key_file, Secrets::new(dir.path().to_owned()));
+        let (market, avoided) = (Market::default(), Avoided::new(dir.path()));
+        let wanted = wanted(&json!({"max_price": 1}));
+        let offer = |id: u64| {
+            Candidate::read(&json!({"id": id, "machine_id": id, "dph_total": 0.1}), &wanted)
+                .unwrap()
+        };
+        let found =
+            Found { at: Instant::now(), left: (1..=4).map(offer).collect(), is_barren: false };
+        let no_quota = ApiError::new(Kind::SearchQuota(Duration::from_hours(1)), "no quota");
+        *market.0.lock().await = State {
+            results: [(key(&wanted), found)].into(),
+            quota: Some((Instant::now() + Duration::from_hours(1), no_quota.clone())),
+            ..State::default()
+        };
+        avoided.add(1, "it did not boot");
+        market.note_taken(&offer(2)).await;
+
+        let take = async || {
+            market
+                .take(&api, &wanted, &avoided)
+                .await
+                .map(|taken| taken.id)
+                .map_err(|error| error.kind)
+        };
+        assert_eq!(take().await, Ok(3));
+        market.put_back(&wanted, offer(3)).await;
+        assert_eq!([take().await, take().await, take().await], [Ok(3), Ok(4), Err(no_quota.kind)]);
+    }
+}

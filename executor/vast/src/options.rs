@@ -93,3 +93,52 @@ fn url(value: &Value) -> Option<Url> {
     let is_plain = url.username().is_empty() && url.password().is_none() && url.query().is_none();
     (is_plain && (url.scheme() == "https" || (url.scheme() == "http" && is_local))).then_some(url)
 }
+
+#[cfg(test)]
+mod tests {
+    use executor_testing::{assert_problem, options};
+    use serde_json::json;
+
+    use super::*;
+
+    fn read(key: &str, value: &Value) -> (Options, Vec<OptionProblem>) {
+        Options::read(&options(&json!({"api_key": "env:KEY", key: value})))
+    }
+
+    #[test]
+    fn the_key_is_sent_only_over_https_or_to_this_machine() {
+        let is_accepted = |url: &str| read("url", &url.into()).0.access.is_some();
+        for url in
+            ["https://vast.invalid", "http://localhost:1", "http://127.0.0.1:1", "http://[::1]:1"]
+        {
+            assert!(is_accepted(url), "{url}");
+        }
+        for url in [
+            "http://vast.invalid",
+            "http://localhost.invalid",
+            "https://me:pw@vast.invalid",
+            "https://vast.invalid/?a=b",
+        ] {
+            assert!(!is_accepted(url), "{url}");
+        }
+    }
+
+    #[test]
+    fn mistakes_are_reported_at_their_key() {
+        assert_problem(&Options::read(&ProviderOptions::new()).1, "", "`api_key` is missing");
+        for (key, value, expected) in [
+            ("api_key", json!("0123456789abcdef"), "must be a secret reference"),
+            ("boot_timeout", json!("99ms"), "must be a duration"),
+            ("restarts_in_place", json!(101), "from 0 to 100"),
+            ("identity_file", json!("key"), "unknown option"),
+            ("registries", json!("ghcr.io"), "a table for each registry"),
+        ] {
+            assert_problem(&read(key, &value).1, key, expected);
+        }
+        for (host, expected) in
+            [("registries.hub", "must be a host"), ("registries.a.io", "needs a `password`")]
+        {
+            assert_problem(&read(&format!("{host}.username"), &json!("me")).1, host, expected);
+        }
+    }
+}

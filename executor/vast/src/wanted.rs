@@ -223,6 +223,7 @@ pub(super) fn problem(key: &str, message: &str, hint: &str) -> OptionProblem {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use executor_testing::{assert_problem, spec_for};
 
     #[test]
     fn ordinary_spellings_of_a_gpu_become_those_of_vast() {
@@ -236,5 +237,62 @@ mod tests {
             assert_eq!(with_usual_spellings(json!([written])), json!([written, usual]));
             assert_eq!(with_usual_spellings(json!([usual])), json!([usual]));
         }
+    }
+
+    #[test]
+    fn the_shape_and_the_table_become_the_filters_of_a_search() {
+        let table = json!({
+            "max_price": 0.5, "gpu": "RTX_4090", "gpu_memory": "24G", "region": ["de", "NL"],
+            "reliability": 0.98, "cuda": 12.4,
+        });
+        let mut spec = spec_for("vast", &table);
+        let shape = &mut spec.shape;
+        (shape.gpus, shape.disk_gib) = (Some(2), Some(40));
+        (shape.memory_mib, shape.cpu_millis) = (Some(16_384), Some(2_500));
+        let query = Wanted::read(&spec).unwrap().query;
+        let expected = json!({
+            "type": "on-demand", "dph_total": {"lte": 0.5}, "verified": {"eq": true},
+            "gpu_name": {"in": ["RTX 4090"]}, "num_gpus": {"eq": 2}, "gpu_ram": {"gte": 24_000},
+            "geolocation": {"in": ["DE", "NL"]}, "reliability2": {"gte": 0.98},
+            "cuda_max_good": {"gte": 12.4}, "cpu_ram": {"gte": 16_000},
+            "cpu_cores_effective": {"gte": 2.5}, "disk_space": {"gte": 40}, "allocated_storage": 40,
+        });
+        for (field, filter) in expected.as_object().unwrap() {
+            assert_eq!(&query[field], filter, "{field}");
+        }
+    }
+
+    #[test]
+    fn an_interruptible_machine_is_searched_among_bids() {
+        let table = json!({"max_price": "0.50", "interruptible": true, "bid": 0.2, "verified": false, "image": "gpu:2"});
+        let wanted = Wanted::read(&spec_for("vast", &table)).unwrap();
+        assert_eq!((wanted.bid, &*wanted.image), (Some(Money::from_micros(200_000)), "gpu:2"));
+        assert_eq!(wanted.query["type"], "bid");
+        assert_eq!(wanted.query.get("verified"), None);
+    }
+
+    #[test]
+    fn mistakes_are_reported_at_their_key() {
+        for (key, value, expected) in [
+            ("region", json!("Europe"), "`vast.region` must be a two-letter country code"),
+            ("reliability", json!(98), "`vast.reliability` must be a number from 0 to 1"),
+            ("bid", json!(0.1), "`vast.bid` needs `interruptible`"),
+            ("gpus", json!(2), "unknown key `vast.gpus`"),
+            ("gpu", json!([]), "a model or a list of them"),
+            ("gpu_memory", json!(24), "a whole number of gigabytes"),
+            ("max_price", json!(0), "a positive number of dollars"),
+        ] {
+            let spec = spec_for("vast", &json!({"max_price": 1, key: value}));
+            assert_problem(&Wanted::read(&spec).unwrap_err(), &format!("vast.{key}"), expected);
+        }
+        let problems = |spec: &NodeSpec| Wanted::read(spec).unwrap_err();
+        assert_problem(&problems(&spec_for("vast", &json!({}))), "vast.max_price", "is missing");
+        let dear = json!({"max_price": 1, "bid": 1, "interruptible": true});
+        assert_problem(&problems(&spec_for("vast", &dear)), "vast.bid", "below `max_price`");
+        let mut spec = spec_for("vast", &json!({"max_price": 1}));
+        spec.shape.disk_gib = Some(4);
+        assert_problem(&problems(&spec), "shape.disk", "the disk is too small");
+        (spec.shape.disk_gib, spec.shape.image) = (None, None);
+        assert_problem(&problems(&spec), "provider", "needs an image");
     }
 }

@@ -8,7 +8,7 @@
 //! (`compose`, `swarm`). A missing engine or peer is reported and skipped.
 
 mod baseline;
-#[path = "../../../executor/tests/it/docker/engine.rs"]
+#[path = "../../../executor/docker/tests/it/engine.rs"]
 #[expect(
     dead_code,
     clippy::unwrap_used,
@@ -19,8 +19,6 @@ mod peers;
 #[path = "../processes/report.rs"]
 mod report;
 mod rig;
-#[path = "../../../executor/tests/it/skip.rs"]
-mod skip;
 
 use std::{io, path::Path, time::Instant};
 

@@ -11,9 +11,9 @@ mod etcd;
 #[cfg(feature = "kubernetes")]
 mod kubernetes;
 mod released;
-#[path = "../../../executor/tests/it/skip.rs"]
-mod skip;
 mod ssh;
 mod support;
 #[cfg(feature = "vast")]
 mod vast;
+
+use executor_testing::skip;

@@ -1,7 +1,7 @@
 //! Summarizes the tests that skipped themselves.
 //!
 //! Rust's test harness has no way to skip at run time, so such a test counts as passed. It also
-//! appends `REASON<tab>TEST` to a log, through `executor/tests/it/skip.rs`.
+//! appends `REASON<tab>TEST` to a log, through `executor/testing/src/skip.rs`.
 
 use std::collections::{BTreeMap, BTreeSet};
 

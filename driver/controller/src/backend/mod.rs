@@ -13,6 +13,8 @@ mod machine;
 mod record;
 mod resources;
 mod set;
+#[cfg(test)]
+mod tests;
 
 pub use confirm::{ConfirmedBackend, confirm_provider};
 pub use set::{Holdings, ProviderGuards, Providers, check_declared};

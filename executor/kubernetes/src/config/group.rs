@@ -209,3 +209,73 @@ fn gaps(spec: &NodeSpec) -> [(bool, &'static str, &'static str, &'static str); 1
         ),
     ]
 }
+
+#[cfg(test)]
+mod tests {
+    use executor_testing::{assert_problem, options, spec_for, words};
+    use reconciler_core::desired::{ContainerMount, ContainerSettings, NodeSettings};
+    use serde_json::json;
+
+    use super::*;
+
+    fn check(given: &Value, spec: &NodeSpec, loopback: bool) -> Vec<OptionProblem> {
+        problems(&crate::config::options::read(&options(given)).0, spec, loopback)
+    }
+
+    fn plain() -> NodeSpec {
+        spec_for("kubernetes", &json!({}))
+    }
+
+    #[test]
+    fn mistakes_in_the_group_table_are_reported_at_their_key() {
+        for (key, value, expected) in [
+            ("selector", json!({}), "use one of node_selector"),
+            ("tolerations", json!([{"efect": "NoSchedule"}]), "unknown field `efect`"),
+            ("pull", json!("Always"), "pull = \"always\""),
+            ("spec", json!({"restartPolicy": "Always"}), "remove `restartPolicy`"),
+        ] {
+            let found = check(&json!({}), &spec_for("kubernetes", &json!({key: value})), false);
+            assert_problem(&found, &format!("kubernetes.{key}"), expected);
+        }
+    }
+
+    #[test]
+    fn settings_that_a_pod_cannot_have_are_refused() {
+        let with = |change: fn(&mut ContainerSettings)| {
+            let mut settings = ContainerSettings::default();
+            change(&mut settings);
+            plain().with_container(&settings)
+        };
+        let local_bind = with(|own| {
+            let mount = ContainerMount::new(MountSource::Bind("./site".to_owned()), Vec::new());
+            own.mounts.insert("/site".to_owned(), mount);
+        });
+        let mut named = NodeSettings::default();
+        named.user = Some("nobody".to_owned());
+        for (spec, key, expected) in [
+            (executor_testing::spec(), "provider", "needs an image"),
+            (plain().with_settings(&named), "boot.user", "UID:GID"),
+            (local_bind, "boot.mounts", "a mount from this machine"),
+            (with(|own| own.group_add = words(&["video"])), "boot.group_add", "by name"),
+            (with(|own| own.devices = words(&["/dev/fuse"])), "boot.devices", "device plugin"),
+            (with(|own| own.network_mode = Some("none".to_owned())), "boot.networks", "`none`"),
+            (
+                with(|own| own.extra_hosts = words(&["db:host-gateway"])),
+                "boot.extra_hosts",
+                "address",
+            ),
+        ] {
+            assert_problem(&check(&json!({}), &spec, false), key, expected);
+        }
+        assert_eq!(check(&json!({}), &with(|own| own.group_add = words(&["44"])), true), []);
+    }
+
+    #[test]
+    fn an_agent_needs_a_path_and_a_driver_that_pods_reach() {
+        let (spec, path) =
+            (NodeSpec { join: JoinMode::Agent, ..plain() }, json!({"agent_path": "/levelhead"}));
+        assert_problem(&check(&json!({}), &spec, false), "join", "agent_path");
+        assert_problem(&check(&path, &spec, true), "join", "loopback");
+        assert_eq!(check(&path, &spec, false), []);
+    }
+}

@@ -122,3 +122,44 @@ fn duration(reader: &mut OptionReader<'_>, key: &str) -> Option<Duration> {
         (1..=86_400).contains(&length.as_secs()).then_some(length)
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use executor_testing::{assert_problem, options};
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn given_options_replace_the_defaults() {
+        let (defaults, problems) = read(&ProviderOptions::new());
+        assert!(problems.is_empty() && defaults.lock_images);
+        assert_eq!((defaults.port_forward, defaults.force_delete_after), (None, None));
+        assert_eq!(defaults.volume_size, "1Gi");
+
+        let (given, problems) = read(&options(&json!({
+            "namespace": "shop-2", "port_forward": false, "lock_images": false,
+            "volume_sizes.db": "20Gi", "schedule_timeout": "5000ms",
+        })));
+        assert!(problems.is_empty() && !given.lock_images);
+        assert_eq!((given.namespace.as_deref(), given.port_forward), (Some("shop-2"), Some(false)));
+        assert_eq!(given.volume_sizes["db"], "20Gi");
+        assert_eq!(given.schedule_timeout, Duration::from_secs(5));
+    }
+
+    #[test]
+    fn an_invalid_option_is_reported_at_its_key() {
+        for (key, value, expected) in [
+            ("namespace", json!("Shop"), "must be the name of a namespace"),
+            ("driver_address", json!("laptop"), "must be an IP address"),
+            ("pull_secrets", json!("login"), "must be a list of strings"),
+            ("volume_size", json!("0Gi"), "must be a Kubernetes quantity"),
+            ("volume_sizes.db", json!("big"), "must be a Kubernetes quantity"),
+            ("volume_sizes", json!("1Gi"), "must be a table"),
+            ("force_delete_after", json!("1ms"), "must be a duration"),
+            ("namespaces", json!("shop"), "unknown option"),
+        ] {
+            assert_problem(&read(&options(&json!({key: value}))).1, key, expected);
+        }
+    }
+}

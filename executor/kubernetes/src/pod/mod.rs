@@ -4,3 +4,5 @@ pub(crate) mod manifest;
 pub(crate) mod remove;
 pub(crate) mod settings;
 pub(crate) mod state;
+#[cfg(test)]
+mod tests;

@@ -140,3 +140,112 @@ pub(crate) fn with_cause(cause: Option<&str>, output: &Redacted) -> Redacted {
         None => output.clone(),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn pod(status: &Value) -> Pod {
+        serde_json::from_value(json!({"spec": {"nodeName": "n1"}, "status": status})).unwrap()
+    }
+
+    fn in_state(state: &Value) -> Pod {
+        pod(&json!({"containerStatuses": [{"name": "node", "state": state}]}))
+    }
+
+    fn terminated(code: i32, reason: &str) -> Pod {
+        in_state(&json!({"terminated": {"exitCode": code, "reason": reason, "message": "why"}}))
+    }
+
+    fn ended(status: ExitStatus, cause: Option<&str>) -> Run {
+        Run::Ended { status, cause: cause.map(str::to_owned) }
+    }
+
+    #[test]
+    fn the_state_of_the_container_gives_the_exit_status_and_its_cause() {
+        let out_of_memory = Some("it ran out of memory (OOMKilled)");
+        for (pod, expected) in [
+            (pod(&json!({"phase": "Pending"})), Run::Waiting),
+            (in_state(&json!({"running": {}})), Run::Running),
+            (terminated(0, "Completed"), ended(ExitStatus::Code(0), None)),
+            (terminated(3, "Error"), ended(ExitStatus::Code(3), None)),
+            (terminated(128, "StartError"), ended(ExitStatus::Code(128), Some("StartError: why"))),
+            (terminated(137, "OOMKilled"), ended(ExitStatus::Signal(9), out_of_memory)),
+            (
+                terminated(137, "ContainerStatusUnknown"),
+                ended(ExitStatus::Unknown, Some("ContainerStatusUnknown: why")),
+            ),
+            (pod(&json!({"phase": "Failed"})), ended(ExitStatus::Unknown, None)),
+        ] {
+            assert_eq!(pod.run("node"), expected);
+        }
+    }
+
+    #[test]
+    fn a_clean_exit_of_a_disrupted_pod_is_not_a_success() {
+        let mut pod = terminated(0, "Completed");
+        pod.metadata.deletion_timestamp = Some("2020-01-01T00:00:00Z".to_owned());
+        assert_eq!(pod.run("node"), ended(ExitStatus::Unknown, Some("the pod was deleted")));
+
+        let drained = json!([{"type": "DisruptionTarget", "status": "True", "reason": "Drain", "message": "bye"}]);
+        pod.status.conditions = serde_json::from_value(drained).unwrap();
+        assert_eq!(
+            pod.run("node"),
+            ended(ExitStatus::Unknown, Some("the pod was evicted (Drain): bye"))
+        );
+
+        (pod.status.reason, pod.status.message) = ("Shutdown".to_owned(), "off ".to_owned());
+        assert_eq!(pod.disruption().unwrap(), "the pod was ended by its node (Shutdown): off");
+    }
+
+    #[test]
+    fn only_some_reasons_for_waiting_are_hopeless() {
+        let blocked = |reason| {
+            in_state(&json!({"waiting": {"reason": reason, "message": "why"}})).blocked("node")
+        };
+        assert_eq!(blocked("ContainerCreating"), None);
+        for (reason, what, is_hopeless) in [
+            ("ErrImagePull", "the image cannot be pulled", false),
+            ("ImagePullBackOff", "the image cannot be pulled", true),
+            ("CreateContainerConfigError", "the container cannot be created", true),
+        ] {
+            assert_eq!(blocked(reason), Some((format!("{what} ({reason}): why"), is_hopeless)));
+        }
+    }
+
+    #[test]
+    fn an_unschedulable_pod_and_a_silent_node_are_troubles() {
+        let message = "0/1 nodes are available: 1 Insufficient cpu. preemption: no victims";
+        let condition = json!({"type": "PodScheduled", "status": "False", "reason": "Unschedulable", "message": message});
+        assert_eq!(
+            pod(&json!({"conditions": [condition]})).trouble().unwrap(),
+            "the pod cannot be scheduled (Unschedulable): 0/1 nodes are available: 1 Insufficient cpu"
+        );
+
+        let unready = |reason: &str| {
+            let conditions = json!([
+                {"type": "ContainersReady", "status": "True"},
+                {"type": "Ready", "status": "False", "reason": reason},
+            ]);
+            let containers = json!([{"name": "node", "ready": true}]);
+            pod(&json!({"conditions": conditions, "containerStatuses": containers})).trouble()
+        };
+        assert!(unready("").unwrap().starts_with("node n1 does not report"));
+        assert_eq!(unready("ReadinessGatesNotReady"), None);
+    }
+
+    #[test]
+    fn a_deletion_is_forced_only_with_the_option_and_after_its_delay() {
+        let read = |given| crate::config::options::read(&executor_testing::options(&given)).0;
+        let (patient, forcing) =
+            (read(json!({})), read(json!({"force_delete_after": "3600000ms"})));
+        let mut pod = Pod::default();
+        assert!(!pod.may_be_forced(&forcing));
+        pod.metadata.deletion_timestamp = Some(jiff::Timestamp::now().to_string());
+        assert!(!pod.may_be_forced(&forcing));
+        pod.metadata.deletion_timestamp = Some("2020-01-01T00:00:00Z".to_owned());
+        assert!(pod.may_be_forced(&forcing) && !pod.may_be_forced(&patient));
+    }
+}

@@ -185,3 +185,164 @@ impl Addresses<'_> {
         })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use executor_testing::{FENCE, RUN, request_with, spec, words};
+    use reconciler_core::{
+        desired::{ClusterShape, NetworkAttachment, Policy, PortSpec, ResourceSpec, ServiceSpec},
+        fixture::{self, Catalogue},
+        id::Generation,
+        observed::ProviderMetadata,
+        resource::ResourceRecord,
+    };
+
+    use super::*;
+
+    const LOCAL: Host = Ok(IpAddr::V4(Ipv4Addr::LOCALHOST));
+    const GATEWAY: Host = Ok(IpAddr::V4(Ipv4Addr::new(172, 17, 0, 1)));
+
+    fn process() -> NodeSpec {
+        let mut spec = spec();
+        spec.boot.ports = words(&["sql", "admin"]);
+        spec
+    }
+
+    /// A container on the network `back`, which listens on port 5432 inside.
+    fn container() -> NodeSpec {
+        let (mut spec, mut port) = (process(), PortSpec::default());
+        (spec.shape.image, port.port) = (Some("db:1".to_owned()), Some(5_432));
+        spec.with_ports(&[("sql".to_owned(), port)])
+            .with_network_attachments(&[NetworkAttachment::new("back".parse().unwrap())])
+    }
+
+    /// A run whose group `db` has two slots with `spec`. The first ones have nodes on `hosts`. The
+    /// service `db` has the entries `service`.
+    fn view(spec: NodeSpec, hosts: &[&str], service: &[(&str, &str)]) -> View {
+        let mut catalogue = Catalogue::default();
+        catalogue.insert("db", spec.clone(), Policy::default());
+        let node = |(index, host)| {
+            let ports = format!(r#"{{"admin":"900{index}","sql":"800{index}"}}"#);
+            format!("db-{index} #1 db endpoint-known lease=l-{index} host={host} ports={ports}")
+        };
+        let nodes: Vec<_> = hosts.iter().enumerate().map(node).collect();
+        let observed =
+            fixture::parse(&format!("run {RUN}\n{}", nodes.join("\n")), &catalogue).unwrap();
+
+        let declared =
+            ResourceSpec::Service(ServiceSpec::new("db".parse().unwrap(), "sql".to_owned()));
+        let mut record =
+            ResourceRecord::new(ResourceId::service("db".parse().unwrap()), Arc::new(declared));
+        let entries = service.iter().map(|&(key, value)| (key.to_owned(), value.to_owned()));
+        record.handle = ProviderMetadata::new(entries.collect());
+        let group = RunNodeGroupSpec::new("db".parse().unwrap(), 2, spec, Policy::default());
+        let desired = ClusterShape::new("demo".parse().unwrap(), RUN, Generation::new(1), [group]);
+        View {
+            version: (FENCE, 0),
+            observed: observed.with_resources([record]),
+            desired: Arc::new(desired.unwrap()),
+            hidden: [].into(),
+        }
+    }
+
+    fn service_at(address: &str) -> View {
+        view(process(), &[], &[("location", address)])
+    }
+
+    fn web(spec: NodeSpec) -> NodeRequest {
+        request_with(&"web-0".parse().unwrap(), spec)
+    }
+
+    fn fill(view: &View, from: NodeSpec, host: &Host, text: &str) -> Result<String, EffectFailure> {
+        let mut text = text.to_owned();
+        Addresses { view, request: &web(from), host, tunnel: None }.fill(&mut text).map(|()| text)
+    }
+
+    #[test]
+    fn a_service_on_this_machine_is_reached_where_the_node_sees_the_machine() {
+        let text = "{service:db} {service:db.host} {service:db.port}";
+        for (listen, host, expected) in [
+            ("127.0.0.1:7000", LOCAL, "127.0.0.1:7000 127.0.0.1 7000"),
+            ("0.0.0.0:7000", LOCAL, "127.0.0.1:7000 127.0.0.1 7000"),
+            ("[::1]:7000", LOCAL, "[::1]:7000 ::1 7000"),
+            ("127.0.0.1:7000", GATEWAY, "172.17.0.1:7000 172.17.0.1 7000"),
+            ("192.0.2.1:7000", GATEWAY, "192.0.2.1:7000 192.0.2.1 7000"),
+        ] {
+            assert_eq!(fill(&service_at(listen), spec(), &host, text).unwrap(), expected);
+        }
+    }
+
+    #[test]
+    fn other_placeholders_and_unknown_names_stay_as_written() {
+        let text = "{port} {{service:db}} {service:other} {nodes:other}";
+        assert_eq!(fill(&service_at("127.0.0.1:7000"), spec(), &LOCAL, text).unwrap(), text);
+    }
+
+    #[test]
+    fn a_service_without_an_address_or_out_of_reach_fails_the_node() {
+        let user =
+            spec().with_services_used(&[("db".parse().unwrap(), ([127, 0, 0, 1], 0).into())]);
+        let pending = fill(&view(process(), &[], &[]), user, &LOCAL, "{service:db}");
+        assert_eq!(pending.unwrap_err().class, FailureClass::Unavailable);
+
+        let (view, far) =
+            (service_at("127.0.0.1:7000"), Err(failure(FailureClass::Invalid, "it is a pod")));
+        let refused = fill(&view, spec(), &far, "{service:db}").unwrap_err();
+        assert_eq!(refused.class, FailureClass::Invalid);
+        assert!(refused.message.as_str().contains("it is a pod; set `listen` in [service.db]"));
+        assert_eq!(fill(&view, spec(), &far, "{service:db.port}").unwrap(), "7000");
+    }
+
+    #[test]
+    fn only_the_nodes_of_its_provider_use_a_native_service() {
+        for (provider, expected) in [("fake", "10.96.0.5:80"), ("other", "127.0.0.1:7000")] {
+            let service = [
+                ("location", "127.0.0.1:7000"),
+                ("native", provider),
+                ("native.location", "10.96.0.5:80"),
+            ];
+            let filled = fill(&view(process(), &[], &service), spec(), &LOCAL, "{service:db}");
+            assert_eq!(filled.unwrap(), expected);
+        }
+    }
+
+    #[test]
+    fn nodes_are_listed_by_endpoint_or_on_a_shared_network_by_slot() {
+        let processes = view(process(), &["127.0.0.1", "192.0.2.2"], &[]);
+        let listed = |host, text| fill(&processes, spec(), host, text).unwrap();
+        assert_eq!(listed(&LOCAL, "{nodes:db}"), "127.0.0.1:8000,192.0.2.2:8001");
+        assert_eq!(listed(&GATEWAY, "{nodes:db.admin}"), "172.17.0.1:9000,192.0.2.2:9001");
+
+        let containers = view(container(), &["127.0.0.1"], &[]);
+        let neighbours = fill(&containers, container(), &GATEWAY, "{nodes:db}");
+        assert_eq!(neighbours.unwrap(), "db-0:5432,db-1:5432");
+        let stranger = fill(&containers, spec(), &GATEWAY, "{nodes:db}").unwrap_err();
+        assert!(stranger.message.as_str().contains("shares no declared network with db-0"));
+    }
+
+    #[test]
+    fn only_addresses_of_this_machine_go_through_a_tunnel() {
+        let view = view(process(), &["127.0.0.1", "192.0.2.2"], &[("location", "0.0.0.0:7000")]);
+        let tunnel = |target: SocketAddr| SocketAddr::new(target.ip(), target.port() + 10_000);
+        let addresses =
+            Addresses { view: &view, request: &web(spec()), host: &LOCAL, tunnel: Some(&tunnel) };
+        let mut text = "{service:db} {nodes:db}".to_owned();
+        addresses.fill(&mut text).unwrap();
+        assert_eq!(text, "127.0.0.1:17000 127.0.0.1:18000,192.0.2.2:8001");
+    }
+
+    #[test]
+    fn a_node_waits_for_addresses_that_are_still_coming() {
+        let awaits = |view: &View, from: &NodeRequest, is_container| {
+            view.awaits_nodes(from, is_container, "db", None)
+        };
+        let half = view(process(), &["127.0.0.1"], &[]);
+        assert!(awaits(&half, &web(spec()), false));
+        assert!(!awaits(&view(process(), &["127.0.0.1"; 2], &[]), &web(spec()), false));
+        // A container gets its address only once it is created, and names on a network are known.
+        assert!(!awaits(&half, &request_with(&"db-1".parse().unwrap(), process()), true));
+        assert!(!awaits(&view(container(), &[], &[]), &web(container()), true));
+    }
+}

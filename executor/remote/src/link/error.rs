@@ -100,3 +100,48 @@ pub(super) fn reason(stderr: &str) -> &str {
     let cause = last.strip_prefix("connect to host ").and_then(|rest| rest.split_once(": "));
     cause.map_or(last, |(_, cause)| cause)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_failed_login_is_classified_and_names_its_fix() {
+        let target = "me@box".parse().unwrap();
+        let changed = "REMOTE HOST IDENTIFICATION HAS CHANGED!\nOffending ED25519 key in /etc/hosts.known:3\r\nHost key verification failed.";
+        for (stderr, pin, class, ending) in [
+            (changed, None, FailureClass::Auth, "replace line 3 of /etc/hosts.known"),
+            (changed, Some("pins/7"), FailureClass::Auth, "delete pins/7"),
+            (
+                "Host key verification failed.",
+                None,
+                FailureClass::Auth,
+                "trust_on_first_use = true",
+            ),
+            ("me@box: Permission denied (publickey).", None, FailureClass::Auth, "`identity_file`"),
+            (
+                "UNPROTECTED PRIVATE KEY\nPermission denied (publickey).",
+                None,
+                FailureClass::Auth,
+                "chmod 600 on it",
+            ),
+            ("command-line: line 0: Bad option", None, FailureClass::Invalid, "your SSH config"),
+            (
+                "ssh: connect to host box port 22: No route\r\n\n",
+                None,
+                FailureClass::Unavailable,
+                "cannot reach me@box: No route",
+            ),
+            ("", None, FailureClass::Unavailable, "the connection was closed"),
+        ] {
+            let error = LinkError::of_login(&target, stderr, pin);
+            let failure = error.failure();
+            assert_eq!(
+                (failure.certainty, failure.class),
+                (Certainty::Definite, class),
+                "{stderr}"
+            );
+            assert!(error.message.ends_with(ending), "{error}");
+        }
+    }
+}

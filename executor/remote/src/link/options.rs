@@ -140,3 +140,58 @@ fn text(value: &Value) -> Option<String> {
 fn texts(value: &Value) -> Option<Vec<String>> {
     value.as_array()?.iter().map(text).collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use executor_plugin::OptionProblem;
+    use executor_testing::{assert_problem, options};
+    use serde_json::json;
+
+    use super::*;
+
+    fn read(given: &Value) -> (SshOptions, Vec<OptionProblem>) {
+        let given = options(given);
+        let mut reader = OptionReader::new(&given);
+        (SshOptions::read(&mut reader), reader.finish(&SshOptions::KEYS, |key| key))
+    }
+
+    #[test]
+    fn settings_that_levelhead_makes_cannot_be_given_in_any_spelling() {
+        for (setting, expected) in [
+            ("StrictHostKeyChecking=no", "host keys are always checked"),
+            (" stricthostkeychecking =no", "host keys are always checked"),
+            ("StrictHostKeyChecking no", "is not NAME=VALUE"),
+            ("StrictHostKeyChecking no x=y", "is not NAME=VALUE"),
+            ("UserKnownHostsFile=hosts", "`known_hosts`"),
+            ("Port=22\nBatchMode=no", "must be a list of strings"),
+        ] {
+            assert_problem(&read(&json!({"ssh_options": [setting]})).1, "ssh_options", expected);
+        }
+    }
+
+    #[test]
+    fn valid_options_are_kept_as_written() {
+        let (found, problems) = read(
+            &json!({"ssh_options": ["ProxyJump=jump"], "binary": "./one", "addresses": "direct"}),
+        );
+        assert!(problems.is_empty() && found.direct && !found.trust_on_first_use);
+        assert_eq!(found.settings, ["ProxyJump=jump"]);
+        assert_eq!(found.binaries, ["./one"]);
+        assert_eq!(read(&json!({"binary": ["a", "b"]})).0.binaries, ["a", "b"]);
+        assert_problem(
+            &read(&json!({"addresses": "vpn"})).1,
+            "addresses",
+            "\"tunnel\" or \"direct\"",
+        );
+    }
+
+    #[test]
+    fn a_given_identity_is_relative_to_the_file_and_precedes_the_default() {
+        let identity = |given| {
+            let found = read(&given).0.with_default_identity(Path::new("/state/key"));
+            found.identity_file(Path::new("/project")).unwrap()
+        };
+        assert_eq!(identity(json!({})), Path::new("/state/key"));
+        assert_eq!(identity(json!({"identity_file": "./own"})), Path::new("/project/own"));
+    }
+}

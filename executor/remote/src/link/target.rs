@@ -94,4 +94,14 @@ mod tests {
             assert!(!text.parse::<Target>().unwrap_err().contains("pw"), "{text}");
         }
     }
+
+    #[test]
+    fn the_host_is_passed_after_all_options() {
+        let arguments = |text: &str| text.parse::<Target>().unwrap().arguments();
+        assert_eq!(arguments("box"), ["--", "box"]);
+        assert_eq!(
+            arguments("ssh://me@corp@[::1]:2222"),
+            ["-l", "me@corp", "-p", "2222", "--", "::1"]
+        );
+    }
 }

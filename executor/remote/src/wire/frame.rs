@@ -114,4 +114,17 @@ mod tests {
         let error = read(&mut &[0xff_u8; 8][..]).await.err().unwrap();
         assert_eq!(error.kind(), io::ErrorKind::InvalidData);
     }
+
+    #[tokio::test]
+    async fn a_cut_or_malformed_frame_is_an_error_that_quotes_nothing() {
+        let frame = encode(&Header::Call(1, "hello".into()), b"abc").unwrap();
+        assert_eq!(frame, b"\0\0\0\x14\0\0\0\x03{\"Call\":[1,\"hello\"]}abc");
+        for length in 0..frame.len() {
+            let error = read(&mut &frame[..length]).await.err().unwrap();
+            assert_eq!(error.kind(), io::ErrorKind::UnexpectedEof);
+        }
+        let error = read(&mut &b"\0\0\0\x08\0\0\0\0\"secret\""[..]).await.err().unwrap();
+        assert_eq!(error.to_string(), "received a malformed message");
+        assert!(encode(&Header::Ping, &vec![0; FRAME_MAX]).is_err());
+    }
 }

@@ -30,3 +30,52 @@ pub async fn receive(from: &mut Receiver, mut to: impl AsyncWrite + Unpin) -> io
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::{sync::Arc, time::Duration};
+
+    use serde_json::Value;
+
+    use super::*;
+    use crate::wire::peer::{Ends, Peer};
+
+    /// Makes one call that `serve` answers, and receives its content.
+    async fn download(serve: impl AsyncFnOnce(&Sender)) -> io::Result<Vec<u8>> {
+        let ((near, far), patience) = (tokio::io::duplex(CHUNK), Duration::from_mins(1));
+        let ((client, ours), (server, theirs)) = (Peer::new(), Peer::new());
+        let (arrived, mut calls) = tokio::sync::mpsc::unbounded_channel::<Ends>();
+        let (mut call, peer) = (client.call(&()).unwrap(), Arc::clone(&client));
+        tokio::spawn(
+            async move { peer.run(tokio::io::split(near), ours, patience, |_, _| ()).await },
+        );
+        let on_call = move |_, ends| drop(arrived.send(ends));
+        tokio::spawn(
+            async move { server.run(tokio::io::split(far), theirs, patience, on_call).await },
+        );
+        let (ends, mut content) = (calls.recv().await.unwrap(), Vec::new());
+        let receiving = tokio::time::timeout(patience, receive(&mut call.receiver, &mut content));
+        tokio::join!(receiving, serve(&ends.sender)).0.unwrap().map(|()| content)
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_file_larger_than_the_window_arrives_whole() {
+        let file: Vec<u8> = (0..=250).cycle().take(20 * CHUNK + 1).collect();
+        let received = download(async |to| send(&file[..], to).await.unwrap()).await;
+        assert!(received.is_ok_and(|content| content == file));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_call_that_ends_before_its_file_is_an_error() {
+        for (end, expected) in [
+            (Ok(Value::Null), "received a malformed message"),
+            (Err(Refusal::Failed("disk error".to_owned())), "disk error"),
+        ] {
+            let received = download(async |to| {
+                to.item((), b"part").await.unwrap();
+                to.end(end).await.unwrap();
+            });
+            assert_eq!(received.await.unwrap_err().to_string(), expected);
+        }
+    }
+}

@@ -151,3 +151,73 @@ impl From<ApiError> for EffectFailure {
         Self { certainty, class, message }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn error(status: u16, headers: &[(&'static str, &str)], text: &str) -> ApiError {
+        let headers =
+            headers.iter().map(|(name, value)| (name.parse().unwrap(), value.parse().unwrap()));
+        let body = serde_json::from_str(text).unwrap_or_default();
+        ApiError::of(StatusCode::from_u16(status).unwrap(), &headers.collect(), text, &body)
+    }
+
+    #[test]
+    fn the_body_decides_what_a_status_means() {
+        use {
+            Certainty::{Ambiguous, Definite},
+            FailureClass as Class,
+        };
+        for (status, text, certainty, class) in [
+            (404, r#"{"error": "auth_error"}"#, Definite, Class::Auth),
+            (403, "", Definite, Class::Auth),
+            (404, r#"{"error": "no_such_instance"}"#, Definite, Class::NotFound),
+            (404, "<html>not_found</html>", Ambiguous, Class::Unavailable),
+            (502, r#"{"error": "no_such_instance"}"#, Ambiguous, Class::Unavailable),
+            (400, r#"{"msg": "error 404/3603: no_such_ask"}"#, Definite, Class::Capacity),
+            (400, r#"{"error": "insufficient_credit"}"#, Definite, Class::Quota),
+            (400, r#"{"error": "invalid_args"}"#, Definite, Class::Invalid),
+            (400, r#"{"error": "invalid_args", "new_contract": 9}"#, Ambiguous, Class::Unavailable),
+            (200, r#"{"success": false}"#, Ambiguous, Class::Unavailable),
+        ] {
+            let failure = EffectFailure::from(error(status, &[], text));
+            assert_eq!((failure.certainty, failure.class), (certainty, class), "{status} {text}");
+        }
+    }
+
+    #[test]
+    fn waits_are_read_from_the_response_and_are_bounded() {
+        let text = "API requests too frequent: endpoint threshold=4.5.";
+        let interval = Some(Duration::from_millis(4_500));
+        for (header, wait) in
+            [("2", Duration::from_secs(2)), ("999999", WAIT_MAX), ("soon", Duration::ZERO)]
+        {
+            assert_eq!(
+                error(429, &[("retry-after", header)], text).kind,
+                Kind::TooFrequent { interval, wait }
+            );
+        }
+        let quota = error(429, &[("x-ratelimit-reset", "99999999999")], "search_quota_exceeded");
+        assert_eq!(quota.kind, Kind::SearchQuota(Duration::from_secs(DAY)));
+    }
+
+    #[test]
+    fn a_message_quotes_only_the_known_fields() {
+        let found =
+            error(400, &[], r#"{"error": "bad", "msg": "no disk", "instance_api_key": "k"}"#);
+        assert_eq!(found.message.as_str(), "Vast.ai responded with HTTP 400, bad: no disk");
+    }
+
+    #[test]
+    fn a_failure_before_an_effect_is_definite_and_proves_no_absence() {
+        for kind in [Kind::Unclear, Kind::Gone, Kind::OfferTaken] {
+            let failure = EffectFailure::from(ApiError::new(kind, "").before_sending());
+            assert_eq!(
+                (failure.certainty, failure.class),
+                (Certainty::Definite, FailureClass::Unavailable)
+            );
+        }
+        assert_eq!(ApiError::new(Kind::Auth, "").before_sending().kind, Kind::Auth);
+    }
+}

@@ -5,7 +5,7 @@ mod backups;
 mod containers;
 pub(crate) mod daemon;
 pub(crate) mod drift;
-#[path = "../../../../executor/tests/it/docker/engine.rs"]
+#[path = "../../../../executor/docker/tests/it/engine.rs"]
 mod engine;
 mod exec;
 mod guide;

@@ -1,0 +1,10 @@
+//! The process provider.
+#![expect(clippy::unwrap_used, reason = "a panic is how a test fails")]
+
+mod hooks;
+mod lifecycle;
+mod probes;
+mod recovery;
+mod sandbox;
+mod sessions;
+mod trees;

@@ -1,6 +1,0 @@
-//! The process provider.
-
-mod hooks;
-mod lifecycle;
-mod recovery;
-mod sessions;

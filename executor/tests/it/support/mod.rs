@@ -1,4 +1,0 @@
-//! Fixtures and test doubles.
-
-pub(crate) mod fake;
-pub(crate) mod sandbox;
