@@ -8,6 +8,7 @@ use std::{
 };
 
 use checkpoint::local::make_dir;
+use executor_plugin::atomic_file;
 
 /// Creates or replaces the file at `path`. The content is synced before it is renamed into place.
 ///
@@ -22,11 +23,5 @@ pub fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
 /// Like [`replace`], but does not tell the run's other machines.
 pub fn replace_here(path: &Path, bytes: &[u8]) -> io::Result<()> {
     make_dir(path.parent().unwrap_or(Path::new("."))).map_err(io::Error::other)?;
-    let new = path.with_extension("new");
-    // Remove any temporary file left by an interrupted write.
-    drop(fs::remove_file(&new));
-    let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&new)?;
-    file.write_all(bytes)?;
-    file.sync_all()?;
-    fs::rename(&new, path)
+    atomic_file::replace(path, bytes, atomic_file::PRIVATE)
 }

@@ -18,7 +18,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use executor_plugin::volume::error::{cannot, if_found};
+use executor_plugin::{
+    atomic_file,
+    volume::error::{cannot, if_found},
+};
 use executor_remote::wire::calls::not_begun;
 use reconciler_core::{
     effect::{EffectFailure, FailureClass},
@@ -196,15 +199,9 @@ impl Directory {
 
     /// Replaces a record durably. The caller holds the lock on the records.
     fn write(&self, name: &str, text: &str) -> io::Result<()> {
-        let (next, path) = (self.root.join(".next"), self.root.join(name));
-        let write = || {
-            let mut file = File::create(&next)?;
-            file.write_all(text.as_bytes())?;
-            file.sync_all()?;
-            fs::rename(&next, &path)?;
-            File::open(&self.root)?.sync_all()
-        };
-        write().map_err(cannot("write", &path))
+        let path = self.root.join(name);
+        atomic_file::replace(&path, text.as_bytes(), atomic_file::PRIVATE)
+            .map_err(cannot("write", &path))
     }
 }
 

@@ -16,7 +16,7 @@ use std::{
     sync::Mutex,
 };
 
-use executor_plugin::{FENCE_FILE, mutex::locked};
+use executor_plugin::{FENCE_FILE, atomic_file::write_state, mutex::locked};
 use reconciler_core::id::Fence;
 
 /// The width of any `u64`, so that one write replaces the whole number.
@@ -77,7 +77,7 @@ impl FenceFile {
 
     /// Replaces the file, and syncs it to disk.
     pub fn replace(&self, fence: Fence) -> Result<(), FenceError> {
-        write_atomically(&self.dir, FENCE_FILE, format!("{fence}\n").as_bytes())
+        write_state(&self.dir.join(FENCE_FILE), format!("{fence}\n").as_bytes())
             .map_err(|error| self.io_error("write", error))
     }
 
@@ -154,19 +154,6 @@ impl FenceFile {
     fn io_error(&self, action: &'static str, source: io::Error) -> FenceError {
         FenceError::Io { action, path: self.path(), source }
     }
-}
-
-/// Replaces the file `name` in `dir` with one that only its owner can read, and syncs it to disk.
-pub fn write_atomically(dir: &Path, name: &str, bytes: &[u8]) -> io::Result<()> {
-    DirBuilder::new().recursive(true).mode(0o700).create(dir)?;
-    let next = dir.join(format!("{name}.next"));
-    let mut file =
-        File::options().write(true).create(true).truncate(true).mode(0o600).open(&next)?;
-    file.write_all(bytes)?;
-    file.sync_all()?;
-    fs::rename(next, dir.join(name))?;
-    File::open(dir)?.sync_all()?;
-    executor_plugin::mirror::written(&dir.join(name), bytes)
 }
 
 #[cfg(test)]

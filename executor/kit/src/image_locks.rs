@@ -6,16 +6,17 @@ use std::{
     sync::{Arc, Mutex},
 };
 
+use executor_plugin::atomic_file::write_state;
 use reconciler_core::{
     effect::{Certainty, EffectFailure, FailureClass, NodeRequest},
     id::RevisionDigest,
 };
 use serde::{Deserialize, Serialize};
 
+use crate::options::OptionReader;
 #[cfg(feature = "registry")]
 use crate::registry::client::digest;
 use crate::registry::reference::Reference;
-use crate::{fence_file::write_atomically, options::OptionReader};
 use executor_plugin::{BoxFuture, ImageRequest, ImageResponse, ImageWant, Images, mutex::locked};
 
 /// The provider option that turns locks off.
@@ -146,7 +147,7 @@ impl Locks {
             all.retain(|lock| lock.revision != revision || lock.image != image);
             all.insert(0, Lock { revision, image: image.to_owned(), digest: digest.clone() });
             all.truncate(LOCKS_MAX);
-            write_atomically(&self.dir, FILE, &serde_json::to_vec(&all)?)
+            write_state(&self.dir.join(FILE), &serde_json::to_vec(&all)?)
         };
         write().map_err(|error| self.file_error(&error))?;
         Ok(digest)

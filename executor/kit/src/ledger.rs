@@ -18,7 +18,7 @@ use std::{
     sync::Mutex,
 };
 
-use executor_plugin::{EffectContext, mutex::locked};
+use executor_plugin::{EffectContext, atomic_file::write_state, mutex::locked};
 use reconciler_core::{
     effect::LeaseRevision,
     id::{LogicalNodeId, OperationId, RevisionDigest, Uuid},
@@ -172,7 +172,7 @@ impl Ledgers {
         let result = change(&mut ledger);
         if ledger != before {
             let path = self.path(slot);
-            self.write(&path, &ledger).map_err(at(&path))?;
+            Self::write(&path, &ledger).map_err(at(&path))?;
         }
         Ok(result)
     }
@@ -204,18 +204,8 @@ impl Ledgers {
         self.dir.join(format!("{slot}.json"))
     }
 
-    fn write(&self, path: &Path, ledger: &Ledger) -> io::Result<()> {
-        use std::os::unix::fs::OpenOptionsExt as _;
-        DirBuilder::new().recursive(true).mode(0o700).create(&self.dir)?;
-        let next = path.with_extension("next");
-        let mut file =
-            File::options().write(true).create(true).truncate(true).mode(0o600).open(&next)?;
-        let bytes = serde_json::to_vec(ledger)?;
-        file.write_all(&bytes)?;
-        file.sync_all()?;
-        fs::rename(next, path)?;
-        File::open(&self.dir)?.sync_all()?;
-        executor_plugin::mirror::written(path, &bytes)
+    fn write(path: &Path, ledger: &Ledger) -> io::Result<()> {
+        write_state(path, &serde_json::to_vec(ledger)?)
     }
 }
 

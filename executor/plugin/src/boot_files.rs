@@ -14,6 +14,8 @@ use reconciler_core::desired::NodeSpec;
 use sha2::{Digest as _, Sha256};
 use tar::{Builder, EntryType, Header};
 
+use crate::atomic_file;
+
 /// The most that the files of one group may hold. They are read by every command, and are held in
 /// memory for an upload.
 pub const BYTES_MAX: u64 = 64 << 20;
@@ -145,10 +147,7 @@ pub fn archive(spec: &NodeSpec, base: &Path, cache: &Path) -> io::Result<Vec<u8>
 
 fn keep(archive: &[u8], path: &Path, cache: &Path) -> io::Result<()> {
     crate::volume::create_private_dir(cache)?;
-    let next = cache.join("next");
-    fs::write(&next, archive)?;
-    File::open(&next)?.sync_all()?;
-    fs::rename(next, path)?;
+    atomic_file::replace(path, archive, atomic_file::PRIVATE)?;
     let dated = |entry: fs::DirEntry| Some((entry.metadata().ok()?.modified().ok()?, entry.path()));
     let mut all: Vec<_> = fs::read_dir(cache)?.flatten().filter_map(dated).collect();
     all.sort();

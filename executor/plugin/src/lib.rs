@@ -7,6 +7,7 @@
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 pub mod agent_api;
+pub mod atomic_file;
 pub mod boot_files;
 mod compat;
 pub mod logs;

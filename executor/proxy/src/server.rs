@@ -9,6 +9,7 @@ use std::{
     time::Duration,
 };
 
+use executor_plugin::atomic_file;
 use reconciler_core::id::Fence;
 use serde::{Deserialize, Serialize};
 use tokio::{
@@ -29,7 +30,6 @@ use super::{
 
 /// The file from which a proxy continues where a killed one stopped.
 const STATE: &str = "state.json";
-const STATE_NEXT: &str = "state.json.next";
 /// The longest request. It has room for a table of the largest group.
 const REQUEST_MAX: u64 = 64 << 20;
 /// The most threads that carry traffic.
@@ -206,7 +206,6 @@ impl State {
     }
 
     fn save(&self) -> io::Result<()> {
-        fs::write(STATE_NEXT, serde_json::to_vec(&self.saved)?)?;
-        fs::rename(STATE_NEXT, STATE)
+        atomic_file::replace_unsynced(STATE.as_ref(), &serde_json::to_vec(&self.saved)?)
     }
 }

@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use executor_kit::fence_file::write_atomically;
+use executor_plugin::atomic_file::write_state;
 
 const AVOID_FOR: Duration = Duration::from_hours(24);
 
@@ -22,7 +22,7 @@ impl Avoided {
     }
 
     pub(super) fn add(&self, machine: u64, why: &str) {
-        if let Err(error) = write_atomically(&self.0, &machine.to_string(), why.as_bytes()) {
+        if let Err(error) = write_state(&self.0.join(machine.to_string()), why.as_bytes()) {
             tracing::warn!(machine, %error, "cannot record a machine that failed to boot");
         }
     }

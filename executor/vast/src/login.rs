@@ -11,7 +11,8 @@ use std::{
     process::Stdio,
 };
 
-use executor_kit::{fence_file::write_atomically, unique::unique_name};
+use executor_kit::unique::unique_name;
+use executor_plugin::atomic_file::write_state;
 use serde_json::json;
 use tokio::{process::Command, sync::OnceCell};
 
@@ -75,7 +76,7 @@ impl Login {
             }
             Ok(_) | Err(_) => {}
         }
-        write_atomically(&self.attached, &instance.to_string(), key.as_bytes()).map_err(|error| {
+        write_state(&self.attached.join(instance.to_string()), key.as_bytes()).map_err(|error| {
             let dir = self.attached.display();
             ApiError::new(Kind::Unsent, format!("cannot write to {dir}: {error}"))
         })

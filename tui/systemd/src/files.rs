@@ -7,6 +7,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use executor_plugin::atomic_file;
 use tui_session::output::exit::{DISK_HINT, Exit, Failure};
 
 /// Reports an error in changing `path`.
@@ -22,25 +23,17 @@ pub(super) fn unwritable(path: &Path) -> impl Fn(io::Error) -> Failure {
 }
 
 /// Replaces `path` with a file that has `content` and `mode`.
-pub(crate) fn write(path: &Path, mut content: impl Read, mode: u32) -> Result<(), Failure> {
-    replace(path, |temp| {
-        let mut file = OpenOptions::new().write(true).create_new(true).mode(mode).open(temp)?;
-        io::copy(&mut content, &mut file)?;
-        file.sync_all()
-    })
+pub(crate) fn write(path: &Path, content: impl Read, mode: u32) -> Result<(), Failure> {
+    atomic_file::replace(path, content, mode).map_err(unwritable(path))
 }
 
 /// Replaces `path` with a hard link to `source`.
 pub(super) fn link(source: &Path, path: &Path) -> Result<(), Failure> {
-    replace(path, |temp| fs::hard_link(source, temp))
-}
-
-fn replace(path: &Path, make: impl FnOnce(&Path) -> io::Result<()>) -> Result<(), Failure> {
     let mut temp = path.as_os_str().to_owned();
     temp.push(".part");
     let temp = PathBuf::from(temp);
     remove(&temp)?;
-    let replaced = make(&temp).and_then(|()| fs::rename(&temp, path));
+    let replaced = fs::hard_link(source, &temp).and_then(|()| fs::rename(&temp, path));
     // It also remains after a rename between two links to the same file.
     remove(&temp)?;
     replaced.and_then(|()| sync_parent(path)).map_err(unwritable(path))

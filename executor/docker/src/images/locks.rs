@@ -13,8 +13,9 @@ use std::{
 };
 
 use bollard::models::ImageInspect;
-use executor_kit::fence_file::write_atomically;
-use executor_plugin::{ImageRequest, ImageWant, PullProgress, mutex::locked};
+use executor_plugin::{
+    ImageRequest, ImageWant, PullProgress, atomic_file::write_state, mutex::locked,
+};
 use reconciler_core::effect::NodeRequest;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Mutex as Turn;
@@ -356,7 +357,7 @@ fn read(dir: &Path) -> io::Result<Locks> {
 }
 
 fn write(dir: &Path, locks: &Locks) -> io::Result<()> {
-    write_atomically(dir, FILE, &serde_json::to_vec(locks)?)
+    write_state(&dir.join(FILE), &serde_json::to_vec(locks)?)
 }
 
 #[cfg(test)]

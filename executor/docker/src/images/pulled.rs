@@ -3,8 +3,7 @@
 use std::{collections::BTreeSet, fs, io, path::PathBuf, sync::Mutex, time::Instant};
 
 use bollard::{Docker, models::ImageSummary, query_parameters::ListImagesOptions};
-use executor_kit::fence_file::write_atomically;
-use executor_plugin::mutex::locked;
+use executor_plugin::{atomic_file::write_state, mutex::locked};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -113,7 +112,7 @@ impl Pulled {
         let mut all = self.read()?;
         edit(&mut all);
         let bytes = serde_json::to_vec(&all).map_err(io::Error::from);
-        let written = bytes.and_then(|bytes| write_atomically(&self.dir, FILE, &bytes));
+        let written = bytes.and_then(|bytes| write_state(&self.dir.join(FILE), &bytes));
         written.map_err(|error| self.file_error(&error))
     }
 

@@ -12,12 +12,10 @@ use std::{
     sync::Mutex,
 };
 
-use executor_kit::{
-    fence_file::{FenceFile, write_atomically},
-    ledger::names_in,
-};
+use executor_kit::{fence_file::FenceFile, ledger::names_in};
 use executor_plugin::{
     ProviderEnv,
+    atomic_file::write_state,
     mutex::locked,
     volume::{
         Volume, VolumeUser,
@@ -186,7 +184,7 @@ impl VolumeBackend for Directories {
             return Ok(());
         };
         let claim = claim_of(name, &self.path(part))?;
-        write_atomically(&volumes, &format!("{}.name", volume.name), claim.as_bytes())
+        write_state(&volumes.join(format!("{}.name", volume.name)), claim.as_bytes())
     }
 
     /// Of a link that the user made, only the link is deleted.

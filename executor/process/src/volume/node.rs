@@ -7,7 +7,10 @@ use std::{
 };
 
 use executor_kit::{template::VolumePaths, volumes};
-use executor_plugin::volume::{Lock, VolumeUser, backend::Part, error::if_found};
+use executor_plugin::{
+    atomic_file,
+    volume::{Lock, VolumeUser, backend::Part, error::if_found},
+};
 use reconciler_core::{
     desired::NodeSpec,
     id::{LogicalNodeId, Uuid},
@@ -63,11 +66,9 @@ pub(crate) fn attach(
         let writes: BTreeMap<_, _> =
             mounted.iter().map(|(it, _)| (&it.name, !it.read_only)).collect();
         // A probe may overlap the lease's destruction, so this must not create its directory.
-        let next = lease.file("volumes.next");
         serde_json::to_vec(&writes)
             .map_err(Into::into)
-            .and_then(|json| fs::write(&next, json))
-            .and_then(|()| fs::rename(&next, lease.file(MOUNTS_FILE)))
+            .and_then(|json| atomic_file::replace_unsynced(&lease.file(MOUNTS_FILE), &json))
             .map_err(Problem::io("write", lease.file(MOUNTS_FILE)))?;
     }
     Ok(Attached { paths, owned, _locks: locks })

@@ -5,8 +5,7 @@
 
 use std::{fs, io, path::PathBuf};
 
-use executor_kit::fence_file::write_atomically;
-use executor_plugin::volume::error::if_found;
+use executor_plugin::{atomic_file::write_state, volume::error::if_found};
 use serde::{Deserialize, Serialize};
 
 /// It exists from before the first create until the host is seen to have no leases.
@@ -31,7 +30,7 @@ impl RecordFile {
     }
 
     pub(super) fn write(&self, record: &Record) -> io::Result<()> {
-        write_atomically(&self.dir, &self.name, &serde_json::to_vec(record)?)
+        write_state(&self.dir.join(&self.name), &serde_json::to_vec(record)?)
     }
 
     /// Records `identity`, unless that is done.

@@ -7,6 +7,7 @@ use std::{
     path::Path,
 };
 
+use executor_plugin::atomic_file::write_state;
 use serde::Serialize;
 use sha2::{Digest as _, Sha256};
 
@@ -22,9 +23,5 @@ pub(super) fn create_private(dir: &Path) -> io::Result<()> {
 
 /// Replaces a file atomically, and creates its directory.
 pub(crate) fn write_json(path: &Path, value: &impl Serialize) -> io::Result<()> {
-    path.parent().map_or(Ok(()), create_private)?;
-    let (next, bytes) = (path.with_extension("next"), serde_json::to_vec(value)?);
-    fs::write(&next, &bytes)?;
-    fs::rename(next, path)?;
-    executor_plugin::mirror::written(path, &bytes)
+    write_state(path, &serde_json::to_vec(value)?)
 }

@@ -1,7 +1,10 @@
 //! `levelhead export`: writes the live node counts into the file, keeping its comments.
 
-use std::{collections::BTreeMap, fs, io::Write as _, path::Path};
+use std::{
+    collections::BTreeMap, fs, io::Write as _, os::unix::fs::PermissionsExt as _, path::Path,
+};
 
+use executor_plugin::atomic_file;
 use reconciler_core::id::GroupId;
 use tui_session::{
     context::Context,
@@ -51,14 +54,5 @@ pub(crate) async fn run(context: &Context, write: bool) -> Outcome {
 pub(crate) fn replace(file: &Path, text: &str) -> std::io::Result<()> {
     // A link stays a link: the file that it points to is replaced.
     let file = &fs::canonicalize(file)?;
-    let temp = file.with_extension("toml.new");
-    let mut new = fs::OpenOptions::new().write(true).create_new(true).open(&temp)?;
-    let written = new.write_all(text.as_bytes()).and_then(|()| new.sync_all());
-    let renamed = written
-        .and_then(|()| fs::set_permissions(&temp, fs::metadata(file)?.permissions()))
-        .and_then(|()| fs::rename(&temp, file));
-    if renamed.is_err() {
-        fs::remove_file(&temp)?;
-    }
-    renamed
+    atomic_file::replace(file, text.as_bytes(), fs::metadata(file)?.permissions().mode())
 }
