@@ -3,10 +3,14 @@
 //! It only observes: no byte is changed or delayed. At the first thing that it does not understand,
 //! the connection is plain TCP for the rest of its life.
 
-use std::collections::VecDeque;
+use std::{collections::VecDeque, mem::MaybeUninit};
 
-/// The longest line that is followed.
-const LINE_MAX: usize = 16 * 1024;
+use httparse::{Header, ParserConfig, Status};
+
+/// The longest head, chunk size or block of trailers that is followed.
+const HEAD_MAX: usize = 64 * 1024;
+/// The most headers of a message that is followed.
+const HEADERS_MAX: usize = 128;
 /// The most pipelined requests that are followed.
 const PIPELINE_MAX: usize = 1_024;
 
@@ -31,8 +35,8 @@ enum Mode {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Part {
     #[default]
-    StartLine,
-    Headers,
+    /// The start line and the headers.
+    Head,
     Body(u64),
     ChunkSize,
     /// The data of a chunk, and the line break after it.
@@ -44,13 +48,10 @@ enum Part {
 #[derive(Debug, Default)]
 struct Message {
     part: Part,
-    /// The start of a line whose end has not arrived.
-    line: Vec<u8>,
-    /// The part after the headers, if they say.
-    body: Option<Part>,
+    /// The start of a part whose end has not arrived.
+    pending: Vec<u8>,
     /// The status of a response; 0 in a request.
-    status: u64,
-    closes: bool,
+    status: u16,
 }
 
 /// The state of one connection.
@@ -70,7 +71,8 @@ impl Exchange {
 
     /// True if the next byte would start a new request, and all earlier ones are answered.
     pub(super) fn is_idle(&self) -> bool {
-        let is_between = |it: &Message| it.part == Part::StartLine && it.line.is_empty();
+        let is_between =
+            |message: &Message| message.part == Part::Head && message.pending.is_empty();
         matches!(self.mode, Mode::Unused | Mode::Http)
             && self.unanswered.is_empty()
             && is_between(&self.request)
@@ -110,108 +112,128 @@ impl Message {
         unanswered: &mut VecDeque<bool>,
     ) -> Result<(), Mode> {
         while !bytes.is_empty() {
-            let before = self.part;
-            if let Part::Body(left) | Part::Chunk(left) = &mut self.part {
+            let taken = if let Part::Body(left) | Part::Chunk(left) = &mut self.part {
                 let taken = usize::try_from(*left).map_or(bytes.len(), |n| n.min(bytes.len()));
-                (*left, bytes) = (*left - taken as u64, &bytes[taken..]);
+                *left -= taken as u64;
+                taken
             } else {
-                let end = bytes.iter().position(|byte| *byte == b'\n');
-                if self.line.len() + end.unwrap_or(bytes.len()) > LINE_MAX {
-                    return Err(Mode::Opaque);
+                let Some(taken) = self.read(bytes, is_response, unanswered)? else { return Ok(()) };
+                taken
+            };
+            bytes = &bytes[taken..];
+            if self.part == Part::Chunk(0) {
+                self.part = Part::ChunkSize;
+            } else if self.part == Part::Body(0) {
+                self.part = Part::Head;
+                if self.status >= 200 {
+                    unanswered.pop_front();
                 }
-                let Some(end) = end else {
-                    self.line.extend_from_slice(bytes);
-                    return Ok(());
-                };
-                let (mut line, mut joined) = (&bytes[..end], std::mem::take(&mut self.line));
-                if !joined.is_empty() {
-                    joined.extend_from_slice(line);
-                    line = &joined;
-                }
-                self.part = self.after_line(line.trim_ascii_end(), is_response, unanswered)?;
-                bytes = &bytes[end + 1..];
-            }
-            if matches!(self.part, Part::Body(0) | Part::Chunk(0)) {
-                let is_body = self.part == Part::Body(0);
-                self.part = if is_body { Part::StartLine } else { Part::ChunkSize };
-            }
-            if self.part == Part::StartLine && before != Part::StartLine && self.status >= 200 {
-                unanswered.pop_front();
             }
         }
         Ok(())
     }
 
-    fn after_line(
+    /// Reads a part that is made of lines. Returns how many of `bytes` complete it, or `None` if it
+    /// goes on after them.
+    fn read(
         &mut self,
-        line: &[u8],
+        bytes: &[u8],
         is_response: bool,
         unanswered: &mut VecDeque<bool>,
-    ) -> Result<Part, Mode> {
-        match self.part {
-            Part::StartLine => self.start(line, is_response, unanswered).ok_or(Mode::Opaque),
-            Part::Headers if !line.is_empty() => self.header(line).ok_or(Mode::Opaque),
-            Part::Headers if self.status == 101 => Err(Mode::Opaque),
-            Part::Headers if self.closes => Err(Mode::Closing),
-            Part::Headers if !is_response => Ok(self.body.unwrap_or(Part::StartLine)),
-            Part::Headers if matches!(self.status, 100..200 | 204 | 304) => Ok(Part::StartLine),
-            Part::Headers if unanswered.front() == Some(&true) => Ok(Part::StartLine),
-            // A response without a length ends with the connection.
-            Part::Headers => self.body.ok_or(Mode::Closing),
-            Part::ChunkSize => {
-                let digits = line.split(|byte| *byte == b';').next().unwrap_or_default();
-                let size = number(digits, 16).ok_or(Mode::Opaque)?;
-                Ok(if size == 0 { Part::Trailers } else { Part::Chunk(size.saturating_add(2)) })
-            }
-            Part::Trailers if line.is_empty() => Ok(Part::StartLine),
-            Part::Trailers | Part::Body(_) | Part::Chunk(_) => Ok(self.part),
+    ) -> Result<Option<usize>, Mode> {
+        let mut pending = std::mem::take(&mut self.pending);
+        let earlier = pending.len();
+        let bytes = &bytes[..bytes.len().min(HEAD_MAX - earlier)];
+        if earlier > 0 {
+            pending.extend_from_slice(bytes);
         }
+        // Only a line break can end the part, so a slow sender does not cause a parse per byte.
+        let text = if earlier > 0 { &pending } else { bytes };
+        let parsed = match self.part {
+            _ if !bytes.contains(&b'\n') => None,
+            Part::Head if is_response => self.response_head(text, unanswered)?,
+            Part::Head => request_head(text, unanswered)?,
+            Part::ChunkSize => complete(httparse::parse_chunk_size(text))?.map(|(len, size)| {
+                (len, if size == 0 { Part::Trailers } else { Part::Chunk(size.saturating_add(2)) })
+            }),
+            Part::Trailers | Part::Body(_) | Part::Chunk(_) => {
+                let mut trailers = [httparse::EMPTY_HEADER; HEADERS_MAX];
+                let parsed = complete(httparse::parse_headers(text, &mut trailers))?;
+                parsed.map(|(len, _)| (len, Part::Body(0)))
+            }
+        };
+        if let Some((len, next)) = parsed {
+            self.part = next;
+            return Ok(Some(len - earlier));
+        }
+        self.pending = if earlier > 0 { pending } else { bytes.to_vec() };
+        if self.pending.len() < HEAD_MAX { Ok(None) } else { Err(Mode::Opaque) }
     }
 
-    fn start(
-        &mut self,
-        line: &[u8],
-        is_response: bool,
-        unanswered: &mut VecDeque<bool>,
-    ) -> Option<Part> {
-        let mut words = line.split(|byte| *byte == b' ');
-        let (first, second) = (words.next()?, words.next()?);
-        let version = if is_response {
-            self.status = number(second, 10).filter(|status| *status >= 100)?;
-            first
-        } else {
-            if first == b"CONNECT" || unanswered.len() >= PIPELINE_MAX {
-                return None;
-            }
-            unanswered.push_back(first == b"HEAD");
-            words.next()?
-        };
-        (self.body, self.closes) = (None, version == b"HTTP/1.0");
-        (self.closes || version == b"HTTP/1.1").then_some(Part::Headers)
-    }
-
-    fn header(&mut self, line: &[u8]) -> Option<Part> {
-        let (name, value) = line.split_at(line.iter().position(|byte| *byte == b':')?);
-        let value = value[1..].trim_ascii();
-        let tokens = || value.split(|byte| *byte == b',').map(<[u8]>::trim_ascii);
-        let has = |word: &[u8]| tokens().any(|token| token.eq_ignore_ascii_case(word));
-        let body = if name.eq_ignore_ascii_case(b"content-length") {
-            Part::Body(number(value, 10)?)
-        } else if name.eq_ignore_ascii_case(b"transfer-encoding") {
-            tokens().next_back()?.eq_ignore_ascii_case(b"chunked").then_some(Part::ChunkSize)?
-        } else {
-            if name.eq_ignore_ascii_case(b"connection") {
-                self.closes = has(b"close") || (self.closes && !has(b"keep-alive"));
-            }
-            return Some(Part::Headers);
-        };
-        // Client and server may disagree about a message with two lengths.
-        self.body.replace(body).is_none().then_some(Part::Headers)
+    fn response_head(&mut self, text: &[u8], unanswered: &VecDeque<bool>) -> Parsed {
+        let mut headers = [MaybeUninit::uninit(); HEADERS_MAX];
+        let mut head = httparse::Response::new(&mut []);
+        let parsed = ParserConfig::default()
+            .allow_spaces_after_header_name_in_responses(true)
+            .parse_response_with_uninit_headers(&mut head, text, &mut headers);
+        let Some(len) = complete(parsed)? else { return Ok(None) };
+        self.status = head.code.filter(|code| *code >= 100 && *code != 101).ok_or(Mode::Opaque)?;
+        let body = body_of(head.version, head.headers)?;
+        if matches!(self.status, 100..200 | 204 | 304) || unanswered.front() == Some(&true) {
+            return Ok(Some((len, Part::Body(0))));
+        }
+        // A response without a length ends with the connection.
+        Ok(Some((len, body.ok_or(Mode::Closing)?)))
     }
 }
 
-fn number(digits: &[u8], radix: u32) -> Option<u64> {
-    u64::from_str_radix(std::str::from_utf8(digits.trim_ascii()).ok()?, radix).ok()
+/// The length of a complete part, and the part that follows it.
+type Parsed = Result<Option<(usize, Part)>, Mode>;
+
+fn request_head(text: &[u8], unanswered: &mut VecDeque<bool>) -> Parsed {
+    let mut headers = [MaybeUninit::uninit(); HEADERS_MAX];
+    let mut head = httparse::Request::new(&mut []);
+    let Some(len) = complete(head.parse_with_uninit_headers(text, &mut headers))? else {
+        return Ok(None);
+    };
+    if head.method == Some("CONNECT") || unanswered.len() >= PIPELINE_MAX {
+        return Err(Mode::Opaque);
+    }
+    unanswered.push_back(head.method == Some("HEAD"));
+    Ok(Some((len, body_of(head.version, head.headers)?.unwrap_or(Part::Body(0)))))
+}
+
+/// The first part of the body, if the headers announce one.
+fn body_of(minor_version: Option<u8>, headers: &[Header<'_>]) -> Result<Option<Part>, Mode> {
+    let (mut body, mut closes) = (None, minor_version == Some(0));
+    for Header { name, value } in headers {
+        let tokens = || value.split(|byte| *byte == b',').map(<[u8]>::trim_ascii);
+        let has = |word: &[u8]| tokens().any(|token| token.eq_ignore_ascii_case(word));
+        let announced = if name.eq_ignore_ascii_case("content-length") {
+            str::from_utf8(value).ok().and_then(|length| length.parse().ok()).map(Part::Body)
+        } else if name.eq_ignore_ascii_case("transfer-encoding") {
+            let last = tokens().next_back().unwrap_or_default();
+            last.eq_ignore_ascii_case(b"chunked").then_some(Part::ChunkSize)
+        } else {
+            if name.eq_ignore_ascii_case("connection") {
+                closes = has(b"close") || (closes && !has(b"keep-alive"));
+            }
+            continue;
+        };
+        // Client and server may disagree about a message with two lengths.
+        if body.replace(announced.ok_or(Mode::Opaque)?).is_some() {
+            return Err(Mode::Opaque);
+        }
+    }
+    if closes { Err(Mode::Closing) } else { Ok(body) }
+}
+
+fn complete<T, E>(parsed: Result<Status<T>, E>) -> Result<Option<T>, Mode> {
+    match parsed {
+        Ok(Status::Complete(value)) => Ok(Some(value)),
+        Ok(Status::Partial) => Ok(None),
+        Err(_) => Err(Mode::Opaque),
+    }
 }
 
 #[cfg(test)]
@@ -264,6 +286,11 @@ mod tests {
             (&[">CONNECT a:1 HTTP/1.1\r\n\r\n", OK], false),
             (&[">PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", OK], false),
             (&[">*1\r\n$4\r\nPING\r\n", "<+PONG\r\n"], false),
+            (&[">POST / HTTP/1.1\r\nContent-Length: 0\r\nContent-Length: 0\r\n\r\n", OK], false),
+            (&[">GET / HTTP/1.1\nHost: a\n\n", OK], true),
+            (&[">GET /caf\u{e9}?a={1}|\"b\" HTTP/1.1\r\n\r\n", OK], true),
+            (&[&format!(">GET / HTTP/1.1\r\nA: {}\r\n\r\n", "a".repeat(9_000)), OK], true),
+            (&[&format!(">GET / HTTP/1.1\r\nA: {}\r\n\r\n", "a".repeat(HEAD_MAX)), OK], false),
             (&["<220 ready\r\n", GET, OK], false),
         ];
         for (parts, want) in rows {

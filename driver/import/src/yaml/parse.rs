@@ -5,7 +5,7 @@ use std::{
     rc::Rc,
 };
 
-use saphyr_parser::{Event, Parser, ScalarStyle, ScanError, Tag};
+use granit_parser::{Event, Parser, ScalarStyle, ScanError, Tag};
 
 use super::node::{Budget, Content, Merge, Node, Origin};
 use crate::outcome::{ImportError, Result};
@@ -18,6 +18,7 @@ const KEY_BYTES_MAX: usize = 1_024;
 const MERGE_KEY: &str = "<<";
 
 /// Parses every document of `text` that is not empty.
+#[expect(clippy::wildcard_enum_match_arm, reason = "the events depend on the parser's features")]
 pub(crate) fn parse(text: &str, origin: &Rc<Origin>, budget: &mut Budget) -> Result<Vec<Node>> {
     let text = text.trim_start_matches('\u{feff}');
     if let Some((before, _)) = text.split_once('\0') {
@@ -26,13 +27,15 @@ pub(crate) fn parse(text: &str, origin: &Rc<Origin>, budget: &mut Budget) -> Res
     }
     let mut builder =
         Builder { budget, open: Vec::new(), anchors: BTreeMap::new(), documents: Vec::new() };
-    for event in Parser::new_from_str(text) {
+    let mut options = granit_parser::Options::default();
+    options.set_emit_comments(false);
+    for event in Parser::new_from_str_with_options(text, options) {
         let (event, span) = event.map_err(|error| syntax_error(&error, text, origin))?;
         let node = |content| Node::new(origin, span.start.line(), content);
         match event {
             Event::Scalar(text, style, anchor, tag) => {
                 let is_plain = style == ScalarStyle::Plain
-                    && tag.as_ref().is_none_or(|tag| tag.suffix != "str");
+                    && tag.as_ref().is_none_or(|tag| tag.suffix() != "str");
                 let is_null = is_plain && matches!(&*text, "" | "~" | "null" | "Null" | "NULL");
                 let scalar =
                     node(if is_null { Content::Null } else { Content::Text(text.to_string()) });
@@ -42,16 +45,17 @@ pub(crate) fn parse(text: &str, origin: &Rc<Origin>, budget: &mut Budget) -> Res
                 builder.budget.spend(&scalar, &scalar)?;
                 builder.add(tagged(scalar, tag.as_deref())?, anchor)?;
             }
-            Event::SequenceStart(anchor, tag) => {
+            Event::SequenceStart(_, anchor, tag) => {
                 builder.open(tagged(node(Content::List(Vec::new())), tag.as_deref())?, anchor)?;
             }
-            Event::MappingStart(anchor, tag) => {
+            Event::MappingStart(_, anchor, tag) => {
                 builder.open(tagged(node(Content::Map(Vec::new())), tag.as_deref())?, anchor)?;
             }
             Event::SequenceEnd | Event::MappingEnd => builder.close()?,
             Event::Alias(anchor) => builder.alias(anchor, &node(Content::Null))?,
             Event::StreamEnd => break,
-            Event::Nothing | Event::StreamStart | Event::DocumentStart(_) | Event::DocumentEnd => {}
+            // The others are not nodes. An unknown anchor is an error of the parser.
+            _ => {}
         }
     }
     Ok(builder.documents.into_iter().filter(|document| !document.is_null()).collect())
@@ -70,7 +74,7 @@ fn syntax_error(error: &ScanError, text: &str, origin: &Origin) -> ImportError {
 }
 
 fn tagged(mut node: Node, tag: Option<&Tag>) -> Result<Node> {
-    node.merge = match tag.filter(|tag| !tag.is_yaml_core_schema()).map(|tag| tag.suffix.as_str()) {
+    node.merge = match tag.filter(|tag| !tag.is_yaml_core_schema()).map(Tag::suffix) {
         None | Some("" | "!") => Merge::Combine,
         Some("override") => Merge::Replace,
         Some("reset") => Merge::Remove,
