@@ -1,0 +1,6 @@
+//! Tests of the importer, on files in a temporary directory.
+#![cfg(test)]
+
+mod compose;
+mod invalid;
+mod support;

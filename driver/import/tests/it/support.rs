@@ -1,0 +1,55 @@
+//! Writes input files, imports them, and validates the result.
+
+use std::{fs, sync::Arc};
+
+use driver_config::{Inputs, ProviderRegistry, Source, resolve};
+use driver_import::{ImportError, Imported, find_files, import};
+use executor_docker::DockerFactory;
+use executor_plugin::ProviderFactory;
+use executor_process::ProcessFactory;
+use reconciler_core::id::Uuid;
+use tempfile::TempDir;
+
+pub(crate) struct Project(TempDir);
+
+impl Project {
+    pub(crate) fn new() -> Self {
+        Self(tempfile::tempdir().unwrap())
+    }
+
+    pub(crate) fn write(&self, files: &[(&str, &str)]) {
+        for (name, text) in files {
+            fs::write(self.0.path().join(name), text).unwrap();
+        }
+    }
+
+    /// The imported file, which must be valid, and its notes.
+    pub(crate) fn valid(&self) -> (String, String) {
+        let Imported { text, notes, .. } = self.import().unwrap();
+        let providers: [Arc<dyn ProviderFactory>; 2] =
+            [Arc::new(ProcessFactory), Arc::new(DockerFactory)];
+        let mut inputs = Inputs::default();
+        inputs.uuid = Some(Uuid::from_bytes([1; 16]));
+        let source = Source::new(self.0.path().join("cluster.toml"), &text);
+        if let Err(error) = resolve(&source, &inputs, &ProviderRegistry::new(providers)) {
+            panic!("{text}{}", error.render(false));
+        }
+        (text, notes.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n"))
+    }
+
+    pub(crate) fn refusal(&self) -> String {
+        self.import().unwrap_err().to_string()
+    }
+
+    fn import(&self) -> Result<Imported, ImportError> {
+        import(&find_files(self.0.path())?, &[], &Inputs::default())
+    }
+}
+
+/// Asserts that `text` contains each of `parts`.
+#[track_caller]
+pub(crate) fn assert_has(text: &str, parts: &[&str]) {
+    for part in parts {
+        assert!(text.contains(part), "`{part}` is not in:\n{text}");
+    }
+}
