@@ -19,7 +19,7 @@ pub(crate) enum Verb {
         /// Link statically, as `dist` does; the tests of agents in containers need this
         #[arg(long = "static")]
         link_static: bool,
-        /// Arguments for the test runner, such as part of a test name
+        /// A crate, to run only its tests; then arguments for the runner, such as part of a test name
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         args: Vec<String>,
     },

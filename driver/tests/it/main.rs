@@ -3,7 +3,6 @@
 #![expect(clippy::unwrap_used, reason = "a panic is how a test fails")]
 
 mod api;
-mod config;
 mod recovery;
 mod reports;
 mod supervision;

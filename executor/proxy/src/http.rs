@@ -81,7 +81,9 @@ impl Exchange {
 
     /// True if an HTTP request may still get more of its response.
     pub(super) fn awaits_response(&self) -> bool {
-        self.mode != Mode::Opaque && !self.unanswered.is_empty()
+        let has_start_line =
+            self.request.part == Part::Head && self.request.pending.contains(&b'\n');
+        self.mode != Mode::Opaque && (has_start_line || !self.unanswered.is_empty())
     }
 
     pub(super) fn client_sent(&mut self, bytes: &[u8]) {
@@ -150,7 +152,7 @@ impl Message {
         // Only a line break can end the part, so a slow sender does not cause a parse per byte.
         let text = if earlier > 0 { &pending } else { bytes };
         let parsed = match self.part {
-            _ if !bytes.contains(&b'\n') => None,
+            _ if earlier > 0 && !bytes.contains(&b'\n') => None,
             Part::Head if is_response => self.response_head(text, unanswered)?,
             Part::Head => request_head(text, unanswered)?,
             Part::ChunkSize => complete(httparse::parse_chunk_size(text))?.map(|(len, size)| {

@@ -3,6 +3,7 @@
 use std::fs;
 
 use anyhow::Result;
+use cargo_metadata::MetadataCommand;
 
 use super::{seed, skipped};
 use crate::{
@@ -23,18 +24,25 @@ pub(crate) enum Linking {
 
 /// Builds the tests without running them.
 pub(crate) fn build(shell: &Shell, linking: Linking) -> Result<()> {
-    shell.run(&cargo(shell, "test --no-run", linking)?)
+    shell.run(&cargo(shell, "test --no-run", linking, None)?)
 }
 
-/// Runs the tests, then lists those that skipped themselves. `args` go to the test runner.
+/// Runs the tests, then lists those that skipped themselves. If the first of `args` names a crate,
+/// only its tests are built and run. The others go to the test runner.
 pub(crate) fn run(shell: &Shell, linking: Linking, args: &[String]) -> Result<()> {
+    let packages = packages(shell)?;
+    let package = args.first().and_then(|word| package_named(&packages, word));
+    let args = &args[usize::from(package.is_some())..];
     let log = tempfile::NamedTempFile::new()?;
     let runner = runner(shell);
     // Unlike `cargo test`, nextest does not run doctests.
-    if runner != "test" && args.is_empty() {
-        shell.run(&cargo(shell, "test --doc", linking)?)?;
+    if runner != "test" && args.is_empty() && package.is_none_or(|name| name != "xtask") {
+        shell.run(&cargo(shell, "test --doc", linking, package)?)?;
     }
-    let mut tests = cargo(shell, runner, linking)?.args(["--no-fail-fast"]).args(args);
+    let mut tests = cargo(shell, runner, linking, package)?.args(["--no-fail-fast"]).args(args);
+    if package.is_some() && runner != "test" {
+        tests = tests.args(["--no-tests=warn"]);
+    }
     // The script installs Python last.
     let lacks_tools = args.is_empty()
         && std::env::var_os("CI").is_none()
@@ -58,10 +66,36 @@ pub(super) fn runner(shell: &Shell) -> &'static str {
 }
 
 /// `--all-features` brings in the simulator and its tests.
-fn cargo(shell: &Shell, subcommand: &str, linking: Linking) -> Result<Cmd> {
-    let cmd = Cmd::new(&format!("cargo {subcommand} --workspace --all-features"));
+fn cargo(shell: &Shell, subcommand: &str, linking: Linking, package: Option<&str>) -> Result<Cmd> {
+    let scope = package.map_or_else(|| "--workspace".to_owned(), |name| format!("-p {name}"));
+    let cmd = Cmd::new(&format!("cargo {subcommand} {scope} --all-features"));
     Ok(match linking {
         Linking::Dynamic => cmd,
         Linking::Static => cmd.args(["--target", &shell.host()?]).env("RUSTFLAGS", STATIC_FLAGS),
     })
+}
+
+fn packages(shell: &Shell) -> Result<Vec<String>> {
+    let metadata = MetadataCommand::new().current_dir(shell.root()).no_deps().exec()?;
+    Ok(metadata.packages.iter().map(|package| package.name.to_string()).collect())
+}
+
+/// The package that `word` names, by its name or by its folder.
+fn package_named<'a>(packages: &'a [String], word: &str) -> Option<&'a str> {
+    let name = word.trim_start_matches("./").trim_end_matches('/').replace('/', "-");
+    packages.iter().map(String::as_str).find(|package| *package == name)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::package_named;
+
+    #[test]
+    fn crate_is_named_by_its_package_or_its_folder() {
+        let packages = ["driver".to_owned(), "driver-import".to_owned()];
+        for word in ["driver-import", "driver/import", "./driver/import/"] {
+            assert_eq!(package_named(&packages, word), Some("driver-import"), "{word}");
+        }
+        assert_eq!(package_named(&packages, "import"), None);
+    }
 }

@@ -1,4 +1,5 @@
 //! Reading and validating the configuration file.
+#![cfg(test)]
 
 mod files;
 mod fuzz;
@@ -10,6 +11,6 @@ mod render;
 mod secrets;
 mod services;
 mod spellings;
-pub(crate) mod support;
+mod support;
 mod valid;
 mod variables;

@@ -2,7 +2,7 @@
 
 use reconciler_core::desired::{GateCondition, GroupKind};
 
-use crate::config::support::{HEAD, checked, problems};
+use crate::support::{HEAD, checked, problems};
 
 /// A minimal group. `more` starts on the third line.
 fn group(name: &str, more: &str) -> String {

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fs};
 
-use driver::config::{
+use driver_config::{
     ConfigError, Inputs, Resolved, Source, identify_with, render, resolve, with_counts_for,
 };
 use reconciler_core::desired::BootSpec;

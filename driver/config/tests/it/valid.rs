@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use driver::config::{Confirm, WriteBackError, differs, starter, with_counts};
+use driver_config::{Confirm, WriteBackError, differs, starter, with_counts};
 use reconciler_core::{
     desired::Policy,
     id::{GroupId, RunName, Uuid},
@@ -105,7 +105,7 @@ fn policy_change_keeps_the_revision() {
     let plain = checked(&format!("{HEAD}{WEB}")).expect("a valid file");
     let other = checked(&format!("{HEAD}{WEB}settle = \"9s\"\n")).expect("a valid file");
     let changed = checked(&format!("{HEAD}{WEB}env = {{ A = \"b\" }}\n")).expect("a valid file");
-    let revision = |loaded: &driver::config::Loaded| {
+    let revision = |loaded: &driver_config::Loaded| {
         loaded.shape.group(&group("web")).map(|group| group.revision)
     };
     assert_eq!(revision(&plain), revision(&other));

@@ -1,6 +1,6 @@
 //! The `[supply]` table.
 
-use crate::config::support::{HEAD, WEB, checked, problems};
+use crate::support::{HEAD, WEB, checked, problems};
 
 const SIGNED: &str = "[supply.signature]\nkeys = ['a.pub']\n";
 

@@ -6,7 +6,7 @@ use reconciler_core::{
     time::Millis,
 };
 
-use crate::config::support::{HEAD, WEB, checked, problems};
+use crate::support::{HEAD, WEB, checked, problems};
 
 fn text(lines: &str) -> String {
     format!("{HEAD}{WEB}[group.web.policy.probes]\n{lines}")

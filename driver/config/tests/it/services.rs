@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use driver::config::{ProviderRegistry, Source, check};
-use executor::{plugin::ProviderFactory, provider::process::ProcessFactory};
+use driver_config::{ProviderRegistry, Source, check};
+use executor_plugin::ProviderFactory;
+use executor_process::ProcessFactory;
 
 use super::support::{HEAD, checked, problems};
 

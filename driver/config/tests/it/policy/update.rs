@@ -5,7 +5,7 @@ use reconciler_core::{
     time::Millis,
 };
 
-use crate::config::support::{HEAD, WEB, checked, problems};
+use crate::support::{HEAD, WEB, checked, problems};
 
 fn read(lines: &str) -> UpdatePolicy {
     let text = format!("{HEAD}{WEB}[group.web.policy.update]\n{lines}");

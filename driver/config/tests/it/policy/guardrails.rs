@@ -5,7 +5,7 @@ use reconciler_core::{
     id::GroupId,
 };
 
-use crate::config::support::{HEAD, WEB, checked, problems};
+use crate::support::{HEAD, WEB, checked, problems};
 
 fn text(lines: &str) -> String {
     format!("{HEAD}{WEB}[[guardrail]]\n{lines}")

@@ -1,6 +1,6 @@
 //! Rendering of problems: two complete examples, and text that excerpts must not contain.
 
-use driver::config::SHOWN_MAX;
+use driver_config::SHOWN_MAX;
 
 use super::support::{HEAD, WEB, checked};
 

@@ -2,8 +2,8 @@
 
 use std::{sync::Arc, time::Duration};
 
-use driver::config::{ConfigError, Loaded, ProblemView, ProviderRegistry, Source, check};
-use executor::plugin::{
+use driver_config::{ConfigError, Loaded, ProblemView, ProviderRegistry, Source, check};
+use executor_plugin::{
     BuildError, Capabilities, Fencing, OptionProblem, Provider, ProviderEnv, ProviderFactory,
     ProviderOptions,
 };

@@ -2,7 +2,7 @@
 
 use std::os::unix::{ffi::OsStrExt, fs::symlink};
 
-use driver::config::{ConfigError, FILE_BYTES_MAX, ReadError, load, read};
+use driver_config::{ConfigError, FILE_BYTES_MAX, ReadError, load, read};
 use tempfile::TempDir;
 
 use super::support::{HEAD, WEB, registry};
