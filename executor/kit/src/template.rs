@@ -80,16 +80,19 @@ impl<'a> Values<'a> {
     }
 
     /// Sets the value of `{data}`.
+    #[must_use]
     pub fn with_data(self, data: Option<&str>) -> Self {
         Self { data: data.map(str::to_owned), ..self }
     }
 
     /// Sets the values of `{volume:NAME}`.
+    #[must_use]
     pub fn with_volumes(self, volumes: VolumePaths) -> Self {
         Self { volumes, ..self }
     }
 
     /// Sets the values of `{secret:NAME}`. Without them, such a placeholder stays as it is.
+    #[must_use]
     pub fn with_secrets(self, secrets: SecretEnv) -> Self {
         Self { secrets, ..self }
     }

@@ -48,6 +48,7 @@ impl Tag {
     }
 
     /// The tag of another role on the same lease.
+    #[must_use]
     pub fn with_role(self, role: Role) -> Self {
         let role = match role {
             Role::Workload => 0,

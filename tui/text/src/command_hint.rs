@@ -44,6 +44,7 @@ impl CommandHints {
 
     /// Adds `--overlay` and `--env-file`.
     #[doc(hidden)]
+    #[must_use]
     pub fn with_inputs(self, overlays: &[PathBuf], env_files: &[PathBuf]) -> Self {
         let overlays = overlays.iter().map(|file| format!(" --overlay {}", quoted(file)));
         let env_files = env_files.iter().map(|file| format!(" --env-file {}", quoted(file)));
@@ -52,6 +53,7 @@ impl CommandHints {
 
     /// Adds the `variables` and `flags` that `plan`, `apply` and `up` need to make the same plan.
     #[doc(hidden)]
+    #[must_use]
     pub fn applying<'a>(
         self,
         variables: impl Iterator<Item = (&'a String, &'a String)>,

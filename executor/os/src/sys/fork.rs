@@ -44,7 +44,6 @@ impl SingleThread {
 
     /// Forks, into `cgroup` if one is given. Returns the child's id in the parent and `None` in the
     /// child.
-    #[expect(clippy::unused_self, reason = "the value proves that forking is sound")]
     pub fn fork(&self, cgroup: Option<BorrowedFd<'_>>) -> io::Result<Option<Pid>> {
         let pid = if let Some(cgroup) = cgroup {
             let args = CloneArgs {

@@ -98,6 +98,7 @@ impl SshOptions {
     }
 
     /// Uses the private key `path` unless the options name one.
+    #[must_use]
     pub fn with_default_identity(mut self, path: &Path) -> Self {
         self.identity_file.get_or_insert_with(|| path.to_string_lossy().into_owned());
         self

@@ -31,6 +31,7 @@ impl Selection {
     }
 
     /// The names that cover none of `subjects`.
+    #[must_use]
     pub fn without(&self, subjects: &[&str]) -> Self {
         let is_unused = |name: &&String| !subjects.iter().any(|subject| covers(name, subject));
         Self { names: self.names.iter().filter(is_unused).cloned().collect() }

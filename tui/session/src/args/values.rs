@@ -10,7 +10,6 @@ use crate::settings::SettingsFile;
 /// Flags that select a driver by address instead of by state directory.
 #[derive(Clone, Debug, Default, Args)]
 #[command(next_help_heading = "Remote driver")]
-#[expect(clippy::struct_field_names, reason = "fields are named after their flags")]
 pub struct Attach {
     /// Connect to this driver: a socket path or `https://HOST:PORT`. Of several, separated by
     /// commas, the leader is used.
