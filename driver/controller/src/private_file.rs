@@ -1,11 +1,6 @@
 //! Atomically writes files that only their owner can read.
 
-use std::{
-    fs::{self, OpenOptions},
-    io::{self, Write as _},
-    os::unix::fs::OpenOptionsExt as _,
-    path::Path,
-};
+use std::{io, path::Path};
 
 use checkpoint::local::make_dir;
 use executor_plugin::atomic_file;

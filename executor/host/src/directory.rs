@@ -11,7 +11,7 @@
 use std::{
     collections::HashMap,
     fs::{self, DirBuilder, File, TryLockError},
-    io::{self, Write as _},
+    io,
     os::unix::fs::DirBuilderExt as _,
     path::{Path, PathBuf},
     sync::{Arc, Mutex, OnceLock, PoisonError, Weak},

@@ -6,7 +6,10 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use executor_plugin::atomic_file::write_state;
+use executor_plugin::{
+    BoxFuture, ImageRequest, ImageResponse, ImageWant, Images, atomic_file::write_state,
+    mutex::locked,
+};
 use reconciler_core::{
     effect::{Certainty, EffectFailure, FailureClass, NodeRequest},
     id::RevisionDigest,
@@ -17,7 +20,6 @@ use crate::options::OptionReader;
 #[cfg(feature = "registry")]
 use crate::registry::client::digest;
 use crate::registry::reference::Reference;
-use executor_plugin::{BoxFuture, ImageRequest, ImageResponse, ImageWant, Images, mutex::locked};
 
 /// The provider option that turns locks off.
 pub const OPTION: &str = "lock_images";

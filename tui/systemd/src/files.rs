@@ -1,9 +1,8 @@
 //! Replaces files atomically and durably.
 
 use std::{
-    fs::{self, File, OpenOptions},
+    fs::{self, File},
     io::{self, BufRead as _, BufReader, Read},
-    os::unix::fs::OpenOptionsExt as _,
     path::{Path, PathBuf},
 };
 

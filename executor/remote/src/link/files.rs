@@ -1,11 +1,6 @@
 //! Names and writes the files that a provider keeps about its hosts.
 
-use std::{
-    fs::{self, DirBuilder},
-    io,
-    os::unix::fs::DirBuilderExt as _,
-    path::Path,
-};
+use std::{fs::DirBuilder, io, os::unix::fs::DirBuilderExt as _, path::Path};
 
 use executor_plugin::atomic_file::write_state;
 use serde::Serialize;

@@ -1,8 +1,6 @@
 //! `levelhead export`: writes the live node counts into the file, keeping its comments.
 
-use std::{
-    collections::BTreeMap, fs, io::Write as _, os::unix::fs::PermissionsExt as _, path::Path,
-};
+use std::{collections::BTreeMap, fs, os::unix::fs::PermissionsExt as _, path::Path};
 
 use executor_plugin::atomic_file;
 use reconciler_core::id::GroupId;

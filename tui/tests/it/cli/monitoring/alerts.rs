@@ -42,7 +42,7 @@ fn the_queries_of_the_dashboard_are_valid() {
 #[test]
 fn every_metric_that_they_name_exists() {
     let mut grep = Command::new("grep");
-    grep.args(["-rho", r#""levelhead_[a-z_]*""#]).arg(Path::new(ROOT).join("driver/src"));
+    grep.args(["-rho", r#""levelhead_[a-z_]*""#]).arg(Path::new(ROOT).join("driver/api/src"));
     let source = String::from_utf8(grep.output().unwrap().stdout).unwrap();
     let text = example("alerts.yml") + &example("dashboard.json");
     let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
