@@ -1,7 +1,8 @@
 //! Internal: the command line.
 //!
 //! Data goes to stdout and everything else to stderr. To add a verb, declare and dispatch it in
-//! one file of `verbs/`, describe it in `args/help.txt` and implement it under `commands/`.
+//! one file of `verbs/`, or in `commands/inspect/mod.rs` if it only shows a run. Describe it in
+//! `tui/text/src/help.txt`, and implement it under `commands/`.
 //!
 //! May depend on: `checkpoint`, `driver-api`, `driver-config`, `driver-controller`,
 //! `driver-import`, `driver-protocol`, `driver-runtime`, `executor-agent`, `executor-dispatch`,

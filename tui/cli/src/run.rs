@@ -25,6 +25,7 @@ use super::{
         commands::{Cli, RunVerb, StandaloneVerb, Verb},
         file_option, help,
     },
+    commands::inspect::InspectVerb,
     commands::{
         daemon::agent,
         default,
@@ -32,7 +33,7 @@ use super::{
         exec,
         setup::{completions, config, file, import, man, version},
     },
-    verbs::{inspect::InspectVerb, target::Target},
+    verbs::target::Target,
 };
 
 /// Serves a driver on an SSH host. The caller supplies it, so that this crate links no provider.

@@ -2,6 +2,7 @@
 
 use std::{
     path::{Path, PathBuf},
+    sync::Arc,
     time::Duration,
 };
 
@@ -11,7 +12,7 @@ use checkpoint::{
     read_journal,
     store::OpenError,
 };
-use driver_api::Client;
+use driver_api::{Client, UsageSampler};
 use driver_config::{Loaded, ProviderRegistry};
 use driver_controller::{Options, StartMode, system_clock};
 use driver_protocol::Edit;
@@ -59,6 +60,8 @@ pub struct Context {
     pub remote: Option<Remote>,
     /// If set, it starts the driver that the verb needs, and none is embedded.
     pub launcher: Option<Box<Launcher>>,
+    /// Without a driver, keeps the readings of CPU time from one query to the next.
+    pub(crate) sampler: Arc<UsageSampler>,
 }
 
 impl Context {
@@ -155,6 +158,7 @@ impl Context {
             config: Box::new(config),
             remote: remote::from_flags(&global.driver)?,
             launcher: None,
+            sampler: Arc::default(),
         };
         if let Err(failure) = context.refresh_shared() {
             context.config.stale = Some(failure);

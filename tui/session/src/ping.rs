@@ -40,6 +40,29 @@ pub(crate) async fn answer(
     Ok(answers.await)
 }
 
+/// Awaits `request`, and pings the driver only if that is slow. A slow request alone does not show
+/// that the driver is stuck.
+///
+/// # Errors
+///
+/// Fails without further waiting if the driver's process is suspended.
+pub(crate) async fn if_slow<T>(
+    paths: &StatePaths,
+    client: &Client,
+    request: impl Future<Output = T>,
+) -> Result<T, Failure> {
+    let mut request = std::pin::pin!(request);
+    let ping = async {
+        tokio::time::sleep(TIMEOUT).await;
+        answer(paths, client).await
+    };
+    tokio::select! {
+        response = &mut request => return Ok(response),
+        pinged = ping => drop(pinged?),
+    }
+    Ok(request.await)
+}
+
 fn driver_of(paths: &StatePaths) -> Option<u32> {
     let recovery = Offline::open(paths).ok()?.recovery(true);
     recovery.owner.filter(|owner| owner.drives).map(|owner| owner.pid)

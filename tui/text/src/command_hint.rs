@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use driver_protocol::{
-    DriftView, ExplainView, FactValue, Plan, ResourceView, RunView, released::PlanView,
+    CostView, DriftView, ExplainView, FactValue, Plan, ResourceView, RunView, released::PlanView,
 };
 use reconciler_core::redact::shows;
 
@@ -134,6 +134,13 @@ impl CommandHints {
             self.rewrite(&mut view.reason);
         }
         views
+    }
+
+    /// Completes the command that clears an expiry.
+    #[doc(hidden)]
+    pub fn cost(&self, mut cost: CostView) -> CostView {
+        cost.next = cost.next.map(|words| self.command(&words));
+        cost
     }
 
     /// Completes every command in a plan.

@@ -102,6 +102,9 @@ fn token_authenticates_and_limits_access() {
     }
     let (full, reader) = (with(Some("secret-of-ada")), with(Some("secret-of-grafana")));
     assert_eq!(run.block(reader.snapshot(None)).unwrap().ready, 2);
+    let status = run.block(reader.query(driver_protocol::query::Status)).unwrap();
+    assert_eq!(status.view.generation, run.view().generation);
+    run.block(reader.query(driver_protocol::query::Features)).unwrap();
     let edit = counts(&[("web", 3)]);
     let plan = run.block(reader.plan(edit.clone())).unwrap();
     let refusal = refused(run.block(reader.apply(edit.clone(), plan.hash, source())));

@@ -1,5 +1,5 @@
 //! The top of the command line, and the verbs that need no run. Doc comments here are help text;
-//! descriptions and examples are in `help.txt`.
+//! descriptions and examples are in `tui/text/src/help.txt`.
 
 use std::{ffi::OsString, path::PathBuf};
 
@@ -11,8 +11,9 @@ use tui_session::args::{
 };
 
 use crate::{
+    commands::inspect::InspectVerb,
     commands::setup::{config::ConfigVerb, file::FileVerb, import::Import},
-    verbs::{change::ChangeVerb, inspect::InspectVerb, manage::ManageVerb},
+    verbs::{change::ChangeVerb, manage::ManageVerb},
 };
 
 /// Run processes and containers declared in one TOML file, and keep them running.

@@ -1,13 +1,9 @@
 //! Adds the groups, descriptions and examples of `help.txt` to the parser's help.
 
 use clap::{Command, CommandFactory as _};
+use tui_text::help::{EXAMPLES, Entry, groups};
 
 use super::commands::Cli;
-
-const TEXT: &str = include_str!("help.txt");
-
-/// The heading of each entry's examples.
-pub(crate) const EXAMPLES: &str = "Examples:\n";
 
 /// The summary of `help`, which clap adds only when it parses.
 const HELP_SUMMARY: &str = "Show the description, options and examples of a command";
@@ -22,34 +18,12 @@ Terms:
 New here? Run `levelhead init`, then `levelhead up`.
 Run `levelhead help COMMAND` for details and more examples.";
 
-/// The entry of one verb or subcommand.
-struct Entry {
-    /// The words after `levelhead`, such as `journal verify`.
-    path: &'static str,
-    description: &'static str,
-    examples: &'static str,
-}
-
 /// The parser, with its complete help.
 pub(crate) fn command() -> Command {
     let entries: Vec<Entry> = groups().flat_map(|(_, entries)| entries).collect();
     let command = Cli::command().mut_subcommands(|verb| describe(verb, "", &entries));
     let template = main_template(&command);
     command.help_template(template).after_help(TERMS)
-}
-
-/// The headings of the main help, each with its entries.
-fn groups() -> impl Iterator<Item = (&'static str, impl Iterator<Item = Entry>)> {
-    TEXT.split("\n= ").skip(1).map(|group| {
-        let mut parts = group.split("\n: ");
-        (parts.next().unwrap_or_default().trim(), parts.filter_map(entry))
-    })
-}
-
-fn entry(text: &'static str) -> Option<Entry> {
-    let (path, text) = text.split_once('\n')?;
-    let (description, examples) = text.split_once(EXAMPLES)?;
-    Some(Entry { path, description: description.trim(), examples: examples.trim_end() })
 }
 
 /// Adds the description and examples to `verb` and its subcommands.

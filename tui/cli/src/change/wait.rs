@@ -4,7 +4,9 @@ use std::{sync::Arc, time::Duration};
 
 use driver_api::CallError;
 use driver_controller::StartMode;
-use driver_protocol::{Edit, OutstandingView, ResourceView, RunState, RunView, WaitsForView};
+use driver_protocol::{
+    Edit, OutstandingView, ResourceView, RunState, RunView, WaitsForView, status::Status,
+};
 use reconciler_core::{id::Generation, resource::ResourceStatus};
 use tui_session::{
     args::flags::ApplyFlags,
@@ -16,7 +18,6 @@ use tui_session::{
         print,
         progress::Progress,
         resource_text,
-        status_json::StatusJson,
     },
     signals::{StopSignals, exit_of},
 };
@@ -185,7 +186,7 @@ fn summary(
     resources: &[ResourceView],
 ) -> Outcome {
     if context.global.json {
-        print::json(&StatusJson::new(&context.hints.run(view.clone()), resources))?;
+        print::json(&Status::new(context.hints.run(view.clone()), resources.to_vec()))?;
     }
     let done = is_done_in_pause(edit, view);
     let held = view.state == RunState::Held && !done;

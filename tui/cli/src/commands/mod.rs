@@ -5,7 +5,6 @@ pub(crate) mod daemon;
 pub(crate) mod default;
 pub(crate) mod deploy;
 pub(crate) mod exec;
-pub(crate) mod features;
 pub(crate) mod host;
 pub(crate) mod image;
 pub(crate) mod inspect;

@@ -2,15 +2,16 @@
 
 use std::time::Duration;
 
+use driver_protocol::{query, status::Features};
 use driver_runtime::DriverClient;
 use tokio::sync::mpsc;
 use tui_console::model::external::{Finished, Report};
 use tui_session::{
     context::Context,
-    output::{exit::Failure, features::Features, print},
+    output::{exit::Failure, features, print},
 };
 
-use crate::commands::{features, image, maintenance, supply, support};
+use crate::commands::{image, maintenance, supply, support};
 
 const INTERVAL: Duration = Duration::from_secs(2);
 
@@ -19,7 +20,7 @@ pub(crate) async fn feed(link: DriverClient, messages: mpsc::UnboundedSender<Fin
     let mut shown = Vec::new();
     while !messages.is_closed() {
         // After a failure the last state stays, and the header shows that the connection is lost.
-        if let Ok(briefs) = features::of_driver(&link).await.map(|it| it.briefs())
+        if let Ok(briefs) = link.query(query::Features).await.as_ref().map(features::briefs)
             && briefs != shown
         {
             shown.clone_from(&briefs);
@@ -48,7 +49,8 @@ pub(super) async fn read(
 }
 
 async fn info(link: &DriverClient) -> Result<Vec<String>, Failure> {
-    let mut lines = or(features::of_driver(link).await?.lines().collect(), "none is in use");
+    let mut lines =
+        or(features::lines(&link.query(query::Features).await?).collect(), "none is in use");
     let more = "See also :image, :maintenance, :metrics, :supply, :support and :trace.";
     lines.extend([String::new(), more.to_owned()]);
     Ok(lines)
@@ -80,7 +82,7 @@ async fn verdicts(context: &Context, link: &DriverClient) -> Result<Vec<String>,
 
 async fn bundle(context: &Context, link: &DriverClient) -> Result<Vec<String>, Failure> {
     let made = Features { support_bundles: link.bundles().await?, ..Features::default() };
-    let mut lines: Vec<_> = made.lines().collect();
+    let mut lines: Vec<_> = features::lines(&made).collect();
     lines.extend((!lines.is_empty()).then(String::new));
     if context.remote.is_some() {
         lines.push("A bundle can be previewed and made only on the driver's machine.".to_owned());

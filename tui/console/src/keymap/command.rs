@@ -1,5 +1,9 @@
 //! The commands that can be typed at the `:` prompt.
 
+use std::sync::LazyLock;
+
+use tui_text::help;
+
 use super::{
     Intent::{self, Edit, View as Show},
     Log, Verb, View,
@@ -34,26 +38,25 @@ pub(crate) const GROUP: &str = "GROUP";
 pub(crate) const COUNT: &str = "GROUP N";
 pub(crate) const UPDATE: &str = "GROUP pause|resume|rollback";
 
-/// All commands, sorted by name.
-pub(crate) static COMMANDS: &[Command] = &[
-    shell("agent"),
-    shell("apply"),
+/// All commands, sorted by name. A verb of the command line that the console does not have is
+/// copied for a shell.
+pub(crate) static COMMANDS: LazyLock<Vec<Command>> = LazyLock::new(|| {
+    let others = help::verbs().filter(|verb| OWN.iter().all(|own| own.name != *verb));
+    let mut all: Vec<_> = OWN.iter().copied().chain(others.map(shell)).collect();
+    all.sort_by_key(|command| command.name);
+    all
+});
+
+const OWN: &[Command] = &[
     plain("attempts", Show(View::Log(Log::Previous))),
     plain("back", Show(View::Backward)),
-    shell("budget"),
-    shell("completions"),
-    shell("config"),
-    shell("console"),
     plain("copy", Show(View::Copy)),
     plain("discard", Edit(Verb::Discard)),
-    shell("doctor"),
     plain("down", Edit(Verb::Down)),
-    shell("driver"),
     with("edit", "fresh", Some(Edit(Verb::File))),
     plain("events", Show(View::Pane(Pane::Events))),
     with("explain", SUBJECT, Some(Show(View::Open))),
     plain("export", Edit(Verb::WriteBack)),
-    shell("file"),
     with("filter", "WORDS", Some(Show(View::Filter))),
     plain("fleet", Show(View::Pane(Pane::Fleet))),
     plain("follow", Show(View::Follow)),
@@ -63,31 +66,16 @@ pub(crate) static COMMANDS: &[Command] = &[
     plain("groups", Show(View::Pane(Pane::Groups))),
     plain("help", Show(View::Help)),
     plain("holds", Show(View::Pane(Pane::Holds))),
-    shell("host"),
-    shell("exec"),
-    shell("image"),
-    shell("import"),
     with("info", "", None),
-    shell("init"),
-    shell("journal"),
     with("logs", SUBJECT, Some(Show(View::Log(Log::Focus)))),
-    shell("maintenance"),
-    shell("man"),
     plain("match", Show(View::NextMatch)),
-    shell("metrics"),
-    shell("migrate"),
     plain("mouse", Show(View::Mouse)),
-    shell("orphans"),
     plain("overview", Show(View::Overview)),
-    shell("offers"),
-    shell("ownership"),
-    shell("provider"),
     with("pass", "N", Some(Show(View::Pane(Pane::Passes)))),
     plain("passes", Show(View::Pane(Pane::Passes))),
     plain("pause", Show(View::Pause)),
     plain("perf", Show(View::Perf)),
     plain("plan", Edit(Verb::Preview)),
-    shell("port"),
     plain("present", Intent::Response(super::Response::Back)),
     plain("prior", Show(View::PreviousMatch)),
     plain("problems", Show(View::Problems)),
@@ -113,21 +101,10 @@ pub(crate) static COMMANDS: &[Command] = &[
     with("start", SUBJECT, Some(Edit(Verb::Start))),
     plain("status", Show(View::Overview)),
     with("stop", SUBJECT, Some(Edit(Verb::Stop))),
-    shell("supply"),
-    shell("support"),
-    shell("systemd"),
     plain("timestamps", Show(View::Log(Log::Times))),
-    shell("token"),
-    shell("top"),
     with("trace", "OPERATION", None),
     plain("undo", Edit(Verb::Undo)),
-    shell("up"),
     with("update", UPDATE, None),
-    shell("validate"),
-    shell("version"),
-    shell("volume"),
-    shell("wait"),
-    shell("watch"),
     plain("wrap", Show(View::Wrap)),
     plain("write", Edit(Verb::WriteBack)),
     plain("zone", Show(View::Zone)),

@@ -1,38 +1,15 @@
 //! The optional features of a run. Each one in use has lines in `status`, and a few words in the
 //! console.
 
-use driver_protocol::{
-    BundleView, LimitsView, MaintenanceView, RestartBudgetView, TraceExportView,
-};
+use driver_protocol::status::Features;
+use driver_protocol::{BundleView, MaintenanceView, RestartBudgetView, TraceExportView};
 use reconciler_core::{image::ImageLease, supply::ImageVerdict};
-use serde::Serialize;
 use tui_console::model::external::Brief;
 
 use super::style;
 
 /// The most bundles that are named.
 const BUNDLES_SHOWN: usize = 3;
-
-/// The state of the features that a run may not use. One that is off is left out of the JSON.
-#[derive(Default, Serialize)]
-pub struct Features {
-    #[serde(flatten)]
-    pub limits: LimitsView,
-    /// The leases of rollback targets and open operations.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub image_leases: Vec<ImageLease>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub maintenance: Option<MaintenanceView>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub supply: Vec<ImageVerdict>,
-    /// True if the run has a `[supply]` policy, but no driver that could have verdicts.
-    #[serde(skip)]
-    pub is_unchecked: bool,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub support_bundles: Vec<BundleView>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub traces: Option<TraceExportView>,
-}
 
 /// The state of one feature.
 struct Entry {
@@ -46,37 +23,30 @@ impl Entry {
     }
 }
 
-impl Features {
-    /// The lines of `status`.
-    pub fn lines(&self) -> impl Iterator<Item = String> + use<> {
-        self.entries().flat_map(|entry| entry.lines)
-    }
+/// The lines of `status`.
+pub fn lines(features: &Features) -> impl Iterator<Item = String> + use<> {
+    entries(features).flat_map(|entry| entry.lines)
+}
 
-    /// The entries of the console's row.
-    pub fn briefs(&self) -> Vec<Brief> {
-        self.entries().map(|entry| entry.brief).collect()
-    }
+/// The entries of the console's row.
+pub fn briefs(features: &Features) -> Vec<Brief> {
+    entries(features).map(|entry| entry.brief).collect()
+}
 
-    /// The description of the file's deferred change, if there is one.
-    pub fn deferral(&self) -> Option<&str> {
-        Some(&self.maintenance.as_ref()?.deferred.as_ref()?.summary)
-    }
-
-    fn entries(&self) -> impl Iterator<Item = Entry> + use<> {
-        let retention = self.limits.retention.map(|limits| {
-            Entry::new([format!("retention: {limits}")], "retention set".to_owned(), false)
-        });
-        let entries = [
-            self.maintenance.as_ref().map(maintenance),
-            self.limits.restart_budget.as_ref().map(restart_budget),
-            supply(&self.supply, self.is_unchecked),
-            image_leases(&self.image_leases),
-            self.traces.as_ref().map(traces),
-            bundles(&self.support_bundles),
-            retention,
-        ];
-        entries.into_iter().flatten()
-    }
+fn entries(features: &Features) -> impl Iterator<Item = Entry> + use<> {
+    let retention = features.limits.retention.map(|limits| {
+        Entry::new([format!("retention: {limits}")], "retention set".to_owned(), false)
+    });
+    let entries = [
+        features.maintenance.as_ref().map(maintenance),
+        features.limits.restart_budget.as_ref().map(restart_budget),
+        supply(&features.supply, features.is_supply_unchecked),
+        image_leases(&features.image_leases),
+        features.traces.as_ref().map(traces),
+        bundles(&features.support_bundles),
+        retention,
+    ];
+    entries.into_iter().flatten()
 }
 
 fn maintenance(view: &MaintenanceView) -> Entry {

@@ -13,5 +13,4 @@ pub mod print;
 pub mod progress;
 pub mod resource_text;
 pub(crate) mod setbacks;
-pub mod status_json;
 pub mod style;

@@ -3,5 +3,4 @@
 mod status;
 mod verb;
 
-pub(crate) use status::read;
 pub(crate) use verb::BudgetVerb;

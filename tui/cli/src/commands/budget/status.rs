@@ -1,33 +1,20 @@
 //! `levelhead budget status`: the cost of each group, and the state of the limits.
 
-use driver_protocol::{CostView, Dollars};
-use driver_runtime::Offline;
+use driver_protocol::{CostView, Dollars, query};
 use reconciler_core::time::Millis;
 use tui_session::{
     context::Context,
     output::{
         cost_text,
-        exit::{Exit, Failure, Outcome},
+        exit::{Exit, Outcome},
         print,
     },
 };
 
 use crate::commands::inspect::status_text::table;
 
-/// The run's cost: from its driver or, if none is running, from the journal.
-pub(crate) async fn read(context: &Context) -> Result<Option<CostView>, Failure> {
-    let mut cost = match context.query_driver(async |link| link.cost().await).await? {
-        Some(cost) => cost?,
-        None => Offline::cost(&context.paths)?,
-    };
-    if let Some(next) = cost.as_mut().and_then(|cost| cost.next.as_mut()) {
-        *next = context.command(next);
-    }
-    Ok(cost)
-}
-
 pub(super) async fn run(context: &Context) -> Outcome {
-    let cost = read(context).await?;
+    let cost = context.query(query::Cost).await?.map(|cost| context.hints.cost(cost));
     if context.global.json {
         print::json(&serde_json::json!({ "cost": cost }))?;
     } else if let Some(cost) = cost {

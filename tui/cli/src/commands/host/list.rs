@@ -1,15 +1,11 @@
 //! `levelhead host list`.
 
-use std::time::Duration;
-
-use driver_controller::StartMode;
-use driver_protocol::HostView;
-use driver_runtime::Offline;
+use driver_protocol::{HostView, query};
 use reconciler_core::id::LogicalNodeId;
 use tui_session::{
     context::Context,
     output::{
-        exit::{Exit, Failure, Outcome},
+        exit::{Exit, Outcome},
         print, style,
     },
 };
@@ -21,7 +17,7 @@ use crate::commands::inspect::status_text::table;
 const NAMED_MAX: usize = 6;
 
 pub(super) async fn run(context: &Context) -> Outcome {
-    let hosts = read(context).await?;
+    let hosts = context.query(query::Hosts).await?;
     if context.global.json {
         print::json(&serde_json::json!({ "hosts": hosts }))?;
     } else if hosts.is_empty() {
@@ -34,14 +30,6 @@ pub(super) async fn run(context: &Context) -> Outcome {
         hosts.iter().flat_map(|host| remarks(context, host)).for_each(print::line);
     }
     Ok(Exit::Done)
-}
-
-async fn read(context: &Context) -> Result<Vec<HostView>, Failure> {
-    if let Some(hosts) = context.query_driver(async |link| link.hosts().await).await? {
-        return Ok(hosts?);
-    }
-    let options = context.options(StartMode::Waiting, Duration::ZERO);
-    Ok(Box::pin(Offline::open(&context.paths)?.hosts(&options, &context.loaded.shape)).await?)
 }
 
 fn row(host: &HostView) -> Vec<String> {

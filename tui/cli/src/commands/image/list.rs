@@ -1,10 +1,6 @@
 //! `levelhead image list`.
 
-use std::time::Duration;
-
-use driver_controller::StartMode;
-use driver_protocol::{ImageView, ImagesView};
-use driver_runtime::Offline;
+use driver_protocol::{ImageView, ImagesView, query};
 use reconciler_core::image::Kept;
 use tui_session::{
     context::Context,
@@ -39,12 +35,7 @@ pub(super) async fn run(context: &Context) -> Outcome {
 
 /// Lists the images, and warns of the engines that are missing from the list.
 pub(super) async fn read(context: &Context) -> Result<ImagesView, Failure> {
-    let view = if let Some(view) = context.query_driver(async |link| link.images().await).await? {
-        view?
-    } else {
-        let options = context.options(StartMode::Waiting, Duration::ZERO);
-        Box::pin(Offline::open(&context.paths)?.images(&options)).await?
-    };
+    let view = context.query(query::Images).await?;
     for why in &view.unlisted {
         print::note(format!("warning: the list is incomplete: {why}"));
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use clap::Args;
 use driver_api::Client;
-use driver_protocol::{EventView, EventsView};
+use driver_protocol::{EventView, EventsView, query};
 use tui_session::{
     args::{flags::FileFlag, selection::Selection},
     context::Context,
@@ -42,7 +42,7 @@ pub(crate) struct Events {
     follow: bool,
 }
 
-/// A cursor goes into a URL as it is.
+/// Rejects text that cannot be a cursor.
 fn cursor(text: &str) -> Result<String, String> {
     if text.parse::<u64>().is_ok() {
         return Err(format!("that is an event's number; use `--after {text}`"));
@@ -105,15 +105,8 @@ pub(crate) async fn run(context: &Context, args: &Events) -> Outcome {
 async fn run_from(context: &Context, mut cursor: String, args: &Events) -> Outcome {
     let (mut stops, mut is_first) = (StopSignals::listen()?, true);
     loop {
-        let mut page = match &context.remote {
-            Some(named) => named.client.events(Some(&cursor), args.limit, false).await?,
-            None => driver_runtime::events_after(
-                &context.paths,
-                context.loaded.shape.uuid,
-                &cursor,
-                args.limit,
-            )?,
-        };
+        let query = query::Events { after: Some(cursor), limit: Some(args.limit), wait: false };
+        let mut page = context.query_history(query).await??;
         if is_first {
             check_names(context, &args.selection, &page.events).await?;
         }

@@ -2,10 +2,7 @@
 //!
 //! The explanation comes from the reconciler. This module only formats it.
 
-use driver_api::CallError;
-use driver_controller::{StartMode, system_clock};
-use driver_protocol::{BundleView, ExplainView, released::Refusal};
-use driver_runtime::Offline;
+use driver_protocol::{ExplainView, query};
 use reconciler_core::id::ResourceId;
 use tui_session::{
     context::Context,
@@ -13,18 +10,17 @@ use tui_session::{
         exit::{Exit, Failure, Outcome},
         print, resource_text, style,
     },
-    resources,
 };
 use tui_text::{explain_rows, node_status::NodeStatus};
-
-use super::status;
 
 /// Explains a node, every node of a group, or a resource. With `short`, prints one line per node.
 pub(crate) async fn run(context: &Context, subject: &str, short: bool) -> Outcome {
     if let Ok(id) = subject.parse() {
         return resource(context, &id, short).await;
     }
-    let views = explained(context, subject).await?;
+    let views = context.try_query(query::Explain { subject: subject.to_owned() }).await?;
+    let views = views
+        .map_err(|unknown| Failure::new(Exit::Invalid, unknown.message).hint("levelhead status"))?;
     let views: Vec<ExplainView> =
         views.into_iter().map(|view| context.hints.explained(view)).collect();
     if context.global.json {
@@ -44,7 +40,7 @@ pub(crate) async fn run(context: &Context, subject: &str, short: bool) -> Outcom
 }
 
 async fn resource(context: &Context, id: &ResourceId, short: bool) -> Outcome {
-    let Some(found) = resources::list(context).await?.into_iter().find(|it| it.id == *id) else {
+    let Some(found) = context.resources().await?.into_iter().find(|it| it.id == *id) else {
         let text = format!("there is no {} `{}`", id.kind.as_str(), id.name);
         return Err(Failure::new(Exit::Invalid, text).hint("levelhead status"));
     };
@@ -56,36 +52,6 @@ async fn resource(context: &Context, id: &ResourceId, short: bool) -> Outcome {
         resource_text::explanation(&found).iter().for_each(print::line);
     }
     Ok(Exit::Done)
-}
-
-async fn explained(context: &Context, subject: &str) -> Result<Vec<ExplainView>, Failure> {
-    let unknown =
-        |refusal: Refusal| Failure::new(Exit::Invalid, refusal.message).hint("levelhead status");
-    if let Some(answer) = context.query_driver(async |link| link.explain(subject).await).await? {
-        return answer.map_err(|error| match error {
-            CallError::Refused(refusal) => unknown(refusal),
-            CallError::Socket { .. }
-            | CallError::Untrusted { .. }
-            | CallError::Broken(_)
-            | CallError::Answer(_)
-            | CallError::Call(_) => error.into(),
-        });
-    }
-    let (offline, shape) = (Offline::open(&context.paths)?, &context.loaded.shape);
-    let mut views = if let Some(leader) = status::leader(status::drivers(context).await.as_ref()) {
-        let journaled = offline.led_by(leader, &shape.run, shape.uuid, system_clock()());
-        journaled.explain(subject).map_err(unknown)?
-    } else {
-        let options = context.options(StartMode::Waiting, std::time::Duration::ZERO);
-        let inspected = offline.inspect(&options).await;
-        let mut views = inspected.published.explain(subject).map_err(unknown)?;
-        for view in &mut views {
-            status::mark_stale(&mut view.node, &inspected.stale);
-        }
-        views
-    };
-    BundleView::explain(&context.paths, &mut views);
-    Ok(views)
 }
 
 fn line(view: &ExplainView) -> String {

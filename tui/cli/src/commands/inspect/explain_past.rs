@@ -1,7 +1,6 @@
 //! `levelhead explain --at`: shows the state of a node at an earlier pass or time.
 
-use driver_api::CallError;
-use driver_protocol::{EventView, Moment, PastView, RefusalKind, released::Refusal};
+use driver_protocol::{EventView, Moment, PastView, Refusal, query};
 use jiff::ZonedDateTime;
 use reconciler_core::{
     id::{PassNumber, ResourceId},
@@ -42,18 +41,11 @@ pub(crate) async fn run(context: &Context, subject: &str, moment: Moment, short:
         let text = format!("--at explains nodes and groups, and `{subject}` is a resource");
         return Err(Failure::new(Exit::Invalid, text).hint("levelhead events"));
     }
-    let views = match &context.remote {
-        Some(remote) => remote.client.explain_past(subject, moment).await,
-        None => driver_controller::explain_past(&context.paths, subject, moment)
-            .map_err(CallError::from),
-    };
-    let views = match views {
-        Err(CallError::Refused(Refusal { kind: RefusalKind::Invalid, message, hint, .. })) => {
-            let hint = hint.unwrap_or_else(|| "levelhead status".to_owned());
-            return Err(Failure::new(Exit::Invalid, message).hint(hint));
-        }
-        views => views?,
-    };
+    let views = context.query_history(query::ExplainPast::new(subject, moment)).await?;
+    let views = views.map_err(|Refusal { message, hint, .. }| {
+        let hint = hint.unwrap_or_else(|| "levelhead status".to_owned());
+        Failure::new(Exit::Invalid, message).hint(hint)
+    })?;
     if context.global.json {
         print::json(&views)?;
         return Ok(Exit::Done);

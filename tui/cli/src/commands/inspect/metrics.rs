@@ -1,15 +1,12 @@
 //! `levelhead metrics`: prints the run's Prometheus metrics once, with or without a driver.
 
-use std::time::Duration;
-
 use clap::Args;
-use driver_controller::StartMode;
-use driver_runtime::Offline;
+use driver_protocol::query;
 use tui_session::{
     args::{flags::FileFlag, global::OutputFile},
     context::Context,
     output::{
-        exit::{Exit, Failure, Outcome},
+        exit::{Exit, Outcome},
         new_file::NewFile,
         print,
     },
@@ -24,7 +21,7 @@ pub(crate) struct Metrics {
 }
 
 pub(crate) async fn run(context: &Context, args: &Metrics) -> Outcome {
-    let mut text = Box::pin(read(context)).await?;
+    let mut text = context.query(query::Metrics).await?;
     if context.global.json {
         text = format!("{}\n", serde_json::json!({ "text": text }));
     }
@@ -35,13 +32,4 @@ pub(crate) async fn run(context: &Context, args: &Metrics) -> Outcome {
         text.lines().for_each(print::line);
     }
     Ok(Exit::Done)
-}
-
-/// The metrics of the driver or, if none is running, of the journal and a quick inspection.
-pub(crate) async fn read(context: &Context) -> Result<String, Failure> {
-    if let Some(text) = context.query_driver(async |link| link.metrics().await).await? {
-        return Ok(text?);
-    }
-    let options = context.options(StartMode::Waiting, Duration::ZERO);
-    Ok(Box::pin(Offline::open(&context.paths)?.metrics(&options)).await)
 }

@@ -12,7 +12,6 @@ use tui_session::{
         exit::{Exit, Failure, Outcome},
         print,
     },
-    resources,
 };
 
 #[derive(Debug, clap::Args)]
@@ -27,7 +26,7 @@ pub(crate) struct Port {
 /// Prints the `HOST:PORT` at which programs on the driver's machine reach a service.
 pub(crate) async fn run(context: &Context, args: &Port) -> Outcome {
     let name = args.name.as_str();
-    let mut services = resources::list(context).await?;
+    let mut services = context.resources().await?;
     services.retain(|it| it.id.kind == ResourceKind::Service);
     let found = services.iter().find(|it| it.id.name.as_str() == name);
     let listen = found.and_then(|it| it.location.as_ref()?.parse::<SocketAddr>().ok());

@@ -3,44 +3,33 @@
 //! The state comes from the driver. If none is running, it comes from the journal and a quick
 //! inspection of the nodes.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    io::IsTerminal as _,
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::BTreeMap, io::IsTerminal as _, sync::Arc, time::Duration};
 
 use clap::Args;
 use driver_api::Seen;
-use driver_controller::{StartMode, system_clock};
-use driver_protocol::{Drivers, FileView, GroupView, Member, NodeView, ResourceView, RunView};
+use driver_controller::system_clock;
+use driver_protocol::{FileView, GroupView, RunView, query, status::Status};
 use driver_runtime::Offline;
-use reconciler_core::{
-    desired::ClusterShape,
-    drift::DriftKind,
-    id::{GroupId, LogicalNodeId},
-};
+use reconciler_core::{desired::ClusterShape, id::GroupId};
 use tui_session::{
     args::{flags::FileFlag, global::OutputFormat, selection::Selection},
     context::Context,
+    driver_gone::is_gone,
     output::{
         exit::{Exit, Failure, Outcome},
         print,
-        status_json::{Extras, StatusJson},
     },
-    resources,
     signals::{StopSignals, exit_of},
 };
 
 use super::status_text::{self, Layout};
-use crate::commands::{budget, features};
 
 /// The minimum interval between updates of `--watch`.
 const PERIOD: Duration = Duration::from_millis(250);
 
 #[derive(Debug, Args)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a separate flag")]
-pub(crate) struct Status {
+pub(crate) struct StatusArgs {
     #[command(flatten)]
     selection: Selection,
     #[command(flatten)]
@@ -59,60 +48,32 @@ pub(crate) struct Status {
     watch: bool,
 }
 
-pub(crate) async fn run(context: &Context, args: &Status) -> Outcome {
+pub(crate) async fn run(context: &Context, args: &StatusArgs) -> Outcome {
     if args.fixture {
         return fixture(context);
     }
     if args.watch {
         return watch(context, args).await;
     }
-    if context.remote.is_some() {
-        drop(context.attached().await?);
-    }
-    let drivers = drivers(context).await;
-    let (view, stale) = inspected(context, leader(drivers.as_ref())).await?;
-    if view.driver.is_none() {
+    let status = read(context).await?;
+    if status.view.driver.is_none() {
         crate::commands::repair::provider::warn(context).await;
     }
-    check_names(context, &args.selection, &view)?;
-    show(
-        context,
-        args,
-        (view, resources::list(context).await?, extras(context).await?),
-        stale,
-        drivers,
-    )?;
+    check_names(context, &args.selection, &status.view)?;
+    show(context, args, status)?;
     Ok(Exit::Done)
 }
 
 /// The whole status, as `--json` prints it.
-pub(crate) async fn json(context: &Context) -> Result<serde_json::Value, Failure> {
-    let drivers = drivers(context).await;
-    let (view, stale) = inspected(context, leader(drivers.as_ref())).await?;
-    let (resources, extras) = (resources::list(context).await?, extras(context).await?);
-    let mut json = StatusJson::new(&view, &resources);
-    (json.extras, json.stale, json.drivers) = (extras, stale, drivers.and_then(Result::ok));
-    Ok(serde_json::json!(json))
+pub(crate) async fn read(context: &Context) -> Result<Status, Failure> {
+    Ok(completed(context, context.query(query::Status).await?))
 }
 
-/// The drivers of a run in etcd, or why they are unknown. `None` for another run.
-pub(super) async fn drivers(context: &Context) -> Option<Result<Drivers, String>> {
-    if let Some(remote) = &context.remote {
-        let link = driver_runtime::DriverClient::Attached(remote.client.clone());
-        return link.drivers().await.map_err(|error| error.to_string()).transpose();
-    }
-    let cluster = context.cluster().ok()??;
-    let read = tokio::task::spawn_blocking(move || cluster.drivers()).await.ok()?;
-    Some(read.map_err(|error| error.to_string()))
-}
-
-pub(super) fn leader(drivers: Option<&Result<Drivers, String>>) -> Option<&Member> {
-    drivers?.as_ref().ok()?.leader.as_ref()
-}
-
-async fn extras(context: &Context) -> Result<Extras, Failure> {
-    let (cost, features) = (budget::read(context).await?, features::read(context).await?);
-    Ok(Extras { cost, features })
+/// Adds what only this command line knows: its file, and the flags for suggested commands.
+fn completed(context: &Context, status: Status) -> Status {
+    let cost = status.cost.map(|cost| context.hints.cost(cost));
+    let resources = context.hints.resources(status.resources);
+    Status { view: with_local_context(context, status.view), resources, cost, ..status }
 }
 
 /// Fails if `selection` has a name that neither the run nor its file knows.
@@ -125,37 +86,31 @@ pub(super) fn check_names(
 }
 
 /// Prints the selected part of the run.
-fn show(
-    context: &Context,
-    args: &Status,
-    (mut view, mut resources, extras): (RunView, Vec<ResourceView>, Extras),
-    mut stale: BTreeSet<LogicalNodeId>,
-    drivers: Option<Result<Drivers, String>>,
-) -> Result<(), Failure> {
+fn show(context: &Context, args: &StatusArgs, mut status: Status) -> Result<(), Failure> {
     let selection = &args.selection;
-    selection.narrow(&mut view);
-    resources.retain(|it| {
-        let served = it.spec.as_service().map(|service| &service.group);
-        selection.is_all() || it.used_by.iter().chain(served).any(|group| selection.touches(group))
+    selection.narrow(&mut status.view);
+    status.resources.retain(|resource| {
+        let served = resource.spec.as_service().map(|service| &service.group);
+        let mut groups = resource.used_by.iter().chain(served);
+        selection.is_all() || groups.any(|group| selection.touches(group))
     });
-    stale.retain(|slot| selection.has(&slot.to_string()));
+    status.locations.retain(|slot, _| selection.has(slot));
+    status.stale.retain(|slot| selection.has(&slot.to_string()));
     if context.global.json {
-        let mut json = StatusJson::new(&view, &resources);
-        (json.extras, json.stale, json.drivers) = (extras, stale, drivers.and_then(Result::ok));
-        return print::json(&json);
+        return print::json(&status);
     }
     let wide = context.global.output_format == OutputFormat::Wide;
     let layout = Layout { problems: args.problems, wide, is_part: !selection.is_all() };
-    if let Some((file, deferral)) = view.file.as_mut().zip(extras.features.deferral()) {
+    if let Some((file, deferral)) = status.view.file.as_mut().zip(status.features.deferral()) {
         // A deferral has a line of its own.
         file.problem.take_if(|problem| problem == deferral);
     }
-    status_text::show(context, &view, (&resources, &extras), drivers.as_ref(), layout);
+    status_text::show(context, &status, layout);
     Ok(())
 }
 
 /// Prints the status on every change, until interrupted or the driver exits.
-async fn watch(context: &Context, args: &Status) -> Outcome {
+async fn watch(context: &Context, args: &StatusArgs) -> Outcome {
     let Some(link) = context.attached().await? else { return Err(no_driver_to_watch()) };
     let on_screen = std::io::stdout().is_terminal() && !context.global.json;
     let mut stops = StopSignals::listen()?;
@@ -167,21 +122,23 @@ async fn watch(context: &Context, args: &Status) -> Outcome {
             reason = stops.requested() => return Ok(exit_of(reason)),
         };
         // Only the current state matters, so skip notices of missed updates.
-        let Seen::View(view) = seen else { continue };
-        let view = with_local_context(context, Arc::unwrap_or_clone(view));
-        let resources = context.hints.resources(updates.resources().to_vec());
+        let Seen::View(_) = seen else { continue };
+        // The stream has only the nodes and resources.
+        let status = match link.query(query::Status).await {
+            // The stream reports why the driver has gone.
+            Err(error) if is_gone(&error) => continue,
+            status => completed(context, status?),
+        };
         if is_first {
-            check_names(context, &args.selection, &view)?;
+            check_names(context, &args.selection, &status.view)?;
         }
-        let extras = extras(context).await?;
-        let drivers = drivers(context).await;
         if on_screen {
             print::raw(b"\x1b[H\x1b[2J");
         } else if !is_first && !context.global.json {
             print::line("");
         }
         is_first = false;
-        show(context, args, (view, resources, extras), BTreeSet::new(), drivers)?;
+        show(context, args, status)?;
         if print::is_stdout_closed() {
             return Ok(Exit::Done);
         }
@@ -209,39 +166,7 @@ fn fixture(context: &Context) -> Outcome {
 
 /// Returns the current state of the run.
 pub(crate) async fn view(context: &Context) -> Result<Arc<RunView>, Failure> {
-    let drivers = if context.is_driven()? { None } else { drivers(context).await };
-    Ok(Arc::new(inspected(context, leader(drivers.as_ref())).await?.0))
-}
-
-/// Returns the current state and, if no driver is running, the slots that could not be inspected.
-/// With a `leader` on another machine, the state is the one that it has journaled.
-async fn inspected(
-    context: &Context,
-    leader: Option<&Member>,
-) -> Result<(RunView, BTreeSet<LogicalNodeId>), Failure> {
-    if let Some(view) = context.query_driver(async |link| link.view(None).await).await? {
-        return Ok((with_local_context(context, Arc::unwrap_or_clone(view?)), BTreeSet::new()));
-    }
-    if let Some(leader) = leader {
-        let (shape, offline) = (&context.loaded.shape, Offline::open(&context.paths)?);
-        let mut view = offline.led_by(leader, &shape.run, shape.uuid, system_clock()()).view();
-        // The leader lists the providers, and its listings are not journaled.
-        view.drift.retain(|drift| drift.kind != DriftKind::Unobserved);
-        return Ok((with_local_context(context, view), BTreeSet::new()));
-    }
-    let options = context.options(StartMode::Waiting, Duration::ZERO);
-    let inspected = Offline::open(&context.paths)?.inspect(&options).await;
-    let mut view = inspected.published.view();
-    view.nodes.iter_mut().for_each(|node| mark_stale(node, &inspected.stale));
-    Ok((with_local_context(context, view), inspected.stale))
-}
-
-/// Notes in the node's reason that it was not inspected, if its slot is in `stale`.
-pub(crate) fn mark_stale(node: &mut NodeView, stale: &BTreeSet<LogicalNodeId>) {
-    if stale.contains(&node.slot) {
-        let start = node.reason.len() - node.location_and_reason().1.len();
-        node.reason.insert_str(start, "stale, not inspected: ");
-    }
+    Ok(Arc::new(with_local_context(context, context.query(query::Run).await?)))
 }
 
 /// Returns the state recorded in the journal, without inspecting any node.

@@ -2,15 +2,14 @@
 
 use checkpoint::etcd::EtcdError;
 use driver_protocol::{
-    DriftView, Drivers, GroupView, NodeView, OutstandingView, ResourceView, RunState, RunView,
-    SurgeView, UpdateView,
+    DriftView, GroupView, NodeView, OutstandingView, RunState, RunView, SurgeView, UpdateView,
+    status::Status,
 };
 use reconciler_core::{drift::DriftKind, hold::HoldCode, id::GroupId, observed::StageName};
 use tui_session::{
     context::Context,
     output::{
-        cost_text, drivers_text, escape, exit::Failure, print, resource_text, status_json::Extras,
-        style,
+        cost_text, drivers_text, escape, exit::Failure, features, print, resource_text, style,
     },
 };
 use tui_text::node_status::NodeStatus;
@@ -25,13 +24,9 @@ pub(super) struct Layout {
     pub(super) is_part: bool,
 }
 
-pub(super) fn show(
-    context: &Context,
-    view: &RunView,
-    (resources, extras): (&[ResourceView], &Extras),
-    drivers: Option<&Result<Drivers, String>>,
-    layout: Layout,
-) {
+pub(super) fn show(context: &Context, status: &Status, layout: Layout) {
+    let Status { view, resources, .. } = status;
+    let drivers = status.drivers.as_ref().map(Ok).or(status.drivers_problem.as_ref().map(Err));
     let is_leaderless = matches!(drivers, Some(Ok(it)) if it.leader.is_none());
     let obstacle =
         store_obstacle(context).or_else(|| is_leaderless.then(|| lack_of_space(context))?);
@@ -64,11 +59,11 @@ pub(super) fn show(
         .into_iter()
         .chain(resource_text::remarks(resources))
         .for_each(print::line);
-    extras
+    status
         .cost
         .iter()
         .flat_map(cost_text::remarks)
-        .chain(extras.features.lines())
+        .chain(features::lines(&status.features))
         .for_each(print::line);
     let word = match view.state {
         RunState::Converged => "converged",

@@ -6,10 +6,7 @@ use std::{
     time::Duration,
 };
 
-use driver_api::{CallError, UsageSampler};
-use driver_controller::StartMode;
-use driver_protocol::{RefusalKind, UsageView};
-use driver_runtime::Offline;
+use driver_protocol::{UsageView, query};
 use tui_session::{
     args::{flags::FileFlag, selection::Selection, values::duration},
     context::Context,
@@ -57,11 +54,11 @@ pub(crate) async fn run(context: &Context, args: &Top) -> Outcome {
     let is_capable = std::env::var_os("TERM").is_some_and(|term| term != "dumb");
     let redraws = io::stdout().is_terminal() && is_capable && !context.global.json && !args.once;
     let interval = args.interval.or(redraws.then_some(Duration::from_secs(2)));
-    let (sampler, mut stops) = (UsageSampler::default(), StopSignals::listen()?);
+    let mut stops = StopSignals::listen()?;
     let show = async {
         let mut is_first = true;
         loop {
-            let (mut view, is_driven) = read(context, &sampler).await?;
+            let mut view = read(context).await?;
             // A group that is removed later only disappears from the table.
             if is_first {
                 let declared = context.loaded.shape.groups().map(|it| &it.group);
@@ -70,7 +67,7 @@ pub(crate) async fn run(context: &Context, args: &Top) -> Outcome {
             }
             view.groups.retain(|it| args.selection.has(it.group.as_str()));
             view.nodes.retain(|it| args.selection.has(&it.slot.to_string()));
-            let notes = notes(context, &view, is_driven);
+            let notes = notes(context, &view, context.is_driven()?);
             if redraws {
                 redraw(&notes, &tables(&view, args.sort), is_first);
             } else if context.global.json {
@@ -93,19 +90,11 @@ pub(crate) async fn run(context: &Context, args: &Top) -> Outcome {
     }
 }
 
-/// The usage, and whether it came from a driver.
-async fn read(context: &Context, sampler: &UsageSampler) -> Result<(UsageView, bool), Failure> {
-    match context.query_driver(async |link| link.usage().await).await? {
-        Some(Err(CallError::Refused(refusal))) if refusal.kind == RefusalKind::Invalid => {
-            let failure = Failure::new(Exit::Invalid, "the driver is too old to report usage");
-            Err(failure.hint("restart the driver with this version of Levelhead"))
-        }
-        Some(view) => Ok((view?, true)),
-        None => {
-            let options = context.options(StartMode::Waiting, Duration::ZERO);
-            Ok((Offline::open(&context.paths)?.usage(&options, sampler).await, false))
-        }
-    }
+async fn read(context: &Context) -> Result<UsageView, Failure> {
+    context.try_query(query::Usage).await?.map_err(|_no_route| {
+        let failure = Failure::new(Exit::Invalid, "the driver is too old to report usage");
+        failure.hint("restart the driver with this version of Levelhead")
+    })
 }
 
 fn notes(context: &Context, view: &UsageView, is_driven: bool) -> Vec<String> {

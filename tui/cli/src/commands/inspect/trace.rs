@@ -3,9 +3,7 @@
 use std::io;
 
 use clap::Args;
-use driver_api::CallError;
-use driver_controller::system_clock;
-use driver_protocol::{RefusalKind, TraceView, released::Refusal};
+use driver_protocol::{Refusal, TraceView, query};
 use tui_session::{
     args::{flags::FileFlag, global::OutputFile},
     context::Context,
@@ -59,16 +57,9 @@ fn text(trace: &TraceView, width: usize) -> String {
 
 /// Reads a trace from the local journal or, with `--attach`, from the driver's.
 pub(crate) async fn read(context: &Context, which: Option<&str>) -> Result<TraceView, Failure> {
-    let trace = match &context.remote {
-        Some(remote) => remote.client.trace(which).await,
-        None => driver_controller::read_trace(&context.paths, which, system_clock()())
-            .map_err(CallError::from),
-    };
-    match trace {
-        Err(CallError::Refused(Refusal { kind: RefusalKind::Invalid, message, hint, .. })) => {
-            let hint = hint.unwrap_or_else(|| "levelhead trace".to_owned());
-            Err(Failure::new(Exit::Invalid, message).hint(hint))
-        }
-        trace => Ok(trace?),
-    }
+    let trace = context.query_history(query::Trace { operation: which.map(str::to_owned) }).await?;
+    trace.map_err(|Refusal { message, hint, .. }| {
+        let hint = hint.unwrap_or_else(|| "levelhead trace".to_owned());
+        Failure::new(Exit::Invalid, message).hint(hint)
+    })
 }

@@ -1,28 +1,19 @@
 //! `levelhead maintenance status`: the windows in force, and the change that waits for one.
 
-use driver_protocol::{MaintenanceView, WindowView};
-use driver_runtime::Offline;
+use driver_protocol::{MaintenanceView, WindowView, query};
 use reconciler_core::{desired::Disruption, time::Millis};
 use tui_session::{
     context::Context,
     output::{
-        exit::{Exit, Failure, Outcome},
+        exit::{Exit, Outcome},
         print,
     },
 };
 
 use crate::commands::inspect::status_text::table;
 
-/// The run's windows: from its driver or, if none is running, from the journal.
-pub(super) async fn read(context: &Context) -> Result<Option<MaintenanceView>, Failure> {
-    Ok(match context.query_driver(async |link| link.maintenance().await).await? {
-        Some(view) => view?,
-        None => Offline::maintenance(&context.paths)?,
-    })
-}
-
 pub(super) async fn run(context: &Context) -> Outcome {
-    let view = read(context).await?;
+    let view = context.query(query::Maintenance).await?;
     if context.global.json {
         print::json(&serde_json::json!({ "maintenance": view }))?;
         return Ok(Exit::Done);

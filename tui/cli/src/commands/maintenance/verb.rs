@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use clap::Subcommand;
-use driver_protocol::Edit;
+use driver_protocol::{Edit, query};
 use tui_session::{
     args::flags::{ApplyFlags, FileFlag},
     context::Context,
@@ -46,7 +46,7 @@ impl MaintenanceVerb {
 }
 
 async fn cancel(context: &Context) -> Outcome {
-    let deferred = status::read(context).await?.and_then(|view| view.deferred);
+    let deferred = context.query(query::Maintenance).await?.and_then(|view| view.deferred);
     let waits = deferred.is_some_and(|deferred| !deferred.cancelled);
     if waits {
         let flags = ApplyFlags::unasked(TIMEOUT);

@@ -1,15 +1,12 @@
 //! `levelhead orphans list`.
 
-use std::time::Duration;
-
-use driver_controller::StartMode;
-use driver_protocol::{Dollars, OrphanDetails, OrphansView};
+use driver_protocol::{Dollars, OrphanDetails, OrphansView, query};
 use driver_runtime::Offline;
 use tui_session::{
     context::Context,
     output::{
         cost_text,
-        exit::{Exit, Failure, Outcome},
+        exit::{Exit, Outcome},
         print, style,
     },
 };
@@ -17,7 +14,7 @@ use tui_session::{
 use crate::commands::inspect::status_text::table;
 
 pub(super) async fn run(context: &Context) -> Outcome {
-    let view = read(context).await?;
+    let view = context.query(query::Orphans).await?;
     if context.global.json {
         print::json(&view)?;
     } else if !view.orphans.is_empty() {
@@ -49,14 +46,6 @@ fn unenforced(context: &Context, view: &OrphansView) -> Option<String> {
     let orphans = if view.unlisted.is_empty() { listed } else { listed.max(known) };
     cost.per_hour = (f64::from(cost.per_hour) - known + orphans).into();
     cost_text::unenforced(&cost, &context.command("driver -d"))
-}
-
-async fn read(context: &Context) -> Result<OrphansView, Failure> {
-    if let Some(view) = context.query_driver(async |link| link.orphans().await).await? {
-        return Ok(view?);
-    }
-    let options = context.options(StartMode::Waiting, Duration::ZERO);
-    Ok(Box::pin(Offline::open(&context.paths)?.orphans(&options)).await?)
 }
 
 fn row(one: &OrphanDetails) -> Vec<String> {

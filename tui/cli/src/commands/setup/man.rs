@@ -11,6 +11,7 @@ use tui_session::output::{
     exit::{Exit, Failure, Outcome},
     print,
 };
+use tui_text::help::EXAMPLES;
 
 use crate::args::help;
 
@@ -57,7 +58,7 @@ fn page(command: Command, title: &str) -> Result<Vec<u8>, Failure> {
     let made = clap_mangen::Man::new(command).title(title).render(&mut text);
     made.map_err(|error| Failure::internal("cannot render the man page", &error))?;
     // `clap_mangen` puts the text after the options in a section called EXTRA.
-    let extra = format!(".SH EXTRA\n{}", help::EXAMPLES);
+    let extra = format!(".SH EXTRA\n{EXAMPLES}");
     let text = String::from_utf8_lossy(&text).replace(&extra, ".SH EXAMPLES\n");
     Ok(text.replace(".SH EXTRA\n", ".SH NOTES\n").into_bytes())
 }

@@ -8,6 +8,7 @@ use checkpoint::sqlite::maintenance::{
 };
 use driver_config::ConfigError;
 use driver_controller::system_clock;
+use driver_protocol::query;
 use driver_runtime::Offline;
 use serde_json::{Value, json};
 use tui_session::{
@@ -16,7 +17,7 @@ use tui_session::{
 };
 
 use super::{bundle::Bundle, known_values, logs, run::Run, scrub::Scrubber};
-use crate::commands::inspect::{metrics, status};
+use crate::commands::inspect::status;
 
 /// The most rows of one table, and the most nodes.
 const ROWS_MAX: u16 = 2_000;
@@ -53,7 +54,7 @@ pub(super) async fn bundle(run: &Run<'_>, node_output: bool) -> Bundle {
         }
     }
     Box::pin(add_status(&mut bundle, run, &context)).await;
-    match Box::pin(in_time(&context, metrics::read)).await {
+    match Box::pin(in_time(&context, async |context| context.query(query::Metrics).await)).await {
         Ok(text) => bundle.text("metrics.prom", "Prometheus metrics", &text, None),
         Err(why) => bundle.leave_out("metrics.prom", &why),
     }
@@ -100,7 +101,7 @@ async fn in_time<T>(
 
 /// Adds the current status or, if that is not available, the one in the journal.
 async fn add_status(bundle: &mut Bundle, run: &Run<'_>, context: &Result<Context, Failure>) {
-    let (mut view, about) = match in_time(context, status::json).await {
+    let (mut view, about) = match in_time(context, status::read).await.map(|status| json!(status)) {
         Ok(view) => (view, "Status of the run"),
         Err(why) => {
             bundle.leave_out("current status", &why);

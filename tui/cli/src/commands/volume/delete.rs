@@ -10,7 +10,6 @@ use tui_session::{
     args::flags::ChangeFlags,
     context::Context,
     output::{exit::Outcome, print},
-    resources,
 };
 
 use crate::change::{entry, request::ChangeRequest};
@@ -32,7 +31,7 @@ pub(super) async fn named(context: &Context, args: &DeleteArgs) -> Outcome {
 }
 
 pub(super) async fn prune(context: &Context, change: &ChangeFlags) -> Outcome {
-    let all = resources::list(context).await?;
+    let all = context.resources().await?;
     if !all.iter().any(|it| it.id.kind == ResourceKind::Volume && !it.declared) {
         print::note("nothing to prune: every volume is declared");
     }

@@ -8,4 +8,5 @@ mod discovery;
 pub(crate) mod headless;
 pub(crate) mod race;
 pub(crate) mod service_manager;
+mod status_requests;
 mod systemd;
