@@ -3,7 +3,7 @@
 use std::{io, sync::Arc, time::Duration};
 
 use checkpoint::etcd::Cluster;
-use driver_api::{CallError, Client, query::Answer};
+use driver_api::{CallError, Client, RequestError, query::Answer};
 use driver_controller::StartMode;
 use driver_protocol::{Refusal, RefusalKind, ResourceView, query};
 use driver_runtime::{OfflineError, OfflineSource};
@@ -45,7 +45,7 @@ impl Context {
     async fn ask_driver<Q: Answer>(
         &self,
         query: &Q,
-    ) -> Result<Option<Result<Q::Answer, CallError>>, Failure> {
+    ) -> Result<Option<Result<Q::Answer, RequestError>>, Failure> {
         if let Some(remote) = &self.remote {
             return Ok(Some(remote.client.query(query.clone()).await));
         }
@@ -73,21 +73,21 @@ impl Context {
         source.cluster = cluster;
         source.sampler = Arc::clone(&self.sampler);
         match Box::pin(query.answer(&*source)).await {
-            Err(OfflineError::Refused(refusal)) => checked(Err(refusal.into())),
+            Err(OfflineError::Refused(refusal)) => checked(Err(Refusal::from(refusal).into())),
             answer => Ok(Ok(answer?)),
         }
     }
 }
 
-fn checked<T>(answer: Result<T, CallError>) -> Checked<T> {
+fn checked<T>(answer: Result<T, RequestError>) -> Checked<T> {
     match answer {
-        Err(CallError::Refused(refusal)) if refusal.kind == RefusalKind::Invalid => {
+        Err(RequestError::Refused(refusal)) if refusal.kind == RefusalKind::Invalid => {
             Ok(Err(refusal))
         }
         answer => Ok(Ok(answer?)),
     }
 }
 
-fn is_timeout(error: &CallError) -> bool {
-    matches!(error, CallError::Socket { source, .. } if source.kind() == io::ErrorKind::TimedOut)
+fn is_timeout(error: &RequestError) -> bool {
+    matches!(error, RequestError::Failed(CallError::Socket { source, .. }) if source.kind() == io::ErrorKind::TimedOut)
 }

@@ -7,15 +7,16 @@ use driver_protocol::{
 };
 use executor_plugin::BoxFuture;
 
-use super::{error::CallError, http::Client};
+use super::{
+    error::{CallError, RequestError},
+    http::Client,
+};
 
 /// The response that a current driver would give at `path`, or `None` if there is no substitute.
-///
-/// None of these queries has parameters, so a driver calls one invalid only if it lacks the route.
 pub(super) fn response<'a>(
     client: &'a Client,
     path: &'a str,
-) -> BoxFuture<'a, Result<Option<Vec<u8>>, CallError>> {
+) -> BoxFuture<'a, Result<Option<Vec<u8>>, RequestError>> {
     Box::pin(async move {
         let body = match path {
             // Release 0c5449bb has a route for each part.
@@ -33,11 +34,11 @@ pub(super) fn response<'a>(
             query::TraceExport::PATH => query::TraceExport::encode(&None),
             _ => return Ok(None),
         };
-        body.map(Some).map_err(CallError::Answer)
+        Ok(Some(body.map_err(CallError::Answer)?))
     })
 }
 
-async fn status(client: &Client) -> Result<Status, CallError> {
+async fn status(client: &Client) -> Result<Status, RequestError> {
     let drivers = client.query(query::Drivers).await;
     let status =
         Status::new(client.query(query::Run).await?, client.query(query::Resources).await?);
@@ -45,7 +46,7 @@ async fn status(client: &Client) -> Result<Status, CallError> {
     Ok(Status { cost, features, ..status }.with_drivers(drivers))
 }
 
-async fn features(client: &Client) -> Result<Features, CallError> {
+async fn features(client: &Client) -> Result<Features, RequestError> {
     Ok(Features {
         limits: client.query(query::Limits).await?,
         image_leases: Features::kept_images(client.query(query::ImageLeases).await?),

@@ -1,29 +1,34 @@
 //! Sends queries over HTTP, and has the public method for each released one.
 
 use driver_protocol::{
-    CostView, EventsView, ExplainView, Moment, OrphansView, OutputView, PastView, RefusalKind,
-    ResourceView, RunView, TraceView,
+    CostView, EventsView, ExplainView, Moment, OrphansView, OutputView, PastView, RefusalCode,
+    RefusalKind, ResourceView, RunView, TraceView,
     query::{self, Query},
     refusal::refuse,
 };
 use reconciler_core::id::{LogicalNodeId, PassNumber};
 
-use super::{error::CallError, http::Client, old_driver};
+use super::{
+    error::{CallError, RequestError},
+    http::Client,
+    old_driver,
+};
 
 impl Client {
     /// Returns the driver's answer to `query`.
     #[doc(hidden)]
-    pub async fn query<Q: Query>(&self, query: Q) -> Result<Q::Answer, CallError> {
+    pub async fn query<Q: Query>(&self, query: Q) -> Result<Q::Answer, RequestError> {
         let parameters = serde_urlencoded::to_string(&query)
             .map_err(|error| refuse(RefusalKind::Invalid, error.to_string()))?;
-        Q::decode(&self.response(Q::PATH, &parameters).await?).map_err(CallError::Answer)
+        let body = self.response(Q::PATH, &parameters).await?;
+        Ok(Q::decode(&body).map_err(CallError::Answer)?)
     }
 
-    async fn response(&self, path: &str, parameters: &str) -> Result<Vec<u8>, CallError> {
+    async fn response(&self, path: &str, parameters: &str) -> Result<Vec<u8>, RequestError> {
         let separator = if parameters.is_empty() { "" } else { "?" };
         match self.get(&format!("{path}{separator}{parameters}")).await {
-            Err(CallError::Refused(refusal)) if refusal.kind == RefusalKind::Invalid => {
-                old_driver::response(self, path).await?.ok_or(refusal.into())
+            Err(error) if error.code() == Some(&RefusalCode::NoRoute) => {
+                old_driver::response(self, path).await?.ok_or(error)
             }
             body => Ok(body?.into()),
         }
@@ -47,7 +52,7 @@ impl Client {
     ///
     /// Fails if the driver does not respond.
     pub async fn resources(&self) -> Result<Vec<ResourceView>, CallError> {
-        self.query(query::Resources).await
+        Ok(self.query(query::Resources).await?)
     }
 
     /// Returns the orphans with their age and cost.
@@ -56,7 +61,7 @@ impl Client {
     ///
     /// Fails if the driver does not respond, or is of release 0.1.
     pub async fn orphans(&self) -> Result<OrphansView, CallError> {
-        self.query(query::Orphans).await
+        Ok(self.query(query::Orphans).await?)
     }
 
     /// Returns the hourly price, the spend and the limits, or `None` for a run that has none.
@@ -65,7 +70,7 @@ impl Client {
     ///
     /// Fails if the driver does not respond.
     pub async fn cost(&self) -> Result<Option<CostView>, CallError> {
-        self.query(query::Cost).await
+        Ok(self.query(query::Cost).await?)
     }
 
     /// Explains the state of a slot, or of every slot in a group.
@@ -74,7 +79,7 @@ impl Client {
     ///
     /// Fails if the slot or group does not exist, or the driver does not respond.
     pub async fn explain(&self, subject: &str) -> Result<Vec<ExplainView>, CallError> {
-        self.query(query::Explain { subject: subject.to_owned() }).await
+        Ok(self.query(query::Explain { subject: subject.to_owned() }).await?)
     }
 
     /// Describes a slot, or every slot in a group, as it was at `moment`.
@@ -87,7 +92,7 @@ impl Client {
         subject: &str,
         moment: Moment,
     ) -> Result<Vec<PastView>, CallError> {
-        self.query(query::ExplainPast::new(subject, moment)).await
+        Ok(self.query(query::ExplainPast::new(subject, moment)).await?)
     }
 
     /// Returns the latest workload output that the agent of `slot` reported.
@@ -96,7 +101,7 @@ impl Client {
     ///
     /// Fails if the slot has no connected agent, or the driver does not respond.
     pub async fn output(&self, slot: &LogicalNodeId) -> Result<OutputView, CallError> {
-        self.query(query::Output { slot: slot.clone() }).await
+        Ok(self.query(query::Output { slot: slot.clone() }).await?)
     }
 
     /// Returns the journal events after a cursor, or the newest ones. With `wait`, waits up to ten
@@ -111,8 +116,9 @@ impl Client {
         limit: u32,
         wait: bool,
     ) -> Result<EventsView, CallError> {
-        self.query(query::Events { after: after.map(str::to_owned), limit: Some(limit), wait })
-            .await
+        Ok(self
+            .query(query::Events { after: after.map(str::to_owned), limit: Some(limit), wait })
+            .await?)
     }
 
     /// Like [`read_trace`](driver_controller::read_trace), from the driver's journal.
@@ -120,6 +126,6 @@ impl Client {
     /// # Errors
     /// Fails if there is no such operation, or if the driver does not respond.
     pub async fn trace(&self, which: Option<&str>) -> Result<TraceView, CallError> {
-        self.query(query::Trace { operation: which.map(str::to_owned) }).await
+        Ok(self.query(query::Trace { operation: which.map(str::to_owned) }).await?)
     }
 }

@@ -18,8 +18,8 @@ use crate::pulls::timeout_unless_pulling;
 pub(super) const FAILOVERS_MAX: u32 = 5;
 
 impl Client {
-    pub(super) async fn get(&self, path: &str) -> Result<Bytes, CallError> {
-        Ok(self.read(Method::GET, path, Bytes::new()).await?)
+    pub(super) async fn get(&self, path: &str) -> Result<Bytes, RequestError> {
+        self.read(Method::GET, path, Bytes::new()).await
     }
 
     /// Posts a call that changes nothing.

@@ -194,9 +194,8 @@ impl Answer for query::TraceExport {
 impl Answer for query::Trace {
     async fn answer<S: Source>(self, source: &S) -> Answered<Self, S> {
         let (paths, now) = (source.paths().clone(), source.now());
-        Ok(blocking(move || read_trace(&paths, self.operation.as_deref(), now))
-            .await?
-            .map_err(Refusal::from)?)
+        let trace = blocking(move || read_trace(&paths, self.operation.as_deref(), now)).await?;
+        Ok(trace.map_err(Refusal::from)?)
     }
 }
 
@@ -213,9 +212,8 @@ impl Answer for query::ExplainPast {
     async fn answer<S: Source>(self, source: &S) -> Answered<Self, S> {
         let unclear = || refuse(RefusalKind::Invalid, "give either `pass` or `time`");
         let (moment, paths) = (self.moment().ok_or_else(unclear)?, source.paths().clone());
-        Ok(blocking(move || explain_past(&paths, &self.subject, moment))
-            .await?
-            .map_err(Refusal::from)?)
+        let views = blocking(move || explain_past(&paths, &self.subject, moment)).await?;
+        Ok(views.map_err(Refusal::from)?)
     }
 }
 

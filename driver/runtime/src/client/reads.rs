@@ -2,7 +2,7 @@
 
 use std::error::Error;
 
-use driver_api::{CallError, query::Answer};
+use driver_api::{CallError, RequestError, query::Answer};
 use driver_protocol::{
     BundleView, CostView, Drivers, ExplainView, HostView, ImagesView, LimitsView, MaintenanceView,
     OrphansView, OutputView, ResourceView, TraceExportView, UsageView,
@@ -22,7 +22,7 @@ impl<Q: Answer> Queryable<Q> for DriverClient {
 impl DriverClient {
     /// Returns the driver's answer to `query`.
     #[doc(hidden)]
-    pub async fn query<Q: Answer>(&self, query: Q) -> Result<Q::Answer, CallError> {
+    pub async fn query<Q: Answer>(&self, query: Q) -> Result<Q::Answer, RequestError> {
         match self {
             Self::Embedded(handle) => Ok(handle.query(query).await?),
             Self::Attached(client) => client.query(query).await,
@@ -34,7 +34,7 @@ impl DriverClient {
     /// # Errors
     /// Fails if the driver does not respond.
     pub async fn resources(&self) -> Result<Vec<ResourceView>, CallError> {
-        self.query(query::Resources).await
+        Ok(self.query(query::Resources).await?)
     }
 
     /// Returns the image pulls in progress.
@@ -42,7 +42,7 @@ impl DriverClient {
     /// # Errors
     /// Fails if the driver does not respond, or is of release 0.1.
     pub async fn pulls(&self) -> Result<Vec<PullProgress>, CallError> {
-        self.query(query::Pulls).await
+        Ok(self.query(query::Pulls).await?)
     }
 
     /// Explains a slot, or every slot of a group.
@@ -50,7 +50,7 @@ impl DriverClient {
     /// # Errors
     /// Fails if there is no such slot or group, or if the driver does not respond.
     pub async fn explain(&self, subject: &str) -> Result<Vec<ExplainView>, CallError> {
-        self.query(query::Explain { subject: subject.to_owned() }).await
+        Ok(self.query(query::Explain { subject: subject.to_owned() }).await?)
     }
 
     /// Returns the last output that the agent of `slot` reported.
@@ -58,7 +58,7 @@ impl DriverClient {
     /// # Errors
     /// Fails if the slot has no connected agent, or if the driver does not respond.
     pub async fn output(&self, slot: &LogicalNodeId) -> Result<OutputView, CallError> {
-        self.query(query::Output { slot: slot.clone() }).await
+        Ok(self.query(query::Output { slot: slot.clone() }).await?)
     }
 
     /// Returns the hourly price, the spend and the limits, or `None` for a run that has none.
@@ -66,7 +66,7 @@ impl DriverClient {
     /// # Errors
     /// Fails if the driver does not respond.
     pub async fn cost(&self) -> Result<Option<CostView>, CallError> {
-        self.query(query::Cost).await
+        Ok(self.query(query::Cost).await?)
     }
 
     /// Returns the restart budget and the retention limits.
@@ -74,7 +74,7 @@ impl DriverClient {
     /// # Errors
     /// Fails if the driver does not respond.
     pub async fn limits(&self) -> Result<LimitsView, CallError> {
-        self.query(query::Limits).await
+        Ok(self.query(query::Limits).await?)
     }
 
     /// Returns the maintenance windows and the deferred change, or `None` for a run without windows.
@@ -82,7 +82,7 @@ impl DriverClient {
     /// # Errors
     /// Fails if the driver does not respond.
     pub async fn maintenance(&self) -> Result<Option<MaintenanceView>, CallError> {
-        self.query(query::Maintenance).await
+        Ok(self.query(query::Maintenance).await?)
     }
 
     /// Returns the driver's last verdict on each image that is wanted.
@@ -90,7 +90,7 @@ impl DriverClient {
     /// # Errors
     /// Fails if the driver does not respond.
     pub async fn supply(&self) -> Result<Vec<ImageVerdict>, CallError> {
-        self.query(query::Supply).await
+        Ok(self.query(query::Supply).await?)
     }
 
     /// Returns the bundles that were made on the driver's machine and still exist, oldest first.
@@ -98,7 +98,7 @@ impl DriverClient {
     /// # Errors
     /// Fails if the driver does not respond.
     pub async fn bundles(&self) -> Result<Vec<BundleView>, CallError> {
-        self.query(query::Bundles).await
+        Ok(self.query(query::Bundles).await?)
     }
 
     /// Asks the engines for the images that the run uses or has pulled.
@@ -106,7 +106,7 @@ impl DriverClient {
     /// # Errors
     /// Fails if the driver does not respond, or is of release 0.1.
     pub async fn images(&self) -> Result<ImagesView, CallError> {
-        self.query(query::Images).await
+        Ok(self.query(query::Images).await?)
     }
 
     /// Returns the leases on images, without asking an engine.
@@ -114,7 +114,7 @@ impl DriverClient {
     /// # Errors
     /// Fails if the driver does not respond.
     pub async fn image_leases(&self) -> Result<Vec<ImageLease>, CallError> {
-        self.query(query::ImageLeases).await
+        Ok(self.query(query::ImageLeases).await?)
     }
 
     /// Returns the hosts of the run's providers.
@@ -122,7 +122,7 @@ impl DriverClient {
     /// # Errors
     /// Fails if the driver does not respond, or is of release 0.1.
     pub async fn hosts(&self) -> Result<Vec<HostView>, CallError> {
-        self.query(query::Hosts).await
+        Ok(self.query(query::Hosts).await?)
     }
 
     /// Returns the orphans that the driver's last listings showed.
@@ -130,7 +130,7 @@ impl DriverClient {
     /// # Errors
     /// Fails if the driver does not respond, or is of release 0.1.
     pub async fn orphans(&self) -> Result<OrphansView, CallError> {
-        self.query(query::Orphans).await
+        Ok(self.query(query::Orphans).await?)
     }
 
     /// Returns the CPU, memory, restarts and uptime of every node and group.
@@ -140,7 +140,7 @@ impl DriverClient {
     /// # Errors
     /// Fails if the driver does not respond, or is of release 0.1.
     pub async fn usage(&self) -> Result<UsageView, CallError> {
-        self.query(query::Usage).await
+        Ok(self.query(query::Usage).await?)
     }
 
     /// Returns the text of `GET /metrics`.
@@ -148,7 +148,7 @@ impl DriverClient {
     /// # Errors
     /// Fails if the driver does not respond.
     pub async fn metrics(&self) -> Result<String, CallError> {
-        self.query(query::Metrics).await
+        Ok(self.query(query::Metrics).await?)
     }
 
     /// Returns the leader and the standbys, or `None` for a run that is not in etcd.
@@ -156,7 +156,7 @@ impl DriverClient {
     /// # Errors
     /// Fails if the driver or etcd does not respond.
     pub async fn drivers(&self) -> Result<Option<Drivers>, CallError> {
-        self.query(query::Drivers).await
+        Ok(self.query(query::Drivers).await?)
     }
 
     /// Returns the state of the export, or `None` if the driver's environment names no collector.
@@ -164,6 +164,6 @@ impl DriverClient {
     /// # Errors
     /// Fails if the driver does not respond.
     pub async fn trace_export(&self) -> Result<Option<TraceExportView>, CallError> {
-        self.query(query::TraceExport).await
+        Ok(self.query(query::TraceExport).await?)
     }
 }
