@@ -2,7 +2,7 @@
 
 use checkpoint::etcd::Member;
 use reconciler_core::{
-    id::{GroupId, OperationId},
+    id::{GroupId, OperationId, ProviderName},
     redact::excerpt,
     time::Timestamp,
 };
@@ -49,6 +49,8 @@ pub enum RefusalCode {
     Expired,
     /// Drift that a person must resolve blocks the plan.
     Drift,
+    /// `provider` has leases on a backend that it no longer points to.
+    BackendMoved { provider: ProviderName },
     /// The provider cannot get the image of `group`.
     ImageUnavailable { group: GroupId },
     /// An image fails the `[supply]` policy.

@@ -9,7 +9,9 @@ use std::{
     time::Instant,
 };
 
-use driver_protocol::{Refusal, RefusalKind, hosts::ON_OTHER_MACHINE, refusal::refuse};
+use driver_protocol::{
+    Refusal, RefusalCode, RefusalKind, hosts::ON_OTHER_MACHINE, refusal::refuse,
+};
 use executor_plugin::Provider;
 use reconciler_core::{
     effect::{Inspection, Listing},
@@ -221,7 +223,7 @@ impl Guard {
     pub(super) fn refusal(&self, mismatch: &Mismatch) -> Option<Refusal> {
         let (name, binding) = (&self.name, self.binding());
         let (current, leases) = (&binding.current, binding.holdings());
-        let (message, hint) = match mismatch {
+        let (message, hint, code) = match mismatch {
             Mismatch::Unverified | Mismatch::Elsewhere(_) => return None,
             Mismatch::Moved(home) => (
                 format!(
@@ -230,6 +232,7 @@ impl Guard {
                      Point it back, or confirm that both are the same backend"
                 ),
                 format!("levelhead provider confirm {name}"),
+                RefusalCode::BackendMoved { provider: name.clone() },
             ),
             Mismatch::NoneFound => (
                 format!(
@@ -238,9 +241,10 @@ impl Guard {
                      of them"
                 ),
                 force_hint(name),
+                RefusalCode::Other,
             ),
         };
-        Some(Refusal { hint: Some(hint), ..refuse(RefusalKind::Forbidden, message) })
+        Some(refuse(RefusalKind::Forbidden, message).with_hint(hint).with_code(code))
     }
 
     /// `mismatch` in one line, for the status of the provider.
@@ -268,7 +272,8 @@ pub(super) fn force_hint(provider: &ProviderName) -> String {
 /// The message and the hint of `refusal` in one line.
 pub(super) fn one_line(refusal: &Refusal) -> String {
     let (message, hint) = (&refusal.message, refusal.hint.as_deref().unwrap_or_default());
-    if hint.starts_with("levelhead ") {
+    // Only this hint is a bare command.
+    if matches!(refusal.code, RefusalCode::BackendMoved { .. }) {
         format!("{message} with `{hint}`")
     } else {
         format!("{message}; {hint}")
