@@ -16,30 +16,7 @@ use reconciler_core::{
 
 /// Converts a plan. The planner fills in drift, changed keys, images and guardrails.
 pub(crate) fn plan_view(plan: &LifecyclePlan) -> Plan {
-    let mut groups: BTreeMap<GroupId, PlanGroupView> = BTreeMap::new();
-    for (group, (from, to)) in &plan.counts {
-        let view = PlanGroupView {
-            group: group.clone(),
-            from: *from,
-            to: *to,
-            changes: Vec::new(),
-            unchanged: 0,
-            impact: plan.impacts.iter().find(|i| i.group == *group).map(ImpactView::of),
-        };
-        groups.insert(group.clone(), view);
-    }
-    for change in &plan.changes {
-        let group = groups.entry(change.slot.group.clone()).or_insert_with(|| PlanGroupView {
-            group: change.slot.group.clone(),
-            from: 0,
-            to: 0,
-            changes: Vec::new(),
-            unchanged: 0,
-            impact: None,
-        });
-        group.changes.push(change_view(change));
-    }
-    show_blocked(plan, &mut groups);
+    let mut groups = group_views(plan);
     let mut view = Plan {
         schema: VIEW_SCHEMA,
         hash: plan.hash,
@@ -77,6 +54,35 @@ pub(crate) fn plan_view(plan: &LifecyclePlan) -> Plan {
     view.unchanged = groups.values().map(|group| group.unchanged).sum();
     view.groups = groups.into_values().collect();
     view
+}
+
+/// The changes of each group, without its count of unchanged nodes.
+fn group_views(plan: &LifecyclePlan) -> BTreeMap<GroupId, PlanGroupView> {
+    let mut groups: BTreeMap<GroupId, PlanGroupView> = BTreeMap::new();
+    for (group, (from, to)) in &plan.counts {
+        let view = PlanGroupView {
+            group: group.clone(),
+            from: *from,
+            to: *to,
+            changes: Vec::new(),
+            unchanged: 0,
+            impact: plan.impacts.iter().find(|i| i.group == *group).map(ImpactView::of),
+        };
+        groups.insert(group.clone(), view);
+    }
+    for change in &plan.changes {
+        let group = groups.entry(change.slot.group.clone()).or_insert_with(|| PlanGroupView {
+            group: change.slot.group.clone(),
+            from: 0,
+            to: 0,
+            changes: Vec::new(),
+            unchanged: 0,
+            impact: None,
+        });
+        group.changes.push(change_view(change));
+    }
+    show_blocked(plan, &mut groups);
+    groups
 }
 
 /// Notes which data the new node gets, for each surge replacement in the groups `with_data`.

@@ -175,7 +175,8 @@ impl PlanView {
     }
 
     fn with_extras(mut self, extras: Extras) -> Plan {
-        self.bound.observed = plan_header::split(&self.bound.observed).1.to_owned();
+        let state = plan_header::split(&self.bound.observed).1.to_owned();
+        self.bound.observed = state;
         Plan {
             schema: self.schema,
             hash: self.hash,
