@@ -66,6 +66,8 @@ def play(options: argparse.Namespace, script: Path, folder: Path) -> Steps:
         "--mount-proc",
         "--kill-child",
     ]
+    # unshare ignores SIGTERM, so without this a scenario would outlive a test that is stopped.
+    isolate = ["setpriv", "--pdeathsig", "KILL", *isolate]
     paths = [script, folder, options.binary, options.driver or options.binary, sys.executable]
     command = [
         *isolate,
