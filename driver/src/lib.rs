@@ -127,22 +127,23 @@ pub mod sim {
 ///
 /// They are plain data with stable JSON names. Free text in them is already redacted.
 pub mod view {
+    pub use driver_protocol::released::{
+        AcceptedView, Change, Difference, Edit, ExplainView, FileView, FleetEdit, NodeView,
+        OutstandingView, PlanView, ProviderView, Refusal, RunDelta, RunView, WatchLine, diff,
+    };
     pub use driver_protocol::{
         Basis, BlockerView, BoundView, BundleView, ChangeKind, ChangeView, CheckpointView,
-        CostView, DeferredView, DemandView, Difference, Dollars, DriftView, DriverView, Drivers,
-        EventView, EventsView, ExecRequest, ExplainView, FactValue, FactView, FileView,
-        GroupCostView, GroupUsage, GroupView, HealthView, HoldView, HostAction, HostPlacement,
-        HostView, ImageView, ImagesView, ImpactView, LimitsView, LogBatch, LogLine, LogNotice,
-        LogNoticeKind, LogOrigin, LogQuery, LogRun, MaintenanceView, Member, Moment, NodeUsage,
-        NodeView, OperationStepView, OperationView, OrphanDetails, OrphanView, OrphansView,
-        OutputView, OutsideWindow, OutstandingView, OwnerView, PassView, PastView, PlanCostView,
-        PlanGroupView, ProviderView, PrunedView, ReadyView, RecoveryOperationView,
+        CostView, DeferredView, DemandView, Dollars, DriftView, DriverView, Drivers, EventView,
+        EventsView, ExecRequest, FactValue, FactView, GroupCostView, GroupUsage, GroupView,
+        HealthView, HoldView, HostAction, HostPlacement, HostView, ImageView, ImagesView,
+        ImpactView, LimitsView, LogBatch, LogLine, LogNotice, LogNoticeKind, LogOrigin, LogQuery,
+        LogRun, MaintenanceView, Member, Moment, NodeUsage, OperationStepView, OperationView,
+        OrphanDetails, OrphanView, OrphansView, OutputView, OutsideWindow, OwnerView, PassView,
+        PastView, PlanCostView, PlanGroupView, PrunedView, ReadyView, RecoveryOperationView,
         RecoveryStepView, RecoveryVerb, RecoveryView, RefusalKind, ReleaseView, ResourceChangeView,
-        ResourceView, RestartBudgetView, RunDelta, RunState, RunView, ServiceNodesView,
-        ShownOperationView, StepView, SurgeView, TraceExportView, TraceStepView, TraceView,
-        UnreadOperationView, UpdateView, UsageView, VIEW_SCHEMA, WaitsForView, WatchLine,
-        WindowView, diff,
-        released::{AcceptedView, Change, Edit, FleetEdit, PlanView, Refusal},
+        ResourceView, RestartBudgetView, RunState, ServiceNodesView, ShownOperationView, StepView,
+        SurgeView, TraceExportView, TraceStepView, TraceView, UnreadOperationView, UpdateView,
+        UsageView, VIEW_SCHEMA, WaitsForView, WindowView,
     };
 
     #[doc(hidden)]

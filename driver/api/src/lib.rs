@@ -24,7 +24,7 @@ pub use client::{
     http::Client,
     logs::RemoteLogs,
     tls::{Credentials, RemoteError},
-    watch::{Seen, Watch},
+    watch::{Seen, Update, Watch},
 };
 pub use exec::client::ExecSession;
 pub use mailbox::{handle::Handle, message::StopReason};

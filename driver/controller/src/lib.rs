@@ -22,6 +22,7 @@ pub mod clock;
 mod compat;
 mod coordinator;
 pub mod desired;
+mod event_data;
 mod history;
 pub mod hosts;
 pub mod log_event;

@@ -4,10 +4,10 @@ use std::{collections::BTreeSet, sync::Arc, time::Instant};
 
 use checkpoint::{
     model::{
-        event::{EventWrite, PassRow, Subject},
+        event::{EventData, EventWrite, PassRow, Subject},
         recovered::Recovered,
     },
-    store::Commit,
+    store::{Commit, ResourceWrite},
 };
 use driver_protocol::PassView;
 use executor_dispatch::Notice;
@@ -16,6 +16,7 @@ use reconciler_core::{
     fold::{About, Event, EventKind},
     hold::Hold,
     id::{Generation, GroupId, LogicalNodeId, PassNumber},
+    observed::ClusterState,
     reconcile::ConvergenceStatus,
     redact::Redacted,
     supply::ImageVerdict,
@@ -24,6 +25,7 @@ use reconciler_core::{
 use tracing::Level;
 
 use super::{
+    event_data,
     history::History,
     log_event::{LogEvent, event_text},
     metrics::Totals,
@@ -46,6 +48,8 @@ pub struct Recorder {
     last_pass: PassNumber,
     /// The events of the commit that is being built.
     log_events: Vec<LogEvent>,
+    /// Those of them that have data.
+    event_data: Vec<(EventWrite, EventData)>,
     /// Events from the dispatcher that the next commit includes.
     notices: Vec<Notice>,
     /// The last verdict on the image of each group.
@@ -105,6 +109,24 @@ impl Recorder {
         std::mem::take(&mut self.log_events)
     }
 
+    /// Takes the data of the events of `commit`, which was just built.
+    pub(crate) fn take_event_data(&mut self, commit: &Commit) -> Option<ResourceWrite> {
+        let (mut data, mut next) = (Vec::new(), 0);
+        for (event, fields) in std::mem::take(&mut self.event_data) {
+            // An event of a commit that was never submitted is not found.
+            if let Some(offset) = commit.events[next..].iter().position(|known| *known == event) {
+                data.push((next + offset, fields));
+                next += offset + 1;
+            }
+        }
+        (!data.is_empty()).then_some(ResourceWrite::EventData(data))
+    }
+
+    /// Adds `data` to the event that was recorded last.
+    pub(crate) fn attach(&mut self, data: EventData, commit: &Commit) {
+        self.event_data.extend(commit.events.last().map(|event| (event.clone(), data)));
+    }
+
     pub fn add_notices(&mut self, notices: impl IntoIterator<Item = Notice>) {
         self.notices.extend(notices);
     }
@@ -134,9 +156,9 @@ impl Recorder {
         }
     }
 
-    /// Records the queued notices and the cluster's `events`. Returns the number of failures.
-    pub(crate) fn record_all(&mut self, events: Vec<Event>, commit: &mut Commit) -> usize {
-        let now = commit.at;
+    /// Records the queued notices and the cluster's events. Returns the number of failures.
+    pub(crate) fn record_all(&mut self, cluster: &mut ClusterState, commit: &mut Commit) -> usize {
+        let (events, now) = (cluster.take_notes(), commit.at);
         for notice in std::mem::take(&mut self.notices) {
             self.record(Subject::Slot(notice.slot), notice.kind, &notice.text, now, commit);
         }
@@ -144,12 +166,16 @@ impl Recorder {
         commit.events.reserve(events.len());
         let pass = self.last_pass.next();
         for Event { about, what } in events {
+            let data = event_data::of(&about, &what, cluster);
             let (subject, kind, text) = (subject(about), what.word().into(), event_text(&what));
             let event = EventWrite { subject, kind, text, at: now, pass };
             if matches!(what, EventKind::Stage { .. } | EventKind::Reaped) {
                 self.record_stage_change(event, commit);
             } else {
                 self.record_event(event, commit);
+            }
+            if let Some(data) = data {
+                self.attach(data, commit);
             }
         }
         failures

@@ -5,11 +5,8 @@ use std::collections::BTreeMap;
 use reconciler_core::{
     id::{LogicalNodeId, ProviderName},
     observed::Outage,
-    reconcile::Rule,
 };
 use serde::{Deserialize, Serialize};
-
-use crate::{NodeView, ProviderView};
 
 /// A change to a host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -72,26 +69,4 @@ pub struct HostView {
     #[doc(hidden)]
     #[serde(skip)]
     pub non_exhaustive: (),
-}
-
-/// Follows a host's name in a line of [`ProviderView::trouble`].
-pub const UNREACHABLE_SINCE: &str = " is unreachable since ";
-/// Ends the reason that a provider cannot be listed, if its nodes are on another driver's machine.
-pub const ON_OTHER_MACHINE: &str = "; they are not supervised until the driver there leads again";
-
-impl ProviderView {
-    /// The lines of its `trouble` that are about an unreachable host: `host NAME is unreachable
-    /// since TIME: ERROR`.
-    pub fn unreachable_hosts(&self) -> impl Iterator<Item = &str> {
-        let lines = self.trouble.iter().flat_map(|trouble| trouble.lines());
-        lines.filter(|line| line.starts_with("host ") && line.contains(UNREACHABLE_SINCE))
-    }
-}
-
-impl NodeView {
-    /// True if the node waits for an unreachable host.
-    pub fn is_unreachable(&self) -> bool {
-        let awaited = self.reason.split_once("waiting for ");
-        awaited.is_some_and(|(_, what)| what.starts_with(Rule::UNREACHABLE_HOST))
-    }
 }

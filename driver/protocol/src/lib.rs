@@ -16,7 +16,7 @@ pub mod health;
 pub mod hosts;
 pub mod images;
 mod journal;
-mod legacy;
+pub mod legacy;
 mod limits;
 pub mod maintenance;
 mod orphans;
@@ -77,7 +77,8 @@ pub use request::{ExecRequest, OutputView, RecoveryVerb, RefusalKind, ReleaseVie
 pub use requester::{Frontend, Requester};
 pub use resource::{ResourceView, ServiceNodesView};
 pub use run::{
-    DriverView, EventView, FileView, GroupView, HoldView, NodeView, OrphanView, OutstandingView,
-    PassView, ProviderView, RunState, RunView, SurgeView, UpdateView, VIEW_SCHEMA, WaitsForView,
+    DriverView, EventView, FileProblemKind, FileView, GroupView, HoldView, NodeView, OrphanView,
+    OutstandingKind, OutstandingView, PassView, ProviderView, RunState, RunView, SurgeView,
+    UnreachableHost, UpdateView, VIEW_SCHEMA, WaitsForView, utc_second,
 };
 pub use watch::WatchLine;

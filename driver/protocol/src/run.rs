@@ -1,12 +1,14 @@
 //! A snapshot of a run in serializable form.
 
+use std::fmt;
+
 use reconciler_core::{
     desired::Gates,
     effect::ActionKind,
     hold::HoldCode,
     id::{Fence, Generation, GroupId, LogicalNodeId, PassNumber, ProviderName, RunName, Uuid},
     observed::StageName,
-    reconcile::Why,
+    reconcile::WaitCode,
     time::Timestamp,
 };
 use serde::{Deserialize, Serialize};
@@ -45,21 +47,34 @@ pub struct DriverView {
 }
 
 /// The config file, compared with the live shape.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct FileView {
     /// The path of the file.
     pub path: String,
     /// The error in its current content, if any.
     pub problem: Option<String>,
+    /// The kind of that problem.
+    pub problem_kind: Option<FileProblemKind>,
     /// Groups whose count differs, as (group, file count, live count).
     pub differs: Vec<(GroupId, u32, u32)>,
     /// Groups whose number of stopped nodes differs, as (group, file number, live number).
-    #[serde(default)]
     pub off_differs: Vec<(GroupId, u32, u32)>,
     /// Groups whose revision differs, such as after a rollback, as (group, short file revision,
     /// short live revision).
-    #[serde(default)]
     pub revised: Vec<(GroupId, String, String)>,
+}
+
+/// The reason that the content of the config file is not in use.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum FileProblemKind {
+    /// It changes providers, which needs a restart of the driver.
+    ProvidersChanged,
+    /// It waits for a maintenance window.
+    Deferred,
+    /// It is invalid, was refused, or waits for something else.
+    #[serde(other)]
+    Other,
 }
 
 /// The state of a group.
@@ -141,7 +156,7 @@ pub struct SurgeView {
 }
 
 /// The state of a slot.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[expect(clippy::struct_excessive_bools, reason = "each is an independent JSON field")]
 pub struct NodeView {
     /// The slot's name.
@@ -155,10 +170,8 @@ pub struct NodeView {
     /// True if the node is being deleted.
     pub deleting: bool,
     /// True if the node is stopped.
-    #[serde(default)]
     pub off: bool,
     /// True if the node belongs to a job and its workload succeeded.
-    #[serde(default)]
     pub completed: bool,
     /// The code of its hold, if any.
     pub hold: Option<HoldCode>,
@@ -172,8 +185,16 @@ pub struct NodeView {
     pub failures: u32,
     /// When its next timer is due, if it has one.
     pub due: Option<Timestamp>,
-    /// A one-line explanation of its state.
+    /// A one-line explanation of its state, for display. With a location, it starts with
+    /// `on LOCATION: `.
     pub reason: String,
+    /// The thing outside itself that the node, or else its replacement, waits for.
+    pub wait: Option<WaitCode>,
+    /// The hold of the node or its group that it waits on. A crash loop does not block the node
+    /// while a retry runs.
+    pub blocked_by: Option<HoldCode>,
+    /// The location of a placed node, as `PROVIDER` or `PROVIDER/HOST`.
+    pub location: Option<String>,
     /// The last error, redacted.
     pub last_error: Option<String>,
     /// The node's address, as `host:port` with named ports.
@@ -181,18 +202,27 @@ pub struct NodeView {
     /// The provider's ID for the lease.
     pub lease: Option<String>,
     /// The slot's other attempt during an update.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub second: Option<SurgeView>,
     /// Recent history, with one letter per pass, oldest first. See [`RunView::ribbon_len`].
     pub ribbon: String,
 }
 
 impl NodeView {
-    /// Splits the reason of a placed node, which starts with `on LOCATION: `, into the location and
-    /// the rest. A location is `PROVIDER` or `PROVIDER/HOST`.
-    pub fn location_and_reason(&self) -> (Option<&str>, &str) {
-        let parts = self.reason.strip_prefix("on ").and_then(|rest| rest.split_once(": "));
-        parts.map_or((None, &self.reason), |(location, reason)| (Some(location), reason))
+    /// The start of the reason of a node at `location`.
+    pub fn reason_prefix(location: Option<&str>) -> String {
+        location.map_or_else(String::new, |location| format!("on {location}: "))
+    }
+
+    /// The reason without the location, for a display that shows that apart.
+    pub fn bare_reason(&self) -> &str {
+        let prefix = Self::reason_prefix(self.location.as_deref());
+        self.reason.strip_prefix(&prefix).unwrap_or(&self.reason)
+    }
+
+    /// True if the node waits for an unreachable host.
+    pub fn is_unreachable(&self) -> bool {
+        self.wait == Some(WaitCode::Host)
     }
 }
 
@@ -223,14 +253,43 @@ pub enum WaitsForView {
     Person,
 }
 
+/// The kind of an outstanding item.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum OutstandingKind {
+    /// Slots have steps left, wait or are held.
+    Nodes,
+    /// Slots are outdated, and their update is paused.
+    UpdatePaused,
+    /// The group is held.
+    GroupHeld,
+    /// The group has leases that no record accounts for.
+    Orphans,
+    /// The group's provider cannot be listed.
+    Unobserved,
+    /// A volume, network or service is not steady.
+    Resource,
+    /// The group was rolled back after a failed update.
+    RolledBack,
+    /// The group has no nodes, because it reached its `ttl` or the run's `max_total`.
+    Expired,
+    /// Another kind, or one that the driver does not state.
+    #[serde(other)]
+    Other,
+}
+
 /// A reason why the run has not converged. It applies to a group, or to some of its slots.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct OutstandingView {
     /// The first affected slot, or the group.
     pub subject: String,
     /// The number of affected slots or orphans.
     pub count: u32,
-    /// The reason, on one line.
+    /// The kind of item.
+    pub kind: OutstandingKind,
+    /// The thing outside themselves that the slots wait for.
+    pub wait: Option<WaitCode>,
+    /// The reason, on one line, for display.
     pub why: String,
     /// The kind of event that resolves it.
     pub waits_for: WaitsForView,
@@ -239,22 +298,25 @@ pub struct OutstandingView {
 }
 
 impl OutstandingView {
-    #[doc(hidden)]
-    pub const ROLLED_BACK: &str = ". Fix or revert the file, code or image, then apply the file";
+    /// An item about a whole group or run that only an operator can resolve.
+    pub const fn for_operator(subject: String, kind: OutstandingKind, why: String) -> Self {
+        let waits_for = WaitsForView::Person;
+        Self { subject, count: 1, kind, wait: None, why, waits_for, way_out: None }
+    }
 
     /// Returns true if the group was rolled back after a failed update.
     pub fn is_rollback(&self) -> bool {
-        self.why.ends_with(Self::ROLLED_BACK)
+        self.kind == OutstandingKind::RolledBack
+    }
+
+    /// Returns true if the group has no nodes because it reached its `ttl` or the run's `max_total`.
+    pub fn is_expiry(&self) -> bool {
+        self.kind == OutstandingKind::Expired
     }
 
     /// Returns the label to print before [`line`](Self::line).
     pub fn heading(&self) -> &'static str {
-        if self.is_orphans() { "orphaned" } else { "outstanding" }
-    }
-
-    fn is_orphans(&self) -> bool {
-        // A driver of release 0.1 sends the second text.
-        [Why::ORPHANS, "end it there by hand"].iter().any(|text| self.why.ends_with(text))
+        if self.kind == OutstandingKind::Orphans { "orphaned" } else { "outstanding" }
     }
 
     /// Formats the item on one line.
@@ -262,7 +324,9 @@ impl OutstandingView {
         let Self { subject, count, why, .. } = self;
         match count.saturating_sub(1) {
             0 => format!("{subject}: {why}"),
-            _ if self.is_orphans() => format!("{subject}: {why} ({count} in all)"),
+            _ if self.kind == OutstandingKind::Orphans => {
+                format!("{subject}: {why} ({count} in all)")
+            }
             more => format!("{subject} and {more} more: {why}"),
         }
     }
@@ -326,7 +390,7 @@ pub struct OrphanView {
 }
 
 /// The state of a provider.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ProviderView {
     /// The provider's name.
     pub name: ProviderName,
@@ -336,6 +400,38 @@ pub struct ProviderView {
     pub trouble: Option<String>,
     /// The time until which calls to it are paused.
     pub paused_until: Option<Timestamp>,
+    /// Its hosts that cannot be reached. `trouble` then has one line for each.
+    pub unreachable_hosts: Vec<UnreachableHost>,
+}
+
+/// A host that cannot be reached.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UnreachableHost {
+    /// The host's name at its provider.
+    pub host: String,
+    /// The start of the outage.
+    pub since: Timestamp,
+    /// The last error, on one line.
+    pub why: String,
+}
+
+impl UnreachableHost {
+    /// Names the host and the start of its outage.
+    pub fn headline(&self) -> String {
+        format!("host {} is unreachable since {}", self.host, utc_second(self.since))
+    }
+}
+
+impl fmt::Display for UnreachableHost {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {}", self.headline(), self.why)
+    }
+}
+
+/// Displays a time to the second, as in `2026-01-02T03:04:05Z`.
+pub fn utc_second(at: Timestamp) -> impl fmt::Display {
+    let seconds = i64::try_from(at.as_millis() / 1000).unwrap_or(i64::MAX);
+    jiff::Timestamp::from_second(seconds).unwrap_or(jiff::Timestamp::MAX)
 }
 
 /// A snapshot of a run.

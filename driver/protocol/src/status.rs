@@ -39,9 +39,10 @@ pub struct Status {
 impl Status {
     /// The status of a run that has only nodes and resources.
     pub fn new(view: RunView, resources: Vec<ResourceView>) -> Self {
-        let placed = view.nodes.iter().filter_map(|node| {
-            Some((node.slot.to_string(), node.location_and_reason().0?.to_owned()))
-        });
+        let placed = view
+            .nodes
+            .iter()
+            .filter_map(|node| Some((node.slot.to_string(), node.location.as_deref()?.to_owned())));
         Self {
             locations: placed.collect(),
             view,

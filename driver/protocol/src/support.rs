@@ -6,6 +6,8 @@ use checkpoint::local::{Receipt, paths::StatePaths};
 use reconciler_core::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use crate::released;
+
 use crate::explain::{ExplainView, FactView};
 
 /// A support bundle that is still where it was written.
@@ -35,10 +37,22 @@ impl BundleView {
     }
 
     /// Names the newest bundle in each explanation.
-    pub fn explain(paths: &StatePaths, views: &mut [ExplainView]) {
-        let Some(newest) = Self::all(paths).pop() else { return };
+    pub fn explain(paths: &StatePaths, views: &mut [released::ExplainView]) {
+        let fact = Self::newest_fact(paths);
         for view in views {
-            view.facts.push(FactView::text("support bundle", newest.path.clone()));
+            view.facts.extend(fact.clone());
         }
+    }
+
+    #[doc(hidden)]
+    pub fn name_newest(paths: &StatePaths, views: &mut [ExplainView]) {
+        let fact = Self::newest_fact(paths);
+        for view in views {
+            view.facts.extend(fact.clone());
+        }
+    }
+
+    fn newest_fact(paths: &StatePaths) -> Option<FactView> {
+        Some(FactView::text("support bundle", Self::all(paths).pop()?.path))
     }
 }

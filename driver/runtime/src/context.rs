@@ -51,6 +51,7 @@ impl Context {
             self.refuse_intents(&resources);
         }
         resources.extend(self.controller.take_ledger_write(self.now()));
+        resources.extend(self.controller.take_event_data(&commit));
         self.journal.submit(commit, resources, self.controller.take_log_events())
     }
 

@@ -1,6 +1,6 @@
 //! Methods of release 0.1 that have since been renamed.
 
-use driver_protocol::NodeView;
+use driver_protocol::released::NodeView;
 use reconciler_core::time::Timestamp;
 
 use crate::{model::filter::Filter, runtime::recording::Player};

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use driver_protocol::{RunView, released::Edit};
+use driver_protocol::released::{Edit, RunView};
 use reconciler_core::{
     id::{GroupId, LogicalNodeId},
     time::Timestamp,

@@ -4,7 +4,8 @@
 use std::path::{Path, PathBuf};
 
 use driver_protocol::{
-    CostView, DriftView, ExplainView, FactValue, Plan, ResourceView, RunView, released::PlanView,
+    CostView, DriftView, ExplainView, FactValue, Plan, ResourceView, RunView,
+    released::{self, PlanView},
 };
 use reconciler_core::redact::shows;
 
@@ -108,7 +109,13 @@ impl CommandHints {
 
     /// Completes every command in a run's view.
     #[must_use]
-    pub fn run(&self, mut view: RunView) -> RunView {
+    pub fn run(&self, view: released::RunView) -> released::RunView {
+        self.run_view(view.into()).into()
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn run_view(&self, mut view: RunView) -> RunView {
         for hold in &mut view.holds {
             hold.way_out = self.command(&hold.way_out);
             self.rewrite(&mut hold.text);
@@ -160,7 +167,13 @@ impl CommandHints {
 
     /// Completes every command in an explanation.
     #[must_use]
-    pub fn explained(&self, mut view: ExplainView) -> ExplainView {
+    pub fn explained(&self, view: released::ExplainView) -> released::ExplainView {
+        self.explanation(view.into()).into()
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn explanation(&self, mut view: ExplainView) -> ExplainView {
         for blocker in &mut view.blockers {
             blocker.way_out = blocker.way_out.as_deref().map(|command| self.command(command));
             self.rewrite(&mut blocker.what);

@@ -11,9 +11,6 @@ use reconciler_core::{
 };
 
 /// The status of a node, as shown to people. JSON output has the underlying stage instead.
-///
-/// It is derived only from fields that release 0.1 already sent, so it also works for views from
-/// an older driver, a recording or the journal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum NodeStatus {
     /// The workload has not been started: the node waits for a lease or a dependency.
@@ -132,11 +129,8 @@ pub fn event_text(event: &EventView) -> String {
 }
 
 /// True if the node waits on its own or its group's hold, and no retry is scheduled.
-///
-/// A view has no field for this. The reason names a hold's code only while that hold blocks the
-/// node, and not while a crash loop is being retried.
-fn is_blocked(node: &NodeView) -> bool {
-    node.due.is_none() && HoldCode::ALL.iter().any(|code| node.reason.contains(code.as_str()))
+const fn is_blocked(node: &NodeView) -> bool {
+    node.due.is_none() && node.blocked_by.is_some()
 }
 
 const fn is_stopping(node: &NodeView) -> bool {
@@ -196,6 +190,9 @@ mod tests {
             ("failed", json!({"hold": looping, "reason": held}), "Held"),
             ("failed", json!({"hold": looping, "reason": held_by_0_1}), "Held"),
             ("failed", json!({"reason": group_held}), "Held"),
+            ("failed", json!({"hold": looping, "wait": null, "blocked_by": looping}), "Held"),
+            ("failed", json!({"wait": null, "reason": group_held}), "Backoff"),
+            ("dormant", json!({"wait": "host"}), "Unreachable"),
             ("new", json!({"hold": "effect.refused"}), "Held"),
             ("dormant", json!({"hold": "cleanup.refused", "deleting": true}), "Held"),
             ("dormant", json!({"deleting": true}), "Terminating"),

@@ -1,10 +1,11 @@
 //! Sends queries over HTTP, and has the public method for each released one.
 
 use driver_protocol::{
-    CostView, EventsView, ExplainView, Moment, OrphansView, OutputView, PastView, RefusalCode,
-    RefusalKind, ResourceView, RunView, TraceView,
+    CostView, EventsView, Moment, OrphansView, OutputView, PastView, RefusalCode, RefusalKind,
+    ResourceView, RunView, TraceView,
     query::{self, Query},
     refusal::refuse,
+    released,
 };
 use reconciler_core::id::{LogicalNodeId, PassNumber};
 
@@ -40,7 +41,15 @@ impl Client {
     /// # Errors
     ///
     /// Fails if the driver does not respond.
-    pub async fn snapshot(&self, after: Option<PassNumber>) -> Result<RunView, CallError> {
+    pub async fn snapshot(
+        &self,
+        after: Option<PassNumber>,
+    ) -> Result<released::RunView, CallError> {
+        self.run_view(after).await.map(Into::into)
+    }
+
+    #[doc(hidden)]
+    pub async fn run_view(&self, after: Option<PassNumber>) -> Result<RunView, CallError> {
         let parameters = after.map(|pass| format!("after={pass}")).unwrap_or_default();
         query::Run::decode(&self.response(query::Run::PATH, &parameters).await?)
             .map_err(CallError::Answer)
@@ -78,8 +87,9 @@ impl Client {
     /// # Errors
     ///
     /// Fails if the slot or group does not exist, or the driver does not respond.
-    pub async fn explain(&self, subject: &str) -> Result<Vec<ExplainView>, CallError> {
-        Ok(self.query(query::Explain { subject: subject.to_owned() }).await?)
+    pub async fn explain(&self, subject: &str) -> Result<Vec<released::ExplainView>, CallError> {
+        let views = self.query(query::Explain { subject: subject.to_owned() }).await?;
+        Ok(views.into_iter().map(Into::into).collect())
     }
 
     /// Describes a slot, or every slot in a group, as it was at `moment`.

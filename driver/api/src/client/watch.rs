@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use axum::body::Body;
-use driver_protocol::{ResourceView, RunView, WatchLine, resource::ResourcesField};
+use driver_protocol::{ResourceView, RunView, WatchLine, released, resource::ResourcesField};
 use http_body_util::BodyExt as _;
 use hyper::{Method, StatusCode, body::Incoming};
 use hyper_util::rt::TokioIo;
@@ -24,22 +24,49 @@ pub(super) const SILENCE_MAX: Duration = Duration::from_secs(20);
 
 /// An item from a watch.
 #[derive(Clone, Debug)]
-pub enum Seen {
+pub enum Update {
     /// The current state of the run.
     View(Arc<RunView>),
+    /// Some changes were missed, for the given reason. A full view follows.
+    Gap(String),
+    /// The leader was lost. The next item comes from its successor.
+    Failover,
+    /// A heartbeat: nothing has changed.
+    Alive,
+}
+
+impl Update {
+    /// Describes a [`Self::Failover`].
+    pub const FAILOVER: &str = "lost the leader; waiting for the next one";
+}
+
+/// An item from a watch.
+#[derive(Clone, Debug)]
+pub enum Seen {
+    /// The current state of the run.
+    View(Arc<released::RunView>),
     /// Some changes were missed, for the given reason. A full view follows.
     Gap(String),
     /// A heartbeat: nothing has changed.
     Alive,
 }
 
-/// The reason of the gap that a failover causes.
-const FAILOVER: &str = "lost the leader; waiting for the next one";
+impl From<Update> for Seen {
+    fn from(update: Update) -> Self {
+        match update {
+            Update::View(view) => Self::View(Arc::new(Arc::unwrap_or_clone(view).into())),
+            Update::Gap(why) => Self::Gap(why),
+            Update::Failover => Self::Gap(Update::FAILOVER.to_owned()),
+            Update::Alive => Self::Alive,
+        }
+    }
+}
 
 impl Seen {
     /// True if the leader was lost. The next item comes from its successor.
     pub fn is_failover(&self) -> bool {
-        matches!(self, Self::Gap(why) if why == FAILOVER)
+        // tidy: reads a released type that has no other field for it
+        matches!(self, Self::Gap(why) if why == Update::FAILOVER)
     }
 }
 
@@ -82,19 +109,19 @@ impl Watch {
     /// # Cancel safety
     ///
     /// Dropping the future loses no data.
-    pub async fn next(&mut self) -> Result<Seen, CallError> {
+    pub async fn next(&mut self) -> Result<Update, CallError> {
         let seen = self.read().await;
         let Err(error) = &seen else { return seen };
         let was_open = self.body.take().is_some();
         self.buffer.clear();
         if self.client.lost_connection(error) && was_open {
             self.cursor = None;
-            return Ok(Seen::Gap(FAILOVER.to_owned()));
+            return Ok(Update::Failover);
         }
         seen
     }
 
-    async fn read(&mut self) -> Result<Seen, CallError> {
+    async fn read(&mut self) -> Result<Update, CallError> {
         loop {
             if let Some(seen) = self.take_lines()? {
                 return Ok(seen);
@@ -116,7 +143,7 @@ impl Watch {
     }
 
     /// Parses all complete lines in the buffer, merging consecutive changes into one view.
-    fn take_lines(&mut self) -> Result<Option<Seen>, CallError> {
+    fn take_lines(&mut self) -> Result<Option<Update>, CallError> {
         let mut is_new = false;
         let mut taken = 0;
         let buffer = std::mem::take(&mut self.buffer);
@@ -146,18 +173,18 @@ impl Watch {
                 }
                 WatchLine::Gap { why } => {
                     self.buffer = buffer[taken + len + 1..].to_vec();
-                    return Ok(Some(Seen::Gap(why)));
+                    return Ok(Some(Update::Gap(why)));
                 }
                 WatchLine::Alive { .. } => {
                     self.buffer = buffer[taken + len + 1..].to_vec();
-                    return Ok(Some(Seen::Alive));
+                    return Ok(Some(Update::Alive));
                 }
                 WatchLine::End { why } => return Err(self.closed(&why)),
             }
             taken += len + 1;
         }
         self.buffer = buffer[taken..].to_vec();
-        Ok(self.views.newest().filter(|_| is_new).cloned().map(Seen::View))
+        Ok(self.views.newest().filter(|_| is_new).cloned().map(Update::View))
     }
 
     fn closed(&self, why: &str) -> CallError {

@@ -4,8 +4,8 @@ use std::{panic::AssertUnwindSafe, sync::Arc};
 
 use driver_controller::snapshot::published::Snapshot;
 use driver_protocol::{
-    Accepted, Change, ExplainView, OutputView, Plan, Refusal, ReleaseView, consent::Consent,
-    released, requester::Requester,
+    Accepted, Change, OutputView, Plan, Refusal, ReleaseView, consent::Consent, released,
+    requester::Requester,
 };
 use executor_dispatch::{Access, Pulls};
 use executor_plugin::PullProgress;
@@ -71,9 +71,10 @@ impl Handle {
     ///
     /// # Errors
     /// Fails if there is no such slot or group.
-    pub fn explain(&self, subject: &str) -> Result<Vec<ExplainView>, released::Refusal> {
+    pub fn explain(&self, subject: &str) -> Result<Vec<released::ExplainView>, released::Refusal> {
         let latest = Reading::of(Arc::clone(&self.published.borrow()));
-        Ok(latest.explain(subject, &self.reach.paths, self.reach.traces.as_ref())?)
+        let views = latest.explain(subject, &self.reach.paths, self.reach.traces.as_ref())?;
+        Ok(views.into_iter().map(Into::into).collect())
     }
 
     /// Returns the state of the trace export, or `None` if the environment names no collector.

@@ -82,7 +82,7 @@ impl Reading {
     }
 
     pub(super) fn view(&self) -> RunView {
-        let mut view = self.snapshot.view();
+        let mut view = self.snapshot.run_view();
         view.nodes.iter_mut().for_each(|node| self.mark_stale(node));
         if self.is_led_elsewhere {
             // The leader lists the providers, and its listings are not journaled.
@@ -97,21 +97,21 @@ impl Reading {
         paths: &StatePaths,
         traces: Option<&ExportState>,
     ) -> Result<Vec<ExplainView>, Refusal> {
-        let mut views = self.snapshot.explain(subject)?;
+        let mut views = self.snapshot.explanations(subject)?;
         for view in &mut views {
             self.mark_stale(&mut view.node);
         }
         if let Some(traces) = traces {
             traces.explain(&mut views);
         }
-        BundleView::explain(paths, &mut views);
+        BundleView::name_newest(paths, &mut views);
         Ok(views)
     }
 
     /// Notes in the node's reason if it was not inspected.
     fn mark_stale(&self, node: &mut NodeView) {
         if self.stale.contains(&node.slot) {
-            let start = node.reason.len() - node.location_and_reason().1.len();
+            let start = node.reason.len() - node.bare_reason().len();
             node.reason.insert_str(start, "stale, not inspected: ");
         }
     }

@@ -190,7 +190,7 @@ async fn snapshot(
     let response = blocking(move || {
         let resources = latest.resources();
         let resources = (!resources.is_empty()).then_some(resources.as_slice());
-        Json(WithResources { released: latest.view(), resources }).into_response()
+        Json(WithResources { released: latest.run_view(), resources }).into_response()
     });
     Ok(response.await?)
 }

@@ -5,13 +5,14 @@ use std::{
     collections::BTreeSet,
     io,
     path::PathBuf,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{
+        Arc, Mutex, MutexGuard, PoisonError,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Instant,
 };
 
-use driver_protocol::{
-    Refusal, RefusalCode, RefusalKind, hosts::ON_OTHER_MACHINE, refusal::refuse,
-};
+use driver_protocol::{Refusal, RefusalCode, RefusalKind, refusal::refuse};
 use executor_plugin::Provider;
 use reconciler_core::{
     effect::{Inspection, Listing},
@@ -36,6 +37,8 @@ pub(super) struct Guard {
     pub(super) provider: Arc<dyn Provider>,
     /// Set if the leases were on another machine when the driver started.
     pub(super) tie: Option<Tie>,
+    /// True if the last check found them there.
+    is_elsewhere: AtomicBool,
     run: Uuid,
     file: PathBuf,
     /// False for a command that only plans.
@@ -61,7 +64,17 @@ impl Guard {
         }
         binding.set_held(held, resources);
         let (binding, last_query) = (Mutex::new(binding), tokio::sync::Mutex::default());
-        Self { name, provider, tie: None, run, file, may_write, binding, last_query }
+        Self {
+            name,
+            provider,
+            tie: None,
+            is_elsewhere: AtomicBool::new(false),
+            run,
+            file,
+            may_write,
+            binding,
+            last_query,
+        }
     }
 
     pub(super) fn binding(&self) -> MutexGuard<'_, Binding> {
@@ -70,7 +83,14 @@ impl Guard {
 
     /// Checks that the leases are not on another driver's machine.
     pub(super) fn check_machine(&self) -> Result<(), Mismatch> {
-        self.tie.as_ref().and_then(Tie::elsewhere).map_or(Ok(()), |it| Err(Mismatch::Elsewhere(it)))
+        let place = self.tie.as_ref().and_then(Tie::elsewhere);
+        self.is_elsewhere.store(place.is_some(), Ordering::Relaxed);
+        place.map_or(Ok(()), |place| Err(Mismatch::Elsewhere(place)))
+    }
+
+    /// The result of the last such check. It reads no file.
+    pub(super) fn is_elsewhere(&self) -> bool {
+        self.is_elsewhere.load(Ordering::Relaxed)
     }
 
     /// Checks the backend as it was last seen.
@@ -251,7 +271,11 @@ impl Guard {
     pub(super) fn reason(&self, mismatch: &Mismatch) -> Redacted {
         if let Mismatch::Elsewhere(place) = mismatch {
             let name = &self.name;
-            return format!("provider `{name}` runs its nodes on {place}{ON_OTHER_MACHINE}").into();
+            return format!(
+                "provider `{name}` runs its nodes on {place}; they are not supervised until the \
+                 driver there leads again"
+            )
+            .into();
         }
         Redacted::from(match self.refusal(mismatch) {
             Some(refusal) => one_line(&refusal),

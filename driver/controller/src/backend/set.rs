@@ -1,7 +1,7 @@
 //! The guards of all providers of a run, and the refusals that follow from them.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -91,6 +91,12 @@ impl ProviderGuards {
             let resources = resources_at(provider, cluster.resources().map(AsRef::as_ref));
             guard.binding().set_held(held(provider, records.map(AsRef::as_ref)), &resources);
         }
+    }
+
+    /// The providers whose nodes were last found on the machine of another driver.
+    pub(crate) fn elsewhere(&self) -> BTreeSet<ProviderName> {
+        let guards = self.guards.values().filter(|guard| guard.is_elsewhere());
+        guards.map(|guard| guard.name.clone()).collect()
     }
 
     fn sync_all(&self, cluster: &ClusterState) {

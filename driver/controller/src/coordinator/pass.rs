@@ -247,7 +247,7 @@ impl Controller {
             let rollout = cx.cluster.rollout(&group).cloned();
             commit.rollouts.push(RolloutWrite { group, rollout });
         }
-        let failures = cx.recorder.record_all(cx.cluster.take_notes(), commit);
+        let failures = cx.recorder.record_all(cx.cluster, commit);
         let firsts = changed.chunk_by(|a, b| a.group == b.group).filter_map(<[_]>::first);
         let groups = firsts.map(|slot| &slot.group).chain(operations.rolling_back());
         let groups: BTreeSet<GroupId> = groups.cloned().collect();

@@ -159,6 +159,11 @@ impl Controller {
         commit
     }
 
+    /// Takes the data of the events of `commit`, which was just built.
+    pub fn take_event_data(&mut self, commit: &Commit) -> Option<checkpoint::store::ResourceWrite> {
+        self.recorder.take_event_data(commit)
+    }
+
     /// Takes the events to log once the commit that was just built is durable.
     pub fn take_log_events(&mut self) -> Vec<LogEvent> {
         self.recorder.take_log_events()

@@ -3,7 +3,10 @@
 
 use std::fmt;
 
-use checkpoint::{model::event::Subject, store::Commit};
+use checkpoint::{
+    model::event::{EventData, Subject},
+    store::Commit,
+};
 use driver_protocol::{HoldView, Refusal, RefusalKind, ReleaseView, refusal::refuse};
 use reconciler_core::{
     canonical::Canon,
@@ -225,5 +228,6 @@ impl Operations {
             ReleaseTarget::Group(group) => Subject::Group(group.clone()),
         };
         cx.recorder.record(about, "hold", &text, now, commit);
+        cx.recorder.attach(EventData::Released, commit);
     }
 }

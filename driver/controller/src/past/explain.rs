@@ -3,9 +3,14 @@
 use std::collections::BTreeMap;
 
 use checkpoint::{
-    local::paths::StatePaths, model::event::EventRow, read_journal, store::OpenError,
+    local::paths::StatePaths,
+    model::event::{EventData, EventDetails, EventRow},
+    read_journal,
+    store::OpenError,
 };
-use driver_protocol::{EventView, Moment, PastView, RefusalKind, refusal::refuse, released};
+use driver_protocol::{
+    EventView, Moment, PastView, RefusalKind, legacy, refusal::refuse, released,
+};
 use reconciler_core::{id::LogicalNodeId, observed::NodeRecord};
 
 use super::{replay::Attempt, timeline::Timeline};
@@ -28,9 +33,10 @@ pub fn explain_past(
     let read = || -> Result<_, OpenError> {
         let mut reader = read_journal(paths.dir())?;
         let records = reader.recovered()?.records;
-        Ok((records, reader.passes(u32::MAX)?, reader.events(Some(0), u32::MAX)?))
+        let (passes, events) = (reader.passes(u32::MAX)?, reader.events(Some(0), u32::MAX)?);
+        Ok((records, passes, events, reader.event_details(0)?))
     };
-    let (records, passes, events) = read().map_err(|error| {
+    let (records, passes, events, details) = read().map_err(|error| {
         if matches!(error, OpenError::Missing { .. }) {
             refuse(RefusalKind::Invalid, "the run has no history yet")
         } else {
@@ -46,35 +52,48 @@ pub fn explain_past(
         return Err(refuse(RefusalKind::Invalid, text).into());
     }
     let timeline = Timeline::new(events, &passes, moment)?;
-    let views: Vec<_> = slots.into_iter().map(|(slot, it)| view(&timeline, slot, it)).collect();
+    let views: Vec<_> =
+        slots.into_iter().map(|(slot, record)| view(&timeline, &details, slot, record)).collect();
     if !timeline.is_covered() && views.iter().all(|view| view.stage.is_none()) {
         return Err(timeline.too_old().into());
     }
     Ok(views)
 }
 
-fn view(timeline: &Timeline, slot: LogicalNodeId, record: Option<&NodeRecord>) -> PastView {
+/// The state after those of `events` that change it.
+fn replay<'a>(details: &EventDetails, events: impl Iterator<Item = &'a EventRow>) -> Attempt<'a> {
+    Attempt::after(events.filter_map(|event| Some((event, legacy::event_data(details, event)?))))
+}
+
+fn view(
+    timeline: &Timeline,
+    details: &EventDetails,
+    slot: LogicalNodeId,
+    record: Option<&NodeRecord>,
+) -> PastView {
     let (name, group) = (slot.to_string(), format!("group/{}", slot.group));
     let (before, after) = timeline.split(|row| row.subject == name || row.subject == group);
     let own = before.iter().copied().filter(|row| row.subject == name);
-    let mut state = Attempt::after(own.clone());
+    let mut state = replay(details, own.clone());
     let mut unknown = "it did not exist yet";
     if state.describe().is_none() && timeline.horizon().is_some() {
         // The event that began its stage is deleted. The record or the next change still has it.
         let next = after.iter().find(|row| row.subject == name && row.kind == "stage");
         let next = next.filter(|_| timeline.is_covered());
+        let next = next.and_then(|next| legacy::event_data(details, next));
+        let left = if let Some(EventData::Stage { from, .. }) = next { from } else { None };
         match record.filter(|record| record.since <= timeline.at) {
             Some(record) => state.adopt(record, timeline.at),
-            None => state.stage = next.and_then(|next| Attempt::stage_before(next)),
+            None => state.stage = left,
         }
-        let is_creation = |row: &&EventRow| Attempt::after([*row]).stage.is_some();
-        unknown = if next.is_some_and(is_creation) {
+        unknown = if matches!(next, Some(EventData::Stage { .. } | EventData::Completed)) {
             "it did not exist"
         } else {
             "the journal's history no longer has its state"
         };
     }
-    let group_hold = Attempt::after(before.iter().copied().filter(|row| row.subject == group)).hold;
+    let group_hold =
+        replay(details, before.iter().copied().filter(|row| row.subject == group)).hold;
     let held = match (state.hold, group_hold) {
         (Some(_), _) => "; it was on hold",
         (None, Some(_)) => "; its group was on hold",

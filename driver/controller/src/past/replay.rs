@@ -1,11 +1,11 @@
-//! Rebuilds the state of a slot from the texts of its events, in this version's wording or that of
-//! release 0.1.
+//! Rebuilds the state of a slot from the data of its events.
 
 use std::collections::BTreeMap;
 
-use checkpoint::model::event::EventRow;
+use checkpoint::model::event::{EventData, EventRow};
 use reconciler_core::{
-    observed::{NodeRecord, NodeStage, StageName},
+    desired::ProbeKind,
+    observed::{NodeRecord, NodeStage, ProbeVerdict, StageName},
     time::Timestamp,
 };
 
@@ -18,28 +18,23 @@ pub(super) struct Attempt<'a> {
     is_completed: bool,
     pub(super) is_removed: bool,
     pub(super) hold: Option<&'a EventRow>,
-    /// By the name of the probe.
-    pub(super) failing: BTreeMap<&'a str, &'a EventRow>,
+    pub(super) failing: BTreeMap<ProbeKind, &'a EventRow>,
 }
 
 impl<'a> Attempt<'a> {
     /// The current attempt after `events`, which are those of one slot or one group.
-    pub(super) fn after(events: impl IntoIterator<Item = &'a EventRow>) -> Self {
+    pub(super) fn after(events: impl IntoIterator<Item = (&'a EventRow, EventData)>) -> Self {
         let (mut current, mut second) = (Self::default(), Self::default());
-        for event in events {
-            let text: &str = event.text.as_str();
-            match text.strip_prefix("attempt ").and_then(|rest| rest.split_once(' ')) {
-                Some((number, text)) if number.ends_with(':') => second.apply(event, text),
-                Some(_) if event.kind == "stage" => current = std::mem::take(&mut second),
-                Some(_) | None => current.apply(event, text),
+        for (event, data) in events {
+            if let EventData::Second(data) = data {
+                second.apply(event, &data);
+            } else if data == EventData::Promoted {
+                current = std::mem::take(&mut second);
+            } else {
+                current.apply(event, &data);
             }
         }
         current
-    }
-
-    /// The stage before the event `next`, if that changed the stage of the current attempt.
-    pub(super) fn stage_before(next: &EventRow) -> Option<StageName> {
-        stage_named(next.text.as_str().split_once(" -> ")?.0)
     }
 
     /// Takes the stage from a record that has been in it since `at` or earlier.
@@ -49,38 +44,34 @@ impl<'a> Attempt<'a> {
             matches!(record.stage, NodeStage::Dormant { completed: Some(end), .. } if end <= at);
     }
 
-    fn apply(&mut self, event: &'a EventRow, text: &'a str) {
-        match event.kind.as_str() {
-            "stage" => self.enter(text, event.first_at),
-            "hold" => self.hold = (!text.starts_with("no longer")).then_some(event),
-            "probe" => {
-                let probe = text.split(' ').nth(1).unwrap_or_default();
-                // Only a failure has a message.
-                if text.contains(": ") {
-                    self.failing.insert(probe, event);
-                } else {
-                    self.failing.remove(probe);
+    fn apply(&mut self, event: &'a EventRow, data: &EventData) {
+        let since = Some(event.first_at);
+        match data {
+            EventData::Stage { from, to } => {
+                (self.previous, self.stage, self.since) = (*from, Some(*to), since);
+                (self.is_completed, self.is_removed) = (false, false);
+                if !runs(*to) {
+                    self.failing.clear();
                 }
             }
-            _ => {}
-        }
-    }
-
-    fn enter(&mut self, text: &str, at: Timestamp) {
-        let Some(stage) = text.rsplit(' ').next().and_then(stage_named) else {
-            if text == "completed" {
-                (self.stage, self.since) = (Some(StageName::Dormant), Some(at));
-                self.is_completed = true;
-            } else {
-                *self = Self { is_removed: true, since: Some(at), ..Self::default() };
+            EventData::Completed => {
+                (self.stage, self.since, self.is_completed) =
+                    (Some(StageName::Dormant), since, true);
             }
-            return;
-        };
-        self.previous = text.split(' ').next().and_then(stage_named);
-        (self.stage, self.since) = (Some(stage), Some(at));
-        (self.is_completed, self.is_removed) = (false, false);
-        if !runs(stage) {
-            self.failing.clear();
+            EventData::Removed => *self = Self { is_removed: true, since, ..Self::default() },
+            EventData::Held(_) => self.hold = Some(event),
+            EventData::Released => self.hold = None,
+            EventData::Probe { kind, verdict: ProbeVerdict::Failing } => {
+                self.failing.insert(*kind, event);
+            }
+            EventData::Probe { kind, .. } => {
+                self.failing.remove(kind);
+            }
+            EventData::Promoted
+            | EventData::Orphan { .. }
+            | EventData::OrphanGone { .. }
+            | EventData::Second(_)
+            | _ => {}
         }
     }
 
@@ -111,10 +102,6 @@ impl<'a> Attempt<'a> {
     }
 }
 
-fn stage_named(name: &str) -> Option<StageName> {
-    StageName::ALL.into_iter().find(|stage| stage.as_str() == name)
-}
-
 fn runs(stage: StageName) -> bool {
     (StageName::BootstrapRunning..=StageName::Dormant).contains(&stage)
 }
@@ -122,11 +109,10 @@ fn runs(stage: StageName) -> bool {
 #[cfg(test)]
 mod tests {
     use reconciler_core::{
-        desired::ProbeKind,
-        fold::EventKind,
+        fold::{About, EventKind},
         hold::HoldCode,
         id::{AttemptOrdinal, PassNumber},
-        observed::ProbeVerdict,
+        observed::ClusterState,
     };
 
     use super::*;
@@ -155,17 +141,20 @@ mod tests {
         ];
         let mut rows = Vec::new();
         for (event, expected, is_held) in steps {
-            rows.push(EventRow {
+            let about = About::Slot("web-0".parse().unwrap());
+            let data = crate::event_data::of(&about, &event, &ClusterState::default());
+            let row = EventRow {
                 seq: 1,
                 first_at: Timestamp::default(),
                 at: Timestamp::default(),
                 pass: PassNumber::default(),
                 subject: "web-0".to_owned(),
                 kind: event.word().to_owned(),
-                text: event.to_string().into(),
+                text: "any wording".into(),
                 count: 1,
-            });
-            let found = Attempt::after(&rows);
+            };
+            rows.extend(data.map(|data| (row, data)));
+            let found = Attempt::after(rows.iter().map(|(row, data)| (row, data.clone())));
             assert_eq!(
                 (found.describe(), found.hold.is_some()),
                 (Some(expected), is_held),

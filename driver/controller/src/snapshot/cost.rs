@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use driver_protocol::{CostView, GroupCostView, OutstandingView, WaitsForView};
+use driver_protocol::{CostView, GroupCostView, OutstandingKind, OutstandingView};
 use reconciler_core::{
     cost::Ledger,
     desired::{ClusterShape, ExpiryCause},
@@ -27,15 +27,10 @@ impl Snapshot {
             } else {
                 "the run reached budget.max_total"
             };
+            let why = format!("expired: {why}, so it gets no nodes until that is cleared");
             OutstandingView {
-                subject: name.to_string(),
-                count: 1,
-                why: format!(
-                    "{}{why}, so it gets no nodes until that is cleared",
-                    OutstandingView::EXPIRED
-                ),
-                waits_for: WaitsForView::Person,
                 way_out: Some(clear_command(self.ledger.is_spent(&self.shape, self.at)).to_owned()),
+                ..OutstandingView::for_operator(name.to_string(), OutstandingKind::Expired, why)
             }
         })
     }

@@ -9,7 +9,8 @@ use reconciler_core::{
     drift::{DriftSubject, classify},
     fixture::{Catalogue, print_slot},
     id::LogicalNodeId,
-    reconcile::{Explanation, Reason, explain},
+    observed::AttemptSide,
+    reconcile::{Explanation, Reason},
 };
 
 use super::{
@@ -22,12 +23,15 @@ impl Snapshot {
     ///
     /// # Errors
     /// Fails if there is no such slot or group.
-    pub fn explain(&self, subject: &str) -> Result<Vec<ExplainView>, released::Refusal> {
-        let plan = self.decided();
+    pub fn explain(&self, subject: &str) -> Result<Vec<released::ExplainView>, released::Refusal> {
+        Ok(self.explanations(subject)?.into_iter().map(Into::into).collect())
+    }
+
+    #[doc(hidden)]
+    pub fn explanations(&self, subject: &str) -> Result<Vec<ExplainView>, Refusal> {
+        let pass = self.decided();
         let reasons: BTreeMap<&LogicalNodeId, &Reason> =
-            plan.reasons.iter().map(|(slot, reason)| (slot, reason)).collect();
-        let beside: BTreeMap<&LogicalNodeId, &Reason> =
-            plan.second_reasons.iter().map(|(slot, reason)| (slot, reason)).collect();
+            pass.plan.reasons.iter().map(|(slot, reason)| (slot, reason)).collect();
         let is_subject = |node: &NodeView| {
             node.slot.group.as_str() == subject || node.slot.to_string() == subject
         };
@@ -37,12 +41,12 @@ impl Snapshot {
         let view = |node: NodeView| {
             let slot = &node.slot;
             let reason = reasons.get(slot).copied();
-            let mut explained = explain(slot, reason, &self.cluster, &self.shape, self.at);
-            if let Some(beside) = beside.get(slot) {
-                explained.add_beside(beside, &self.cluster, &self.shape);
-            }
-            let line = reason.map_or(explained.line, |reason| describe_rule(self, &reason.rung));
-            let explained = Explanation { line: self.with_outage(slot, line), ..explained };
+            let explained = pass.explain(slot, &self.cluster, &self.shape, self.at);
+            let wait = pass.waits.of(slot, AttemptSide::Present);
+            let line =
+                reason.map_or(explained.line, |reason| describe_rule(self, &reason.rung, wait));
+            let line = self.on_other_machine(slot).unwrap_or(line);
+            let explained = Explanation { line, ..explained };
             let own = |subject: &DriftSubject| match subject {
                 DriftSubject::Slot(of) => of == slot,
                 DriftSubject::Group(_) | DriftSubject::Provider(_) => false,
@@ -57,7 +61,7 @@ impl Snapshot {
             ExplainView { drift, text, driven, ..ExplainView::new(node, explained) }
         };
         let ribbons = self.history.ribbons();
-        let found = nodes(self, &plan, &ribbons).into_iter().filter(is_subject);
+        let found = nodes(self, &pass, &ribbons).into_iter().filter(is_subject);
         let mut found: Vec<ExplainView> = found.map(view).collect();
         let (maintenance, leases) = (self.maintenance_fact(), self.image_leases());
         for one in &mut found {
@@ -76,11 +80,11 @@ impl Snapshot {
         if found.is_empty() {
             if let Some(expired) = self.expired().find(|one| one.subject == subject) {
                 let refusal = refuse(RefusalKind::Invalid, expired.line());
-                return Err(Refusal { hint: expired.way_out, ..refusal }.into());
+                return Err(Refusal { hint: expired.way_out, ..refusal });
             }
             let message = format!("there is no slot or group `{subject}`");
             let hint = Some("run `levelhead status` to list them".to_owned());
-            return Err(Refusal { hint, ..refuse(RefusalKind::Invalid, message) }.into());
+            return Err(Refusal { hint, ..refuse(RefusalKind::Invalid, message) });
         }
         Ok(found)
     }

@@ -2,15 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use driver_protocol::{
-    HostPlacement, HostView,
-    hosts::{ON_OTHER_MACHINE, UNREACHABLE_SINCE},
-};
+use driver_protocol::{HostPlacement, HostView, UnreachableHost, utc_second};
 use reconciler_core::{
     desired::{Location, SiteMark},
     id::{LogicalNodeId, ProviderName},
-    observed::{NodeRecord, Outage},
-    reconcile::Rule,
+    observed::NodeRecord,
+    reconcile::{HostWait, Wait},
 };
 
 use super::published::Snapshot;
@@ -46,48 +43,36 @@ impl Snapshot {
         declared(&self.shape).map(view).collect()
     }
 
-    /// One line for each unreachable host, by provider.
-    pub(super) fn outage_lines(&self) -> BTreeMap<&ProviderName, Vec<String>> {
-        let mut lines: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    /// The unreachable hosts of each provider.
+    pub(super) fn unreachable_hosts(&self) -> BTreeMap<&ProviderName, Vec<UnreachableHost>> {
+        let mut hosts: BTreeMap<_, Vec<_>> = BTreeMap::new();
         if declared(&self.shape).next().is_none() {
-            return lines;
+            return hosts;
         }
         for ((provider, host), outage) in self.cluster.outages() {
             let why = outage.why.as_str().replace('\n', " ");
-            let line = format!("host {host}{UNREACHABLE_SINCE}{}: {why}", since(outage));
-            lines.entry(provider).or_default().push(line);
+            let host = UnreachableHost { host: host.to_owned(), since: outage.since, why };
+            hosts.entry(provider).or_default().push(host);
         }
-        lines
+        hosts
     }
 
-    /// Adds the start of the outage to a `text` that names the unreachable host of `slot`. For a
-    /// node on another driver's machine, it says that instead.
-    pub(super) fn with_outage(&self, slot: &LogicalNodeId, text: String) -> String {
-        let record = self.cluster.record(slot);
-        let provider = record.and_then(|it| self.cluster.providers().get(&it.spec.provider));
-        let trouble = provider.and_then(|it| it.trouble.as_ref());
-        if let Some(why) = trouble.filter(|why| why.as_str().ends_with(ON_OTHER_MACHINE)) {
-            return format!("unknown: {why}");
-        }
-        let record = record.into_iter();
-        let mut attempts = record.flat_map(|it| it.attempts().chain(it.left_behind()));
-        let dated = attempts.find_map(|one| {
-            let outage = one.outage()?;
-            let host = format!("{}{}", Rule::UNREACHABLE_HOST, one.spec.site()?);
-            let (before, after) = text.split_once(&host)?;
-            Some(format!("{before}{host} (since {}){after}", since(outage)))
-        });
-        dated.unwrap_or(text)
+    /// The reason for a node on another driver's machine, about which no rule can say anything.
+    pub(super) fn on_other_machine(&self, slot: &LogicalNodeId) -> Option<String> {
+        let provider = &self.cluster.record(slot)?.spec.provider;
+        let state = self.cluster.providers().get(self.elsewhere.get(provider)?)?;
+        Some(format!("unknown: {}", state.trouble.as_ref()?))
     }
+}
+
+/// The reason for a node that waits for a host. Unlike the core's text, it has the date.
+pub(super) fn host_wait(wait: Option<&Wait>) -> Option<String> {
+    let Some(Wait::Host(HostWait { host, since, because, .. })) = wait else { return None };
+    Some(format!("waiting for unreachable host {host} (since {}){because}", utc_second(*since)))
 }
 
 fn slots<'a>(attempts: impl Iterator<Item = &'a NodeRecord>) -> Vec<LogicalNodeId> {
     let mut slots: Vec<_> = attempts.map(|one| one.slot.clone()).collect();
     slots.dedup();
     slots
-}
-
-fn since(outage: &Outage) -> String {
-    let seconds = i64::try_from(outage.since.as_millis() / 1000).unwrap_or(i64::MAX);
-    jiff::Timestamp::from_second(seconds).unwrap_or(jiff::Timestamp::MAX).to_string()
 }

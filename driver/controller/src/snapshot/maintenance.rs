@@ -1,7 +1,9 @@
 //! Builds the view of a run's maintenance windows.
 
 use driver_config::calendar::Calendar;
-use driver_protocol::{DeferredView, FactView, FileView, MaintenanceView, WindowView};
+use driver_protocol::{
+    DeferredView, FactView, FileProblemKind, FileView, MaintenanceView, WindowView,
+};
 use reconciler_core::{
     desired::{ClusterShape, DeferredFile, Disruption, Window},
     time::Timestamp,
@@ -23,7 +25,14 @@ impl Snapshot {
     /// The watched file. A deferral is its problem, if it has no other.
     pub(super) fn file_view(&self) -> Option<FileView> {
         let file = self.file.as_deref()?.clone();
-        Some(FileView { problem: file.problem.or_else(|| self.deferral()), ..file })
+        let Some(deferral) = self.deferral().filter(|_| file.problem.is_none()) else {
+            return Some(file);
+        };
+        Some(FileView {
+            problem: Some(deferral),
+            problem_kind: Some(FileProblemKind::Deferred),
+            ..file
+        })
     }
 
     /// The fact that `explain` adds to each node: the deferred change, or else the windows' state.

@@ -4,16 +4,18 @@ use std::collections::BTreeMap;
 
 use driver_protocol::{NodeView, SurgeView};
 use reconciler_core::{
+    hold::HoldCode,
     id::LogicalNodeId,
     observed::{AttemptSide, Endpoint, NodeRecord, NodeStage, Remains, StageName},
-    reconcile::{Reason, ReconcilePlan, Rule},
+    reconcile::{Pass, Reason, Rule, Wait},
 };
 
-use super::published::Snapshot;
+use super::{hosts::host_wait, published::Snapshot};
 use crate::history::{Ribbons, letter};
 
 /// The view of every slot.
-pub(crate) fn nodes(snapshot: &Snapshot, plan: &ReconcilePlan, ribbons: &Ribbons) -> Vec<NodeView> {
+pub(crate) fn nodes(snapshot: &Snapshot, pass: &Pass, ribbons: &Ribbons) -> Vec<NodeView> {
+    let Pass { plan, waits, .. } = pass;
     let reasons: BTreeMap<&LogicalNodeId, &Reason> =
         plan.reasons.iter().map(|(slot, reason)| (slot, reason)).collect();
     let beside: BTreeMap<&LogicalNodeId, &Reason> =
@@ -25,7 +27,11 @@ pub(crate) fn nodes(snapshot: &Snapshot, plan: &ReconcilePlan, ribbons: &Ribbons
             let second = record.side(AttemptSide::Second);
             let second = second.map(|one| second_view(one, beside.get(&record.slot).copied()));
             let ribbon = ribbons.of(&record.slot, letter(Some(record)));
-            NodeView { second, ..node(snapshot, record, reason, ribbon) }
+            let wait = waits.of(&record.slot, AttemptSide::Present);
+            let node = node(snapshot, record, reason, wait, ribbon);
+            let wait =
+                node.wait.or_else(|| waits.of(&record.slot, AttemptSide::Second).map(Wait::code));
+            NodeView { second, wait, ..node }
         })
         .collect();
     let mut missing: Vec<NodeView> = plan
@@ -57,6 +63,9 @@ pub(crate) fn absent(snapshot: &Snapshot, slot: &LogicalNodeId, ribbon: String) 
         failures: 0,
         due: None,
         reason: Rule::Insert.to_string(),
+        wait: None,
+        blocked_by: None,
+        location: None,
         last_error: None,
         endpoint: None,
         lease: None,
@@ -102,8 +111,19 @@ fn node(
     snapshot: &Snapshot,
     record: &NodeRecord,
     reason: Option<&Reason>,
+    wait: Option<&Wait>,
     ribbon: String,
 ) -> NodeView {
+    let location = location(snapshot, record);
+    let overruled = snapshot
+        .on_other_machine(&record.slot)
+        .or_else(|| snapshot.shortages.get(&record.slot).cloned());
+    let rule = reason.map(|reason| &reason.rung).filter(|_| overruled.is_none());
+    let wait = wait.filter(|_| overruled.is_none());
+    let why = overruled
+        .unwrap_or_else(|| describe_rule(snapshot, rule.unwrap_or(&Rule::at_rest(record)), wait));
+    let is_silent = record.misses_agent() && record.outage().is_none();
+    let doubt = if is_silent { "suspect: its agent is not responding; " } else { "" };
     NodeView {
         slot: record.slot.clone(),
         stage: record.stage.name(),
@@ -118,13 +138,16 @@ fn node(
         pending: record.pending.as_ref().map(|pending| pending.command),
         failures: record.backoff.failures,
         due: reason
-            .filter(|it| {
-                !it.rung.is_open_ended()
-                    || it.rung.awaits_restart_budget()
+            .filter(|reason| {
+                !reason.rung.is_open_ended()
+                    || wait.is_some_and(Wait::ends_by_itself)
                     || record.outage().is_some()
             })
             .and_then(|reason| reason.until),
-        reason: why(snapshot, record, reason),
+        reason: format!("{}{doubt}{why}", NodeView::reason_prefix(location.as_deref())),
+        wait: wait.map(Wait::code),
+        blocked_by: rule.and_then(blocking_hold),
+        location,
         last_error: last_error(record),
         endpoint: record.stage.endpoint().map(endpoint),
         lease: record.stage.lease().map(|lease| lease.id.to_string()),
@@ -133,36 +156,26 @@ fn node(
     }
 }
 
-/// The reason for a slot's state. A capacity shortage takes precedence over the decider's reason.
-fn why(snapshot: &Snapshot, record: &NodeRecord, reason: Option<&Reason>) -> String {
-    let why = match snapshot.shortages.get(&record.slot) {
-        Some(shortage) => shortage.clone(),
-        None => {
-            describe_rule(snapshot, reason.map_or(&Rule::at_rest(record), |reason| &reason.rung))
-        }
-    };
-    let why = snapshot.with_outage(&record.slot, why);
-    let is_silent = record.misses_agent() && record.outage().is_none();
-    let doubt = if is_silent { "suspect: its agent is not responding; " } else { "" };
+fn location(snapshot: &Snapshot, record: &NodeRecord) -> Option<String> {
     let is_placed = || snapshot.shape.placement().groups.contains_key(&record.slot.group);
     let is_there = (record.spec.is_placed() || is_placed()) && !record.spec.awaits_place();
-    match is_there.then(|| record.spec.location()).flatten() {
-        Some(location) => format!("on {location}: {doubt}{why}"),
-        None if doubt.is_empty() => why,
-        None => format!("{doubt}{why}"),
-    }
+    Some(is_there.then(|| record.spec.location())??.to_string())
+}
+
+const fn blocking_hold(rule: &Rule) -> Option<HoldCode> {
+    if let Rule::Held(code, _) | Rule::GroupHeld(code) = rule { Some(*code) } else { None }
 }
 
 /// Describes `rule`. Without a driver no step is taken, and the next driver inspects the node
 /// first.
-pub(crate) fn describe_rule(snapshot: &Snapshot, rule: &Rule) -> String {
+pub(crate) fn describe_rule(snapshot: &Snapshot, rule: &Rule, wait: Option<&Wait>) -> String {
     if let (Rule::Step(step), None) = (rule, &snapshot.driver) {
         return format!(
             "no driver is running; the next one will inspect the node before {}",
             step.describe()
         );
     }
-    rule.to_string()
+    host_wait(wait).unwrap_or_else(|| rule.to_string())
 }
 
 /// The stage that an attempt reached, so that a failed one can be shown on the stage track.

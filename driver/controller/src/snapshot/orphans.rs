@@ -4,8 +4,11 @@
 
 use std::collections::BTreeMap;
 
-use checkpoint::model::{event::EventRow, recovered::Recovered};
-use driver_protocol::{ExplainView, OrphanDetails, OrphanView, OrphansView};
+use checkpoint::model::{
+    event::{EventData, EventDetails, EventRow},
+    recovered::Recovered,
+};
+use driver_protocol::{ExplainView, OrphanDetails, OrphanView, OrphansView, legacy};
 use reconciler_core::{
     cost::Money,
     effect::{OwnedLease, Site, WorkloadState},
@@ -13,7 +16,7 @@ use reconciler_core::{
     observed::{EventKind, LeaseFacts, LeaseId, ProviderMetadata},
     orphan::{Claim, OrphanAction},
     reconcile::{Blocker, Explanation, Known},
-    redact::{Redacted, without_brackets},
+    redact::Redacted,
     time::Timestamp,
 };
 
@@ -108,7 +111,7 @@ fn view(provider: &ProviderName, owned: &OwnedLease) -> OrphanView {
 ///
 /// Events of earlier drivers are ignored. Each driver reports every orphan that it finds, but not
 /// one that disappeared before it started.
-pub fn remembered(recovered: &Recovered) -> Vec<OrphanView> {
+pub fn remembered(recovered: &Recovered, details: &EventDetails) -> Vec<OrphanView> {
     let since = recovered.previous_owner.as_ref().map(|owner| owner.started);
     let is_current = |event: &&EventRow| {
         event.kind == EventKind::ORPHAN && since.is_none_or(|since| event.at >= since)
@@ -120,12 +123,11 @@ pub fn remembered(recovered: &Recovered) -> Vec<OrphanView> {
         BTreeMap::new();
     for event in events {
         let Ok(slot) = event.subject.parse::<LogicalNodeId>() else { continue };
-        match EventKind::read_orphan(event.text.as_str()) {
-            Some(EventKind::Orphan(provider, held)) => {
-                let (lease, place) = split_location(&held);
+        match legacy::event_data(details, event) {
+            Some(EventData::Orphan { provider, lease, place }) => {
                 orphans.insert((slot, provider, lease), place);
             }
-            Some(EventKind::OrphanGone(provider, lease)) => {
+            Some(EventData::OrphanGone { provider, lease }) => {
                 orphans.remove(&(slot, provider, lease));
             }
             Some(_) | None => {}
@@ -134,7 +136,7 @@ pub fn remembered(recovered: &Recovered) -> Vec<OrphanView> {
     let view = |((slot, provider, lease), place): ((_, _, String), _)| OrphanView {
         provider,
         slot,
-        lease: without_brackets(&lease).to_owned(),
+        lease,
         place,
         ended: false,
     };
@@ -157,14 +159,4 @@ pub fn as_listed(orphan: &OrphanView) -> (ProviderName, OwnedLease) {
         site: Site { place, spent: orphan.ended, unproven: true },
     };
     (orphan.provider.clone(), owned)
-}
-
-/// Splits `LEASE (LOCATION)` into its two parts.
-fn split_location(held: &str) -> (String, Option<String>) {
-    let place =
-        held.split_once(" (").and_then(|(lease, rest)| Some((lease, rest.strip_suffix(')')?)));
-    place.map_or_else(
-        || (held.to_owned(), None),
-        |(lease, place)| (lease.to_owned(), Some(place.to_owned())),
-    )
 }

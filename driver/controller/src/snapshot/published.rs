@@ -1,18 +1,21 @@
 //! The immutable snapshot that clients read. Publishing one takes time proportional to the number
 //! of groups, not nodes.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use checkpoint::model::record::ShapeSource;
 use driver_protocol::{DriftView, DriverView, FileView, OrphanView, RunState};
 use reconciler_core::{
     cost::Ledger,
     desired::{ClusterShape, RunNodeGroupSpec},
-    id::{Fence, LogicalNodeId, PassNumber},
+    id::{Fence, LogicalNodeId, PassNumber, ProviderName},
     observed::{ClusterState, NodeRecord, Shared},
     reconcile::{
-        ConvergenceStatus, Outlook, OutstandingResource, ReconcilePlan, WaitsFor, Why, outlook,
-        resource_outlook, standing,
+        ConvergenceStatus, Outlook, OutstandingResource, Pass, WaitsFor, Why, resource_outlook,
+        standing,
     },
     supply::ImageVerdict,
     time::Timestamp,
@@ -51,6 +54,9 @@ pub struct Snapshot {
     /// The slots that wait for capacity, each with a description of the shortage.
     #[doc(hidden)]
     pub shortages: Arc<BTreeMap<LogicalNodeId, String>>,
+    /// The providers whose nodes are on the machine of another driver.
+    #[doc(hidden)]
+    pub elsewhere: BTreeSet<ProviderName>,
     /// The latest warnings of the providers.
     #[doc(hidden)]
     pub warnings: crate::warnings::Warnings,
@@ -100,6 +106,7 @@ impl Snapshot {
             due: None,
             parallelism: controller.providers().parallelism(),
             shortages: Arc::default(),
+            elsewhere: controller.providers().backends().elsewhere(),
             warnings: Arc::default(),
             store_warning: None,
             in_progress: false,
@@ -183,9 +190,9 @@ impl Snapshot {
         self.state_by(&self.outlook(&self.decided()))
     }
 
-    /// The outstanding work, according to the decisions in `plan`.
-    pub(crate) fn outlook(&self, plan: &ReconcilePlan) -> Outlook {
-        outlook(&self.cluster, &self.shape, plan, self.at)
+    /// The outstanding work, according to the decisions in `pass`.
+    pub(crate) fn outlook(&self, pass: &Pass) -> Outlook {
+        pass.outlook(&self.cluster, &self.shape, self.at)
     }
 
     /// The volumes, networks and services that are not steady.

@@ -3,22 +3,23 @@
 use std::collections::BTreeMap;
 
 use driver_protocol::{
-    DriftView, GroupView, HoldView, OutstandingView, ProviderView, RunView, UpdateView,
-    VIEW_SCHEMA, WaitsForView,
+    DriftView, GroupView, HoldView, OutstandingKind, OutstandingView, ProviderView, RunView,
+    UnreachableHost, UpdateView, VIEW_SCHEMA, WaitsForView, released,
 };
 use reconciler_core::{
     desired::{GroupKind, RunNodeGroupSpec},
     drift::classify,
-    id::{GroupId, RevisionDigest},
-    observed::{GroupState, NodeRecord, Rollout, StageName},
+    id::{GroupId, ProviderName, RevisionDigest},
+    observed::{GroupState, NodeRecord, ProviderState, Rollout, StageName},
     reconcile::{
-        Outstanding, OutstandingResource, ReconcilePlan, Rule, WaitsFor, Why, held_back, ready_on,
-        reconcile,
+        Outstanding, OutstandingResource, Pass, Rule, Wait, Waits, WaitsFor, Why, decide,
+        held_back, ready_on,
     },
     redact::arguments,
 };
 
 use super::{
+    hosts::host_wait,
     node_view::{last_error, nodes},
     published::Snapshot,
 };
@@ -30,13 +31,18 @@ use crate::operation::{
 impl Snapshot {
     /// Builds the full view. This takes time proportional to the number of nodes, so readers do it,
     /// and never a pass.
-    pub fn view(&self) -> RunView {
+    pub fn view(&self) -> released::RunView {
+        self.run_view().into()
+    }
+
+    #[doc(hidden)]
+    pub fn run_view(&self) -> RunView {
         run_view(self)
     }
 
     /// The decider's verdict on every slot. Commands beyond the parallelism limit count as waiting.
-    pub(crate) fn decided(&self) -> ReconcilePlan {
-        let mut plan = reconcile(&self.cluster, &self.shape, self.at);
+    pub(crate) fn decided(&self) -> Pass {
+        let mut pass = decide(&self.cluster, &self.shape, self.at);
         let groups = self.cluster.groups().filter(|(_, group)| group.busy() > 0);
         let records = groups.flat_map(|(_, group)| group.records());
         let in_flight: Vec<_> = records.filter(|record| record.pending.is_some()).collect();
@@ -49,25 +55,25 @@ impl Snapshot {
         for record in &in_flight {
             take(record);
         }
-        plan.admit_where(|slot, side| {
+        pass.plan.admit_where(|slot, side| {
             self.cluster.record(slot).and_then(|record| record.side(side)).is_none_or(&mut take)
         });
         let all = || {
             limits.providers.values().fold(self.parallelism, |sum, own| sum.saturating_add(*own))
         };
         let places = usize::try_from(limits.total.unwrap_or_else(all)).unwrap_or(usize::MAX);
-        plan.admit(places.saturating_sub(in_flight.len()));
-        plan
+        pass.plan.admit(places.saturating_sub(in_flight.len()));
+        pass
     }
 }
 
 fn run_view(snapshot: &Snapshot) -> RunView {
     let Snapshot { cluster, shape, history, .. } = snapshot;
     let standing = snapshot.standing();
-    let (ribbons, outages) = (history.ribbons(), snapshot.outage_lines());
-    let plan = snapshot.decided();
-    let outlook = snapshot.outlook(&plan);
-    let items = outlook.outstanding.iter().map(|one| outstanding(snapshot, one));
+    let (ribbons, mut outages) = (history.ribbons(), snapshot.unreachable_hosts());
+    let pass = snapshot.decided();
+    let outlook = snapshot.outlook(&pass);
+    let items = outlook.outstanding.iter().map(|one| outstanding(snapshot, &pass.waits, one));
     let items = snapshot.outstanding_resources().into_iter().map(outstanding_resource).chain(items);
     RunView {
         schema: VIEW_SCHEMA,
@@ -86,7 +92,7 @@ fn run_view(snapshot: &Snapshot) -> RunView {
         ribbon_len: u32::try_from(ribbons.len()).unwrap_or(0),
         file: snapshot.file_view(),
         groups: groups(snapshot),
-        nodes: nodes(snapshot, &plan, &ribbons),
+        nodes: nodes(snapshot, &pass, &ribbons),
         holds: holds(snapshot),
         outstanding: items.chain(rollback::rows(shape)).chain(snapshot.expired()).collect(),
         passes: history.passes().cloned().collect(),
@@ -95,14 +101,8 @@ fn run_view(snapshot: &Snapshot) -> RunView {
         providers: cluster
             .providers()
             .iter()
-            .map(|(name, provider)| ProviderView {
-                name: name.clone(),
-                listed_at: provider.listed_at,
-                trouble: outages
-                    .get(name)
-                    .map(|lines| lines.join("\n"))
-                    .or_else(|| provider.trouble.as_ref().map(ToString::to_string)),
-                paused_until: provider.paused_until,
+            .map(|(name, state)| {
+                provider_view(name, state, outages.remove(name).unwrap_or_default())
             })
             .collect(),
         drift: classify(cluster, shape, snapshot.fence())
@@ -111,6 +111,22 @@ fn run_view(snapshot: &Snapshot) -> RunView {
             .chain(snapshot.warning_drift())
             .chain(snapshot.store_warning.as_deref().cloned())
             .collect(),
+    }
+}
+
+fn provider_view(
+    name: &ProviderName,
+    state: &ProviderState,
+    unreachable_hosts: Vec<UnreachableHost>,
+) -> ProviderView {
+    let lines: Vec<_> = unreachable_hosts.iter().map(ToString::to_string).collect();
+    let outages = (!lines.is_empty()).then(|| lines.join("\n"));
+    ProviderView {
+        name: name.clone(),
+        listed_at: state.listed_at,
+        trouble: outages.or_else(|| state.trouble.as_ref().map(ToString::to_string)),
+        paused_until: state.paused_until,
+        unreachable_hosts,
     }
 }
 
@@ -217,13 +233,27 @@ fn cause(snapshot: &Snapshot, one: &Outstanding) -> Option<String> {
     })
 }
 
-fn outstanding(snapshot: &Snapshot, one: &Outstanding) -> OutstandingView {
+fn outstanding(snapshot: &Snapshot, waits: &Waits, one: &Outstanding) -> OutstandingView {
+    let (kind, rule) = match &one.why {
+        Why::Rung(rule @ Rule::UpdatePaused) => (OutstandingKind::UpdatePaused, Some(rule)),
+        Why::Rung(rule) => (OutstandingKind::Nodes, Some(rule)),
+        Why::Hold(_) => (OutstandingKind::GroupHeld, None),
+        Why::Orphan(_) => (OutstandingKind::Orphans, None),
+        Why::Unobserved(_) => (OutstandingKind::Unobserved, None),
+    };
+    let wait = one.slot.as_ref().zip(rule).and_then(|(slot, rule)| waits.behind(slot, rule));
     let cause = cause(snapshot, one).map(|cause| format!(": {cause}")).unwrap_or_default();
-    let why = format!("{}{cause}", one.why);
+    let elsewhere = one.slot.as_ref().and_then(|slot| snapshot.on_other_machine(slot));
+    let (kind, wait) =
+        if elsewhere.is_some() { (OutstandingKind::Nodes, None) } else { (kind, wait) };
+    let why =
+        elsewhere.or_else(|| host_wait(wait)).unwrap_or_else(|| format!("{}{cause}", one.why));
     OutstandingView {
         subject: one.slot.as_ref().map_or_else(|| one.group.to_string(), ToString::to_string),
         count: one.count,
-        why: one.slot.iter().fold(why, |why, slot| snapshot.with_outage(slot, why)),
+        kind,
+        wait: wait.map(Wait::code),
+        why,
         waits_for: party(one.waits_for),
         way_out: one.way_out.clone(),
     }
@@ -231,7 +261,16 @@ fn outstanding(snapshot: &Snapshot, one: &Outstanding) -> OutstandingView {
 
 fn outstanding_resource(one: OutstandingResource) -> OutstandingView {
     let (subject, waits_for) = (one.id.to_string(), party(one.waits_for));
-    OutstandingView { subject, count: 1, why: one.why, waits_for, way_out: one.way_out }
+    let kind = OutstandingKind::Resource;
+    OutstandingView {
+        subject,
+        count: 1,
+        kind,
+        wait: None,
+        why: one.why,
+        waits_for,
+        way_out: one.way_out,
+    }
 }
 
 const fn party(waits_for: WaitsFor) -> WaitsForView {

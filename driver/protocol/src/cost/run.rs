@@ -4,7 +4,6 @@ use reconciler_core::{desired::ExpiredGroup, id::GroupId, time::Timestamp};
 use serde::{Deserialize, Serialize};
 
 use super::dollars::{Dollars, limited, uncounted};
-use crate::run::OutstandingView;
 
 /// The hourly price and the spend of a run, with its budget.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -77,15 +76,5 @@ impl CostView {
     /// When the next limit destroys nodes.
     pub fn next_expiry(&self) -> Option<Timestamp> {
         self.groups.iter().filter_map(|group| group.expires_at).chain(self.exhausts_at).min()
-    }
-}
-
-impl OutstandingView {
-    #[doc(hidden)]
-    pub const EXPIRED: &str = "expired: ";
-
-    /// Returns true if the group has no nodes because it reached its `ttl` or the run's `max_total`.
-    pub fn is_expiry(&self) -> bool {
-        self.why.starts_with(Self::EXPIRED)
     }
 }

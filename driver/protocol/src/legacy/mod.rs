@@ -4,6 +4,10 @@
 //! journal rows do the same. Each parser here knows the wording of those releases, which never
 //! changes, and is used only if the field is absent. Nothing else may match on our own messages.
 
+mod event;
 pub(crate) mod plan_header;
 pub(crate) mod plan_wording;
 pub(crate) mod refusal;
+pub(crate) mod run;
+
+pub use event::{event_data, failed_update};

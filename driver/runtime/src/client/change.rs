@@ -101,7 +101,11 @@ impl Offline {
         change: &Change,
     ) -> Result<Plan, PlanError> {
         let (_, mut state) = self.checked_controller(options, false)?;
-        state.recall_orphans(orphans::remembered(&self.recovered).iter().map(orphans::as_listed));
+        state.recall_orphans(
+            orphans::remembered(&self.recovered, &self.event_details)
+                .iter()
+                .map(orphans::as_listed),
+        );
         let view = state.prepare_plan(change, (options.clock)())?.view()?;
         Ok(Plan { offline: true, ..view })
     }

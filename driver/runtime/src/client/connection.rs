@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use driver_api::{CallError, Client, Watch, mailbox::handle::Handle, wire::PruneCall};
-use driver_protocol::{PrunedView, ReleaseView, RunView};
+use driver_protocol::{PrunedView, ReleaseView, RunView, released};
 use reconciler_core::id::{PassNumber, PlanHash};
 
 use super::watcher::Watcher;
@@ -22,7 +22,15 @@ impl DriverClient {
     ///
     /// # Errors
     /// Fails if the driver does not respond.
-    pub async fn view(&self, after: Option<PassNumber>) -> Result<Arc<RunView>, CallError> {
+    pub async fn view(
+        &self,
+        after: Option<PassNumber>,
+    ) -> Result<Arc<released::RunView>, CallError> {
+        Ok(Arc::new(Arc::unwrap_or_clone(self.run_view(after).await?).into()))
+    }
+
+    #[doc(hidden)]
+    pub async fn run_view(&self, after: Option<PassNumber>) -> Result<Arc<RunView>, CallError> {
         match self {
             Self::Embedded(handle) => {
                 let mut published = handle.published();
@@ -32,9 +40,9 @@ impl DriverClient {
                     drop(tokio::time::timeout(std::time::Duration::from_secs(10), next_pass).await);
                 }
                 let latest = published.borrow().clone();
-                Ok(Arc::new(latest.view()))
+                Ok(Arc::new(latest.run_view()))
             }
-            Self::Attached(client) => client.snapshot(after).await.map(Arc::new),
+            Self::Attached(client) => client.run_view(after).await.map(Arc::new),
         }
     }
 

@@ -2,7 +2,10 @@
 
 use checkpoint::{
     local::paths::StatePaths,
-    model::{event::EventRow, recovered::Recovered},
+    model::{
+        event::{EventDetails, EventRow},
+        recovered::Recovered,
+    },
     read_journal,
     sqlite::reader,
     store::OpenError,
@@ -26,6 +29,7 @@ use reconciler_core::{
     cost::Ledger,
     fixture::{self, Catalogue},
     id::{OperationId, PlanHash, RunName, Uuid},
+    observed::EventKind,
     observed::NodeRecord,
     resource::ResourceRecord,
     time::Timestamp,
@@ -55,6 +59,8 @@ pub enum OfflineError {
 /// A run as recorded in its journal.
 pub struct Offline {
     pub(super) recovered: Recovered,
+    /// The data of the recovered events, if any of them is about an orphan.
+    pub(super) event_details: EventDetails,
     resources: Vec<ResourceRecord>,
     ledger: Ledger,
 }
@@ -65,12 +71,17 @@ impl Offline {
     /// # Errors
     /// Fails if the journal exists and cannot be read.
     pub fn open(paths: &StatePaths) -> Result<Self, OfflineError> {
-        let ((recovered, resources), ledger) = match read_journal(paths.dir()) {
-            Ok(mut reader) => (reader.recovered_with_resources()?, reader.ledger()?),
+        let (recovered, resources, ledger, event_details) = match read_journal(paths.dir()) {
+            Ok(mut reader) => {
+                let (recovered, resources) = reader.recovered_with_resources()?;
+                let orphan = recovered.events.iter().find(|event| event.kind == EventKind::ORPHAN);
+                let details = orphan.map(|first| reader.event_details(first.seq.saturating_sub(1)));
+                (recovered, resources, reader.ledger()?, details.transpose()?.unwrap_or_default())
+            }
             Err(OpenError::Missing { .. }) => Default::default(),
             Err(error) => return Err(error.into()),
         };
-        Ok(Self { recovered, resources, ledger })
+        Ok(Self { recovered, event_details, resources, ledger })
     }
 
     /// True if a driver holds the run lock.
@@ -131,7 +142,7 @@ impl Offline {
     }
 
     pub(crate) fn publish(&self, mut state: Controller, now: Timestamp) -> Snapshot {
-        let remembered = orphans::remembered(&self.recovered);
+        let remembered = orphans::remembered(&self.recovered, &self.event_details);
         state.recall_orphans(remembered.iter().map(orphans::as_listed));
         Snapshot { remembered, ..Snapshot::unattended(&state, now) }
     }

@@ -5,7 +5,7 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-use checkpoint::{etcd::Cluster, local::paths::StatePaths};
+use checkpoint::{etcd::Cluster, local::paths::StatePaths, model::event::EventData};
 use driver_api::{
     Handle, UsageSampler,
     query::{Inspect, Reading, Source},
@@ -13,10 +13,8 @@ use driver_api::{
 use driver_controller::{
     backend::Providers, hosts::declared, options::Options, snapshot::published::Snapshot,
 };
-use driver_protocol::{Drivers, Refusal, RefusalKind, UsageView, refusal::refuse};
-use reconciler_core::{
-    desired::ClusterShape, effect::OwnedLease, id::Uuid, observed::EventKind, time::Timestamp,
-};
+use driver_protocol::{Drivers, Refusal, RefusalKind, UsageView, legacy, refusal::refuse};
+use reconciler_core::{desired::ClusterShape, effect::OwnedLease, id::Uuid, time::Timestamp};
 use tokio::sync::OnceCell;
 
 use super::{
@@ -156,10 +154,11 @@ impl Source for OfflineSource<'_> {
 
     fn first_reported(&self, owned: &OwnedLease) -> Option<Timestamp> {
         let (slot, lease) = (owned.slot.to_string(), owned.lease.id.as_str());
-        let reports = self.journal().ok()?.recovered.events.iter().filter(|event| {
-            event.kind == EventKind::ORPHAN
-                && event.subject == slot
-                && event.text.as_str().contains(lease)
+        let Offline { recovered, event_details, .. } = self.journal().ok()?;
+        let events = recovered.events.iter().filter(|event| event.subject == slot);
+        let reports = events.filter(|event| {
+            let data = legacy::event_data(event_details, event);
+            matches!(data, Some(EventData::Orphan { lease: reported, .. }) if reported == lease)
         });
         reports.map(|event| event.at).min()
     }

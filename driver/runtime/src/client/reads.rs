@@ -4,9 +4,10 @@ use std::error::Error;
 
 use driver_api::{CallError, RequestError, query::Answer};
 use driver_protocol::{
-    BundleView, CostView, Drivers, ExplainView, HostView, ImagesView, LimitsView, MaintenanceView,
-    OrphansView, OutputView, ResourceView, TraceExportView, UsageView,
+    BundleView, CostView, Drivers, HostView, ImagesView, LimitsView, MaintenanceView, OrphansView,
+    OutputView, ResourceView, TraceExportView, UsageView,
     query::{self, Queryable},
+    released,
 };
 use executor_plugin::{BoxFuture, PullProgress};
 use reconciler_core::{id::LogicalNodeId, image::ImageLease, supply::ImageVerdict};
@@ -49,8 +50,9 @@ impl DriverClient {
     ///
     /// # Errors
     /// Fails if there is no such slot or group, or if the driver does not respond.
-    pub async fn explain(&self, subject: &str) -> Result<Vec<ExplainView>, CallError> {
-        Ok(self.query(query::Explain { subject: subject.to_owned() }).await?)
+    pub async fn explain(&self, subject: &str) -> Result<Vec<released::ExplainView>, CallError> {
+        let views = self.query(query::Explain { subject: subject.to_owned() }).await?;
+        Ok(views.into_iter().map(Into::into).collect())
     }
 
     /// Returns the last output that the agent of `slot` reported.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use driver_api::{CallError, Seen, Watch};
+use driver_api::{CallError, Seen, Update, Watch};
 use driver_controller::snapshot::published::Snapshot;
 use driver_protocol::{Refusal, ResourceView};
 use tokio::sync::watch;
@@ -47,6 +47,11 @@ impl Watcher {
     /// # Cancel safety
     /// Dropping the future loses no update.
     pub async fn next(&mut self) -> Result<Seen, CallError> {
+        self.next_update().await.map(Seen::from)
+    }
+
+    #[doc(hidden)]
+    pub async fn next_update(&mut self) -> Result<Update, CallError> {
         match &mut self.0 {
             Source::Attached(watch) => watch.next().await,
             Source::Embedded { published, started, resources } => {
@@ -56,7 +61,7 @@ impl Watcher {
                 *started = true;
                 let latest = published.borrow_and_update().clone();
                 *resources = latest.resources();
-                Ok(Seen::View(Arc::new(latest.view())))
+                Ok(Update::View(Arc::new(latest.run_view())))
             }
         }
     }

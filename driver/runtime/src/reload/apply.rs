@@ -22,6 +22,7 @@ use tokio::{sync::watch, time::Instant};
 use super::{
     copy::{BEHIND, FileCopy},
     loader::Loader,
+    watched_file::Problem,
     watched_file::WatchedConfig,
 };
 use crate::{context::Context, requests::handlers::check_prerequisite};
@@ -168,13 +169,13 @@ impl Reload {
             return false;
         }
         let problem = match loaded {
-            Ok(content) => self.handle_content(cx, content).err(),
+            Ok(content) => self.handle_content(cx, content).err().map(Problem::from),
             Err(problem) => {
                 file.note_invalid();
                 Some(problem)
             }
         };
-        self.report_problem(cx, problem.as_deref());
+        self.report_problem(cx, problem.as_ref());
         true
     }
 
@@ -194,7 +195,7 @@ impl Reload {
         let applied = result
             .map_err(|refusal| refusal.message)
             .and_then(|checks| self.apply(cx, edit, checks));
-        self.report_problem(cx, applied.err().as_deref());
+        self.report_problem(cx, applied.err().map(Problem::from).as_ref());
     }
 
     fn handle_content(&mut self, cx: &mut Context, content: Content) -> Result<(), String> {
@@ -254,14 +255,15 @@ impl Reload {
     }
 
     /// Stores the file's current problem, and records an event if it is a new one.
-    fn report_problem(&mut self, cx: &mut Context, problem: Option<&str>) {
+    fn report_problem(&mut self, cx: &mut Context, problem: Option<&Problem>) {
         if problem.is_none() && self.is_checking() {
             // The open check may still fail.
             return;
         }
         let Some(file) = &mut self.file else { return };
         if file.note_problem(problem) {
-            let (path, problem) = (file.path().display(), problem.unwrap_or_default());
+            let (path, problem) =
+                (file.path().display(), problem.map_or("", |problem| &problem.text));
             let text = format!(
                 "{path} was not applied, and the previous config stays in effect: {problem}"
             );

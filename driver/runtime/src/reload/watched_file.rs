@@ -12,7 +12,7 @@ use std::{
 
 use driver_config::{Inputs, ProviderDecl};
 use driver_controller::{Controller, options::Content};
-use driver_protocol::{Edit, FileView};
+use driver_protocol::{Edit, FileProblemKind, FileView};
 use reconciler_core::{
     desired::{ClusterShape, Origin},
     id::ProviderName,
@@ -48,6 +48,19 @@ impl Pending {
     }
 }
 
+/// The reason that the content of the file is not in use.
+#[derive(Clone, PartialEq, Eq)]
+pub(super) struct Problem {
+    kind: FileProblemKind,
+    pub(super) text: String,
+}
+
+impl From<String> for Problem {
+    fn from(text: String) -> Self {
+        Self { kind: FileProblemKind::Other, text }
+    }
+}
+
 /// The watched file and a summary of its last content.
 pub(super) struct WatchedConfig {
     path: PathBuf,
@@ -59,7 +72,7 @@ pub(super) struct WatchedConfig {
     /// The shape of the last valid content.
     shape: Option<ClusterShape>,
     /// The error in the current content. It is reported only once.
-    problem: Option<String>,
+    problem: Option<Problem>,
     pending: Option<Pending>,
 
     /// The digest of the current content, if that is valid.
@@ -89,7 +102,7 @@ impl WatchedConfig {
         &self,
         controller: &Controller,
         cause: Option<&str>,
-    ) -> Result<Content, String> {
+    ) -> Result<Content, Problem> {
         let (content, mut files) = self.loader.load(&self.path)?;
         files.push(self.path.clone());
         if *self.files.borrow() != files {
@@ -99,7 +112,7 @@ impl WatchedConfig {
             return Ok(content);
         }
         if let Some(cause) = cause {
-            return Err(cause.to_owned());
+            return Err(cause.to_owned().into());
         }
         let changed =
             content.providers.iter().filter(|(name, new)| self.providers.get(*name) != Some(new));
@@ -117,10 +130,11 @@ impl WatchedConfig {
         let backends = controller.providers().backends();
         let hint =
             backends.reload_hint(moved.into_iter().map(|(name, _)| name), controller.cluster());
-        Err(format!(
+        let text = format!(
             "its providers changed{what}; restart the driver to use them, and to have further edits \
              applied: `levelhead driver --stop`, then `levelhead driver -d`{hint}"
-        ))
+        );
+        Err(Problem { kind: FileProblemKind::ProvidersChanged, text })
     }
 
     pub(super) fn new(
@@ -219,9 +233,9 @@ impl WatchedConfig {
     }
 
     /// Stores the current error. Returns true if it is a new one.
-    pub(super) fn note_problem(&mut self, problem: Option<&str>) -> bool {
-        let is_new = problem.is_some() && self.problem.as_deref() != problem;
-        self.problem = problem.map(ToOwned::to_owned);
+    pub(super) fn note_problem(&mut self, problem: Option<&Problem>) -> bool {
+        let is_new = problem.is_some() && self.problem.as_ref() != problem;
+        self.problem = problem.cloned();
         is_new
     }
 
@@ -230,12 +244,14 @@ impl WatchedConfig {
     pub(super) fn view(&self, live: &ClusterShape, applied: Option<&str>) -> FileView {
         // Once the content is applied, by anyone, its problem no longer matters.
         let is_applied = self.digest.is_some() && self.digest.as_deref() == applied;
-        let pending = self.pending.map(|pending| pending.text().to_owned());
+        let pending = self.pending.map(|pending| pending.text().to_owned().into());
+        let problem = self.problem.clone().or(pending).filter(|_| !is_applied);
         let file = self.shape.as_ref().unwrap_or(live);
         let revisions = driver_config::file_revisions(file, live);
         FileView {
             path: self.path.display().to_string(),
-            problem: self.problem.clone().or(pending).filter(|_| !is_applied),
+            problem_kind: problem.as_ref().map(|problem| problem.kind),
+            problem: problem.map(|problem| problem.text),
             differs: driver_config::differs(&file.counts(), &live.counts()),
             off_differs: driver_config::differs(&file.offs(), &live.offs()),
             revised: driver_config::revised(&revisions, &driver_config::revisions(live)),

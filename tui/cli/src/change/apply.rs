@@ -248,7 +248,7 @@ async fn apply(
         drop(context.attached().await?);
         if Offline::was_used(&context.paths, shown.hash)? {
             *session = Session::open(context, StartMode::Driving, flags.pace).await?;
-            return Ok(session.link.view(None).await?.generation);
+            return Ok(session.link.run_view(None).await?.generation);
         }
         *session = Session::open(context, StartMode::Waiting, flags.pace).await?;
     }

@@ -5,7 +5,8 @@ use std::{sync::Arc, time::Duration};
 use driver_api::CallError;
 use driver_controller::StartMode;
 use driver_protocol::{
-    Edit, OutstandingView, ResourceView, RunState, RunView, WaitsForView, status::Status,
+    Edit, FileProblemKind, OutstandingKind, OutstandingView, ResourceView, RunState, RunView,
+    WaitsForView, status::Status,
 };
 use reconciler_core::{id::Generation, resource::ResourceStatus};
 use tui_session::{
@@ -48,7 +49,7 @@ pub(crate) async fn run(
     let mut problems: Vec<String> = Vec::new();
     loop {
         let view = tokio::select! {
-            view = session.link.view(seen) => view,
+            view = session.link.run_view(seen) => view,
             () = tokio::time::sleep(REFRESH), if seen.is_some() => {
                 seen = None;
                 continue;
@@ -156,26 +157,20 @@ fn as_held(view: Arc<RunView>) -> Arc<RunView> {
         return view;
     }
     let mut view = Arc::unwrap_or_clone(view);
-    view.outstanding.push(OutstandingView {
-        subject: view.run.to_string(),
-        count: 1,
-        why: format!("changed by {}", view.changed_who.as_deref().unwrap_or("the driver")),
-        waits_for: WaitsForView::Person,
-        way_out: None,
-    });
+    let why = format!("changed by {}", view.changed_who.as_deref().unwrap_or("the driver"));
+    let changed = OutstandingView::for_operator(view.run.to_string(), OutstandingKind::Other, why);
+    view.outstanding.push(changed);
     Arc::new(RunView { state: RunState::Held, ..view })
 }
 
 /// True if a stop, start or restart has finished and only a paused update remains.
 fn is_done_in_pause(edit: &Edit, view: &RunView) -> bool {
-    // Unlike the whole text of `Rule::UpdatePaused`, this ending is the same in release 0.1.
-    let paused = "; the update is paused";
     matches!(
         edit,
         Edit::Stop { .. } | Edit::Start { .. } | Edit::Restart { .. } | Edit::RollingRestart { .. }
     ) && view.state == RunState::Held
         && view.holds.is_empty()
-        && view.outstanding.iter().all(|one| one.why.ends_with(paused))
+        && view.outstanding.iter().all(|one| one.kind == OutstandingKind::UpdatePaused)
 }
 
 fn summary(
@@ -186,7 +181,7 @@ fn summary(
     resources: &[ResourceView],
 ) -> Outcome {
     if context.global.json {
-        print::json(&Status::new(context.hints.run(view.clone()), resources.to_vec()))?;
+        print::json(&Status::new(context.hints.run_view(view.clone()), resources.to_vec()))?;
     }
     let done = is_done_in_pause(edit, view);
     let held = view.state == RunState::Held && !done;
@@ -201,8 +196,11 @@ fn summary(
         "{word}: {} of {} nodes ready, generation {}, pass {}",
         view.ready, view.want, view.generation, view.pass
     ));
-    let problem = view.file.as_ref().and_then(|file| file.problem.as_deref());
-    let problem = problem.filter(|it| it.starts_with("its providers changed"));
+    let file = view
+        .file
+        .as_ref()
+        .filter(|file| file.problem_kind == Some(FileProblemKind::ProvidersChanged));
+    let problem = file.and_then(|file| file.problem.as_deref());
     if let (Some(problem), Edit::File { .. }) = (problem, edit) {
         print::note(
             context.hints.text(&format!("warning: the file is not fully in use: {problem}")),

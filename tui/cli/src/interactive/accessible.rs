@@ -87,7 +87,7 @@ impl Menu<'_> {
     }
 
     async fn act(&mut self, at: usize) -> Result<(), CallError> {
-        let view = self.link.view(None).await?;
+        let view = self.link.run_view(None).await?;
         match at {
             0 => {
                 print::note(summary(&view));
@@ -226,8 +226,10 @@ impl Menu<'_> {
         else {
             return Ok(());
         };
-        for one in self.link.explain(name).await? {
-            let one = self.context.hints.explained(one);
+        for one in
+            self.link.query(driver_protocol::query::Explain { subject: name.to_owned() }).await?
+        {
+            let one = self.context.hints.explanation(one);
             print::note(format!(
                 "{}: {}: {}",
                 one.node.slot,

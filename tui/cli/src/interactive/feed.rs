@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use driver_api::{CallError, Seen};
+use driver_api::{CallError, Update};
 use driver_controller::{Clock, system_clock};
 use driver_protocol::{RefusalKind, ResourceView, RunView, VIEW_SCHEMA};
 use driver_runtime::{DriverClient, Watcher};
@@ -13,7 +13,7 @@ use tokio::{
 };
 use tui_console::{
     Backoff,
-    runtime::connection::{LinkState, Lost, Retry},
+    runtime::connection::{Connection, Lost, Retry},
 };
 use tui_session::output::exit::chain;
 
@@ -25,7 +25,7 @@ const LAG: Duration = Duration::from_secs(12);
 /// Feeds the console until it closes. Notifying `reconnect_now` forces a reconnect.
 pub(crate) async fn feed(
     link: DriverClient,
-    shown: watch::Sender<LinkState>,
+    shown: watch::Sender<Connection>,
     resources: watch::Sender<Vec<ResourceView>>,
     reconnect_now: Arc<Notify>,
 ) {
@@ -50,7 +50,7 @@ pub(crate) async fn feed(
 
 struct Feed {
     link: DriverClient,
-    shown: watch::Sender<LinkState>,
+    shown: watch::Sender<Connection>,
     resources: watch::Sender<Vec<ResourceView>>,
     reconnect_now: Arc<Notify>,
     watcher: Watcher,
@@ -63,7 +63,7 @@ struct Feed {
 }
 
 enum FeedEvent {
-    Seen(Result<Seen, CallError>),
+    Update(Result<Update, CallError>),
     Silence,
     Reconnect,
 }
@@ -77,25 +77,25 @@ impl Feed {
                 self.backoff.reset();
                 true
             }
-            FeedEvent::Silence => self.shown.send(LinkState::Lagging(self.last_contact)).is_ok(),
-            FeedEvent::Seen(Ok(seen)) if seen.is_failover() => {
-                self.retry("lost the leader; waiting for the next one".into(), false, false).await
+            FeedEvent::Silence => self.shown.send(Connection::Lagging(self.last_contact)).is_ok(),
+            FeedEvent::Update(Ok(Update::Failover)) => {
+                self.retry(Update::FAILOVER.into(), false, false).await
             }
             // The console shows only the latest view, so a gap is harmless.
-            FeedEvent::Seen(Ok(Seen::Gap(why))) => {
+            FeedEvent::Update(Ok(Update::Gap(why))) => {
                 tracing::debug!(why, "the console missed changes");
                 true
             }
-            FeedEvent::Seen(Ok(Seen::Alive)) => self.alive(),
-            FeedEvent::Seen(Ok(Seen::View(view))) if view.schema != VIEW_SCHEMA => {
+            FeedEvent::Update(Ok(Update::Alive)) => self.alive(),
+            FeedEvent::Update(Ok(Update::View(view))) if view.schema != VIEW_SCHEMA => {
                 let why = format!(
                     "the driver sends schema {}, but this console reads schema {VIEW_SCHEMA}",
                     view.schema
                 );
                 self.retry(why, true, false).await
             }
-            FeedEvent::Seen(Ok(Seen::View(view))) => self.live(view).await,
-            FeedEvent::Seen(Err(error)) => {
+            FeedEvent::Update(Ok(Update::View(view))) => self.live(view).await,
+            FeedEvent::Update(Err(error)) => {
                 let refused = matches!(
                     &error,
                     CallError::Refused(refusal) if refusal.kind == RefusalKind::Forbidden
@@ -112,13 +112,13 @@ impl Feed {
         let may_lag = matches!(self.link, DriverClient::Attached(_)) && !self.is_in_doubt();
         let lag = if may_lag { LAG } else { Duration::MAX };
         tokio::select! {
-            seen = timeout(lag, self.watcher.next()) => seen.map_or(FeedEvent::Silence, FeedEvent::Seen),
+            seen = timeout(lag, self.watcher.next_update()) => seen.map_or(FeedEvent::Silence, FeedEvent::Update),
             () = self.reconnect_now.notified() => FeedEvent::Reconnect,
         }
     }
 
     fn is_in_doubt(&self) -> bool {
-        matches!(*self.shown.borrow(), LinkState::Lagging(_) | LinkState::Lost(_))
+        matches!(*self.shown.borrow(), Connection::Lagging(_) | Connection::Lost(_))
     }
 
     async fn live(&mut self, view: Arc<RunView>) -> bool {
@@ -126,7 +126,7 @@ impl Feed {
         (self.lost, self.last_contact) = (None, (self.clock)());
         self.newest = Some(Arc::clone(&view));
         self.resources.send_replace(self.watcher.resources().to_vec());
-        if self.shown.send(LinkState::Live(view)).is_err() {
+        if self.shown.send(Connection::Live(view)).is_err() {
             return false;
         }
         sleep(SNAPSHOT_PERIOD).await;
@@ -138,7 +138,7 @@ impl Feed {
         self.backoff.reset();
         (self.lost, self.last_contact) = (None, (self.clock)());
         match self.newest.clone().filter(|_| self.is_in_doubt()) {
-            Some(newest) => self.shown.send(LinkState::Live(newest)).is_ok(),
+            Some(newest) => self.shown.send(Connection::Live(newest)).is_ok(),
             None => true,
         }
     }
@@ -151,7 +151,7 @@ impl Feed {
         let millis = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX);
         let at = Timestamp::from_millis(now.as_millis().saturating_add(millis));
         let lost = Lost { incompatible, retry: Some(Retry { nth, at }), ..Lost::new(since, why) };
-        if self.shown.send(LinkState::Lost(lost)).is_err() {
+        if self.shown.send(Connection::Lost(lost)).is_err() {
             return false;
         }
         tokio::select! {

@@ -4,7 +4,7 @@
 //! `group:`, `hold:`, `age>` or `age<`. A leading `!` negates a term. Invalid and incomplete terms
 //! are ignored, so that the list does not flicker while the user types.
 
-use driver_protocol::NodeView;
+use driver_protocol::{NodeView, released};
 use reconciler_core::{
     observed::StageName,
     time::{Millis, Timestamp},
@@ -93,7 +93,11 @@ impl Filter {
     }
 
     /// True if `node` matches at time `now`.
-    pub fn matches(&self, node: &NodeView, now: Timestamp) -> bool {
+    pub fn matches(&self, node: &released::NodeView, now: Timestamp) -> bool {
+        self.accepts(&node.clone().into(), now)
+    }
+
+    pub(crate) fn accepts(&self, node: &NodeView, now: Timestamp) -> bool {
         self.terms.iter().all(|term| term.test.matches(node, now) != term.negated)
     }
 
@@ -211,7 +215,7 @@ fn age(rest: &str) -> Result<Option<Test>, String> {
 fn any_field(node: &NodeView, predicate: impl Fn(&str) -> bool) -> bool {
     predicate(&node.slot.to_string())
         || predicate(NodeStatus::of(node).as_str())
-        || predicate(stage::word_of(node))
+        || predicate(stage::Shown::of(node).word())
         || predicate(node.stage.as_str())
         || node.hold.is_some_and(|code| predicate(code.as_str()))
         || predicate(&node.reason)
@@ -226,12 +230,17 @@ fn has_prefix(status: NodeStatus, prefix: &str) -> bool {
 fn has_stage(node: &NodeView, text: &str) -> bool {
     let mut letters = text.chars();
     if let (Some(letter), None) = (letters.next(), letters.next()) {
-        return stage::letter_of(node).to_lowercase().eq(letter.to_lowercase());
+        return stage::Shown::of(node).letter().to_lowercase().eq(letter.to_lowercase());
     }
-    node.stage.as_str().contains(text) || stage::word_of(node).to_lowercase().contains(text)
+    node.stage.as_str().contains(text)
+        || stage::Shown::of(node).word().to_lowercase().contains(text)
 }
 
 /// True if the node is held or has failed recently.
-pub fn is_problem(node: &NodeView) -> bool {
+pub fn is_problem(node: &released::NodeView) -> bool {
+    has_problem(&node.clone().into())
+}
+
+pub(crate) fn has_problem(node: &NodeView) -> bool {
     node.hold.is_some() || node.stage == StageName::Failed || node.failures > 0
 }

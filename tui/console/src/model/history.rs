@@ -82,7 +82,7 @@ fn node_as_of(node: &NodeView, age: usize) -> Option<NodeView> {
     Some(NodeView {
         slot: node.slot.clone(),
         stage,
-        reached: if letter == stage::letter_of(node) { node.reached } else { stage },
+        reached: if letter == stage::Shown::of(node).letter() { node.reached } else { stage },
         ready: matches!(letter, 'H' | 'd'),
         deleting: letter == 'X',
         off: node.off,
@@ -94,6 +94,9 @@ fn node_as_of(node: &NodeView, age: usize) -> Option<NodeView> {
         failures: 0,
         due: None,
         reason: if letter == '?' && reason.is_empty() { "held".to_owned() } else { reason },
+        wait: None,
+        blocked_by: None,
+        location: None,
         last_error: None,
         endpoint: None,
         lease: None,

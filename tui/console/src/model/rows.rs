@@ -80,7 +80,7 @@ pub(crate) struct Criteria<'a> {
 
 impl Criteria<'_> {
     fn matches(&self, node: &NodeView) -> bool {
-        (!self.problems || filter::is_problem(node)) && self.filter.matches(node, self.now)
+        (!self.problems || filter::has_problem(node)) && self.filter.accepts(node, self.now)
     }
 
     fn hides(&self, group: &GroupId) -> bool {

@@ -75,7 +75,7 @@ impl SortKey {
 
 /// Ranks a node by the severity of its problems.
 const fn trouble(node: &NodeView) -> (bool, bool, u32) {
-    (node.hold.is_some(), matches!(stage::letter_of(node), 'F' | 'X'), node.failures)
+    (node.hold.is_some(), matches!(stage::Shown::of(node).letter(), 'F' | 'X'), node.failures)
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -6,8 +6,8 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use driver_protocol::{
-    ExplainView, RecoveryOperationView, ReleaseView, RunView,
-    released::{Edit, PlanView, Refusal},
+    RecoveryOperationView, ReleaseView, RunView,
+    released::{self, Edit, ExplainView, PlanView, Refusal},
 };
 use reconciler_core::{
     id::{Generation, GroupId, LogicalNodeId, PlanHash},
@@ -35,11 +35,42 @@ pub enum LinkState {
     /// No snapshot has been received yet.
     Connecting,
     /// Connected, with the latest snapshot.
-    Live(Arc<RunView>),
+    Live(Arc<released::RunView>),
     /// Connected, but nothing has been received since this time. The driver may be stuck.
     Lagging(Timestamp),
     /// The driver cannot be reached; the last snapshot stays on screen.
     Lost(Lost),
+}
+
+/// A [`ConsoleLink`] whose snapshots have all their fields.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct DriverLink {
+    pub snapshots: watch::Receiver<Connection>,
+    pub requests: mpsc::UnboundedSender<Request>,
+    pub replies: mpsc::UnboundedReceiver<Reply>,
+    pub again: Arc<Notify>,
+}
+
+/// The [`LinkState`] of a [`DriverLink`].
+#[doc(hidden)]
+#[derive(Clone, Debug)]
+pub enum Connection {
+    Connecting,
+    Live(Arc<RunView>),
+    Lagging(Timestamp),
+    Lost(Lost),
+}
+
+impl From<&LinkState> for Connection {
+    fn from(state: &LinkState) -> Self {
+        match state {
+            LinkState::Connecting => Self::Connecting,
+            LinkState::Live(view) => Self::Live(Arc::new(view.as_ref().clone().into())),
+            LinkState::Lagging(since) => Self::Lagging(*since),
+            LinkState::Lost(lost) => Self::Lost(lost.clone()),
+        }
+    }
 }
 
 /// Details of a lost connection.

@@ -17,7 +17,7 @@ use crate::{
     message::Msg,
     model::{Model, external::Finished},
     options::Options,
-    update::{change::tools, update},
+    update::{change::tools, show, update},
 };
 
 /// The version of the recording format. Other versions are rejected.
@@ -49,6 +49,10 @@ enum Line {
     },
     Msg {
         msg: Msg,
+    },
+    /// A whole snapshot. Earlier releases wrote it as a message.
+    Snapshot {
+        view: Arc<RunView>,
     },
     /// A snapshot, stored as the difference from the previous one.
     Delta {
@@ -121,13 +125,14 @@ impl Recorder {
     ///
     /// Fails if the file cannot be written.
     pub fn note(&mut self, msg: &Msg) -> io::Result<()> {
-        let line = if let Msg::Snapshot(view) = msg {
-            let Some(line) = self.difference(view) else { return Ok(()) };
-            line
-        } else {
-            Line::Msg { msg: msg.clone() }
-        };
-        self.write(&line)
+        if let Msg::Snapshot(view) = msg {
+            return self.note_view(&Arc::new(view.as_ref().clone().into()));
+        }
+        self.write(&Line::Msg { msg: msg.clone() })
+    }
+
+    pub(super) fn note_view(&mut self, view: &Arc<RunView>) -> io::Result<()> {
+        self.difference(view).map_or(Ok(()), |line| self.write(&line))
     }
 
     pub(super) fn note_resources(&mut self, resources: Vec<ResourceView>) -> io::Result<()> {
@@ -147,7 +152,7 @@ impl Recorder {
     }
 
     fn difference(&mut self, view: &Arc<RunView>) -> Option<Line> {
-        let whole = || Some(Line::Msg { msg: Msg::Snapshot(Arc::clone(view)) });
+        let whole = || Some(Line::Snapshot { view: Arc::clone(view) });
         let last = self.last.replace(Arc::clone(view));
         match last.map(|last| diff((*last).clone(), view)) {
             None | Some(Difference::Unrelated) => whole(),
@@ -248,10 +253,8 @@ impl Player {
         match line {
             // The viewer's screen size applies, not the recorded one.
             Line::Begin { .. } | Line::Msg { msg: Msg::Resize { .. } } => {}
-            Line::Msg { msg: Msg::Snapshot(view) } => {
-                self.last = Some((*view).clone());
-                self.fold(Msg::Snapshot(view));
-            }
+            Line::Msg { msg: Msg::Snapshot(view) } => self.show(Arc::unwrap_or_clone(view).into()),
+            Line::Snapshot { view } => self.show(Arc::unwrap_or_clone(view)),
             Line::Msg { msg } => self.fold(msg),
             Line::Finished { result } => drop(tools::finished(&mut self.model, result)),
             Line::Resources { resources } => {
@@ -264,8 +267,7 @@ impl Player {
             Line::Delta { delta } => {
                 if let Some(mut view) = self.last.take() {
                     delta.apply(&mut view);
-                    self.last = Some(view.clone());
-                    self.fold(Msg::Snapshot(Arc::new(view)));
+                    self.show(view);
                 }
             }
         }
@@ -300,6 +302,11 @@ impl Player {
         while self.at < to && self.forward() {}
     }
 
+    fn show(&mut self, view: RunView) {
+        self.last = Some(view.clone());
+        drop(show(&mut self.model, Arc::new(view)));
+    }
+
     /// Applies a message and discards its commands, so that playback has no side effects.
     fn fold(&mut self, msg: Msg) {
         drop(update(&mut self.model, msg));
@@ -310,7 +317,10 @@ impl Player {
         match self.at.checked_sub(1).and_then(|at| self.lines.get(at)) {
             Some(Line::Msg { msg: Msg::Key(key, _) }) => format!("key {key}"),
             Some(
-                Line::Msg { msg: Msg::Snapshot(_) } | Line::Delta { .. } | Line::Resources { .. },
+                Line::Msg { msg: Msg::Snapshot(_) }
+                | Line::Snapshot { .. }
+                | Line::Delta { .. }
+                | Line::Resources { .. },
             ) => "snapshot".to_owned(),
             Some(Line::Finished { .. }) => "program ended".to_owned(),
             Some(Line::Msg { msg: Msg::Reply(_) }) => "reply".to_owned(),
@@ -327,7 +337,10 @@ impl Player {
 const fn is_event(line: &Line) -> bool {
     match line {
         Line::Begin { .. } | Line::Usage { .. } | Line::Cost { .. } => false,
-        Line::Finished { .. } | Line::Delta { .. } | Line::Resources { .. } => true,
+        Line::Finished { .. }
+        | Line::Snapshot { .. }
+        | Line::Delta { .. }
+        | Line::Resources { .. } => true,
         Line::Msg { msg } => !matches!(
             msg,
             Msg::Tick(_) | Msg::Painted(_) | Msg::Perf(_) | Msg::Resize { .. } | Msg::Connecting

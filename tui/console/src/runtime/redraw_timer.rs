@@ -62,7 +62,7 @@ fn of_fleet(model: &Model) -> Option<Millis> {
     nodes
         .flat_map(|node| {
             let age = ages.then(|| clock::until_age_changes(node.since, now));
-            let due = stage::retry_at(node);
+            let due = stage::Shown::of(node).retry_at();
             [age, due.and_then(|due| clock::until_left_changes(due, now))]
         })
         .flatten()

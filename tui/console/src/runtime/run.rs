@@ -11,7 +11,7 @@ use tokio::{sync::watch, time::sleep};
 
 use super::{
     clock::Clock,
-    connection::{Ask, ConsoleLink, LinkState, Lost, Reply, Request},
+    connection::{Ask, Connection, ConsoleLink, DriverLink, Lost, Reply, Request},
     error::ConsoleError,
     files,
     recording::Recorder,
@@ -28,7 +28,7 @@ use crate::{
     },
     options::Options,
     terminal::{Caught, Input, KeyEvent, Screen, Signals, guarded},
-    update::{change::tools, update},
+    update::{change::tools, show, update},
     view,
 };
 
@@ -49,22 +49,34 @@ pub async fn run(
     let options = Options { keys: options.keys.without_tools(), ..options };
     // The other ends are dropped at once, so confirmed plans go through `link`.
     let (tools, _) = Tools::new();
-    run_with_resources(
-        link,
+    let ConsoleLink { snapshots: mut states, requests, replies, again } = link;
+    let (shown, snapshots) = watch::channel(Connection::from(&*states.borrow_and_update()));
+    let forward = async move {
+        while states.changed().await.is_ok() {
+            shown.send_replace(Connection::from(&*states.borrow_and_update()));
+        }
+        drop(shown);
+        std::future::pending().await
+    };
+    let console = run_with_resources(
+        DriverLink { snapshots, requests, replies, again },
         watch::channel(Vec::new()).1,
         tools,
         UsageFeed::new(None),
         options,
         record,
-    )
-    .await
+    );
+    tokio::select! {
+        ended = Box::pin(console) => ended,
+        never = forward => never,
+    }
 }
 
 /// Like [`run`], and also has `tools` and shows `resources`, which are read whenever a snapshot
 /// arrives.
 #[doc(hidden)]
 pub async fn run_with_resources(
-    link: ConsoleLink,
+    link: DriverLink,
     resources: watch::Receiver<Vec<ResourceView>>,
     tools: Tools,
     usage: UsageFeed,
@@ -107,7 +119,7 @@ pub async fn run_with_resources(
 
 struct Console {
     clock: Clock,
-    link: ConsoleLink,
+    link: DriverLink,
     resources: watch::Receiver<Vec<ResourceView>>,
     tools: Tools,
     usage: UsageFeed,
@@ -141,8 +153,7 @@ enum Woken {
 impl Console {
     async fn serve(&mut self) -> Result<Farewell, ConsoleError> {
         self.fold_quietly(Msg::Tick(self.clock.now()));
-        let first = self.link_message();
-        let mut exit = self.fold(first)?;
+        let mut exit = self.fold_connection()?;
         while exit.is_none() {
             self.show_resources();
             self.tools.want(self.model.logs.request.as_ref());
@@ -236,11 +247,13 @@ impl Console {
                 self.replies_open = false;
                 batch.push(self.lost("the connection was closed"));
             }
-            Woken::Link(open) => {
-                self.link_open = open;
-                let msg =
-                    if open { self.link_message() } else { self.lost("the connection was closed") };
-                batch.push(msg);
+            Woken::Link(true) => {
+                let exit = self.fold(Msg::Tick(self.clock.now()))?;
+                return if exit.is_some() { Ok(exit) } else { self.fold_connection() };
+            }
+            Woken::Link(false) => {
+                self.link_open = false;
+                batch.push(self.lost("the connection was closed"));
             }
             Woken::Signal(Caught::Message(msg)) => batch.push(msg),
             Woken::Signal(Caught::Continued) => {
@@ -278,12 +291,17 @@ impl Console {
         Ok(Msg::Resize { width, height })
     }
 
-    fn link_message(&mut self) -> Msg {
-        match &*self.link.snapshots.borrow_and_update() {
-            LinkState::Connecting => Msg::Connecting,
-            LinkState::Live(view) => Msg::Snapshot(view.clone()),
-            LinkState::Lagging(since) => Msg::Lagging(*since),
-            LinkState::Lost(lost) => Msg::LinkLost(lost.clone()),
+    fn fold_connection(&mut self) -> Result<Option<Farewell>, ConsoleError> {
+        let connection = self.link.snapshots.borrow_and_update().clone();
+        match connection {
+            Connection::Connecting => self.fold(Msg::Connecting),
+            Connection::Lagging(since) => self.fold(Msg::Lagging(since)),
+            Connection::Lost(lost) => self.fold(Msg::LinkLost(lost)),
+            Connection::Live(view) => {
+                self.record(|recorder| recorder.note_view(&view));
+                let cmds = guarded(|| show(&mut self.model, view));
+                self.execute_all(cmds)
+            }
         }
     }
 

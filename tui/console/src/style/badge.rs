@@ -22,7 +22,7 @@ impl Badge {
     /// Returns the badge of `node`. Past passes record only stages, so `past` selects those.
     pub(crate) fn of(node: &NodeView, past: bool) -> Self {
         if past {
-            Self::of_letter(stage::letter_of(node))
+            Self::of_letter(stage::Shown::of(node).letter())
         } else {
             Self::of_status(NodeStatus::of(node))
         }

@@ -2,7 +2,7 @@
 //!
 //! A ribbon is a node's recent history, with one stage letter per pass.
 
-use driver_protocol::NodeView;
+use driver_protocol::{NodeView, released};
 use reconciler_core::{observed::StageName, time::Timestamp};
 
 /// The ribbon letter of a stage. A destroyed attempt shows as failed, since both await a new
@@ -52,33 +52,6 @@ pub const fn letter_name(letter: char) -> &'static str {
     }
 }
 
-/// `HOLD` if the node is held, else `DELETING` if it is being deleted, else its short stage name.
-pub const fn word_of(node: &NodeView) -> &'static str {
-    if node.hold.is_some() {
-        "HOLD"
-    } else if node.deleting {
-        "DELETING"
-    } else {
-        word(node.stage)
-    }
-}
-
-/// Like [`word_of`], but with the full stage name.
-pub const fn name_of(node: &NodeView) -> &'static str {
-    if node.hold.is_some() || node.deleting { word_of(node) } else { node.stage.as_str() }
-}
-
-/// The node's current ribbon letter.
-pub const fn letter_of(node: &NodeView) -> char {
-    if node.hold.is_some() {
-        '?'
-    } else if node.deleting {
-        'X'
-    } else {
-        letter(node.stage)
-    }
-}
-
 /// The state of one step of a stage track.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Place {
@@ -94,31 +67,97 @@ pub enum Place {
     Held,
 }
 
+/// The facts of a node that its stage is displayed from.
+#[derive(Clone, Copy)]
+pub(crate) struct Shown {
+    stage: StageName,
+    reached: StageName,
+    is_held: bool,
+    is_deleting: bool,
+    failures: u32,
+    due: Option<Timestamp>,
+}
+
+impl Shown {
+    pub(crate) const fn of(node: &NodeView) -> Self {
+        let NodeView { stage, reached, hold, deleting, failures, due, .. } = *node;
+        Self { stage, reached, is_held: hold.is_some(), is_deleting: deleting, failures, due }
+    }
+
+    const fn of_released(node: &released::NodeView) -> Self {
+        let released::NodeView { stage, reached, hold, deleting, failures, due, .. } = *node;
+        Self { stage, reached, is_held: hold.is_some(), is_deleting: deleting, failures, due }
+    }
+
+    pub(crate) const fn word(self) -> &'static str {
+        if self.is_held {
+            "HOLD"
+        } else if self.is_deleting {
+            "DELETING"
+        } else {
+            word(self.stage)
+        }
+    }
+
+    pub(crate) const fn letter(self) -> char {
+        if self.is_held {
+            '?'
+        } else if self.is_deleting {
+            'X'
+        } else {
+            letter(self.stage)
+        }
+    }
+
+    pub(crate) fn track(self) -> [Place; 5] {
+        let far = step_index(self.stage).or_else(|| step_index(self.reached)).unwrap_or(0);
+        let here = if self.is_held {
+            Place::Held
+        } else if self.is_deleting || self.stage == StageName::Failed {
+            Place::Broken
+        } else if self.stage == StageName::Destroyed {
+            return [Place::Ahead; 5];
+        } else if self.stage == StageName::Dormant {
+            Place::Done
+        } else {
+            Place::Current
+        };
+        std::array::from_fn(|at| match at.cmp(&far) {
+            std::cmp::Ordering::Less => Place::Done,
+            std::cmp::Ordering::Equal => here,
+            std::cmp::Ordering::Greater => Place::Ahead,
+        })
+    }
+
+    pub(crate) fn retry_at(self) -> Option<Timestamp> {
+        let failed = matches!(self.stage, StageName::Failed | StageName::Destroyed);
+        self.due.filter(|_| failed && self.failures > 0)
+    }
+}
+
+/// `HOLD` if the node is held, else `DELETING` if it is being deleted, else its short stage name.
+pub const fn word_of(node: &released::NodeView) -> &'static str {
+    Shown::of_released(node).word()
+}
+
+/// Like [`word_of`], but with the full stage name.
+pub const fn name_of(node: &released::NodeView) -> &'static str {
+    if node.hold.is_some() || node.deleting { word_of(node) } else { node.stage.as_str() }
+}
+
+/// The node's current ribbon letter.
+pub const fn letter_of(node: &released::NodeView) -> char {
+    Shown::of_released(node).letter()
+}
+
 /// The node's stage track. The steps are New, Lease, Endpoint, Bootstrap and Handoff.
-pub fn track(node: &NodeView) -> [Place; 5] {
-    let far = step_index(node.stage).or_else(|| step_index(node.reached)).unwrap_or(0);
-    let here = if node.hold.is_some() {
-        Place::Held
-    } else if node.deleting || node.stage == StageName::Failed {
-        Place::Broken
-    } else if node.stage == StageName::Destroyed {
-        return [Place::Ahead; 5];
-    } else if node.stage == StageName::Dormant {
-        Place::Done
-    } else {
-        Place::Current
-    };
-    std::array::from_fn(|at| match at.cmp(&far) {
-        std::cmp::Ordering::Less => Place::Done,
-        std::cmp::Ordering::Equal => here,
-        std::cmp::Ordering::Greater => Place::Ahead,
-    })
+pub fn track(node: &released::NodeView) -> [Place; 5] {
+    Shown::of_released(node).track()
 }
 
 /// The time a failed node will be retried, if one is scheduled.
-pub fn retry_at(node: &NodeView) -> Option<Timestamp> {
-    let failed = matches!(node.stage, StageName::Failed | StageName::Destroyed);
-    node.due.filter(|_| failed && node.failures > 0)
+pub fn retry_at(node: &released::NodeView) -> Option<Timestamp> {
+    Shown::of_released(node).retry_at()
 }
 
 const fn step_index(stage: StageName) -> Option<usize> {

@@ -1,6 +1,8 @@
 //! Routes each message to its handler.
 
-use driver_protocol::{Plan, Refusal, RefusalKind, refusal::refuse, released};
+use std::sync::Arc;
+
+use driver_protocol::{Plan, Refusal, RefusalKind, RunView, refusal::refuse, released};
 use ratatui::layout::Rect;
 
 use super::{
@@ -22,7 +24,17 @@ use crate::{
 
 /// Applies a message to the model, and returns the commands to perform in order.
 pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
-    let mut cmds = dispatch(model, msg);
+    let cmds = dispatch(model, msg);
+    follow_up(model, cmds)
+}
+
+/// Like [`update`] with [`Msg::Snapshot`], which can carry only the released fields of a view.
+pub(crate) fn show(model: &mut Model, view: Arc<RunView>) -> Vec<Cmd> {
+    link::snapshot(model, view);
+    follow_up(model, Vec::new())
+}
+
+fn follow_up(model: &mut Model, mut cmds: Vec<Cmd>) -> Vec<Cmd> {
     cmds.extend(explain::due(model));
     model.sync_logs();
     cmds
@@ -60,7 +72,7 @@ fn dispatch(model: &mut Model, msg: Msg) -> Vec<Cmd> {
             model.link = Link::Connecting;
             model.dirty = true;
         }
-        Msg::Snapshot(view) => link::snapshot(model, view),
+        Msg::Snapshot(view) => link::snapshot(model, Arc::new(Arc::unwrap_or_clone(view).into())),
         Msg::Lagging(since) => {
             model.link = Link::Lagging(since);
             model.dirty = true;
@@ -89,7 +101,10 @@ fn replied(model: &mut Model, reply: Reply) {
         Reply::Applied(id, answer) => plan::applied(model, id, answer.map_err(Into::into)),
         Reply::Release(id, answer) => release::reply(model, id, answer.map_err(Into::into)),
         Reply::Operations(id, answer) => recover::reply(model, id, answer.map_err(Into::into)),
-        Reply::Explained(id, answer) => explain::reply(model, id, answer.map_err(Into::into)),
+        Reply::Explained(id, answer) => {
+            let answer = answer.map(|view| Box::new((*view).into()));
+            explain::reply(model, id, answer.map_err(Into::into));
+        }
         Reply::Written(_, answer) => write_back::reply(model, answer.map_err(Into::into)),
     }
 }

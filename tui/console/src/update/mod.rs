@@ -12,4 +12,5 @@ mod popup;
 
 pub(crate) use change::count::bounded;
 pub(crate) use command::candidates;
+pub(crate) use dispatch::show;
 pub use dispatch::update;

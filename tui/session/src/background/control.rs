@@ -101,7 +101,7 @@ pub const STOP_HINT: &str =
 
 /// The refusal to replace or stop a driver that is not a background driver.
 pub async fn other_driver(context: &Context) -> Failure {
-    let view = context.query_driver(async |link| link.view(None).await).await;
+    let view = context.query_driver(async |link| link.run_view(None).await).await;
     let pid = view.ok().flatten().and_then(|view| Some(view.ok()?.driver.as_ref()?.pid));
     let pid = pid.map_or_else(String::new, |pid| format!(" (process {pid})"));
     let text = format!("the run's driver{pid} is not a background driver; nothing was changed");

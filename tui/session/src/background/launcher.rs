@@ -81,7 +81,7 @@ impl Launcher {
     ) -> Result<(DriverClient, u32), Failure> {
         loop {
             let link = self.connect(context, StartMode::Driving, pace).await?;
-            match link.view(None).await {
+            match link.run_view(None).await {
                 // A temporary driver does not watch the file.
                 Ok(view) if view.file.is_some() => {
                     return Ok((link, view.driver.as_ref().map_or(0, |driver| driver.pid)));

@@ -191,7 +191,7 @@ impl Feed {
     }
 
     fn make(&self, published: &Arc<Snapshot>, begun: Instant) {
-        let new = published.view();
+        let new = published.run_view();
         let of = Some((Arc::downgrade(published), begun));
         let resources: Arc<[ResourceView]> = published.resources().into();
         let (old, seq, known) = {

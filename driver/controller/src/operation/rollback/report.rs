@@ -6,23 +6,18 @@
 use std::sync::Arc;
 
 use checkpoint::model::record::{ShapeRow, ShapeSource};
-use driver_protocol::{OutstandingView, WaitsForView};
-use reconciler_core::{desired::ClusterShape, redact::Redacted};
+use driver_protocol::{OutstandingKind, OutstandingView, legacy};
+use reconciler_core::desired::ClusterShape;
 
 /// One outstanding item for each group that was rolled back.
 pub(crate) fn rows(shape: &ClusterShape) -> impl Iterator<Item = OutstandingView> {
     shape.failed_updates().filter_map(|(group, why)| {
         let revision = shape.group(group)?.revision.short();
-        Some(OutstandingView {
-            subject: group.to_string(),
-            count: 1,
-            why: format!(
-                "runs {revision} and not the declared revision: {why}{}",
-                OutstandingView::ROLLED_BACK
-            ),
-            waits_for: WaitsForView::Person,
-            way_out: None,
-        })
+        let why = format!(
+            "runs {revision} and not the declared revision: {why}. Fix or revert the file, code or \
+             image, then apply the file"
+        );
+        Some(OutstandingView::for_operator(group.to_string(), OutstandingKind::RolledBack, why))
     })
 }
 
@@ -33,9 +28,7 @@ pub(crate) fn shape_of_row(row: &ShapeRow) -> Arc<ClusterShape> {
         return Arc::new(shape);
     }
     let failed = row.shape.groups().filter_map(|spec| {
-        let (_, rest) = row.who.as_str().split_once(&format!(" in {} the update ", spec.group))?;
-        let why = rest.split_once("; in ").map_or(rest, |(own, _)| own);
-        Some((spec.group.clone(), Redacted::new(&format!("the update {why}"))))
+        Some((spec.group.clone(), legacy::failed_update(row.who.as_str(), &spec.group)?))
     });
     Arc::new(shape.with_failed_updates(failed))
 }

@@ -281,7 +281,7 @@ pub(crate) async fn announce(context: &Context, link: &DriverClient, pid: u32) {
 pub(crate) async fn stop_after_down(context: &Context, waits: bool) -> Result<(), Failure> {
     let found = BackgroundDriver::find(&context.paths).filter(|_| context.remote.is_none());
     let Some(driver) = found else { return Ok(()) };
-    let view = context.query_driver(async |link| link.view(None).await).await?;
+    let view = context.query_driver(async |link| link.run_view(None).await).await?;
     let Some(Ok(view)) = view else { return Ok(()) };
     if view.want > 0 {
         return Ok(());

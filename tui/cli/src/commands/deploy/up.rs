@@ -1,7 +1,7 @@
 //! `levelhead up`: applies the file and waits until the run matches it.
 
 use clap::Args;
-use driver_api::Seen;
+use driver_api::Update;
 use driver_protocol::{Edit, RunState};
 use driver_runtime::DriverClient;
 use tui_session::{
@@ -131,9 +131,9 @@ fn driver_stopped() -> Failure {
 async fn report_states(context: &Context, link: &DriverClient, edit: &Edit) -> Outcome {
     let (mut watcher, mut last, mut is_down) = (link.watch(), None, false);
     loop {
-        let view = match watcher.next().await {
-            Ok(Seen::View(view)) => view,
-            Ok(Seen::Gap(_) | Seen::Alive) => continue,
+        let view = match watcher.next_update().await {
+            Ok(Update::View(view)) => view,
+            Ok(Update::Gap(_) | Update::Failover | Update::Alive) => continue,
             Err(error) if !is_gone(&error) => return Err(error.into()),
             Err(_gone) if is_down => return Ok(Exit::Done),
             Err(_gone) => return Err(driver_stopped()),

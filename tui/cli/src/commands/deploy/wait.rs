@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use driver_api::Seen;
+use driver_api::Update;
 use driver_protocol::{OutstandingView, RunState, RunView, WaitsForView};
 use driver_runtime::DriverClient;
 use tokio::time::{sleep, sleep_until, timeout_at};
@@ -62,13 +62,13 @@ async fn wait_for(context: &Context, condition: &WaitCondition, deadline: Deadli
     let mut progress = Progress::new(&context.hints);
     loop {
         let seen = tokio::select! {
-            seen = watcher.next() => seen,
+            seen = watcher.next_update() => seen,
             () = sleep_until(until) => {
                 return Err(timed_out("the condition was not met", last.as_deref()));
             }
         };
         match seen {
-            Ok(Seen::View(view)) => {
+            Ok(Update::View(view)) => {
                 // Once progress is on screen, it also shows the final state.
                 if last.is_some() {
                     progress.show(&view);
@@ -82,7 +82,11 @@ async fn wait_for(context: &Context, condition: &WaitCondition, deadline: Deadli
                 last = Some(view);
             }
             // Only the latest view matters.
-            Ok(Seen::Gap(_) | Seen::Alive) => last.iter().for_each(|view| progress.show(view)),
+            Ok(Update::Gap(_) | Update::Failover | Update::Alive) => {
+                if let Some(view) = &last {
+                    progress.show(view);
+                }
+            }
             // The driver may be restarting.
             Err(error) if is_gone(&error) => sleep(RETRY_PERIOD).await,
             Err(error) => return Err(error.into()),

@@ -57,7 +57,7 @@ pub(super) async fn run(
 
 /// The slots of `subject` that should be running.
 async fn slots(link: &DriverClient, subject: &str) -> Result<Vec<String>, Failure> {
-    let view = link.view(None).await?;
+    let view = link.run_view(None).await?;
     let nodes = view.nodes.iter().filter(|it| !it.off && !it.completed && !it.deleting);
     let nodes = nodes.filter(|it| it.slot.group.as_str() == subject);
     let slots: Vec<_> = nodes.map(|it| it.slot.to_string()).collect();

@@ -10,7 +10,8 @@ use std::{
 
 use driver_api::{RequestError, StopReason};
 use driver_protocol::{
-    Change, Consent, Edit, ExplainView, Frontend, Refusal, RefusalKind, Requester, refusal::refuse,
+    Change, Consent, Edit, Frontend, Refusal, RefusalKind, Requester, refusal::refuse,
+    released::ExplainView,
 };
 use driver_runtime::{Driver, DriverClient};
 use reconciler_core::id::{Generation, LogicalNodeId};
@@ -22,7 +23,7 @@ use tui_console::{
     model::external::Finished,
     options::{Color, Options, ascii_from_locale},
     runtime::{
-        connection::{Ask, ConsoleLink, LinkState, Reply, Request},
+        connection::{Ask, Connection, DriverLink, Reply, Request},
         recording::{Player, TapeError},
         tools::{ToolServer, Tools},
         usage::UsageFeed,
@@ -213,7 +214,7 @@ async fn shown(
     options: Options,
     record: Option<File>,
 ) -> Outcome {
-    let (shown, snapshots) = watch::channel(LinkState::Connecting);
+    let (shown, snapshots) = watch::channel(Connection::Connecting);
     let (requests, requests_rx) = mpsc::unbounded_channel();
     let (answers, replies) = mpsc::unbounded_channel();
     let source = Requester { face: Frontend::Console, who: options.who.clone(), typed: None };
@@ -234,7 +235,7 @@ async fn shown(
         answers,
         messages,
     ));
-    let console_link = ConsoleLink { snapshots, requests, replies, again: reconnect_now };
+    let console_link = DriverLink { snapshots, requests, replies, again: reconnect_now };
     let console =
         tui_console::run_with_resources(console_link, resources, tools, usage, options, record);
     let ended = tokio::select! {

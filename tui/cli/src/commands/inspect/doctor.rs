@@ -168,17 +168,18 @@ fn show(context: &Context, report: &Report) -> Outcome {
     let mut failed = 0;
     for check in &report.checks {
         let (word, why) = match &check.outcome {
-            CheckOutcome::Passed => ("passed", String::new()),
+            CheckOutcome::Passed => ("passed", None),
             CheckOutcome::Failed(why) => {
                 failed += 1;
-                ("FAILED", format!(": {why}"))
+                ("FAILED", Some(why.to_string()))
             }
-            CheckOutcome::Skipped(why) => ("skipped", format!(": {why}")),
+            CheckOutcome::Skipped(why) => ("skipped", Some(why.to_string())),
         };
         if context.global.json {
-            let line = serde_json::json!({"check": check.name, "cites": check.cites, "outcome": word, "why": why.trim_start_matches(": ")});
+            let line = serde_json::json!({"check": check.name, "cites": check.cites, "outcome": word, "why": why.unwrap_or_default()});
             print::json(&line)?;
         } else {
+            let why = why.map(|why| format!(": {why}")).unwrap_or_default();
             print::line(format!("{word:<8} {}{why}", check.name));
         }
     }

@@ -22,7 +22,7 @@ pub(crate) async fn run(context: &Context, subject: &str, short: bool) -> Outcom
     let views = views
         .map_err(|unknown| Failure::new(Exit::Invalid, unknown.message).hint("levelhead status"))?;
     let views: Vec<ExplainView> =
-        views.into_iter().map(|view| context.hints.explained(view)).collect();
+        views.into_iter().map(|view| context.hints.explanation(view)).collect();
     if context.global.json {
         print::json(&views)?;
         return Ok(Exit::Done);

@@ -6,7 +6,7 @@
 use std::{collections::BTreeMap, io::IsTerminal as _, sync::Arc, time::Duration};
 
 use clap::Args;
-use driver_api::Seen;
+use driver_api::Update;
 use driver_controller::system_clock;
 use driver_protocol::{FileView, GroupView, RunView, query, status::Status};
 use driver_runtime::Offline;
@@ -118,11 +118,11 @@ async fn watch(context: &Context, args: &StatusArgs) -> Outcome {
     let mut is_first = true;
     loop {
         let seen = tokio::select! {
-            seen = updates.next() => seen?,
+            seen = updates.next_update() => seen?,
             reason = stops.requested() => return Ok(exit_of(reason)),
         };
         // Only the current state matters, so skip notices of missed updates.
-        let Seen::View(_) = seen else { continue };
+        let Update::View(_) = seen else { continue };
         // The stream has only the nodes and resources.
         let status = match link.query(query::Status).await {
             // The stream reports why the driver has gone.
@@ -173,20 +173,21 @@ pub(crate) async fn view(context: &Context) -> Result<Arc<RunView>, Failure> {
 pub(crate) fn journaled(context: &Context) -> Result<Arc<RunView>, Failure> {
     let offline = Offline::open(&context.paths)?;
     let shape = &context.loaded.shape;
-    let view = offline.published(&shape.run, shape.uuid, system_clock()()).view();
+    let view = offline.published(&shape.run, shape.uuid, system_clock()()).run_view();
     Ok(Arc::new(with_local_context(context, view)))
 }
 
 /// Completes the view's suggested commands, and compares it with the cluster file if the driver
 /// does not watch one.
 fn with_local_context(context: &Context, view: RunView) -> RunView {
-    let mut view = context.hints.run(view);
+    let mut view = context.hints.run_view(view);
     if view.file.is_some() {
         return view;
     }
     view.file = Some(FileView {
         path: context.file.display().to_string(),
         problem: None,
+        problem_kind: None,
         differs: differs(context, &view, ClusterShape::counts, |group| group.want),
         off_differs: differs(context, &view, ClusterShape::offs, |group| group.off),
         revised: revised(context, &view),

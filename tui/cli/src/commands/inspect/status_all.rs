@@ -146,11 +146,11 @@ const fn error_state(error: &OfflineError) -> &'static str {
 /// Fetches the driver's view, or `None` if it does not respond in time.
 async fn live_view(paths: &StatePaths) -> Option<driver_protocol::RunView> {
     let client = Client::new(paths.socket());
-    tokio::time::timeout(TIMEOUT, client.snapshot(None)).await.ok()?.ok()
+    tokio::time::timeout(TIMEOUT, client.run_view(None)).await.ok()?.ok()
 }
 
 fn journal_view(offline: &Offline, run: &RunName, uuid: Uuid) -> driver_protocol::RunView {
-    offline.published(run, uuid, system_clock()()).view()
+    offline.published(run, uuid, system_clock()()).run_view()
 }
 
 impl Line {

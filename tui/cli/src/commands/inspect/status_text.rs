@@ -130,7 +130,7 @@ fn providers(view: &RunView, group: &GroupView) -> String {
     let first = view.nodes.partition_point(|node| node.slot.group < group.group);
     let nodes = view.nodes.iter().skip(first).take_while(|node| node.slot.group == group.group);
     let mut names = Vec::new();
-    for name in nodes.filter_map(|node| node.location_and_reason().0?.split('/').next()) {
+    for name in nodes.filter_map(|node| node.location.as_deref()?.split('/').next()) {
         if !names.contains(&name) {
             names.push(name);
         }
@@ -161,11 +161,11 @@ fn print_nodes(view: &RunView, layout: Layout) {
         return;
     }
     let or_dash = |text: &Option<String>| text.as_deref().unwrap_or("-").to_owned();
-    let is_placed = nodes.iter().any(|node| node.location_and_reason().0.is_some());
+    let is_placed = nodes.iter().any(|node| node.location.as_deref().is_some());
     let row = |node: &&NodeView| {
         let (name, status) = (node.slot.to_string(), NodeStatus::of(node).as_str().to_owned());
         let mut row = vec![name, status, node.attempt.to_string(), or_dash(&node.endpoint)];
-        row.extend(is_placed.then(|| node.location_and_reason().0.unwrap_or("-").to_owned()));
+        row.extend(is_placed.then(|| node.location.as_deref().unwrap_or("-").to_owned()));
         if layout.wide {
             let since = style::length(view.at.since(node.since).get());
             row.extend([node.failures.to_string(), since, or_dash(&node.lease)]);
@@ -215,12 +215,12 @@ fn reason(view: &RunView, node: &NodeView) -> String {
     // Without a driver no event reports the failure, so show its cause here.
     let is_dead = view.driver.is_none() && node.stage == StageName::Failed && node.hold.is_none();
     let cause = node.last_error.as_ref().filter(|_| is_dead).map(|cause| format!(" ({cause})"));
-    format!("{}{}", node.location_and_reason().1, cause.or(wait).unwrap_or_default())
+    format!("{}{}", node.bare_reason(), cause.or(wait).unwrap_or_default())
 }
 
 /// The time of the next retry of a node in a crash loop.
 fn next_retry(node: &NodeView) -> Option<reconciler_core::time::Timestamp> {
-    node.due.filter(|_| node.hold.is_some() && node.reason.contains(HoldCode::CrashLoop.as_str()))
+    node.due.filter(|_| node.hold.is_some() && node.blocked_by == Some(HoldCode::CrashLoop))
 }
 
 /// Describes the next retry of a held node, if one is scheduled.
@@ -279,7 +279,7 @@ fn remarks(context: &Context, view: &RunView) -> Vec<String> {
         // The lines about unreachable hosts say the same.
         let provider = view.providers.iter().find(|it| it.name.as_str() == drift.subject);
         let is_explained = drift.kind == DriftKind::PartlyObserved
-            && provider.is_some_and(|it| it.unreachable_hosts().next().is_some());
+            && provider.is_some_and(|provider| !provider.unreachable_hosts.is_empty());
         drift.needs_a_person()
             && !held
             && !is_explained
@@ -296,7 +296,8 @@ fn remarks(context: &Context, view: &RunView) -> Vec<String> {
             orphan.slot, orphan.provider, orphan.lease
         ));
     }
-    lines.extend(view.providers.iter().flat_map(|it| it.unreachable_hosts().map(str::to_owned)));
+    let hosts = view.providers.iter().flat_map(|provider| &provider.unreachable_hosts);
+    lines.extend(hosts.map(ToString::to_string));
     lines.extend(gated(view));
     lines
         .extend(view.outstanding.iter().filter(|one| one.is_rollback()).map(OutstandingView::line));

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use driver_api::Seen;
+use driver_api::Update;
 use driver_protocol::{NodeView, ResourceView, RunState};
 use driver_runtime::DriverClient;
 use reconciler_core::id::LogicalNodeId;
@@ -37,13 +37,17 @@ pub(crate) async fn follow(context: &Context, link: &DriverClient) -> Outcome {
     let (mut pass, mut state) = (0, None);
     loop {
         let seen = tokio::select! {
-            seen = watcher.next() => seen?,
+            seen = watcher.next_update() => seen?,
             reason = stops.requested() => return Ok(exit_of(reason)),
         };
         let view = match seen {
-            Seen::View(view) => view,
-            Seen::Alive => continue,
-            Seen::Gap(why) => {
+            Update::View(view) => view,
+            Update::Alive => continue,
+            Update::Failover => {
+                print_change(context, pass, "run", "gap", Update::FAILOVER)?;
+                continue;
+            }
+            Update::Gap(why) => {
                 print_change(context, pass, "run", "gap", &why)?;
                 continue;
             }

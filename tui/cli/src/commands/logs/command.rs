@@ -108,7 +108,7 @@ pub(crate) async fn open(
     if context.remote.is_some()
         && let Some(link) = context.attached().await?
     {
-        link.view(None).await?.nodes.iter().map(|it| &it.slot).filter(is_named).for_each(found);
+        link.run_view(None).await?.nodes.iter().map(|it| &it.slot).filter(is_named).for_each(found);
         return Ok(link.logs(query).await?);
     }
     let (offline, options) =

@@ -30,7 +30,7 @@ pub(crate) fn copy_from_now(
 async fn follow(link: &DriverClient, mut query: LogQuery, json: bool) -> Result<(), Failure> {
     query.follow = true;
     let mut printer = Printer::new(Label::Prefix, json, false);
-    let view = link.view(None).await?;
+    let view = link.run_view(None).await?;
     view.nodes.iter().for_each(|node| printer.make_room(&node.slot));
     for group in &view.groups {
         printer.make_room(&LogicalNodeId::new(group.group.clone(), group.want.saturating_sub(1)));

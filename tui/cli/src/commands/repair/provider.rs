@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use clap::Subcommand;
 use driver_controller::StartMode;
+use driver_protocol::released::Refusal;
 use driver_runtime::Offline;
 use reconciler_core::id::ProviderName;
 use tui_session::{
@@ -51,19 +52,22 @@ pub(crate) async fn run(context: &Context, verb: &ProviderVerb) -> Outcome {
 
 /// Fails if a provider with leases is missing from the file or points to another backend.
 pub(crate) async fn check(context: &Context) -> Result<(), Failure> {
+    Ok(check_backends(context).await?)
+}
+
+async fn check_backends(context: &Context) -> Result<(), Refusal> {
     // A remote driver checks for itself, and a file that could not be read declares nothing.
     if context.remote.is_some() || context.loaded.digest.is_empty() {
         return Ok(());
     }
     // The command itself reports a journal that cannot be read.
     let Ok(offline) = Offline::open(&context.paths) else { return Ok(()) };
-    Ok(offline.check_backends(&context.options(StartMode::Waiting, Duration::ZERO)).await?)
+    offline.check_backends(&context.options(StartMode::Waiting, Duration::ZERO)).await
 }
 
 /// Like [`check`], but only warns. For commands that only read.
 pub(crate) async fn warn(context: &Context) {
-    if let Err(failure) = check(context).await {
-        let message = failure.message.trim_end_matches("; nothing was changed");
-        print::note(format!("warning: {message}"));
+    if let Err(refusal) = check_backends(context).await {
+        print::note(format!("warning: {}", refusal.message));
     }
 }

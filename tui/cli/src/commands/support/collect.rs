@@ -119,7 +119,7 @@ async fn add_status(bundle: &mut Bundle, run: &Run<'_>, context: &Result<Context
 fn journaled(run: &Run<'_>) -> Option<Value> {
     let offline = Offline::open(&run.paths).ok()?;
     let (name, uuid) = offline.identity()?;
-    Some(json!(offline.published(&name, uuid, system_clock()()).view()))
+    Some(json!(offline.published(&name, uuid, system_clock()()).run_view()))
 }
 
 fn system(run: &Run<'_>) -> Value {

@@ -40,7 +40,7 @@ pub(crate) fn content(
     match &explanation.answer {
         Some(Ok(view)) => {
             let zone = model.zone();
-            let view = model.options.place.explained(view.as_ref().clone());
+            let view = model.options.place.explanation(view.as_ref().clone());
             body.push(Line::default());
             let facts =
                 explain_rows::facts(&view, |at| format!("{} {}", zone.of_day(at), zone.name()));
@@ -115,7 +115,7 @@ fn facts(model: &Model, node: &NodeView) -> Vec<(&'static str, String)> {
     let (now, zone) = (model.now.wall, model.zone());
     let nothing = || "-".to_owned();
     let yes = |yes: bool| if yes { "yes" } else { "no" }.to_owned();
-    let track = model.glyphs().track(stage::track(node));
+    let track = model.glyphs().track(stage::Shown::of(node).track());
     let due = node.due.map(|due| match clock::left(due, now) {
         Some(left) => format!("{} {}, in {left}", zone.of_day(due), zone.name()),
         None if due == Timestamp::MAX => "never".to_owned(),

@@ -4,6 +4,7 @@
 
 use driver_protocol::{GroupView, NodeView, RunView, SurgeView};
 use ratatui::{buffer::Buffer, layout::Rect};
+use reconciler_core::reconcile::WaitCode;
 use tui_text::node_status::NodeStatus;
 
 use super::{legend, overview, rollout};
@@ -186,12 +187,13 @@ fn node_row(pen: &mut Pen<'_>, model: &Model, node: &NodeView, columns: Columns)
     let room = columns.name.saturating_sub(1);
     let slot = text::fit_slot(node.slot.group.as_str(), node.slot.index, room);
     pen.cell(name, &format!(" {slot}"), columns.name);
-    pen.cell(role, if past { stage::word_of(node) } else { status }, STATUS);
+    pen.cell(role, if past { stage::Shown::of(node).word() } else { status }, STATUS);
     let (role, track) = match replacement(node) {
-        Some(&SurgeView { stage, .. }) if !past => {
-            (Role::Busy, stage::track(&NodeView { stage, reached: stage, ..node.clone() }))
-        }
-        Some(_) | None => (role, stage::track(node)),
+        Some(&SurgeView { stage, .. }) if !past => (
+            Role::Busy,
+            stage::Shown::of(&NodeView { stage, reached: stage, ..node.clone() }).track(),
+        ),
+        Some(_) | None => (role, stage::Shown::of(node).track()),
     };
     pen.cell(role, &model.glyphs().track(track), TRACK);
     if columns.ribbon > 0 {
@@ -288,8 +290,10 @@ fn info(model: &Model, node: &NodeView) -> String {
     if let Some(command) = node.pending {
         return format!("* {}", command.as_str());
     }
-    if let Some(left) = stage::retry_at(node).and_then(|due| clock::left(due, model.now.wall)) {
-        if node.reason.contains("waiting for the restart budget") {
+    if let Some(left) =
+        stage::Shown::of(node).retry_at().and_then(|due| clock::left(due, model.now.wall))
+    {
+        if node.wait == Some(WaitCode::RestartBudget) {
             return format!("restart budget: {left}");
         }
         return format!("retry {} in {left}", node.failures);

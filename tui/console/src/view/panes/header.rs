@@ -126,12 +126,10 @@ fn run_state(model: &Model, gap: &str) -> Line {
     }
     let troubled = view.providers.iter().filter(|provider| provider.trouble.is_some());
     for provider in troubled {
-        let mut hosts = provider.unreachable_hosts();
-        let first = hosts.next().and_then(|host| Some(host.split_once(": ")?.0));
-        let text = match (first, hosts.count()) {
-            (None, _) => format!("{} unreachable", provider.name),
-            (Some(host), 0) => host.to_owned(),
-            (Some(_), more) => format!("{} hosts of {} unreachable", more + 1, provider.name),
+        let text = match provider.unreachable_hosts.as_slice() {
+            [] => format!("{} unreachable", provider.name),
+            [host] => host.headline(),
+            hosts => format!("{} hosts of {} unreachable", hosts.len(), provider.name),
         };
         line = line.and(Role::Bad, format!("{gap}{text}"));
     }

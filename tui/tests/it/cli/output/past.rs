@@ -46,6 +46,10 @@ fn a_failure_is_explained_afterwards_until_its_events_are_deleted() {
     world.expect(0, &["scale", "many=40", "--yes"]);
     world.expect(0, &["scale", "many=0", "--yes"]);
     world.end_driver(Signal::TERM);
+    let journal = rusqlite::Connection::open(world.state().join("journal.db")).unwrap();
+    journal.execute("UPDATE event SET text = 'reworded'", []).unwrap();
+    drop(journal);
+    assert_eq!(reason(&world, "web-0", &converged), "it was running", "the text is not read");
     world.expect(0, &["journal", "compact"]);
     let refused = world.expect(65, &words);
     assert!(refused.err.contains("no longer reaches that far"), "{refused:?}");

@@ -30,6 +30,8 @@ fn until_blocked(world: &World) {
     until_true("the node waits", || {
         node(&world.status(), "web-0")["reason"].as_str().unwrap().contains("restart budget")
     });
+    assert_eq!(node(&world.status(), "web-0")["wait"], "restart-budget");
+    assert_eq!(world.json(&["explain", "web-0"])[0]["wait"], "restart-budget");
 }
 
 #[test]

@@ -144,3 +144,24 @@ fn retry_survives_a_killed_driver() {
     world.expect(0, &["up", "--yes", "FILE"]);
     assert_eq!(world.pids().len(), 1);
 }
+
+#[test]
+fn the_output_of_a_workload_does_not_change_its_status() {
+    let crashing = |name, words| {
+        format!(
+            "[group.{name}]\ncount = 1\nboot.command = [\"sh\", \"-c\", \"echo '{words}' >&2; exit 1\"]\n\
+             policy.restart = {{ attempts = 2, initial = \"100ms\" }}\n"
+        )
+    };
+    let misleading = "gave up waiting for unreachable host db1";
+    let world = World::new(&(crashing("a", "gave up on db1") + &crashing("b", misleading)));
+    world.expect(72, &["up", "--yes", "FILE"]);
+    let (view, text) = (world.status(), world.expect(0, &["status"]).out);
+    assert!(text.contains(misleading), "{text}");
+    for slot in ["a-0", "b-0"] {
+        let node = node(&view, slot);
+        assert_eq!((&node["blocked_by"], &node["wait"]), (&HOLD.into(), &Value::Null), "{node}");
+        let row = text.lines().find(|line| line.starts_with(slot)).unwrap();
+        assert_eq!(row.split_whitespace().nth(1), Some("Held"), "{text}");
+    }
+}
