@@ -9,7 +9,7 @@ use executor::{
         process::ProcessFactory, ssh::SshFactory, vast::VastFactory,
     },
 };
-use executor_testing::{RUN, options, provider_env};
+use executor_testing::{RUN, options, provider_env, spec};
 use serde_json::json;
 
 const UPDATE: &str = "LEVELHEAD_UPDATE_DOCS";
@@ -41,6 +41,8 @@ fn features(factory: &dyn ProviderFactory, options: &ProviderOptions, dir: &Path
     } = provider.abilities();
     assert_eq!(factory.has_volumes(), volumes.is_some(), "{}", factory.kind());
     assert_eq!(factory.sites(options).is_empty(), hosts.is_none(), "{}", factory.kind());
+    let has_offers = factory.offers(options, &env, &spec()).is_some();
+    assert_eq!(has_offers, offers.is_some(), "{}", factory.kind());
     vec![
         ("Images (`shape.image`)", declared.images),
         ("[Container settings](containers.md)", factory.runs_containers()),

@@ -204,7 +204,7 @@ fn a_user_without_capabilities_meets_the_restricted_standard() {
     assert_eq!(pod["spec"]["securityContext"]["fsGroup"], 2_000);
 
     let spec = with_container(|own| {
-        (own.cap_drop, own.cap_add) = (words(&["ALL"]), words(&["CAP_CHOWN"]))
+        (own.cap_drop, own.cap_add) = (words(&["ALL"]), words(&["CAP_CHOWN"]));
     });
     let security = &container(spec)["securityContext"];
     assert_eq!(security["capabilities"], json!({"add": ["CHOWN"], "drop": ["ALL"]}));
@@ -230,7 +230,7 @@ fn a_claim_is_listed_once_and_each_scratch_directory_is_its_own() {
     let mount = |path: &str| VolumeMount::new("db".parse().unwrap(), Some(path.to_owned()));
     let tmpfs = ContainerMount::new(MountSource::Tmpfs, words(&["size=1024"]));
     let mut spec = with_container(|own| {
-        own.mounts = ["/run", "/tmp"].map(|path| (path.to_owned(), tmpfs.clone())).into()
+        own.mounts = ["/run", "/tmp"].map(|path| (path.to_owned(), tmpfs.clone())).into();
     });
     spec.boot.command = words(&["app", "{data}"]);
     let pod = pod(spec.with_volume_mounts(&[mount("/a"), mount("/b")]));
@@ -275,7 +275,7 @@ fn no_pod_is_built_without_its_resources_or_a_listener_for_its_agent() {
 #[test]
 fn a_hook_beside_the_workload_has_no_secret_files_and_a_helper_pod_has_them() {
     let spec = with_container(|own| {
-        own.secret_files = [("/run/key".to_owned(), "file:key".parse().unwrap())].into()
+        own.secret_files = [("/run/key".to_owned(), "file:key".parse().unwrap())].into();
     });
     let (argv, point) = (words(&["drain", "{slot}"]), HookPoint::PreStop);
     let beside = build(spec.clone(), |manifest| manifest.beside("hook-1", &argv, point)).unwrap();

@@ -1,6 +1,7 @@
 //! The process provider.
 #![expect(clippy::unwrap_used, reason = "a panic is how a test fails")]
 
+mod abilities;
 mod hooks;
 mod lifecycle;
 mod probes;
