@@ -119,6 +119,7 @@ impl Cluster {
 }
 
 fn quota(metrics: &str) -> Option<u64> {
+    // tidy: reads the metrics of etcd
     let mut lines = metrics.lines();
     let text = lines.find_map(|line| line.strip_prefix("etcd_server_quota_backend_bytes "))?;
     // The value has an exponent, as in `2.147483648e+09`.

@@ -83,6 +83,7 @@ impl RunLock {
 
     /// The run recorded in the lock file at `path`, if any.
     pub(crate) fn run(path: &Path) -> io::Result<Option<Uuid>> {
+        // tidy: reads the format of the lock file
         let text = match fs::read_to_string(path) {
             Ok(text) => text,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),

@@ -216,6 +216,7 @@ impl NodeView {
 
     /// The reason without the location, for a display that shows that apart.
     pub fn bare_reason(&self) -> &str {
+        // tidy: reads only the prefix that `location` gives
         let prefix = Self::reason_prefix(self.location.as_deref());
         self.reason.strip_prefix(&prefix).unwrap_or(&self.reason)
     }

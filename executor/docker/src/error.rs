@@ -47,6 +47,7 @@ impl EngineError {
 
     /// True if a container has the name already. Podman reports this as status 500.
     pub(super) fn is_name_in_use(&self) -> bool {
+        // tidy: reads the messages of the Docker Engine
         self.is_conflict()
             || (self.is_internal_error() && self.message().contains("already in use"))
     }

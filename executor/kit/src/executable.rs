@@ -14,6 +14,7 @@ use std::{
 /// (deleted)` when it is replaced. The first answer is therefore cached, and the dispatcher asks
 /// for it at startup.
 pub fn path() -> io::Result<&'static Path> {
+    // tidy: reads a link in /proc
     static PATH: OnceLock<PathBuf> = OnceLock::new();
     if let Some(path) = PATH.get() {
         return Ok(path);

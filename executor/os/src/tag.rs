@@ -88,6 +88,7 @@ impl Tag {
 
     /// The tag of a process, if it has one.
     pub fn of(pid: Pid) -> Option<Self> {
+        // tidy: reads a file in /proc
         let limits = fs::read_to_string(format!("/proc/{}/limits", pid.as_raw_nonzero())).ok()?;
         let line = limits.lines().find_map(|line| line.strip_prefix("Max file locks"))?;
         let soft: u64 = line.split_ascii_whitespace().next()?.parse().ok()?;

@@ -137,6 +137,7 @@ fn text(value: &Value) -> &str {
 }
 
 fn state(row: &Value) -> State {
+    // tidy: reads the messages of Vast.ai
     let (status, message) = (text(&row["actual_status"]), text(&row["status_msg"]));
     let intents = ["cur_state", "next_state", "intended_status"];
     if status == "stopped" || intents.iter().all(|field| text(&row[field]) == "stopped") {

@@ -66,6 +66,7 @@ impl Login {
 
     /// Attaches the key, unless that was done before.
     pub(super) async fn attach(&self, api: &Api, instance: u64) -> Result<(), ApiError> {
+        // tidy: reads the messages of Vast.ai
         if self.is_attached(instance).await {
             return Ok(());
         }

@@ -69,6 +69,7 @@ impl fmt::Display for Condition {
 impl FromStr for Condition {
     type Err = IdError;
     fn from_str(text: &str) -> Result<Self, IdError> {
+        // tidy: reads the stored format of a condition
         let rule = "it must be `STAGE, [no] lease, [no] workload[, done HOOK]`";
         let bad = || IdError { what: "condition", text: text.to_string(), rule };
         let (text, hook) = match text.split_once(HOOK_DONE) {

@@ -43,11 +43,13 @@ pub(crate) fn backup(file: &Path, json: bool) -> Outcome {
 }
 
 fn with_hint(failure: Failure, hint: &str) -> Failure {
+    // tidy: reads suggested commands, to leave out this one
     let is_circular = failure.hint.as_ref().is_none_or(|hint| hint.contains(ITSELF));
     if failure.exit == Exit::Journal && is_circular { failure.hint(hint) } else { failure }
 }
 
 fn check_journal(journal: &JournalLocation) -> Outcome {
+    // tidy: reads suggested commands, to leave out this one
     let report = verify::journal(journal.paths.dir()).map_err(read_failure)?;
     show(&report, journal.global.json)?;
     match report.integrity {

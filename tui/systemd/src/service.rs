@@ -253,6 +253,7 @@ pub(super) fn not_levelhead(binary: &Path) -> Failure {
 
 /// The version of a Levelhead binary, or `None` if it does not run.
 pub(super) async fn version(binary: &Path) -> Option<String> {
+    // tidy: reads the output of `--version` of another binary
     let mut command = Command::new(binary);
     let output = command.arg("version").stdin(Stdio::null()).kill_on_drop(true).output();
     let output = timeout(VERSION_TIMEOUT, output).await.ok()?.ok()?;

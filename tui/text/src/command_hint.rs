@@ -73,6 +73,7 @@ impl CommandHints {
 
     /// Returns the complete command line for `words`, a verb with its arguments.
     pub fn command(&self, words: &str) -> String {
+        // tidy: reads suggested commands, to complete them for display
         let words = words.trim_start_matches(PROGRAM);
         let verb = words.split(' ').next().unwrap_or_default();
         let is_local_only =
@@ -96,6 +97,7 @@ impl CommandHints {
     /// Completes the commands in `text`: the whole text if it is a command, and otherwise those in
     /// backticks.
     pub fn text(&self, text: &str) -> String {
+        // tidy: reads suggested commands, to complete them for display
         if text.starts_with(PROGRAM) {
             return self.command(text);
         }
@@ -190,6 +192,7 @@ impl CommandHints {
 
     /// Like [`Self::text`], in place. Most texts contain no command and are not copied.
     fn rewrite(&self, text: &mut String) {
+        // tidy: reads suggested commands, to complete them for display
         if text.contains(PROGRAM) {
             *text = self.text(text);
         }

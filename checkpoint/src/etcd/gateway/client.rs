@@ -171,6 +171,7 @@ impl Client {
         request: &impl Serialize,
         timeout: Duration,
     ) -> Result<R, EtcdError> {
+        // tidy: reads the errors of etcd and of the HTTP client
         let body =
             serde_json::to_vec(request).map_err(|why| EtcdError::Refused(why.to_string()))?;
         let extra = Duration::from_secs((body.len() / BYTES_A_SECOND) as u64);
@@ -211,6 +212,7 @@ impl Client {
 
 /// A failed connection, with its likely cause if that is a TLS setting.
 fn unreachable(endpoint: &str, why: &str) -> EtcdError {
+    // tidy: reads the errors of etcd and of the HTTP client
     let has = |texts: &[&str]| texts.iter().any(|text| why.contains(text));
     let cause = if has(&["UnknownIssuer", "BadSignature"]) {
         " (`store.ca` must be the CA that signed etcd's certificate)"
@@ -228,6 +230,7 @@ fn unreachable(endpoint: &str, why: &str) -> EtcdError {
 
 /// Sorts a failure by its gRPC code. etcd reuses codes, so some need the message too.
 fn classify(endpoint: &str, Failure { code, message }: Failure) -> EtcdError {
+    // tidy: reads the errors of etcd and of the HTTP client
     let message = message.trim_start_matches("etcdserver: ").to_owned();
     let has = |text| message.contains(text);
     match code {

@@ -28,6 +28,7 @@ pub(crate) fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, 
 
 /// Reads the certificate chain that this side presents, leaf first.
 pub(crate) fn own_chain(path: &Path) -> Result<Vec<CertificateDer<'static>>, ListenError> {
+    // tidy: reads the errors of rustls
     let chain = certificates(path)?;
     let problem = chain.first().and_then(|own| ParsedCertificate::try_from(own).err());
     // rustls has no error variant for this case.

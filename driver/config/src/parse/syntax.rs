@@ -17,6 +17,7 @@ const TRACED_MAX: usize = 16;
 
 /// Returns the parsed tree and the syntax errors.
 pub(crate) fn parse(text: &str) -> (Spanned<DeTable<'_>>, Vec<Diagnostic>) {
+    // tidy: reads the errors of the TOML parser
     let (tree, errors) = DeTable::parse_recoverable(text);
     let mut twice: Vec<Vec<String>> = Vec::new();
     let mut traced = 0;
@@ -70,6 +71,7 @@ fn pasted(text: &str, span: &Range<usize>) -> Option<&'static str> {
 
 /// Returns a hint for a parser message, or a general one if the message is unknown.
 fn advice(message: &str) -> &'static str {
+    // tidy: reads the errors of the TOML parser
     const ADVICE: [(&str, &str); 6] = [
         ("unclosed table", "close the header with `]`"),
         ("unclosed array", "close the array with `]`"),

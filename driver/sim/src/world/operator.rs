@@ -120,6 +120,7 @@ impl Operator {
 
     /// Plans a change and requests that exact plan.
     fn change(&mut self, input: &Input, driver: &EventLoop) -> Option<Pending> {
+        // tidy: reads the format of a scenario
         let Some(edit) = edit(input, driver.controller()) else {
             self.done("not applicable");
             return None;
@@ -153,6 +154,7 @@ fn describe(input: Option<&Input>) -> String {
 
 /// Converts an input into an edit of the live shape. Returns `None` if it is not an edit.
 fn edit(input: &Input, state: &Controller) -> Option<Edit> {
+    // tidy: reads the format of a scenario
     let groups = |name: &str| Some(vec![name.parse().ok()?]);
     let subjects = |name: &str| vec![name.to_owned()];
     Some(match input {

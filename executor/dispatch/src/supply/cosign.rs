@@ -77,6 +77,7 @@ pub(super) async fn collect(
 
 /// A signer with a key, and its flags. A key that cannot be read has signed nothing.
 async fn key(base: &Path, file: &str, skips_log: bool) -> (SignedBy, Vec<OsString>) {
+    // tidy: reads a PEM file
     // With a leading directory, cosign never takes the name for the URL of a key service.
     let path = Path::new(".").join(base).join(file);
     let mut signer = SignedBy::default();
@@ -129,6 +130,7 @@ fn command(flags: &[OsString], kind: Option<&str>, image: &str) -> Command {
 
 /// Runs `command`, and returns what it has verified.
 async fn run(mut command: Command, is_attestation: bool) -> Result<SignedBy, Unchecked> {
+    // tidy: reads the output of cosign
     let output = match timeout(TIMEOUT, command.output()).await {
         Ok(Ok(output)) => output,
         Ok(Err(error)) if error.kind() == io::ErrorKind::NotFound => {
@@ -167,6 +169,7 @@ async fn run(mut command: Command, is_attestation: bool) -> Result<SignedBy, Unc
 
 /// Rewords the messages of `cosign` that are unclear, or that redaction would take for a secret.
 fn reworded(why: &str) -> String {
+    // tidy: reads the output of cosign
     if why.contains("accepted signatures do not match threshold") {
         return "no signature or attestation matches this key".to_owned();
     }
@@ -179,6 +182,7 @@ fn reworded(why: &str) -> String {
 
 /// The error in `stderr`. The rest of it is never shown, because it claims checks that did not run.
 fn reason(stderr: &str) -> String {
+    // tidy: reads the output of cosign
     let line = stderr.lines().find_map(|line| line.strip_prefix("Error: "));
     line.unwrap_or("it ended without a reason")
         .trim_end_matches([' ', ':'])

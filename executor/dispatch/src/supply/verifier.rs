@@ -151,6 +151,7 @@ impl Verifier {
 }
 
 fn unresolved(failure: &EffectFailure) -> Unchecked {
+    // tidy: reads a released type that has no other field for it, to shorten a message
     let is_transient =
         failure.class != FailureClass::Invalid && !ImageRequest::is_unlocked(failure);
     let message = failure.message.as_str();

@@ -44,6 +44,7 @@ pub(crate) async fn run(
     call: &ExecCall,
     io: ExecIo,
 ) -> Result<ExitStatus, AccessError> {
+    // tidy: reads the messages of the Docker Engine
     execute(provider, call, io).await.map_err(|error| {
         if error.is_absence() || error.message().contains("is not running") {
             AccessError::failed("its container is not running")
@@ -121,6 +122,7 @@ async fn start(
 
 /// The code with which a shell would report that it could not start a program.
 fn shell_code(why: &str) -> i32 {
+    // tidy: reads the messages of the Docker Engine
     if why.contains("not found") || why.contains("no such file") { 127 } else { 126 }
 }
 

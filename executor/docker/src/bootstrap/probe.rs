@@ -55,6 +55,7 @@ pub(crate) async fn run(provider: &DockerContext, call: &ProbeCall) -> ProbeAnsw
 
 /// Returns `None` if the command timed out.
 async fn execute(provider: &DockerContext, call: &ProbeCall) -> Result<Option<Ended>, Problem> {
+    // tidy: reads the messages of the Docker Engine
     let limit = Instant::now() + call.timeout;
     let container = call.lease.id.as_str();
     let key = (container.to_owned(), call.kind);
@@ -119,6 +120,7 @@ async fn collect_output(
     exec: &str,
     limit: Instant,
 ) -> Result<Option<Redacted>, Problem> {
+    // tidy: reads the messages of the Docker Engine
     let options = Some(StartExecOptions::default());
     let start = |client: bollard::Docker| async move {
         let mut bytes = Vec::new();

@@ -182,6 +182,7 @@ async fn launch(
     ctx: &EffectContext,
     node: &Container,
 ) -> Result<ProviderMetadata, Problem> {
+    // tidy: reads the messages of the Docker Engine
     let id = node.id.as_str();
     let start = |client: bollard::Docker| async move { client.start_container(id, None).await };
     let result = provider.engine.call(ctx.deadline, start).await;

@@ -35,5 +35,6 @@ impl fmt::Display for ApiVersion {
 
 /// True if the engine refused a request because of its API version.
 pub(super) fn is_rejected(error: &EngineError) -> bool {
+    // tidy: reads the messages of the Docker Engine
     matches!(error, EngineError::Refused { status: 400, message } if message.contains("supported API version"))
 }

@@ -43,6 +43,7 @@ impl Pulls {
 
 impl Pulling<'_> {
     pub(super) fn note(&self, step: CreateImageInfo) {
+        // tidy: reads the messages of the Docker Engine
         let (Some(id), Some(status)) = (step.id, step.status) else { return };
         if status.starts_with("Pulling from") {
             return;

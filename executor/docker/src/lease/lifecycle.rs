@@ -90,6 +90,7 @@ async fn create_failure(
     request: &NodeRequest,
     (name, error): (&str, EngineError),
 ) -> Problem {
+    // tidy: reads the messages of the Docker Engine
     if error.message().to_ascii_lowercase().contains("no command") {
         let image = request.spec.shape.image.as_deref().unwrap_or_default();
         return Problem::Invalid(format!(

@@ -154,6 +154,7 @@ impl<'a> Network<'a> {
 
     /// Creates the network, unless one of that name has appeared meanwhile.
     async fn create(&self) -> Result<(), Problem> {
+        // tidy: reads the messages of the Docker Engine
         let NetworkSpec { internal, driver, subnet, gateway, .. } = self.spec;
         let mut labels = BTreeMap::from(self.identity());
         labels.extend([(labels::FENCE, self.call.fence.to_string()), (SETTINGS, self.digest())]);
@@ -187,6 +188,7 @@ impl<'a> Network<'a> {
     }
 
     async fn delete(&self, one: &Listed) -> Result<(), Problem> {
+        // tidy: reads the messages of the Docker Engine
         self.check_fence(one)?;
         let remove = |client: Docker| async move { client.remove_network(&one.id).await };
         let Err(error) = self.provider.engine.call(self.call.deadline, remove).await else {

@@ -58,6 +58,7 @@ fn tag(volume: &Volume) -> String {
 pub(super) async fn unless_absent<T>(
     removal: impl Future<Output = Result<T, EngineError>>,
 ) -> Result<(), EngineError> {
+    // tidy: reads the messages of the Docker Engine
     match removal.await {
         Err(error) if !error.is_absence() && !error.message().contains("image not known") => {
             Err(error)

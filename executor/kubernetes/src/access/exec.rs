@@ -188,12 +188,14 @@ async fn status_of(process: &mut AttachedProcess) -> Result<Status, ApiError> {
 
 /// The runtime's reason for not starting the program.
 fn cannot_start(status: &Status) -> Option<&str> {
+    // tidy: reads the messages of Kubernetes
     let message = status.message.as_deref()?;
     let marks = ["exec: \"", "executable file"];
     marks.into_iter().find_map(|mark| message.get(message.find(mark)?..))
 }
 
 async fn exit(status: Status, output: &mpsc::Sender<ExecOutput>) -> Result<ExitStatus, ApiError> {
+    // tidy: reads the messages of Kubernetes
     if status.status.as_deref() == Some("Success") {
         return Ok(ExitStatus::Code(0));
     }

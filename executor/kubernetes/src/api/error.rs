@@ -42,6 +42,7 @@ impl ApiError {
     }
 
     fn refused(code: u16, mut message: String) -> Self {
+        // tidy: reads the messages of Kubernetes
         if code == 401 {
             message = format!("the cluster rejects the credentials ({message}); renew them");
         } else if code == 403 && message.contains(" cannot ") {
@@ -78,6 +79,7 @@ fn root_cause(error: &dyn std::error::Error) -> String {
 
 impl From<ApiError> for EffectFailure {
     fn from(error: ApiError) -> Self {
+        // tidy: reads the messages of Kubernetes
         let message = error.to_string();
         let class = match error {
             ApiError::Broken(_) | ApiError::Refused { code: 500.., .. } => {

@@ -83,6 +83,7 @@ impl Pod {
 
     /// The scheduler's reason for not placing this Pod.
     pub(crate) fn unschedulable(&self) -> Option<String> {
+        // tidy: reads the messages of Kubernetes
         let condition = self.condition("PodScheduled", "False")?;
         let cause = condition.message.split(" preemption:").next().unwrap_or_default();
         let cause = cause.trim_end_matches([' ', ',', '.']);
@@ -91,6 +92,7 @@ impl Pod {
 
     /// The error that keeps a container from starting, and whether waiting is pointless.
     pub(crate) fn blocked(&self, container: &str) -> Option<(String, bool)> {
+        // tidy: reads the messages of Kubernetes
         let waiting = self.container(container)?.state.waiting.as_ref()?;
         let reason = waiting.reason.as_str();
         let what = match reason {

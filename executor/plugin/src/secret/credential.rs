@@ -84,6 +84,7 @@ pub fn is_credential_variable(name: &str, value: &str) -> bool {
 
 /// Returns true if `text` contains a private key or an access token of a well-known service.
 pub fn has_token(text: &str) -> bool {
+    // tidy: reads a value that may be a PEM key
     let is_token = |word: &str| {
         word.len() >= TOKEN_LEN_MIN && TOKEN_PREFIXES.iter().any(|start| word.starts_with(start))
     };

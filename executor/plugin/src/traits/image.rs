@@ -49,6 +49,7 @@ impl ImageRequest {
 
     /// True if `failure` comes from [`Self::unlocked`].
     pub fn is_unlocked(failure: &EffectFailure) -> bool {
+        // tidy: reads a released type that has no other field for it
         failure.message.as_str().starts_with(UNLOCKED)
     }
 }

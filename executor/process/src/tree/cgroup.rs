@@ -22,6 +22,7 @@ impl Cgroup {
 
     /// The same in the cgroup v1 hierarchy of a controller, or for `None` in cgroup v2.
     pub(super) fn own_dir_in(controller: Option<&str>) -> Option<PathBuf> {
+        // tidy: reads the kernel's files about cgroups
         let has = |list: &str| list.split(',').any(|name| name == controller.unwrap_or_default());
         let own = fs::read_to_string("/proc/self/cgroup").ok()?;
         let mut own = own.lines().filter_map(|line| line.split_once(':')?.1.split_once(':'));
@@ -67,6 +68,7 @@ impl Cgroup {
 
     /// True if the kernel killed one of its processes for lack of memory.
     pub(crate) fn ran_out_of_memory(&self) -> bool {
+        // tidy: reads the kernel's files about cgroups
         let files = ["memory.events", "memory.oom_control"].into_iter();
         let mut texts = files.filter_map(|file| fs::read_to_string(self.0.join(file)).ok());
         texts.any(|text| {
@@ -76,6 +78,7 @@ impl Cgroup {
 
     /// The CPU time of all processes that are or were in it.
     pub(super) fn cpu_time(&self) -> Option<std::time::Duration> {
+        // tidy: reads the kernel's files about cgroups
         let text = fs::read_to_string(self.0.join("cpu.stat")).ok()?;
         let micros = text.lines().find_map(|line| line.strip_prefix("usage_usec "))?;
         micros.parse().ok().map(std::time::Duration::from_micros)

@@ -129,6 +129,7 @@ impl Link {
 
     /// The name or address that the host has after the user's SSH config is applied.
     pub(crate) async fn host_name(&self) -> String {
+        // tidy: reads the output of ssh
         let mut ssh = self.ssh();
         let login = self.login_command(&self.0.commands, "no");
         ssh.current_dir("/").arg("-G").args(login.as_std().get_args());

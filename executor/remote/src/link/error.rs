@@ -82,6 +82,7 @@ impl LinkError {
 }
 
 fn changed_key(target: &Target, stderr: &str, pin: Option<&str>) -> String {
+    // tidy: reads the output of ssh
     let place = stderr.lines().find_map(|line| line.strip_prefix("Offending ")?.split_once(" in "));
     let place = place.and_then(|(_, place)| place.trim().rsplit_once(':'));
     let fix = match (pin, place) {
@@ -94,6 +95,7 @@ fn changed_key(target: &Target, stderr: &str, pin: Option<&str>) -> String {
 
 /// The last line that a program wrote, without the prefixes of `ssh`.
 pub(super) fn reason(stderr: &str) -> &str {
+    // tidy: reads the output of ssh
     let last = stderr.lines().map(str::trim).rfind(|line| !line.is_empty());
     let last = last.unwrap_or("the connection was closed");
     let last = last.strip_prefix("ssh: ").unwrap_or(last);

@@ -95,6 +95,7 @@ impl Link {
 
     /// The first of the configured binaries that fits `platform`, or else this program.
     fn binary_for(&self, platform: &str) -> Result<Binary, LinkError> {
+        // tidy: reads the output of the host's shell
         let target = self.target();
         let Some(machine) = platform.strip_prefix("Linux ") else {
             return Err(LinkError::unusable(format!("{target} runs {platform}, and not Linux")));
@@ -120,6 +121,7 @@ impl Link {
     }
 
     async fn upload(&self, binary: Binary, dir: &str) -> Result<(), LinkError> {
+        // tidy: reads the output of the host's shell
         let (target, size) = (self.target(), binary.size.to_string());
         tracing::info!(host = %target, bytes = binary.size, "uploading the Levelhead binary");
         let argv = ["sh", "-c", UPLOAD, "sh", dir, &size, &binary.sha256];

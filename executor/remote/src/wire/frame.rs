@@ -53,6 +53,7 @@ pub fn greeting() -> String {
 
 /// Reads up to the end of the greeting.
 pub(crate) async fn expect_greeting(from: &mut (impl AsyncBufRead + Unpin)) -> io::Result<()> {
+    // tidy: reads the handshake of the host protocol
     let (mut from, mut line) = (from.take(NOISE_MAX), Vec::new());
     while from.read_until(b'\n', &mut line).await? > 0 {
         match line.strip_prefix(MARKER.as_bytes()).map(<[u8]>::trim_ascii) {

@@ -24,6 +24,7 @@ use crate::{
 
 /// Folds an inspection that gave no answer about an ambiguous effect.
 pub(crate) fn inspection_failed(f: &mut NodeUpdate<'_>, open: Ambiguity, why: &Redacted) {
+    // tidy: reads a constant of the released provider interface
     if why.as_str() != Inspection::NOT_VISIBLE_YET {
         return inconclusive(f, open, why, false);
     }

@@ -183,6 +183,7 @@ fn test(word: &str) -> Result<Option<Test>, String> {
 }
 
 fn pattern_of(pattern: &str) -> Result<Test, String> {
+    // tidy: reads the errors of the regex parser
     let built = RegexBuilder::new(pattern)
         .case_insensitive(true)
         .size_limit(PATTERN_BYTES_MAX)

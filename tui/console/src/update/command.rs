@@ -229,6 +229,7 @@ fn nodes(model: &Model) -> impl Iterator<Item = String> {
 /// Extends `text` to the common prefix of its completions. Adds a space after a unique completion
 /// that takes more arguments.
 pub(super) fn completed(model: &Model, text: &str) -> String {
+    // tidy: reads the user's command line
     let all = candidates(model, text);
     let Some(first) = all.first() else { return text.to_owned() };
     if all.len() == 1 {

@@ -4,6 +4,7 @@ use jiff::{ZonedDateTime, civil, tz::TimeZone};
 
 /// Parses an age such as `10m`, a time with an offset, or a local date or time of day.
 pub fn time(text: &str, now: &ZonedDateTime) -> Option<jiff::Timestamp> {
+    // tidy: reads the user's argument
     // The parser of durations would read `09:30:00` as nine and a half hours.
     let age = Some(text.strip_suffix(" ago").unwrap_or(text)).filter(|age| !age.contains(':'));
     if let Some(age) = age.and_then(driver_config::parse_duration) {

@@ -128,6 +128,7 @@ impl Failure {
 
 /// Formats an error and its causes on one line.
 pub fn chain(error: &dyn Error) -> String {
+    // tidy: reads the messages of libraries, to avoid repeating one
     let mut text = error.to_string();
     let mut last = text.clone();
     let mut cause = error.source();

@@ -31,6 +31,7 @@ pub(crate) fn run(port: u16) -> Outcome {
 }
 
 fn answer(mut stream: TcpStream, name: &str) -> io::Result<()> {
+    // tidy: reads an HTTP request
     stream.set_read_timeout(Some(TIMEOUT))?;
     stream.set_write_timeout(Some(TIMEOUT))?;
     let mut head = [0; 1_024];

@@ -101,6 +101,7 @@ impl Deletion {
     }
 
     async fn delete(&self, all: &[Listed], outcome: Exit) -> Result<(), Failure> {
+        // tidy: reads a released type that has no other field for it, to word a note
         let mut failed = Vec::new();
         for Listed { store, data } in all.iter().filter(|listed| !listed.data.is_empty()) {
             // Another group may be on hold although these nodes are gone.
