@@ -205,7 +205,7 @@ pub fn filled(spec: &NodeSpec, values: &Values<'_>) -> Result<NodeSpec, Template
 /// Names of the ports to allocate for `boot`.
 pub fn port_names(boot: &BootSpec) -> Result<Vec<String>, TemplateError> {
     let mut names = boot.ports.clone();
-    if names.is_empty() && texts(boot).any(|text| placeholder::uses_port(text)) {
+    if names.is_empty() && boot.texts().any(|text| placeholder::uses_port(text)) {
         names.push(MAIN_PORT.to_owned());
     }
     let mut sorted: Vec<&String> = names.iter().collect();
@@ -218,18 +218,9 @@ pub fn port_names(boot: &BootSpec) -> Result<Vec<String>, TemplateError> {
 
 /// Checks that every placeholder of `boot` can be filled, before anything is created.
 pub fn check(boot: &BootSpec, values: &Values<'_>) -> Result<(), TemplateError> {
-    texts(boot).filter(|text| text.contains('{')).try_for_each(|text| values.fill(text).map(drop))
+    boot.texts().filter(|text| text.contains('{')).try_for_each(|text| values.fill(text).map(drop))
 }
 
-/// True if the command, environment, verify commands or working directory of `boot` use `{data}`.
-pub fn uses_data(boot: &BootSpec) -> bool {
-    texts(boot).chain(&boot.workdir).any(|text| placeholder::uses_data(text))
-}
-
-pub fn texts(boot: &BootSpec) -> impl Iterator<Item = &String> {
-    let verify = boot.verify.iter().flat_map(|command| &command.argv);
-    boot.command.iter().chain(boot.env.values()).chain(verify)
-}
 
 #[cfg(test)]
 mod tests {

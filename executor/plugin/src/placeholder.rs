@@ -7,6 +7,8 @@
 
 use std::ops::Range;
 
+use reconciler_core::desired::BootSpec;
+
 /// The placeholders that every node can fill.
 const ALWAYS: [&str; 5] = ["slot", "group", "index", "attempt", "levelhead"];
 
@@ -121,7 +123,7 @@ pub fn uses_port(text: &str) -> bool {
 
 /// True if `text` asks for the slot's data directory.
 pub fn uses_data(text: &str) -> bool {
-    find(text).any(|found| found.name == DATA && !found.doubled)
+    BootSpec::names_data(text)
 }
 
 /// The rest of a `workdir` that is in the data directory: empty for `{data}`, `/www` for
@@ -152,6 +154,16 @@ mod tests {
         assert_eq!(names("listen({port: 80})"), ["port: 80"]);
         let doubled: Vec<_> = find("é{{port}}").collect();
         assert_eq!(doubled, [Placeholder { span: 3..9, name: "port", doubled: true }]);
+    }
+
+    #[test]
+    fn the_core_finds_the_data_directory_where_this_parser_does() {
+        let pieces = ["", "{", "}", "$", "a", "{data}"];
+        let pairs = || pieces.iter().flat_map(|first| pieces.map(|second| [*first, second].concat()));
+        for text in pairs().flat_map(|start| pairs().map(move |end| format!("{start}{{data}}{end}"))) {
+            let is_found = find(&text).any(|found| found.name == DATA && !found.doubled);
+            assert_eq!(uses_data(&text), is_found, "{text}");
+        }
     }
 
     #[test]

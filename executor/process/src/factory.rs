@@ -6,7 +6,6 @@ use std::{path::PathBuf, sync::Arc};
 
 use executor_kit::{
     options::{OptionReader, reject_invalid},
-    template::uses_data,
 };
 use executor_plugin::{
     BuildError, Capabilities, DataStore, OptionProblem, Provider, ProviderEnv, ProviderFactory,
@@ -83,7 +82,7 @@ impl ProviderFactory for ProcessFactory {
     }
 
     fn keeps_data(&self, group: &RunNodeGroupSpec) -> bool {
-        group.spec.boot.workdir.is_none() || uses_data(&group.spec.boot)
+        group.spec.boot.workdir.is_none() || group.spec.boot.uses_data()
     }
 
     fn limits_output(&self) -> bool {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use executor_host::containers;
-use executor_kit::{image_locks::Locks, options::reject_invalid, template::uses_data};
+use executor_kit::{image_locks::Locks, options::reject_invalid};
 use executor_plugin::{
     BuildError, Capabilities, DataStore, OptionProblem, Provider, ProviderEnv, ProviderFactory,
     ProviderOptions, SiteDecl, volume::VolumeStore,
@@ -114,7 +114,7 @@ impl ProviderFactory for SshFactory {
 
     fn keeps_data(&self, group: &RunNodeGroupSpec) -> bool {
         let spec = &group.spec;
-        spec.shape.image.is_some() || spec.boot.workdir.is_none() || uses_data(&spec.boot)
+        spec.shape.image.is_some() || spec.boot.workdir.is_none() || spec.boot.uses_data()
     }
 
     fn data_store(

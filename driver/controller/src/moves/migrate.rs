@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use driver_protocol::{Refusal, RefusalKind, refusal::refuse};
-use executor_plugin::{Capabilities, placeholder::uses_data};
+use executor_plugin::Capabilities;
 use reconciler_core::{
     desired::{ClusterShape, GroupKind, JoinMode, ProbeCheck, RunNodeGroupSpec},
     id::{GroupId, ProviderName},
@@ -66,9 +66,7 @@ impl StateRef<'_> {
 
     /// True if the spec gives nodes slot data. For an image, only its leases can tell.
     fn keeps_data(&self, group: &RunNodeGroupSpec) -> bool {
-        let boot = &group.spec.boot;
-        let mut texts = boot.command.iter().chain(boot.env.values()).chain(&boot.workdir);
-        texts.any(|text| uses_data(text))
+        group.spec.boot.uses_data()
             || (group.spec.shape.image.is_none() && self.providers.fit().keeps_data(group))
     }
 }

@@ -122,11 +122,9 @@ pub(crate) fn downtime_notes(
 ) -> BTreeMap<GroupId, Vec<String>> {
     let note = |impact: &Impact| {
         let group = target.group(&impact.group)?;
-        let (boot, settings) = (&group.spec.boot, target.settings(&impact.group));
-        let mut texts = boot.command.iter().chain(boot.env.values()).chain(&boot.workdir);
+        let settings = target.settings(&impact.group);
         // A default surge is given up only for slot data.
-        let has_data = settings.is_some_and(|it| it.surge_unless_data)
-            || texts.any(|text| executor_plugin::placeholder::uses_data(text));
+        let has_data = settings.is_some_and(|settings| settings.surge_unless_data) || group.spec.boot.uses_data();
         let claim = target.claims_of(&group.spec).first().map(Claim::describe);
         let claim = claim.or_else(|| has_data.then(|| "the slot's data".to_owned()))?;
         let note = format!(
@@ -167,12 +165,7 @@ pub(crate) fn note_lease_data(
         let has_data = || {
             let old = || Some(&cluster.record(&step.slot)?.spec);
             let mut specs = target.group(group).map(|it| &it.spec).into_iter().chain(old());
-            specs.any(|spec| {
-                let boot = &spec.boot;
-                let mut texts = boot.command.iter().chain(boot.env.values()).chain(&boot.workdir);
-                spec.container().has_data_mount()
-                    || texts.any(|it| executor_plugin::placeholder::uses_data(it))
-            })
+            specs.any(|spec| spec.container().has_data_mount() || spec.boot.uses_data())
         };
         // Nobody expects the other files of a container to last.
         let loses = |name: &&ProviderName| {

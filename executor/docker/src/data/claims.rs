@@ -9,7 +9,6 @@ use std::{
 use bollard::{Docker, models::VolumeCreateRequest};
 use executor_kit::{
     ledger::{DataSet, Holder, Ledger, Ledgers},
-    template::uses_data,
 };
 use executor_plugin::{EffectContext, mutex::locked};
 use reconciler_core::{
@@ -169,7 +168,7 @@ fn mount_paths(
             paths.remove(&path);
         }
     }
-    paths.extend(uses_data(&request.spec.boot).then(|| DATA_MOUNT.to_owned()));
+    paths.extend(request.spec.boot.uses_data().then(|| DATA_MOUNT.to_owned()));
     paths
 }
 

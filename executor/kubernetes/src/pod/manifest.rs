@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use executor_kit::template::{DATA_VAR, Values, mount_paths, uses_data};
+use executor_kit::template::{DATA_VAR, Values, mount_paths};
 use executor_plugin::{
     agent_api::workload_env::settings_env,
     secret::{Missing, Secret},
@@ -38,7 +38,7 @@ pub(crate) fn values<'a>(request: &'a NodeRequest, ports: &'a BTreeMap<String, u
     let marked =
         |name: &String| (name.clone(), Secret::new(format!("{SECRET_MARK}{name}{SECRET_MARK}")));
     Values::new(&request.slot, request.attempt.uuid, boot, ports)
-        .with_data(uses_data(boot).then_some(DATA_DIR))
+        .with_data(boot.uses_data().then_some(DATA_DIR))
         .with_volumes(mount_paths(&request.spec))
         .with_secrets(boot.secret_env.keys().map(marked).collect())
 }

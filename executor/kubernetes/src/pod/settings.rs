@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use executor_kit::template::{Values, uses_data};
+use executor_kit::template::Values;
 use reconciler_core::{
     desired::{ContainerSettings, DesiredNodeShape, MountSource, NodeSpec},
     effect::{EffectFailure, NodeRequest},
@@ -58,7 +58,7 @@ impl Mounts {
             };
             all.add(kind, &source, path, mount.options.iter().any(|option| option == "ro"));
         }
-        if uses_data(&spec.boot) {
+        if spec.boot.uses_data() {
             all.add("emptyDir", &json!({}), DATA_DIR, false);
         }
         if let Some(size) = own.shm_size {

@@ -3,7 +3,7 @@
 
 use std::{cell::Cell, collections::BTreeSet, net::Ipv4Addr, sync::Arc, time::Duration};
 
-use executor_kit::{probe::is_loopback, template::texts};
+use executor_kit::probe::is_loopback;
 use executor_plugin::{BoxFuture, mutex::locked, placeholder::Address};
 use reconciler_core::{
     desired::{BootSpec, ClusterShape},
@@ -24,7 +24,7 @@ const PEERS_WAIT_MAX: Duration = Duration::from_mins(1);
 
 /// The placeholders for addresses in a node's spec and in one more command.
 fn used<'a>(boot: &'a BootSpec, argv: &'a [String]) -> impl Iterator<Item = Address<'a>> {
-    texts(boot).chain(argv).flat_map(|text| addresses_in(text))
+    boot.texts().chain(argv).flat_map(|text| addresses_in(text))
 }
 
 /// The node that `action` gives a spec for, with the command of a hook.

@@ -7,7 +7,6 @@ use std::{
     sync::Arc,
 };
 
-use executor_kit::template::texts;
 use executor_plugin::{Tunnels, mutex::locked};
 use reconciler_core::effect::{EffectFailure, NodeRequest};
 
@@ -25,7 +24,7 @@ fn targets(view: &View, request: &NodeRequest, argv: &[String]) -> BTreeSet<Sock
     };
     let host = Ok(Ipv4Addr::LOCALHOST.into());
     let addresses = Addresses { view, request, host: &host, tunnel: Some(&note) };
-    for text in texts(&request.spec.boot).chain(argv) {
+    for text in request.spec.boot.texts().chain(argv) {
         // The error is reported when the text is filled.
         drop(addresses.fill(&mut text.clone()));
     }

@@ -2,7 +2,7 @@
 
 use executor_plugin::{
     Capabilities,
-    placeholder::{uses_data, uses_port},
+    placeholder::uses_port,
 };
 use reconciler_core::{
     desired::{BootSpec, NodeSettings, PortSpec, VerifyCommand},
@@ -50,14 +50,8 @@ impl Boot {
         self.ports_valid.then(|| if main { vec![MAIN_NAME.to_owned()] } else { names.clone() })
     }
 
-    fn texts(&self) -> impl Iterator<Item = &String> {
-        let boot = &self.spec;
-        let verify = boot.verify.iter().flat_map(|command| &command.argv);
-        boot.command.iter().chain(boot.env.values()).chain(verify)
-    }
-
     fn has_port(&self) -> bool {
-        !self.spec.ports.is_empty() || self.texts().any(|text| uses_port(text))
+        !self.spec.ports.is_empty() || self.spec.texts().any(|text| uses_port(text))
     }
 
     /// Checks the placeholders in one argument of a hook or probe. These can use only the ports and
@@ -67,7 +61,7 @@ impl Boot {
             host: self.host,
             ports: self.ports_valid.then_some(&self.spec.ports),
             has_port: !self.ports_valid || self.has_port(),
-            has_data: self.texts().chain(&self.spec.workdir).any(|text| uses_data(text)),
+            has_data: self.spec.uses_data(),
         };
         scope.check(text, out);
     }

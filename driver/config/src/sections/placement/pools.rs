@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use executor_plugin::{ProviderFactory, placeholder::uses_data};
+use executor_plugin::ProviderFactory;
 use reconciler_core::{
     desired::{Location, Placement, PlacementRules, Pool, Site},
     id::ProviderName,
@@ -86,9 +86,8 @@ fn keeps_data(
 ) -> bool {
     let Some(decl) = providers.valid.get(provider) else { return false };
     let Some(factory) = registry.get(&decl.kind) else { return false };
-    let (boot, has_image) = (&group.group.spec.boot, group.group.spec.shape.image.is_some());
-    let mut texts = boot.command.iter().chain(boot.env.values()).chain(&boot.workdir);
-    factory.keeps_data(&group.group) && (!has_image || texts.any(|text| uses_data(text)))
+    let spec = &group.group.spec;
+    factory.keeps_data(&group.group) && (spec.shape.image.is_none() || spec.boot.uses_data())
 }
 
 /// Refuses volumes and named networks in a group with several providers, since each is on one.

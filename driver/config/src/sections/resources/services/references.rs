@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, ops::Range};
 
 use executor_plugin::placeholder::{Address, find};
 use reconciler_core::{
-    desired::{BootSpec, ProbeCheck, ProbeKind, RunNodeGroupSpec, ServiceSpec},
+    desired::{ProbeCheck, ProbeKind, RunNodeGroupSpec, ServiceSpec},
     id::ResourceName,
 };
 use toml::{Spanned, de::DeValue};
@@ -94,11 +94,6 @@ fn nodes_problem(
 }
 
 /// The texts of `boot` in which placeholders are filled.
-pub(super) fn boot_texts(boot: &BootSpec) -> impl Iterator<Item = &String> {
-    let verify = boot.verify.iter().flat_map(|command| &command.argv);
-    boot.command.iter().chain(boot.env.values()).chain(verify)
-}
-
 fn texts(group: &RunNodeGroupSpec) -> impl Iterator<Item = &String> {
     let hooks = group.policy.hooks.declared().flat_map(|(_, hook)| &hook.argv);
     let probes =
@@ -106,7 +101,7 @@ fn texts(group: &RunNodeGroupSpec) -> impl Iterator<Item = &String> {
             ProbeCheck::Exec { argv } => Some(argv),
             ProbeCheck::Http { .. } | ProbeCheck::Tcp { .. } => None,
         });
-    boot_texts(&group.spec.boot).chain(hooks).chain(probes.flatten())
+    group.spec.boot.texts().chain(hooks).chain(probes.flatten())
 }
 
 /// The location of the first string in the group's table that has the placeholder `name`.

@@ -6,7 +6,6 @@ use reconciler_core::{
     id::ResourceName,
 };
 
-use super::references::boot_texts;
 use crate::{
     diagnostics::diagnostic::{Diagnostic, Report},
     sections::parsed_group::ParsedGroup,
@@ -21,7 +20,7 @@ pub(crate) fn apply(
 ) {
     let (spec, policy) = (&group.group.spec, &group.group.policy.update);
     let update = group.table(&["policy", "update"]);
-    let has_data = boot_texts(&spec.boot).chain(&spec.boot.workdir).any(|text| uses_data(text));
+    let has_data = spec.boot.uses_data();
     if let Some(given) = update.raw("max_surge") {
         if has_data && !policy.max_surge.is_zero() {
             let message = "a group that uses `{data}` cannot surge: the directory has one writer";

@@ -116,7 +116,7 @@ fn report_unknown_group(file: &Declarations<'_, '_>, wanted: &At<&str>, out: &mu
 /// The names of a node's ports, including the one that a bare `{port}` allocates.
 pub(super) fn port_names(spec: &NodeSpec) -> Vec<&str> {
     let boot = &spec.boot;
-    if boot.ports.is_empty() && references::boot_texts(boot).any(|text| uses_port(text)) {
+    if boot.ports.is_empty() && boot.texts().any(|text| uses_port(text)) {
         return vec!["main"];
     }
     boot.ports.iter().map(String::as_str).collect()
