@@ -248,11 +248,7 @@ impl Desired {
         generation: u64,
         commit: &mut Commit,
     ) {
-        let mut origin = self.shape.origin().clone();
-        if let Some(migration) = origin.migrations.get_mut(group) {
-            migration.committed = generation;
-        }
-        self.shape = Arc::new(self.shape.with_origin(origin));
+        self.shape = Arc::new(self.shape.with_migration_committed(group, generation));
         commit.shape = Some(self.row(commit.at));
     }
 

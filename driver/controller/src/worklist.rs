@@ -9,7 +9,6 @@ use reconciler_core::{
     observed::{ClusterState, Slots},
     ownership::Shortage,
     reconcile::{Parked, ReconcilePlan, reconcile_some},
-    supply::awaits_restart,
     time::Timestamp,
 };
 
@@ -32,16 +31,6 @@ pub struct Worklist {
     shortages: BTreeMap<LogicalNodeId, Shortage>,
     /// When to retry the slots that wait for a provider.
     requeue_at: Option<Timestamp>,
-    withheld: Withheld,
-}
-
-/// The groups whose images have yet to pass a supply-chain check.
-#[derive(Default)]
-pub struct Withheld {
-    /// None of their slots is decided.
-    pub updating: BTreeSet<GroupId>,
-    /// Their slots that await a restart are not decided.
-    pub restarting: BTreeSet<GroupId>,
 }
 
 impl Worklist {
@@ -76,13 +65,6 @@ impl Worklist {
         any
     }
 
-    /// Replaces the withheld groups. Returns those that are free again, whose slots were dropped.
-    pub fn withhold(&mut self, now: Withheld) -> Vec<GroupId> {
-        let before = std::mem::replace(&mut self.withheld, now);
-        let updated = before.updating.difference(&self.withheld.updating);
-        updated.chain(before.restarting.difference(&self.withheld.restarting)).cloned().collect()
-    }
-
     /// Makes the next decision retry the slots that wait for capacity.
     pub(crate) fn retry_shortages(&mut self) {
         self.work.extend(std::mem::take(&mut self.shortages).into_keys());
@@ -109,16 +91,6 @@ impl Worklist {
         }
         self.parked.release(cluster, shape, &mut slots);
         self.queued.pop_into(&mut slots, permits);
-        let Withheld { updating, restarting } = &self.withheld;
-        if !updating.is_empty() || !restarting.is_empty() {
-            let waits = |slot: &LogicalNodeId| {
-                updating.contains(&slot.group)
-                    || (restarting.contains(&slot.group) && awaits_restart(cluster, shape, slot))
-            };
-            slots = slots.iter().filter(|slot| !waits(slot)).collect();
-            // Their timer would otherwise stay in the past.
-            self.requeue_at = None;
-        }
         if slots.is_empty() {
             return None;
         }

@@ -1,6 +1,6 @@
 //! The state of a run's maintenance windows, in serializable form.
 
-use reconciler_core::{desired::Disruptions, time::Timestamp};
+use reconciler_core::{desired::Disruptions, reconcile::WaitCode, time::Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::{Refusal, RefusalCode, RefusalKind, refusal::refuse};
@@ -56,6 +56,9 @@ pub struct DeferredView {
     pub since: Timestamp,
     /// When a driver applies it. `None` if it is cancelled, or no window allows it.
     pub until: Option<Timestamp>,
+    /// The code of its wait. `None` if it is cancelled, or a window allows it now.
+    #[serde(default)]
+    pub wait: Option<WaitCode>,
     /// True if it was cancelled.
     pub cancelled: bool,
     /// The same on one line.

@@ -221,7 +221,6 @@ pub fn check(boot: &BootSpec, values: &Values<'_>) -> Result<(), TemplateError> 
     boot.texts().filter(|text| text.contains('{')).try_for_each(|text| values.fill(text).map(drop))
 }
 
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -159,8 +159,11 @@ mod tests {
     #[test]
     fn the_core_finds_the_data_directory_where_this_parser_does() {
         let pieces = ["", "{", "}", "$", "a", "{data}"];
-        let pairs = || pieces.iter().flat_map(|first| pieces.map(|second| [*first, second].concat()));
-        for text in pairs().flat_map(|start| pairs().map(move |end| format!("{start}{{data}}{end}"))) {
+        let pairs =
+            || pieces.iter().flat_map(|first| pieces.map(|second| [*first, second].concat()));
+        for text in
+            pairs().flat_map(|start| pairs().map(move |end| format!("{start}{{data}}{end}")))
+        {
             let is_found = find(&text).any(|found| found.name == DATA && !found.doubled);
             assert_eq!(uses_data(&text), is_found, "{text}");
         }

@@ -4,9 +4,7 @@
 
 use std::{path::PathBuf, sync::Arc};
 
-use executor_kit::{
-    options::{OptionReader, reject_invalid},
-};
+use executor_kit::options::{OptionReader, reject_invalid};
 use executor_plugin::{
     BuildError, Capabilities, DataStore, OptionProblem, Provider, ProviderEnv, ProviderFactory,
     ProviderOptions, output::LOG_BYTES_DEFAULT, volume::VolumeStore,

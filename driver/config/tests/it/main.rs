@@ -6,6 +6,7 @@ mod fuzz;
 mod hints;
 mod invalid;
 mod node_settings;
+mod placement;
 mod policy;
 mod render;
 mod secrets;

@@ -7,6 +7,7 @@ use executor_plugin::{
     BuildError, Capabilities, Fencing, OptionProblem, Provider, ProviderEnv, ProviderFactory,
     ProviderOptions,
 };
+use reconciler_core::desired::RunNodeGroupSpec;
 
 /// A provider factory that only validates options.
 struct Factory {
@@ -22,6 +23,10 @@ impl ProviderFactory for Factory {
 
     fn rents_machines(&self, _options: &ProviderOptions) -> bool {
         self.kind == "exec"
+    }
+
+    fn keeps_data(&self, _group: &RunNodeGroupSpec) -> bool {
+        self.kind == "docker"
     }
 
     fn capabilities(&self, _options: &ProviderOptions) -> Capabilities {
@@ -91,6 +96,13 @@ pub(crate) const WEB: &str =
 /// Validates `text` as a configuration file.
 pub(crate) fn checked(text: &str) -> Result<Loaded, ConfigError> {
     check(&Source::new("cluster.toml", text), &registry())
+}
+
+/// Validates `text` with the one kind `docker`, which runs images and keeps slot data.
+pub(crate) fn checked_on_docker(text: &str) -> Result<Loaded, ConfigError> {
+    let docker: Arc<dyn ProviderFactory> =
+        Arc::new(Factory { kind: "docker", required: None, supports_images: true });
+    check(&Source::new("cluster.toml", text), &ProviderRegistry::new([docker]))
 }
 
 /// The problems in `text`, or none if it is valid.

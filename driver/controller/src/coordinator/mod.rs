@@ -9,6 +9,7 @@ mod moves;
 mod pass;
 mod recover;
 mod resources;
+mod run;
 mod state;
 mod supply;
 

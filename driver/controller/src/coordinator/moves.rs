@@ -1,16 +1,10 @@
-//! Journals claimed orphans, cleans up orphans automatically, and commits migrations.
+//! Journals claimed orphans.
 
 use checkpoint::{model::event::Subject, store::Commit};
-use driver_protocol::Edit;
-use reconciler_core::{
-    id::LogicalNodeId,
-    orphan::{self, OrphanAction},
-    reconcile::is_migrated,
-    time::Timestamp,
-};
+use reconciler_core::id::LogicalNodeId;
 
 use super::state::Controller;
-use crate::moves::orphans::{Claims, full_name};
+use crate::moves::orphans::Claims;
 
 impl Controller {
     /// Gives the orphans of a confirmed plan their records, in the commit that confirms it.
@@ -30,42 +24,6 @@ impl Controller {
             self.write_changes(&slots, self.is_driving(), commit);
             // The next pass then starts to supervise them.
             self.recorder.mark_unwritten(slots);
-        }
-    }
-
-    /// Begins to destroy the orphans that have outlasted `orphans.destroy_after`.
-    pub fn clean_up_orphans(&mut self, now: Timestamp) -> Option<Commit> {
-        if !self.is_driving() {
-            return None;
-        }
-        let fence = self.fence();
-        let due = orphan::overdue(&mut self.cluster, self.desired.shape(), fence);
-        if due.is_empty() {
-            return None;
-        }
-        let orphans = due.iter().map(|(provider, lease)| full_name(provider, lease)).collect();
-        let change = Edit::Orphans { action: OrphanAction::Destroy, orphans }.into();
-        let who = "the driver (orphans.destroy_after)".to_owned();
-        Some(self.confirm_own(&change, who, now).unwrap_or_else(|refusal| {
-            let text = format!("cannot clean up orphans: {}", refusal.message);
-            self.record_event("claim", &text, now)
-        }))
-    }
-
-    /// Raises the provider generation of each group whose migration has finished. This is journaled
-    /// together with the records that finished it.
-    pub(super) fn commit_migrations(&mut self, commit: &mut Commit) {
-        let open = self.desired.shape().open_migrations();
-        let done = open.filter(|(group, _)| is_migrated(&self.cluster, group));
-        let done: Vec<_> = done.map(|(group, generation)| (group.clone(), generation)).collect();
-        for (group, generation) in done {
-            self.desired.commit_migration(&group.group, generation, commit);
-            let text = format!(
-                "the migration to provider {} is committed; provider generation {generation}",
-                group.spec.provider
-            );
-            let subject = Subject::Group(group.group.clone());
-            self.recorder.record(subject, "migration", &text, commit.at, commit);
         }
     }
 }

@@ -9,13 +9,14 @@ use checkpoint::{
     model::record::{GroupWrite, RecordWrite, RolloutWrite},
     store::Commit,
 };
-use executor_dispatch::AvailablePermits;
+use executor_dispatch::{AvailablePermits, supply::Subject};
 use reconciler_core::{
     fold::Fact,
     id::{AttemptId, GroupId, LogicalNodeId, ResourceId},
     observed::{AttemptSide, ClusterState, Shared},
     reconcile::{ReconcilePlan, RolloutChange},
     redact::Redacted,
+    run::ImageCheck,
     time::Timestamp,
 };
 
@@ -47,6 +48,8 @@ pub struct PassOutput {
     pub inspections: Vec<(LogicalNodeId, AttemptId)>,
     /// Resources to inspect.
     pub resource_inspections: Vec<ResourceId>,
+    /// Supply checks to start, each with its images.
+    pub image_checks: Vec<(ImageCheck, Vec<Subject>)>,
     /// Slots whose record changed or was removed, sorted.
     pub changed: Vec<LogicalNodeId>,
     /// Groups whose update must be rolled back, with the reason.
@@ -96,7 +99,8 @@ impl Controller {
         if !self.is_driving() {
             return;
         }
-        // Resources come first, so that no node is created with one that this pass removes.
+        pass.output.image_checks = self.begin_image_checks(pass.commit.at);
+        // Resources come before nodes, so that no node is created with one that this pass removes.
         pass.output.resource_inspections = self.decide_resources(pass.commit.at);
         let state = StateRef {
             cluster: &self.cluster,

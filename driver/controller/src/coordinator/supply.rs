@@ -1,18 +1,9 @@
-//! The controller's share of the supply-chain checks: it journals verdicts, and holds updates.
+//! The controller's share of the supply-chain checks: it journals verdicts, and folds them.
 
 use checkpoint::store::Commit;
-use reconciler_core::{
-    fold::Fact,
-    hold::HoldCode,
-    id::LogicalNodeId,
-    reconcile::{RolloutChange, reconcile_some},
-    redact::Redacted,
-    supply::ImageVerdict,
-    time::Timestamp,
-};
+use reconciler_core::{run::ImageCheck, supply::ImageVerdict, time::Timestamp};
 
 use super::state::Controller;
-use crate::worklist::Withheld;
 
 impl Controller {
     /// Returns a commit that holds only the events of `verdicts`.
@@ -27,29 +18,13 @@ impl Controller {
         commit
     }
 
-    /// Leaves `groups` out of the decisions until a later call no longer names them.
-    pub fn withhold(&mut self, groups: Withheld) {
-        for group in self.worklist.withhold(groups) {
-            let count = self.shape().group(&group).map_or(0, |wanted| wanted.count);
-            self.cluster.mark_group(&group, count);
-        }
-    }
-
-    /// Holds the update or rollback whose image was refused. Its nodes stay as they are.
-    pub fn hold_update(&mut self, verdict: &ImageVerdict, now: Timestamp) {
-        let group = &verdict.group;
-        // The update may not have begun. Without one, the hold would also block removals.
-        let first = [LogicalNodeId::new(group.clone(), 0)].into();
-        for (group, change) in reconcile_some(&self.cluster, self.shape(), now, &first).rollouts {
-            if matches!(change, RolloutChange::Begin { .. }) {
-                let change = change.under(self.operations.is_rolling_back(&group));
-                self.fold(Fact::Rollout { group, change }, now);
-            }
-        }
-        if self.cluster.rollout(group).is_some_and(|rollout| rollout.target == verdict.revision) {
-            let text = Redacted::new(&verdict.summary());
-            let change = RolloutChange::Fail { code: HoldCode::UpdateStalled, text };
-            self.fold(Fact::Rollout { group: group.clone(), change }, now);
-        }
+    /// Ends `check` with the verdicts on its images.
+    pub fn end_image_check(
+        &mut self,
+        check: &ImageCheck,
+        verdicts: &[ImageVerdict],
+        now: Timestamp,
+    ) {
+        self.cluster.fold_verdicts(check, verdicts, now);
     }
 }

@@ -128,16 +128,13 @@ pub(crate) fn add_notes(
     base: &ClusterShape,
     target: &ClusterShape,
 ) {
-    for (group, generation) in target.open_migrations() {
+    for (group, _) in target.open_migrations() {
         let (name, to) = (&group.group, &group.spec.provider);
         if base.group(name).is_none_or(|before| before.spec.provider == *to) {
             continue;
         }
         let notes = notes.entry(name.clone()).or_default();
-        notes.push(format!(
-            "Each old node is retired once its successor is verified. The last one commits \
-             provider generation {generation}."
-        ));
+        notes.push("Each old node is retired once its successor is verified.".to_owned());
         for left in base.group(name).into_iter().flat_map(|it| it.spec.network_attachments()) {
             notes.push(format!(
                 "It leaves network `{}`, whose other members can then reach it only through a service.",

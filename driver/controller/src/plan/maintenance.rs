@@ -21,10 +21,8 @@ impl StateRef<'_> {
     ) -> Option<OutsideWindow> {
         let calendar = Calendar::of(self.shape, now)?;
         let kinds = self.disruptions(change, target);
+        calendar.schedule.wait_of(&kinds)?;
         let until = calendar.schedule.first_allowing(&kinds);
-        if until == Some(now) {
-            return None;
-        }
         let (names, when) = (Disruption::list(&kinds), calendar.until(&kinds));
         let mut summary = format!("the maintenance windows block this change ({names}) {when}");
         if target.run_settings().maintenance.as_ref() != Some(calendar.settings) {

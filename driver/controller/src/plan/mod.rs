@@ -14,6 +14,7 @@ pub mod recent_plans;
 pub(crate) mod recovery;
 pub(crate) mod resources;
 mod review;
+mod run_notes;
 pub mod secrets;
 mod supply;
 pub(crate) mod to_view;

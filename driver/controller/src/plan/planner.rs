@@ -12,16 +12,17 @@ use driver_protocol::{
 };
 use executor_plugin::{ImageRequest, ImageResponse, Warning, secret::Secrets};
 use reconciler_core::{
-    cost::{Forecast, Money},
+    cost::{Forecast, Ledger},
     desired::ClusterShape,
     drift::{Drift, classify},
     id::{Fence, GroupId, LogicalNodeId, PlanHash, PlanSerial, ProviderName},
     observed::ClusterState,
     orphan::Claim,
     plan::{
-        Demanded, LifecyclePlan, PlanInput, ProjectError, Scope, image_needs, observation_text,
-        project, project_placed,
+        Demanded, LifecyclePlan, PlanInput, ProjectError, Projection, Scope, image_needs,
+        observation_text, project, project_run,
     },
+    run::RunDecision,
     supply::ImageVerdict,
     time::Timestamp,
 };
@@ -36,6 +37,7 @@ use super::{
     recent_plans::RecentPlans,
     recovery::RecoveryBinding,
     resources::ResourcePlan,
+    run_notes,
     secrets::SecretNeeds,
     supply::SupplyCheck,
     to_view::{downtime_notes, note_lease_data, note_surge_data, plan_view},
@@ -69,8 +71,10 @@ pub struct PlanJob {
     is_judged: bool,
     /// True if `max_per_hour` applies.
     is_budgeted: bool,
-    /// The spend so far.
-    spent: Money,
+    /// The spend so far, and the clocks of the `ttl` limits.
+    ledger: Ledger,
+    /// The decisions about the whole run that follow from the plan, once that is made.
+    decisions: OnceLock<Vec<RunDecision>>,
     /// The cost of the plan, once that is made.
     forecast: OnceLock<Forecast>,
     /// The slots whose nodes on a forgotten host are dropped.
@@ -158,13 +162,15 @@ impl PlanJob {
             serial: self.serial,
             parallelism: self.parallelism,
         };
-        let run = |input: &PlanInput<'_>| project_placed(&self.cluster, input, self.now);
-        let (mut plan, forecast, placed) = run(&input).map_err(|error| {
+        let run = |input: &PlanInput<'_>| project_run(&self.cluster, input, &self.ledger, self.now);
+        let projection = run(&input).map_err(|error| {
             let refusal = refuse(RefusalKind::Forbidden, error.to_string());
             let ProjectError::Refused { drifts } = &error else { return refusal };
             let hint = drifts.first().and_then(Drift::way_out);
             Refusal { hint, code: RefusalCode::Drift, ..refusal }
         })?;
+        let Projection { mut plan, cost: forecast, placed, decisions, .. } = projection;
+        self.decisions.get_or_init(|| decisions);
         Claim::describe(&self.claims.taken, &mut plan, &self.target);
         self.new_ports.check()?;
         placement::check(&placed)?;
@@ -175,7 +181,7 @@ impl PlanJob {
         )?;
         let forecast = self.forecast.get_or_init(|| forecast);
         if self.is_budgeted {
-            let unchanged = || Some(run(&PlanInput { target: &self.base, ..input }).ok()?.1);
+            let unchanged = || Some(run(&PlanInput { target: &self.base, ..input }).ok()?.cost);
             let fits = forecast.check((&self.base, &self.target), unchanged);
             fits.map_err(|over| cost::refusal(&over))?;
         }
@@ -228,11 +234,13 @@ impl PlanJob {
         view.outside_window.clone_from(&self.outside_window);
         view.deletes_history = self.loses_history();
         view.notes = placement::with_notes(notes, self.placed.get());
+        let spent = self.ledger.total(self.now).spent;
         view.cost =
-            self.forecast.get().and_then(|forecast| cost::view(forecast, self.spent, &self.target));
+            self.forecast.get().and_then(|forecast| cost::view(forecast, spent, &self.target));
         self.images.add_notes(&mut view.notes);
         self.claims.add_notes(&mut view.notes);
         migrate::add_notes(&mut view.notes, &self.base, &self.target);
+        run_notes::add(&mut view, self.decisions.get().map_or(&[], Vec::as_slice));
         hosts::note_forgotten(&mut view.notes, &self.forgotten);
         view.empty &= self.forgotten.is_empty();
         // A recovery changes its operation even if no step follows.
@@ -357,7 +365,8 @@ impl Planner {
             now,
             recovers: state.recovers(edit),
             is_budgeted: cost::is_budgeted(edit, face),
-            spent: state.ledger.total(now).spent,
+            ledger: state.ledger.clone(),
+            decisions: OnceLock::new(),
             forecast: OnceLock::new(),
             is_judged: guardrails::is_judged(edit),
         })

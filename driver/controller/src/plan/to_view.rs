@@ -124,7 +124,8 @@ pub(crate) fn downtime_notes(
         let group = target.group(&impact.group)?;
         let settings = target.settings(&impact.group);
         // A default surge is given up only for slot data.
-        let has_data = settings.is_some_and(|settings| settings.surge_unless_data) || group.spec.boot.uses_data();
+        let has_data = settings.is_some_and(|settings| settings.surge_unless_data)
+            || group.spec.boot.uses_data();
         let claim = target.claims_of(&group.spec).first().map(Claim::describe);
         let claim = claim.or_else(|| has_data.then(|| "the slot's data".to_owned()))?;
         let note = format!(

@@ -3,14 +3,16 @@
 use std::collections::BTreeMap;
 
 use driver_protocol::{
-    DriftView, ExplainView, NodeView, OrphanView, Refusal, RefusalKind, refusal::refuse, released,
+    DriftView, ExplainView, FactView, NodeView, OrphanView, Refusal, RefusalKind, refusal::refuse,
+    released,
 };
 use reconciler_core::{
     drift::{DriftSubject, classify},
     fixture::{Catalogue, print_slot},
-    id::LogicalNodeId,
+    id::{Fence, LogicalNodeId},
     observed::AttemptSide,
     reconcile::{Explanation, Reason},
+    run::RunReconciler,
 };
 
 use super::{
@@ -77,6 +79,7 @@ impl Snapshot {
         let strays = self.orphans().into_iter().filter(|orphan| of(orphan) && !known(orphan));
         let strays: Vec<ExplainView> = strays.map(|one| self.explain_orphan(&one)).collect();
         found.extend(strays);
+        self.add_run_facts(&mut found);
         if found.is_empty() {
             if let Some(expired) = self.expired().find(|one| one.subject == subject) {
                 let refusal = refuse(RefusalKind::Invalid, expired.line());
@@ -87,5 +90,16 @@ impl Snapshot {
             return Err(Refusal { hint, ..refuse(RefusalKind::Invalid, message) });
         }
         Ok(found)
+    }
+
+    /// Names the rules for the whole run that act on each of the slots.
+    fn add_run_facts(&self, views: &mut [ExplainView]) {
+        // Without a driver, the fence of the next one counts, which is above that of any lease.
+        let fence = self.fence().unwrap_or(Fence::new(u64::MAX));
+        let run = RunReconciler::new(&self.cluster, &self.shape, &self.ledger, fence);
+        for view in views {
+            let facts = run.explain(&view.node.slot).into_iter();
+            view.facts.extend(facts.map(|(rule, text)| FactView::text(rule, text.to_string())));
+        }
     }
 }

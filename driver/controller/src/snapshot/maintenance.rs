@@ -89,6 +89,7 @@ fn deferred_view(calendar: &Calendar<'_>, deferred: &DeferredFile) -> DeferredVi
     DeferredView {
         summary: format!("the file's change ({}) is {state}", Disruption::list(&kinds)),
         until: calendar.schedule.first_allowing(&kinds).filter(|_| !cancelled),
+        wait: calendar.schedule.wait_of(&kinds).filter(|_| !cancelled).map(|wait| wait.code()),
         since: deferred.since,
         kinds,
         cancelled,

@@ -82,10 +82,10 @@ impl Snapshot {
         facts.push(("ended", text(if *ended { "yes" } else { "no" })));
         let counts =
             if *ended { "it still occupies its name" } else { "it counts towards its group" };
-        let line = format!(
-            "orphan: {provider} has {lease}, which is not in the journal; {counts}, and is \
-             left alone"
-        );
+        let is_cleaned = self.shape.run_settings().destroy_orphans_after.is_some();
+        let fate = if is_cleaned { "" } else { ", and is left alone" };
+        let line =
+            format!("orphan: {provider} has {lease}, which is not in the journal; {counts}{fate}");
         let what = "an operator to adopt or destroy it".to_owned();
         let way_out = Some(format!("levelhead orphans destroy {slot}"));
         let blockers = vec![Blocker { what, way_out }];

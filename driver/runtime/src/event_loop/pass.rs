@@ -11,17 +11,17 @@ use super::state::EventLoop;
 use crate::{
     inventory::collect::{notify_provider, watch_workloads},
     probes::schedule::ProbeTarget,
+    supply,
 };
 
 impl EventLoop {
     /// Runs a full pass: applies the queued facts, decides, and submits the commit.
     pub(super) fn run_pass(&mut self) {
-        if let Some(commit) = self.cx.controller.enforce_budget(self.cx.now()) {
+        if let Some(commit) = self.cx.controller.expire_groups(self.cx.now()) {
             self.cx.submit(commit);
             self.cx.facts.set_trigger("budget");
         }
         let mut pass = self.begin_pass();
-        self.update_checks.before_decisions(&mut self.cx);
         let limits = &self.cx.controller.shape().run_settings().limits;
         let permits = self.cx.dispatcher.available_permits_under(limits);
         self.cx.controller.decide(&mut pass, permits);
@@ -127,6 +127,9 @@ impl EventLoop {
         }
         for (slot, attempt) in &output.inspections {
             self.inventory.inspect(&self.cx, slot, *attempt);
+        }
+        for (check, images) in output.image_checks {
+            supply::start_check(&self.cx, &check, images);
         }
         for id in &output.resource_inspections {
             self.resources.inspect(&self.cx, id);

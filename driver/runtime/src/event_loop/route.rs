@@ -37,7 +37,7 @@ impl EventLoop {
             Message::Refreshed(request) => self.observe_for(request),
             Message::Checked(checked) => self.handle_checked(*checked),
             Message::Verified(occasion, verdicts) => {
-                self.update_checks.handle_verdicts(&mut self.cx, occasion, &verdicts);
+                crate::supply::handle_verdicts(&mut self.cx, occasion, &verdicts);
                 self.publisher.mark_stale();
             }
             Message::Warnings(provider, warnings) => {

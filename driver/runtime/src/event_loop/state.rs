@@ -13,8 +13,7 @@ use crate::{
     agents::registry::Agents, context::Context, election::health::StoreHealth,
     inventory::collect::Inventory, log_sweep::LogSweep, pacer::Pacer, probes::run::Probes,
     publisher::Publisher, reload::apply::Reload, requests::queue::RequestQueue,
-    resources::runner::ResourceRunner, supply::UpdateChecks, time_gap::LastRun,
-    traces::tracer::Tracer,
+    resources::runner::ResourceRunner, time_gap::LastRun, traces::tracer::Tracer,
 };
 
 /// A running driver.
@@ -29,7 +28,6 @@ pub struct EventLoop {
     pub(super) requests: RequestQueue,
     pub(super) publisher: Publisher,
     pub(super) pacer: Pacer,
-    pub(super) update_checks: UpdateChecks,
     pub(super) log_sweep: LogSweep,
     pub(super) store: StoreHealth,
     pub(super) last_run: LastRun,
@@ -59,7 +57,6 @@ impl EventLoop {
             publisher: Publisher::new(&cx.controller, now),
             log_sweep: LogSweep::new(options.paths.clone()),
             pacer: Pacer::new(options.pace),
-            update_checks: UpdateChecks::default(),
             store: StoreHealth::default(),
             last_run: LastRun::new(now),
             adopted: false,

@@ -173,7 +173,7 @@ impl EventLoop {
     /// The controller's next deadline. A driver that only observes acts on none.
     fn next_deadline(&self) -> Option<Timestamp> {
         let controller = &self.cx.controller;
-        let due = controller.next_due().into_iter().chain(controller.budget_due());
+        let due = controller.next_due().into_iter().chain(controller.run_due());
         due.min().filter(|_| controller.is_driving())
     }
 

@@ -16,11 +16,12 @@ use driver::{
 use reconciler_core::{
     desired::{ClusterShape, Disruption, Maintenance, RunSettings, Window},
     effect::CommandKind,
+    reconcile::WaitCode,
     time::{Millis, Timestamp},
 };
 
 use crate::support::{
-    test_env::{Run, TestEnv, counts, source},
+    test_env::{Run, TestEnv, counts, eventually, source},
     updates::{update_env, with_command},
 };
 
@@ -176,7 +177,13 @@ fn the_file_is_deferred_across_restarts_and_can_be_cancelled() {
     run.until("it is up", |view| view.ready == 3);
     fs::write(&path, "2").unwrap();
     until_file(&run, "(remove) is deferred until");
+    let wait = || {
+        let latest = run.handle.published().borrow().clone();
+        latest.maintenance(system_clock()()).and_then(|view| view.deferred?.wait)
+    };
+    assert_eq!(wait(), Some(WaitCode::MaintenanceWindow));
     apply(&run, FleetEdit::CancelDeferred, None).unwrap();
+    eventually("nothing waits", || wait().is_none());
     run.stop();
 
     env.jump(Duration::from_hours(6));

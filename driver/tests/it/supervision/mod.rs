@@ -13,5 +13,6 @@ mod permits;
 mod plans;
 mod preflights;
 mod reload;
+mod run_rules;
 mod start_stop;
 mod updates;

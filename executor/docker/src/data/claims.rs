@@ -7,9 +7,7 @@ use std::{
 };
 
 use bollard::{Docker, models::VolumeCreateRequest};
-use executor_kit::{
-    ledger::{DataSet, Holder, Ledger, Ledgers},
-};
+use executor_kit::ledger::{DataSet, Holder, Ledger, Ledgers};
 use executor_plugin::{EffectContext, mutex::locked};
 use reconciler_core::{
     desired::{HealthCheck, MountSource},

@@ -1,9 +1,6 @@
 //! The `boot` table of a group: command, environment, ports and verify commands.
 
-use executor_plugin::{
-    Capabilities,
-    placeholder::uses_port,
-};
+use executor_plugin::{Capabilities, placeholder::uses_port};
 use reconciler_core::{
     desired::{BootSpec, NodeSettings, PortSpec, VerifyCommand},
     time::Millis,

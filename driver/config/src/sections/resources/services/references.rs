@@ -93,7 +93,6 @@ fn nodes_problem(
     })
 }
 
-/// The texts of `boot` in which placeholders are filled.
 fn texts(group: &RunNodeGroupSpec) -> impl Iterator<Item = &String> {
     let hooks = group.policy.hooks.declared().flat_map(|(_, hook)| &hook.argv);
     let probes =

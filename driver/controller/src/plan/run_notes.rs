@@ -1,0 +1,45 @@
+//! Words the decisions about the whole run that follow from a plan.
+
+use driver_protocol::{Plan, PlanGroupView};
+use reconciler_core::{desired::ExpiryCause, id::GroupId, run::RunDecision};
+
+/// Adds a sentence to each group that one of `decisions` changes.
+pub(super) fn add(plan: &mut Plan, decisions: &[RunDecision]) {
+    let mut add = |group: &GroupId, note| add_note(plan, group, note);
+    for decision in decisions {
+        if let RunDecision::Expire(expiration) = decision {
+            for (group, expired) in expiration.groups.iter().filter(|(_, one)| one.count > 0) {
+                let is_ttl = expired.cause == ExpiryCause::Ttl;
+                let limit = if is_ttl { "its ttl" } else { "budget.max_total" };
+                add(
+                    group,
+                    format!("It has reached {limit}, so a driver destroys its nodes at once."),
+                );
+            }
+        } else if let RunDecision::CommitMigration { group, generation, .. } = decision {
+            let note = format!(
+                "Provider generation {generation} is committed once the old nodes are gone."
+            );
+            add(group, note);
+        } else if let RunDecision::DestroyOrphans(orphans) = decision {
+            for (provider, orphan) in orphans {
+                let note = format!(
+                    "Orphan {} at provider {provider} has outlasted orphans.destroy_after, so the \
+                     driver destroys it at once.",
+                    orphan.description()
+                );
+                add(&orphan.slot.group, note);
+            }
+        }
+    }
+}
+
+fn add_note(plan: &mut Plan, name: &GroupId, note: String) {
+    plan.notes.entry(name.clone()).or_default().push(note);
+    // Notes are shown with their group, and that of an orphan may not be declared.
+    if let Err(at) = plan.groups.binary_search_by(|known| known.group.cmp(name)) {
+        let (group, changes) = (name.clone(), Vec::new());
+        let empty = PlanGroupView { group, from: 0, to: 0, changes, unchanged: 0, impact: None };
+        plan.groups.insert(at, empty);
+    }
+}
