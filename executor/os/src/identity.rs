@@ -143,8 +143,8 @@ pub fn identify(pid: Pid) -> Result<Process, ProcError> {
 fn open(pid: Pid) -> Result<Option<OwnedFd>, ProcError> {
     match pidfd_open(pid, PidfdFlags::empty()) {
         Ok(fd) => Ok(Some(fd)),
-        // `EINVAL` means that the id is a thread's, not a process's.
-        Err(Errno::SRCH | Errno::INVAL) => Ok(None),
+        // The id of a thread gives `EINVAL`, or `ENOENT` on newer kernels.
+        Err(Errno::SRCH | Errno::INVAL | Errno::NOENT) => Ok(None),
         Err(error) => Err(ProcError::io("watch", proc_path(pid, ""))(error.into())),
     }
 }
@@ -237,6 +237,16 @@ mod tests {
                 in_execve: false
             })
         );
+    }
+
+    #[test]
+    fn an_id_that_a_thread_has_reused_is_no_process() {
+        let held = std::thread::spawn(|| {
+            let own = fs::read_link("/proc/thread-self").unwrap();
+            let id = own.file_name().unwrap().to_str().unwrap().parse().unwrap();
+            hold(Pid::from_raw(id).unwrap(), 0).unwrap()
+        });
+        assert!(held.join().unwrap().is_none());
     }
 
     #[test]
