@@ -174,7 +174,8 @@ impl Writer {
     /// Sets `key` to `value` together with `more`, unless it has changed since `revision`.
     pub(super) fn replace(
         &self,
-        (key, revision): (&str, u64),
+        key: &str,
+        revision: u64,
         value: &[u8],
         mut more: Vec<Op>,
     ) -> Result<(), EtcdError> {

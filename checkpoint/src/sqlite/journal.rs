@@ -109,7 +109,7 @@ impl Journal {
         limits: JournalLimits,
         wake: Box<dyn Fn() + Send>,
     ) -> Result<(Self, Recovered), OpenError> {
-        Self::start(dir, claim, (limits, None), wake)
+        Self::start(dir, claim, limits, None, wake)
     }
 
     /// Like [`open`](Self::open), for the leader's up-to-date copy of a replicated journal.
@@ -119,13 +119,14 @@ impl Journal {
         replication: Replication,
         wake: Box<dyn Fn() + Send>,
     ) -> Result<(Self, Recovered), OpenError> {
-        Self::start(dir, claim, (JournalLimits::default(), Some(replication)), wake)
+        Self::start(dir, claim, JournalLimits::default(), Some(replication), wake)
     }
 
     fn start(
         dir: &Path,
         claim: &OwnerClaim,
-        (limits, mut replication): (JournalLimits, Option<Replication>),
+        limits: JournalLimits,
+        mut replication: Option<Replication>,
         wake: Box<dyn Fn() + Send>,
     ) -> Result<(Self, Recovered), OpenError> {
         let paths = StatePaths::new(dir);

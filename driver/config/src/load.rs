@@ -218,12 +218,12 @@ fn root_settings(
     super::sections::boot::files::apply(base_dir, &mut parsed, out);
     let mut origin = super::declared::origin(root, version, &parsed, out);
     origin.defaults = defaults::by_provider(&file, registry, &parsed, &resources, out);
-    let placement = placement::pools::read(root, &parsed, (&providers, registry), out);
+    let placement = placement::pools::read(root, &parsed, &providers, registry, out);
     let (settings, groups): (Vec<_>, Vec<_>) =
         parsed.into_iter().map(|p| ((p.group.group.clone(), p.settings), p.group)).unzip();
     let declared = providers.valid.iter();
     let declared = declared.filter_map(|(name, decl)| Some((name.clone(), decl.capacity?)));
-    capacity::check(root, declared, (&groups, &placement), out);
+    capacity::check(root, declared, &groups, &placement, out);
     provider_errors::check(root, &groups, &providers, registry, &agents, out);
     let guardrails = guardrail::read(root, &groups, out);
     let mut run_settings =

@@ -43,7 +43,8 @@ fn held(declared: &Declared, cluster: &ClusterState) -> Ledger {
 /// Refuses a plan that exceeds a provider's capacity, even after everything that it removes is
 /// gone.
 pub(crate) fn check_capacity(
-    (plan, forecast): (&LifecyclePlan, &Forecast),
+    plan: &LifecyclePlan,
+    forecast: &Forecast,
     target: &ClusterShape,
     declared: &Declared,
 ) -> Result<(), Refusal> {

@@ -25,7 +25,8 @@ pub fn declared(shape: &ClusterShape) -> impl Iterator<Item = (&ProviderName, &s
 /// The attempts on a host that are not destroyed.
 pub(crate) fn attempts_on<'a>(
     cluster: &'a ClusterState,
-    (provider, host): (&'a ProviderName, &'a str),
+    provider: &'a ProviderName,
+    host: &'a str,
 ) -> impl Iterator<Item = &'a NodeRecord> {
     let records = cluster.groups().flat_map(|(_, group)| group.records());
     let attempts = records.flat_map(|record| record.attempts());

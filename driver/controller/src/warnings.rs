@@ -23,7 +23,8 @@ pub type Warnings = Arc<BTreeMap<ProviderName, Vec<Warning>>>;
 pub(crate) fn as_drift<'a>(
     warnings: impl IntoIterator<Item = &'a Warning>,
     cluster: &ClusterState,
-    (live, wanted): (&ClusterShape, &ClusterShape),
+    live: &ClusterShape,
+    wanted: &ClusterShape,
 ) -> Vec<DriftView> {
     let subject = |warning: &Warning| {
         let has_lease =

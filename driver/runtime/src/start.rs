@@ -268,7 +268,7 @@ fn on_journal(
     let fence = journal.fence_reader();
     let tracer = Tracer::from_env(&options, &recovered.open_operations);
     let backends = Backends { store: Box::new(journal), recovered, fence, providers };
-    let mut driver = assemble(options, backends, guards, (mailbox, inbox));
+    let mut driver = assemble(options, backends, guards, mailbox, inbox);
     if let Some(tracer) = tracer {
         driver.event_loop.trace_with(tracer);
     }
@@ -286,7 +286,7 @@ pub fn start_on<E>(
 ) -> Result<Driver, E> {
     let (mailbox, inbox) = mpsc::unbounded_channel();
     let backends = make(&options, store_wake(&mailbox))?;
-    Ok(assemble(options, backends, ProviderGuards::default(), (mailbox, inbox)))
+    Ok(assemble(options, backends, ProviderGuards::default(), mailbox, inbox))
 }
 
 fn store_wake(mailbox: &mpsc::UnboundedSender<Message>) -> StoreWake {
@@ -298,14 +298,15 @@ fn assemble(
     options: Options,
     backends: Backends,
     guards: ProviderGuards,
-    (mailbox, inbox): (mpsc::UnboundedSender<Message>, mpsc::UnboundedReceiver<Message>),
+    mailbox: mpsc::UnboundedSender<Message>,
+    inbox: mpsc::UnboundedReceiver<Message>,
 ) -> Driver {
     let Backends { mut store, recovered, fence, providers } = backends;
     secrets::expect(&recovered, &options.secrets);
     let resources = store.resources().map(|store| store.recovered_resources()).unwrap_or_default();
     let ledger = store.resources().map(|store| store.recovered_ledger()).unwrap_or_default();
     let info = ProviderInfo::new(&options, &providers, guards);
-    let controller = controller(&options, (recovered, resources, ledger), info);
+    let controller = controller(&options, recovered, resources, ledger, info);
     let directory = ResourceDirectory::default();
     directory.replace(controller.cluster().resources().cloned());
     directory.set_shape(Arc::clone(controller.shape()));
@@ -365,7 +366,9 @@ fn dispatcher(
 
 fn controller(
     options: &Options,
-    (recovered, resources, ledger): (Recovered, Vec<ResourceRecord>, Ledger),
+    recovered: Recovered,
+    resources: Vec<ResourceRecord>,
+    ledger: Ledger,
     providers: ProviderInfo,
 ) -> Controller {
     // A driver that waits for a confirmation gets a plan that was made before it started, under the

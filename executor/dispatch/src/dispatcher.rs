@@ -279,7 +279,7 @@ impl Shared {
             }),
             Job::LastLines { slot, attempt, session, lease } => tokio::spawn(async move {
                 let _held = permits;
-                inspect::last_lines(&self, &throttled, (slot, attempt, session), lease).await;
+                inspect::last_lines(&self, &throttled, slot, attempt, session, lease).await;
             }),
         };
     }

@@ -59,7 +59,9 @@ pub(super) async fn attempt(
 pub(super) async fn last_lines(
     shared: &Shared,
     throttled: &ThrottledProvider,
-    (slot, attempt, session): (LogicalNodeId, AttemptId, SessionId),
+    slot: LogicalNodeId,
+    attempt: AttemptId,
+    session: SessionId,
     lease: LeaseFacts,
 ) {
     let provider = Arc::clone(&throttled.provider);

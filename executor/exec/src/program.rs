@@ -98,7 +98,7 @@ impl Program {
         let mut running = Running(self.command().spawn().map_err(|error| self.not_run(&error))?);
         let (mut response, mut errors) = (Vec::new(), Vec::new());
         let bounds = [most, self.errors_kept()];
-        let exchange = running.exchange(request, bounds, (&mut response, &mut errors));
+        let exchange = running.exchange(request, bounds, &mut response, &mut errors);
         let end = executor_kit::pause::timeout(limit, exchange).await;
         drop(running);
         let (class, what) = match end {
@@ -167,7 +167,8 @@ impl Running {
         &mut self,
         request: &[u8],
         [most, errors_most]: [usize; 2],
-        (response, errors): (&mut Vec<u8>, &mut Vec<u8>),
+        response: &mut Vec<u8>,
+        errors: &mut Vec<u8>,
     ) -> Result<ExitStatus, PipeError> {
         let missing = || PipeError::Io(io::ErrorKind::BrokenPipe.into());
         let stdin = self.0.stdin.take().ok_or_else(missing)?;

@@ -51,7 +51,7 @@ async fn run(bulk: &Handle) -> io::Result<()> {
     let on_call = |request, ends: Ends| match &host {
         // The directory was deleted. The driver learns that from its next connection.
         Some(host) if host.directory.identity().is_err() => outdated.notify_one(),
-        Some(host) => accept(host, request, ends, (bulk, busy.clone())),
+        Some(host) => accept(host, request, ends, bulk, busy.clone()),
         None => {
             let opened = parse(request).and_then(Host::new);
             let result = opened.and_then(|it| welcome(host.insert(Arc::new(it))));
@@ -82,7 +82,7 @@ fn welcome(host: &Host) -> io::Result<Welcome> {
 }
 
 /// Starts a call. Supplies and notifications take effect here, in the order of their arrival.
-fn accept(host: &Arc<Host>, request: Value, ends: Ends, (bulk, busy): (&Handle, mpsc::Sender<()>)) {
+fn accept(host: &Arc<Host>, request: Value, ends: Ends, bulk: &Handle, busy: mpsc::Sender<()>) {
     let call = parse(request).and_then(|Request { call, supplies }| {
         host.receive(supplies);
         notify(host, &call)?;

@@ -32,7 +32,7 @@ pub(super) async fn serve(
             reply(())
         }
         Stream::Volume(volume, slot, call) => {
-            volumes::serve(host, (*volume, slot), call, (sender, receiver)).await
+            volumes::serve(host, *volume, slot, call, sender, receiver).await
         }
     }
 }

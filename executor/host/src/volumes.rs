@@ -112,9 +112,11 @@ impl Drop for Scratch {
 /// Runs a volume command. An item before an archive announces it.
 pub(super) async fn serve(
     host: &Host,
-    (volume, slot): (Volume, Option<LogicalNodeId>),
+    volume: Volume,
+    slot: Option<LogicalNodeId>,
     call: VolumeCall,
-    (sender, receiver): (&Sender, &mut Receiver),
+    sender: &Sender,
+    receiver: &mut Receiver,
 ) -> Result<Value, Refusal> {
     let runner = holder(host, &volume).await?;
     let (store, dir) = (store(runner)?, host.directory.root().join("transfers"));

@@ -68,7 +68,7 @@ impl<'a> Walk<'a> {
         } else {
             return Err(at(io::Error::other("it is not a file, a directory or a link")));
         };
-        self.add(path, (kind, metadata.mode() & 0o777), &content)?;
+        self.add(path, kind, metadata.mode() & 0o777, &content)?;
         if metadata.is_dir() {
             let entries = fs::read_dir(&full).map_err(at)?;
             let mut names =
@@ -80,7 +80,7 @@ impl<'a> Walk<'a> {
         Ok(())
     }
 
-    fn add(&mut self, path: &Path, (kind, mode): (EntryType, u32), data: &[u8]) -> io::Result<()> {
+    fn add(&mut self, path: &Path, kind: EntryType, mode: u32, data: &[u8]) -> io::Result<()> {
         self.bytes += data.len() as u64 + ENTRY_BYTES;
         if self.bytes > BYTES_MAX {
             return Err(io::ErrorKind::FileTooLarge.into());

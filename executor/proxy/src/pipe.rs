@@ -50,7 +50,8 @@ impl Pipe {
     pub(super) fn poll(
         &mut self,
         cx: &mut Context<'_>,
-        (from, to): (&mut TcpStream, &mut TcpStream),
+        from: &mut TcpStream,
+        to: &mut TcpStream,
         mut observe: impl FnMut(&[u8]),
     ) -> Poll<PipeEnd> {
         if self.end.is_some() {

@@ -130,7 +130,7 @@ impl Session {
         node: &Node,
         since: Instant,
     ) -> Poll<End> {
-        let down = self.down.poll(cx, (stream, &mut self.client), |bytes| {
+        let down = self.down.poll(cx, stream, &mut self.client, |bytes| {
             self.exchange.node_sent(bytes);
             self.request.clear();
             (self.has_answered, self.client_spoke_last, self.resends) = (true, false, 0);
@@ -155,7 +155,7 @@ impl Session {
         {
             return Poll::Ready(End::Moved);
         }
-        let up = self.up.poll(cx, (&mut self.client, stream), |bytes| {
+        let up = self.up.poll(cx, &mut self.client, stream, |bytes| {
             self.request.clear();
             if self.exchange.is_idle() {
                 self.request.extend_from_slice(bytes);

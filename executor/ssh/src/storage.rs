@@ -43,7 +43,8 @@ impl Storage {
         &self,
         subject: Subject<'_>,
         call: VolumeCall,
-        (input, output): (Option<File>, Option<File>),
+        input: Option<File>,
+        output: Option<File>,
     ) -> Result<T, VolumeError> {
         let host = self.0.named(subject.0.spec.site.as_deref());
         let host = host.map_err(|failure| VolumeError::Invalid(failure.message.to_string()))?;
@@ -55,17 +56,17 @@ impl Storage {
 impl RemoteVolumes for Storage {
     fn report(&self, volume: &Volume) -> Result<VolumeReport, VolumeError> {
         let mut report: VolumeReport =
-            self.command((volume, None), VolumeCall::Report, (None, None))?;
+            self.command((volume, None), VolumeCall::Report, None, None)?;
         report.location.insert_str(0, &format!("{}:", volume.spec.site.as_deref().unwrap_or("")));
         Ok(report)
     }
 
     fn users(&self, subject: Subject<'_>) -> Result<Vec<VolumeUser>, VolumeError> {
-        self.command(subject, VolumeCall::Users, (None, None))
+        self.command(subject, VolumeCall::Users, None, None)
     }
 
     fn save(&self, subject: Subject<'_>, target: File) -> Result<(), VolumeError> {
-        self.command(subject, VolumeCall::Save, (None, Some(target)))
+        self.command(subject, VolumeCall::Save, None, Some(target))
     }
 
     fn restore(
@@ -74,7 +75,7 @@ impl RemoteVolumes for Storage {
         source: File,
         previous: File,
     ) -> Result<Vec<LogicalNodeId>, VolumeError> {
-        self.command(subject, VolumeCall::Restore, (Some(source), Some(previous)))
+        self.command(subject, VolumeCall::Restore, Some(source), Some(previous))
     }
 }
 

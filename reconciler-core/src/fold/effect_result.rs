@@ -35,7 +35,7 @@ impl ClusterState {
             Ok(_) | Err(_) => None,
         };
         let verdict =
-            self.with(slot, attempt, now, |f| fold_outcome(f, (step, command), result, inspection));
+            self.with(slot, attempt, now, |f| fold_outcome(f, step, command, result, inspection));
         if let (Verdict::Applied, Some(length)) = (verdict, pause) {
             self.pause_provider(slot, attempt, now.after(length.min(limits::PAUSE_MAX)));
         }
@@ -77,7 +77,8 @@ impl ClusterState {
 
 fn fold_outcome(
     f: &mut NodeUpdate<'_>,
-    (step, command): (StepId, ActionKind),
+    step: StepId,
+    command: ActionKind,
     result: Result<EffectOutcome, EffectFailure>,
     inspection: &mut Option<Inspection>,
 ) -> Verdict {

@@ -80,7 +80,8 @@ impl ClusterState {
             RolloutChange::Begin { target, prior, reverts, patience } => {
                 self.begin_rollout(
                     group,
-                    (target, prior.map(|prior| *prior)),
+                    target,
+                    prior.map(|prior| *prior),
                     reverts,
                     patience,
                     now,
@@ -127,7 +128,8 @@ impl ClusterState {
     fn begin_rollout(
         &mut self,
         group: &GroupId,
-        (target, prior): (RevisionDigest, Option<Prior>),
+        target: RevisionDigest,
+        prior: Option<Prior>,
         reverts: bool,
         patience: Millis,
         now: Timestamp,

@@ -62,8 +62,10 @@ pub(super) struct Candidates<'a> {
 
 impl<'a> Candidates<'a> {
     pub(super) fn new(
-        (observed, shape): (&ClusterState, &'a ClusterShape),
-        (group, spec): (&GroupId, &Arc<NodeSpec>),
+        observed: &ClusterState,
+        shape: &'a ClusterShape,
+        group: &GroupId,
+        spec: &Arc<NodeSpec>,
         usage: &mut Usage<'_>,
     ) -> Self {
         let placement = shape.placement();
@@ -86,7 +88,7 @@ impl<'a> Candidates<'a> {
                 account: usage.account(location),
                 location: location.clone(),
                 rank: *rank,
-                barred: [false, true].map(|it| barred((observed, placement), group, location, it)),
+                barred: [false, true].map(|it| barred(observed, placement, group, location, it)),
                 nodes: 0,
                 spec: None,
             });
@@ -129,7 +131,8 @@ impl<'a> Candidates<'a> {
     /// The need of `slot`, whose record is `present`, for an attempt that `follows` another one.
     pub(super) fn need<'r>(
         &self,
-        (slot, present): (&LogicalNodeId, Option<&NodeRecord>),
+        slot: &LogicalNodeId,
+        present: Option<&NodeRecord>,
         follows: Option<&'r NodeRecord>,
         usage: &mut Usage<'_>,
     ) -> Need<'r> {

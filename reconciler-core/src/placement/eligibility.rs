@@ -73,7 +73,8 @@ pub(super) fn unmet<'a>(
 /// The reason that no node of `group` may start at a listed `location`. A node whose data is there
 /// (`is_home`) ignores labels and a cordon.
 pub(super) fn barred<'a>(
-    (observed, placement): (&ClusterState, &'a Placement),
+    observed: &ClusterState,
+    placement: &'a Placement,
     group: &GroupId,
     location: &Location,
     is_home: bool,

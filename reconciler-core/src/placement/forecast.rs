@@ -56,7 +56,7 @@ impl Forecast {
             for record in state.records().filter(|record| !record.spec.awaits_place()) {
                 forecast.add(record, before);
             }
-            forecast.unplaced.extend(unplaced((group, state), &placer, before));
+            forecast.unplaced.extend(unplaced(group, state, &placer, before));
         }
         forecast
     }
@@ -76,7 +76,8 @@ impl Forecast {
 }
 
 fn unplaced(
-    (group, state): (&RunNodeGroupSpec, &GroupState),
+    group: &RunNodeGroupSpec,
+    state: &GroupState,
     placer: &Placer<'_>,
     (observed, base): Run<'_>,
 ) -> Option<Unplaced> {

@@ -66,7 +66,7 @@ impl<'a> Placer<'a> {
         read: impl FnOnce(&mut Candidates<'a>, &mut Option<NoPlace>, &mut Usage<'a>) -> T,
     ) -> T {
         self.with_books(|Books { usage, groups }| {
-            let new = || (Candidates::new((self.observed, self.shape), (group, spec), usage), None);
+            let new = || (Candidates::new(self.observed, self.shape, group, spec, usage), None);
             let (candidates, full) = groups.entry((group.clone(), revision)).or_insert_with(new);
             read(candidates, full, usage)
         })
@@ -85,7 +85,7 @@ impl<'a> Placer<'a> {
     ) -> Result<Arc<NodeSpec>, NoPlace> {
         let present = self.observed.record(slot).map(AsRef::as_ref);
         self.with_candidates((&slot.group, revision, spec), |candidates, full, usage| {
-            let need = candidates.need((slot, present), follows, usage);
+            let need = candidates.need(slot, present, follows, usage);
             let exists = exists.and_then(|location| candidates.find(&location));
             if let Some(full) = full.as_ref().filter(|_| need.is_plain() && exists.is_none()) {
                 return Err(full.clone());
@@ -160,7 +160,7 @@ impl<'a> Placer<'a> {
         record.spec.location().is_some_and(|at| {
             placement.providers_of(group, declared).contains(&at.provider)
                 && placement.declares(&at)
-                && barred((self.observed, placement), group, &at, false).is_none()
+                && barred(self.observed, placement, group, &at, false).is_none()
         })
     }
 

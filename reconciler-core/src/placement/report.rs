@@ -75,7 +75,7 @@ pub(crate) fn facts(
     facts.extend(here.as_ref().map(|here| ("placed on", here.to_string())));
     let of = (&slot.group, record.revision, &record.spec.declared());
     Placer::new(observed, shape).with_candidates(of, |candidates, _, usage| {
-        let need = candidates.need((slot, Some(present)), Some(record), usage);
+        let need = candidates.need(slot, Some(present), Some(record), usage);
         facts.extend(need.homes.iter().map(|home| ("data on", home.to_string())));
         if let Some(here) = here.as_ref().filter(|here| candidates.find(here).is_none()) {
             facts.push(("rejected", format!("{here} {}", Rejection::Unlisted)));

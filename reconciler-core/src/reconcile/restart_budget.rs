@@ -38,7 +38,7 @@ impl Pass {
         let budget = desired.run_settings().restart_budget.as_ref();
         let Some(budget) = budget.filter(|_| !observed.quiet) else { return self };
         let plan = &mut self.plan;
-        let blocked = blocked(budget, &plan.restarts(observed, desired), (observed, desired), now);
+        let blocked = blocked(budget, &plan.restarts(observed, desired), observed, desired, now);
         let allowed = |slot: &LogicalNodeId, side| !blocked.contains_key(&(slot.clone(), side));
         plan.transitions.retain(|(slot, transition)| allowed(slot, unwrapped(transition).1));
         plan.per_node.retain(|(slot, _)| allowed(slot, AttemptSide::Present));
@@ -123,7 +123,8 @@ impl ClusterState {
 fn blocked(
     budget: &RestartBudget,
     restarts: &BTreeSet<Attempt>,
-    (observed, desired): (&ClusterState, &ClusterShape),
+    observed: &ClusterState,
+    desired: &ClusterShape,
     now: Timestamp,
 ) -> BTreeMap<Attempt, Timestamp> {
     let turn = |attempt: Attempt, is_due: bool| {

@@ -83,7 +83,7 @@ impl Context {
     ) -> Result<Self, Failure> {
         let mut config = ConfigFile::locate(global, file, purpose);
         let loaded = read(global, catalogue, file, &mut config)?;
-        Self::with(global, catalogue, file, (config, loaded))
+        Self::with(global, catalogue, file, config, loaded)
     }
 
     /// Like [`Self::open`], for verbs that only read. An invalid file is tolerated if it still
@@ -96,7 +96,7 @@ impl Context {
     ) -> Result<Self, Failure> {
         let mut config = ConfigFile::locate(global, file, Purpose::Manage);
         let failure = match read(global, catalogue, file, &mut config) {
-            Ok(loaded) => return Self::with(global, catalogue, file, (config, loaded)),
+            Ok(loaded) => return Self::with(global, catalogue, file, config, loaded),
             Err(failure) if failure.exit == Exit::Journal => return Err(failure),
             Err(failure) => failure,
         };
@@ -106,7 +106,7 @@ impl Context {
         };
         let what = if file.exists() { "is not valid" } else { "does not exist" };
         print::note(format!("warning: {} {what}; showing the run without it", file.display()));
-        Self::with(global, catalogue, file, (config, placeholder(file, identity)))
+        Self::with(global, catalogue, file, config, placeholder(file, identity))
     }
 
     /// Opens a run whose file was refused with `failure`, using only the file's providers. Returns
@@ -130,7 +130,7 @@ impl Context {
         let is_complete = providers.is_some();
         let loaded =
             Loaded { providers: providers.unwrap_or_default(), ..placeholder(file, identity) };
-        let context = Self::with(global, catalogue, file, (config, loaded))?;
+        let context = Self::with(global, catalogue, file, config, loaded)?;
         if !is_complete && !context.is_driven()? {
             let hint = "fix the file and try again: its providers are needed to reach the nodes";
             return Err(failure.hint(hint));
@@ -144,7 +144,8 @@ impl Context {
         global: &Global,
         catalogue: &ProviderRegistry,
         file: &Path,
-        (config, loaded): (ConfigFile, Loaded),
+        config: ConfigFile,
+        loaded: Loaded,
     ) -> Result<Self, Failure> {
         config.notes(global).iter().for_each(print::note);
         let paths = state_paths(global, &loaded.shape)?;

@@ -76,7 +76,7 @@ struct Shop<'a> {
 impl Shop<'_> {
     fn capture(&self, args: &Args) -> Result<vt100::Screen> {
         let console = self.words("console shop.toml --pace 150ms --color always");
-        let terminal = Terminal::open(self.dir, (args.columns, args.rows), &console)?;
+        let terminal = Terminal::open(self.dir, args.columns, args.rows, &console)?;
         terminal.until("a converged run", |text| text.contains("CONVERGED"), || ())?;
         terminal.enter(":go web")?;
         // A request fails only if the console has exited, which the wait reports.

@@ -23,7 +23,8 @@ impl<'a> Terminal<'a> {
     /// Runs `words` in `dir`, which also holds the socket of the tmux server.
     pub(super) fn open(
         dir: &'a Path,
-        (columns, rows): (NonZero<u16>, NonZero<u16>),
+        columns: NonZero<u16>,
+        rows: NonZero<u16>,
         words: &[String],
     ) -> Result<Self> {
         let terminal = Self { dir, columns, rows };

@@ -133,7 +133,7 @@ impl Client {
         let endpoint = self.endpoints.get(index).ok_or_else(none)?;
         let send = |is_retry| {
             let token = self.token(endpoint, is_retry)?;
-            self.post((endpoint, method), token.as_deref(), request, timeout)
+            self.post(endpoint, method, token.as_deref(), request, timeout)
         };
         let result = match send(false) {
             // A token expires, and ends with any change of users or roles.
@@ -159,14 +159,15 @@ impl Client {
         let password = (login.password)().map_err(EtcdError::Settings)?;
         let request = Authenticate { name: &login.user, password: &password };
         let Token { token } =
-            self.post((endpoint, "auth/authenticate"), None, &request, LOGIN_TIMEOUT)?;
+            self.post(endpoint, "auth/authenticate", None, &request, LOGIN_TIMEOUT)?;
         *cached() = Some(token.clone());
         Ok(Some(token))
     }
 
     fn post<R: DeserializeOwned>(
         &self,
-        (endpoint, method): (&str, &str),
+        endpoint: &str,
+        method: &str,
         token: Option<&str>,
         request: &impl Serialize,
         timeout: Duration,

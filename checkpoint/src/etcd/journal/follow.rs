@@ -85,7 +85,7 @@ impl Cluster {
             if local.epoch == head.epoch
                 && entries.len() as u64 == head.seq.saturating_sub(local.seq)
             {
-                let Some(rows) = self.replay(local, &entries, (head, stored.revision))? else {
+                let Some(rows) = self.replay(local, &entries, head, stored.revision)? else {
                     return Err(self.flag_restore("its history differs from that of a driver"));
                 };
                 let from = Some(local.clone());
@@ -106,7 +106,7 @@ impl Cluster {
         let Snapshot { at, parts } = stored.parsed_snapshot()?;
         let head = stored.head.as_ref().ok_or_else(damaged)?;
         let entries = self.entries(&at, head, stored.revision)?;
-        let mut rows = self.replay(&at, &entries, (head, stored.revision))?.ok_or_else(damaged)?;
+        let mut rows = self.replay(&at, &entries, head, stored.revision)?.ok_or_else(damaged)?;
         rows.insert(0, self.get_parts(&parts, stored.revision)?);
         Ok(rows)
     }
@@ -131,7 +131,8 @@ impl Cluster {
         &self,
         from: &Position,
         entries: &[KeyValue],
-        (head, revision): (&Position, u64),
+        head: &Position,
+        revision: u64,
     ) -> Result<Option<Vec<Vec<u8>>>, EtcdError> {
         let reached = entries.iter().fold(from.clone(), |at, entry| after(&at, &entry.value.0));
         let rows = entries.iter().map(|entry| self.unpack(&entry.value.0, revision));

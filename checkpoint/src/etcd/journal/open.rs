@@ -38,7 +38,7 @@ impl Leadership {
         stored.check_active()?;
         if stored.run.is_none() && local.is_none() {
             NoJournal::Gone.is_new(cluster.paths())?;
-            writer.publish(&stored, &copy::empty(), (None, Stage::Active))?;
+            writer.publish(&stored, &copy::empty(), None, Stage::Active)?;
         } else {
             cluster.check_mark(&stored)?;
         }

@@ -51,7 +51,7 @@ impl Leadership {
                 return Err(EtcdError::Occupied);
             }
             let rows = self.export(cluster.paths())?;
-            let at = writer.publish(&stored, &rows, (None, Stage::Arriving(cluster.place())))?;
+            let at = writer.publish(&stored, &rows, None, Stage::Arriving(cluster.place()))?;
             copy::convert(cluster.paths(), Some((&cluster.settings().prefix, &at)))?;
         }
         let stored = cluster.stored()?;
@@ -95,7 +95,7 @@ impl Leadership {
     pub fn replace_with(&self, source: &Path) -> Result<(), EtcdError> {
         let (local, stored) = self.cluster().replaceable()?;
         let rows = self.export(&StatePaths::new(source))?;
-        self.writer().publish(&stored, &rows, (local.as_ref(), Stage::Active))?;
+        self.writer().publish(&stored, &rows, local.as_ref(), Stage::Active)?;
         self.cluster().catch_up().map(drop)
     }
 
@@ -154,7 +154,8 @@ impl Writer {
         &self,
         stored: &Stored,
         rows: &[u8],
-        (local, stage): (Option<&Position>, Stage),
+        local: Option<&Position>,
+        stage: Stage,
     ) -> Result<Position, EtcdError> {
         let known = || stored.head.iter().chain(local);
         // The time orders epochs even if etcd has forgotten some.
@@ -173,13 +174,13 @@ impl Writer {
             Op::put(&names.run, keys::encode(&run)),
             Op::delete(Range::key(&names.restored)),
         ]);
-        self.replace((&names.head, stored.head_revision), &keys::encode(&at), writes)?;
+        self.replace(&names.head, stored.head_revision, &keys::encode(&at), writes)?;
         Ok(at)
     }
 
     fn set_stage(&self, stored: &Stored, stage: Stage) -> Result<(), EtcdError> {
         let (run, revision) = stored.run.clone().ok_or(EtcdError::OtherCluster)?;
         let run = keys::encode(&RunRecord { stage, ..run });
-        self.replace((&self.cluster.keys().run, revision), &run, Vec::new())
+        self.replace(&self.cluster.keys().run, revision, &run, Vec::new())
     }
 }

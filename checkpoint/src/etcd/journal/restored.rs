@@ -57,6 +57,6 @@ impl Writer {
     pub(super) fn refresh_mark(&self, stored: &Stored) -> Result<(), EtcdError> {
         let Some((run, revision)) = stored.run.clone() else { return Ok(()) };
         let run = RunRecord { mark: self.cluster.mark()?, ..run };
-        self.replace((&self.cluster.keys().run, revision), &keys::encode(&run), Vec::new())
+        self.replace(&self.cluster.keys().run, revision, &keys::encode(&run), Vec::new())
     }
 }

@@ -95,7 +95,7 @@ impl Writer {
         let revision = stored.snapshot.as_ref().map_or(0, |found| found.mod_revision.0);
         // The entries since the previous snapshot stay, for standbys that are a little behind.
         let pruned = self.prune_before(previous.epoch, previous.seq.saturating_add(1).min(at.seq));
-        self.replace((&names.snapshot, revision), &keys::encode(&Snapshot { at, parts }), pruned)?;
+        self.replace(&names.snapshot, revision, &keys::encode(&Snapshot { at, parts }), pruned)?;
         self.refresh_mark(&stored)?;
         if self.cluster.settings().compact {
             let upto = Compaction { revision: Int(self.cluster.stored()?.revision) };

@@ -48,7 +48,7 @@ pub(crate) fn find(conn: &Connection, after: u64) -> rusqlite::Result<EventDetai
 }
 
 fn read(row: &Row<'_>) -> rusqlite::Result<Record<EventData>> {
-    checked_json(row, ("id", "record"))
+    checked_json(row, "id", "record")
 }
 
 /// Deletes the rows whose events have all been pruned.

@@ -25,5 +25,5 @@ pub(crate) fn find(conn: &Connection) -> rusqlite::Result<Ledger> {
 }
 
 pub(crate) fn read(row: &Row<'_>) -> rusqlite::Result<Ledger> {
-    checked_json(row, ("id", "record"))
+    checked_json(row, "id", "record")
 }

@@ -94,7 +94,8 @@ pub(crate) fn current_shape(conn: &Connection) -> rusqlite::Result<Option<ShapeR
 /// Reads a JSON column, and verifies the checksum over the key and the value.
 pub(super) fn checked_json<T: DeserializeOwned>(
     row: &Row<'_>,
-    (key, value): (&str, &str),
+    key: &str,
+    value: &str,
 ) -> rusqlite::Result<T> {
     let json = row.get_ref(value)?.as_blob()?;
     checksum::check(row, &[row.get_ref(key)?.as_bytes()?, json])?;
@@ -119,7 +120,7 @@ fn records(
 /// One slot's record.
 pub(crate) fn record(row: &Row<'_>) -> rusqlite::Result<NodeRecord> {
     let slot: LogicalNodeId = parsed(row, "slot")?;
-    let record: NodeRecord = checked_json(row, ("slot", "record"))?;
+    let record: NodeRecord = checked_json(row, "slot", "record")?;
     if record.slot != slot {
         return Err(decode_error(Type::Blob, format!("the record is for {}", record.slot)));
     }
@@ -128,12 +129,12 @@ pub(crate) fn record(row: &Row<'_>) -> rusqlite::Result<NodeRecord> {
 
 /// One group's hold.
 pub(crate) fn group_hold(row: &Row<'_>) -> rusqlite::Result<(GroupId, Hold)> {
-    Ok((parsed(row, "node_group")?, checked_json(row, ("node_group", "hold"))?))
+    Ok((parsed(row, "node_group")?, checked_json(row, "node_group", "hold")?))
 }
 
 /// One group's rollout.
 pub(crate) fn rollout(row: &Row<'_>) -> rusqlite::Result<(GroupId, Rollout)> {
-    Ok((parsed(row, "node_group")?, checked_json(row, ("node_group", "rollout"))?))
+    Ok((parsed(row, "node_group")?, checked_json(row, "node_group", "rollout")?))
 }
 
 /// Makes records with equal specs and policies share one allocation, as they did before they were

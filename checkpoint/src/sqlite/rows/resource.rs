@@ -31,7 +31,7 @@ pub(crate) fn all(conn: &Connection) -> rusqlite::Result<Vec<ResourceRecord>> {
 /// One record.
 pub(crate) fn read(row: &Row<'_>) -> rusqlite::Result<ResourceRecord> {
     let id: ResourceId = parsed(row, "id")?;
-    let record: ResourceRecord = checked_json(row, ("id", "record"))?;
+    let record: ResourceRecord = checked_json(row, "id", "record")?;
     if record.id != id {
         return Err(decode_error(Type::Blob, format!("the record is for {}", record.id)));
     }

@@ -116,7 +116,7 @@ pub(super) fn apply<R: OperationRows>(
 ) -> Result<(), R::Fault> {
     let (at, mut touched) = (commit.at, Vec::new());
     for write in &commit.operations {
-        open(rows, write, (controller, fence), at)?;
+        open(rows, write, controller, fence, at)?;
         touched.extend(turn(rows, write)?);
     }
     for write in &commit.steps {
@@ -135,7 +135,8 @@ pub(super) fn apply<R: OperationRows>(
 fn open<R: OperationRows>(
     rows: &mut R,
     write: &OperationWrite,
-    (controller, fence): (&ControllerId, Fence),
+    controller: &ControllerId,
+    fence: Fence,
     at: Timestamp,
 ) -> Result<(), R::Fault> {
     let OperationWrite::Open { id, group, plan, goals, compensation } = write else {

@@ -46,7 +46,8 @@ pub(super) async fn serve_agent(
     stream: TcpStream,
     acceptor: &TlsAcceptor,
     grants: &Grants,
-    (inbox, connection): (mpsc::UnboundedSender<Message>, u64),
+    inbox: mpsc::UnboundedSender<Message>,
+    connection: u64,
 ) -> io::Result<()> {
     stream.set_nodelay(true)?;
     let stream = timeout(HANDSHAKE_TIME, acceptor.accept(stream)).await??;
@@ -55,7 +56,7 @@ pub(super) async fn serve_agent(
     let greeting = timeout(HEAD_TIME, frames.next::<Greeting>()).await??;
     let (to, commands) = mpsc::unbounded_channel();
     let attempt = greeting.hello.attempt;
-    let rejection = match request_join(greeting, grants, &inbox, (connection, to)).await {
+    let rejection = match request_join(greeting, grants, &inbox, connection, to).await {
         Ok(welcome) => {
             let guard = DisconnectGuard { inbox, attempt, connection };
             send(&mut write, &ToAgent::Welcome(welcome)).await?;
@@ -72,7 +73,8 @@ async fn request_join(
     greeting: Greeting,
     grants: &Grants,
     inbox: &mpsc::UnboundedSender<Message>,
-    (connection, to): (u64, mpsc::UnboundedSender<AgentCommand>),
+    connection: u64,
+    to: mpsc::UnboundedSender<AgentCommand>,
 ) -> Result<Welcome, JoinRejection> {
     let Greeting { hello, probe_options, .. } = greeting;
     let permanent = |why| JoinRejection { why, again: false };

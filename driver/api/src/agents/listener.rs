@@ -135,7 +135,7 @@ async fn accept_loop(
         let (acceptor, grants) = (acceptor.clone(), Arc::clone(&grants));
         let (inbox, number) = (inbox.clone(), number);
         connections.spawn(async move {
-            if let Err(error) = serve_agent(stream, &acceptor, &grants, (inbox, number)).await {
+            if let Err(error) = serve_agent(stream, &acceptor, &grants, inbox, number).await {
                 tracing::debug!(%error, "agent connection closed");
             }
             drop(permit);

@@ -40,7 +40,8 @@ struct Standby {
 /// Serves `listen` until `closed` is true or its sender is dropped.
 pub async fn serve_standby(
     Listen { listener, tls, tokens }: Listen,
-    (cluster, leader): (Cluster, watch::Receiver<Option<Member>>),
+    cluster: Cluster,
+    leader: watch::Receiver<Option<Member>>,
     closed: watch::Receiver<bool>,
 ) -> io::Result<()> {
     let counters = Arc::new(ApiCounters::default());

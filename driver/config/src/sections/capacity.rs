@@ -29,7 +29,8 @@ pub(crate) fn read(provider: &Section<'_>, out: &mut Report) -> Option<Capacity>
 pub(crate) fn check(
     root: &Section<'_>,
     declared: impl Iterator<Item = (ProviderName, Capacity)>,
-    (groups, placement): (&[RunNodeGroupSpec], &Placement),
+    groups: &[RunNodeGroupSpec],
+    placement: &Placement,
     out: &mut Report,
 ) {
     let mut ledger = Ledger::new(declared);

@@ -101,7 +101,7 @@ fn read_group<'d>(
     let shape = shape::read(&section, capabilities, out);
     let has_image = shape.image.is_some();
     let is_remote = provider.as_ref().is_some_and(|it| providers.is_remote_process(it, has_image));
-    let boot = boot::read(&section, (has_image && !is_remote, is_remote), capabilities, out);
+    let boot = boot::read(&section, has_image && !is_remote, is_remote, capabilities, out);
     super::container::health::check_placeholders(&section, &boot, out);
     let (join, join_span) = join(&section, capabilities, out);
     let declared = Declared::read(name, &section, out);
@@ -144,7 +144,7 @@ fn check_support(
     let Some(capabilities) = providers.capabilities(name) else { return };
     let has_image = shape::read(section, Some(capabilities), out).image.is_some();
     let is_remote = providers.is_remote_process(name, has_image);
-    let boot = boot::read(section, (has_image && !is_remote, is_remote), Some(capabilities), out);
+    let boot = boot::read(section, has_image && !is_remote, is_remote, Some(capabilities), out);
     let probes = join(section, Some(capabilities), out).0 == JoinMode::Agent || capabilities.probes;
     policy::read(section, &boot, Some(&Capabilities { probes, ..capabilities.clone() }), out);
 }
@@ -160,7 +160,7 @@ pub(crate) fn read_for<'d>(
     let shape = shape::read(&section, capabilities, out);
     let has_image = shape.image.is_some();
     let is_remote = providers.is_remote_process(name, has_image);
-    let boot = boot::read(&section, (has_image && !is_remote, is_remote), capabilities, out);
+    let boot = boot::read(&section, has_image && !is_remote, is_remote, capabilities, out);
     let (policy, settings) = policy::read(&section, &boot, None, out);
     let (role, join) = (parsed.group.spec.role.clone(), parsed.group.spec.join);
     let spec = NodeSpec { role, provider: name.clone(), shape, boot: boot.spec, join };

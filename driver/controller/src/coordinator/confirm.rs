@@ -44,7 +44,7 @@ pub enum Confirming {
 impl Controller {
     /// Captures the inputs for a plan that a person reviews. The job can then run on any thread.
     pub fn prepare_plan(&self, change: &Change, now: Timestamp) -> Result<PlanJob, Refusal> {
-        self.planner.prepare(self.state(), (change, Frontend::Cli), now)
+        self.planner.prepare(self.state(), change, Frontend::Cli, now)
     }
 
     /// Confirms the plan of `change` if `consent` covers it. `used` is true if the journal already
@@ -54,7 +54,8 @@ impl Controller {
         change: &Change,
         consent: Consent,
         source: &Requester,
-        (used, checks): (bool, Checks),
+        used: bool,
+        checks: Checks,
         now: Timestamp,
     ) -> Result<Confirming, Refusal> {
         let overridden = if used { None } else { self.admit(change, &source.who, now)? };
@@ -64,7 +65,7 @@ impl Controller {
         let mut confirming = self.accept(approval, change, source, now)?;
         if let Confirming::Done(confirmed) = &mut confirming {
             let commit = &mut confirmed.commit;
-            self.record_maintenance((change, &source.who), overridden.as_deref(), commit);
+            self.record_maintenance(change, &source.who, overridden.as_deref(), commit);
         }
         Ok(confirming)
     }
@@ -98,8 +99,8 @@ impl Controller {
         now: Timestamp,
     ) -> Result<Commit, Refusal> {
         let source = Requester { face: Frontend::Driver, who, typed: None };
-        let job = self.planner.prepare(self.state(), (change, source.face), now)?;
-        self.commit_plan(change, (&job.plan()?, job.resources()), &source, now)
+        let job = self.planner.prepare(self.state(), change, source.face, now)?;
+        self.commit_plan(change, &job.plan()?, job.resources(), &source, now)
     }
 
     fn accept(
@@ -112,7 +113,7 @@ impl Controller {
         match approval {
             Approval::Needs(missing) => Ok(Confirming::Needs(Box::new(missing))),
             Approval::Approved { plan, verdicts, resources, instead } => {
-                let mut commit = self.commit_plan(change, (&plan, &resources), source, now)?;
+                let mut commit = self.commit_plan(change, &plan, &resources, source, now)?;
                 let (occasion, shape) =
                     (format!("for plan {}", plan.hash.short()), self.desired.shape());
                 self.recorder.record_verdicts(&occasion, &verdicts, shape, &mut commit);
@@ -126,7 +127,8 @@ impl Controller {
     fn commit_plan(
         &mut self,
         change: &Change,
-        (plan, resources): (&LifecyclePlan, &ResourcePlan),
+        plan: &LifecyclePlan,
+        resources: &ResourcePlan,
         source: &Requester,
         now: Timestamp,
     ) -> Result<Commit, Refusal> {

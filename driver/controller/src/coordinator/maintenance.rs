@@ -40,7 +40,8 @@ impl Controller {
     /// Adds the override and the cancellation of a confirmed command to its commit.
     pub(super) fn record_maintenance(
         &mut self,
-        (change, who): (&Change, &str),
+        change: &Change,
+        who: &str,
         overridden: Option<&str>,
         commit: &mut Commit,
     ) {

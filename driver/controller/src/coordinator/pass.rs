@@ -207,7 +207,7 @@ impl Controller {
         if slots.is_empty() {
             return;
         }
-        let hash = match self.planner.plan_slots(self.state(), (&slots, self.shape()), commit.at) {
+        let hash = match self.planner.plan_slots(self.state(), &slots, self.shape(), commit.at) {
             Ok(plan) => plan.hash,
             // This is a bug in the decider. Without an operation, the commands are not sent.
             Err(error) => return tracing::error!(%error, "cannot plan a repair"),

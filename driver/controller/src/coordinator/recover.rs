@@ -99,7 +99,7 @@ impl Controller {
         let record = self.cluster.record(&target.0).and_then(|it| it.of_attempt(target.1));
         let Some(record) = record else { return false };
         self.operations.note_report(&record.spec.provider, inspection);
-        self.operations.check_inspected(&check, (&record.spec.provider, inspection), now)
+        self.operations.check_inspected(&check, &record.spec.provider, inspection, now)
     }
 
     /// Passes a probe result to the rollback that waits for it. Returns true if a pass is needed.

@@ -108,7 +108,7 @@ impl Controller {
         let emptied = expiration.groups.iter().filter_map(|(name, _)| self.cluster.group(name));
         let records = emptied.flat_map(|group| group.records());
         let slots: BTreeSet<_> = records.map(|record| record.slot.clone()).collect();
-        let plan = self.planner.plan_slots(self.state(), (&slots, target), now);
+        let plan = self.planner.plan_slots(self.state(), &slots, target, now);
         let hash = plan.as_ref().map_or_else(|_| PlanHash::of(b"expiry"), |plan| plan.hash);
         let who = "the driver (a ttl or max_total was reached)".to_owned();
         let text =

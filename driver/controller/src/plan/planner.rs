@@ -175,7 +175,8 @@ impl PlanJob {
         self.new_ports.check()?;
         placement::check(&placed)?;
         capacity::check_capacity(
-            (&plan, self.placed.get_or_init(|| placed)),
+            &plan,
+            self.placed.get_or_init(|| placed),
             &self.target,
             &self.declared,
         )?;
@@ -220,14 +221,13 @@ impl PlanJob {
 
     pub(super) fn view_of(&self, plan: &LifecyclePlan) -> Plan {
         let drift = classify(&self.cluster, &self.target, None);
-        let warnings =
-            warnings::as_drift(&self.warnings, &self.cluster, (&self.base, &self.target));
+        let warnings = warnings::as_drift(&self.warnings, &self.cluster, &self.base, &self.target);
         let drift = drift.iter().map(DriftView::from).chain(warnings).collect();
         let mut view = Plan { drift, images: self.images.view(), ..plan_view(plan) };
         note_surge_data(&mut view, plan, &self.with_data, self.goes_back);
         view.bound.observed = observation_text(&self.cluster);
         let mut notes = downtime_notes(plan, &self.target);
-        note_lease_data(&mut notes, plan, (&self.cluster, &self.target), &self.losing_data);
+        note_lease_data(&mut notes, plan, &self.cluster, &self.target, &self.losing_data);
         cost::note_ttls(&mut notes, [&self.base, &self.target]);
         view.config_changes = config_changes(plan, &self.cluster, &self.base, &self.target);
         view.resources = self.resources.views().to_vec();
@@ -293,7 +293,8 @@ impl Planner {
     pub(crate) fn plan_slots(
         &self,
         state: StateRef<'_>,
-        (slots, target): (&BTreeSet<LogicalNodeId>, &ClusterShape),
+        slots: &BTreeSet<LogicalNodeId>,
+        target: &ClusterShape,
         now: Timestamp,
     ) -> Result<LifecyclePlan, ProjectError> {
         let input = PlanInput {
@@ -311,7 +312,8 @@ impl Planner {
     pub fn prepare(
         &self,
         state: StateRef<'_>,
-        (change, face): (&Change, Frontend),
+        change: &Change,
+        face: Frontend,
         now: Timestamp,
     ) -> Result<PlanJob, Refusal> {
         let edit = &change.edit;
@@ -339,7 +341,7 @@ impl Planner {
         let adds_ports = matches!(edit, Edit::Counts { .. } | Edit::File { .. });
         Ok(PlanJob {
             new_ports: if adds_ports { NewPorts::of(state, &target) } else { NewPorts::default() },
-            resources: ResourcePlan::new(&cluster, (state.shape, &target), (change, face), now)?,
+            resources: ResourcePlan::new(&cluster, state.shape, &target, change, face, now)?,
             with_data: with_data.map(|group| group.group.clone()).collect(),
             losing_data: state.providers.fit().losing_data(),
             outside_window: state.outside_window(change, &target, now),

@@ -31,8 +31,10 @@ impl ResourcePlan {
     /// Plans the resources of `change`. Only a request from a person deletes volumes.
     pub(crate) fn new(
         cluster: &ClusterState,
-        (base, target): (&ClusterShape, &ClusterShape),
-        (change, face): (&Change, Frontend),
+        base: &ClusterShape,
+        target: &ClusterShape,
+        change: &Change,
+        face: Frontend,
         now: Timestamp,
     ) -> Result<Self, Refusal> {
         let mut deletions = Deletions::default();

@@ -33,7 +33,7 @@ impl Planner {
         }
         state.providers.backends().check(state.cluster)?;
         // The plan was shown to a person, whichever front end the client claims to be.
-        let mut job = self.prepare(state, (change, Frontend::Cli), now)?;
+        let mut job = self.prepare(state, change, Frontend::Cli, now)?;
         if !job.adopt_images(&checked) {
             return Ok(Approval::Needs(MissingPrerequisite::Images(job.images)));
         }
@@ -59,7 +59,7 @@ impl Planner {
         now: Timestamp,
     ) -> Result<Approval, Refusal> {
         state.providers.backends().check_reload(state.cluster)?;
-        let mut job = self.prepare(state, (&edit.clone().into(), Frontend::File), now)?;
+        let mut job = self.prepare(state, &edit.clone().into(), Frontend::File, now)?;
         if !job.adopt_images(&checked) {
             return Ok(Approval::Needs(MissingPrerequisite::Images(job.images)));
         }

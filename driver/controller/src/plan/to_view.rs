@@ -149,7 +149,8 @@ pub(crate) fn downtime_notes(
 pub(crate) fn note_lease_data(
     notes: &mut BTreeMap<GroupId, Vec<String>>,
     plan: &LifecyclePlan,
-    (cluster, target): (&ClusterState, &ClusterShape),
+    cluster: &ClusterState,
+    target: &ClusterShape,
     losing: &BTreeMap<ProviderName, bool>,
 ) {
     let at_risk = plan.steps.iter().filter_map(|step| {

@@ -20,7 +20,7 @@ impl Snapshot {
         let records = self.cluster.groups().flat_map(|(_, group)| group.records());
         let old: Vec<&NodeRecord> = records.flat_map(|record| record.left_behind()).collect();
         let view = |(provider, host): (&ProviderName, &str)| {
-            let nodes = slots(attempts_on(&self.cluster, (provider, host)));
+            let nodes = slots(attempts_on(&self.cluster, provider, host));
             let site = placement.pools.get(provider).and_then(|pool| pool.sites.get(host));
             HostView {
                 name: host.to_owned(),

@@ -248,7 +248,7 @@ impl Snapshot {
     /// The warnings as drift.
     pub(crate) fn warning_drift(&self) -> Vec<DriftView> {
         let mut drift =
-            as_drift(self.warnings.values().flatten(), &self.cluster, (&self.shape, &self.shape));
+            as_drift(self.warnings.values().flatten(), &self.cluster, &self.shape, &self.shape);
         drift.extend(self.supply_drift());
         drift
     }

@@ -110,7 +110,7 @@ impl EventLoop {
                 self.inventory.handle_inspection(cx, target, look);
             }
             Report::Probed { slot, attempt, session, kind, probe, answer } => {
-                self.probes.handle_result(cx, (slot, attempt), (session, kind, probe), answer);
+                self.probes.handle_result(cx, slot, attempt, session, kind, probe, answer);
             }
             Report::Said { slot, attempt, session, tail } => {
                 cx.facts.push(Fact::Said { slot, attempt, session, tail });
@@ -177,7 +177,8 @@ impl EventLoop {
                 self.requests.push_release(
                     &self.cx,
                     &mut self.inventory,
-                    (&subject, confirm),
+                    &subject,
+                    confirm,
                     answer,
                 );
                 self.answer_releases();

@@ -107,8 +107,11 @@ impl Probes {
     pub(crate) fn handle_result(
         &mut self,
         cx: &mut Context,
-        (slot, attempt): (LogicalNodeId, AttemptId),
-        (session, kind, probe): (SessionId, ProbeKind, Arc<Probe>),
+        slot: LogicalNodeId,
+        attempt: AttemptId,
+        session: SessionId,
+        kind: ProbeKind,
+        probe: Arc<Probe>,
         answer: ProbeAnswer,
     ) {
         let target = ProbeTarget { slot, attempt, kind };

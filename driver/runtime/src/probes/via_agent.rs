@@ -126,6 +126,6 @@ impl Probes {
 
     fn report(&mut self, cx: &mut Context, pending: AgentProbe, answer: ProbeAnswer) {
         let AgentProbe { slot, attempt, session, kind, probe } = pending;
-        self.handle_result(cx, (slot, attempt), (session, kind, probe), answer);
+        self.handle_result(cx, slot, attempt, session, kind, probe, answer);
     }
 }

@@ -92,7 +92,7 @@ pub(crate) fn apply(
 ) -> Option<Edit> {
     let now = cx.now();
     let used = cx.journal.is_used(&consent.hash);
-    match cx.controller.confirm(&change, consent, &source, (used, checks), now) {
+    match cx.controller.confirm(&change, consent, &source, used, checks, now) {
         Err(refusal) => drop(answer.send(Err(refusal))),
         Ok(Confirming::Needs(missing)) => {
             check_prerequisite(

@@ -79,7 +79,8 @@ impl RequestQueue {
         &mut self,
         cx: &Context,
         inventory: &mut Inventory,
-        (name, confirm): (&str, Option<PlanHash>),
+        name: &str,
+        confirm: Option<PlanHash>,
         responder: Responder<ReleaseView>,
     ) {
         let state = cx.controller.state();

@@ -46,7 +46,7 @@ impl Tasks {
         if let Some(listen) = listen {
             let (found, leader) = watch::channel(None);
             lookup.spawn(look_up_leader(cluster.clone(), found));
-            let served = serve_standby(listen, (cluster.clone(), leader), closed.clone());
+            let served = serve_standby(listen, cluster.clone(), leader, closed.clone());
             graceful.spawn(async move {
                 if let Err(error) = served.await {
                     tracing::error!(%error, "cannot serve the API");

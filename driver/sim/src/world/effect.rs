@@ -34,7 +34,8 @@ impl SharedSim {
         process: usize,
         ctx: &EffectContext,
         kind: CommandKind,
-        (provider, lease): (&str, Option<&str>),
+        provider: &str,
+        lease: Option<&str>,
     ) -> Option<CallPlan> {
         self.with(|sim| {
             if sim.is_dead(process) || sim.dies_at(CrashPoint::BeforeEffect, process) {

@@ -72,12 +72,13 @@ impl SimProvider {
     async fn effect<T>(
         &self,
         ctx: &EffectContext,
-        (kind, lease): (CommandKind, Option<&LeaseFacts>),
+        kind: CommandKind,
+        lease: Option<&LeaseFacts>,
         claim: impl FnOnce() -> T + Send,
         act: impl FnOnce(&mut Resources, &ApplyContext<'_>) -> Result<T, EffectFailure> + Send,
     ) -> Result<T, EffectFailure> {
         let lease = lease.map(|lease| lease.id.as_str());
-        let Some(turn) = self.shared.enter(self.process, ctx, kind, (self.name, lease)) else {
+        let Some(turn) = self.shared.enter(self.process, ctx, kind, self.name, lease) else {
             return std::future::pending().await;
         };
         let act = |resources: &mut Resources, context: &ApplyContext<'_>| {
@@ -170,7 +171,7 @@ impl Provider for SimProvider {
         let lease = LeaseFacts { id, fence: ctx.fence, handle: ProviderMetadata::default() };
         let claim = move || Leased { lease, endpoint: None };
         let (kind, of) = (CommandKind::CreateLease, LeaseRevision::new(request.revision));
-        Box::pin(self.effect(ctx, (kind, None), claim, move |resources, context| {
+        Box::pin(self.effect(ctx, kind, None, claim, move |resources, context| {
             Ok(create(resources, context, of))
         }))
     }
@@ -183,7 +184,8 @@ impl Provider for SimProvider {
         let kind = CommandKind::LookupEndpoint;
         Box::pin(self.effect(
             ctx,
-            (kind, Some(lease)),
+            kind,
+            Some(lease),
             || None,
             |resources, context| {
                 let resource = resources.leases.get(lease.id.as_str());
@@ -230,7 +232,8 @@ impl Provider for SimProvider {
         let kind = CommandKind::DestroyLease;
         Box::pin(self.effect(
             ctx,
-            (kind, Some(lease)),
+            kind,
+            Some(lease),
             || (),
             |resources, _| {
                 resources.leases.remove(lease.id.as_str());
@@ -249,7 +252,8 @@ impl Provider for SimProvider {
         let kind = CommandKind::StartBootstrap;
         let work = self.effect(
             ctx,
-            (kind, Some(&start.lease)),
+            kind,
+            Some(&start.lease),
             move || handle(session),
             move |resources, _| {
                 let resource = resources.leases.get_mut(start.lease.id.as_str());
@@ -275,7 +279,8 @@ impl Provider for SimProvider {
         let kind = CommandKind::CancelBootstrap;
         Box::pin(self.effect(
             ctx,
-            (kind, Some(lease)),
+            kind,
+            Some(lease),
             || (),
             |resources, _| {
                 let ended = session_of(workload);
@@ -300,7 +305,8 @@ impl Provider for SimProvider {
         let kind = CommandKind::BootstrapConvergenceObserved;
         Box::pin(self.effect(
             ctx,
-            (kind, Some(lease)),
+            kind,
+            Some(lease),
             || (),
             |resources, _| {
                 let there = resources.leases.contains_key(lease.id.as_str());

@@ -168,7 +168,7 @@ impl Store for SimStore {
         let durable = Arc::clone(&self.durable);
         tokio::spawn(async move {
             tokio::time::sleep_until(at).await;
-            let done = shared.with(|sim| write(sim, (process, fence), batch));
+            let done = shared.with(|sim| write(sim, process, fence, batch));
             let intents = shared.with(|sim| std::mem::take(&mut sim.attachments.durable));
             if let Some(done) = done {
                 locked(&durable).extend(intents);
@@ -191,7 +191,8 @@ impl Store for SimStore {
 /// Writes a batch with one sync. Returns `None` if the driver dies before or just after it.
 fn write(
     sim: &mut Simulation,
-    (process, fence): (usize, Fence),
+    process: usize,
+    fence: Fence,
     batch: Vec<Job>,
 ) -> Option<Vec<Committed>> {
     if sim.is_dead(process) {
@@ -206,7 +207,7 @@ fn write(
         let result = if full {
             Err(StoreError::WriterGone)
         } else {
-            commit_fenced(sim, (process, fence), commit)
+            commit_fenced(sim, process, fence, commit)
         };
         if let Err(error) = &result {
             sim.log(&format!("commit of driver {process} failed: {error}"));
@@ -222,7 +223,8 @@ type CommitResult = Result<Vec<Durable<Intent>>, StoreError>;
 
 fn commit_fenced(
     sim: &mut Simulation,
-    (process, mine): (usize, Fence),
+    process: usize,
+    mine: Fence,
     commit: Commit,
 ) -> CommitResult {
     let present = sim.disk.fence();
@@ -230,10 +232,10 @@ fn commit_fenced(
         return Err(StoreError::Fenced { mine, present });
     }
     if let Some((first, second)) = torn(sim.bug, &commit) {
-        commit_atomic(sim, (process, mine), first)?;
-        return commit_atomic(sim, (process, mine), second);
+        commit_atomic(sim, process, mine, first)?;
+        return commit_atomic(sim, process, mine, second);
     }
-    commit_atomic(sim, (process, mine), commit)
+    commit_atomic(sim, process, mine, commit)
 }
 
 /// Marks resources as stray if the driver dropped them while they were not visible yet.
@@ -256,7 +258,8 @@ fn disown(sim: &mut Simulation, before: &BTreeMap<LogicalNodeId, Option<Shared<N
 
 fn commit_atomic(
     sim: &mut Simulation,
-    (process, mine): (usize, Fence),
+    process: usize,
+    mine: Fence,
     commit: Commit,
 ) -> CommitResult {
     let slots = commit.records.iter().map(|write| match write {

@@ -63,7 +63,8 @@ impl SupplyGate {
     async fn authorize(
         &self,
         shape: Arc<ClusterShape>,
-        (intent, node): (&Intent, &NodeRequest),
+        intent: &Intent,
+        node: &NodeRequest,
         provider: &dyn Provider,
     ) -> Result<(), EffectFailure> {
         let asked = Instant::now();
@@ -144,7 +145,7 @@ impl Preflight for SupplyGate {
     ) -> BoxFuture<'a, Result<(), EffectFailure>> {
         let shape = self.directory.live_shape().filter(|shape| shape.supply().is_on());
         match shape.zip(starting_node(intent)) {
-            Some((shape, node)) => Box::pin(self.authorize(shape, (intent, node), provider)),
+            Some((shape, node)) => Box::pin(self.authorize(shape, intent, node, provider)),
             None => Box::pin(ready(Ok(()))),
         }
     }

@@ -97,7 +97,7 @@ async fn execute(
         biased;
         () = io.output.closed() => {}
         status = relay => return status,
-        never = relay_input((&client, &id), call.terminal, input, io.input) => match never {},
+        never = relay_input(&client, &id, call.terminal, input, io.input) => match never {},
     }
     let config = json!({ "Cmd": ["sh", "-c", END_SCRIPT, mark] });
     start(provider, call, &config).await.map(|_| ExitStatus::Unknown)
@@ -143,7 +143,8 @@ async fn status(provider: &DockerContext, id: &str) -> Result<ExitStatus, Engine
 
 /// Passes input to the command. Input that it no longer reads is dropped.
 async fn relay_input(
-    (client, id): (&Docker, &str),
+    client: &Docker,
+    id: &str,
     terminal: Option<TerminalSize>,
     mut stdin: Pin<Box<dyn AsyncWrite + Send>>,
     mut input: mpsc::Receiver<ExecInput>,

@@ -68,7 +68,7 @@ pub(crate) async fn create_helper(
         |client: bollard::Docker| async move { client.create_container(Some(options), body).await };
     let id = Box::pin(provider.engine.call(limit, make)).await?.id;
     let networks = spec.helper_networks(what)?.unwrap_or_default();
-    connect_rest(provider, &networks, (&id, &[]), limit).await?;
+    connect_rest(provider, &networks, &id, &[], limit).await?;
     secret_files::upload(provider, (&spec.request.spec, spec.data), &id, limit).await?;
     Ok(id)
 }

@@ -222,7 +222,7 @@ impl Images {
         if let Some(id) = self.known(&revision, image)? {
             return Ok(id);
         }
-        let found = self.resolve_or_pull(engine, wanted, (limit, stall)).await;
+        let found = self.resolve_or_pull(engine, wanted, limit, stall).await;
         // Tasks that are waiting for the mutex already hold a reference to it.
         locked(&self.resolving).remove(&revision);
         self.lock(&revision, image, found?)
@@ -264,7 +264,8 @@ impl Images {
         &self,
         engine: &Engine,
         wanted: Wanted<'_>,
-        (limit, stall): (Instant, Duration),
+        limit: Instant,
+        stall: Duration,
     ) -> Result<String, Problem> {
         let (image, soon) = (wanted.name, || limit.min(Instant::now() + stall));
         let mut found = inspect(engine, image, soon()).await;
@@ -277,7 +278,7 @@ impl Images {
             let before = Stock::read(engine, soon()).await.ok();
             before.iter().try_for_each(|before| self.pulled.begin(before, image, &known))?;
             let pulling = self.pulls.begin(image);
-            let result = pull::pull(engine, (image, platform), &pulling, (limit, stall)).await;
+            let result = pull::pull(engine, image, platform, &pulling, limit, stall).await;
             if result.is_ok() {
                 found = inspect(engine, image, soon()).await;
             }

@@ -44,9 +44,11 @@ const PERMANENT: [&str; 11] = [
 /// has been silent for `stall`.
 pub(super) async fn pull(
     engine: &Engine,
-    (image, platform): (&str, Option<&str>),
+    image: &str,
+    platform: Option<&str>,
     pulling: &Pulling<'_>,
-    (limit, stall): (Instant, Duration),
+    limit: Instant,
+    stall: Duration,
 ) -> Result<(), Problem> {
     let (name, tag) = match image.rsplit_once(':') {
         Some((name, tag)) if !tag.contains('/') && !image.contains('@') => (name, Some(tag)),

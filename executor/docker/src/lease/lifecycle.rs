@@ -73,7 +73,7 @@ pub(crate) async fn create(
             Ok(adopted)
         }
         Err(error) => {
-            let failure = create_failure(provider, ctx, request, (&name, error)).await.failure();
+            let failure = create_failure(provider, ctx, request, &name, error).await.failure();
             if failure.certainty == reconciler_core::effect::Certainty::Definite {
                 provider.ports.free(&ports);
             }
@@ -88,7 +88,8 @@ async fn create_failure(
     provider: &DockerContext,
     ctx: &EffectContext,
     request: &NodeRequest,
-    (name, error): (&str, EngineError),
+    name: &str,
+    error: EngineError,
 ) -> Problem {
     // tidy: reads the messages of the Docker Engine
     if error.message().to_ascii_lowercase().contains("no command") {
@@ -188,7 +189,7 @@ async fn connect_networks(
     has: &[String],
 ) -> Result<(), Problem> {
     let networks = Membership::of(provider, container_spec.request)?;
-    connect_rest(provider, &networks, (id, has), ctx.deadline).await
+    connect_rest(provider, &networks, id, has, ctx.deadline).await
 }
 
 /// Removes everything that was created for an attempt. Succeeds if there is nothing.

@@ -73,7 +73,8 @@ impl Membership {
 pub(crate) async fn connect_rest(
     provider: &DockerContext,
     networks: &Membership,
-    (id, has): (&str, &[String]),
+    id: &str,
+    has: &[String],
     limit: Instant,
 ) -> Result<(), Problem> {
     for (name, settings) in networks.0.iter().skip(1).filter(|(name, _)| !has.contains(name)) {

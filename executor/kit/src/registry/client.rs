@@ -54,7 +54,7 @@ pub async fn digest(image: &Reference<'_>) -> Result<String, String> {
         let found = login::find(image.host).await;
         missing = found.as_ref().err().copied();
         let challenge = header(&response, WWW_AUTHENTICATE.as_str()).unwrap_or_default();
-        access = authorize(&client, (image, &url), challenge, found.ok()).await?;
+        access = authorize(&client, image, &url, challenge, found.ok()).await?;
         response = access.send(head()).await?;
     }
     match response.status().as_u16() {
@@ -77,7 +77,8 @@ pub async fn digest(image: &Reference<'_>) -> Result<String, String> {
 /// Answers a challenge. If no token is granted, the next request reports the refusal.
 async fn authorize(
     client: &Client,
-    (image, registry): (&Reference<'_>, &Url),
+    image: &Reference<'_>,
+    registry: &Url,
     challenge: &str,
     login: Option<DockerCredential>,
 ) -> Result<Access, String> {

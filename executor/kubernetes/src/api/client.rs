@@ -127,7 +127,8 @@ impl Api {
     /// the same UID.
     pub(crate) async fn patch(
         &self,
-        (kind, below): (&str, &str),
+        kind: &str,
+        below: &str,
         object: &Meta,
         mut patch: Value,
     ) -> Result<(), ApiError> {

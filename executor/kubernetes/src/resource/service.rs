@@ -45,7 +45,7 @@ impl ResourceHandler for Services {
             let service = Owned::new(&self.0, SERVICES, call).ensure(&name, &wanted).await?;
             let patch =
                 json!({"spec": {"selector": selector, "ports": [only, {"$patch": "replace"}]}});
-            self.0.api.patch((SERVICES, ""), &service.metadata, patch).await?;
+            self.0.api.patch(SERVICES, "", &service.metadata, patch).await?;
             let ip = service
                 .spec
                 .cluster_ip

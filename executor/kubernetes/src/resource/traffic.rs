@@ -104,7 +104,7 @@ impl Traffic {
 
     async fn label(&self, cluster: &Cluster, pod: &Pod, serves: bool) -> Result<(), ApiError> {
         let patch = json!({"metadata": {"labels": {names::SERVING: serves.to_string()}}});
-        match cluster.api.patch((PODS, ""), &pod.metadata, patch).await {
+        match cluster.api.patch(PODS, "", &pod.metadata, patch).await {
             Ok(()) | Err(ApiError::NotFound(_)) => {}
             Err(error) => return Err(error),
         }

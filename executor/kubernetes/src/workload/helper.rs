@@ -87,7 +87,8 @@ pub(super) async fn create(
 pub(super) async fn started(
     cluster: &Cluster,
     ctx: &EffectContext,
-    (pod, container): (&Meta, &str),
+    pod: &Meta,
+    container: &str,
     mut progress: impl FnMut(&str),
 ) -> Result<(), EffectFailure> {
     let (begun, mut last) = (Instant::now(), None);
@@ -136,10 +137,11 @@ fn stuck(cluster: &Cluster, pod: &Pod) -> String {
 pub(super) async fn finish(
     cluster: &Cluster,
     ctx: &EffectContext,
-    (pod, container): (&Meta, &str),
+    pod: &Meta,
+    container: &str,
     time: Duration,
 ) -> Result<End, EffectFailure> {
-    started(cluster, ctx, (pod, container), |_| ()).await?;
+    started(cluster, ctx, pod, container, |_| ()).await?;
     let until = in_time(ctx.deadline).min(Instant::now() + time);
     let ended =
         |now: Option<&Pod>| now.is_none_or(|it| it.run(container) != Run::Running).then_some(());

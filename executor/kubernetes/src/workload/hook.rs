@@ -47,7 +47,7 @@ impl Record {
 
     async fn write(&self, cluster: &Cluster, lease: &Meta) -> Result<(), ApiError> {
         let patch = json!({"metadata": {"annotations": {names::HOOK: json!(self).to_string()}}});
-        cluster.api.patch((LEASES, ""), lease, patch).await
+        cluster.api.patch(LEASES, "", lease, patch).await
     }
 
     fn container(&self) -> String {
@@ -83,10 +83,10 @@ pub(crate) async fn run(
     }
     let (mut record, pod) = match resumed {
         Some(resumed) => resumed,
-        None => begin(cluster, ctx, (&lease, hook), number).await?,
+        None => begin(cluster, ctx, &lease, hook, number).await?,
     };
     let (container, time) = (record.container(), Duration::from_millis(hook.hook.timeout.get()));
-    let end = helper::finish(cluster, ctx, (&pod.metadata, &container), time).await?;
+    let end = helper::finish(cluster, ctx, &pod.metadata, &container, time).await?;
     let result = end.result(&format!("the {} hook", hook.point.as_str()));
     record.end = Some(end);
     record.write(cluster, &lease.object).await.map_err(|error| ambiguous(&error.to_string()))?;
@@ -105,7 +105,8 @@ pub(crate) async fn run(
 async fn begin(
     cluster: &Cluster,
     ctx: &EffectContext,
-    (lease, hook): (&Lease, &HookRun),
+    lease: &Lease,
+    hook: &HookRun,
     number: u32,
 ) -> Result<(Record, Pod), EffectFailure> {
     let request = cluster.images.pin(&hook.request).await?;
@@ -119,7 +120,7 @@ async fn begin(
     if let Some(node) = node {
         let container = manifest.beside(&record.container(), &hook.hook.argv, hook.point)?;
         let patch = json!({"spec": {"ephemeralContainers": [container]}});
-        cluster.api.patch((PODS, "ephemeralcontainers"), &node.metadata, patch).await?;
+        cluster.api.patch(PODS, "ephemeralcontainers", &node.metadata, patch).await?;
         return Ok((record, node));
     }
     manifest.prepare().await?;

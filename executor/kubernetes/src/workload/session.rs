@@ -47,7 +47,7 @@ pub(crate) async fn start(
             let time = Duration::from_millis(command.timeout.get());
             let time = time.min(limit.saturating_duration_since(Instant::now()));
             let pod = helper::create(cluster, ctx, &manifest.helper(&command.argv, None)?).await?;
-            let end = helper::finish(cluster, ctx, (&pod.metadata, names::NODE), time).await?;
+            let end = helper::finish(cluster, ctx, &pod.metadata, names::NODE, time).await?;
             remove_named(cluster, ctx, &pod.metadata.name, Duration::ZERO).await?;
             let result = end.result(&format!("verify command `{program}`"));
             result.inspect_err(|it| {
@@ -60,7 +60,7 @@ pub(crate) async fn start(
     };
     report(SessionStage::SwactorStarting, None);
     let progress = |line: &str| report(SessionStage::SwactorStarting, Some(line));
-    let started = helper::started(cluster, ctx, (&pod.metadata, names::NODE), progress).await;
+    let started = helper::started(cluster, ctx, &pod.metadata, names::NODE, progress).await;
     match &started {
         Ok(()) => report(SessionStage::WaitingForSwactorJoin, None),
         Err(it) if it.certainty == Certainty::Definite => {

@@ -25,7 +25,9 @@ const QUEUE_MAX: usize = 4_096;
 /// # Errors
 /// Returns [`AccessError::Unsupported`] if neither has any.
 pub async fn from_factory(
-    (factory, options, env): (&dyn ProviderFactory, &ProviderOptions, &ProviderEnv),
+    factory: &dyn ProviderFactory,
+    options: &ProviderOptions,
+    env: &ProviderEnv,
     request: &LogRequest,
     sink: &LogSender,
 ) -> Result<(), AccessError> {

@@ -59,7 +59,7 @@ impl Run<'_> {
         let mut tree =
             Tree::new(&self.provider.process_table, self.dir, self.attempt, Some(self.role));
         let spawned =
-            self.provider.shim.start_command((self.dir, self.attempt), self.role, launch, is_hook);
+            self.provider.shim.start_command(self.dir, self.attempt, self.role, launch, is_hook);
         let outcome = match spawned {
             Ok(spawned) => {
                 spawned.process.pid().into_iter().for_each(|pid| tree.add_session(pid, true));

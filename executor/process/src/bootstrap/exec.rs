@@ -109,7 +109,7 @@ fn start(
     let (streams, child_ends) =
         Streams::open(call.terminal).map_err(Problem::io("open", "the command's streams"))?;
     launch.streams = Some(child_ends.paths());
-    let spawned = match provider.shim.start_exec((&dir, owner.attempt), launch) {
+    let spawned = match provider.shim.start_exec(&dir, owner.attempt, launch) {
         Err(Problem::Workload(why)) => return Err(NotStarted::Program(126, why)),
         spawned => spawned?,
     };

@@ -90,7 +90,7 @@ impl<'a> Preparation<'a> {
         spec: &NodeSpec,
     ) -> Result<Self, Problem> {
         let (boot, inherited, provider_env) = (&spec.boot, &provider.inherited, &provider.env);
-        let volumes = volume::attach(provider, (owner.run, &owner.slot), spec, Some(dir))?;
+        let volumes = volume::attach(provider, owner.run, &owner.slot, spec, Some(dir))?;
         let user = spec.settings().user.as_deref().map(User::resolve).transpose()?;
         let data = data::prepare(&provider_env.state_dir, dir, owner, spec)?;
         let values = Values::new(&owner.slot, owner.attempt, boot, &owner.ports);

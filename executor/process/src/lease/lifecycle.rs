@@ -90,7 +90,7 @@ fn make(
         boot,
         &values.with_data(Some("")).with_volumes(template::mount_paths(&request.spec)),
     )?;
-    volume::attach(provider, (ctx.run, &ctx.slot), &request.spec, None)?;
+    volume::attach(provider, ctx.run, &ctx.slot, &request.spec, None)?;
     let ports = provider.ports.reserve(&names, &request.spec, &provider.env.state_dir)?;
     let mut owner = Owner {
         form: Owner::FORM,

@@ -104,7 +104,8 @@ impl Shim {
     /// lease.
     pub(crate) fn start_command(
         &self,
-        (dir, attempt): (&LeaseDir, Uuid),
+        dir: &LeaseDir,
+        attempt: Uuid,
         role: Role,
         launch: Launch,
         is_hook: bool,
@@ -116,7 +117,8 @@ impl Shim {
     /// Starts a person's command. Many may run at once, so each has its own tag and cgroup.
     pub(crate) fn start_exec(
         &self,
-        (dir, attempt): (&LeaseDir, Uuid),
+        dir: &LeaseDir,
+        attempt: Uuid,
         launch: Launch,
     ) -> Result<Spawned, Problem> {
         let tag = Tag::new(unique_name().as_bytes(), attempt, Role::EXEC);

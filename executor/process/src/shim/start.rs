@@ -99,7 +99,7 @@ impl Server {
         let unified = start.launch.quotas.iter().find(|quota| quota.is_unified);
         let (forked, cgroup) = self.fork(start, unified)?;
         let Some(pid) = forked else {
-            become_program(start, shim, &legacy_cgroups, (&stdin, &outputs), report)
+            become_program(start, shim, &legacy_cgroups, &stdin, &outputs, report)
         };
         drop((stdin, outputs, report));
         let recorded = identify(pid).map_err(io::Error::from).and_then(|process| {
@@ -242,7 +242,8 @@ fn become_program(
     start: &Start,
     shim: Pid,
     cgroups: &[Cgroup],
-    (stdin, outputs): (&File, &[File]),
+    stdin: &File,
+    outputs: &[File],
     mut report: PipeWriter,
 ) -> ! {
     let entered = cgroups.iter().try_for_each(Cgroup::enter);

@@ -43,7 +43,8 @@ pub(crate) struct Attached {
 /// Checks the volumes of a node and returns their paths. `lease` is `None` before it is created.
 pub(crate) fn attach(
     provider: &ProcessContext,
-    (run, slot): (Uuid, &LogicalNodeId),
+    run: Uuid,
+    slot: &LogicalNodeId,
     spec: &NodeSpec,
     lease: Option<&LeaseDir>,
 ) -> Result<Attached, Problem> {

@@ -52,7 +52,9 @@ impl Host {
 
     async fn inspect(
         &self,
-        (run, slot, attempt): (Uuid, &LogicalNodeId, AttemptId),
+        run: Uuid,
+        slot: &LogicalNodeId,
+        attempt: AttemptId,
         lease: Option<&LeaseFacts>,
     ) -> Result<Inspection, EffectFailure> {
         let session = self.session(run, lease.map(|lease| &lease.handle)).await?;
@@ -154,7 +156,7 @@ impl Provider for RemoteProvider {
         lease: Option<&'a LeaseFacts>,
     ) -> BoxFuture<'a, Inspection> {
         Box::pin(async move {
-            let found = self.0.inspect((run, slot, attempt), lease).await;
+            let found = self.0.inspect(run, slot, attempt, lease).await;
             found.unwrap_or_else(|failure| Inspection::Unknown { why: failure.message })
         })
     }

@@ -152,7 +152,7 @@ impl<'a> GroupContext<'a> {
             let successor_blocked = context.successor_blocked().is_some();
             let (settings, status) = (desired.settings(group), context.dependency_status);
             context.budget =
-                Some(Budget::of((state, spec), settings, freeze, status, successor_blocked, now));
+                Some(Budget::of(state, spec, settings, freeze, status, successor_blocked, now));
         }
         // An update and a restart would each use the one node that may be unavailable.
         if context.budget.as_ref().is_some_and(Budget::moves) {

@@ -51,7 +51,8 @@ pub(crate) enum Turn {
 impl Budget {
     /// The budget of a group that has outdated nodes.
     pub(crate) fn of(
-        (state, wanted): (&GroupState, &RunNodeGroupSpec),
+        state: &GroupState,
+        wanted: &RunNodeGroupSpec,
         settings: Option<&GroupSettings>,
         freeze: Option<Freeze>,
         dependency_status: DependencyStatus,

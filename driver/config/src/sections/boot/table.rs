@@ -67,7 +67,8 @@ impl Boot {
 /// Reads `boot`. `capabilities` is `None` if the group's provider is unknown or invalid.
 pub(crate) fn read(
     group: &Section<'_>,
-    (has_image, is_remote_process): (bool, bool),
+    has_image: bool,
+    is_remote_process: bool,
     capabilities: Option<&Capabilities>,
     out: &mut Report,
 ) -> Boot {

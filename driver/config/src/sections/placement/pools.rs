@@ -38,7 +38,8 @@ pub(crate) fn own_key(
 pub(crate) fn read(
     root: &Section<'_>,
     groups: &[ParsedGroup<'_>],
-    (providers, registry): (&Providers, &ProviderRegistry),
+    providers: &Providers,
+    registry: &ProviderRegistry,
     out: &mut Report,
 ) -> Placement {
     // These tables were read before, so their errors are already reported.
@@ -63,7 +64,7 @@ pub(crate) fn read(
         let (name, mut rules) = (&group.group.group, group.rules.clone());
         let has_rules = !rules.require.is_empty() || !rules.spread.is_empty();
         if has_rules || rules.providers.len() > 1 || placement.places(name, &group.group.spec) {
-            let keeps = |name: &&ProviderName| keeps_data(group, name, (providers, registry));
+            let keeps = |name: &&ProviderName| keeps_data(group, name, providers, registry);
             rules.data_on = group.rules.providers.iter().filter(keeps).cloned().collect();
             check_one_provider(group, out);
             if rules.providers.iter().all(|name| placement.pools.contains_key(name)) {
@@ -82,7 +83,8 @@ pub(crate) fn read(
 fn keeps_data(
     group: &ParsedGroup<'_>,
     provider: &ProviderName,
-    (providers, registry): (&Providers, &ProviderRegistry),
+    providers: &Providers,
+    registry: &ProviderRegistry,
 ) -> bool {
     let Some(decl) = providers.valid.get(provider) else { return false };
     let Some(factory) = registry.get(&decl.kind) else { return false };

@@ -59,7 +59,8 @@ impl Operations {
     pub(crate) fn check_inspected(
         &mut self,
         check: &Check,
-        (provider, inspection): (&ProviderName, &Inspection),
+        provider: &ProviderName,
+        inspection: &Inspection,
         now: Timestamp,
     ) -> bool {
         let is_reported = self.reporting.contains(provider);

@@ -42,7 +42,7 @@ pub(crate) async fn run(
     let _guard = context.log()?;
     let mut session = Session::open(context, StartMode::Waiting, Duration::ZERO).await?;
     let mut views = Vec::new();
-    let done = release_all(&mut session, subjects, (confirm, yes), &mut views).await;
+    let done = release_all(&mut session, subjects, confirm, yes, &mut views).await;
     let own = session.is_own();
     let closed = session.close(StopReason::Done).await;
     if let Err(failure) = done.and(closed) {
@@ -81,7 +81,8 @@ async fn inspect_offline(
 async fn release_all(
     session: &mut Session,
     subjects: &[String],
-    (confirm, yes): (Option<HashPrefix>, bool),
+    confirm: Option<HashPrefix>,
+    yes: bool,
     views: &mut Vec<ReleaseView>,
 ) -> Result<(), Failure> {
     for subject in distinct(subjects) {

@@ -24,7 +24,7 @@ fn program() -> Option<&'static Path> {
 
 /// Writes a config whose nodes join through agents over `network`. `options` configure the
 /// provider.
-fn write(fleet: &Fleet, (network, gateway): (&Network, &str), options: &str, groups: &str) {
+fn write(fleet: &Fleet, network: &Network, gateway: &str, options: &str, groups: &str) {
     let options = format!("networks = [\"{}\"]\n{options}", network.name);
     let provider = provider(&options).replace("init = true\n", "");
     fleet.world.write(&format!("[agent]\nlisten = \"{gateway}:0\"\n{provider}{groups}"));
@@ -53,7 +53,7 @@ fn static_agent_is_mounted_into_an_image_without_libraries() {
     let fails = r#"["sh", "-c", "echo it is over; exit 7"]"#;
     let job = group("job", 1, fails, &format!("kind = \"job\"\n{JOIN}"));
     let groups = group("web", 2, graceful, JOIN) + &job + "restart = { attempts = 1 }\n";
-    write(&fleet, (&network, &gateway), &options, &groups);
+    write(&fleet, &network, &gateway, &options, &groups);
     fleet.world.drive();
     until_true("both join", || fleet.world.status()["ready"] == 2);
     until_true("the exit status is reported", || {
@@ -88,7 +88,7 @@ fn static_agent_is_all_that_an_image_needs() {
         .replace("levelhead-test/busybox:1", &image)
         .replace("settle", "ports = [\"http\"]\nsettle")
         + "[group.web.policy.probes]\nreadiness = { http = \"/\", interval = \"200ms\" }\n";
-    write(&fleet, (&network, &gateway), "agent_path = \"/levelhead\"", &web);
+    write(&fleet, &network, &gateway, "agent_path = \"/levelhead\"", &web);
     fleet.world.drive();
     fleet.world.until_state("converged");
     let before = fleet.ids();

@@ -26,14 +26,15 @@ pub(super) fn start(listener: TcpListener, target: SocketAddr, cut: Cut, senders
             let back = (far.try_clone().unwrap(), near.try_clone().unwrap(), Vec::new());
             for (from, to, senders) in [(near, far, senders.clone()), back] {
                 let (cut, sender) = (Arc::clone(&cut), Arc::clone(&sender));
-                thread::spawn(move || copy((from, to), &cut, &sender, &senders));
+                thread::spawn(move || copy(from, to, &cut, &sender, &senders));
             }
         }
     });
 }
 
 fn copy(
-    (mut from, mut to): (TcpStream, TcpStream),
+    mut from: TcpStream,
+    mut to: TcpStream,
     cut: &Cut,
     sender: &OnceLock<Cut>,
     senders: &Senders,

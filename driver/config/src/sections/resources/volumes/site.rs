@@ -14,7 +14,8 @@ use crate::{
 /// Reads `host`, which may be left out if the provider has only one of `sites`.
 pub(super) fn read(
     table: &Section<'_>,
-    (spec, users): (&mut VolumeSpec, &[User<'_, '_>]),
+    spec: &mut VolumeSpec,
+    users: &[User<'_, '_>],
     sites: &[String],
     out: &mut Report,
 ) {

@@ -56,9 +56,9 @@ pub(in crate::sections::resources) fn read<'d>(
         let Ok(name) = name else { continue };
         let users = groups.iter().zip(&mounted).filter_map(|(it, all)| User::of(it, all, &name));
         let users: Vec<_> = users.collect();
-        let Some(provider) = provider(file, (&key, &table), &users, groups, out) else { continue };
+        let Some(provider) = provider(file, &key, &table, &users, groups, out) else { continue };
         let before = out.len();
-        let spec = spec(file, (&table, &users), provider, out);
+        let spec = spec(file, &table, &users, provider, out);
         if out.len() == before {
             users::check(file.version, &name, &spec, &users, out);
         }
@@ -81,7 +81,8 @@ pub(in crate::sections::resources) fn read<'d>(
 /// The provider that the table names, or else that of the volume's users, or else that of all groups.
 fn provider(
     file: &Declarations<'_, '_>,
-    (name, table): (&At<&str>, &Section<'_>),
+    name: &At<&str>,
+    table: &Section<'_>,
     users: &[User<'_, '_>],
     groups: &[ParsedGroup<'_>],
     out: &mut Report,
@@ -116,13 +117,14 @@ fn provider(
 
 fn spec(
     file: &Declarations<'_, '_>,
-    (table, users): (&Section<'_>, &[User<'_, '_>]),
+    table: &Section<'_>,
+    users: &[User<'_, '_>],
     provider: ProviderName,
     out: &mut Report,
 ) -> VolumeSpec {
     let is_directory = file.providers.capabilities(&provider).is_some_and(|it| !it.images);
     let (hosts, mut spec) = (file.providers.hosts(&provider), VolumeSpec::new(provider));
-    super::site::read(table, (&mut spec, users), hosts, out);
+    super::site::read(table, &mut spec, users, hosts, out);
     let is_directory = is_directory || (!hosts.is_empty() && !spec.for_containers);
     spec.access = choice(table, "access", VolumeAccess::ALL, VolumeAccess::as_str, out);
     spec.reclaim = choice(table, "reclaim", Reclaim::ALL, Reclaim::as_str, out);
