@@ -10,7 +10,7 @@ pub mod boot_files {
 /// Tests whether a port of this machine is taken.
 #[doc(hidden)]
 pub mod host_port {
-    pub use executor_os::host_port::is_in_use;
+    pub use executor_os::ports::is_in_use;
 }
 
 /// Reports changes of the files that another machine needs to take over a run.

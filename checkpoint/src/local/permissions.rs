@@ -1,17 +1,13 @@
 //! Keeps the state directory private to its owner, and refuses files that are unsafe to use.
 
 use std::{
-    fs,
-    fs::{DirBuilder, File},
+    fs::{self, DirBuilder, File},
     io,
     os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as _},
     path::{Path, PathBuf},
 };
 
-use super::{
-    file_names::{SHM, WAL, with_suffix},
-    paths::StatePaths,
-};
+use super::paths::{SHM, StatePaths, WAL, with_suffix};
 use crate::store::OpenError;
 
 /// The mode of the state directory.

@@ -1,8 +1,7 @@
 //! Opens a journal for writing, and cleans up after an attempt to open a damaged one.
 
 use std::{
-    fs,
-    fs::{File, OpenOptions},
+    fs::{self, File, OpenOptions},
     io,
     os::unix::fs::OpenOptionsExt as _,
     path::{Path, PathBuf},
@@ -15,8 +14,7 @@ use rustix::fs::OFlags;
 use super::empty_journal::NoJournal;
 use crate::{
     local::{
-        file_names::{SHM, WAL, with_suffix},
-        paths::StatePaths,
+        paths::{SHM, StatePaths, WAL, with_suffix},
         permissions::check_files,
         run_lock::RunLock,
     },

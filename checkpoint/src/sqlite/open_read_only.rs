@@ -17,8 +17,7 @@ use super::{
 };
 use crate::{
     local::{
-        file_names::{WAL, with_suffix},
-        paths::StatePaths,
+        paths::{StatePaths, WAL, with_suffix},
         permissions::{check_files, check_own},
         run_lock::RunLock,
     },

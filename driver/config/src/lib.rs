@@ -45,7 +45,7 @@ pub use load::{
     resolve,
 };
 pub use parse::{
-    duration::parse_duration,
+    quantity::parse_duration,
     source::{FILE_BYTES_MAX, ReadError, Source, read},
 };
 pub use registry::ProviderRegistry;

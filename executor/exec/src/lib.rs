@@ -13,7 +13,6 @@ mod logs;
 mod options;
 mod pipe;
 mod plugin;
-mod price;
 mod program;
 mod request;
 mod response;

@@ -13,7 +13,7 @@ use executor_remote::link::SshOptions;
 use reconciler_core::{cost::Money, redact::is_secret_key};
 use serde_json::Value;
 
-use super::price;
+use super::fields;
 
 const KEYS: [&str; 15] = [
     "program",
@@ -127,9 +127,9 @@ pub(super) fn read(options: &ProviderOptions) -> (Options, Vec<OptionProblem>) {
         retry_forever: reader.flag("retry_forever"),
         max_price: reader.value(
             "max_price",
-            price::AMOUNT,
+            fields::AMOUNT,
             "give the price of one hour",
-            price::amount,
+            fields::amount,
         ),
     };
     if found.agent.is_some() && !found.secrets && found.ssh.is_none() {

@@ -64,7 +64,7 @@ pub(crate) struct Request<'a> {
     pub(super) revision: Option<LeaseRevision>,
     #[serde(
         skip_serializing_if = "Option::is_none",
-        serialize_with = "super::price::without_price"
+        serialize_with = "super::fields::without_price"
     )]
     pub(super) lease: Option<&'a LeaseFacts>,
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -21,8 +21,7 @@ use reconciler_core::{
 use serde_json::Value;
 
 use super::{
-    fields::{FieldError, Fields},
-    price,
+    fields::{self, FieldError, Fields},
     program::Program,
 };
 

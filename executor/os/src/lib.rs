@@ -7,7 +7,6 @@
 
 pub mod descendants;
 pub mod fd_limit;
-pub mod host_port;
 pub mod identity;
 pub mod ports;
 pub mod sys;

@@ -8,11 +8,13 @@
 use std::{
     fs,
     hash::{BuildHasher as _, RandomState},
-    net::{Ipv4Addr, Ipv6Addr, SocketAddr},
+    io,
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, UdpSocket},
     ops::RangeInclusive,
     os::fd::OwnedFd,
 };
 
+use reconciler_core::desired::PortSpec;
 use rustix::{
     io::Errno,
     net::{self, AddressFamily, SocketAddrUnix, SocketFlags, SocketType},
@@ -83,4 +85,19 @@ pub fn claim(port: u16, holder: &str) -> Result<OwnedFd, Errno> {
 fn bound(family: AddressFamily, address: &impl net::addr::SocketAddrArg) -> Result<OwnedFd, Errno> {
     let socket = net::socket_with(family, SocketType::STREAM, SocketFlags::CLOEXEC, None)?;
     net::bind(&socket, address).map(|()| socket)
+}
+
+fn bind(address: IpAddr, port: u16, udp: bool) -> io::Result<()> {
+    let address = (address, port);
+    if udp { UdpSocket::bind(address).map(drop) } else { TcpListener::bind(address).map(drop) }
+}
+
+/// True if a socket is bound to the port. A port that this user may not bind is not known to be.
+pub fn is_in_use(address: IpAddr, port: u16, udp: bool) -> bool {
+    let is_taken = |address| {
+        bind(address, port, udp).is_err_and(|error| error.kind() == io::ErrorKind::AddrInUse)
+    };
+    // The machine may have no IPv6, or keep it apart from IPv4.
+    is_taken(address)
+        || (address == PortSpec::EVERY_ADDRESS && is_taken(Ipv4Addr::UNSPECIFIED.into()))
 }

@@ -23,8 +23,8 @@ pub use dependencies::{Lack, held_back, lacks};
 pub use explain::{
     blockers::Blocker,
     cluster::{Outlook, Outstanding, WaitsFor, Why, outlook},
-    context::Known,
     converged::{ConvergenceStatus, group_converged, nodes_converged, ready_on, standing},
+    inputs::Known,
     node::{Explanation, explain},
     reason::{Reason, Rule},
 };

@@ -3,7 +3,7 @@
 use alloc::{string::String, vec::Vec};
 
 use crate::{
-    desired::settings::supply::policy::{SbomFormat, Severity},
+    desired::settings::supply::{SbomFormat, Severity},
     time::Timestamp,
 };
 

@@ -13,7 +13,7 @@ use super::{
     verdict::Finding,
 };
 use crate::{
-    desired::settings::supply::policy::{
+    desired::settings::supply::{
         PROVENANCE_TYPES, SCAN_TYPES, SbomFormat, Supply, VulnerabilityLimit,
     },
     time::{Millis, Timestamp},

@@ -15,15 +15,17 @@ use rusqlite::{Connection, TransactionBehavior, config::DbConfig};
 use serde::Serialize;
 
 use super::{
-    backup, backup::BackupError, digest, finding::Integrity, manifest_check, swap::stamp, verify,
-    verify::Report,
+    backup::{self, BackupError},
+    digest,
+    finding::Integrity,
+    manifest_check,
+    swap::stamp,
+    verify::{self, Report},
 };
 use crate::{
     local::{
-        check_modes,
-        file_names::{WAL, with_suffix},
-        make_dir,
-        paths::StatePaths,
+        check_modes, make_dir,
+        paths::{StatePaths, WAL, with_suffix},
         run_lock::RunLock,
     },
     model::{

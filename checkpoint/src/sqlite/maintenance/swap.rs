@@ -6,8 +6,7 @@
 //! never be applied to the new journal.
 
 use std::{
-    fs,
-    fs::DirBuilder,
+    fs::{self, DirBuilder},
     io,
     os::unix::fs::{DirBuilderExt as _, MetadataExt as _},
     path::{Path, PathBuf},
@@ -18,8 +17,7 @@ use rusqlite::Connection;
 use super::temp_file::sync_dir_of;
 use crate::{
     local::{
-        file_names::{SHM, WAL, with_suffix},
-        paths::StatePaths,
+        paths::{SHM, StatePaths, WAL, with_suffix},
         permissions::check_own,
     },
     store::OpenError,

@@ -5,9 +5,8 @@ use std::{fs, io, path::PathBuf, time::SystemTime};
 use super::position;
 use crate::{
     local::{
-        file_names::{SHM, WAL, with_suffix},
         make_dir,
-        paths::StatePaths,
+        paths::{SHM, StatePaths, WAL, with_suffix},
     },
     sqlite::{journal::lock, maintenance::swap, open::open_writing, open_read_only::open_reading},
     store::OpenError,

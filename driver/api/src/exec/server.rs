@@ -26,7 +26,7 @@ use crate::{
     server::{
         accept::Served,
         response::{Refused, body},
-        state::Api,
+        serve::Api,
     },
 };
 

@@ -20,7 +20,7 @@ use super::{
 };
 use crate::{
     mailbox::handle::Handle,
-    server::{metrics, state::Api},
+    server::{metrics, serve::Api},
 };
 
 /// `Run` and `Metrics` are not listed, because their routes add to the answer.

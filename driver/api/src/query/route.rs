@@ -13,7 +13,7 @@ use super::{
     answer::{Answer, blocking},
     source::Live,
 };
-use crate::server::{response::Refused, state::Api};
+use crate::server::{response::Refused, serve::Api};
 
 pub(super) fn route<Q: Answer>() -> Router<Api> {
     Router::new().route(Q::PATH, get(serve::<Q>))

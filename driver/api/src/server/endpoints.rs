@@ -17,7 +17,7 @@ use reconciler_core::{
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{response::Refused, state::Api};
+use super::{response::Refused, serve::Api};
 use crate::query::answer::blocking;
 
 #[derive(Deserialize)]

@@ -25,7 +25,7 @@ use reconciler_core::id::OperationId;
 use super::{
     limits::{PAGE, page_size},
     response::Refused,
-    state::Api,
+    serve::Api,
 };
 use crate::wire::OperationsQuery;
 

@@ -8,7 +8,7 @@ use axum::{
 
 use super::{
     response::{Body, Refused, body},
-    state::Api,
+    serve::Api,
 };
 use crate::{security::auth::Caller, wire::PruneCall};
 

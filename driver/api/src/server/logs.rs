@@ -13,7 +13,7 @@ use executor_plugin::logs::{LogBatch, LogQuery, LogReader};
 use http_body_util::channel::{Channel, Sender};
 use tokio::{sync::Semaphore, time::timeout};
 
-use super::{response::Refused, state::Api};
+use super::{response::Refused, serve::Api};
 use crate::log_wire::{LogMessage, LogParameters};
 
 /// Limits the open streams, because each has a thread.

@@ -13,6 +13,5 @@ pub(crate) mod response;
 pub(crate) mod routes;
 pub(crate) mod serve;
 pub(crate) mod standby;
-pub(crate) mod state;
 pub(crate) mod unix_socket;
 pub(crate) mod watch;

@@ -23,7 +23,7 @@ use super::{
     limits::{BODY_BYTES, HEAD_BYTES, LONG_POLL_WAIT, REQUEST_TIME, Rate, WORK_COST},
     metrics,
     response::{Body, Refused, body},
-    state::Api,
+    serve::Api,
     watch::handler,
 };
 use crate::{

@@ -20,7 +20,6 @@ use super::{
     accept::{self, Listener},
     counters::ApiCounters,
     routes::router,
-    state::Api,
     unix_socket,
     watch::broadcast::Feed,
 };
@@ -138,4 +137,13 @@ fn epoch(handle: &Handle) -> String {
     published.driver.as_ref().map_or_else(String::new, |driver| {
         format!("{:x}-{:x}", driver.fence.get(), driver.since.as_millis())
     })
+}
+
+#[derive(Clone)]
+pub(crate) struct Api {
+    pub(crate) handle: Handle,
+    pub(crate) paths: StatePaths,
+    pub(crate) clock: Clock,
+    pub(crate) feed: Feed,
+    pub(crate) counters: Arc<ApiCounters>,
 }

@@ -6,7 +6,7 @@ use std::{collections::BTreeSet, ops::Range};
 
 use reconciler_core::redact::{Redacted, excerpt};
 
-use crate::parse::lines::Lines;
+use crate::parse::source::Lines;
 
 /// A problem in a config file, with its location.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -14,7 +14,10 @@ use super::{
     diagnostic::{Diagnostic, Report},
     mask::mask,
 };
-use crate::parse::{files::Files, lines::Lines, source::ReadError};
+use crate::parse::{
+    files::Files,
+    source::{Lines, ReadError},
+};
 
 /// The maximum number of diagnostics that [`ConfigError::render`] prints. The rest are counted.
 pub const SHOWN_MAX: usize = 64;

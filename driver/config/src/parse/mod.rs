@@ -1,9 +1,7 @@
 //! Reads TOML values with their spans. It knows nothing about specific keys.
 
 pub mod command_line;
-pub mod duration;
 pub(crate) mod files;
-pub(crate) mod lines;
 pub mod quantity;
 pub(crate) mod reader;
 pub(crate) mod setting;

@@ -2,9 +2,10 @@
 //!
 //! Fractions are parsed as digits, never as floats, so there is no rounding.
 
-use reconciler_core::{cost::Money, time::Millis};
+use std::time::Duration;
 
-use super::duration::parse_duration;
+use jiff::{Span, SpanRelativeTo};
+use reconciler_core::{cost::Money, time::Millis};
 
 /// A parse error with a suggested fix.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -140,6 +141,18 @@ pub(crate) fn millicpus(text: &str) -> Result<u32, BadQuantity> {
     }
     let millis = (millis / number.divisor).try_into().ok().filter(|millis| *millis > 0);
     millis.ok_or_else(|| bad(format!("CPU count `{text}` is out of range"), CPUS_HINT))
+}
+
+/// Parses a duration such as `250ms`, `1.5s`, `1m 30s` or `2d`. The largest unit comes first, and a
+/// day is 24 hours. A number alone counts seconds.
+///
+/// Returns `None` if `text` is not a duration, is negative, or counts months or years.
+pub fn parse_duration(text: &str) -> Option<Duration> {
+    let text = text.trim();
+    let unit =
+        if text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.') { "s" } else { "" };
+    let span: Span = format!("{text}{unit}").parse().ok()?;
+    span.to_duration(SpanRelativeTo::days_are_24_hours()).ok()?.try_into().ok()
 }
 
 #[cfg(test)]

@@ -17,7 +17,7 @@ use super::{budget::Spend, resources::ResourceWork};
 use crate::{
     desired::{Desired, FileChange},
     log_event::LogEvent,
-    operation::{context::OperationContext, table::Operations},
+    operation::table::{OperationContext, Operations},
     plan::planner::Planner,
     providers::ProviderInfo,
     recorder::Recorder,

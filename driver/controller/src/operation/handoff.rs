@@ -26,10 +26,7 @@ use reconciler_core::{
     time::Timestamp,
 };
 
-use super::{
-    context::OperationContext,
-    table::{Handoff, Operations},
-};
+use super::table::{Handoff, OperationContext, Operations};
 use crate::state::{fold, group_hold};
 
 /// The hold on a group whose operation waits for a driver to roll it back.

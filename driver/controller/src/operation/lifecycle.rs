@@ -24,9 +24,8 @@ use reconciler_core::{
 };
 
 use super::{
-    context::OperationContext,
     rollback::{Health, StepLog, lift_health_hold},
-    table::{Handoff, Operation, Operations},
+    table::{Handoff, Operation, OperationContext, Operations},
 };
 use crate::state::{fold, group_hold};
 

@@ -14,9 +14,8 @@ use reconciler_core::{
 };
 
 use super::{
-    context::OperationContext,
     rollback::Health,
-    table::{Operations, UnreadableOperation},
+    table::{OperationContext, Operations, UnreadableOperation},
 };
 
 impl Operations {

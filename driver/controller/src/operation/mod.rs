@@ -1,6 +1,5 @@
 //! Open operations, with their rollback and recovery.
 
-pub(crate) mod context;
 pub mod handoff;
 pub(crate) mod lifecycle;
 pub(crate) mod manual_recovery;

@@ -16,7 +16,7 @@ use reconciler_core::{
     observed::{ClusterState, GroupState, NodeRecord},
 };
 
-use super::{context::OperationContext, table::Operations};
+use super::table::{OperationContext, Operations};
 use crate::state::{StateRef, fold};
 
 /// The slot or group whose holds are released.

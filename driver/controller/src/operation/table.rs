@@ -14,7 +14,9 @@ use checkpoint::model::{
 };
 use reconciler_core::{
     checkpoint::Direction,
+    desired::ClusterShape,
     id::{AttemptId, Fence, GroupId, LogicalNodeId, OperationId, PlanHash, ProviderName, StepId},
+    observed::ClusterState,
     redact::Redacted,
     saga::Compensation,
     time::Timestamp,
@@ -24,6 +26,7 @@ use super::{
     handoff::handed_over,
     rollback::{Check, Health, SentSteps, StepLog},
 };
+use crate::recorder::Recorder;
 
 /// The progress of a handoff for rollback.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -245,4 +248,11 @@ fn unread(unreadable: &[Unreadable]) -> BTreeMap<OperationId, UnreadableOperatio
         Some((bad.operation?, UnreadableOperation { group: bad.key.clone(), why: bad.why.clone() }))
     };
     operations.filter_map(unread).collect()
+}
+
+/// Lets an operation read the live shape, apply facts and record events.
+pub(crate) struct OperationContext<'a> {
+    pub(crate) cluster: &'a mut ClusterState,
+    pub(crate) shape: &'a ClusterShape,
+    pub(crate) recorder: &'a mut Recorder,
 }

@@ -8,7 +8,7 @@ use std::{
 
 use driver_config::validate::claims::port_of;
 use driver_protocol::{Refusal, RefusalCode, RefusalKind, refusal::refuse};
-use executor_os::host_port::is_in_use;
+use executor_os::ports::is_in_use;
 use executor_proxy::service::Services;
 use reconciler_core::{
     desired::{ClusterShape, PortSpec},

@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use driver_config::parse::duration::parse_duration;
+use driver_config::parse::quantity::parse_duration;
 use reconciler_core::desired::{RestartPolicy, Timeouts};
 
 use super::project::{Project, Service};

@@ -1,8 +1,14 @@
 //! Injects a scenario's faults into providers, workloads, the clock and the disk.
 
-use reconciler_core::id::{Fence, Uuid};
+use executor_plugin::ProbeCall;
+use reconciler_core::{
+    desired::ProbeKind,
+    id::{Fence, Uuid},
+    observed::ProbeAnswer,
+    redact::Redacted,
+};
 
-use super::resources::{Origin, ProbeFault, Resource};
+use super::resources::{Origin, ProbeFault, Resource, lease_id};
 use crate::{
     scenario::{fleet::PROVIDER_NAMES, model::Input, rng::Rng},
     simulation::Simulation,
@@ -78,4 +84,23 @@ fn foreign(sim: &mut Simulation, group: &str, index: u32) {
         origin: Origin::Foreign,
     };
     sim.resources.leases.insert(format!("foreign-{group}-{index}"), resource);
+}
+
+pub(crate) fn answer(sim: &mut Simulation, call: &ProbeCall) -> ProbeAnswer {
+    let attempt = call.request.attempt.uuid;
+    let runs = sim.resources.leases.get(&lease_id(attempt)).is_some_and(Resource::runs);
+    let now = sim.now();
+    let fault = sim.resources.probe_faults.get(&call.request.slot.to_string());
+    let why = Redacted::new("injected by the scenario");
+    match fault.filter(|fault| runs && fault.until > now) {
+        None if runs => ProbeAnswer::Passed,
+        None => ProbeAnswer::Unknown(why),
+        Some(fault) if fault.mute => ProbeAnswer::Unknown(why),
+        Some(_) => {
+            if call.kind != ProbeKind::Readiness {
+                sim.history.causes.insert(attempt);
+            }
+            ProbeAnswer::Failed(why)
+        }
+    }
 }

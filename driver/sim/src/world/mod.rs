@@ -5,7 +5,6 @@ pub(crate) mod effect;
 pub(crate) mod faults;
 mod observation;
 pub(crate) mod operator;
-pub(crate) mod probe_faults;
 pub(crate) mod provider;
 pub(crate) mod resources;
 pub(crate) mod store;

@@ -23,8 +23,8 @@ use reconciler_core::{
 use super::{
     attachments::SimHandler,
     effect::ApplyContext,
+    faults::answer,
     observation::{inspect_attempt, listing},
-    probe_faults::answer,
     resources::{
         Origin, Resource, Resources, doubt, endpoint, handle, lease_id, refusal, session_of,
     },

@@ -3,7 +3,7 @@
 use bollard::models::{ContainerCreateBody, Mount, MountType};
 use reconciler_core::desired::Entrypoint;
 
-use crate::{error::Problem, lease::container_spec::ContainerSpec};
+use crate::{error::Problem, lease::create_request::ContainerSpec};
 
 /// The path at which the agent is mounted.
 const MOUNT_PATH: &str = "/.levelhead-agent";

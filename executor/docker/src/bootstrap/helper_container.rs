@@ -17,7 +17,8 @@ use crate::{
     engine::events::with_why,
     error::Problem,
     lease::{
-        container_spec::ContainerSpec, container_state::Run, create_request::HelperCommand,
+        container_state::Run,
+        create_request::{ContainerSpec, HelperCommand},
         secret_files,
     },
     logs::tail::tail,

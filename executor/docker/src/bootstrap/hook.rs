@@ -14,9 +14,8 @@ use crate::{
     engine::events::with_why,
     error::{EngineError, Problem},
     lease::{
-        container_spec::ContainerSpec,
         container_state::Run,
-        create_request::HelperCommand,
+        create_request::{ContainerSpec, HelperCommand},
         labels::{self, Identity, Role, hook_name},
         lifecycle::remove,
     },

@@ -18,9 +18,8 @@ use crate::{
     context::{Container, DockerContext, ListedContainer},
     error::Problem,
     lease::{
-        container_spec::ContainerSpec,
         container_state::{Run, handle},
-        create_request::HelperCommand,
+        create_request::{ContainerSpec, HelperCommand},
         labels::{Identity, Role, verify_name},
         lifecycle::remove,
         ownership::owned_containers,

@@ -18,15 +18,20 @@ use reconciler_core::{
         DesiredNodeShape, Entrypoint, HealthCheck, HookPoint, JoinMode, Policy, StopSignal,
         StopTarget,
     },
-    id::IdempotencyKey,
+    effect::NodeRequest,
+    id::{Fence, IdempotencyKey},
 };
 
 use super::{
-    container_spec::ContainerSpec,
     labels::{self, Labels, Role},
-    mounts, secret_files, settings,
+    mounts,
+    ports::PortPair,
+    secret_files, settings,
 };
-use crate::{bootstrap::agent, data::NodeData, error::Problem, network::Membership, volume};
+use crate::{
+    bootstrap::agent, context::DockerContext, data::NodeData, error::Problem, network::Membership,
+    volume,
+};
 
 /// The length limit of a host name.
 const HOSTNAME_MAX: usize = 63;
@@ -300,4 +305,16 @@ fn resources(shape: &DesiredNodeShape, gpu_driver: Option<&str>) -> HostConfig {
         device_requests: shape.gpus.map(gpus),
         ..HostConfig::default()
     }
+}
+
+/// The settings that a node's container and its helper containers share.
+pub(crate) struct ContainerSpec<'a> {
+    pub(crate) provider: &'a DockerContext,
+    pub(crate) request: &'a NodeRequest,
+    pub(crate) fence: Fence,
+    pub(crate) ports: &'a BTreeMap<String, PortPair>,
+    /// The slot's volumes. `None` for the helpers of a node that release 0.1 created.
+    pub(crate) data: Option<&'a NodeData>,
+    /// The id of the image.
+    pub(crate) image: &'a str,
 }

@@ -12,7 +12,7 @@ use reconciler_core::{
 
 use super::{
     cleanup,
-    container_spec::ContainerSpec,
+    create_request::ContainerSpec,
     labels::{self, Identity, Role},
     ownership::owned_containers,
     ports::PortPair,

@@ -1,7 +1,6 @@
 //! Creates, inspects and destroys containers.
 
 pub(crate) mod cleanup;
-pub(crate) mod container_spec;
 pub(crate) mod container_state;
 pub(crate) mod create_request;
 pub(crate) mod created_cache;

@@ -11,7 +11,7 @@ use std::{
 };
 
 use bollard::models::PortBinding;
-use executor_os::host_port::is_in_use;
+use executor_os::ports::is_in_use;
 use reconciler_core::{
     desired::{NodeSpec, PortSpec},
     id::Uuid,

@@ -27,7 +27,7 @@ use reconciler_core::{
 
 use super::{
     options::SuiteOptions,
-    report::{Verdict, failed},
+    report::{Verdict, failed, skipped},
 };
 
 /// The delay between polls.
@@ -271,4 +271,26 @@ pub(super) fn describe(failure: &EffectFailure) -> String {
 /// Counts the leases of `attempt` in `listed`.
 pub(super) fn count(listed: &[OwnedLease], attempt: Uuid) -> usize {
     listed.iter().filter(|lease| lease.attempt == attempt).count()
+}
+
+/// The facts about the test node that the checks have collected so far.
+#[derive(Debug, Default)]
+pub(super) struct Observed {
+    pub(super) lease: Option<LeaseFacts>,
+    pub(super) endpoint: Option<Endpoint>,
+    pub(super) workload: Option<ProviderMetadata>,
+}
+
+impl Observed {
+    pub(super) fn lease(&self) -> Verdict<&LeaseFacts> {
+        self.lease.as_ref().map_or_else(|| skipped("no lease was created"), Ok)
+    }
+
+    pub(super) fn endpoint(&self) -> Verdict<&Endpoint> {
+        self.endpoint.as_ref().map_or_else(|| skipped("no endpoint is known"), Ok)
+    }
+
+    pub(super) fn workload(&self) -> Verdict<&ProviderMetadata> {
+        self.workload.as_ref().map_or_else(|| skipped("no workload was started"), Ok)
+    }
 }

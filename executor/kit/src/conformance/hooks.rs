@@ -15,8 +15,7 @@ use reconciler_core::{
 };
 
 use super::{
-    harness::{Harness, Node, describe, must},
-    observed::Observed,
+    harness::{Harness, Node, Observed, describe, must},
     report::{Verdict, failed, skipped},
 };
 

@@ -8,8 +8,7 @@ use reconciler_core::{
 };
 
 use super::{
-    harness::{Harness, Node, count, describe, must},
-    observed::Observed,
+    harness::{Harness, Node, Observed, count, describe, must},
     report::{Verdict, failed, skipped},
 };
 

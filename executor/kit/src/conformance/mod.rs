@@ -5,7 +5,6 @@
 mod harness;
 mod hooks;
 mod leases;
-mod observed;
 mod options;
 mod report;
 mod run;

@@ -5,8 +5,7 @@ use std::sync::Arc;
 use executor_plugin::Provider;
 
 use super::{
-    harness::Harness,
-    observed::Observed,
+    harness::{Harness, Observed},
     options::SuiteOptions,
     report::{Check, Report, Verdict},
 };

@@ -7,8 +7,7 @@ use reconciler_core::{
 };
 
 use super::{
-    harness::{Harness, Node, must},
-    observed::Observed,
+    harness::{Harness, Node, Observed, must},
     report::{Verdict, failed},
 };
 

@@ -6,11 +6,11 @@ use reconciler_core::{
     desired::{ProbeCheck, ProbeOptions},
     observed::{Endpoint, ProbeAnswer},
 };
+use tokio::time::timeout;
 
 use super::{
     http,
-    target::{Target, unknown},
-    tcp,
+    target::{Target, answer_for_error, failed, unknown},
 };
 
 /// How a node is reached.
@@ -56,6 +56,26 @@ pub async fn over_network(
     };
     Some(match path {
         Some(path) => http::Probe { target, virtual_host, options }.run(path).await,
-        None => tcp::run(&target, route.relay).await,
+        None => run(&target, route.relay).await,
     })
+}
+
+/// Connects. Behind a `relay`, the connection must also stay open that long or deliver a byte.
+///
+/// # Cancel safety
+/// Dropping the future closes the connection.
+pub(super) async fn run(target: &Target, relay: Option<Duration>) -> ProbeAnswer {
+    let broken = |error| answer_for_error(&format!("cannot connect to {target}"), &error);
+    let stream = match target.connect().await {
+        Ok((stream, _)) => stream,
+        Err(error) => return broken(error),
+    };
+    let Some(min_open) = relay else { return ProbeAnswer::Passed };
+    match timeout(min_open, stream.peek(&mut [0])).await {
+        Ok(Ok(0)) => failed(&format!(
+            "{target} closed the connection immediately: nothing is listening behind it"
+        )),
+        Ok(Err(error)) => broken(error),
+        Ok(Ok(_)) | Err(_) => ProbeAnswer::Passed,
+    }
 }

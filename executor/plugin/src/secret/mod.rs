@@ -3,11 +3,10 @@
 #[doc(hidden)]
 pub mod credential;
 pub mod redact;
-mod shipped;
 mod source;
 mod vault;
 
 pub use redact::{lines::Lines, matcher::Needles};
-pub use shipped::Shipped;
 pub use source::Secret;
+pub use vault::Shipped;
 pub use vault::{Missing, SecretEnv, Secrets};

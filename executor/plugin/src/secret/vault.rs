@@ -12,13 +12,12 @@ use reconciler_core::{
     desired::{BootSpec, NodeSpec, SecretRef},
     id::GroupId,
 };
+use serde::{Deserialize, Serialize};
 
 use super::{
     credential,
     redact::{lines::Lines, matcher::Needles, stream::Cleaner},
-    shipped::Shipped,
-    source,
-    source::Secret,
+    source::{self, Secret},
 };
 use crate::agent_api::join_token::Grants;
 
@@ -286,4 +285,14 @@ impl fmt::Debug for Secrets {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Secrets").field("values", &self.read().values.len()).finish()
     }
+}
+
+/// A secret as the driver read it. It may be written only to an SSH channel, and has no `Debug`.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Shipped {
+    pub(super) reference: SecretRef,
+    /// The value, or the reason why it cannot be read.
+    pub(super) value: Result<String, String>,
+    /// The value with the last line ending of its file, if it is used as a file.
+    pub(super) whole: Option<String>,
 }

@@ -13,7 +13,6 @@ mod backend;
 mod bootstrap;
 mod capabilities;
 mod composite;
-mod context;
 mod data;
 mod factory;
 mod fence_file;
@@ -35,7 +34,6 @@ pub use backend::Backend;
 pub use bootstrap::{ProvisionPlugin, WorkloadInspection, WorkloadQuery};
 pub use capabilities::{Capabilities, Fencing, Rate, SiteDecl};
 pub use composite::CompositeProvider;
-pub use context::EffectContext;
 pub use data::{DataStore, SlotData};
 pub use factory::{
     BuildError, OptionProblem, OutputRequest, OutputSink, ProviderEnv, ProviderFactory,
@@ -46,6 +44,7 @@ pub use image::{ImageRequest, ImageResponse, ImageWant, PullProgress};
 pub use lease::ProviderPlugin;
 pub use preflight::Preflight;
 pub use probe::{INDIRECT_PORTS, ProbeCall};
+pub use provider::EffectContext;
 pub use provider::{BoxFuture, Exit, Leased, Provider, Stopped};
 pub use resource::{ResourceCall, ResourceDirectory, ResourceHandler};
 pub use session::{SessionObservation, SessionSink, StartRequest};

@@ -6,7 +6,7 @@ use std::{
     net::{IpAddr, Ipv4Addr},
     pin::Pin,
     sync::Arc,
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use reconciler_core::{
@@ -15,7 +15,10 @@ use reconciler_core::{
         Certainty, EffectFailure, ExitStatus, FailureClass, HookRun, Inspection, Listing,
         NodeRequest,
     },
-    id::{AttemptId, Fence, LogicalNodeId, ResourceKind, RevisionDigest, Uuid},
+    id::{
+        AttemptId, Fence, IdempotencyKey, LogicalNodeId, OperationId, ResourceKind, RevisionDigest,
+        StepId, Uuid,
+    },
     observed::{Endpoint, LeaseFacts, ProbeAnswer, ProviderMetadata},
     redact::Redacted,
 };
@@ -30,7 +33,6 @@ use super::{
     },
     backend::Backend,
     capabilities::Capabilities,
-    context::EffectContext,
     image::{ImageRequest, ImageResponse},
     probe::ProbeCall,
     resource::{ResourceDirectory, ResourceHandler},
@@ -397,4 +399,25 @@ pub(super) fn hooks_unsupported<'a>() -> BoxFuture<'a, Result<(), EffectFailure>
 pub(super) fn probes_unsupported<'a>() -> BoxFuture<'a, ProbeAnswer> {
     let why = Redacted::new("this provider does not support command probes");
     Box::pin(std::future::ready(ProbeAnswer::Unknown(why)))
+}
+
+/// Identifies an effect, and carries its idempotency key, fence and deadline.
+#[derive(Clone, Debug)]
+pub struct EffectContext {
+    /// The run.
+    pub run: Uuid,
+    /// The slot that the effect acts on.
+    pub slot: LogicalNodeId,
+    /// The attempt that the effect acts on.
+    pub attempt: AttemptId,
+    /// The operation that the effect is part of.
+    pub operation: OperationId,
+    /// The step within that operation.
+    pub step: StepId,
+    /// The idempotency key, which is the same when a request is repeated.
+    pub key: IdempotencyKey,
+    /// The driver's epoch. A provider that enforces fences rejects one lower than it has seen.
+    pub fence: Fence,
+    /// The time at which the dispatcher stops waiting. A provider should end its own work by then.
+    pub deadline: Instant,
 }

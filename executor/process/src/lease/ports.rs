@@ -4,10 +4,7 @@
 
 use std::{collections::BTreeMap, net::Ipv4Addr, os::fd::OwnedFd, path::Path, sync::Mutex};
 
-use executor_os::{
-    host_port::is_in_use,
-    ports::{candidates, claim, try_port},
-};
+use executor_os::ports::{candidates, claim, is_in_use, try_port};
 use executor_plugin::mutex::locked;
 use reconciler_core::desired::{NodeSpec, PortSpec};
 use rustix::io::Errno;

@@ -9,7 +9,7 @@ use alloc::{
 
 use serde::{Deserialize, Serialize};
 
-use super::supply::policy::Supply;
+use super::supply::Supply;
 use crate::{
     desired::{
         Budget, ClusterShape, Maintenance, Placement, RestartBudget, Retention,

@@ -1,9 +1,12 @@
 //! The inputs of an explanation, which are the same that the rules read.
 
+use alloc::string::String;
+
 use crate::{
     desired::{ClusterShape, RunNodeGroupSpec},
     id::LogicalNodeId,
     observed::{AttemptSide, ClusterState, GroupState, NodeRecord},
+    time::Timestamp,
 };
 
 /// The observed and desired state of one attempt.
@@ -31,4 +34,15 @@ impl<'a> ExplainInputs<'a> {
             observed,
         }
     }
+}
+
+/// The value of a fact in an [`Explanation`](super::node::Explanation).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Known {
+    /// Text.
+    Text(String),
+    /// A number.
+    Count(u64),
+    /// A point in time.
+    At(Timestamp),
 }

@@ -2,7 +2,6 @@
 
 pub(crate) mod blockers;
 pub(crate) mod cluster;
-pub(crate) mod context;
 pub(crate) mod converged;
 pub(crate) mod inputs;
 pub(crate) mod node;

@@ -11,8 +11,7 @@ use core::fmt;
 
 use super::{
     blockers::Blocker,
-    context::Known,
-    inputs::ExplainInputs,
+    inputs::{ExplainInputs, Known},
     probes,
     reason::{Reason, Rule, reason_of},
 };

@@ -3,7 +3,7 @@
 use alloc::{format, string::ToString, vec::Vec};
 use core::fmt;
 
-use super::context::Known;
+use super::inputs::Known;
 use crate::{
     desired::{Probe, ProbeKind},
     observed::{NodeRecord, ProbeStatus, ProbeVerdict},

@@ -3,7 +3,10 @@
 use reconciler_core::id::{GroupId, LogicalNodeId, PassNumber};
 
 use super::{
-    change::{count::bounded, guards::may_edit, plan, release, tools},
+    change::{
+        plan::{self, bounded, may_edit},
+        release, tools,
+    },
     focus::{detail, filter_by, focus, resort},
     history,
     input::{browse, copy, logs},

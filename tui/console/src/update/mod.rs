@@ -10,7 +10,7 @@ pub(crate) mod input;
 mod link;
 mod popup;
 
-pub(crate) use change::count::bounded;
+pub(crate) use change::plan::bounded;
 pub(crate) use command::candidates;
 pub(crate) use dispatch::show;
 pub use dispatch::update;

@@ -2,8 +2,8 @@
 //! first.
 
 use super::{
-    content::{Content, keys},
     paint::Line,
+    popup::{Content, keys},
 };
 use crate::{
     keymap::{Context, Scope},

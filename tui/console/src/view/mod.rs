@@ -1,6 +1,5 @@
 //! Renders the model at any screen size. Performs no I/O.
 
-mod content;
 mod help;
 mod holds;
 mod operations;

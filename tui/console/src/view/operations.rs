@@ -3,9 +3,9 @@
 use driver_protocol::{RecoveryOperationView, RecoveryVerb};
 
 use super::{
-    content::{Content, keys},
     outcome,
     paint::{Line, Theme},
+    popup::{Content, keys},
 };
 use crate::{
     model::{Model, popup::Operations},

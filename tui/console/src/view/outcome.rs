@@ -3,8 +3,8 @@
 use driver_protocol::Refusal;
 
 use super::{
-    content::{Content, keys},
     paint::{Line, Theme},
+    popup::{Content, keys},
 };
 use crate::{
     model::Model,

@@ -4,8 +4,8 @@ use driver_protocol::{EventView, RunView};
 use reconciler_core::id::PassNumber;
 
 use super::{
-    content::{Content, keys},
     paint::{Line, Theme},
+    popup::{Content, keys},
 };
 use crate::{
     model::{

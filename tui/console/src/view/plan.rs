@@ -4,8 +4,8 @@ use driver_protocol::{ChangeKind, ChangeView, Edit, Plan, PlanGroupView, Resourc
 use reconciler_core::plan::ResourceChangeKind;
 
 use super::{
-    content::Content,
     paint::{Line, Theme},
+    popup::Content,
 };
 use crate::{
     keymap::Context,

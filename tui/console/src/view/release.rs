@@ -1,9 +1,9 @@
 //! The popup for releasing a hold.
 
 use super::{
-    content::{Content, keys},
     outcome,
     paint::{Line, Theme},
+    popup::{Content, keys},
 };
 use crate::{
     keymap::Context,

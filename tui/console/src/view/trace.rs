@@ -4,8 +4,8 @@ use driver_protocol::TraceView;
 use tui_text::timeline::{self, Mark};
 
 use super::{
-    content::{Content, keys},
     paint::{Line, Theme},
+    popup::{Content, keys},
 };
 use crate::{
     model::Model,

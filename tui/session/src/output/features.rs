@@ -1,12 +1,14 @@
 //! The optional features of a run. Each one in use has lines in `status`, and a few words in the
 //! console.
 
-use driver_protocol::status::Features;
-use driver_protocol::{BundleView, MaintenanceView, RestartBudgetView, TraceExportView};
+use driver_protocol::{
+    BundleView, Drivers, MaintenanceView, Member, RestartBudgetView, TraceExportView,
+    status::Features,
+};
 use reconciler_core::{image::ImageLease, supply::ImageVerdict};
 use tui_console::model::external::Brief;
 
-use super::style;
+use super::{escape, style};
 
 /// The most bundles that are named.
 const BUNDLES_SHOWN: usize = 3;
@@ -104,4 +106,18 @@ fn bundles(all: &[BundleView]) -> Option<Entry> {
 
 fn counted(count: usize, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
+/// One line for each driver.
+pub fn lines(drivers: &Drivers) -> Vec<String> {
+    let line = |role: &str, member: &Member| {
+        let address = member.address.as_ref().map(|it| format!(" at {it}")).unwrap_or_default();
+        let (pid, since) = (member.pid, style::time(member.since));
+        let text = format!("{role}: {} pid {pid}{address}, started {since}", member.host);
+        String::from(escape::line(&text))
+    };
+    let leader = drivers.leader.as_ref().map_or("leader: none".to_owned(), |it| line("leader", it));
+    let standbys = drivers.standbys.iter().map(|it| line("standby", it));
+    let none = drivers.standbys.is_empty().then(|| "standby: none".to_owned());
+    [leader].into_iter().chain(standbys).chain(none).collect()
 }

@@ -1,7 +1,6 @@
 //! Printing.
 
 pub mod cost_text;
-pub mod drivers_text;
 pub mod escape;
 mod etcd_error;
 pub mod exit;

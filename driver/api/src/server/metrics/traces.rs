@@ -4,7 +4,7 @@ use prometheus_client::{
     encoding::prometheus_text, metrics::counter::ConstCounter, registry::Registry,
 };
 
-use crate::server::state::Api;
+use crate::server::serve::Api;
 
 /// The metrics of the export. A driver without a collector has none.
 pub(crate) fn render(api: &Api) -> String {

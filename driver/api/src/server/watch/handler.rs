@@ -15,7 +15,7 @@ use tokio::time::timeout;
 
 use super::broadcast::{Feed, Next, Subscription, text};
 use crate::{
-    server::{counters::ApiCounters, response::Refused, state::Api},
+    server::{counters::ApiCounters, response::Refused, serve::Api},
     wire::WatchQuery,
 };
 

@@ -24,7 +24,7 @@ use reconciler_core::{
 
 use super::checks::{Check, Health};
 use crate::{
-    operation::{context::OperationContext, table::Operations},
+    operation::table::{OperationContext, Operations},
     state::{fold, group_hold},
 };
 

@@ -24,7 +24,7 @@ use reconciler_core::{
 };
 
 use crate::{
-    operation::{context::OperationContext, table::Operations},
+    operation::table::{OperationContext, Operations},
     state::group_hold,
 };
 

@@ -2,7 +2,7 @@
 
 use reconciler_core::{id::Uuid, image::StoredImage};
 
-use super::error::AccessError;
+use super::node::AccessError;
 use crate::traits::BoxFuture;
 
 /// Lists and removes images. A provider whose backend owns the images has none.

@@ -3,7 +3,6 @@
 //! These calls are not effects. They change no record, take no dispatcher permit and need no fence.
 //! All their data can be serialized, so that a plugin can pass a call on to another machine.
 
-mod error;
 mod exec;
 mod images;
 mod logs;
@@ -12,12 +11,12 @@ mod sites;
 mod tunnels;
 mod usage;
 
-pub use error::AccessError;
-pub(super) use error::unsupported;
 pub use exec::{ExecCall, ExecInput, ExecIo, ExecOutput, TerminalSize};
 pub use images::ImageStore;
 pub use logs::{ChunkStart, LogChunk, LogRequest, LogSender};
+pub use node::AccessError;
 pub use node::NodeRef;
+pub(super) use node::unsupported;
 pub use sites::Sites;
 pub use tunnels::{FailedProbe, Tunnels};
 pub use usage::UsageSample;

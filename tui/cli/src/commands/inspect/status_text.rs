@@ -8,9 +8,7 @@ use driver_protocol::{
 use reconciler_core::{drift::DriftKind, hold::HoldCode, id::GroupId, observed::StageName};
 use tui_session::{
     context::Context,
-    output::{
-        cost_text, drivers_text, escape, exit::Failure, features, print, resource_text, style,
-    },
+    output::{cost_text, escape, exit::Failure, features, print, resource_text, style},
 };
 use tui_text::node_status::NodeStatus;
 
@@ -47,7 +45,7 @@ pub(super) fn show(context: &Context, status: &Status, layout: Layout) {
         view.run, view.generation, view.pass
     ));
     match drivers {
-        Some(Ok(drivers)) => drivers_text::lines(drivers).into_iter().for_each(print::line),
+        Some(Ok(drivers)) => features::lines(drivers).into_iter().for_each(print::line),
         Some(Err(why)) => print::line(format!("leader and standbys: unknown; {why}")),
         None => {}
     }

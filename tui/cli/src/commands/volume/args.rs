@@ -1,7 +1,13 @@
 //! The subcommands of `levelhead volume`.
 
 use clap::Subcommand;
-use tui_session::args::flags::{ChangeFlags, FileFlag};
+use tui_session::{
+    args::flags::{ChangeFlags, FileFlag},
+    context::Context,
+    output::exit::Outcome,
+};
+
+use super::{delete, list, restore, save};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum VolumeVerb {
@@ -22,4 +28,15 @@ pub(crate) enum VolumeVerb {
     Delete(super::delete::DeleteArgs),
     /// Delete the volumes that are no longer declared.
     Prune(ChangeFlags),
+}
+
+pub(crate) async fn run(context: &Context, verb: VolumeVerb) -> Outcome {
+    match verb {
+        VolumeVerb::List { .. } => list::run(context).await,
+        VolumeVerb::Snapshot(args) => save::snapshot(context, args).await,
+        VolumeVerb::Backup(args) => save::backup(context, args).await,
+        VolumeVerb::Restore(args) => restore::run(context, args).await,
+        VolumeVerb::Delete(args) => Box::pin(delete::named(context, &args)).await,
+        VolumeVerb::Prune(change) => Box::pin(delete::prune(context, &change)).await,
+    }
 }

@@ -1,7 +1,5 @@
 //! Handles commands that change the run.
 
-pub(crate) mod count;
-pub(crate) mod guards;
 pub(crate) mod plan;
 pub(crate) mod recover;
 pub(crate) mod release;

@@ -1,9 +1,8 @@
 //! The plan popup: request a plan, confirm it, and show the result.
 
 use driver_protocol::{Edit, Plan, Refusal, RefusalKind};
-use reconciler_core::id::Generation;
+use reconciler_core::{id::Generation, limits::GROUP_COUNT_MAX};
 
-use super::guards::may_edit;
 use crate::{
     keymap::{Context, Intent, Response, Typing, View},
     message::{Cmd, Moment},
@@ -219,4 +218,25 @@ fn close(model: &mut Model) {
     if in_flight && model.is_connected() {
         model.flash("still applying; the result will appear here");
     }
+}
+
+/// Returns the count, or an error message if it exceeds the limit for a group.
+pub(crate) fn bounded(count: u64) -> Result<u32, String> {
+    let fits = u32::try_from(count).ok().filter(|count| *count <= GROUP_COUNT_MAX);
+    fits.ok_or_else(|| format!("a group can have at most {GROUP_COUNT_MAX} nodes, not {count}"))
+}
+
+/// Returns true if changes are allowed. Otherwise shows the reason in the footer.
+pub(crate) fn may_edit(model: &mut Model) -> bool {
+    if model.options.read_only {
+        model.flash("this console is read-only; to make changes, drop --read-only, or add --write to --attach");
+    } else if model.past.is_some() {
+        let key = model.keys("Esc");
+        model.flash(format!("cannot make changes while viewing history; press {key} to return"));
+    } else if !model.is_connected() {
+        model.flash("not connected to the driver; changes are disabled and the draft is kept");
+    } else {
+        return true;
+    }
+    false
 }

@@ -2,7 +2,7 @@
 
 use driver_protocol::{Edit, RecoveryOperationView, Refusal};
 
-use super::{guards::may_edit, plan};
+use super::plan::{self, may_edit};
 use crate::{
     keymap::{Intent, Response},
     message::Cmd,

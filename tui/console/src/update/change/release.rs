@@ -2,7 +2,7 @@
 
 use driver_protocol::{Refusal, ReleaseView};
 
-use super::guards::may_edit;
+use super::plan::may_edit;
 use crate::{
     keymap::{Intent, Response, Typing},
     message::{Cmd, Moment},

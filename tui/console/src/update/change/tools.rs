@@ -2,7 +2,7 @@
 
 use driver_protocol::Edit;
 
-use super::{guards::may_edit, plan};
+use super::plan::{self, may_edit};
 use crate::{
     message::Cmd,
     model::{

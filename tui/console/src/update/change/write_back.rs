@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use driver_protocol::Refusal;
 use reconciler_core::id::GroupId;
 
-use super::guards::may_edit;
+use super::plan::may_edit;
 use crate::{
     keymap::{Intent, Response},
     message::Cmd,

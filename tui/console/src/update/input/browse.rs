@@ -19,7 +19,10 @@ use crate::{
     },
     style::layout::Pane,
     update::{
-        change::{guards::may_edit, plan, recover, release, save, tools, write_back},
+        change::{
+            plan::{self, may_edit},
+            recover, release, save, tools, write_back,
+        },
         focus::{detail, focus, resort, show},
         history, popup,
     },

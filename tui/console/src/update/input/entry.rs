@@ -6,7 +6,7 @@ use crate::{
     message::Cmd,
     model::{Model, filter::Filter, popup::Entry},
     update::{
-        change::{count::bounded, guards::may_edit},
+        change::plan::{bounded, may_edit},
         command,
         focus::filter_by,
     },

@@ -8,8 +8,8 @@ use crate::{
     model::{Model, popup::Explanation, usage::Reading},
     style::{chart, clock, palette::Role, stage, text},
     view::{
-        content::{Content, keys},
         paint::{Line, Theme},
+        popup::{Content, keys},
     },
 };
 

@@ -7,7 +7,7 @@ use ratatui::{buffer::Buffer, layout::Rect};
 use reconciler_core::reconcile::WaitCode;
 use tui_text::node_status::NodeStatus;
 
-use super::{legend, overview, rollout};
+use super::{groups, legend, overview};
 use crate::{
     model::{Model, rows::Row, usage::Reading},
     style::{
@@ -154,8 +154,8 @@ fn group_row(
             pen.put(badge.role, &format!("{count} {}", badge.name));
         }
     }
-    if let Some((role, state)) = rollout::state(group) {
-        pen.line(&rollout::bar(Line::of(role, format!("  {state} ")), model, group, 8));
+    if let Some((role, state)) = groups::state(group) {
+        pen.line(&groups::bar(Line::of(role, format!("  {state} ")), model, group, 8));
     }
     if group.orphans > 0 {
         pen.put(Role::Bad, &format!("  orphans {}", group.orphans));

@@ -3,11 +3,12 @@
 use driver_protocol::{GroupView, RunView};
 use ratatui::{buffer::Buffer, layout::Rect};
 
-use super::{fleet, rollout};
+use super::fleet;
 use crate::{
     keymap::Context,
     model::Model,
     style::{
+        chart,
         columns::{CPU, MEMORY, USAGE_FROM},
         layout::{self, Pane},
         palette::Role,
@@ -123,7 +124,7 @@ fn explain(model: &Model, group: Option<&GroupView>, width: usize) -> Vec<Line> 
     out.push(fact("provider", group.provider.to_string()));
     out.push(fact("revision", group.revision.clone()));
     if group.update.is_some() {
-        out.push(rollout::bar(fact("update", String::new()), model, group, 9));
+        out.push(bar(fact("update", String::new()), model, group, 9));
     }
     if let Some(completed) = group.completed {
         out.push(fact("job", format!("{completed}/{} completed", group.want)));
@@ -137,4 +138,21 @@ fn explain(model: &Model, group: Option<&GroupView>, width: usize) -> Vec<Line> 
         }
     }
     out
+}
+
+/// The state of the group's update, if it has one.
+pub(super) fn state(group: &GroupView) -> Option<(Role, &'static str)> {
+    group.update.as_ref().map(|update| match (update.paused, update.reverts) {
+        (true, _) => (Role::Draft, "update paused"),
+        (false, true) => (Role::Bad, "rolling back"),
+        (false, false) => (Role::Busy, "updating"),
+    })
+}
+
+/// Appends a bar of `width` columns and the number of nodes that are ready at the new revision.
+pub(super) fn bar(line: Line, model: &Model, group: &GroupView, width: usize) -> Line {
+    let Some(((role, _), update)) = state(group).zip(group.update.as_ref()) else { return line };
+    let all = group.want.saturating_sub(group.off);
+    let (done, left) = chart::bar(update.ready, all, width, model.glyphs().ascii);
+    line.and(role, done).and(Role::Faint, left).and(role, format!(" {}/{all}", update.ready))
 }

@@ -4,7 +4,7 @@ use driver_protocol::{CostView, RunState, RunView};
 use ratatui::buffer::Buffer;
 use reconciler_core::time::Timestamp;
 
-use super::rollout;
+use super::groups;
 use crate::{
     model::{Link, Model},
     runtime::connection::Lost,
@@ -110,10 +110,10 @@ fn run_state(model: &Model, gap: &str) -> Line {
     if let Some(cost) = &model.cost {
         line = budget(line, cost, gap);
     }
-    let mut updates = view.groups.iter().filter_map(|it| Some((it, rollout::state(it)?)));
+    let mut updates = view.groups.iter().filter_map(|it| Some((it, groups::state(it)?)));
     if let Some((group, (role, state))) = updates.next() {
         line = line.and(role, format!("{gap}{}: {state} ", group.group));
-        line = rollout::bar(line, model, group, 12);
+        line = groups::bar(line, model, group, 12);
         if let more @ 1.. = updates.count() {
             line = line.and(role, format!(" +{more} more"));
         }

@@ -11,4 +11,3 @@ pub(crate) mod logs;
 pub(crate) mod overview;
 pub(crate) mod passes;
 pub(crate) mod resources;
-mod rollout;

@@ -2,7 +2,13 @@
 
 use clap::{Args, Subcommand};
 use reconciler_core::ownership::{ControllerId, HandoffTarget};
-use tui_session::args::{flags::FileFlag, hash::HashPrefix};
+use tui_session::{
+    args::{flags::FileFlag, hash::HashPrefix},
+    context::Context,
+    output::exit::Outcome,
+};
+
+use super::{handoff, status};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum OwnershipVerb {
@@ -41,4 +47,11 @@ pub(crate) struct HandoffArgs {
     pub(crate) lease: u64,
     #[command(flatten)]
     pub(crate) file: FileFlag,
+}
+
+pub(crate) fn run(context: &Context, verb: &OwnershipVerb) -> Outcome {
+    match verb {
+        OwnershipVerb::Status { .. } => status::run(context),
+        OwnershipVerb::Handoff(args) => handoff::run(context, args),
+    }
 }

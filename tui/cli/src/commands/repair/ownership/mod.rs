@@ -2,8 +2,7 @@
 
 mod args;
 mod handoff;
-mod run;
 mod status;
 
 pub(crate) use args::OwnershipVerb;
-pub(crate) use run::run;
+pub(crate) use args::run;

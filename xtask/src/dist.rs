@@ -7,7 +7,6 @@ use std::{
 
 use anyhow::{Context, Result};
 
-use super::smoke_test;
 use crate::shell::{Cmd, Shell};
 
 /// Links glibc statically. Always pass `--target` with it, or it also applies to proc macros.
@@ -26,9 +25,9 @@ pub(crate) fn run(shell: &Shell, profile: &str) -> Result<()> {
     fs::create_dir_all(&out)?;
 
     let tarball = tarball(shell, &binary, &out)?;
-    smoke_test::tarball(&tarball)?;
+    tarball(&tarball)?;
     let deb = deb(shell, &binary, &out)?;
-    smoke_test::deb(&deb)?;
+    deb(&deb)?;
     [tarball, deb].iter().try_for_each(|path| Shell::print(&path.display().to_string()))
 }
 
@@ -88,4 +87,26 @@ fn install(shell: &Shell, binary: &Path, dir: &Path, prefix: &str, zsh_dir: &str
 fn write(path: &Path, contents: impl AsRef<[u8]>) -> Result<()> {
     path.parent().map(fs::create_dir_all).transpose()?;
     fs::write(path, contents).with_context(|| format!("could not write {}", path.display()))
+}
+
+pub(super) fn tarball(path: &Path) -> Result<()> {
+    run(&Cmd::new("tar --strip-components=1 -xzf").args([path.display()]), "bin/levelhead")
+}
+
+pub(super) fn deb(path: &Path) -> Result<()> {
+    run(&Cmd::new("dpkg-deb -x").args([path.display()]).args(["."]), "usr/bin/levelhead")
+}
+
+fn run(unpack: &Cmd, binary: &str) -> Result<()> {
+    let dir = tempfile::tempdir()?;
+    let shell = Shell::at(dir.path());
+    shell.run(unpack)?;
+    let levelhead = |args: &str| {
+        let cmd = Cmd::new("").args([dir.path().join(binary).display()]).args(args.split(' '));
+        shell.run(&cmd.env("LEVELHEAD_STATE_DIR", dir.path().join("state").display()))
+    };
+    levelhead("init")?;
+    // Run `down` even if `up` fails, so that no node is left behind.
+    let up = levelhead("up --yes");
+    up.and(levelhead("down --yes"))
 }
