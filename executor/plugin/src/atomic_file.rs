@@ -43,7 +43,7 @@ pub fn replace_unsynced(path: &Path, bytes: &[u8]) -> io::Result<()> {
 
 fn through_temporary(
     path: &Path,
-    fill: impl FnOnce(&mut File) -> io::Result<()>,
+    write: impl FnOnce(&mut File) -> io::Result<()>,
 ) -> io::Result<()> {
     static WRITES: AtomicU64 = AtomicU64::new(0);
     let (temporary, mut file) = loop {
@@ -55,7 +55,7 @@ fn through_temporary(
             opened => break (temporary, opened?),
         }
     };
-    fill(&mut file).and_then(|()| fs::rename(&temporary, path)).inspect_err(|_| {
+    write(&mut file).and_then(|()| fs::rename(&temporary, path)).inspect_err(|_| {
         drop(fs::remove_file(&temporary));
     })
 }

@@ -1,0 +1,16 @@
+//! Tests of the console, without a terminal or a driver.
+#![cfg(test)]
+
+mod fuzz;
+mod history;
+mod holds;
+mod key_bindings;
+mod labels;
+mod node_detail;
+mod plan;
+mod recording;
+mod redraw;
+mod screens;
+mod selection;
+mod support;
+mod views;

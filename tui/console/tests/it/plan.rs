@@ -1,0 +1,380 @@
+//! From draft to applied plan: nothing changes until it was shown and confirmed.
+
+use std::sync::Arc;
+
+use driver_protocol::{
+    ChangeKind, RefusalKind,
+    released::{Edit, PlanView, Refusal, RunView},
+};
+use reconciler_core::{id::Generation, time::Timestamp};
+use tui_console::{
+    Confirmed,
+    message::{Cmd, Key, Msg},
+    options::Options,
+    runtime::connection::{Ask, Lost, Reply},
+};
+
+use super::support::fixture::{Console, options, plan, run_view};
+
+fn create() -> PlanView {
+    plan(&[("cpu-batch", 2, 3, &[("cpu-batch-2", ChangeKind::Create, false)])])
+}
+
+fn destroy(ready: bool) -> PlanView {
+    plan(&[("cpu-batch", 2, 1, &[("cpu-batch-1", ChangeKind::Destroy, ready)])])
+}
+
+fn applied(cmds: &[Cmd]) -> Option<&Confirmed> {
+    match cmds {
+        [Cmd::Apply(confirmed)] => Some(confirmed),
+        [] => None,
+        other => panic!("unexpected {other:?}"),
+    }
+}
+
+/// A console at the confirmation prompt for `shown`, before its first frame.
+fn prompted(shown: &PlanView) -> Console {
+    let mut console = Console::new(120, 36);
+    let (id, _) = console.ask("+");
+    console.msg(Msg::Reply(Reply::Plan(id, Ok(shown.clone().into()))));
+    console
+}
+
+fn has(console: &Console, text: &str) -> bool {
+    console.screen(120, 36).backend().to_string().contains(text)
+}
+
+fn refusal(kind: RefusalKind) -> Refusal {
+    Refusal {
+        kind,
+        message: "the shape moved".to_owned(),
+        moved: vec!["gen 42 -> 43 by op:bob".to_owned()],
+        hint: Some("plan again".to_owned()),
+    }
+}
+
+#[test]
+fn plan_request_has_the_draft_counts_or_none() {
+    let (_, edit) = Console::new(120, 36).ask("++>-");
+    let counts = [("cpu-batch".parse().unwrap(), 13)].into_iter().collect();
+    assert_eq!(edit, Edit::Counts { counts });
+    let (_, edit) = Console::new(120, 36).ask("");
+    assert_eq!(edit, Edit::None);
+}
+
+#[test]
+fn create_only_plan_is_applied_by_a_or_tab_and_enter() {
+    let mut console = prompted(&create());
+    let cmds = console.key(Key::Char('a'));
+    let confirmed = applied(&cmds).expect("a applies");
+    assert_eq!(confirmed.hash(), create().hash);
+    assert!(
+        matches!(confirmed.clone().into_request().ask, Ask::Apply { hash, .. } if hash == create().hash)
+    );
+
+    let mut console = prompted(&create());
+    console.key(Key::Tab);
+    assert!(applied(&console.key(Key::Enter)).is_some());
+
+    let mut console = prompted(&create());
+    assert!(applied(&console.key(Key::Enter)).is_none(), "cancel has the focus at first");
+    assert!(!console.model.has_popup());
+}
+
+#[test]
+fn destroying_unready_nodes_requires_y() {
+    let mut console = prompted(&destroy(false));
+    assert!(applied(&console.key(Key::Char('a'))).is_none());
+    console.key(Key::Tab);
+    assert!(applied(&console.key(Key::Enter)).is_none());
+    assert!(applied(&console.key(Key::Char('y'))).is_some());
+}
+
+#[test]
+fn destroying_ready_nodes_requires_the_group_name() {
+    let mut console = prompted(&destroy(true));
+    assert!(applied(&console.type_in("y")).is_none());
+    assert!(applied(&console.key(Key::Enter)).is_none());
+    console.key(Key::Backspace);
+    console.type_in("cpu-batc");
+    assert!(applied(&console.key(Key::Enter)).is_none());
+    console.type_in("h");
+    assert!(applied(&console.key(Key::Enter)).is_some());
+}
+
+#[test]
+fn replacing_or_emptying_requires_the_group_or_run_name() {
+    let replace = plan(&[("cpu-batch", 2, 2, &[("cpu-batch-1", ChangeKind::Replace, false)])]);
+    let empty = plan(&[("cpu-batch", 2, 0, &[("cpu-batch-1", ChangeKind::Destroy, false)])]);
+    for shown in [replace, empty] {
+        let mut console = prompted(&shown);
+        console.type_in("cpu-batch");
+        assert!(applied(&console.key(Key::Enter)).is_some());
+    }
+    let both = plan(&[
+        ("cpu-batch", 2, 0, &[("cpu-batch-1", ChangeKind::Destroy, true)]),
+        ("db-replica", 2, 0, &[("db-replica-1", ChangeKind::Destroy, true)]),
+    ]);
+    let mut console = prompted(&both);
+    console.type_in("prod-eu1");
+    assert!(applied(&console.key(Key::Enter)).is_some());
+}
+
+#[test]
+fn empty_plan_cannot_be_applied() {
+    let mut console = prompted(&plan(&[("cpu-batch", 2, 2, &[])]));
+    for key in [Key::Char('a'), Key::Char('y'), Key::Tab, Key::Enter] {
+        assert!(applied(&console.key(key)).is_none());
+    }
+}
+
+#[test]
+fn typeahead_confirms_nothing() {
+    let mut console = prompted(&create());
+    assert!(applied(&console.key_without_frame(Key::Char('a'))).is_none(), "no frame yet");
+    console.paint();
+    console.ms += 149;
+    assert!(
+        applied(&console.key_without_frame(Key::Char('a'))).is_none(),
+        "too soon after the frame"
+    );
+
+    let mut console = prompted(&create());
+    console.paint();
+    console.ms += 150;
+    assert!(applied(&console.key_without_frame(Key::Char('a'))).is_some());
+
+    let mut console = prompted(&destroy(true));
+    for c in "cpu-batch".chars() {
+        console.key_without_frame(Key::Char(c));
+    }
+    assert!(applied(&console.key(Key::Enter)).is_none(), "the name was typed ahead");
+}
+
+/// A paste arrives as keys in quick succession. It can fill a field, but cannot confirm a prompt.
+#[test]
+fn pasted_keys_confirm_nothing() {
+    let seen = |shown: &PlanView| {
+        let mut console = prompted(shown);
+        console.paint();
+        console.ms += 5_000;
+        console
+    };
+    let paste = |console: &mut Console, keys: &[Key]| {
+        for key in keys {
+            console.ms += 49;
+            assert!(applied(&console.key_without_frame(*key)).is_none(), "{key}");
+        }
+    };
+    let mut console = seen(&create());
+    paste(&mut console, &[Key::Char('x'), Key::Char('a'), Key::Tab, Key::Enter]);
+    assert!(has(&console, "press Enter again"));
+    console.ms += 50;
+    assert!(applied(&console.key_without_frame(Key::Char('a'))).is_some());
+
+    let mut console = seen(&destroy(false));
+    paste(&mut console, &[Key::Char('x'), Key::Char('y')]);
+    console.ms += 50;
+    assert!(applied(&console.key_without_frame(Key::Char('y'))).is_some());
+
+    let mut console = seen(&destroy(true));
+    let name: Vec<Key> = "cpu-batch".chars().map(Key::Char).chain([Key::Enter]).collect();
+    paste(&mut console, &name);
+    console.ms += 50;
+    assert!(applied(&console.key_without_frame(Key::Enter)).is_some(), "the name may be pasted");
+
+    let mut console = Console::with(Options { embedded: true, ..options() }, 120, 36, run_view());
+    console.key(Key::Char('q'));
+    paste(&mut console, &[Key::Char('u'), Key::Char('y')]);
+    assert!(console.model.has_popup());
+}
+
+#[test]
+fn plan_cannot_be_confirmed_on_a_too_small_screen() {
+    let mut console = prompted(&create());
+    console.paint();
+    console.msg(Msg::Resize { width: 30, height: 8 });
+    assert!(applied(&console.key(Key::Char('a'))).is_none());
+    console.msg(Msg::Resize { width: 80, height: 24 });
+    assert!(applied(&console.key(Key::Char('a'))).is_some());
+}
+
+#[test]
+fn stale_plan_must_be_made_again() {
+    let mut console = prompted(&create());
+    console.paint();
+    let moved = RunView { generation: Generation::new(43), ..run_view() };
+    console.msg(Msg::Snapshot(Arc::new(moved)));
+    assert!(applied(&console.key(Key::Char('a'))).is_none());
+    assert!(has(&console, "the run changed from gen 42 to 43"));
+    assert!(matches!(console.key(Key::Char('r')).as_slice(), [Cmd::Plan { .. }]));
+}
+
+#[test]
+fn each_outcome_is_shown_differently() {
+    let cases = [
+        (RefusalKind::Stale, "Stale"),
+        (RefusalKind::Forbidden, "Refused"),
+        (RefusalKind::Invalid, "Refused"),
+        (RefusalKind::Journal, "Failed"),
+        (RefusalKind::Unavailable, "Failed"),
+    ];
+    for (kind, title) in cases {
+        let mut console = prompted(&create());
+        let cmds = console.key(Key::Char('a'));
+        let id = applied(&cmds).expect("a applies").id();
+        assert!(has(&console, "sent to the driver"));
+        console.msg(Msg::Reply(Reply::Applied(id, Err(refusal(kind)))));
+        assert!(has(&console, title), "{title}");
+        assert!(has(&console, "Nothing was applied."));
+        assert!(has(&console, "op:bob"));
+        console.key(Key::Esc);
+        assert!(has(&console, "2>3*"), "the draft is kept");
+    }
+    let mut console = prompted(&create());
+    let cmds = console.key(Key::Char('a'));
+    let id = applied(&cmds).expect("a applies").id();
+    console.msg(Msg::Reply(Reply::Applied(id, Ok(Generation::new(43)))));
+    assert!(has(&console, "accepted as generation 43"));
+    console.key(Key::Esc);
+    assert!(!has(&console, "2>3*"), "an applied draft is no draft");
+}
+
+#[test]
+fn disconnect_leaves_the_apply_unknown_until_a_response() {
+    let mut console = prompted(&create());
+    let cmds = console.key(Key::Char('a'));
+    let id = applied(&cmds).expect("a applies").id();
+    let lost = Msg::LinkLost(Lost::new(Timestamp::ZERO, "connection reset"));
+    console.msg(lost);
+    assert!(has(&console, "outcome unknown: connection reset"));
+    console.msg(Msg::Reply(Reply::Applied(id, Ok(Generation::new(43)))));
+    assert!(has(&console, "accepted as generation 43"));
+}
+
+#[test]
+fn driver_takeover_leaves_the_apply_unknown() {
+    let mut console = prompted(&create());
+    assert!(applied(&console.key(Key::Char('a'))).is_some());
+    let mut other = run_view();
+    if let Some(driver) = &mut other.driver {
+        driver.pid = 4243;
+    }
+    console.msg(Msg::Snapshot(Arc::new(other)));
+    assert!(has(&console, "outcome unknown: another driver took over"));
+}
+
+#[test]
+fn typeahead_enter_neither_confirms_nor_cancels() {
+    let mut console = Console::new(120, 36);
+    let (id, _) = console.ask("+");
+    assert!(console.key_without_frame(Key::Enter).is_empty());
+    console.msg(Msg::Reply(Reply::Plan(id, Ok(create().into()))));
+    assert!(console.key_without_frame(Key::Enter).is_empty());
+    assert!(has(&console, "Apply plan?"));
+}
+
+#[test]
+fn leaving_the_popup_cancels_nothing() {
+    let mut console = prompted(&create());
+    let cmds = console.key(Key::Char('a'));
+    let id = applied(&cmds).expect("a applies").id();
+    assert!(console.key(Key::Esc).is_empty());
+    assert!(!console.model.has_popup());
+    assert!(console.key(Key::Char('q')).is_empty(), "it asks while an apply is under way");
+    console.key(Key::Esc);
+    console.msg(Msg::Reply(Reply::Applied(id, Ok(Generation::new(43)))));
+    assert!(has(&console, "applied: generation 43"));
+}
+
+#[test]
+fn response_to_an_older_request_is_ignored() {
+    let mut console = Console::new(120, 36);
+    let (old, _) = console.ask("+");
+    console.key(Key::Esc);
+    console.msg(Msg::Reply(Reply::Plan(old, Ok(create().into()))));
+    assert!(!console.model.has_popup());
+    let (new, _) = console.ask("+");
+    assert_ne!(old, new);
+    console.msg(Msg::Reply(Reply::Plan(old, Ok(create().into()))));
+    assert!(applied(&console.key(Key::Char('a'))).is_none());
+}
+
+#[test]
+fn live_count_change_under_a_draft_is_a_conflict() {
+    let mut console = Console::new(120, 36);
+    console.type_in("+");
+    assert!(has(&console, "2>3*"));
+    let mut moved = run_view();
+    moved.groups[0].want = 5;
+    console.msg(Msg::Snapshot(Arc::new(moved)));
+    assert!(has(&console, "cpu-batch conflict 2->3 (now 5)"));
+    assert!(has(&console, "5>3!"));
+    let (id, _) = console.ask("");
+    let shown = plan(&[("cpu-batch", 5, 3, &[("cpu-batch-4", ChangeKind::Destroy, true)])]);
+    console.msg(Msg::Reply(Reply::Plan(id, Ok(shown.into()))));
+    console.key(Key::Esc);
+    assert!(has(&console, "cpu-batch 5->3"));
+}
+
+#[test]
+fn read_only_console_hides_its_actions() {
+    let options = Options { read_only: true, ..options() };
+    let mut console = Console::with(options, 120, 36, run_view());
+    assert!(has(&console, "[RO]"));
+    assert!(!has(&console, "+ - scale"));
+    for key in ['+', '=', 'u', 'p'] {
+        assert!(console.key(Key::Char(key)).is_empty());
+        assert!(has(&console, "read-only"));
+    }
+}
+
+#[test]
+fn drafts_are_kept_while_disconnected() {
+    let mut console = Console::new(120, 36);
+    console.type_in("+");
+    console.msg(Msg::LinkLost(Lost::new(Timestamp::ZERO, "connection refused")));
+    assert!(has(&console, "DISCONNECTED  connection refused"));
+    assert!(console.key(Key::Char('p')).is_empty());
+    assert!(has(&console, "2>3*"), "the draft is kept");
+}
+
+#[test]
+fn count_is_typed_in_a_field_and_undone_by_u() {
+    let mut console = Console::new(120, 36);
+    console.type_in("=12x");
+    console.key(Key::Enter);
+    assert!(has(&console, "2>12*"));
+    console.type_in("u");
+    assert!(!has(&console, "2>12*"));
+}
+
+#[test]
+fn changed_keys_are_shown_even_if_no_node_changes() {
+    let mut json = serde_json::json!(plan(&[("cpu-batch", 2, 2, &[])]));
+    json["config_changes"] = serde_json::json!([{
+        "key": "group.cpu-batch.policy.stable", "old": "\"10s\"", "new": "\"1m\"",
+        "forces_replacement": false,
+    }]);
+    let shown: driver_protocol::released::PlanView = serde_json::from_value(json).unwrap();
+    assert!(has(&prompted(&shown), r#"~ policy.stable: "10s" -> "1m""#));
+}
+
+#[test]
+fn maintenance_override_is_shown_and_lasts_for_one_plan() {
+    let mut shown = serde_json::to_value(create()).unwrap();
+    shown["outside_window"] = serde_json::json!({"kinds": [], "until": null, "summary": "closed"});
+    let shown: PlanView = serde_json::from_value(shown).unwrap();
+    let mut console = Console::new(120, 36);
+    console.type_in(":plan --override-maintenance disk full");
+    let cmds = console.key(Key::Enter);
+    let [Cmd::Plan { id, .. }] = cmds.as_slice() else { panic!("{cmds:?}") };
+    console.msg(Msg::Reply(Reply::Plan(*id, Ok(shown.clone().into()))));
+    assert!(has(&console, "closed. Overridden: disk full"));
+    let request = applied(&console.type_in("a")).unwrap().clone().into_request();
+    assert!(matches!(request.ask, Ask::Apply { typed: Some(it), .. } if it == "\ndisk full"));
+    console.msg(Msg::Reply(Reply::Applied(request.id, Ok(Generation::new(43)))));
+    let (id, _) = console.ask("+");
+    console.msg(Msg::Reply(Reply::Plan(id, Ok(shown.into()))));
+    assert!(has(&console, "closed. To override"));
+}
