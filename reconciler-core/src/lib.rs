@@ -14,8 +14,9 @@
 //!    nodes. Each node fills a *slot* such as `web-0`, and each try at filling it is an *attempt*.
 //! 2. A [`ClusterState`](observed::ClusterState) is the **observed** state: one record per slot.
 //! 3. [`decide`](reconcile::decide) compares the two and returns at most one step per attempt, and
-//!    a [`Wait`](reconcile::Wait) for each that cannot proceed. One call is a *pass*. It is level-triggered: the result depends on the two states
-//!    and the time, never on the event that prompted the pass.
+//!    a [`Wait`](reconcile::Wait) for each that cannot proceed. One call is a *pass*. It is
+//!    level-triggered: the result depends on the two states and the time,
+//!    never on the event that prompted the pass.
 //! 4. A step is either a change to a record or an **effect**: a
 //!    [command](effect::NodeManagerCommand) or hook that the caller sends to a provider.
 //! 5. Each decision, result and observation becomes a [`Fact`](fold::Fact), which
@@ -24,9 +25,9 @@
 //!
 //! Time is always an argument called `now`, so the same inputs always give the same plan.
 //!
-//! ```
 //! May depend on: no other crate of the workspace.
 //!
+//! ```
 //! # use reconciler_core::{desired::*, observed::ClusterState, reconcile::*, time::Timestamp};
 //! fn pass(observed: &ClusterState, desired: &ClusterShape, now: Timestamp) -> ReconcilePlan {
 //!     reconcile(observed, desired, now)

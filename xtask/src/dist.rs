@@ -25,9 +25,9 @@ pub(crate) fn run(shell: &Shell, profile: &str) -> Result<()> {
     fs::create_dir_all(&out)?;
 
     let tarball = tarball(shell, &binary, &out)?;
-    tarball(&tarball)?;
+    try_tarball(&tarball)?;
     let deb = deb(shell, &binary, &out)?;
-    deb(&deb)?;
+    try_deb(&deb)?;
     [tarball, deb].iter().try_for_each(|path| Shell::print(&path.display().to_string()))
 }
 
@@ -89,15 +89,16 @@ fn write(path: &Path, contents: impl AsRef<[u8]>) -> Result<()> {
     fs::write(path, contents).with_context(|| format!("could not write {}", path.display()))
 }
 
-pub(super) fn tarball(path: &Path) -> Result<()> {
-    run(&Cmd::new("tar --strip-components=1 -xzf").args([path.display()]), "bin/levelhead")
+fn try_tarball(path: &Path) -> Result<()> {
+    smoke_test(&Cmd::new("tar --strip-components=1 -xzf").args([path.display()]), "bin/levelhead")
 }
 
-pub(super) fn deb(path: &Path) -> Result<()> {
-    run(&Cmd::new("dpkg-deb -x").args([path.display()]).args(["."]), "usr/bin/levelhead")
+fn try_deb(path: &Path) -> Result<()> {
+    smoke_test(&Cmd::new("dpkg-deb -x").args([path.display()]).args(["."]), "usr/bin/levelhead")
 }
 
-fn run(unpack: &Cmd, binary: &str) -> Result<()> {
+/// Unpacks a package in a temporary directory, and runs `init`, `up` and `down` with it.
+fn smoke_test(unpack: &Cmd, binary: &str) -> Result<()> {
     let dir = tempfile::tempdir()?;
     let shell = Shell::at(dir.path());
     shell.run(unpack)?;

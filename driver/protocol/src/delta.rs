@@ -168,3 +168,38 @@ fn replace<T>(list: &mut Vec<T>, changed: Option<Vec<T>>) {
 fn size(n: u32) -> usize {
     usize::try_from(n).unwrap_or(usize::MAX)
 }
+
+/// One line of a watch stream.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "type", rename_all = "kebab-case")]
+pub enum WatchLine {
+    /// The full state of the run. It replaces everything received before.
+    Snapshot {
+        /// The cursor for resuming the watch after this line.
+        cursor: String,
+        /// The run.
+        view: Box<RunView>,
+    },
+    /// The change since the previous line.
+    Delta {
+        /// The cursor for resuming the watch after this line.
+        cursor: String,
+        /// The change.
+        delta: Box<RunDelta>,
+    },
+    /// Some changes were missed. A snapshot follows.
+    Gap {
+        /// The reason, on one line.
+        why: String,
+    },
+    /// A heartbeat: nothing has changed.
+    Alive {
+        /// The driver's time.
+        at: Timestamp,
+    },
+    /// The driver is shutting down. This is the last line.
+    End {
+        /// The reason, on one line.
+        why: String,
+    },
+}

@@ -6,7 +6,6 @@
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod change;
-pub mod consent;
 pub mod cost;
 mod delta;
 pub mod difference;
@@ -33,7 +32,6 @@ pub mod status;
 pub mod support;
 pub mod trace;
 pub mod usage;
-mod watch;
 
 pub use crate::{
     hosts::{HostAction, HostPlacement, HostView},
@@ -47,13 +45,13 @@ pub use crate::{
 };
 pub use change::{Change, Edit};
 pub use checkpoint::etcd::{Drivers, Member};
-pub use consent::Consent;
 pub use cost::{
     dollars::Dollars,
     plan::PlanCostView,
     run::{CostView, GroupCostView},
 };
 pub use delta::RunDelta;
+pub use delta::WatchLine;
 pub use difference::{Difference, diff};
 pub use drift::DriftView;
 pub use executor_plugin::logs::{
@@ -74,6 +72,7 @@ pub use recovery::{
 };
 pub use refusal::{Refusal, RefusalCode};
 pub use request::{ExecRequest, OutputView, RecoveryVerb, RefusalKind, ReleaseView};
+pub use requester::Consent;
 pub use requester::{Frontend, Requester};
 pub use resource::{ResourceView, ServiceNodesView};
 pub use run::{
@@ -81,4 +80,3 @@ pub use run::{
     OutstandingKind, OutstandingView, PassView, ProviderView, RunState, RunView, SurgeView,
     UnreachableHost, UpdateView, VIEW_SCHEMA, WaitsForView, utc_second,
 };
-pub use watch::WatchLine;

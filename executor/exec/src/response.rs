@@ -206,7 +206,7 @@ fn lease(of: &Fields<'_>, fence: Fence) -> Result<LeaseFacts, FieldError> {
             .object("handle")?
             .map_or_else(|| Ok(ProviderMetadata::default()), |at| handle(&at))?,
     };
-    Ok(lease.with_price(of.read("price_per_hour", price::AMOUNT, price::amount)?))
+    Ok(lease.with_price(of.read("price_per_hour", fields::AMOUNT, fields::amount)?))
 }
 
 fn handle(facts: &Fields<'_>) -> Result<ProviderMetadata, FieldError> {

@@ -30,8 +30,8 @@ use crate::{
     desired::GroupSummary,
     hold::Hold,
     id::{GroupId, LogicalNodeId, ProviderName, RevisionDigest},
+    observed::image_checks::ImageChecks,
     redact::Redacted,
-    run::images::ImageChecks,
     time::Timestamp,
     util::list::emplace,
 };

@@ -5,6 +5,7 @@ mod clock;
 mod cluster;
 mod event;
 mod group;
+pub(crate) mod image_checks;
 pub(crate) mod index;
 pub(crate) mod node;
 mod outage;

@@ -4,8 +4,8 @@
 //! Its destruction is therefore journaled, fenced and confirmed like that of any other node.
 
 mod claim;
-mod cleanup;
 pub(crate) mod identity;
 
 pub use claim::{Claim, Obstacle, OrphanAction};
-pub use cleanup::overdue;
+
+pub use crate::compat::orphan::overdue;

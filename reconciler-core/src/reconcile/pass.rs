@@ -5,13 +5,9 @@ use core::cmp::Ordering;
 
 use super::{
     blocked::Parking,
-    explain::{
-        reason,
-        reason::{Reason, Rule},
-    },
+    explain::reason::{self, Reason, Rule},
     node::{
-        decision,
-        decision::{Decision, GroupContext},
+        decision::{self, Decision, GroupContext},
         rules, withheld,
     },
     rollout::{deadline, moves, progress, surge},
@@ -24,10 +20,9 @@ use crate::{
     id::{AttemptOrdinal, Generation, GroupId, LogicalNodeId, Uuid},
     observed::{
         AttemptSide, ClusterState, DeleteReason, Fleet, GroupState, NodeRecord, Shared, Slots,
-        StageName,
+        StageName, image_checks::Withheld,
     },
     placement::{Placer, misplaced},
-    run::images::Withheld,
     time::Timestamp,
     util::list::emplace,
 };

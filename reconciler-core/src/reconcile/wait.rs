@@ -1,6 +1,10 @@
 //! The things outside a node that it can wait for.
 
-use alloc::{collections::BTreeMap, string::String, string::ToString, sync::Arc};
+use alloc::{
+    collections::BTreeMap,
+    string::{String, ToString},
+    sync::Arc,
+};
 use core::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -8,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::explain::reason::Rule;
 use crate::{
     cost::gate::MoneyWait,
-    desired::{Claim, Disruption, Disruptions, Location, PortSpec},
+    desired::{Claim, Disruption, Disruptions, Location, PortSpec, Schedule},
     id::{LogicalNodeId, ResourceId},
     observed::AttemptSide,
     redact::Redacted,
@@ -284,5 +288,12 @@ impl Waits {
 
     fn get(&self, slot: &LogicalNodeId, side: AttemptSide) -> Option<&Obstacle> {
         if self.0.is_empty() { None } else { self.0.get(&(slot.clone(), side)) }
+    }
+}
+
+impl Schedule<'_> {
+    /// The wait of a change of `kinds`, unless the windows allow it now.
+    pub fn wait_of(&self, kinds: &Disruptions) -> Option<Wait> {
+        (!self.allows_now(kinds)).then(|| Wait::MaintenanceWindow { kinds: kinds.clone() })
     }
 }

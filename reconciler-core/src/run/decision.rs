@@ -2,12 +2,12 @@
 
 use alloc::{boxed::Box, vec::Vec};
 
-use super::{expiry::Expiration, images::ImageCheck, orphans::Spared};
+use super::{expiry::Expiration, orphans::Spared};
 use crate::{
     effect::OwnedLease,
     fold::{Fact, RolloutChange},
     id::{GroupId, LogicalNodeId, ProviderName, RevisionDigest},
-    observed::ClusterState,
+    observed::{ClusterState, image_checks::ImageCheck},
     redact::Redacted,
     time::Timestamp,
 };

@@ -4,8 +4,8 @@ use std::{panic::AssertUnwindSafe, sync::Arc};
 
 use driver_controller::snapshot::published::Snapshot;
 use driver_protocol::{
-    Accepted, Change, OutputView, Plan, Refusal, ReleaseView, consent::Consent, released,
-    requester::Requester,
+    Accepted, Change, OutputView, Plan, Refusal, ReleaseView, released,
+    requester::{Consent, Requester},
 };
 use executor_dispatch::{Access, Pulls};
 use executor_plugin::PullProgress;

@@ -3,8 +3,8 @@
 use checkpoint::model::event::Subject;
 use driver_controller::plan::prerequisites::Checks;
 use driver_protocol::{
-    Accepted, Change, Edit, OutputView, Plan, Refusal, ReleaseView, consent::Consent,
-    requester::Requester,
+    Accepted, Change, Edit, OutputView, Plan, Refusal, ReleaseView,
+    requester::{Consent, Requester},
 };
 use executor_dispatch::Report;
 use executor_plugin::Warning;

@@ -3,8 +3,7 @@
 use checkpoint::{model::event::Subject, store::Commit};
 use driver_protocol::{
     Change, Edit, Plan, Refusal,
-    consent::Consent,
-    requester::{Frontend, Requester},
+    requester::{Consent, Frontend, Requester},
 };
 use reconciler_core::{
     id::Generation, plan::LifecyclePlan, resource::ResourceFact, time::Timestamp,

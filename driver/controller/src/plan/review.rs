@@ -2,8 +2,7 @@
 
 use driver_protocol::{
     Change, Edit, Refusal,
-    consent::Consent,
-    requester::{Frontend, Requester},
+    requester::{Consent, Frontend, Requester},
 };
 use reconciler_core::time::Timestamp;
 

@@ -126,7 +126,7 @@ async fn fall_back(
     {
         let (state_dir, base_dir) = (options.paths.provider(name), options.base_dir.clone());
         let env = ProviderEnv { state_dir, base_dir, secrets: options.secrets.clone() };
-        let result = from_factory(factory.as_ref(), &decl.options, &env, request, sink).await;
+        let result = from_factory((factory.as_ref(), &decl.options, &env), request, sink).await;
         if result != Err(AccessError::Unsupported) {
             return result;
         }

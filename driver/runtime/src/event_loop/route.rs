@@ -4,7 +4,10 @@ use std::{collections::BTreeSet, time::Duration};
 
 use driver_api::mailbox::message::{Checked, DeferredApply, Message, Request, Responder};
 use driver_controller::{clock::millis, plan::prerequisites::Checks};
-use driver_protocol::{Accepted, Change, consent::Consent, requester::Requester};
+use driver_protocol::{
+    Accepted, Change,
+    requester::{Consent, Requester},
+};
 use executor_dispatch::Report;
 use reconciler_core::fold::Fact;
 

@@ -13,8 +13,9 @@ use driver_controller::{
     },
 };
 use driver_protocol::{
-    Accepted, Change, Edit, Plan, Refusal, RefusalKind, consent::Consent, refusal::refuse,
-    requester::Requester,
+    Accepted, Change, Edit, Plan, Refusal, RefusalKind,
+    refusal::refuse,
+    requester::{Consent, Requester},
 };
 use reconciler_core::time::Timestamp;
 

@@ -179,7 +179,7 @@ pub fn secret_names(options: &ProbeOptions) -> impl Iterator<Item = &str> {
 pub fn with_secrets(
     options: &ProbeOptions,
     lookup: impl Fn(&str) -> Option<String>,
-) -> Result<ProbeOptions, String> {
+) -> std::result::Result<ProbeOptions, String> {
     let mut filled = options.clone();
     for (template, value) in options.headers.values().zip(filled.headers.values_mut()) {
         for name in ProbeOptions::secrets_in(template) {

@@ -25,9 +25,7 @@ const QUEUE_MAX: usize = 4_096;
 /// # Errors
 /// Returns [`AccessError::Unsupported`] if neither has any.
 pub async fn from_factory(
-    factory: &dyn ProviderFactory,
-    options: &ProviderOptions,
-    env: &ProviderEnv,
+    (factory, options, env): (&dyn ProviderFactory, &ProviderOptions, &ProviderEnv),
     request: &LogRequest,
     sink: &LogSender,
 ) -> Result<(), AccessError> {

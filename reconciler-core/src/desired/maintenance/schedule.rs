@@ -4,7 +4,7 @@
 use alloc::vec::Vec;
 
 use super::settings::{Disruptions, Window};
-use crate::{reconcile::Wait, time::Timestamp};
+use crate::time::Timestamp;
 
 /// One occurrence of a window.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,10 +48,9 @@ impl<'a> Schedule<'a> {
         self.openings.iter().find(|opening| opening.window == window)
     }
 
-    /// The wait of a change of `kinds`, unless the windows allow it now.
-    pub fn wait_of(&self, kinds: &Disruptions) -> Option<Wait> {
-        let is_allowed = self.first_allowing(kinds) == Some(self.now);
-        (!is_allowed).then(|| Wait::MaintenanceWindow { kinds: kinds.clone() })
+    /// True if the windows allow a change of `kinds` now.
+    pub(crate) fn allows_now(&self, kinds: &Disruptions) -> bool {
+        self.first_allowing(kinds) == Some(self.now)
     }
 
     /// The first time, from now on, at which each of `kinds` is allowed by some open window.

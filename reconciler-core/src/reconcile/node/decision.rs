@@ -9,17 +9,15 @@ use crate::{
     fold::{Returned, Transition},
     hold::{Hold, HoldCode},
     id::GroupId,
-    observed::{ClusterState, Freeze, NodeRecord},
+    observed::{ClusterState, Freeze, NodeRecord, image_checks::Withheld},
     placement::Placer,
     reconcile::{
-        dependencies,
-        dependencies::{DependencyStatus, Lack},
+        dependencies::{self, DependencyStatus, Lack},
         explain::reason::{Reason, Rule, rule_of},
         resources::gate::ResourceGate,
         rollout::{budget::Budget, moves},
         wait::{Obstacle, Wait},
     },
-    run::images::Withheld,
     time::Timestamp,
 };
 

@@ -5,7 +5,9 @@ use super::{
     rules,
 };
 use crate::{
-    observed::NodeRecord, reconcile::wait::Wait, run::images::Withheld, supply::awaits_restart,
+    observed::{NodeRecord, image_checks::Withheld},
+    reconcile::wait::Wait,
+    supply::awaits_restart,
     time::Timestamp,
 };
 

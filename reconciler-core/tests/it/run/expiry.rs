@@ -12,7 +12,7 @@ use reconciler_core::{
     time::Millis,
 };
 
-use super::{explained, projected};
+use super::support::{explained, projected};
 use crate::{
     cost::{HOUR, budgeted, dollars, ready, renting},
     support::builders::{FENCE, T0, at, group, shape, slot, state, with},

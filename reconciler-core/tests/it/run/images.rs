@@ -12,7 +12,7 @@ use reconciler_core::{
     time::{Millis, Timestamp},
 };
 
-use super::{explained, projected};
+use super::support::{explained, projected};
 use crate::{
     properties::traces::config,
     rollout::{budget::web, outcomes::run},

@@ -11,7 +11,7 @@ use reconciler_core::{
     time::Millis,
 };
 
-use super::{explained, projected};
+use super::support::{explained, projected};
 use crate::{
     rollout::{
         budget::{web, with},

@@ -14,7 +14,7 @@ use reconciler_core::{
     time::Millis,
 };
 
-use super::{explained, projected};
+use super::support::{explained, projected};
 use crate::support::{
     builders::{FENCE, T0, at, group, owned, provider, record, shape, state},
     world::GRACE,

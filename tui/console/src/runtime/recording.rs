@@ -102,7 +102,7 @@ impl Recorder {
     /// # Errors
     ///
     /// Fails if the file cannot be written.
-    pub fn begin(file: File, options: &Options, width: u16, height: u16) -> io::Result<Self> {
+    pub fn begin(file: File, options: &Options, (width, height): (u16, u16)) -> io::Result<Self> {
         let mut recorder = Self { file: BufWriter::new(file), last: None };
         let Options { embedded, read_only, .. } = *options;
         let (version, keys) = (TAPE_VERSION, options.keys.remaps().to_vec());

@@ -87,7 +87,8 @@ pub async fn run_with_resources(
     let screen = Screen::take(options.sync)?;
     let input = Input::start()?;
     let (width, height) = Screen::size()?;
-    let recorder = record.map(|file| Recorder::begin(file, &options, width, height)).transpose()?;
+    let recorder =
+        record.map(|file| Recorder::begin(file, &options, (width, height))).transpose()?;
     let model = Model::new(options, width, height);
     let mut console = Console {
         clock: Clock::start(),

@@ -20,8 +20,8 @@ use tui_console::{
 };
 
 use super::{
+    fixture::{AT, Console, plan, run_view},
     holds::{inspecting, operation, release},
-    support::fixture::{AT, Console, plan, run_view},
 };
 
 /// A console in each visually distinct state.

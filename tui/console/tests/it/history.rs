@@ -7,7 +7,7 @@ use driver_protocol::released::RunView;
 use reconciler_core::id::PassNumber;
 use tui_console::message::{Key, Msg};
 
-use super::support::fixture::{Console, run_view};
+use super::fixture::{Console, run_view};
 
 fn text(console: &Console) -> String {
     console.screen(120, 36).backend().to_string()
@@ -44,7 +44,7 @@ fn node_is_hidden_before_it_existed() {
     let mut view = run_view();
     let node = view.nodes.iter_mut().find(|node| node.slot.index == 10).unwrap();
     node.ribbon = "............NN".to_owned();
-    let mut console = Console::with(super::support::fixture::options(), 120, 36, view);
+    let mut console = Console::with(super::fixture::options(), 120, 36, view);
     console.type_in("[");
     assert!(row(&console, "gpu-workers-10").unwrap().contains("absent -> new"));
     console.type_in("[");
@@ -140,7 +140,7 @@ fn any_ribbon_can_be_stepped_through() {
         for node in &mut view.nodes {
             node.ribbon = ribbon.to_owned();
         }
-        let mut console = Console::with(super::support::fixture::options(), 80, 24, view);
+        let mut console = Console::with(super::fixture::options(), 80, 24, view);
         for _ in 0..45 {
             console.key_without_frame(Key::Char('['));
             console.screen(80, 24);

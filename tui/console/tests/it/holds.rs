@@ -15,7 +15,7 @@ use tui_console::{
     runtime::connection::{Ask, Lost, Reply},
 };
 
-use super::support::fixture::{Console, options, plan, run_view};
+use super::fixture::{Console, options, plan, run_view};
 
 pub(crate) fn release(released: bool) -> ReleaseView {
     ReleaseView {

@@ -13,7 +13,7 @@ use tui_console::{
     view,
 };
 
-use super::support::fixture::{Console, options, plan, run_view};
+use super::fixture::{Console, options, plan, run_view};
 
 fn remapped() -> Console {
     let remap = |scope: &str, action: &str, key| Remap {

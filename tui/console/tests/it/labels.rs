@@ -7,7 +7,7 @@ use tui_console::{
     style::stage::{Place, legal, letter, ribbon, track, word},
 };
 
-use super::support::fixture::{ago, node, run_view};
+use super::fixture::{ago, node, run_view};
 
 const LETTERS: [char; 10] = ['.', 'N', 'L', 'E', 'B', 'H', 'd', 'F', '?', 'X'];
 

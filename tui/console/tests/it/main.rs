@@ -1,6 +1,7 @@
 //! Tests of the console, without a terminal or a driver.
 #![cfg(test)]
 
+mod fixture;
 mod fuzz;
 mod history;
 mod holds;
@@ -10,7 +11,8 @@ mod node_detail;
 mod plan;
 mod recording;
 mod redraw;
+mod resources;
 mod screens;
 mod selection;
-mod support;
+mod usage;
 mod views;

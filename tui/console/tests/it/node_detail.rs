@@ -11,7 +11,7 @@ use tui_console::{
     runtime::connection::{Lost, Reply},
 };
 
-use super::support::fixture::{Console, run_view};
+use super::fixture::{Console, run_view};
 
 /// A console with the popup of `db-replica-0` open, and the id of its request.
 fn opened() -> (Console, u64) {

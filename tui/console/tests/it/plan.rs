@@ -14,7 +14,7 @@ use tui_console::{
     runtime::connection::{Ask, Lost, Reply},
 };
 
-use super::support::fixture::{Console, options, plan, run_view};
+use super::fixture::{Console, options, plan, run_view};
 
 fn create() -> PlanView {
     plan(&[("cpu-batch", 2, 3, &[("cpu-batch-2", ChangeKind::Create, false)])])

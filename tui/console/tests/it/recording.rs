@@ -22,7 +22,7 @@ use tui_console::{
     view,
 };
 
-use super::support::fixture::{Console, options, run_view};
+use super::fixture::{Console, options, run_view};
 
 fn shot(model: &Model) -> String {
     let mut terminal = Terminal::new(TestBackend::new(120, 36)).unwrap();

@@ -4,7 +4,7 @@ use driver_protocol::{RunState, released::RunView};
 use reconciler_core::time::{Millis, Timestamp};
 use tui_console::message::{Moment, Msg};
 
-use super::support::fixture::{AT, Console, node, options, run_view};
+use super::fixture::{AT, Console, node, options, run_view};
 
 fn steady() -> RunView {
     RunView {

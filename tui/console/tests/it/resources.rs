@@ -1,10 +1,10 @@
 //! The rows of services, volumes and networks, and resources in the plan popup.
 
-use driver_protocol::{released::PlanView, ResourceView};
+use driver_protocol::{ResourceView, released::PlanView};
 use serde_json::{Value, json};
 use tui_console::{message::Msg, runtime::connection::Reply};
 
-use super::support::fixture::{Console, plan};
+use super::fixture::{Console, plan};
 
 fn resource(id: &str, status: &str, reason: &str) -> Value {
     let (kind, _) = id.split_once('.').unwrap();

@@ -16,8 +16,8 @@ use tui_console::{
 };
 
 use super::{
+    fixture::{AT, Console, ago, options, plan, run_view},
     holds::{inspect_hold, operation, release},
-    support::fixture::{AT, Console, ago, options, plan, run_view},
 };
 
 const SIZES: [(u16, u16); 5] = [(120, 36), (80, 24), (60, 16), (40, 10), (36, 9)];

@@ -9,7 +9,7 @@ use tui_console::{
     options::Options,
 };
 
-use super::support::fixture::{Console, node, options, run_view};
+use super::fixture::{Console, node, options, run_view};
 
 fn slot(text: &str) -> RowId {
     RowId::Node(text.parse().unwrap())

@@ -1,10 +1,13 @@
 //! The columns for address and usage, sparklines, the rollout bar and the legend.
 
-use driver_protocol::{released::{NodeView, RunView}, RunState, UpdateView, UsageView};
+use driver_protocol::{
+    RunState, UpdateView, UsageView,
+    released::{NodeView, RunView},
+};
 use serde_json::json;
 use tui_console::{message::Key, model::RowId};
 
-use super::support::fixture::{Console, group, node, options};
+use super::fixture::{Console, group, node, options};
 
 /// Forty running nodes of `web`, which do not fit a small screen, after one of `db`.
 fn shop(width: u16, height: u16) -> Console {
@@ -16,7 +19,7 @@ fn shop(width: u16, height: u16) -> Console {
         groups: vec![group("db", 1, 1, &[]), group("web", 40, 40, &[])],
         nodes: nodes.map(|slot| NodeView { endpoint: endpoint.clone(), ..node(&slot) }).collect(),
         holds: Vec::new(),
-        ..super::support::fixture::run_view()
+        ..super::fixture::run_view()
     };
     let (target, prior) = ("5a164af9deaf".to_owned(), None);
     view.groups[1].update = Some(UpdateView {

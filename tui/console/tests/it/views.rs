@@ -11,7 +11,7 @@ use tui_console::{
     runtime::connection::Reply,
 };
 
-use super::support::fixture::{Console, group, node, options, plan, run_view};
+use super::fixture::{Console, group, node, options, plan, run_view};
 
 fn text(console: &Console) -> String {
     console.screen(120, 36).backend().to_string()
@@ -79,13 +79,8 @@ fn overview_shows_every_node_or_the_worst_per_cell() {
 /// Each one either runs in the console or is shown as a shell command.
 #[test]
 fn every_subcommand_is_known_to_the_command_line() {
-    let help = std::process::Command::new(env!("CARGO_BIN_EXE_levelhead")).arg("--help").output();
-    let help = String::from_utf8(help.unwrap().stdout).unwrap();
-    let verbs = help.lines().take_while(|line| *line != "Options:");
-    let verbs = verbs.filter_map(|line| line.strip_prefix("  "));
-    let verbs: Vec<&str> =
-        verbs.filter(|line| !line.starts_with(' ')).filter_map(|it| it.split(' ').next()).collect();
-    assert!(verbs.contains(&"logs") && verbs.contains(&"stop"), "{help}");
+    let verbs: Vec<&str> = tui_text::help::verbs().collect();
+    assert!(verbs.contains(&"logs") && verbs.contains(&"stop"), "{verbs:?}");
     for verb in verbs {
         let mut console = Console::new(120, 36);
         drop(command(&mut console, verb));
@@ -192,7 +187,7 @@ fn copy_takes_the_selection_or_the_hold_command() {
     let way_out = "levelhead release db-replica-0 --file cluster.toml";
     assert_eq!(copied(console.type_in("5c")), way_out);
     let (id, _) = console.ask("2+");
-    let shown = super::support::fixture::plan(&[(
+    let shown = super::fixture::plan(&[(
         "cpu-batch",
         2,
         3,

@@ -109,7 +109,7 @@ fn counted(count: usize, noun: &str) -> String {
 }
 
 /// One line for each driver.
-pub fn lines(drivers: &Drivers) -> Vec<String> {
+pub fn driver_lines(drivers: &Drivers) -> Vec<String> {
     let line = |role: &str, member: &Member| {
         let address = member.address.as_ref().map(|it| format!(" at {it}")).unwrap_or_default();
         let (pid, since) = (member.pid, style::time(member.since));

@@ -1,7 +1,11 @@
 //! The console in a real terminal.
 
 pub(crate) mod disruptions;
+mod fake_driver;
 mod features;
+#[expect(dead_code, reason = "the console's own tests use the rest")]
+#[path = "../../../console/tests/it/fixture.rs"]
+mod fixture;
 pub(crate) mod session;
 pub(crate) mod tmux;
 pub(crate) mod tools;

@@ -7,7 +7,7 @@ use std::fs;
 
 use super::tmux::Terminal;
 use crate::{
-    console::support::fake_driver::{FakeDriver, snapshot},
+    console::fake_driver::{FakeDriver, snapshot},
     support::world::{World, servers, until, until_true},
 };
 

@@ -171,9 +171,9 @@ fn show(context: &Context, report: &Report) -> Outcome {
             CheckOutcome::Passed => ("passed", None),
             CheckOutcome::Failed(why) => {
                 failed += 1;
-                ("FAILED", Some(why.to_string()))
+                ("FAILED", Some(why.clone()))
             }
-            CheckOutcome::Skipped(why) => ("skipped", Some(why.to_string())),
+            CheckOutcome::Skipped(why) => ("skipped", Some(why.clone())),
         };
         if context.global.json {
             let line = serde_json::json!({"check": check.name, "cites": check.cites, "outcome": word, "why": why.unwrap_or_default()});

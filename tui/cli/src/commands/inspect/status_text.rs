@@ -45,7 +45,7 @@ pub(super) fn show(context: &Context, status: &Status, layout: Layout) {
         view.run, view.generation, view.pass
     ));
     match drivers {
-        Some(Ok(drivers)) => features::lines(drivers).into_iter().for_each(print::line),
+        Some(Ok(drivers)) => features::driver_lines(drivers).into_iter().for_each(print::line),
         Some(Err(why)) => print::line(format!("leader and standbys: unknown; {why}")),
         None => {}
     }
