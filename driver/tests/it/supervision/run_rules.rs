@@ -119,7 +119,7 @@ fn a_plan_says_that_a_shorter_ttl_destroys_the_nodes_at_once() {
     let env = TestEnv::new(2);
     let with_ttl = |hours: u64| {
         file(&env, |_, settings| {
-            settings.budget.ttl = [(web(), Millis::from_secs(hours * 3_600))].into()
+            settings.budget.ttl = [(web(), Millis::from_secs(hours * 3_600))].into();
         })
     };
     let run = env.drive_with(|driver| driver);
@@ -146,7 +146,7 @@ fn a_group_migrates_unless_a_verify_command_uses_its_data() {
     let verifying = |path: &str| {
         let argv = ["test", "-d", path].map(String::from).to_vec();
         file(&env, |spec, _| {
-            spec.boot.verify = vec![VerifyCommand { argv, timeout: Millis::from_secs(5) }]
+            spec.boot.verify = vec![VerifyCommand { argv, timeout: Millis::from_secs(5) }];
         })
     };
     let run = env.drive_with(|driver| driver);

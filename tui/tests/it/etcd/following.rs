@@ -7,7 +7,7 @@ use rustix::process::Signal;
 
 use super::rig::{Machine, Rig};
 use crate::{
-    console::terminal::tmux::Terminal,
+    console::tmux::Terminal,
     support::world::{World, code, ended, send, servers, until_true},
 };
 

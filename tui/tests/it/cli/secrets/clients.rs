@@ -11,7 +11,7 @@ use rustix::process::Signal;
 
 use super::delivery::{Case, LEAK_SCRIPT};
 use crate::{
-    console::terminal::tmux::Terminal,
+    console::tmux::Terminal,
     support::world::{code, ended, node, send, until_true},
 };
 
