@@ -69,23 +69,25 @@ pub use driver_runtime::{
 #[doc(hidden)]
 pub use crate::compat::root::*;
 
-/// The control API: HTTP/1.1 and JSON under `/v1`, with a client for it.
-///
-/// The driver always serves it on an owner-only Unix socket. It can also serve it over TLS, where
-/// clients authenticate with a token or a certificate.
 pub mod api {
+    //! The control API: HTTP/1.1 and JSON under `/v1`, with a client for it.
+    //!
+    //! The driver always serves it on an owner-only Unix socket. It can also serve it over TLS, where
+    //! clients authenticate with a token or a certificate.
+
     pub use driver_api::{
         CallError, Client, Credentials, ExecSession, Grant, Grantee, Listen, ListenError,
         ListenFiles, RemoteError, Seen, Token, TokenError, Tokens,
     };
 }
 
-/// Loads and validates the config file (`cluster.toml`).
-///
-/// [`load`] turns a file into a shape, or reports every problem with its location. This is the only
-/// module that parses the user's TOML. `reconciler-core` decides what a shape means, and the event
-/// loop decides when to apply it.
 pub mod config {
+    //! Loads and validates the config file (`cluster.toml`).
+    //!
+    //! [`load`] turns a file into a shape, or reports every problem with its location. This is the only
+    //! module that parses the user's TOML. `reconciler-core` decides what a shape means, and the event
+    //! loop decides when to apply it.
+
     pub use driver_config::{
         ConfigError, Confirm, Diagnostic, FILE_BYTES_MAX, FORMAT_VERSION, Inputs, Loaded, OnEdit,
         PlaceView, ProblemView, Problems, ProviderDecl, ProviderRegistry, ReadError, Resolved,
@@ -95,8 +97,9 @@ pub mod config {
         with_counts_for,
     };
 
-    /// Converts a Compose file or a Procfile to a version 2 config file.
     pub mod import {
+        //! Converts a Compose file or a Procfile to a version 2 config file.
+
         pub use driver_import::{ImportError, Imported, Note, find_files, import};
     }
 
@@ -104,16 +107,17 @@ pub mod config {
     pub use crate::compat::config::*;
 }
 
-/// A deterministic simulator. It runs the real event loop, dispatcher and fold on virtual time,
-/// with a simulated journal, providers and clock that inject faults.
-///
-/// [`generate`] builds a [`Scenario`] from a seed. [`run`] runs it and checks [`INVARIANTS`] after
-/// every event. [`shrink`] minimizes a failing scenario. [`Bug`] lists seeded defects that the
-/// simulator must find.
-///
-/// None of this is part of the `levelhead` program.
 #[cfg(feature = "sim")]
 pub mod sim {
+    //! A deterministic simulator. It runs the real event loop, dispatcher and fold on virtual time,
+    //! with a simulated journal, providers and clock that inject faults.
+    //!
+    //! [`generate`] builds a [`Scenario`] from a seed. [`run`] runs it and checks [`INVARIANTS`] after
+    //! every event. [`shrink`] minimizes a failing scenario. [`Bug`] lists seeded defects that the
+    //! simulator must find.
+    //!
+    //! None of this is part of the `levelhead` program.
+
     pub use driver_sim::{
         Broken, Bug, Group, INVARIANTS, Input, Invariant, Outcome, Scenario, ScenarioError, Timed,
         generate, run, shrink,
@@ -123,10 +127,11 @@ pub mod sim {
     pub use crate::compat::sim::*;
 }
 
-/// The data types shared by the console, the CLI and the control API.
-///
-/// They are plain data with stable JSON names. Free text in them is already redacted.
 pub mod view {
+    //! The data types shared by the console, the CLI and the control API.
+    //!
+    //! They are plain data with stable JSON names. Free text in them is already redacted.
+
     pub use driver_protocol::released::{
         AcceptedView, Change, Difference, Edit, ExplainView, FileView, FleetEdit, NodeView,
         OutstandingView, PlanView, ProviderView, Refusal, RunDelta, RunView, WatchLine, diff,

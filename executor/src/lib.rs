@@ -35,22 +35,24 @@ pub use executor_host::serve as serve_host;
 #[doc(hidden)]
 pub use crate::{compat::root::*, internal::*};
 
-/// The agent, which runs a workload on its node and reports to the driver.
-///
-/// [`run()`] is the agent's main loop, configured by [`Settings`] from the environment. [`protocol`]
-/// defines the messages and those environment variables, and [`Grants`] issues join tokens on the
-/// driver's side. `reconciler-core` decides whether an agent may join; the listener is in `driver`.
 pub mod agent {
+    //! The agent, which runs a workload on its node and reports to the driver.
+    //!
+    //! [`run()`] is the agent's main loop, configured by [`Settings`] from the environment. [`protocol`]
+    //! defines the messages and those environment variables, and [`Grants`] issues join tokens on the
+    //! driver's side. `reconciler-core` decides whether an agent may join; the listener is in `driver`.
+
     pub use executor_agent::{
         AgentError, Ended, Settings, SettingsError, exec_as_agent_child, run,
     };
     pub use executor_plugin::agent_api::join_token::Grants;
 
-    /// The protocol between an agent and its driver: newline-delimited JSON over TLS.
-    ///
-    /// The agent sends a [`Greeting`] first. A frame that cannot be parsed ends the connection, and the
-    /// agent reconnects.
     pub mod protocol {
+        //! The protocol between an agent and its driver: newline-delimited JSON over TLS.
+        //!
+        //! The agent sends a [`Greeting`] first. A frame that cannot be parsed ends the connection, and the
+        //! agent reconnects.
+
         pub use executor_plugin::agent_api::protocol::{
             ATTEMPT_VAR, Answer, CERT_VAR, DRIVER_NAME, DRIVER_VAR, FENCE_VAR, Frames, FromAgent,
             Greeting, Hello, PORTS_VAR, ProbeRequest, RUN_VAR, SLOT_VAR, TAIL_BYTES, TOKEN_VAR,
@@ -62,18 +64,20 @@ pub mod agent {
     pub use crate::compat::agent::*;
 }
 
-/// The conformance suite, which every provider must pass, including third-party ones.
-///
-/// [`run()`] creates a few real nodes, exercises each provider method, and cleans up.
 pub mod conformance {
+    //! The conformance suite, which every provider must pass, including third-party ones.
+    //!
+    //! [`run()`] creates a few real nodes, exercises each provider method, and cleans up.
+
     pub use executor_kit::conformance::{Check, Outcome, Report, SuiteOptions, run};
 
     #[doc(hidden)]
     pub use crate::compat::conformance::*;
 }
 
-/// Sends durable intents to providers, and reports the results to the driver. See [`Dispatcher`].
 pub mod dispatch {
+    //! Sends durable intents to providers, and reports the results to the driver. See [`Dispatcher`].
+
     pub use executor_dispatch::{
         Access, AvailablePermits, Dispatcher, FenceReader, Notice, Now, Probing, Pulls, Report,
         ReportSink, Settings,
@@ -83,37 +87,41 @@ pub mod dispatch {
     pub use crate::compat::dispatch::*;
 }
 
-/// Merges the output of many slots into one stream of lines that are safe to show.
 pub mod logs {
+    //! Merges the output of many slots into one stream of lines that are safe to show.
+
     pub use executor_plugin::logs::{
         LogBatch, LogLine, LogNotice, LogNoticeKind, LogOrigin, LogQuery, LogReader, LogRun,
         LogSlot, LogSource, from_factory, from_tail, without_colours,
     };
 }
 
-/// A machine that a provider has for rent.
 pub mod offer {
+    //! A machine that a provider has for rent.
+
     pub use executor_plugin::offer::Offer;
 }
 
-/// Output files on this machine: rotation, reading across rotations, and the archive of previous
-/// attempts.
 pub mod output {
+    //! Output files on this machine: rotation, reading across rotations, and the archive of previous
+    //! attempts.
+
     pub use executor_plugin::output::{
         More, OutputReader, older, prune_archives, prune_daily_logs,
     };
 }
 
-/// The traits that a provider implements, and the types that they use.
-///
-/// To add a provider:
-///
-/// 1. Implement [`ProviderPlugin`], which gets a machine, and [`ProvisionPlugin`], which runs the
-///    workload on it.
-/// 2. Implement the traits of the optional [`Abilities`] that it has, such as [`Logs`].
-/// 3. Implement [`ProviderFactory`]. Its `build` joins the two in a [`CompositeProvider`].
-/// 4. Test the result with the conformance suite, `executor::conformance`.
 pub mod plugin {
+    //! The traits that a provider implements, and the types that they use.
+    //!
+    //! To add a provider:
+    //!
+    //! 1. Implement [`ProviderPlugin`], which gets a machine, and [`ProvisionPlugin`], which runs the
+    //!    workload on it.
+    //! 2. Implement the traits of the optional [`Abilities`] that it has, such as [`Logs`].
+    //! 3. Implement [`ProviderFactory`]. Its `build` joins the two in a [`CompositeProvider`].
+    //! 4. Test the result with the conformance suite, `executor::conformance`.
+
     pub use executor_plugin::{
         Abilities, AccessError, Backend, BoxFuture, BuildError, Capabilities, ChunkStart,
         CompositeProvider, DataStore, EffectContext, Exec, ExecCall, ExecInput, ExecIo, ExecOutput,
@@ -130,31 +138,36 @@ pub mod plugin {
     pub use crate::compat::plugin::*;
 }
 
-/// Reads the secrets of nodes, and redacts their values from all text that is stored or shown.
 pub mod secret {
+    //! Reads the secrets of nodes, and redacts their values from all text that is stored or shown.
+
     pub use executor_plugin::secret::{Lines, Missing, Secret, SecretEnv, Secrets};
 
-    /// Detects plaintext credentials in commands and values.
     #[doc(hidden)]
     pub mod credential {
+        //! Detects plaintext credentials in commands and values.
+
         pub use executor_plugin::secret::credential::{
             any_in, find, has_token, is_credential_variable, is_in_header, is_setting, values,
         };
     }
 }
 
-/// Runs the services of a run: one proxy process for each, fed with the nodes that get traffic.
 pub mod service {
+    //! Runs the services of a run: one proxy process for each, fed with the nodes that get traffic.
+
     pub use executor_proxy::service::{RemoteDrain, Services, StandbyServices};
 }
 
-/// Checks images against the run's [supply policy](reconciler_core::supply::Supply).
 pub mod supply {
+    //! Checks images against the run's supply policy.
+
     pub use executor_dispatch::supply::{Subject, SupplyGate, Verifier};
 }
 
-/// Declared volumes: their lifecycle, and snapshots, backups and restores of their content.
 pub mod volume {
+    //! Declared volumes: their lifecycle, and snapshots, backups and restores of their content.
+
     pub use executor_plugin::volume::{
         Manifest, Restored, SavedCopy, Snapshots, Volume, VolumeError, VolumeReport, VolumeStore,
         VolumeUser,

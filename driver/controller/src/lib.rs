@@ -8,9 +8,9 @@
 //! | [`desired::Desired`] | The live shape and its origin |
 //! | [`providers::ProviderInfo`] | Capabilities and limits of the providers |
 //! | [`worklist::Worklist`] | The slots that need a decision |
-//! | [`plan::planner::Planner`] | The plan serial and recently shown plans |
-//! | [`operation::table::Operations`] | Open operations and their steps |
-//! | [`recorder::Recorder`] | Events, history and metrics |
+//! | `plan::planner::Planner` | The plan serial and recently shown plans |
+//! | `operation::table::Operations` | Open operations and their steps |
+//! | `recorder::Recorder` | Events, history and metrics |
 //!
 //! May depend on: `checkpoint`, `driver-config`, `driver-protocol`, `executor-dispatch`,
 //! `executor-os`, `executor-plugin`, `executor-proxy`, `reconciler-core`.

@@ -2,7 +2,7 @@
 //!
 //! [`event_loop::EventLoop`] routes each message to a component, and it alone starts passes. A
 //! component keeps its state private. It reaches the controller, the journal and the dispatcher
-//! through a [`context::Context`], and asks for a pass through the [`fact_queue::FactQueue`].
+//! through a `context::Context`, and asks for a pass through the `fact_queue::FactQueue`.
 //!
 //! May depend on: `checkpoint`, `driver-api`, `driver-config`, `driver-controller`,
 //! `driver-protocol`, `executor-agent`, `executor-dispatch`, `executor-plugin`, `executor-proxy`,

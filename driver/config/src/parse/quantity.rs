@@ -79,7 +79,7 @@ pub(crate) fn duration_with_unit(text: &str) -> Result<Millis, BadQuantity> {
     Err(bad(format!("`{text}` has no unit"), &hint))
 }
 
-/// Formats a duration in the syntax that [`duration`] parses.
+/// Formats a duration in the syntax that `duration` parses.
 pub fn show(length: Millis) -> String {
     length.to_string()
 }

@@ -2,7 +2,7 @@
 //! the environment variables that configure an agent.
 //!
 //! Providers need these to launch an agent, without depending on the agent program itself. The
-//! public items are exported from [`executor_agent`].
+//! public items are exported from `executor::agent`.
 
 pub mod join_token;
 pub mod protocol;

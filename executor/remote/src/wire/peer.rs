@@ -1,7 +1,7 @@
 //! Multiplexes calls and their streams on one channel. Both sides use this.
 //!
 //! Streams cannot delay other calls: their items are written only when nothing else is waiting, and
-//! a sender may be only [`WINDOW`] items ahead, so the reader never waits for a consumer.
+//! a sender may be only `WINDOW` items ahead, so the reader never waits for a consumer.
 
 use std::{
     collections::HashMap,

@@ -16,7 +16,7 @@ pub(crate) fn lines(text: &str) -> Cow<'_, str> {
     escaped(text, |c| matches!(c, ' ' | '\n' | '\t') || shows(c))
 }
 
-/// Like [`lines`], but also escapes newlines and tabs, and shortens a long line.
+/// Like `lines`, but also escapes newlines and tabs, and shortens a long line.
 pub fn line(text: &str) -> Cow<'_, str> {
     match short(text) {
         Cow::Borrowed(text) => escaped(text, |c| c == ' ' || shows(c)),
@@ -24,7 +24,7 @@ pub fn line(text: &str) -> Cow<'_, str> {
     }
 }
 
-/// Like [`lines`], but keeps colour sequences.
+/// Like `lines`, but keeps colour sequences.
 pub fn styled(text: &str) -> String {
     let mut parts = text.split('\u{1b}');
     let mut out = lines(parts.next().unwrap_or_default()).into_owned();

@@ -54,7 +54,7 @@ pub(crate) fn stderr_is_styled() -> bool {
     is_styled(io::stderr().is_terminal())
 }
 
-/// Like [`stderr_is_styled`], for stdout.
+/// Like `stderr_is_styled`, for stdout.
 pub fn stdout_is_styled() -> bool {
     is_styled(io::stdout().is_terminal())
 }
