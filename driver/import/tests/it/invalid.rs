@@ -12,7 +12,7 @@ fn bad_yaml_is_refused_with_its_line() {
         writeln!(bomb, "a{level}: &a{level} [{}]", format!("*a{},", level - 1).repeat(9)).unwrap();
     }
     let rows = [
-        (service("ports: [80"), "compose.yaml:5: invalid YAML"),
+        (service("ports: [80"), "compose.yaml:4: invalid YAML: unclosed bracket"),
         ("services:\n  web:\n\timage: x\n".to_owned(), ":3: invalid YAML: indent with spaces"),
         (service("image: y"), ":4: the key `image` is already on line 3"),
         (service("ports: 80"), ":4: `ports` must be a list"),
