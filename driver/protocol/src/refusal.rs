@@ -31,7 +31,7 @@ pub struct Refusal {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "code", rename_all = "kebab-case")]
 pub enum RefusalCode {
-    /// The change names a group or slot that is not declared.
+    /// The change names a group or slot that is not declared. A long name is shortened.
     UnknownSubject { name: String },
     /// The hash is not that of the current plan.
     PlanStale,

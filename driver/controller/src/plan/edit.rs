@@ -10,6 +10,7 @@ use driver_protocol::{Change, Edit, Refusal, RefusalCode, RefusalKind, refusal::
 use reconciler_core::{
     desired::{ClusterShape, DesiredRunState, GroupKind, RunNodeGroupSpec, ShapeError},
     id::{GroupId, LogicalNodeId, RevisionDigest},
+    redact::excerpt,
 };
 
 use crate::{desired::is_down_after, state::StateRef};
@@ -150,7 +151,7 @@ impl StateRef<'_> {
         Refusal {
             hint: Some(format!("the groups are: {}", known.join(", "))),
             ..refuse(RefusalKind::Invalid, format!("there is no {what} `{name}`"))
-                .with_code(RefusalCode::UnknownSubject { name: name.to_owned() })
+                .with_code(RefusalCode::UnknownSubject { name: excerpt(name).into_owned() })
         }
     }
 

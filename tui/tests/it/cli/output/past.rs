@@ -46,10 +46,6 @@ fn a_failure_is_explained_afterwards_until_its_events_are_deleted() {
     world.expect(0, &["scale", "many=40", "--yes"]);
     world.expect(0, &["scale", "many=0", "--yes"]);
     world.end_driver(Signal::TERM);
-    let journal = rusqlite::Connection::open(world.state().join("journal.db")).unwrap();
-    journal.execute("UPDATE event SET text = 'reworded'", []).unwrap();
-    drop(journal);
-    assert_eq!(reason(&world, "web-0", &converged), "it was running", "the text is not read");
     world.expect(0, &["journal", "compact"]);
     let refused = world.expect(65, &words);
     assert!(refused.err.contains("no longer reaches that far"), "{refused:?}");
@@ -57,4 +53,22 @@ fn a_failure_is_explained_afterwards_until_its_events_are_deleted() {
     assert_eq!(reason(&world, "web-0", oldest.unwrap()), "it was running");
     assert_eq!(reason(&world, "db-0", &failed), "it was running", "its record has not changed");
     assert_eq!(reason(&world, "many-7", "0s"), "it had been removed");
+}
+
+#[test]
+fn the_past_does_not_depend_on_the_wording_of_events() {
+    let mut world = World::new(&group("web", 1, r#"["sleep", "3600"]"#));
+    world.drive();
+    let converged = world.until_state("converged")["pass"].to_string();
+    kill(world.pids()["web-0"]);
+    let failure = until("it has failed", || world.events_of("failure", "web-0").pop());
+    until_true("it is replaced", || node(&world.status(), "web-0")["attempt"] == 2);
+    world.until_state("converged");
+    world.end_driver(Signal::TERM);
+
+    let journal = rusqlite::Connection::open(world.state().join("journal.db")).unwrap();
+    assert!(journal.execute("UPDATE event SET text = 'reworded'", []).unwrap() > 0);
+    drop(journal);
+    assert_eq!(reason(&world, "web-0", &converged), "it was running");
+    assert!(reason(&world, "web-0", &pass_of(&failure)).starts_with("it had failed"));
 }
