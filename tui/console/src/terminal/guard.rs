@@ -207,7 +207,7 @@ mod tests {
     use super::*;
 
     const CHILD: &str = "LEVELHEAD_TEST_ON_A_TERMINAL";
-    const NAME: &str = "console::terminal::guard::tests::a_panic_on_a_terminal";
+    const NAME: &str = "terminal::guard::tests::a_panic_on_a_terminal";
 
     /// The child process of the next test. Does nothing when run directly.
     #[test]
