@@ -137,11 +137,14 @@ fn update_completes_despite_a_sweep_of_kills() {
         let before = fleet.ids();
         seconds += 1;
         fleet.world.write(&file.replace("3600", &seconds.to_string()));
-        loop {
+        for lives in 1.. {
             fleet.world.drive();
-            // The kill lands in whichever step is running by then.
-            thread::sleep(Duration::from_millis(rng.below(400)));
-            let is_over = fleet.world.status()["state"] == "converged" && is_at(&fleet, seconds);
+            // The kill lands in whichever step is running by then. Each driver gets longer than the
+            // last, because a busy engine may need seconds for one step.
+            thread::sleep(Duration::from_millis(rng.below(400) + lives * lives * 10));
+            let view = fleet.world.status();
+            let is_over = view["state"] == "converged" && is_at(&fleet, seconds);
+            assert!(is_over || lives < 40, "the update does not end: {view}");
             fleet.world.end_driver(Signal::KILL);
             if is_over {
                 break;
