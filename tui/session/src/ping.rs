@@ -27,13 +27,7 @@ pub(crate) async fn answer(
     if let Ok(answer) = tokio::time::timeout(TIMEOUT, &mut answers).await {
         return Ok(answer);
     }
-    match driver_of(paths) {
-        Some(pid) if is_stopped(pid) => {
-            let text =
-                format!("the driver of this run, process {pid}, is stopped and cannot respond");
-            let hint = format!("resume it with `kill -CONT {pid}`");
-            return Err(Failure::new(Exit::Unavailable, text).hint(hint));
-        }
+    match running_driver(paths)? {
         Some(pid) => print::note(format!("waiting for the driver, process {pid}, to answer")),
         None => print::note("waiting for the driver to answer"),
     }
@@ -54,6 +48,7 @@ pub(crate) async fn if_slow<T>(
     let mut request = std::pin::pin!(request);
     let ping = async {
         tokio::time::sleep(TIMEOUT).await;
+        running_driver(paths)?;
         answer(paths, client).await
     };
     tokio::select! {
@@ -61,6 +56,19 @@ pub(crate) async fn if_slow<T>(
         pinged = ping => drop(pinged?),
     }
     Ok(request.await)
+}
+
+/// The driver's process, if it is known. Fails if it is suspended.
+fn running_driver(paths: &StatePaths) -> Result<Option<u32>, Failure> {
+    match driver_of(paths) {
+        Some(pid) if is_stopped(pid) => {
+            let text =
+                format!("the driver of this run, process {pid}, is stopped and cannot respond");
+            let hint = format!("resume it with `kill -CONT {pid}`");
+            Err(Failure::new(Exit::Unavailable, text).hint(hint))
+        }
+        pid => Ok(pid),
+    }
 }
 
 fn driver_of(paths: &StatePaths) -> Option<u32> {
