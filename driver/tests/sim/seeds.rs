@@ -3,7 +3,8 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use driver::sim::{Scenario, generate, run, shrink};
+use driver::sim::{Group, Input, Scenario, Timed, generate, run, shrink};
+use reconciler_core::desired::{GateCondition, GroupKind};
 
 /// Runs these seeds, and returns their traces. Panics with a shrunk scenario at the first violation.
 #[track_caller]
@@ -81,4 +82,22 @@ fn same_seed_gives_the_same_trace() {
         let read = Scenario::read(&scenario.write()).unwrap();
         assert_eq!(run(&read).trace, one.trace, "seed {seed}, written and read");
     }
+}
+
+#[test]
+fn groups_that_restart_together_keep_their_order() {
+    let group = |name: &str, after: Option<&str>| Group {
+        name: name.to_owned(),
+        count: 3,
+        provider: "strict".to_owned(),
+        kind: GroupKind::Service,
+        surge: 0,
+        after: after.map(|on| (on.to_owned(), GateCondition::Started)),
+        probed: false,
+    };
+    let restart = |(at, name): (u64, &str)| Timed { at, input: Input::Restart(name.to_owned()) };
+    let inputs = [(60_000, "db"), (60_100, "web")].map(restart).into();
+    let groups = vec![group("db", None), group("web", Some("db"))];
+    let outcome = run(&Scenario { seed: 1, bug: None, groups, inputs });
+    assert!(outcome.broken.is_none(), "{:?}", outcome.broken);
 }

@@ -1,5 +1,6 @@
-//! Folds the exit of a workload. A job that succeeds is complete, and a job with an unknown exit
-//! status is held. Any other exit is a failure.
+//! Folds the exit of a workload. A job that succeeds is complete, and so is a service that is
+//! restarted only after failures. A job with an unknown exit status is held. Any other exit is a
+//! failure.
 
 use super::{
     EventKind, Verdict,
@@ -48,7 +49,7 @@ pub(super) fn ended(
 ) {
     let job = f.record.policy.kind == GroupKind::Job;
     match status {
-        ExitStatus::Code(0) if job => complete(f),
+        ExitStatus::Code(0) if f.record.may_complete() => complete(f),
         ExitStatus::Unknown if job => hold_unknown_exit(f, &message),
         ExitStatus::Code(_) | ExitStatus::Signal(_) | ExitStatus::Unknown => {
             let facts = FailureFacts { at: f.now, class: FailureClass::Workload, message };
@@ -69,16 +70,17 @@ pub(super) fn ended_at_start(
     message: Redacted,
 ) {
     // A restart on the lease needs a new session, or it would repeat the request that has ended.
-    if f.record.policy.kind == GroupKind::Job || in_place::limit(f.record) > 0 {
+    if f.record.may_complete() || in_place::limit(f.record) > 0 {
         stages::started(f, ProviderMetadata::default());
     }
     ended(f, lease, status, message);
 }
 
-/// Handles a workload that is gone before its exit was reported. Returns true for a job, which
-/// waits for the exit status.
+/// Handles a workload that is gone before its exit was reported. Returns true if the node may have
+/// completed, and so waits for the exit status.
 pub(super) fn awaits_end(f: &mut NodeUpdate<'_>, message: &Redacted) -> bool {
-    if f.record.policy.kind != GroupKind::Job {
+    let is_service = f.record.policy.kind == GroupKind::Service;
+    if !f.record.may_complete() || (is_service && classify::is_last_try(f)) {
         return false;
     }
     if classify::is_last_try(f) {

@@ -1,7 +1,7 @@
 //! Summarises a plan per slot: the kind of change and a one-line reason.
 
 use crate::{
-    desired::{ClusterShape, ExpiryCause, GroupKind, RunNodeGroupSpec},
+    desired::{ClusterShape, ExpiryCause, RunNodeGroupSpec},
     effect::WorkloadState,
     id::{AttemptOrdinal, LogicalNodeId},
     observed::{AttemptSide, ClusterState, Freeze, NodeRecord, NodeStage},
@@ -179,7 +179,7 @@ fn same_revision(
     if record.deletion.is_some() {
         return Some((ChangeKind::Repair, "terminating; recreated afterwards"));
     }
-    if record.is_completed() && wanted.policy.kind == GroupKind::Service {
+    if record.is_completed() && !wanted.spec.may_complete(&wanted.policy) {
         return Some((ChangeKind::Replace, "completed as a job, but is now a service"));
     }
     let behind = record.round < wanted.power.round(index);

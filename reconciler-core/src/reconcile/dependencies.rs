@@ -5,7 +5,7 @@
 //! desired revision count. A revision that has run before accepts nodes of any revision. A service
 //! node that is being repaired does not wait for jobs again.
 
-use alloc::sync::Arc;
+use alloc::{collections::BTreeSet, sync::Arc, vec::Vec};
 use core::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -168,6 +168,42 @@ pub fn held_back(
         DependencyStatus::of(observed, desired, spec).blocks_new_revision(),
     )
     .collect()
+}
+
+/// The direct and indirect dependencies of `spec` that are being restarted or updated. A restart of
+/// `spec` waits for them, so that its nodes find the new ones.
+///
+/// A dependency that needs an operator delays nothing.
+pub(super) fn changing(
+    observed: &ClusterState,
+    desired: &ClusterShape,
+    spec: &RunNodeGroupSpec,
+) -> Arc<[Lack]> {
+    let (mut open, mut visited): (Vec<_>, _) =
+        (spec.policy.after.iter().collect(), BTreeSet::new());
+    let mut lacks = Vec::new();
+    while let Some((name, condition)) = open.pop() {
+        let Some(wanted) = desired.group(name).filter(|_| visited.insert(name)) else { continue };
+        open.extend(&wanted.policy.after);
+        let Some(seen) = observed.group(name).filter(|_| wanted.count_on() > 0) else { continue };
+        if seen.hold().is_some()
+            || seen.held() > 0
+            || observed.freeze(name, wanted.revision).is_some()
+        {
+            continue;
+        }
+        // The gate of a direct dependency already covers the time until it has started again.
+        let is_indirect = !spec.policy.after.contains_key(name);
+        let is_starting = is_indirect
+            && seen.failing() == 0
+            && reached(seen, *condition, None) < wanted.count_on();
+        let (outdated, _) = seen.outdated(wanted.revision);
+        if is_starting || outdated > 0 || seen.seconds() > 0 || seen.is_behind(&wanted.power) {
+            let (group, condition, want) = (name.clone(), *condition, wanted.count);
+            lacks.push(Lack { group, condition, have: 0, want, held: 0, off: 0, outdated });
+        }
+    }
+    lacks.into()
 }
 
 /// True for a service node that replaces a failed or lost one of the same revision and round.

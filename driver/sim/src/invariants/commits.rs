@@ -161,6 +161,42 @@ pub(crate) fn gates_shut(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     Ok(())
 }
 
+pub(crate) fn restarts_in_order(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Written(written) = event else { return Ok(()) };
+    let Some(row) = sim.disk.shape() else { return Ok(()) };
+    let is_behind = |record: &NodeRecord| {
+        let wanted =
+            row.shape.wanted(&record.slot).filter(|spec| !spec.power.is_off(record.slot.index));
+        record.is_ready()
+            && wanted.is_some_and(|spec| record.round < spec.power.round(record.slot.index))
+    };
+    let stops = written
+        .commit
+        .intents
+        .iter()
+        .filter(|intent| intent.action.kind() == CommandKind::CancelBootstrap);
+    for intent in stops {
+        let record =
+            sim.disk.record(&intent.slot).filter(|record| record.attempt == intent.attempt);
+        let Some(record) = record.filter(|record| is_behind(record)) else { continue };
+        for on in row
+            .shape
+            .group(&record.slot.group)
+            .into_iter()
+            .flat_map(|group| group.policy.after.keys())
+        {
+            let nodes = || sim.disk.records().filter(|other| other.slot.group == *on);
+            let may_be_stuck = sim.disk.holds().any(|(group, _)| group == on)
+                || sim.disk.rollouts().any(|(group, _)| group == on)
+                || nodes().flat_map(|other| other.attempts()).any(|one| one.hold.is_some());
+            unless(!may_be_stuck && nodes().any(|other| is_behind(other)), || {
+                format!("{} restarts before its dependency {on} has", intent.slot)
+            })?;
+        }
+    }
+    Ok(())
+}
+
 /// Returns true for a service slot whose node failed or was lost. Its repair does not wait for a
 /// job again.
 fn is_repaired(sim: &Simulation, slot: &LogicalNodeId) -> bool {

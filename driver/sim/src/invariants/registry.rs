@@ -212,6 +212,14 @@ const OF_RESOURCES: [Invariant; 6] = [
     ),
 ];
 
+/// Further invariants of nodes.
+const OF_NODES: [Invariant; 1] = [invariant(
+    "restarts-in-order",
+    "ordering",
+    "a node restarts only after the groups that it depends on have",
+    commits::restarts_in_order,
+)];
+
 /// Checks every invariant against an event, and records the first violation.
 pub(crate) fn check(sim: &mut Simulation, event: &Event<'_>) {
     if sim.broken.is_some() {
@@ -219,7 +227,9 @@ pub(crate) fn check(sim: &mut Simulation, event: &Event<'_>) {
     }
     let broken =
         |invariant: &Invariant| Some((invariant.name, (invariant.check)(sim, event).err()?));
-    if let Some((invariant, why)) = INVARIANTS.iter().chain(&OF_RESOURCES).find_map(broken) {
+    if let Some((invariant, why)) =
+        INVARIANTS.iter().chain(&OF_NODES).chain(&OF_RESOURCES).find_map(broken)
+    {
         let at = sim.now();
         sim.log(&format!("BROKEN {invariant}: {why}"));
         sim.broken = Some(Broken { law: invariant, why, at });

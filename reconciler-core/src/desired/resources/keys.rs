@@ -22,7 +22,9 @@ impl ResourceSpec {
                 driver,
                 subnet,
                 gateway,
+                adopt,
             }) => &[
+                ("compose_project", flag(adopt)),
                 ("provider", text(provider)),
                 ("external", flag(external)),
                 ("name", optional(name)),
@@ -40,7 +42,9 @@ impl ResourceSpec {
                 name,
                 site,
                 for_containers,
+                adopt,
             }) => &[
+                ("compose_project", flag(adopt)),
                 ("provider", text(provider)),
                 ("host", optional(site)),
                 ("for_containers", flag(for_containers)),
@@ -53,7 +57,8 @@ impl ResourceSpec {
             Self::Dns(DnsSpec { listen, domain }) => {
                 &[("listen", text(listen)), ("domain", text(domain))]
             }
-            Self::Service(ServiceSpec { group, port, listen, drain }) => &[
+            Self::Service(ServiceSpec { group, port, listen, drain, idle_timeout }) => &[
+                ("idle_timeout", idle_timeout.and_then(|limit| text(&duration(limit.get())))),
                 ("group", text(group)),
                 ("port", text(port)),
                 ("listen", text(listen)),

@@ -30,6 +30,9 @@ pub struct NetworkSpec {
     /// The address of its gateway.
     #[serde(default, skip_serializing_if = "is_default")]
     pub gateway: Option<String>,
+    /// True if a network of its `name` that Compose made is used as it is.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub adopt: bool,
 }
 
 impl NetworkSpec {
@@ -43,6 +46,7 @@ impl NetworkSpec {
             driver: None,
             subnet: None,
             gateway: None,
+            adopt: false,
         }
     }
 }

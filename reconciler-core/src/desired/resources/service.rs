@@ -5,7 +5,7 @@ use core::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use serde::{Deserialize, Serialize};
 
-use crate::{id::GroupId, time::Millis};
+use crate::{desired::PortSpec, id::GroupId, time::Millis};
 
 /// The desired state of a service: a TCP address that balances over the ready nodes of a group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,6 +19,9 @@ pub struct ServiceSpec {
     pub listen: SocketAddr,
     /// How long a node's open connections may take to end before it is stopped.
     pub drain: Millis,
+    /// How long a connection may be silent before it is closed. By default there is no limit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub idle_timeout: Option<Millis>,
 }
 
 impl ServiceSpec {
@@ -28,6 +31,13 @@ impl ServiceSpec {
     /// A service on a free loopback port.
     pub const fn new(group: GroupId, port: String) -> Self {
         let listen = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
-        Self { group, port, listen, drain: Self::DRAIN }
+        Self { group, port, listen, drain: Self::DRAIN, idle_timeout: None }
+    }
+
+    /// Its address, as a fixed port of the driver's machine.
+    #[doc(hidden)]
+    pub fn port_spec(&self) -> PortSpec {
+        let host_port = Some(self.listen.port()).filter(|port| *port > 0);
+        PortSpec { address: Some(self.listen.ip()), host_port, ..PortSpec::default() }
     }
 }

@@ -33,6 +33,9 @@ pub struct VolumeSpec {
     /// True if a site has to create it for containers instead of processes.
     #[serde(default, skip_serializing_if = "is_default")]
     pub for_containers: bool,
+    /// True if a volume of its `name` that Compose made is taken over with its data.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub adopt: bool,
 }
 
 impl VolumeSpec {
@@ -47,6 +50,7 @@ impl VolumeSpec {
             name: None,
             site: None,
             for_containers: false,
+            adopt: false,
         }
     }
 }

@@ -10,7 +10,6 @@ use alloc::{format, vec::Vec};
 use core::fmt::Display;
 
 use crate::{
-    desired::GroupKind,
     effect::{ExitStatus, OwnedLease, WorkloadState},
     fold::{EventKind, Verdict, exit, node_update::NodeUpdate},
     hold::{Hold, HoldCode},
@@ -117,10 +116,11 @@ impl ClusterState {
 
 /// True if a listing requested at `asked_at` shows an unexpected exit of the record's workload.
 pub(crate) fn shows_exit(record: &NodeRecord, lease: &OwnedLease, asked_at: Timestamp) -> bool {
-    let job = record.policy.kind == GroupKind::Job;
     let ended = match &lease.workload {
         // Many jobs succeeding at once is normal.
-        WorkloadState::Exited { status, .. } => !(job && *status == ExitStatus::Code(0)),
+        WorkloadState::Exited { status, .. } => {
+            !(*status == ExitStatus::Code(0) && record.may_complete())
+        }
         WorkloadState::Absent => true,
         WorkloadState::Running { .. } | WorkloadState::Unknown => false,
     };

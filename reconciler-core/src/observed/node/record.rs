@@ -204,9 +204,7 @@ impl NodeRecord {
     /// Whether the record is stable and needs no action.
     pub(crate) fn is_settled(&self) -> bool {
         let stable = match self.stage {
-            NodeStage::Dormant { completed, .. } => {
-                completed.is_none() || self.policy.kind == GroupKind::Job
-            }
+            NodeStage::Dormant { completed, .. } => completed.is_none() || self.may_complete(),
             NodeStage::New
             | NodeStage::LeaseRequested
             | NodeStage::LeaseCreated { .. }
@@ -278,9 +276,14 @@ impl NodeRecord {
         started && !failed && self.deletion.is_none()
     }
 
-    /// Whether this is a job whose workload exited successfully.
+    /// Whether the workload exited successfully, and is not to be restarted.
     pub const fn is_completed(&self) -> bool {
         self.stage.is_completed() && self.deletion.is_none()
+    }
+
+    /// Whether an exit with status 0 completes the node.
+    pub(crate) fn may_complete(&self) -> bool {
+        self.spec.may_complete(&self.policy)
     }
 
     /// Whether this is a job whose workload is ready and has not exited.

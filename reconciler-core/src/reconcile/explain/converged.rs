@@ -50,7 +50,7 @@ pub fn nodes_converged(seen: Option<&GroupState>, wanted: Option<&RunNodeGroupSp
 /// True if every node that should run is ready or completed, and every other node is stopped.
 fn matches_run_state(seen: &GroupState, spec: &RunNodeGroupSpec) -> bool {
     let job = spec.policy.kind == GroupKind::Job;
-    if !job && seen.completed() > 0 {
+    if seen.completed() > 0 && !spec.spec.may_complete(&spec.policy) {
         return false;
     }
     let reached = if job { seen.completed() } else { seen.ready() };

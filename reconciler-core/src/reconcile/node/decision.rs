@@ -67,6 +67,8 @@ pub(crate) struct GroupContext<'a> {
     lacks: Option<Arc<[Lack]>>,
     /// Cache of the unmet dependencies, counting any revision.
     lacks_of_any: Option<Arc<[Lack]>>,
+    /// Cache of the dependencies that are being restarted or updated.
+    changing: Option<Arc<[Lack]>>,
     resources: ResourceGate,
     /// Cache of the dependents that must stop first.
     pub(crate) dependents: Option<Arc<[GroupId]>>,
@@ -135,6 +137,7 @@ impl<'a> GroupContext<'a> {
             }),
             lacks: None,
             lacks_of_any: None,
+            changing: None,
             resources: ResourceGate::of(observed, desired),
             dependents: None,
             spare: surge
@@ -216,6 +219,15 @@ impl<'a> GroupContext<'a> {
         let lacks = known.get_or_insert_with(|| {
             dependencies::unmet(self.observed, self.shape, spec, desired_only).collect()
         });
+        (!lacks.is_empty()).then(|| Rule::Gate(Arc::clone(lacks)))
+    }
+
+    /// The dependencies whose restart or update a restart of this group waits for, if any.
+    pub(crate) fn changing_dependencies(&mut self) -> Option<Rule> {
+        let spec = self.desired.filter(|spec| !spec.policy.after.is_empty())?;
+        let (observed, shape) = (self.observed, self.shape);
+        let lacks =
+            self.changing.get_or_insert_with(|| dependencies::changing(observed, shape, spec));
         (!lacks.is_empty()).then(|| Rule::Gate(Arc::clone(lacks)))
     }
 

@@ -8,10 +8,12 @@ use alloc::sync::Arc;
 
 use super::decision::GroupContext;
 use crate::{
-    desired::Claim,
+    desired::{Claim, ServiceSpec},
+    id::ResourceId,
     observed::{NodeRecord, NodeStage},
     ownership::holds,
     reconcile::wait::Wait,
+    resource::ResourceState,
 };
 
 /// Blocks the lease of `record` while another attempt has one of its claims.
@@ -23,6 +25,9 @@ pub(super) fn taken(record: &NodeRecord, group: &GroupContext<'_>) -> Option<Wai
 #[cold]
 fn find_holder(record: &NodeRecord, group: &GroupContext<'_>) -> Option<Wait> {
     let ours = group.shape.claims_of(&record.spec);
+    if let Some(id) = leaving_service(&ours, group) {
+        return Some(Wait::Resource { id, is_known: true });
+    }
     // A large group may have per-slot volumes, and only the slot's other attempt can hold those.
     let is_run_wide = ours.iter().any(|claim| !matches!(claim, Claim::SlotVolume(_)));
     let everyone = is_run_wide.then(|| group.observed.groups().flat_map(|(_, it)| it.records()));
@@ -44,6 +49,23 @@ fn find_holder(record: &NodeRecord, group: &GroupContext<'_>) -> Option<Wait> {
         let claim = ours.iter().find(clashes)?;
         Some(Wait::for_claim(claim.clone(), other.slot.clone()))
     })
+}
+
+/// A service that still listens on one of the ports in `claims`, and is about to give it up.
+fn leaving_service(claims: &[Claim], group: &GroupContext<'_>) -> Option<ResourceId> {
+    // A dry run assumes that resources take their steps.
+    let records = group.observed.resources().filter(|_| !group.observed.quiet);
+    let mut leaving =
+        records.filter(|record| record.state != ResourceState::Absent).filter(|record| {
+            let Some(port) = record.spec.as_service().map(ServiceSpec::port_spec) else {
+                return false;
+            };
+            let declared =
+                group.shape.resources().get(&record.id).and_then(|spec| spec.as_service());
+            let is_moving = declared.is_none_or(|spec| spec.port_spec() != port);
+            is_moving && claims.iter().any(|claim| claim.clashes_with(&Claim::Port(port), false))
+        });
+    leaving.next().map(|record| record.id.clone())
 }
 
 /// True if `other` may have a lease, or goes first when both ask for one in the same pass.

@@ -1,7 +1,8 @@
 //! Rules for stop and restart requests.
 //!
 //! A stopped node keeps its lease and has no session. A restart keeps the lease too. Ready nodes
-//! restart one at a time, and only while every other node of the group is ready.
+//! restart one at a time, and only while every other node of the group is ready. A restart waits
+//! for the restarts and updates of the groups that it depends on.
 
 use alloc::sync::Arc;
 
@@ -17,7 +18,7 @@ use crate::{
     fold::Transition,
     id::Uuid,
     observed::{DeleteReason, GroupState, NodeRecord, NodeStage, Remains},
-    reconcile::{explain::reason::Rule, rollout::replace},
+    reconcile::{explain::reason::Rule, rollout::replace, wait::Obstacle},
 };
 
 /// True if the workload was started before the slot's latest restart request.
@@ -25,7 +26,8 @@ pub(crate) fn is_behind(record: &NodeRecord, spec: &RunNodeGroupSpec) -> bool {
     record.round < spec.power.round(record.slot.index)
 }
 
-/// Starts a new attempt for a job that is rerun, or for a completed job that is now a service.
+/// Starts a new attempt for a job that is rerun, and for a completed service that is restarted or
+/// may not complete.
 ///
 /// The old attempt stays until a new one could start: dependencies must be met, and there must be
 /// room.
@@ -35,7 +37,10 @@ pub(crate) fn runs_again(
     group: &mut GroupContext<'_>,
 ) -> Option<Decision> {
     let again = match wanted.policy.kind {
-        GroupKind::Service => record.is_completed(),
+        GroupKind::Service => {
+            record.is_completed()
+                && (is_behind(record, wanted) || !record.spec.may_complete(&wanted.policy))
+        }
         GroupKind::Job => {
             let ran = record.may_run() || record.is_completed() || record.hold.is_some();
             ran && is_behind(record, wanted)
@@ -43,7 +48,8 @@ pub(crate) fn runs_again(
     };
     let go = Decision::Move(Transition::BeginDelete(DeleteReason::Rerun));
     let stays = |group: &mut GroupContext<'_>| {
-        occupied(record, group).or_else(|| group.successor_blocked())
+        let blocked = occupied(record, group).or_else(|| group.successor_blocked());
+        blocked.or_else(|| group.changing_dependencies().map(Obstacle::from))
     };
     again.then(|| stays(group).map_or(go, |rule| wait(rule, None)))
 }
@@ -71,6 +77,9 @@ pub(crate) fn powered(
     }
     if let Some(closed) = group.unmet_dependencies(record) {
         return Some(wait(closed, None));
+    }
+    if let Some(changing) = group.changing_dependencies().filter(|_| !record.has_run_pre_stop()) {
+        return Some(wait(changing, None));
     }
     if record.is_ready() {
         let Some(left) = group.turns.checked_sub(1) else {

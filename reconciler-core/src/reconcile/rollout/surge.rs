@@ -4,7 +4,7 @@
 use alloc::boxed::Box;
 
 use crate::{
-    desired::{GroupKind, RunNodeGroupSpec},
+    desired::RunNodeGroupSpec,
     fold::Transition,
     limits,
     observed::{AttemptSide, DeleteReason, Freeze, NodeRecord, NodeStage, SurgeAttempt},
@@ -138,7 +138,7 @@ fn promotes(
         return Some(wait(Rule::of_freeze(freeze), None));
     }
     // A completed job has proven all it can, and no inspection would show it running.
-    if record.policy.kind == GroupKind::Job && record.is_completed() {
+    if record.is_completed() && record.may_complete() {
         return Some(Decision::Move(Transition::Promote));
     }
     if let Some(kind) = record.unproven_probe().filter(|_| record.stage.is_ready()) {

@@ -4,5 +4,6 @@ mod gates;
 mod gates_completed_job;
 mod gates_update;
 mod node_manager;
+mod restart_order;
 mod run_state;
 mod stop_order;

@@ -211,6 +211,45 @@ impl<'a> GroupView<'a> {
         (!lacks.is_empty()).then(|| wait(Rule::Gate(lacks.into()), None))
     }
 
+    /// The dependencies, near or far, whose restart or update a restart of this group waits for.
+    pub(super) fn changing(&self) -> Option<Rule> {
+        let direct = &self.spec?.policy.after;
+        let (mut open, mut visited): (Vec<_>, Vec<_>) = (direct.iter().collect(), Vec::new());
+        let mut lacks = Vec::new();
+        while let Some((name, condition)) = open.pop() {
+            let Some(spec) = self.shape.group(name).filter(|_| !visited.contains(&name)) else {
+                continue;
+            };
+            visited.push(name);
+            open.extend(&spec.policy.after);
+            let (other, all) =
+                (Self::of(self.state, self.shape, name, self.now), || records(self.state, name));
+            let is_stuck = other.hold().is_some()
+                || other.frozen().is_some()
+                || all().flat_map(NodeRecord::attempts).any(|one| one.hold.is_some());
+            if self.state.group(name).is_none() || to_run(spec) == 0 || is_stuck {
+                continue;
+            }
+            let reached = count(all(), |one| match condition {
+                GateCondition::Started => one.is_started(),
+                GateCondition::Ready => one.is_ready(),
+                GateCondition::Completed => one.is_completed(),
+            });
+            let fails = |one: &NodeRecord| one.backoff.failures > 0 && !one.is_ready();
+            let is_starting = !direct.contains_key(name)
+                && !all().flat_map(NodeRecord::attempts).any(fails)
+                && reached < to_run(spec);
+            let outdated = count(all(), |one| one.revision != spec.revision);
+            let is_changing =
+                |one: &NodeRecord| second(one).is_some() || one.round < round(spec, one.slot.index);
+            if is_starting || outdated > 0 || all().any(is_changing) {
+                let (group, condition, want) = (name.clone(), *condition, spec.count);
+                lacks.push(Lack { group, condition, have: 0, want, held: 0, off: 0, outdated });
+            }
+        }
+        (!lacks.is_empty()).then(|| Rule::Gate(lacks.into()))
+    }
+
     fn lacking(&self, as_wanted: bool) -> Vec<Lack> {
         let after = self.spec.into_iter().flat_map(|spec| &spec.policy.after);
         after.filter_map(|(on, what)| self.lack(on, *what, as_wanted)).collect()

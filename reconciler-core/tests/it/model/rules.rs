@@ -128,7 +128,8 @@ impl GroupView<'_> {
             GroupKind::Service => has_ended_well(record),
             GroupKind::Job => ran && record.round < round(wanted, record.slot.index),
         };
-        let stays = self.occupied(record).or_else(|| self.successor_blocker());
+        let stays =
+            self.occupied(record).or_else(|| self.successor_blocker()).or_else(|| self.changing());
         match stays.filter(|_| again) {
             Some(rule) => unless_open(wait(rule, None)),
             None if again => go(DeleteReason::Rerun),
@@ -186,6 +187,9 @@ impl GroupView<'_> {
         }
         if let Some(closed) = self.closed_to(record) {
             return Some(closed);
+        }
+        if let Some(changing) = self.changing().filter(|_| !pre_stop_has_run(record)) {
+            return Some(wait(changing, None));
         }
         if serves(record) {
             if self.turns == 0 {

@@ -1,7 +1,10 @@
 //! Jobs: exit status 0 completes a job, any other status fails it, and an unknown status holds it.
 
 use reconciler_core::{
-    desired::{ClusterShape, DesiredRunState, GateCondition, GroupKind, Policy},
+    desired::{
+        ClusterShape, DesiredRunState, GateCondition, GroupKind, NodeSettings, Policy,
+        RunNodeGroupSpec,
+    },
     effect::{
         ActionKind, CommandKind, EffectOutcome, ExitStatus, FailureClass, Inspection, Listing,
         WorkloadState,
@@ -17,8 +20,8 @@ use reconciler_core::{
 
 use crate::support::{
     builders::{
-        FENCE, Gated, T0, at, command_of, definite, dispatch, gated, in_stage, inspected, of,
-        powered, present, provider, reported, slot, stage, state,
+        FENCE, Gated, T0, at, command_of, definite, dispatch, gated, group, in_stage, inspected,
+        node_spec, of, powered, present, provider, reported, slot, stage, state,
     },
     world::World,
 };
@@ -47,6 +50,30 @@ fn exit(state: &mut ClusterState, status: ExitStatus, now: Timestamp) -> Verdict
 
 fn stage_of(state: &ClusterState) -> StageName {
     of(state, SLOT).stage.name()
+}
+
+#[test]
+fn a_service_that_may_complete_is_restarted_only_after_a_failure_or_on_request() {
+    let mut settings = NodeSettings::default();
+    settings.completes = true;
+    let spec = node_spec("v1").with_settings(&settings);
+    let task = RunNodeGroupSpec::new(group("task"), 1, spec, Policy::default());
+    let shape =
+        ClusterShape::new(job().run, job().uuid, job().generation, [task]).expect("a shape");
+    let ended = |status| {
+        let mut state = state([in_stage(&shape, SLOT, stage(StageName::HandedOff))]);
+        assert_eq!(exit(&mut state, status, at(5)), Verdict::Applied);
+        state
+    };
+    for status in [ExitStatus::Code(1), ExitStatus::Unknown] {
+        let record = of(&ended(status), SLOT);
+        assert!(record.backoff.failures == 1 && record.hold.is_none(), "{record:?}");
+    }
+    let completed = ended(ExitStatus::Code(0));
+    assert!(of(&completed, SLOT).is_completed());
+    assert!(reconcile(&completed, &shape, at(1_000_000)).is_empty());
+    let again = reconcile(&completed, &powered(&shape, "task", DesiredRunState::restarted), at(6));
+    assert_eq!(crate::rollout::budget::rule(&again, SLOT), Rule::BeginDelete(DeleteReason::Rerun));
 }
 
 #[test]

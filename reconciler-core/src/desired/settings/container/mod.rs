@@ -1,5 +1,6 @@
 //! The settings that only containers have.
 
+mod callers;
 pub(crate) mod health;
 pub(crate) mod mount;
 pub(crate) mod settings;

@@ -13,7 +13,10 @@ use super::{
     mount::{ContainerMount, MountSource},
     words,
 };
-use crate::desired::{BootSpec, NodeSpec, SecretRef};
+use crate::{
+    desired::{BootSpec, NodeSpec, SecretRef},
+    id::GroupId,
+};
 
 /// What runs in front of a container's command.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,7 +42,7 @@ pub struct ContainerSettings {
     pub entrypoint: Option<Entrypoint>,
     /// The health check. Without one, the engine's health is only shown.
     pub healthcheck: Option<HealthCheck>,
-    /// `host`, `none` or `bridge`, in place of declared networks.
+    /// `host`, `none`, `bridge` or `group:NAME`, in place of declared networks.
     pub network_mode: Option<String>,
     /// The host name. The default is the slot's name.
     pub hostname: Option<String>,
@@ -77,9 +80,25 @@ pub struct ContainerSettings {
     pub read_only: Option<bool>,
     /// Whether the engine's init is the first process.
     pub init: Option<bool>,
+    /// The Compose project whose names and labels the containers keep.
+    pub compose_project: Option<String>,
+    /// The engine's logging driver.
+    pub log_driver: Option<String>,
+    /// The options of the logging driver.
+    pub log_options: BTreeMap<String, String>,
+    /// Texts, by the path of the file that holds them in the container.
+    pub configs: BTreeMap<String, String>,
 }
 
 impl ContainerSettings {
+    /// Starts a [`Self::network_mode`] that shares the network of another group's node.
+    pub const GROUP_NETWORK: &str = "group:";
+
+    /// The group whose network namespace the container joins.
+    pub fn network_owner(&self) -> Option<GroupId> {
+        self.network_mode.as_deref()?.strip_prefix(Self::GROUP_NETWORK)?.parse().ok()
+    }
+
     /// True if one of the mounts is slot data.
     pub fn has_data_mount(&self) -> bool {
         self.mounts.values().any(|mount| mount.source == MountSource::SlotData)
@@ -92,7 +111,7 @@ impl ContainerSettings {
     }
 
     /// The settings that are stored under one key each.
-    fn single_values(&self) -> [(&'static str, Option<String>); 19] {
+    fn single_values(&self) -> [(&'static str, Option<String>); 21] {
         let list = |items: &[String]| (!items.is_empty()).then(|| words::join(items));
         let flag = |value: Option<bool>| value.map(|value| value.to_string());
         let (keeps_image, command) = match &self.entrypoint {
@@ -121,6 +140,8 @@ impl ContainerSettings {
             ("tty", flag(self.tty.then_some(true))),
             ("read_only", flag(self.read_only)),
             ("init", flag(self.init)),
+            ("compose_project", self.compose_project.clone()),
+            ("logging.driver", self.log_driver.clone()),
         ]
     }
 }
@@ -131,6 +152,7 @@ impl NodeSpec {
         let text = |key: &str| self.setting(key).map(ToOwned::to_owned);
         let list = |key: &str| words::split(self.setting(key).unwrap_or_default());
         let flag = |key: &str| self.setting(key).map(|value| value == "true");
+        let table = |key| self.settings_in(key).map(|(k, v)| (k.into(), v.into())).collect();
         let limits = |(name, text): (&str, &str)| {
             let (soft, hard) = text.split_once(':')?;
             Some((name.to_owned(), (soft.parse().ok()?, hard.parse().ok()?)))
@@ -146,7 +168,7 @@ impl NodeSpec {
             runtime: text("runtime"),
             mounts: self.settings_in("mounts").filter_map(ContainerMount::from_stored).collect(),
             secret_files: self.secret_files().collect(),
-            sysctls: self.settings_in("sysctls").map(|(k, v)| (k.into(), v.into())).collect(),
+            sysctls: table("sysctls"),
             ulimits: self.settings_in("ulimits").filter_map(limits).collect(),
             shm_size: self.setting("shm_size").and_then(|s| s.strip_suffix('B')?.parse().ok()),
             cap_add: list("cap_add"),
@@ -160,6 +182,10 @@ impl NodeSpec {
             tty: flag("tty").is_some(),
             read_only: flag("read_only"),
             init: flag("init"),
+            compose_project: text("compose_project"),
+            log_driver: text("logging.driver"),
+            log_options: table("logging.options"),
+            configs: table("configs"),
         }
     }
 
@@ -176,6 +202,8 @@ impl NodeSpec {
         let secrets = secret_files.iter().map(|(path, it)| (path.clone(), it.to_string()));
         self.set_settings_in("secret_files", secrets);
         self.set_settings_in("sysctls", sysctls.clone());
+        self.set_settings_in("logging.options", settings.log_options.clone());
+        self.set_settings_in("configs", settings.configs.clone());
         let limits = ulimits.iter().map(|(name, it)| (name.clone(), format!("{}:{}", it.0, it.1)));
         self.set_settings_in("ulimits", limits);
         self

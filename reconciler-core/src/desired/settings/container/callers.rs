@@ -1,0 +1,69 @@
+//! Restarts the containers that know an updated group by its address.
+//!
+//! A replaced container gets another address, and a program such as nginx resolves a name only once.
+
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    vec::Vec,
+};
+
+use crate::{
+    desired::{ClusterShape, GroupKind, RunNodeGroupSpec},
+    id::GroupId,
+};
+
+impl ClusterShape {
+    /// The groups that keep their nodes on the way from `live` to this shape, and may have resolved
+    /// the name of a group that gets new addresses. Each comes with that group.
+    ///
+    /// Such a caller has the other group in `after`, shares a network with it, and does not use its
+    /// service. A restart may change the caller's own address, so its callers follow.
+    #[doc(hidden)]
+    pub fn stale_callers(&self, live: &Self) -> BTreeMap<GroupId, GroupId> {
+        let is_replaced = |group: &RunNodeGroupSpec| {
+            let before = live.group(&group.group).filter(|before| before.count > 0)?;
+            let runs = group.policy.kind == GroupKind::Service && group.count_on() > 0;
+            runs.then_some(before.revision != group.revision)
+        };
+        let mut moved: Vec<_> =
+            self.groups().filter(|group| is_replaced(group) == Some(true)).collect();
+        let mut callers = BTreeMap::new();
+        while let Some(callee) = moved.pop() {
+            for caller in self.groups().filter(|group| is_replaced(group) == Some(false)) {
+                if !callers.contains_key(&caller.group) && self.calls_by_name(caller, callee) {
+                    callers.insert(caller.group.clone(), callee.group.clone());
+                    moved.push(caller);
+                }
+            }
+        }
+        callers
+    }
+
+    /// The same generation with a restart of each of `groups`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_restarts<'a>(&self, groups: impl IntoIterator<Item = &'a GroupId>) -> Self {
+        let restarted = |name: &GroupId| Some((name.clone(), self.group(name)?.power.restarted()));
+        let mut next = self.with_power(groups.into_iter().filter_map(restarted).collect());
+        next.generation = self.generation;
+        next
+    }
+
+    fn calls_by_name(&self, caller: &RunNodeGroupSpec, callee: &RunNodeGroupSpec) -> bool {
+        if !caller.policy.after.contains_key(&callee.group) {
+            return false;
+        }
+        // A container that shares the network of another is on that one's networks.
+        let networks = |group: &RunNodeGroupSpec| -> BTreeSet<_> {
+            let owner = group.spec.container().network_owner().and_then(|name| self.group(&name));
+            let attachments = owner.map_or(&group.spec, |owner| &owner.spec).network_attachments();
+            attachments.into_iter().map(|attachment| attachment.name).collect()
+        };
+        let used = caller.spec.services_used();
+        let mut services = self.services().filter(|(name, _)| used.contains(name));
+        let is_fixed = callee.spec.network_attachments().iter().all(|one| one.address.is_some());
+        !networks(caller).is_disjoint(&networks(callee))
+            && !is_fixed
+            && services.all(|(_, service)| service.group != callee.group)
+    }
+}
