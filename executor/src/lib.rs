@@ -126,12 +126,12 @@ pub mod plugin {
         Abilities, AccessError, Backend, BoxFuture, BuildError, Capabilities, ChunkStart,
         CompositeProvider, DataStore, EffectContext, Exec, ExecCall, ExecInput, ExecIo, ExecOutput,
         Exit, FENCE_FILE, FailedProbe, Fencing, ImageRequest, ImageResponse, ImageStore, ImageWant,
-        Images, Leased, LogChunk, LogRequest, LogSender, Logs, NodeRef, Offers, OptionProblem,
-        OutputRequest, OutputSink, Preflight, ProbeCall, Provider, ProviderEnv, ProviderFactory,
-        ProviderOptions, ProviderPlugin, ProvisionPlugin, PullProgress, Rate, ResourceCall,
-        ResourceDirectory, ResourceHandler, SessionObservation, SessionSink, SiteDecl, Sites,
-        SlotData, StartRequest, Stopped, TerminalSize, Tunnels, Usage, UsageSample, Warning,
-        Warnings, WorkloadInspection, WorkloadQuery, highest_fence,
+        Images, Leased, LogChunk, LogRequest, LogSender, Logs, Names, NodeRef, Offers,
+        OptionProblem, OutputRequest, OutputSink, Preflight, ProbeCall, Provider, ProviderEnv,
+        ProviderFactory, ProviderOptions, ProviderPlugin, ProvisionPlugin, PullProgress, Rate,
+        ResourceCall, ResourceDirectory, ResourceHandler, SessionObservation, SessionSink,
+        SiteDecl, Sites, SlotData, StartRequest, Stopped, TerminalSize, Tunnels, Usage,
+        UsageSample, Warning, Warnings, WorkloadInspection, WorkloadQuery, highest_fence,
     };
 
     #[doc(hidden)]

@@ -32,6 +32,9 @@ pub struct ResourceView {
     pub reason: String,
     /// The command that deletes a kept volume or clears a lost one.
     pub next: Option<String>,
+    /// A recent problem of a service's proxy. Only a status has it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
     #[doc(hidden)]
     #[serde(skip)]
     pub non_exhaustive: (),

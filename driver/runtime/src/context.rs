@@ -29,6 +29,7 @@ pub(crate) struct Context {
     pub(crate) facts: FactQueue,
     /// The resource records as of the last commit, shared with the providers.
     pub(crate) directory: ResourceDirectory,
+    pub(crate) secrets: executor_plugin::secret::Secrets,
     /// Lets background work send its result to the event loop.
     pub(crate) mailbox: mpsc::UnboundedSender<Message>,
     pub(crate) clock: Clock,
@@ -46,7 +47,11 @@ impl Context {
         if !resources.is_empty() {
             self.directory.replace(self.controller.cluster().resources().cloned());
         }
-        self.directory.set_shape(Arc::clone(self.controller.shape()));
+        let shape = self.controller.shape();
+        if self.directory.live_shape().is_none_or(|known| !Arc::ptr_eq(&known, shape)) {
+            self.secrets.set_public_names(shape);
+            self.directory.set_shape(Arc::clone(shape));
+        }
         if !self.journal.keeps_resources() {
             self.refuse_intents(&resources);
         }

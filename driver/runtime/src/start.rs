@@ -326,6 +326,7 @@ fn assemble(
     let cx = Context {
         controller,
         directory,
+        secrets: options.secrets.clone(),
         dispatcher,
         verifier,
         journal: JournalWriter::new(store),

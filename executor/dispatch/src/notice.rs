@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use executor_plugin::mutex::locked;
+use executor_proxy::service::{CutOff, Services};
 use reconciler_core::id::LogicalNodeId;
 
 use super::dispatcher::Dispatcher;
@@ -24,6 +25,18 @@ impl Notice {
     /// The kind of the event for a workload that got SIGKILL after its grace period.
     pub const KILLED: &str = "killed";
 
+    /// The kind of the event for a node that was stopped while connections to it were in use.
+    #[doc(hidden)]
+    pub const CUT_OFF: &str = "cut-off";
+
+    fn cut_off(CutOff { slot, service, connections }: CutOff) -> Self {
+        let noun = if connections == 1 { "connection" } else { "connections" };
+        let text = format!(
+            "stopped with {connections} {noun} of service {service} still in use after the drain"
+        );
+        Self { slot, kind: Self::CUT_OFF, text }
+    }
+
     pub(super) fn killed(slot: &LogicalNodeId, grace: Duration) -> Self {
         let text = format!("killed with SIGKILL after the grace period of {grace:?}");
         Self { slot: slot.clone(), kind: Self::KILLED, text }
@@ -34,6 +47,8 @@ impl Dispatcher {
     /// Takes the notices that are waiting. Those of an effect are here before its report is
     /// delivered.
     pub fn take_notices(&self) -> Vec<Notice> {
-        std::mem::take(&mut locked(&self.shared.notices))
+        let cut_off = self.shared.services.get().map(Services::take_cut_off).unwrap_or_default();
+        let others = std::mem::take(&mut *locked(&self.shared.notices));
+        cut_off.into_iter().map(Notice::cut_off).chain(others).collect()
     }
 }

@@ -34,6 +34,7 @@ use super::{
         ports::{PortPair, Ports},
     },
     logs::LogLimit,
+    network::PinnedNames,
     volume::NamedVolumes,
 };
 
@@ -59,6 +60,7 @@ pub(crate) struct DockerContext {
     /// The run's resource records, in which nodes find their networks.
     pub(super) resources: OnceLock<ResourceDirectory>,
     pub(super) health: HealthCache,
+    pub(super) pinned: PinnedNames,
     pub(super) fence: Arc<RecordedFence>,
     pub(super) log_limit: LogLimit,
     pub(super) created: CreatedCache,
@@ -115,6 +117,7 @@ impl DockerContext {
             pins: Pins::default(),
             resources: OnceLock::new(),
             health: HealthCache::default(),
+            pinned: PinnedNames::default(),
             warnings_stale: Arc::default(),
             fence,
             ports,

@@ -81,6 +81,7 @@ impl ProviderPlugin for DockerPlugin {
             image_store: Some(self.provider.as_ref()),
             volumes: Some(&self.provider.volumes),
             networks: Some(self.provider.as_ref()),
+            names: Some(self.provider.as_ref()),
             ..Abilities::default()
         }
     }

@@ -108,6 +108,7 @@ impl Host {
         supplies.ticket.into_iter().for_each(|ticket| self.grants.accept(ticket));
         supplies.volumes.into_iter().for_each(|record| self.resources.insert(record));
         if let Some((group, grace)) = supplies.stop_grace {
+            self.secrets.add_public_names([group.as_str()]);
             self.resources.set_stop_grace(group, grace);
         }
     }

@@ -100,12 +100,18 @@ impl ResourceHandler for Volumes {
         call: &'a ResourceCall,
     ) -> BoxFuture<'a, Result<ProviderMetadata, EffectFailure>> {
         let (fence, has_existed) = (call.fence, call.record.state != ResourceState::Absent);
+        let run_name = call.run_name.clone();
         Box::pin(self.run(call, move |store, volume| {
             store.backend.admit(fence)?;
             let whole = volume.whole();
             let ensure = || {
                 if has_existed && !store.exists(volume)? {
                     return Err(VolumeError::Missing(format!("{whole} is gone")));
+                }
+                if !has_existed
+                    && let Some(why) = store.backend.objection(volume, Some(run_name.as_str()))?
+                {
+                    return Err(VolumeError::Invalid(why));
                 }
                 store.ensure(whole)
             };

@@ -139,6 +139,21 @@ pub fn below_volume(workdir: &str) -> Option<(&str, &str)> {
     found.filter(|(_, rest)| rest.is_empty() || rest.starts_with('/'))
 }
 
+/// The references in `text` to credentials that came from variables, each with its name in
+/// `secret_env`. In labels, logging options and configs, these are the only placeholders.
+pub fn embedded_secrets(text: &str) -> impl Iterator<Item = (Range<usize>, &str)> {
+    const OPEN: &str = "{secret:";
+    text.match_indices(OPEN).filter_map(move |(at, _)| {
+        let (name, _) = text[at + OPEN.len()..].split_once('}')?;
+        name.starts_with(EMBEDDED_PREFIX).then(|| (at..at + OPEN.len() + name.len() + 1, name))
+    })
+}
+
+/// True if a label of `spec` refers to a credential.
+pub fn has_secret_label(spec: &reconciler_core::desired::NodeSpec) -> bool {
+    spec.declared_labels().any(|(_, value)| embedded_secrets(value).next().is_some())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

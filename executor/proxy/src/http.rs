@@ -79,6 +79,15 @@ impl Exchange {
             && is_between(&self.response)
     }
 
+    pub(super) fn is_http(&self) -> bool {
+        matches!(self.mode, Mode::Http | Mode::Closing)
+    }
+
+    /// True if no request has been sent in full since the last response.
+    pub(super) fn is_between_requests(&self) -> bool {
+        matches!(self.mode, Mode::Unused | Mode::Http) && self.unanswered.is_empty()
+    }
+
     /// True if an HTTP request may still get more of its response.
     pub(super) fn awaits_response(&self) -> bool {
         let has_start_line =

@@ -6,6 +6,7 @@
 //! - `server` answers the control socket, and `listeners` accepts connections.
 //! - `pool` picks a node for a connection, and `session` relays it through two `pipe`s.
 //! - `http` finds the gaps between HTTP/1 requests, in which a connection can change nodes.
+//! - `silence` decides when a connection is given up, and `trouble` tells `status` of problems.
 //! - `dns` is what the process does instead if it is the run's DNS server.
 //!
 //! May depend on: `executor-kit`, `executor-os`, `executor-plugin`, `reconciler-core`.
@@ -23,4 +24,8 @@ pub mod relay;
 mod server;
 pub mod service;
 mod session;
+mod silence;
 mod spawn;
+mod trouble;
+
+pub use trouble::Trouble;

@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use executor_kit::probe::Target;
+use executor_kit::probe::{Target, is_loopback};
 use reconciler_core::id::Uuid;
 use tokio::{
     net::TcpStream,
@@ -19,6 +19,7 @@ use tokio::{
 };
 
 use super::{
+    listeners::keep_alive,
     log::log,
     protocol::{Route, Table},
 };
@@ -36,11 +37,13 @@ const DRAIN_POLL: Duration = Duration::from_millis(10);
 pub(super) struct Node {
     route: Route,
     target: Target,
+    is_local: bool,
     /// The connections that a drain waits for.
     holds: AtomicUsize,
     /// When it left the table. If it returns, it is a new `Node`.
     retired_at: OnceLock<Instant>,
-    pub(super) retired: Notify,
+    /// Notified when it is retired, and when its connections should check their silence.
+    pub(super) woken: Notify,
     /// False until a connection is known to get past the node's relay, and again after a refusal.
     proven: AtomicBool,
     /// When it last refused a connection, unless it has accepted one since.
@@ -60,6 +63,9 @@ struct Nodes {
     retired: Vec<Weak<Node>>,
     next: usize,
     wait: Duration,
+    idle_timeout: Option<Duration>,
+    /// The number of accepted connections that wait for a descriptor.
+    starved: usize,
 }
 
 /// The nodes of the service.
@@ -80,11 +86,12 @@ impl Pool {
         let keep_or_add = |route| old.remove(&key(route)).unwrap_or_else(|| Node::new(route));
         nodes.serving = table.nodes.iter().map(keep_or_add).collect();
         nodes.wait = Duration::from_millis(table.wait_ms);
+        nodes.idle_timeout = table.idle_ms.map(Duration::from_millis);
         let has_changed = !old.is_empty() || before != table.nodes.len();
         nodes.retired.retain(|node| node.strong_count() > 0);
         for node in old.into_values() {
             node.retired_at.get_or_init(Instant::now);
-            node.retired.notify_waiters();
+            node.woken.notify_waiters();
             nodes.retired.push(Arc::downgrade(&node));
         }
         drop(nodes);
@@ -93,22 +100,43 @@ impl Pool {
         }
     }
 
+    /// The idle timeout, and whether a connection waits for a descriptor.
+    pub(super) fn limits(&self) -> (Option<Duration>, bool) {
+        let nodes = locked(&self.0);
+        (nodes.idle_timeout, nodes.starved > 0)
+    }
+
+    /// Counts a connection as waiting for a descriptor until the result is dropped.
+    pub(super) fn starve(&self) -> Starved<'_> {
+        locked(&self.0).starved += 1;
+        Starved(self)
+    }
+
+    /// Makes every connection check how long it has been silent.
+    pub(super) fn wake(&self) {
+        let serving = locked(&self.0).serving.clone();
+        serving.iter().for_each(|node| node.woken.notify_waiters());
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         locked(&self.0).serving.is_empty()
     }
 
     /// Waits until the retired nodes of `attempt`, or all of them, have no active connection or
-    /// have been retired for `limit`.
-    pub(super) async fn drained(&self, attempt: Option<Uuid>, limit: Duration) {
+    /// have been retired for `limit`. Returns the number of connections that are still active.
+    pub(super) async fn drained(&self, attempt: Option<Uuid>, limit: Duration) -> usize {
         let mut nodes: Vec<_> = locked(&self.0).retired.iter().filter_map(Weak::upgrade).collect();
         nodes.retain(|node| attempt.is_none_or(|attempt| attempt == node.route.attempt));
+        let mut left = 0;
         for node in nodes {
             let open = || node.holds.load(Ordering::SeqCst);
             while open() > 0 && node.retired_at.get().is_some_and(|at| at.elapsed() < limit) {
                 sleep(DRAIN_POLL).await;
             }
             log(format_args!("{} is drained; connections left: {}", node.route.name, open()));
+            left += open();
         }
+        left
     }
 
     /// Connects to the next node that accepts. Returns `None` if none does within the table's wait.
@@ -150,6 +178,15 @@ impl Pool {
     }
 }
 
+/// See [`Pool::starve`].
+pub(super) struct Starved<'a>(&'a Pool);
+
+impl Drop for Starved<'_> {
+    fn drop(&mut self) {
+        locked(&self.0.0).starved -= 1;
+    }
+}
+
 fn key(route: &Route) -> (Uuid, String, u16) {
     (route.attempt, route.host.clone(), route.port)
 }
@@ -159,9 +196,10 @@ impl Node {
         Arc::new(Self {
             route: route.clone(),
             target: Target::either_loopback(&route.host, route.port),
+            is_local: is_loopback(&route.host),
             holds: AtomicUsize::new(0),
             retired_at: OnceLock::new(),
-            retired: Notify::new(),
+            woken: Notify::new(),
             proven: AtomicBool::new(route.probed),
             refused_at: Mutex::new(None),
         })
@@ -196,6 +234,10 @@ impl Node {
         }
         *locked(&self.refused_at) = None;
         stream.set_nodelay(true)?;
+        // The end of a process on this machine always closes its connections.
+        if !self.is_local {
+            keep_alive(&stream)?;
+        }
         Ok(stream)
     }
 }

@@ -23,6 +23,9 @@ pub(crate) struct Table {
     pub(crate) version: (Fence, u64),
     /// How long a connection waits while no node accepts it.
     pub(crate) wait_ms: u64,
+    /// How long a connection may be silent.
+    #[serde(default)]
+    pub(crate) idle_ms: Option<u64>,
     pub(crate) nodes: Vec<Route>,
 }
 
@@ -70,11 +73,17 @@ pub(crate) struct Request {
     #[serde(default)]
     pub(crate) zone: Option<Zone>,
     pub(crate) command: Command,
+    /// For `Listen`: something of the run is about to free the port, so the proxy waits for it.
+    #[serde(default)]
+    pub(crate) awaits_port: bool,
+    /// For `Drain`: the sender understands [`Reply::CutOff`].
+    #[serde(default)]
+    pub(crate) counts: bool,
 }
 
 impl Request {
     pub(crate) const fn new(fence: Fence, command: Command) -> Self {
-        Self { fence, table: None, zone: None, command }
+        Self { fence, table: None, zone: None, command, awaits_port: false, counts: true }
     }
 }
 
@@ -110,4 +119,6 @@ pub(crate) enum Reply {
     Fenced(Fence),
     /// An address could not be bound, with this `errno`.
     CannotBind(i32),
+    /// A drain has ended with this many connections still in use.
+    CutOff(usize),
 }

@@ -22,6 +22,7 @@ use super::{
     http::{Exchange, is_safe_request},
     pipe::{Pipe, PipeEnd},
     pool::{Hold, Node, Pool},
+    silence::Silence,
 };
 
 /// How many other nodes are tried after one has accepted the connection and closed it.
@@ -32,6 +33,8 @@ const REFUSAL_WINDOW: Duration = Duration::from_secs(5);
 const KEEP_ALIVE: Duration = Duration::from_secs(75);
 /// How long a connection to a retired node must be silent to count as idle.
 const IDLE_AFTER: Duration = Duration::from_millis(500);
+/// How often a half-closed connection checks its silence.
+const HALF_CLOSED_PERIOD: Duration = Duration::from_secs(1);
 
 /// Why the connection to a node has ended.
 enum End {
@@ -56,6 +59,8 @@ struct Session {
     client_spoke_last: bool,
     /// The number of chunks so far, in both directions.
     chunks: u64,
+    /// The number of chunks at the last check, and since when it has been known.
+    quiet: (u64, Instant),
 }
 
 /// Serves `client` until its connection ends.
@@ -70,6 +75,7 @@ pub(super) async fn run(client: TcpStream, pool: &Pool) {
         has_answered: false,
         client_spoke_last: false,
         chunks: 0,
+        quiet: (0, Instant::now()),
     };
     while let Some((stream, hold)) = pool.connect().await {
         match session.relay(stream, hold, pool).await {
@@ -82,7 +88,8 @@ pub(super) async fn run(client: TcpStream, pool: &Pool) {
             // In some protocols the server speaks first.
             End::Moved if session.exchange.is_unused() => {}
             End::Moved => {
-                if !matches!(timeout(KEEP_ALIVE, session.client.peek(&mut [0])).await, Ok(Ok(1))) {
+                let limit = pool.limits().0.map_or(KEEP_ALIVE, |idle| idle.min(KEEP_ALIVE));
+                if !matches!(timeout(limit, session.client.peek(&mut [0])).await, Ok(Ok(1))) {
                     return;
                 }
             }
@@ -100,19 +107,31 @@ impl Session {
     async fn relay(&mut self, mut stream: TcpStream, mut hold: Hold, pool: &Pool) -> End {
         let (node, since) = (Arc::clone(&hold.node), Instant::now());
         self.has_answered = false;
-        let mut retired = pin!(node.retired.notified());
-        let while_serving = poll_fn(|cx| match self.poll(cx, &mut stream, &node, since) {
-            Poll::Ready(end) => Poll::Ready(Some(end)),
-            Poll::Pending if node.is_retired() => Poll::Ready(None),
-            Poll::Pending => retired.as_mut().poll(cx).map(|()| None),
-        });
-        if let Some(end) = while_serving.await {
-            return end;
+        self.quiet = (self.chunks, since);
+        while !node.is_retired() {
+            let (mut woken, was_open) = (pin!(node.woken.notified()), !self.is_half_closed());
+            let relayed = poll_fn(|cx| match self.poll(cx, &mut stream, &node, since) {
+                Poll::Ready(end) => Poll::Ready(Some(end)),
+                Poll::Pending if node.is_retired() || (was_open && self.is_half_closed()) => {
+                    Poll::Ready(None)
+                }
+                Poll::Pending => woken.as_mut().poll(cx).map(|()| None),
+            });
+            // Only a half-closed connection has a timer of its own.
+            let ended = if was_open {
+                relayed.await
+            } else {
+                timeout(HALF_CLOSED_PERIOD, relayed).await.ok().flatten()
+            };
+            if let Some(end) = ended.or_else(|| self.give_up(&stream, pool)) {
+                return end;
+            }
         }
         loop {
             let before = self.chunks;
             let relayed = poll_fn(|cx| self.poll(cx, &mut stream, &node, since));
-            if let Ok(end) = timeout(IDLE_AFTER, relayed).await {
+            let ended = timeout(IDLE_AFTER, relayed).await.ok();
+            if let Some(end) = ended.or_else(|| self.give_up(&stream, pool)) {
                 return end;
             }
             // If no other node serves, waiting for an idle connection only prolongs the outage.
@@ -121,6 +140,35 @@ impl Session {
             let is_over = self.chunks == before && self.down.end.is_some();
             hold.set_active(!(is_over || (is_idle && pool.is_empty())));
         }
+    }
+
+    const fn is_half_closed(&self) -> bool {
+        self.up.end.is_some() || self.down.end.is_some()
+    }
+
+    /// Ends the connection if the client is gone, or it has been silent for too long.
+    fn give_up(&mut self, stream: &TcpStream, pool: &Pool) -> Option<End> {
+        if self.quiet.0 != self.chunks {
+            self.quiet = (self.chunks, Instant::now());
+            return None;
+        }
+        let silence = Silence {
+            length: self.quiet.1.elapsed(),
+            is_http: self.exchange.is_http(),
+            is_half_closed: self.is_half_closed(),
+            is_between_requests: self.exchange.is_between_requests(),
+        };
+        // Nothing reads from a client that has closed its side, so its reset would go unnoticed.
+        let is_gone = self.up.end.is_some() && self.client.peer_addr().is_err();
+        let (idle_timeout, is_full) = pool.limits();
+        if !is_gone && !silence.is_too_long(idle_timeout, is_full) {
+            return None;
+        }
+        if !silence.is_between_requests && self.down.end.is_none() {
+            reset_on_close(&self.client);
+            reset_on_close(stream);
+        }
+        Some(End::Closed)
     }
 
     fn poll(

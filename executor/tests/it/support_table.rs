@@ -37,6 +37,7 @@ fn features(factory: &dyn ProviderFactory, options: &ProviderOptions, dir: &Path
         offers,
         hosts,
         tunnels,
+        names,
         non_exhaustive: (),
     } = provider.abilities();
     assert_eq!(factory.has_volumes(), volumes.is_some(), "{}", factory.kind());
@@ -56,6 +57,7 @@ fn features(factory: &dyn ProviderFactory, options: &ProviderOptions, dir: &Path
         ),
         ("Declared volumes", volumes.is_some()),
         ("Declared networks", networks.is_some()),
+        ("A group's name gives only ready nodes", names.is_some()),
         ("Services of the backend's own", services.is_some()),
         ("Placement on named hosts", hosts.is_some()),
         ("SSH tunnels to nodes", tunnels.is_some()),

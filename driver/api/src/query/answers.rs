@@ -55,9 +55,11 @@ impl Answer for query::Status {
         let drivers = source.drivers().await;
         let reading = source.read(Inspect::NodesAndResources).await?;
         let (now, features) = (source.now(), features_of(source.paths(), source.driver()));
+        let services_dir = source.paths().services();
         let status = blocking(move || {
             let snapshot = &reading.snapshot;
-            let status = Status::new(reading.view(), snapshot.resources());
+            let resources = snapshot.resources_with_warnings(&services_dir);
+            let status = Status::new(reading.view(), resources);
             let (cost, features) = (snapshot.cost(now), features(snapshot, now));
             Status { cost, features, stale: reading.stale, ..status }
         });

@@ -61,6 +61,7 @@ impl<'a> Texts<'a> {
         let env_file = |path: &PathBuf| EnvFile {
             path: relative(path, &source.path),
             is_required: true,
+            format: executor_plugin::variables::EnvFormat::Strict,
             span: files.add(path, ""),
         };
         let env_files = inputs.env_files.iter().map(env_file).collect();

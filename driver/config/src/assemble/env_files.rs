@@ -2,7 +2,7 @@
 
 use std::{io, ops::Range, path::Path};
 
-use executor_plugin::variables::{EnvFileError, Variables};
+use executor_plugin::variables::{EnvFileError, EnvFormat, Variables};
 
 use super::tree::Value;
 use crate::{
@@ -17,7 +17,7 @@ const FILES_MAX: usize = 32;
 const ENTRY: TableSchema = TableSchema {
     what: "an env file",
     header: "an entry of `env_file`",
-    keys: &["path", "required"],
+    keys: &["path", "required", "format"],
 };
 
 /// An env file, and the place that names it.
@@ -25,6 +25,7 @@ pub(super) struct EnvFile {
     /// The path, which may be relative to the config file's directory.
     pub(super) path: String,
     pub(super) is_required: bool,
+    pub(super) format: EnvFormat,
     pub(super) span: Range<usize>,
 }
 
@@ -41,6 +42,7 @@ impl EnvFile {
     }
 
     fn entry(item: &Value<'_>, out: &mut Report) -> Option<Self> {
+        let mut format = EnvFormat::Strict;
         let (path, is_required) = if item.get_ref().is_table() {
             let entry = Section::open(item, &ENTRY, out);
             entry.require("path", "write `{ path = \".env\", required = false }`", out);
@@ -52,13 +54,24 @@ impl EnvFile {
                     true
                 })
             });
+            match entry.text("format", out) {
+                None => {}
+                Some(word) if word.value == "compose" => format = EnvFormat::Compose,
+                Some(word) if word.value == "raw" => format = EnvFormat::Raw,
+                Some(word) => {
+                    let hint = "use \"compose\" or \"raw\", or remove `format`";
+                    out.push(
+                        Diagnostic::new(word.span, "unknown format of an env file").hint(hint),
+                    );
+                }
+            }
             (entry.text("path", out)?, is_required)
         } else {
             (reader::text(item, "the path of an env file", out)?, true)
         };
         // Secret references contain the path, and `./` must not change a revision.
         let short = path.value.strip_prefix("./").unwrap_or(path.value);
-        Some(Self { path: short.to_owned(), is_required, span: path.span })
+        Some(Self { path: short.to_owned(), is_required, format, span: path.span })
     }
 
     /// Adds the file's variables to `variables`, and returns their names.
@@ -68,7 +81,7 @@ impl EnvFile {
         variables: &mut Variables,
         out: &mut Report,
     ) -> Vec<String> {
-        let error = match variables.read(base_dir, &self.path) {
+        let error = match variables.read_as(base_dir, &self.path, self.format) {
             Ok(names) => return names,
             Err(error) => error,
         };

@@ -42,6 +42,8 @@ pub(super) enum Place<'a> {
     Env(&'a str),
     /// The value of this header of a probe.
     Header(&'a str),
+    /// A label, logging option or config of a container.
+    Container,
     Workdir,
     Other,
 }
@@ -56,6 +58,9 @@ impl<'a> Place<'a> {
             | ["group", _, "policy", "probes", _, "exec"] => Self::Argument(before),
             ["group", _, "policy", "probes", _, "headers", name] => Self::Header(name),
             ["group", _, "boot", "workdir"] => Self::Workdir,
+            ["group", _, "shape", "labels", _]
+            | ["group", _, "boot", "configs", _]
+            | ["group", _, "boot", "logging", "options", _] => Self::Container,
             _ => Self::Other,
         }
     }
@@ -116,7 +121,8 @@ impl Filler {
         let filled = self.pieces(text).and_then(|pieces| self.join(&pieces, place, &span, out));
         match filled {
             Ok(filled) => {
-                if place == Place::Other && self.version == FileVersion::V2 && text.contains("${") {
+                let is_plain = matches!(place, Place::Other | Place::Container);
+                if is_plain && self.version == FileVersion::V2 && text.contains("${") {
                     self.filled.push((span, filled.clone()));
                 }
                 *value.get_mut() = DeValue::String(filled.into());
@@ -212,7 +218,7 @@ impl Filler {
                 mixed.template(is_lenient)
             }
             Place::Workdir => mixed.workdir(is_lenient),
-            Place::Header(_) | Place::Other => mixed.into_text(),
+            Place::Header(_) | Place::Container | Place::Other => mixed.into_text(),
         })
     }
 
@@ -231,11 +237,12 @@ impl Filler {
             Place::Argument(_) => is_announced,
             Place::Env(key) => is_announced || holds_credential(key, value, out),
             Place::Header(key) => is_announced || credential::is_in_header(key, value),
+            Place::Container => return Ok(is_credential),
             Place::Workdir | Place::Other if is_credential => {
                 let message =
                     format!("`{name}` looks like a credential, which this key would store");
-                let hint = "credentials can be used in commands, `env` and probe headers; if this \
-                            is not one, give the variable another name";
+                let hint = "credentials can be used in commands, `env`, labels and probe headers; \
+                            if this is not one, give the variable another name";
                 return Err(Problem::new(message, hint));
             }
             Place::Workdir | Place::Other => return Ok(false),

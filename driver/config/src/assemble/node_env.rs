@@ -5,7 +5,10 @@ use std::{
     ops::Range,
 };
 
-use executor_plugin::variables::{EnvReference, Piece};
+use executor_plugin::{
+    placeholder,
+    variables::{EnvFormat, EnvReference, Piece},
+};
 use reconciler_core::desired::is_variable_name;
 use toml::{
     Spanned,
@@ -19,7 +22,7 @@ use super::{
     scope::Use,
     tree::{self, Value},
 };
-use crate::diagnostics::diagnostic::Report;
+use crate::diagnostics::diagnostic::{Diagnostic, Report};
 
 /// The secrets of one group.
 #[derive(Clone, Default)]
@@ -142,7 +145,10 @@ impl Filler {
         out: &mut Report,
     ) {
         let (mut variables, mut listed) = (self.scope.variables.clone(), BTreeMap::new());
-        for file in EnvFile::list(files, out) {
+        for mut file in EnvFile::list(files, out) {
+            if file.format == EnvFormat::Compose {
+                file.format = EnvFormat::ComposeService;
+            }
             self.files.push(self.base_dir.join(&file.path));
             let names = file.read(&self.base_dir, &mut variables, out);
             listed.extend(names.into_iter().map(|name| (name, file.span.clone())));
@@ -164,10 +170,20 @@ impl Filler {
         &mut self,
         name: &str,
         span: &Range<usize>,
-        out: &Report,
+        out: &mut Report,
     ) -> Result<Option<String>, Problem> {
         let Some(variable) = self.scope.variables.in_files(name).cloned() else { return Ok(None) };
         let value = self.accept(name, variable.value.clone())?;
+        if let Some(found) =
+            placeholder::find(&value).find(|found| found.is_known() && !found.doubled)
+        {
+            let message = format!(
+                "the placeholder `{{{}}}` in {name} is not filled, because it is in an env file",
+                found.name
+            );
+            let hint = format!("to have it filled, move {name} to `boot.env`");
+            out.warn(Diagnostic::new(span.clone(), message).hint(hint));
+        }
         let parts = || variable.uses.iter().map(String::as_str);
         let is_used = parts().chain([name]).any(|it| self.scope.used_as_credentials.contains(it));
         let is_secret = !value.is_empty()

@@ -120,9 +120,10 @@ fn read_group<'d>(
     if out.len() == before {
         rules.providers.iter().skip(1).for_each(|it| check_support(&section, it, providers, out));
     }
-    let power = power(&section, out);
+    let (power, mut node_settings) = (power(&section, out), boot.settings);
+    node_settings.completes = policy::completes(&section, policy.kind, out);
     let spec = NodeSpec { role, provider: provider?, shape, boot: boot.spec, join };
-    let spec = spec.with_settings(&boot.settings).with_ports(&boot.port_specs);
+    let spec = spec.with_settings(&node_settings).with_ports(&boot.port_specs);
     let spec = super::provider_settings::read(&section, spec, out);
     let group = RunNodeGroupSpec::new(parsed.ok()?, count?, spec, policy);
     Some(ParsedGroup {
@@ -164,7 +165,9 @@ pub(crate) fn read_for<'d>(
     let (policy, settings) = policy::read(&section, &boot, None, out);
     let (role, join) = (parsed.group.spec.role.clone(), parsed.group.spec.join);
     let spec = NodeSpec { role, provider: name.clone(), shape, boot: boot.spec, join };
-    let spec = spec.with_settings(&boot.settings).with_ports(&boot.port_specs);
+    let mut node_settings = boot.settings;
+    node_settings.completes = parsed.group.spec.settings().completes;
+    let spec = spec.with_settings(&node_settings).with_ports(&boot.port_specs);
     let group = RunNodeGroupSpec::new(parsed.group.group.clone(), parsed.group.count, spec, policy);
     let mut rules = parsed.rules.clone();
     rules.providers = vec![name.clone()];

@@ -23,6 +23,7 @@ pub(crate) const ROOT: TableSchema = TableSchema {
         "run",
         "uuid",
         "env_file",
+        "compose_project",
         "credentials",
         "placeholders",
         "on_edit",
@@ -136,6 +137,8 @@ pub(crate) const BOOT: TableSchema = TableSchema {
         "security_opt",
         "group_add",
         "runtime",
+        "logging",
+        "configs",
     ],
 };
 pub(crate) const CAPACITY: TableSchema = TableSchema {
@@ -158,7 +161,7 @@ pub(crate) const POLICY: TableSchema = TableSchema {
 pub(crate) const RESTART: TableSchema = TableSchema {
     what: "`policy.restart`",
     header: "[group.NAME.policy.restart]",
-    keys: &["attempts", "initial", "cap", "jitter"],
+    keys: &["when", "attempts", "initial", "cap", "jitter"],
 };
 pub(crate) const TIMEOUTS: TableSchema = TableSchema {
     what: "`policy.timeouts`",

@@ -2,14 +2,14 @@
 
 use executor_plugin::Capabilities;
 use reconciler_core::{
-    desired::{GroupSettings, Policy, RestartPolicy, Timeouts},
+    desired::{GroupKind, GroupSettings, Policy, RestartPolicy, Timeouts},
     limits,
     time::Millis,
 };
 
 use super::{boot::Boot, hooks, keys, probes::table, update};
 use crate::{
-    diagnostics::diagnostic::Report,
+    diagnostics::diagnostic::{Diagnostic, Report},
     parse::{
         reader::Section,
         setting::{Setting, report_conflict},
@@ -61,6 +61,26 @@ pub(crate) fn read(
     (policy, settings)
 }
 
+/// Reads `policy.restart.when`. Returns true for a service that an exit with status 0 completes.
+pub(crate) fn completes(group: &Section<'_>, kind: GroupKind, out: &mut Report) -> bool {
+    let quiet = &mut Report::default();
+    let restart = group.sub_free("policy", "", quiet).sub_free("restart", "", quiet);
+    let Some(when) = restart.text("when", out) else { return false };
+    let (message, hint) = match (when.value, kind) {
+        ("always", GroupKind::Service) => return false,
+        ("failure" | "never", kind) => return kind == GroupKind::Service,
+        ("always", GroupKind::Job) => {
+            ("a job is not restarted after it succeeds".to_owned(), "remove `when` or `kind`")
+        }
+        (other, _) => (
+            format!("unknown value `{other}` for `when`"),
+            "use \"always\", \"failure\" or \"never\"",
+        ),
+    };
+    out.push(Diagnostic::new(when.span, message).hint(hint));
+    false
+}
+
 fn restart(policy: &Section<'_>, settings: &mut GroupSettings, out: &mut Report) -> RestartPolicy {
     let restart = policy.sub("restart", &keys::RESTART, out);
     let default = RestartPolicy::default();
@@ -81,9 +101,15 @@ fn restart(policy: &Section<'_>, settings: &mut GroupSettings, out: &mut Report)
     // unchanged.
     settings.limit_attempts =
         attempts.as_ref().is_some_and(|given| given.value == default.attempts);
+    let is_once = restart.raw("when").and_then(|when| when.get_ref().as_str()) == Some("never");
+    if let Some(given) = attempts.as_ref().filter(|given| is_once && given.value != 1) {
+        let message = "`attempts` has no effect with `when = \"never\"`";
+        out.push(Diagnostic::new(given.span.clone(), message).hint("remove one of the two keys"));
+    }
     let jitter = restart.whole("jitter", 0..=JITTER_MAX, out);
     RestartPolicy {
-        attempts: attempts.map_or(default.attempts, |attempts| attempts.value),
+        attempts: attempts
+            .map_or(if is_once { 1 } else { default.attempts }, |attempts| attempts.value),
         initial: initial.value,
         cap: cap.value,
         jitter_percent: jitter.map_or(default.jitter_percent, |jitter| jitter.value),

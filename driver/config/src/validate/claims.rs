@@ -1,11 +1,11 @@
 //! Refuses a shape in which two nodes, or a node and a service, need the same fixed port or
 //! single-writer volume. Config files and live edits use the same checks.
 
-use std::{collections::BTreeMap, net::SocketAddr};
+use std::collections::BTreeMap;
 
 use executor_plugin::OptionProblem;
 use reconciler_core::{
-    desired::{Claim, ClusterShape, PortSpec, RunNodeGroupSpec},
+    desired::{Claim, ClusterShape, RunNodeGroupSpec},
     id::GroupId,
 };
 
@@ -40,13 +40,6 @@ pub fn conflicts<'s>(
     found
 }
 
-/// The fixed port that a service on `listen` occupies.
-pub fn port_of(listen: SocketAddr) -> PortSpec {
-    let mut port = PortSpec::default();
-    (port.address, port.host_port) = (Some(listen.ip()), Some(listen.port()).filter(|it| *it > 0));
-    port
-}
-
 fn within_group(group: &RunNodeGroupSpec, claim: &Claim) -> Option<OptionProblem> {
     let what = claim.describe();
     if group.count > 1 && claim.clashes_with(claim, false) {
@@ -75,7 +68,7 @@ fn within_group(group: &RunNodeGroupSpec, claim: &Claim) -> Option<OptionProblem
 
 fn with_service(shape: &ClusterShape, claim: &Claim) -> Option<OptionProblem> {
     let Claim::Port(port) = claim else { return None };
-    let (name, _) = shape.services().find(|(_, it)| port.clashes_with(&port_of(it.listen)))?;
+    let (name, _) = shape.services().find(|(_, it)| port.clashes_with(&it.port_spec()))?;
     Some(shared(claim, &format!("service `{name}`")))
 }
 

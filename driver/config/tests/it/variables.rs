@@ -139,7 +139,8 @@ fn credentials_are_stored_as_references_and_reload_without_their_values() {
     ];
     assert_eq!(pairs(&boot.secret_env), references);
     assert_eq!(pairs(&resolved.variables), ["API_KEY=[redacted]", "MODE=prod", "P=[redacted]"]);
-    assert_eq!((resolved.files.len(), &*resolved.warnings), (4, &[][..]));
+    assert_eq!(resolved.files.len(), 4);
+    assert!(matches!(&*resolved.warnings, [only] if only.message.contains("`{slot}` in PLAIN")));
     let rendered = render(&project.source, &project.inputs, &registry()).unwrap();
     assert!(!format!("{resolved:?}{rendered}").contains("hunter"));
 
@@ -222,4 +223,30 @@ fn syntax_errors_name_what_copying_introduced() {
         let shown = Project::new("", line, &[]).load().unwrap_err().render(false);
         assert!(shown.contains(want), "{shown}");
     }
+}
+
+#[test]
+fn the_format_of_an_env_file_decides_what_is_a_variable() {
+    let env = "HOST=own\nA=$HOST/${HOST}\nB=x$UNSET\n";
+    for (format, a, b) in [
+        ("", "$HOST/own", "x$UNSET"),
+        (", format = 'compose'", "project/project", "x"),
+        (", format = 'raw'", "$HOST/${HOST}", "x$UNSET"),
+    ] {
+        let group = format!("boot.command = 'x'\nboot.env_file = [{{ path = 'web.env'{format} }}]");
+        let project = Project::new("env_file = '.env'", &group, &[]).with(".env", "HOST=project\n");
+        let resolved = project.with("web.env", env).load().unwrap();
+        let web = resolved.loaded.shape.groups().next().unwrap();
+        assert_eq!([&web.spec.boot.env["A"], &web.spec.boot.env["B"]], [a, b], "{format}");
+    }
+}
+
+#[test]
+fn a_placeholder_in_an_env_file_gets_a_warning() {
+    let project = Project::new("", "boot.command = 'x'\nboot.env_file = 'web.env'", &[]);
+    let resolved =
+        project.with("web.env", "URL=redis://{service:cache}/0\nJSON={a}\n").load().unwrap();
+    let warnings = format!("{:?}", resolved.warnings);
+    assert_eq!(warnings.matches("is not filled").count(), 1, "{warnings}");
+    assert!(warnings.contains("`{service:cache}` in URL"), "{warnings}");
 }

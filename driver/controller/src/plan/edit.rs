@@ -67,6 +67,7 @@ impl StateRef<'_> {
                 live.without(&names).map_err(|error| still_needed(&error))?
             }
         };
+        let target = self.with_callers_restarted(target);
         let target =
             target.with_settings_history(live, |group, revision| self.may_run(group, revision));
         self.refuse_stranding(&target)?;
@@ -82,6 +83,15 @@ impl StateRef<'_> {
         let is_same = live.same_content(&target)
             && (origin.down == live.origin().down || target.resources().is_empty());
         Ok(if is_same { Arc::clone(live) } else { Arc::new(target.with_origin(origin)) })
+    }
+
+    /// `target` with a restart of the running containers that would keep a stale address.
+    fn with_callers_restarted(&self, target: ClusterShape) -> ClusterShape {
+        let runs = |name: &&GroupId| {
+            self.cluster.group(name).is_some_and(|seen| seen.started() > seen.completed())
+        };
+        let callers = target.stale_callers(self.shape);
+        if callers.is_empty() { target } else { target.with_restarts(callers.keys().filter(runs)) }
     }
 
     /// True if nodes of `group` run `revision`, or a rollback may restore it.

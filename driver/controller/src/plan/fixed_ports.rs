@@ -6,7 +6,6 @@ use std::{
     path::PathBuf,
 };
 
-use driver_config::validate::claims::port_of;
 use driver_protocol::{Refusal, RefusalCode, RefusalKind, refusal::refuse};
 use executor_os::ports::is_in_use;
 use executor_proxy::service::Services;
@@ -49,7 +48,7 @@ impl NewPorts {
             let is_new = state.cluster.resource(&ResourceId::service(name.clone())).is_none();
             let dir = state.providers.services_dir().filter(|_| is_new);
             let stray = dir.map(|dir| (dir.to_owned(), name.clone()));
-            (format!("service `{name}`"), port_of(it.listen), stray)
+            (format!("service `{name}`"), it.port_spec(), stray)
         });
         let mut needed: Vec<_> = of_groups.chain(services).collect();
         if !needed.is_empty() {

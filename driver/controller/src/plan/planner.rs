@@ -241,6 +241,7 @@ impl PlanJob {
         self.claims.add_notes(&mut view.notes);
         migrate::add_notes(&mut view.notes, &self.base, &self.target);
         run_notes::add(&mut view, self.decisions.get().map_or(&[], Vec::as_slice));
+        run_notes::add_callers(&mut view, &self.base, &self.target);
         hosts::note_forgotten(&mut view.notes, &self.forgotten);
         view.empty &= self.forgotten.is_empty();
         // A recovery changes its operation even if no step follows.

@@ -1,7 +1,11 @@
 //! Words the decisions about the whole run that follow from a plan.
 
 use driver_protocol::{Plan, PlanGroupView};
-use reconciler_core::{desired::ExpiryCause, id::GroupId, run::RunDecision};
+use reconciler_core::{
+    desired::{ClusterShape, ExpiryCause},
+    id::GroupId,
+    run::RunDecision,
+};
 
 /// Adds a sentence to each group that one of `decisions` changes.
 pub(super) fn add(plan: &mut Plan, decisions: &[RunDecision]) {
@@ -30,6 +34,20 @@ pub(super) fn add(plan: &mut Plan, decisions: &[RunDecision]) {
                 );
                 add(&orphan.slot.group, note);
             }
+        }
+    }
+}
+
+/// Explains the restart of each group that calls an updated one.
+pub(super) fn add_callers(plan: &mut Plan, base: &ClusterShape, target: &ClusterShape) {
+    for (caller, callee) in target.stale_callers(base) {
+        let round = |shape: &ClusterShape| Some(shape.group(&caller)?.power.least_round());
+        if round(base) != round(target) {
+            let note = format!(
+                "It restarts after {callee}, whose address changes. To avoid that, call {callee} \
+                 through a service."
+            );
+            add_note(plan, &caller, note);
         }
     }
 }

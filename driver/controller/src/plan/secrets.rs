@@ -23,6 +23,7 @@ const HINT: &str = "make the referenced file or variable available to the driver
 /// Registers every secret that a node may have received. Call it before reading any node's output,
 /// so that the output can be redacted.
 pub fn expect(recovered: &Recovered, secrets: &Secrets) {
+    recovered.shape.iter().for_each(|row| secrets.set_public_names(&row.shape));
     let shape = recovered.shape.iter().flat_map(|row| row.shape.groups());
     let wanted = shape.map(|group| (&group.group, &group.spec));
     let records = recovered.records.iter().flat_map(NodeRecord::attempts);

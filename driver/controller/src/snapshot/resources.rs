@@ -32,6 +32,17 @@ impl Snapshot {
         views.into_values().collect()
     }
 
+    /// Like [`Self::resources`], with the problems that the proxies in `dir` have noted. Reads files.
+    #[doc(hidden)]
+    pub fn resources_with_warnings(&self, dir: &std::path::Path) -> Vec<ResourceView> {
+        let mut views = self.resources();
+        for view in views.iter_mut().filter(|view| view.spec.as_service().is_some()) {
+            let trouble = executor_proxy::Trouble::read(&dir.join(view.id.name.as_str()));
+            view.warning = trouble.map(|trouble| trouble.to_string());
+        }
+        views
+    }
+
     fn resource(&self, record: &ResourceRecord) -> ResourceView {
         let declared = self.shape.resources().get(&record.id);
         let wanted = resource_demand(&self.cluster, &self.shape, &record.id).wanted;
@@ -61,6 +72,7 @@ impl Snapshot {
             },
             next: (status == ResourceStatus::Kept).then(delete).or(list),
             spec,
+            warning: None,
             non_exhaustive: (),
         }
     }

@@ -22,7 +22,7 @@ use crate::{
         secret_files,
     },
     logs::tail::tail,
-    network::connect_rest,
+    network::{connect_rest, shared},
 };
 
 /// The part of an effect's time that is kept for SIGKILL and the report.
@@ -63,7 +63,8 @@ pub(crate) async fn create_helper(
     name: String,
     limit: Instant,
 ) -> Result<String, Problem> {
-    let (provider, body) = (spec.provider, spec.helper(what)?);
+    let (provider, mut body) = (spec.provider, spec.helper(what)?);
+    shared::resolve(provider, spec.request, &mut body, limit).await?;
     let options = CreateContainerOptions { name: Some(name), platform: spec.platform() };
     let make =
         |client: bollard::Docker| async move { client.create_container(Some(options), body).await };

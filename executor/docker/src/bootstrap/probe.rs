@@ -115,7 +115,7 @@ async fn filled(
 }
 
 /// Starts an exec and returns its output, or `None` if it timed out.
-async fn collect_output(
+pub(crate) async fn collect_output(
     provider: &DockerContext,
     exec: &str,
     limit: Instant,

@@ -25,6 +25,7 @@ use crate::{
         ownership::owned_containers,
         secret_files,
     },
+    network::shared,
 };
 
 /// The part of an effect's time that is kept for SIGKILL and the report.
@@ -70,6 +71,8 @@ pub(crate) async fn start(
         return Err(failure);
     }
     progress.report(SessionStage::SwactorStarting, None);
+    shared::stop_guests(provider, &start.request, ctx.deadline).await.map_err(failed)?;
+    provider.pinned.before_start(&node.id).await;
     let result = launch(provider, ctx, &node).await.map_err(failed);
     match &result {
         Ok(_) => progress.report(SessionStage::WaitingForSwactorJoin, None),

@@ -21,6 +21,7 @@ pub(super) fn listing(response: &Value) -> Result<Vec<ContainerSummary>, EngineE
         labels: field(entry, "Labels"),
         state: state(entry.get("State")),
         status: field(entry, "Status"),
+        network_settings: field(entry, "NetworkSettings"),
         ..ContainerSummary::default()
     };
     Ok(entries.iter().map(summary).collect())

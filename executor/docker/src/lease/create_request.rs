@@ -63,13 +63,19 @@ impl ContainerSpec<'_> {
             let runs = if check.test.is_empty() { image_has_check } else { !check.is_off() };
             labels.insert(labels::HEALTH.to_owned(), runs.to_string());
         }
+        // Compose looks for its own containers by further labels, so it leaves these alone.
+        if let Some(project) = &own.compose_project {
+            labels.entry(labels::COMPOSE_PROJECT.to_owned()).or_insert_with(|| project.clone());
+            let group = self.request.slot.group.to_string();
+            labels.entry(labels::COMPOSE_SERVICE.to_owned()).or_insert(group);
+        }
         let mut body = self.base(&self.request.spec.boot.command, labels, None)?;
         self.apply_settings(&mut body);
         if self.request.spec.join == JoinMode::Agent {
             agent::wrap_in_agent(self, &mut body)?;
         }
         let networks = Membership::of(self.provider, self.request)?;
-        if networks.first() != Some("host") {
+        if networks.first() != Some("host") && own.network_owner().is_none() {
             let slot = self.request.slot.to_string();
             body.hostname = (slot.len() <= HOSTNAME_MAX).then_some(slot);
             self.publish(&mut body);
@@ -185,6 +191,14 @@ impl ContainerSpec<'_> {
         let values = values.with_data(self.data.and_then(NodeData::dir));
         let secrets = self.provider.env.secrets.resolve(boot);
         let secrets = secrets.map_err(|missing| Problem::Secrets(Missing::summary(&missing)))?;
+        let revealed =
+            |(key, text): (String, String)| (key, settings::with_secrets(&text, &secrets));
+        let labels: Labels = labels.into_iter().map(revealed).collect();
+        let log_config = settings::logging(
+            self.provider.log_limit.config(),
+            &request.spec.container(),
+            &secrets,
+        );
         let values = values.with_volumes(mount_paths(&request.spec)).with_secrets(secrets);
         let argv = argv.iter().map(|text| values.fill(text)).collect::<Result<Vec<_>, _>>()?;
         let is_node = labels.get(labels::ROLE).is_some_and(|role| role == Role::Node.as_str());
@@ -215,7 +229,7 @@ impl ContainerSpec<'_> {
                 maximum_retry_count: None,
             }),
             mounts: Some(volume::mount(self.provider, request, is_node, mounts)?),
-            log_config: self.provider.log_limit.config(),
+            log_config,
             ..resources(&request.spec.shape, options.gpu_driver.as_deref())
         };
         settings::apply_shared(self.provider, &own, request.spec.base_dir(), &mut host)?;

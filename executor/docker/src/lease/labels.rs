@@ -14,6 +14,10 @@ use reconciler_core::{
 use super::ports::PortPair;
 use crate::data::NodeData;
 
+/// The labels by which other programs find the containers of a Compose project and service.
+pub(crate) const COMPOSE_PROJECT: &str = "com.docker.compose.project";
+pub(crate) const COMPOSE_SERVICE: &str = "com.docker.compose.service";
+
 pub(crate) const RUN: &str = "levelhead.run";
 pub(crate) const PROVIDER: &str = "levelhead.provider";
 pub(crate) const SLOT: &str = "levelhead.slot";

@@ -22,7 +22,7 @@ use crate::{
     data::{self, Claim},
     error::{EngineError, Problem},
     logs,
-    network::{Membership, connect_rest},
+    network::{Membership, connect_rest, shared},
 };
 
 /// The polling interval while the engine is already removing a container.
@@ -40,8 +40,10 @@ pub(crate) async fn create(
     let container_spec =
         ContainerSpec { provider, request, fence: ctx.fence, ports: &ports, data, image: &image };
     let name = labels::node_name(&request.slot, request.attempt.uuid);
-    let body =
+    let mut body =
         container_spec.node(ctx.key, claim.image_has_check).map_err(|problem| problem.failure())?;
+    let joined = shared::resolve(provider, request, &mut body, ctx.deadline).await;
+    joined.map_err(|problem| problem.failure())?;
     let own = body.labels.clone().unwrap_or_default();
     let identity = Identity::read(&own).map_err(|why| Problem::Invalid(why).failure())?;
     let platform = container_spec.platform();

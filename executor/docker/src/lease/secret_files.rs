@@ -1,4 +1,4 @@
-//! Copies secrets into a container as files, right before it starts.
+//! Copies secrets and configs into a container as files, right before it starts.
 //!
 //! They go through the engine's archive endpoint, so they reach a remote engine too and are never
 //! written on this machine. That endpoint cannot write to a read-only root or to a tmpfs, and a
@@ -14,7 +14,7 @@ use std::{
 
 use bollard::{Docker, body_full, query_parameters::UploadToContainerOptions};
 use executor_plugin::secret::Missing;
-use reconciler_core::desired::NodeSpec;
+use reconciler_core::desired::{ContainerSettings, NodeSpec};
 
 use crate::{
     config::{options::Options, volumes::Volume},
@@ -41,14 +41,14 @@ pub(crate) fn volumes(
     mounted.extend(data.into_iter().flat_map(NodeData::mounts).filter_map(|mount| mount.target));
     let read_only = settings.read_only.unwrap_or(options.read_only);
     let mut dirs = BTreeSet::new();
-    for file in settings.secret_files.keys() {
+    for file in settings.secret_files.keys().chain(settings.configs.keys()) {
         if !read_only && !mounted.iter().any(|path| Path::new(file).starts_with(path)) {
             continue;
         }
         let (dir, _) = split(file);
         if dir == "/" || mounted.iter().any(|path| path == dir || path == file) {
             return Err(Problem::Invalid(format!(
-                "the secret file {file} cannot be directly in a mount or a read-only root; give it \
+                "the file {file} cannot be directly in a mount or a read-only root; give it \
                  a directory of its own, such as /run/secrets"
             )));
         }
@@ -63,27 +63,32 @@ pub(crate) fn volumes(
     Ok(dirs.into_iter().enumerate().map(volume).collect())
 }
 
-/// Writes the current values of the secret files of `spec` into `container`.
+/// Writes the current values of the secret files and configs of `spec` into `container`.
 pub(crate) async fn upload(
     provider: &DockerContext,
     (spec, data): (&NodeSpec, Option<&NodeData>),
     container: &str,
     limit: Instant,
 ) -> Result<(), Problem> {
-    let references = spec.container().secret_files;
-    if references.is_empty() {
+    let ContainerSettings { secret_files, mut configs, .. } = spec.container();
+    if secret_files.is_empty() && configs.is_empty() {
         return Ok(());
     }
-    let files = provider.env.secrets.resolve_files(references);
-    let files = files.map_err(|missing| Problem::Secrets(Missing::summary(&missing)))?;
+    let unreadable = |missing: Vec<Missing>| Problem::Secrets(Missing::summary(&missing));
+    let files = provider.env.secrets.resolve_files(secret_files).map_err(unreadable)?;
+    if !configs.is_empty() {
+        let secrets = provider.env.secrets.resolve(&spec.boot).map_err(unreadable)?;
+        configs.values_mut().for_each(|text| *text = super::settings::with_secrets(text, &secrets));
+    }
+    let files = files.iter().map(|(file, secret)| (file, secret.expose()));
     let volumes = volumes(&provider.options, spec, data)?;
     let mut by_root = BTreeMap::<&str, Vec<(&str, &str)>>::new();
-    for (file, content) in &files {
+    for (file, content) in files.chain(configs.iter().map(|(file, text)| (file, text.as_str()))) {
         let (dir, name) = split(file);
         let has_volume = volumes.iter().any(|volume| volume.path == dir);
         let (root, rest) =
             if has_volume { (dir, name) } else { ("/", file.trim_start_matches('/')) };
-        by_root.entry(root).or_default().push((rest, content.expose()));
+        by_root.entry(root).or_default().push((rest, content));
     }
     for (root, files) in by_root {
         let bytes = archive(&files).map_err(|error| Problem::Invalid(error.to_string()))?;

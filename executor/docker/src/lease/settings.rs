@@ -6,9 +6,10 @@ use std::{
 };
 
 use bollard::models::{
-    ContainerCreateBody, DeviceMapping, HealthConfig, HostConfig, Mount, MountType,
-    ResourcesUlimits,
+    ContainerCreateBody, DeviceMapping, HealthConfig, HostConfig, HostConfigLogConfig, Mount,
+    MountType, ResourcesUlimits,
 };
+use executor_plugin::{placeholder::embedded_secrets, secret::SecretEnv};
 use reconciler_core::{
     desired::{ContainerSettings, HealthCheck, MountSource},
     time::Millis,
@@ -51,6 +52,36 @@ pub(super) fn apply_network(settings: &ContainerSettings, body: &mut ContainerCr
     host.extra_hosts = non_empty(settings.extra_hosts.clone());
     let sysctls: HashMap<_, _> = settings.sysctls.clone().into_iter().collect();
     host.sysctls = (!sysctls.is_empty()).then_some(sysctls);
+}
+
+/// The log settings of a container. The provider's `limit` stays if the group keeps its driver.
+pub(super) fn logging(
+    limit: Option<HostConfigLogConfig>,
+    settings: &ContainerSettings,
+    secrets: &SecretEnv,
+) -> Option<HostConfigLogConfig> {
+    if settings.log_driver.is_none() && settings.log_options.is_empty() {
+        return limit;
+    }
+    let limit =
+        limit.filter(|limit| settings.log_driver.is_none() || limit.typ == settings.log_driver);
+    let HostConfigLogConfig { typ, config } = limit.unwrap_or_default();
+    let own =
+        settings.log_options.iter().map(|(name, text)| (name.clone(), with_secrets(text, secrets)));
+    let config = Some(config.into_iter().flatten().chain(own).collect());
+    Some(HostConfigLogConfig { typ: settings.log_driver.clone().or(typ), config })
+}
+
+/// `text` with the credentials that it refers to.
+pub(super) fn with_secrets(text: &str, secrets: &SecretEnv) -> String {
+    let (mut filled, mut done) = (String::new(), 0);
+    for (span, name) in embedded_secrets(text) {
+        if let Some(secret) = secrets.get(name).filter(|_| span.start >= done) {
+            filled.extend([&text[done..span.start], secret.expose()]);
+            done = span.end;
+        }
+    }
+    filled + &text[done..]
 }
 
 /// The changes to the image's health check, if there are any. `fill` expands placeholders.

@@ -13,7 +13,7 @@ use reconciler_core::{
     effect::EffectFailure,
     id::{Fence, PlanHash},
     observed::ProviderMetadata,
-    resource::{ResourceInspection, ResourceRecord},
+    resource::{ResourceAction, ResourceInspection, ResourceRecord},
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -120,6 +120,7 @@ impl<'a> Network<'a> {
         }
         match found.first() {
             Some(one) if self.owns(one) => self.check_fence(one).map(|()| self.metadata(one)),
+            Some(one) if self.adopts(one) => Ok(self.metadata(one)),
             Some(_) => Err(Problem::Invalid(format!(
                 "a network named {name} exists, but does not belong to this run; to use it, set \
                  `external = true` in [network.{declared}], or choose another `name`"
@@ -131,7 +132,13 @@ impl<'a> Network<'a> {
     }
 
     async fn exists(&self) -> Result<bool, Problem> {
-        Ok(self.list().await?.iter().any(|one| self.spec.external || self.owns(one)))
+        let pending = self.call.record.pending.as_ref();
+        let is_removing = pending.is_some_and(|pending| pending.action != ResourceAction::Ensure);
+        Ok(self
+            .list()
+            .await?
+            .iter()
+            .any(|one| self.spec.external || self.owns(one) || (self.adopts(one) && !is_removing)))
     }
 
     async fn remove(&self) -> Result<(), Problem> {
@@ -218,6 +225,11 @@ impl<'a> Network<'a> {
 
     fn owns(&self, one: &Listed) -> bool {
         self.identity().iter().all(|(name, value)| one.label(name) == Some(value))
+    }
+
+    /// True for a network that Compose made. It is used as it is, and never removed.
+    fn adopts(&self, one: &Listed) -> bool {
+        self.spec.adopt && one.label(labels::RUN).is_none()
     }
 
     fn digest(&self) -> String {

@@ -9,7 +9,11 @@ use bollard::{
         NetworkingConfig,
     },
 };
-use reconciler_core::{desired::NetworkAttachment, effect::NodeRequest, id::ResourceId};
+use reconciler_core::{
+    desired::{ContainerSettings, NetworkAttachment},
+    effect::NodeRequest,
+    id::ResourceId,
+};
 
 use crate::{context::DockerContext, error::Problem};
 
@@ -23,9 +27,14 @@ pub(crate) struct Membership(Vec<(String, EndpointSettings)>);
 impl Membership {
     /// The networks of a node: those of its group, or else those of the provider's options.
     pub(crate) fn of(provider: &DockerContext, request: &NodeRequest) -> Result<Self, Problem> {
+        let container = request.spec.container();
+        let (group, number) = (&request.slot.group, request.slot.index.saturating_add(1));
+        let in_compose =
+            container.compose_project.map(|project| format!("{project}-{group}-{number}"));
         let member = |name: String, own: Option<&NetworkAttachment>| {
             let mut names = vec![request.slot.to_string(), request.slot.group.to_string()];
             names.extend(own.iter().flat_map(|own| &own.aliases).cloned());
+            names.extend(in_compose.clone());
             let settings = EndpointSettings {
                 aliases: (!BUILT_IN.contains(&name.as_str())).then_some(names),
                 ipam_config: own.and_then(|own| own.address).map(fixed),
@@ -35,7 +44,7 @@ impl Membership {
         };
         let declared = request.spec.network_attachments();
         if declared.is_empty() {
-            let mode = request.spec.container().network_mode;
+            let mode = container.network_mode;
             let names = mode.map_or_else(|| provider.options.networks.clone(), |mode| vec![mode]);
             return Ok(Self(names.into_iter().map(|name| member(name, None)).collect()));
         }
@@ -64,7 +73,8 @@ impl Membership {
     pub(crate) fn apply(&self, body: &mut ContainerCreateBody) {
         let Some((name, settings)) = self.0.first() else { return };
         let endpoints_config = Some(HashMap::from([(name.clone(), settings.clone())]));
-        body.networking_config = Some(NetworkingConfig { endpoints_config });
+        let is_own = !name.starts_with(ContainerSettings::GROUP_NETWORK);
+        body.networking_config = is_own.then_some(NetworkingConfig { endpoints_config });
         body.host_config.get_or_insert_default().network_mode = Some(name.clone());
     }
 }

@@ -1,6 +1,11 @@
-//! Declared networks: their handler, and how containers join them.
+//! Declared networks: their handler, how containers join them, and which nodes a name gives.
 
 mod handler;
 mod membership;
+mod names;
+pub(crate) mod shared;
 
-pub(super) use self::membership::{Membership, connect_rest};
+pub(super) use self::{
+    membership::{Membership, connect_rest},
+    names::PinnedNames,
+};

@@ -1,10 +1,11 @@
 //! Declared volumes, which are labelled named volumes.
 //!
 //! `named` manages them, `transfer` copies their content through the engine, and `node` mounts them
-//! in containers.
+//! in containers. `takeover` guards the volumes of a Compose project.
 
 mod named;
 mod node;
+mod takeover;
 mod transfer;
 
 pub(super) use named::NamedVolumes;

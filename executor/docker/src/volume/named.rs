@@ -25,7 +25,10 @@ use reconciler_core::{
 use serde_json::{Value, json};
 use tokio::runtime::Handle;
 
-use super::transfer::{self, Transfer};
+use super::{
+    takeover,
+    transfer::{self, Transfer},
+};
 use crate::{
     context::{DockerContext, ListedContainer},
     engine::Engine,
@@ -131,7 +134,26 @@ impl VolumeBackend for NamedVolumes {
         let found = if is_virtual(part) { None } else { self.inspect(part)? };
         let Some(found) = found else { return Ok(Found::Absent) };
         let is_own = labels_of(part).into_iter().all(|(key, value)| found["Labels"][key] == value);
-        Ok(if is_own || part.volume.spec.external { Found::Present } else { Found::Foreign })
+        let is_adopted = part.volume.spec.adopt && found["Labels"][labels::RUN].is_null();
+        Ok(if is_own || is_adopted || part.volume.spec.external {
+            Found::Present
+        } else {
+            Found::Foreign
+        })
+    }
+
+    fn objection(&self, volume: &Volume, new_in: Option<&str>) -> io::Result<Option<String>> {
+        if volume.spec.adopt {
+            return takeover::other_user(&self.engine, volume);
+        }
+        let is_default =
+            volume.spec.name.is_none() && !volume.spec.external && !volume.is_per_slot();
+        match new_in.filter(|_| is_default) {
+            Some(run) if self.find(volume.whole())? == Found::Absent => {
+                takeover::unadopted(&self.engine, volume, run)
+            }
+            Some(_) | None => Ok(None),
+        }
     }
 
     fn slots(&self, volume: &Volume) -> io::Result<Vec<LogicalNodeId>> {

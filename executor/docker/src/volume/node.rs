@@ -85,7 +85,7 @@ pub(crate) async fn attach(
 }
 
 /// Gives the root of each writable volume to the container's user, if it is empty or belongs to
-/// root. An external volume is left as it is.
+/// root. An external or adopted volume is left as it is.
 fn make_writable(engine: &Engine, container: &str, mounted: &Mounted) -> io::Result<()> {
     // The start itself reports a container or a user that does not exist.
     let Ok(found) = wait(engine.inspect_container(container, DockerContext::inspect_deadline()))
@@ -101,8 +101,9 @@ fn make_writable(engine: &Engine, container: &str, mounted: &Mounted) -> io::Res
     if wait(engine.is_podman())? {
         return Ok(());
     }
-    for (mount, volume) in
-        mounted.iter().filter(|(it, volume)| !it.read_only && !volume.spec.external)
+    for (mount, volume) in mounted
+        .iter()
+        .filter(|(it, volume)| !it.read_only && !volume.spec.external && !volume.spec.adopt)
     {
         let is_shared = volume.spec.access == VolumeAccess::Shared;
         give(engine, container, mount.path.as_deref().unwrap_or_default(), owner, is_shared)?;

@@ -1,5 +1,6 @@
 //! Reads `[group.NAME.kubernetes]`, and finds the settings of a group that a Pod cannot have.
 
+use executor_plugin::placeholder::has_secret_label;
 use std::collections::BTreeMap;
 
 use executor_plugin::OptionProblem;
@@ -148,7 +149,7 @@ pub(crate) fn problems(options: &Options, spec: &NodeSpec, loopback: bool) -> Ve
 }
 
 /// The settings that Kubernetes lacks: whether `spec` has one, its key, its name and the way out.
-fn gaps(spec: &NodeSpec) -> [(bool, &'static str, &'static str, &'static str); 12] {
+fn gaps(spec: &NodeSpec) -> [(bool, &'static str, &'static str, &'static str); 16] {
     let (own, node, networks) = (spec.container(), spec.settings(), spec.network_attachments());
     let is_local = |source: &_| matches!(source, MountSource::Bind(path) if !path.starts_with('/'));
     let has_local_bind = own.mounts.values().any(|mount| is_local(&mount.source));
@@ -158,6 +159,7 @@ fn gaps(spec: &NodeSpec) -> [(bool, &'static str, &'static str, &'static str); 1
     let has_signal = is_plain && node.stop_signal.is_some_and(|it| it != StopSignal::TERM);
     let stops_group = node.stop_target == Some(StopTarget::Group);
     let has_gateway = own.extra_hosts.iter().any(|host| host.ends_with(":host-gateway"));
+    let has_logging = own.log_driver.is_some() || !own.log_options.is_empty();
     let has_own_network = networks.len() > 1
         || own.network_mode.as_deref() == Some("none")
         || networks.iter().any(|it| it.address.is_some() || !it.aliases.is_empty());
@@ -188,6 +190,15 @@ fn gaps(spec: &NodeSpec) -> [(bool, &'static str, &'static str, &'static str); 1
             "`security_opt`",
             "set `kubernetes.spec.securityContext`",
         ),
+        (has_logging, "logging", "`logging`", "configure the cluster's log collection"),
+        (!own.configs.is_empty(), "configs", "`configs`", "use `secret_files`"),
+        (
+            own.network_owner().is_some(),
+            "networks",
+            "the network of another group",
+            "run both programs in one Pod",
+        ),
+        (has_secret_label(spec), "labels", "a credential in a label", "pass it in `boot.env`"),
         (has_gateway, "extra_hosts", "`host-gateway`", "write the address"),
         (
             has_own_network,

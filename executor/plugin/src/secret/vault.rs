@@ -9,7 +9,7 @@ use std::{
 };
 
 use reconciler_core::{
-    desired::{BootSpec, NodeSpec, SecretRef},
+    desired::{BootSpec, ClusterShape, NodeSpec, SecretRef},
     id::GroupId,
 };
 use serde::{Deserialize, Serialize};
@@ -77,11 +77,21 @@ struct Known {
     /// Ordered from least to most recently read.
     values: Vec<Secret>,
     needles: Arc<Needles>,
+    /// The names of the run, its groups and its resources.
+    names: BTreeSet<String>,
     /// References that were read successfully at least once. Their value stays known even if the
     /// source disappears.
     resolved: BTreeSet<SecretRef>,
     /// By group: unreadable secrets that an earlier driver may have passed to its nodes.
     given: BTreeMap<GroupId, BTreeMap<SecretRef, Missing>>,
+}
+
+impl Known {
+    fn index(&mut self) {
+        let values = self.values.iter().map(Secret::expose);
+        let hidden = values.filter(|value| !self.names.iter().any(|name| name.contains(value)));
+        self.needles = Arc::new(Needles::of(hidden));
+    }
 }
 
 impl Secrets {
@@ -239,7 +249,28 @@ impl Secrets {
     pub fn redact_also(&self, values: impl IntoIterator<Item = String>) {
         let mut known = self.write();
         known.values.extend(values.into_iter().map(Secret::new));
-        known.needles = Arc::new(Needles::of(known.values.iter().map(Secret::expose)));
+        known.index();
+    }
+
+    /// Stops redacting the values that are part of a name in `shape`, such as the password
+    /// `postgres` beside a group of that name. The name is shown everywhere, and a mark in its place
+    /// would only reveal that it is the password.
+    #[doc(hidden)]
+    pub fn set_public_names(&self, shape: &ClusterShape) {
+        let groups = shape.groups().map(|group| group.group.as_str());
+        let resources = shape.resources().keys().map(|id| id.name.as_str());
+        self.add_public_names(groups.chain(resources).chain([shape.run.as_str()]));
+    }
+
+    /// Like [`Self::set_public_names`], for single names.
+    #[doc(hidden)]
+    pub fn add_public_names<'a>(&self, names: impl IntoIterator<Item = &'a str>) {
+        let mut known = self.write();
+        let before = known.names.len();
+        known.names.extend(names.into_iter().map(str::to_owned));
+        if known.names.len() != before {
+            known.index();
+        }
     }
 
     /// Redacts every known value in `text`.
@@ -269,7 +300,7 @@ impl Secrets {
             known.values.remove(0);
         }
         known.values.push(secret.clone());
-        known.needles = Arc::new(Needles::of(known.values.iter().map(Secret::expose)));
+        known.index();
     }
 
     fn read(&self) -> RwLockReadGuard<'_, Known> {
@@ -295,4 +326,17 @@ pub struct Shipped {
     pub(super) value: Result<String, String>,
     /// The value with the last line ending of its file, if it is used as a file.
     pub(super) whole: Option<String>,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_value_that_is_part_of_a_name_is_not_redacted() {
+        let secrets = Secrets::default();
+        secrets.redact_also(["postgres".to_owned(), "hunter-two".to_owned()]);
+        secrets.add_public_names(["postgres-main"]);
+        assert_eq!(secrets.cleaned("postgres-main-0: hunter-two"), "postgres-main-0: [redacted]");
+    }
 }

@@ -1,12 +1,16 @@
 //! The optional abilities of a provider, each a small trait.
 
-use std::{collections::BTreeSet, future::ready, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    future::ready,
+    sync::Arc,
+};
 
 use reconciler_core::{
     desired::NodeSpec,
     effect::{EffectFailure, ExitStatus},
-    id::{ResourceKind, RevisionDigest, Uuid},
-    observed::LeaseFacts,
+    id::{GroupId, ResourceKind, RevisionDigest, Uuid},
+    observed::{LeaseFacts, LeaseId},
     redact::Redacted,
 };
 use tokio::sync::Notify;
@@ -74,6 +78,8 @@ pub struct Abilities<'a> {
     pub hosts: Option<&'a dyn Sites>,
     /// Connects nodes that cannot reach the ports of this machine directly.
     pub tunnels: Option<&'a dyn Tunnels>,
+    /// Limits the name of a group on its networks to the nodes that are ready.
+    pub names: Option<&'a dyn Names>,
     #[doc(hidden)]
     pub non_exhaustive: (),
 }
@@ -94,6 +100,7 @@ impl<'a> Abilities<'a> {
             offers: self.offers.or(other.offers),
             hosts: self.hosts.or(other.hosts),
             tunnels: self.tunnels.or(other.tunnels),
+            names: self.names.or(other.names),
             non_exhaustive: (),
         }
     }
@@ -126,6 +133,17 @@ pub trait Logs: Send + Sync {
     fn tail<'a>(&'a self, _lease: &'a LeaseFacts) -> BoxFuture<'a, Redacted> {
         Box::pin(ready(Redacted::default()))
     }
+}
+
+/// Keeps nodes that are not ready from being reached by the name of their group.
+pub trait Names: Send + Sync {
+    /// Makes the names of each group in `ready` give only the nodes with those leases. The names of
+    /// other groups give all of their nodes. Failures are logged, since a name then still resolves.
+    fn restrict<'a>(
+        &'a self,
+        run: Uuid,
+        ready: &'a BTreeMap<GroupId, Vec<LeaseId>>,
+    ) -> BoxFuture<'a, ()>;
 }
 
 /// Runs commands in nodes, for `levelhead exec`.

@@ -25,7 +25,7 @@ mod resource;
 mod session;
 mod warning;
 
-pub use abilities::{Abilities, Exec, Images, Logs, Offers, Usage, Warnings};
+pub use abilities::{Abilities, Exec, Images, Logs, Names, Offers, Usage, Warnings};
 pub use access::{
     AccessError, ChunkStart, ExecCall, ExecInput, ExecIo, ExecOutput, FailedProbe, ImageStore,
     LogChunk, LogRequest, LogSender, NodeRef, Sites, TerminalSize, Tunnels, UsageSample,

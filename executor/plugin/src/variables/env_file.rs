@@ -29,6 +29,21 @@ pub enum EnvFileError {
     },
 }
 
+/// How the values of an env file are read.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum EnvFormat {
+    /// Only `${NAME}` is a variable, and it must be set.
+    #[default]
+    Strict,
+    /// As Compose reads a project's `.env`: `$NAME` is a variable too, and an unset one is empty.
+    Compose,
+    /// As Compose reads the `env_file` of a service: the variables of the project take precedence
+    /// over those of the file.
+    ComposeService,
+    /// Everything after the `=` is the value.
+    Raw,
+}
+
 /// One variable of a file.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Entry {
@@ -37,7 +52,7 @@ pub(super) struct Entry {
     pub(super) template: Option<String>,
 }
 
-pub(super) fn read(path: &Path) -> Result<Vec<Entry>, EnvFileError> {
+pub(super) fn read(path: &Path, format: EnvFormat) -> Result<Vec<Entry>, EnvFileError> {
     // Without `NONBLOCK`, opening a FIFO that has no writer would block forever.
     let flags = OFlags::RDONLY | OFlags::CLOEXEC | OFlags::NOCTTY | OFlags::NONBLOCK;
     let file = File::from(rustix::fs::open(path, flags, Mode::empty()).map_err(io::Error::from)?);
@@ -49,7 +64,53 @@ pub(super) fn read(path: &Path) -> Result<Vec<Entry>, EnvFileError> {
         return Err(io::Error::other("it is larger than 1 MiB").into());
     }
     let text = String::from_utf8(bytes).ok().filter(|text| !text.contains('\0'));
-    parse(&text.ok_or_else(|| io::Error::other("it is not UTF-8 text"))?)
+    let text = text.ok_or_else(|| io::Error::other("it is not UTF-8 text"))?;
+    match format {
+        EnvFormat::Strict => parse(&text),
+        EnvFormat::Compose | EnvFormat::ComposeService => {
+            let lenient = |entry: Entry| Entry {
+                template: entry.template.as_deref().map(with_defaults),
+                ..entry
+            };
+            Ok(parse(&text)?.into_iter().map(lenient).collect())
+        }
+        EnvFormat::Raw => Ok(parse_raw(&text)),
+    }
+}
+
+/// Rewrites `$NAME` and `${NAME}` to `${NAME-}`.
+fn with_defaults(template: &str) -> String {
+    let (mut out, mut rest) = (String::new(), template);
+    while let Some((before, after)) = rest.split_once('$') {
+        out.extend([before, "$"]);
+        let braced = after.strip_prefix('{');
+        let text = braced.unwrap_or(after);
+        let end = text.find(|c: char| !c.is_ascii_alphanumeric() && c != '_');
+        let (name, tail) = text.split_at(end.unwrap_or(text.len()));
+        let tail = if braced.is_some() { tail.strip_prefix('}') } else { Some(tail) };
+        rest = if let Some(tail) = tail.filter(|_| name.starts_with(|c: char| !c.is_ascii_digit()))
+        {
+            out.extend(["{", name, "-}"]);
+            tail
+        } else if let Some(tail) = after.strip_prefix('$') {
+            out.push('$');
+            tail
+        } else {
+            after
+        };
+    }
+    out + rest
+}
+
+fn parse_raw(text: &str) -> Vec<Entry> {
+    let lines = text.trim_start_matches('\u{feff}').lines().map(str::trim_start);
+    let entry = |line: &str| match line.split_once('=') {
+        Some((name, value)) => {
+            Entry { name: name.to_owned(), template: Some(value.replace('$', "$$")) }
+        }
+        None => Entry { name: line.trim_end().to_owned(), template: None },
+    };
+    lines.filter(|line| !line.is_empty() && !line.starts_with('#')).map(entry).collect()
 }
 
 fn parse(text: &str) -> Result<Vec<Entry>, EnvFileError> {
@@ -158,6 +219,23 @@ mod tests {
             ("g.h", Some("i j")),
         ];
         assert_eq!(read, want);
+    }
+
+    #[test]
+    fn compose_expands_bare_names_and_reads_unset_ones_as_empty() {
+        for (template, want) in [
+            ("https://$HOST/${DIR}x", "https://${HOST-}/${DIR-}x"),
+            ("$$A $$$A 5$ $1 $(x) é$é", "$$A $$${A-} 5$ $1 $(x) é$é"),
+            ("${A:-$B} ${A:?why} ${", "${A:-${B-}} ${A:?why} ${"),
+        ] {
+            assert_eq!(with_defaults(template), want);
+        }
+    }
+
+    #[test]
+    fn raw_values_keep_quotes_and_dollar_signs() {
+        let entry = Entry { name: "A".into(), template: Some("\"$$b\" # c".into()) };
+        assert_eq!(parse_raw("# note\r\n\nA=\"$b\" # c\r\n"), [entry]);
     }
 
     #[test]

@@ -7,7 +7,7 @@ mod expand;
 mod reference;
 mod set;
 
-pub use env_file::EnvFileError;
+pub use env_file::{EnvFileError, EnvFormat};
 pub use expand::{ExpandError, Piece, expand};
 pub use reference::EnvReference;
 pub use set::{Variable, Variables};

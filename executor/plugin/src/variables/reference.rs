@@ -5,7 +5,11 @@
 
 use std::{fmt, path::Path};
 
-use super::set::Variables;
+use super::{env_file::EnvFormat, set::Variables};
+
+/// The mark before a file that is not in the default format. A `%` in a path is escaped.
+const MARKS: [(&str, EnvFormat); 3] =
+    [("%C", EnvFormat::Compose), ("%S", EnvFormat::ComposeService), ("%R", EnvFormat::Raw)];
 
 /// The text after `env:` in a secret reference.
 ///
@@ -15,13 +19,13 @@ use super::set::Variables;
 pub struct EnvReference {
     name: String,
     environment_wins: bool,
-    files: Vec<String>,
+    files: Vec<(String, EnvFormat)>,
 }
 
 impl EnvReference {
     /// The reference to [`Variables::get`].
     pub fn to(variables: &Variables, name: &str) -> Self {
-        Self { name: name.to_owned(), environment_wins: true, files: variables.files_of(name) }
+        Self { name: name.to_owned(), environment_wins: true, files: variables.sources_of(name) }
     }
 
     /// The reference to [`Variables::in_files`].
@@ -32,7 +36,12 @@ impl EnvReference {
     /// Parses a reference that names files.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let (name, files) = text.split_once(['@', '#'])?;
-        let files = files.split(':').map(|file| file.replace("%3A", ":").replace("%25", "%"));
+        let files = files.split(':').map(|file| {
+            let marked =
+                MARKS.iter().find_map(|(mark, format)| Some((file.strip_prefix(mark)?, *format)));
+            let (file, format) = marked.unwrap_or((file, EnvFormat::Strict));
+            (file.replace("%3A", ":").replace("%25", "%"), format)
+        });
         let environment_wins = text[name.len()..].starts_with('@');
         Some(Self { name: name.to_owned(), environment_wins, files: files.collect() })
     }
@@ -44,8 +53,10 @@ impl EnvReference {
         if let Some(variable) = overridden {
             return variable.value.clone().map(Some);
         }
-        for file in &self.files {
-            variables.read(base_dir, file).map_err(|error| format!("{file}, {error}"))?;
+        for (file, format) in &self.files {
+            variables
+                .read_as(base_dir, file, *format)
+                .map_err(|error| format!("{file}, {error}"))?;
         }
         variables.in_files(&self.name).map(|variable| variable.value.clone()).transpose()
     }
@@ -55,8 +66,10 @@ impl fmt::Display for EnvReference {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "env:{}", self.name)?;
         let mut separator = if self.environment_wins { '@' } else { '#' };
-        for file in &self.files {
-            write!(f, "{separator}{}", file.replace('%', "%25").replace(':', "%3A"))?;
+        for (file, format) in &self.files {
+            let mark =
+                MARKS.iter().find(|(_, marked)| marked == format).map_or("", |(mark, _)| mark);
+            write!(f, "{separator}{mark}{}", file.replace('%', "%25").replace(':', "%3A"))?;
             separator = ':';
         }
         Ok(())

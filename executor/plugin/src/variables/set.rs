@@ -8,7 +8,7 @@ use std::{
 };
 
 use super::{
-    env_file::{self, EnvFileError},
+    env_file::{self, EnvFileError, EnvFormat},
     expand::{Piece, expand},
 };
 
@@ -48,8 +48,10 @@ type ByName = BTreeMap<String, Arc<Variable>>;
 pub struct Variables {
     environment: Arc<ByName>,
     from_files: ByName,
+    /// The variables of the project's files, once a service's own file has been read.
+    of_project: Option<ByName>,
     /// The files as references name them.
-    files: Vec<String>,
+    files: Vec<(String, EnvFormat)>,
     bytes: usize,
 }
 
@@ -58,7 +60,13 @@ impl Variables {
     pub fn new(environment: impl IntoIterator<Item = (String, String)>) -> Self {
         let variable = |(name, value)| (name, Arc::new(Variable::new(Ok(value))));
         let environment = Arc::new(environment.into_iter().map(variable).collect());
-        Self { environment, from_files: ByName::new(), files: Vec::new(), bytes: 0 }
+        Self {
+            environment,
+            from_files: ByName::new(),
+            of_project: None,
+            files: Vec::new(),
+            bytes: 0,
+        }
     }
 
     /// The variables of this process, without those that are not UTF-8.
@@ -73,9 +81,27 @@ impl Variables {
     ///
     /// Fails if the file cannot be read, is malformed or is too large.
     pub fn read(&mut self, base_dir: &Path, file: &str) -> Result<Vec<String>, EnvFileError> {
-        let entries = env_file::read(&base_dir.join(file))?;
+        self.read_as(base_dir, file, EnvFormat::Strict)
+    }
+
+    /// Like [`Self::read`], for a file in any format.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the file cannot be read, is malformed or is too large.
+    #[doc(hidden)]
+    pub fn read_as(
+        &mut self,
+        base_dir: &Path,
+        file: &str,
+        format: EnvFormat,
+    ) -> Result<Vec<String>, EnvFileError> {
+        let entries = env_file::read(&base_dir.join(file), format)?;
         let position = self.files.len();
-        self.files.push(file.to_owned());
+        self.files.push((file.to_owned(), format));
+        if format == EnvFormat::ComposeService {
+            self.of_project.get_or_insert_with(|| self.from_files.clone());
+        }
         let mut names = Vec::new();
         for env_file::Entry { name, template } in entries {
             let template = match template {
@@ -109,17 +135,30 @@ impl Variables {
 
     /// The files that are needed to compute `name` again, in order.
     pub fn files_of(&self, name: &str) -> Vec<String> {
+        self.sources_of(name).into_iter().map(|(file, _)| file).collect()
+    }
+
+    pub(super) fn sources_of(&self, name: &str) -> Vec<(String, EnvFormat)> {
         let positions = self.in_files(name).into_iter().flat_map(|variable| &variable.files);
         positions.filter_map(|position| self.files.get(*position).cloned()).collect()
+    }
+
+    /// The variable of the files that a value in the current file refers to.
+    fn visible_in_files(&self, name: &str) -> Option<&Arc<Variable>> {
+        self.of_project.as_ref().and_then(|all| all.get(name)).or_else(|| self.in_files(name))
+    }
+
+    fn visible(&self, name: &str) -> Option<&Arc<Variable>> {
+        self.in_environment(name).or_else(|| self.visible_in_files(name))
     }
 
     fn expanded(&mut self, template: &str) -> io::Result<Variable> {
         let mut variable = Variable::new(Ok(String::new()));
         let pieces = expand(template, &mut |name| {
-            let used = self.get(name)?;
+            let used = self.visible(name)?;
             variable.uses.extend(used.uses.iter().cloned().chain([name.to_owned()]));
             // The files do not depend on the environment, so that a reference does not either.
-            variable.files.extend(self.in_files(name).iter().flat_map(|used| &used.files));
+            variable.files.extend(self.visible_in_files(name).iter().flat_map(|used| &used.files));
             Some(used.is_empty())
         });
         if variable.uses.len() > USES_MAX {
@@ -127,9 +166,9 @@ impl Variables {
         }
         let text = |piece| match piece {
             Piece::Text(text) => Ok(text),
-            Piece::Variable(name) => {
-                self.get(name).map_or(Ok(""), |used| used.value.as_deref().map_err(Clone::clone))
-            }
+            Piece::Variable(name) => self
+                .visible(name)
+                .map_or(Ok(""), |used| used.value.as_deref().map_err(Clone::clone)),
         };
         let texts: Result<Vec<&str>, String> = pieces
             .map_err(|error| error.to_string())

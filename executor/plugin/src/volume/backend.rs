@@ -95,6 +95,12 @@ pub trait VolumeBackend: Send + Sync + fmt::Debug {
 
     fn find(&self, part: Part<'_>) -> io::Result<Found>;
 
+    /// Says why the run must not begin to use a volume, if data or a writer from outside the run is
+    /// in the way. `new_in` is the name of the run, if the volume is new to it.
+    fn objection(&self, _volume: &Volume, _new_in: Option<&str>) -> io::Result<Option<String>> {
+        Ok(None)
+    }
+
     /// The slots that have a copy of a per-slot volume, in order.
     fn slots(&self, volume: &Volume) -> io::Result<Vec<LogicalNodeId>>;
 

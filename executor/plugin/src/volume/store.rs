@@ -205,6 +205,9 @@ impl VolumeStore {
         let state = self.state(part.volume);
         let lock = state.pass(if writes { Gate::Writers } else { Gate::Readers }, part)?;
         self.check_complete(part)?;
+        if writes && let Some(why) = self.backend.objection(part.volume, None)? {
+            return Err(VolumeError::Invalid(why));
+        }
         if is_new && part.slot.is_some() && !state.has(Marker::Created, part)? {
             self.ensure(part)?;
         }

@@ -5,6 +5,7 @@
 //! - `dns` does the same for the run's DNS server.
 //! - `strays` stops the proxies that a replaced journal does not know.
 //! - `native` also creates a service at a provider that has its own, such as Kubernetes.
+//! - `names` tells providers which nodes the name of a group should give.
 //! - `standby` runs the same proxies beside a standby driver, for the nodes that `reach` finds.
 //! - `addresses` fills the `{service:…}` and `{nodes:…}` placeholders, and `fill` applies them to
 //!   the calls of a provider.
@@ -14,6 +15,7 @@ mod control;
 mod dns;
 mod fill;
 mod handler;
+mod names;
 mod native;
 mod reach;
 mod routes;
@@ -22,5 +24,5 @@ mod strays;
 mod tunnels;
 
 pub use fill::has_addresses;
-pub use routes::{RemoteDrain, Services};
+pub use routes::{CutOff, RemoteDrain, Services};
 pub use standby::StandbyServices;

@@ -3,6 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     io,
+    net::SocketAddr,
     path::PathBuf,
     sync::{Arc, Mutex, Once, OnceLock},
     time::Duration,
@@ -11,8 +12,8 @@ use std::{
 use executor_plugin::{BoxFuture, Provider, ResourceHandler, mutex::locked};
 use reconciler_core::{
     desired::{ClusterShape, ProbeCheck, ServiceSpec},
-    effect::Intent,
-    id::{Fence, GroupId, ProviderName, ResourceId, ResourceName, Uuid},
+    effect::{CommandKind, Intent},
+    id::{Fence, GroupId, LogicalNodeId, ProviderName, ResourceId, ResourceName, Uuid},
     observed::{ClusterState, Endpoint, NodeRecord, Shared},
     reconcile::{connection_wait, serving},
     resource::ResourceAction,
@@ -44,12 +45,23 @@ pub struct Services(pub(super) Arc<Inner>);
 /// Waits, for about the given time at most, until other machines have no connection to an attempt.
 pub type RemoteDrain = Box<dyn Fn(Uuid, Duration) -> BoxFuture<'static, ()> + Send + Sync>;
 
+/// A drain that ended while connections were still in use.
+#[derive(Debug)]
+pub struct CutOff {
+    pub slot: LogicalNodeId,
+    pub service: ResourceName,
+    pub connections: usize,
+}
+
 pub(super) struct Inner {
     pub(super) dir: PathBuf,
     /// The stops of unknown proxies, once those have been looked for.
     pub(super) strays: Mutex<Option<JoinSet<()>>>,
     pub(super) dns: DnsServer,
     remote_drain: OnceLock<RemoteDrain>,
+    cut_off: Mutex<Vec<CutOff>>,
+    /// Starts the updates of names with the first view.
+    follow_names: Once,
     /// Starts the updates of the DNS zone when a server is first declared.
     follow_dns: Once,
     pub(super) providers: BTreeMap<ProviderName, Arc<dyn Provider>>,
@@ -60,7 +72,7 @@ pub(super) struct Inner {
     /// The address of this machine as an attempt sees it.
     pub(super) hosts: Mutex<BTreeMap<Uuid, Host>>,
     /// For the probes of agents behind tunnels: the address that leads an attempt to a local one.
-    pub(super) routes: Mutex<BTreeMap<(Uuid, std::net::SocketAddr), std::net::SocketAddr>>,
+    pub(super) routes: Mutex<BTreeMap<(Uuid, SocketAddr), SocketAddr>>,
 }
 
 /// The state of the run at one moment.
@@ -95,6 +107,25 @@ impl View {
         pending.is_some_and(|intent| intent.action == ResourceAction::Remove)
     }
 
+    /// True if a node or another service of the run has the port of `address`. The desired shape
+    /// gives it to the service `name`, so that one is about to free it.
+    fn has_port_elsewhere(&self, name: &ResourceName, address: SocketAddr) -> bool {
+        let port = Some(address.port());
+        let records = self.observed.groups().flat_map(|(_, group)| group.records());
+        let mut attempts = records.flat_map(|record| record.attempts());
+        let others = self.observed.resources().filter(|record| record.id.name != *name);
+        let mut others = others.filter_map(|record| record.location()?.parse::<SocketAddr>().ok());
+        others.any(|other| other.port() == address.port())
+            || attempts.any(|node| {
+                node.may_own()
+                    && node
+                        .spec
+                        .fixed_ports()
+                        .iter()
+                        .any(|fixed| fixed.host_port == port && !fixed.udp)
+            })
+    }
+
     /// True if the table of a service is certainly the same in both views.
     pub(super) fn routes_like(&self, other: &Self, name: &ResourceName) -> bool {
         let Some(group) = self.service(name).map(|spec| &spec.group) else { return true };
@@ -116,6 +147,8 @@ impl Services {
             dns,
             follow_dns,
             remote_drain: OnceLock::new(),
+            cut_off: Mutex::default(),
+            follow_names: Once::new(),
             providers,
             view,
             routed,
@@ -145,6 +178,7 @@ impl Services {
         if dns::declared(&view).is_some() {
             self.0.follow_dns.call_once(|| drop(tokio::spawn(self.0.dns.clone().follow())));
         }
+        self.0.follow_names.call_once(|| self.follow_names());
         let recorded = view.observed.resources();
         let recorded = recorded.filter_map(|it| Some((&it.id.name, it.spec.as_service()?)));
         let mut routed = locked(&self.0.routed);
@@ -164,6 +198,7 @@ impl Services {
         strays.unwrap_or_default().join_all().await;
         let names: Vec<_> = locked(&self.0.routed).keys().cloned().collect();
         if let Some(view) = self.view() {
+            drop(tokio::time::timeout(FLUSH_TIMEOUT, self.restrict_names(&view)).await);
             for name in &names {
                 drop(tokio::time::timeout(FLUSH_TIMEOUT, self.route_native(&view, name)).await);
             }
@@ -192,9 +227,27 @@ impl Services {
         let limit = Duration::from_millis(longest.max().unwrap_or(0));
         let remote = self.0.remote_drain.get().map(|drain| drain(intent.attempt.uuid, limit));
         let remote = remote.unwrap_or_else(|| Box::pin(async {}));
+        // A `pre_stop` hook has a drain of its own, after which connections may still end.
+        let (slot, is_stop) =
+            (intent.slot.clone(), intent.action.kind() == CommandKind::CancelBootstrap);
         Some(Box::pin(async move {
-            tokio::join!(services.send_all(drains), remote);
+            let (replies, ()) = tokio::join!(services.send_all(drains), remote);
+            for (service, reply) in replies {
+                if let (Reply::CutOff(connections), true) = (reply, is_stop) {
+                    locked(&services.0.cut_off).push(CutOff {
+                        slot: slot.clone(),
+                        service,
+                        connections,
+                    });
+                }
+            }
         }))
+    }
+
+    /// Takes the drains that have ended with connections still in use.
+    #[doc(hidden)]
+    pub fn take_cut_off(&self) -> Vec<CutOff> {
+        std::mem::take(&mut locked(&self.0.cut_off))
     }
 
     pub(super) fn view(&self) -> Option<Arc<View>> {
@@ -212,23 +265,34 @@ impl Services {
         command: Command,
     ) -> io::Result<Option<Reply>> {
         let view = self.view().ok_or_else(|| io::Error::other("this driver only observes"))?;
-        let request =
-            Request { table: self.table(&view, name), ..Request::new(view.version.0, command) };
+        let awaits_port =
+            matches!(command, Command::Listen(at) if view.has_port_elsewhere(name, at));
+        let table = self.table(&view, name);
+        let request = Request { table, awaits_port, ..Request::new(view.version.0, command) };
         drop(view);
         self.proxy(name).request(&request).await
     }
 
-    pub(super) async fn send_all(&self, commands: Vec<(ResourceName, Command)>) {
+    /// Sends the commands at once, and returns the replies that came.
+    pub(super) async fn send_all(
+        &self,
+        commands: Vec<(ResourceName, Command)>,
+    ) -> Vec<(ResourceName, Reply)> {
         let mut requests = JoinSet::new();
         for (name, command) in commands {
             let services = self.clone();
             requests.spawn(async move {
-                if let Err(error) = services.send(&name, command).await {
+                let reply = services.send(&name, command).await.inspect_err(|error| {
                     tracing::warn!(%error, service = %name, "the service's proxy does not answer");
-                }
+                });
+                Some((name, reply.ok()??))
             });
         }
-        while requests.join_next().await.is_some() {}
+        let mut replies = Vec::new();
+        while let Some(reply) = requests.join_next().await {
+            replies.extend(reply.ok().flatten());
+        }
+        replies
     }
 
     /// Sends the table of one service whenever it changes, until the driver is gone. A proxy that
@@ -244,8 +308,10 @@ impl Services {
                 let table = if is_same { None } else { services.table(&view, &name) };
                 drop(services);
                 let is_sent = |table: &Table| {
-                    sent.as_ref()
-                        .is_some_and(|it| (it.wait_ms, &it.nodes) == (table.wait_ms, &table.nodes))
+                    sent.as_ref().is_some_and(|sent| {
+                        (sent.wait_ms, sent.idle_ms, &sent.nodes)
+                            == (table.wait_ms, table.idle_ms, &table.nodes)
+                    })
                 };
                 if let Some(table) = table.filter(|table| !is_sent(table)) {
                     let (fence, table) = (view.version.0, Some(table));
@@ -290,7 +356,13 @@ impl Services {
             })
         });
         let wait_ms = connection_wait(&view.observed, &view.desired, &spec.group).get();
-        Some(Table { version: view.version, wait_ms, nodes: nodes.collect::<Option<_>>()? })
+        let idle_ms = spec.idle_timeout.map(reconciler_core::time::Millis::get);
+        Some(Table {
+            version: view.version,
+            wait_ms,
+            idle_ms,
+            nodes: nodes.collect::<Option<_>>()?,
+        })
     }
 }
 

@@ -1,4 +1,4 @@
-//! Warns about nodes that were killed after their grace period while a command waited for them.
+//! Warns about nodes that were killed, or lost connections, while a command waited for their stop.
 
 use std::{
     collections::BTreeSet,
@@ -10,12 +10,12 @@ use executor_dispatch::Notice;
 use reconciler_core::time::Timestamp;
 use tui_session::{context::Context, output::print};
 
-/// The `killed` events since a command started.
+/// The `killed` and `cut-off` events since a command started.
 pub(crate) struct Kills {
     since: Timestamp,
     /// The newest event of the last view.
     newest: Option<u64>,
-    shown: BTreeSet<(String, Timestamp)>,
+    shown: BTreeSet<(String, String, Timestamp)>,
 }
 
 impl Kills {
@@ -45,13 +45,20 @@ impl Kills {
     }
 
     fn warn(&mut self, event: &EventView) {
-        let is_kill = event.kind == Notice::KILLED && event.at >= self.since;
-        if !is_kill || !self.shown.insert((event.subject.clone(), event.at)) {
+        let advice = match event.kind.as_str() {
+            Notice::KILLED => "for a clean shutdown, raise boot.stop_grace or set boot.stop_signal",
+            Notice::CUT_OFF => "to give connections more time, raise `drain` in the service",
+            _ => return,
+        };
+        let is_first = self.shown.iter().all(|(kind, ..)| *kind != event.kind);
+        if event.at < self.since
+            || !self.shown.insert((event.kind.clone(), event.subject.clone(), event.at))
+        {
             return;
         }
         print::note(format!("warning: {} was {}", event.subject, event.text));
-        if self.shown.len() == 1 {
-            print::note("  for a clean shutdown, raise boot.stop_grace or set boot.stop_signal");
+        if is_first {
+            print::note(format!("  {advice}"));
         }
     }
 }

@@ -26,12 +26,14 @@ pub fn table(resources: &[ResourceView], problems: bool) -> Vec<String> {
     [String::new()].into_iter().chain(rows.iter().map(line)).collect()
 }
 
-/// The lines of `status` that say how to delete a kept volume or clear a lost one.
+/// The lines of `status` with warnings, and with how to delete a kept volume or clear a lost one.
 pub fn remarks(resources: &[ResourceView]) -> Vec<String> {
     let remark = |it: &ResourceView| {
         Some(format!("{} is {}; to delete it: {}", it.id, it.status.as_str(), it.next.as_ref()?))
     };
-    resources.iter().filter_map(remark).collect()
+    let warning =
+        |view: &ResourceView| Some(format!("warning: {} {}", view.id, view.warning.as_ref()?));
+    resources.iter().filter_map(warning).chain(resources.iter().filter_map(remark)).collect()
 }
 
 /// The output of `explain`.

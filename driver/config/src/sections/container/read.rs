@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 
-use executor_plugin::ProviderOptions;
+use executor_plugin::{ProviderOptions, placeholder::has_secret_label};
 use reconciler_core::desired::{ContainerSettings, Entrypoint, GroupKind, JoinMode, Probe};
 
 use super::{
@@ -16,7 +16,7 @@ use crate::{
 };
 
 /// The keys of `boot` that need a container.
-const BOOT_KEYS: [&str; 21] = [
+const BOOT_KEYS: [&str; 23] = [
     "mounts",
     "networks",
     "entrypoint",
@@ -38,7 +38,17 @@ const BOOT_KEYS: [&str; 21] = [
     "security_opt",
     "group_add",
     "runtime",
+    "logging",
+    "configs",
 ];
+
+const LOGGING: TableSchema = TableSchema {
+    what: "`logging`",
+    header: "[group.NAME.boot.logging]",
+    keys: &["driver", "options"],
+};
+/// The most text in `configs`. It is stored with every node.
+const CONFIG_BYTES_MAX: usize = 64 << 10;
 
 const ULIMIT: TableSchema =
     TableSchema { what: "a limit", header: "an entry of `ulimits`", keys: &["soft", "hard"] };
@@ -104,6 +114,10 @@ pub(crate) fn apply(
 /// Reports the container keys of a group whose provider runs no containers.
 fn refuse(group: &ParsedGroup<'_>, kind: &str, has_containers: bool, out: &mut Report) {
     let (boot, shape) = (group.table(&["boot"]), group.table(&["shape"]));
+    if has_secret_label(&group.group.spec) {
+        let message = "a label has a credential, which only a container's label can have";
+        report(shape.span.clone(), message, "remove it, or pass it in `boot.env`", out);
+    }
     let keys = BOOT_KEYS.iter().map(|key| (*key, boot.raw(key)));
     for (key, value) in keys.chain([("platform", shape.raw("platform"))]) {
         let Some(value) = value else { continue };
@@ -152,7 +166,41 @@ fn read(
     settings.tty = values::flag(boot, "tty", out) == Some(true);
     settings.read_only = own_flag("read_only", out);
     settings.init = own_flag("init", out);
+    let logging = boot.sub("logging", &LOGGING, out);
+    settings.log_driver = ANY.one(&logging, "driver", out);
+    for (name, value) in values::entries(&logging, "options", out) {
+        settings
+            .log_options
+            .extend(ANY.read(value, "options", out).map(|text| (name.value.into(), text)));
+    }
+    settings.configs = configs(boot, &settings, out);
     settings
+}
+
+fn configs(
+    boot: &Section<'_>,
+    others: &ContainerSettings,
+    out: &mut Report,
+) -> BTreeMap<String, String> {
+    let (mut configs, mut bytes) = (BTreeMap::new(), 0);
+    for (name, text) in boot.text_map("configs", out) {
+        bytes += text.value.len();
+        let is_free = |path: &String| {
+            !others.secret_files.contains_key(path) && !others.mounts.contains_key(path)
+        };
+        let Some(path) = values::path(name.value).filter(is_free) else {
+            let hint = "use an absolute path in the container that no mount or secret file has";
+            report(name.span, "invalid path for a config", hint, out);
+            continue;
+        };
+        if bytes > CONFIG_BYTES_MAX {
+            let hint = "save the text in a file, and list that in `boot.mounts`";
+            report(name.span, "`configs` has more than 64 KiB of text", hint, out);
+            break;
+        }
+        configs.insert(path, text.value.to_owned());
+    }
+    configs
 }
 
 /// The entrypoint, unless it is what the provider's option gives.

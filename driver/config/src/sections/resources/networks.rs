@@ -3,8 +3,8 @@
 use std::{collections::BTreeMap, net::IpAddr, ops::Range};
 
 use reconciler_core::{
-    desired::{NetworkAttachment, NetworkSpec, NodeSpec, ResourceSpec},
-    id::{ProviderName, ResourceName},
+    desired::{ContainerSettings, NetworkAttachment, NetworkSpec, NodeSpec, ResourceSpec},
+    id::{GroupId, ProviderName, ResourceName},
 };
 
 use super::{network_reach, read::Declarations};
@@ -171,7 +171,13 @@ impl Networks<'_, '_> {
         }
         let mut joined: Vec<NetworkAttachment> = Vec::new();
         for item in &items {
-            if let Some(mode) = item.get_ref().as_str().filter(|name| MODES.contains(name)) {
+            let is_shared = |name: &str| {
+                let owner = name.strip_prefix(ContainerSettings::GROUP_NETWORK);
+                has_networks && owner.is_some_and(|owner| owner.parse::<GroupId>().is_ok())
+            };
+            let mode =
+                item.get_ref().as_str().filter(|name| MODES.contains(name) || is_shared(name));
+            if let Some(mode) = mode {
                 if items.len() > 1 {
                     let message = format!("`{mode}` cannot be combined with other networks");
                     report(item.span(), &message, &format!("write networks = [\"{mode}\"]"), out);

@@ -32,6 +32,9 @@ pub(crate) fn read<'d>(
     container::read::apply(groups, file.version, file.providers, out);
     all.extend(super::networks::read(file, groups, out));
 
+    super::shared_network::check(groups, out);
+    super::compose::keep_names(file, groups, &mut all, out);
+
     // Services.
     let services = super::services::read(file, groups, &all, out);
     all.extend(services);
@@ -52,6 +55,7 @@ pub(crate) fn apply_defaults<'d>(
     if group.table(&["boot"]).raw("networks").is_none() {
         super::networks::read(file, std::slice::from_mut(group), out);
     }
+    super::compose::keep_names(file, std::slice::from_mut(group), &mut [], &mut Report::default());
     if file.version == FileVersion::V2 {
         let mut services = resources.iter().filter_map(|(_, it)| it.as_service());
         let is_served = services.any(|service| service.group == group.group.group);

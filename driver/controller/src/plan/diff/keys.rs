@@ -50,6 +50,10 @@ impl Keys {
                 keys.set(key, Value::Literal(value.to_owned()));
                 continue;
             }
+            if key == NodeSpec::COMPLETES {
+                keys.set("policy.restart.when", text("failure"));
+                continue;
+            }
             let table = if key == "platform" { "shape" } else { "boot" };
             let is_secret = key.starts_with("secret_files.");
             let value = if is_secret { Value::Reference(value.to_owned()) } else { text(value) };

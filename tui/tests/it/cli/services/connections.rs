@@ -72,13 +72,26 @@ fn an_open_connection_delays_a_stop_until_it_ends_or_the_drain_does() {
     let mut kept = connect(address).unwrap();
     assert_eq!(line(&mut kept), "2\n");
     write_v2(&world, &db(3, "100ms"));
-    world.expect(0, UP);
+    let done = world.expect(0, UP);
     assert_eq!(line(&mut kept), "", "the node was stopped with the connection open");
+    assert!(done.err.contains("db-0 was stopped with 1 connection of service db"), "{done:?}");
+    assert_eq!(world.events_of("cut-off", "db-0").len(), 1);
 
     // An idle connection does not delay `down`, which would otherwise outlast the test's limit.
     write_v2(&world, &db(3, "10m"));
     world.expect(0, UP);
     let mut idle = connect(address).unwrap();
     assert_eq!(line(&mut idle), "3\n");
+    world.expect(0, DOWN);
+}
+
+#[test]
+fn a_silent_connection_is_closed_after_its_idle_timeout() {
+    let Some(world) = python_world(&(db(1, "1s") + "idle_timeout = '1s'\n")) else { return };
+    world.expect(0, UP);
+    let mut silent = connect(address_of(&world, "db")).unwrap();
+    assert_eq!(line(&mut silent), "1\n");
+    let error = silent.read_line(&mut String::new()).unwrap_err();
+    assert_eq!(error.kind(), std::io::ErrorKind::ConnectionReset);
     world.expect(0, DOWN);
 }

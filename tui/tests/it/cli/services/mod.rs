@@ -2,6 +2,8 @@
 
 mod addresses;
 mod connections;
+mod ports;
 pub(crate) mod shop;
+mod starvation;
 pub(crate) mod support;
 mod traffic;

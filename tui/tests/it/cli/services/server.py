@@ -14,7 +14,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     def do_GET(self):
         self.rfile.read(int(self.headers.get("Content-Length", 0)))
-        time.sleep(0.01)
+        time.sleep(3600 if self.path == "/hang" else 0.01)
         self.send_response(503 if os.environ["VERSION"] == "bad" else 200)
         self.send_header("Content-Length", str(len(NAME)))
         self.end_headers()

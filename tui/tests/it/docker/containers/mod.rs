@@ -1,7 +1,9 @@
 //! Container settings, networks and pulls, mostly with the defaults of version 2.
 
+mod compose_settings;
 mod errors;
 mod health;
+mod names;
 mod networks;
 mod prune;
 mod registry;

@@ -28,7 +28,7 @@ use crate::{
 const SERVICE: TableSchema = TableSchema {
     what: "a service",
     header: "[service.NAME]",
-    keys: &["group", "port", "listen", "drain"],
+    keys: &["group", "port", "listen", "drain", "idle_timeout"],
 };
 
 /// The maximum number of services. Each one is a process.
@@ -86,6 +86,13 @@ fn read_service(
         let hint = "use a duration such as \"30s\"";
         out.push(Diagnostic::new(drain.span.clone(), "`drain` must be at most 1h").hint(hint));
     }
+    let idle_timeout = section.duration("idle_timeout", out);
+    if let Some(limit) = idle_timeout.as_ref().filter(|limit| limit.value < Millis::from_secs(1)) {
+        let hint = "use a duration such as \"10m\", or remove the key for no limit";
+        out.push(
+            Diagnostic::new(limit.span.clone(), "`idle_timeout` must be at least 1s").hint(hint),
+        );
+    }
     let wanted =
         if section.raw("group").is_some() { section.text("group", out)? } else { name.clone() };
     let Some(group) = groups.iter().find(|it| it.group.group.as_str() == wanted.value) else {
@@ -95,6 +102,7 @@ fn read_service(
     let mut spec = ServiceSpec::new(group.group.group.clone(), port(section, group, out)?);
     spec.listen = listen.unwrap_or(spec.listen);
     spec.drain = drain.map_or(spec.drain, |drain| drain.value);
+    spec.idle_timeout = idle_timeout.map(|limit| limit.value);
     Some((parsed.ok()?, spec))
 }
 
