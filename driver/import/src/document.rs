@@ -37,6 +37,15 @@ impl Value {
         Self::fields([("path", Some(Self::text(path))), ("required", Some(Self::Flag(false)))])
     }
 
+    /// An item of `env_file` with a `format`.
+    pub(super) fn env_file(path: impl Into<String>, is_required: bool, format: &str) -> Self {
+        Self::fields([
+            ("path", Some(Self::text(path))),
+            ("format", Some(Self::text(format))),
+            ("required", (!is_required).then_some(Self::Flag(false))),
+        ])
+    }
+
     /// A value of `env` that passes the variable of the same name, if it is set.
     pub(super) fn passed_through() -> Self {
         Self::fields([("optional", Some(Self::Flag(true)))])

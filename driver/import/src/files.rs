@@ -9,7 +9,7 @@ use driver_config::{
 
 use super::{
     compose,
-    outcome::{ImportError, Imported, Note, Result},
+    outcome::{ImportError, Imported, Note, Rank, Result},
     procfile,
     variables::Variables,
 };
@@ -25,12 +25,21 @@ const USUAL: [&str; 6] = [
 ];
 
 /// Returns the file with a usual name in `directory`, followed by the override file that Compose
-/// would merge over it.
+/// would merge over it. If the environment or `.env` sets `COMPOSE_FILE`, returns the files in that.
 ///
 /// # Errors
 ///
 /// Fails if there is no such file.
 pub fn find_files(directory: &Path) -> Result<Vec<PathBuf>> {
+    let variables = Variables::read(directory, &Inputs::from_environment());
+    // An error in `.env` is reported by the import, after any in finding the files.
+    if let Ok(variables) = variables
+        && let Some(list) = variables.get("COMPOSE_FILE").filter(|list| !list.is_empty())
+    {
+        let separator = variables.get("COMPOSE_PATH_SEPARATOR").filter(|text| !text.is_empty());
+        let files = list.split(separator.unwrap_or(":")).filter(|file| !file.is_empty());
+        return Ok(files.map(|file| directory.join(file.trim_start_matches("./"))).collect());
+    }
     let found = USUAL.iter().map(|name| directory.join(name)).find(|path| path.exists());
     let found = found.ok_or_else(|| {
         ImportError::general(format!("found none of these files: {}", USUAL.join(", ")))
@@ -74,6 +83,12 @@ pub fn import(files: &[PathBuf], profiles: &[String], inputs: &Inputs) -> Result
         let message = "not imported; to merge it, name it after the first file";
         imported.notes.push(Note::general(&unread, message));
     }
+    if variables.get("COMPOSE_ENV_FILES").is_some_and(|files| !files.is_empty()) {
+        let message =
+            "COMPOSE_ENV_FILES is not followed; list its files in the top-level `env_file`";
+        imported.notes.push(Note::general(&first.path, message).ranked(Rank::Action));
+    }
+    imported.notes.sort_by_key(|note| note.rank);
     directory.clone_into(&mut imported.directory);
     Ok(imported)
 }

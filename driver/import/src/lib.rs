@@ -17,4 +17,4 @@ mod variables;
 mod yaml;
 
 pub use files::{find_files, import};
-pub use outcome::{ImportError, Imported, Note};
+pub use outcome::{ImportError, Imported, Note, Rank};

@@ -17,10 +17,18 @@ pub struct Imported {
     pub text: String,
     /// The directory at which its relative paths start. Empty for the current one.
     pub directory: PathBuf,
-    /// Everything that was changed or not carried over.
+    /// Everything that was changed or not carried over, the most important first.
     pub notes: Vec<Note>,
     /// Shell commands that build the images, to be run in the current directory.
     pub builds: Vec<String>,
+    /// The Compose project to take down before the new file is applied.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub project: Option<String>,
+    /// True if the input expects its programs to come back after a reboot.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub starts_at_boot: bool,
 }
 
 /// Something in the input that was changed or not carried over.
@@ -35,12 +43,37 @@ pub struct Note {
     pub key: Option<String>,
     /// What happened, and what to do instead.
     pub message: String,
+    /// How much it matters.
+    #[doc(hidden)]
+    pub rank: Rank,
+}
+
+/// How much a note matters.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Rank {
+    /// The user must do something, or the run fails or lacks data.
+    Action,
+    /// The run behaves differently from the input.
+    Difference,
+    /// Nothing is lost.
+    Harmless,
 }
 
 impl Note {
+    pub(super) fn ranked(self, rank: Rank) -> Self {
+        Self { rank, ..self }
+    }
+
     /// A note about a whole file.
     pub(super) fn general(file: &Path, message: impl Into<String>) -> Self {
-        Self { file: file.to_owned(), line: None, key: None, message: message.into() }
+        Self {
+            file: file.to_owned(),
+            line: None,
+            key: None,
+            message: message.into(),
+            rank: Rank::Difference,
+        }
     }
 
     pub(super) fn at(file: &Path, line: usize, key: &str, message: impl Into<String>) -> Self {

@@ -110,6 +110,10 @@ fn group(
         table.set("after", Value::fields([(RELEASE, Some(Value::text("completed")))]));
     }
     table.set("boot.command", command(process.command));
+    // A worker's pool finishes its tasks only if the parent alone gets the signal.
+    if name != WEB && name != RELEASE && !is_wrapped(process.command) {
+        table.set("boot.stop_target", Value::text("main"));
+    }
     if name == WEB {
         let fixed =
             own_port.map(|port| Value::fields([("http", Some(Value::Number(port.into())))]));
@@ -137,12 +141,25 @@ fn group(
 /// The command as a plain string if it needs no shell, or else as an argument of `sh -c`.
 fn command(line: &str) -> Value {
     let written = Template::literal(line).written_without_placeholders();
-    // A shell would expand these too, although the config file takes them as they are.
-    let is_plain = !line.contains(['$', '?', '[', '!']) && command_line::split(line, false).is_ok();
-    if is_plain {
+    if is_plain(line) {
         return Value::text(written);
     }
     Value::List(vec![Value::text("sh"), Value::text("-c"), Value::text(written)])
+}
+
+fn is_plain(line: &str) -> bool {
+    // A shell would expand these too, although the config file takes them as they are.
+    !line.contains(['$', '?', '[', '!']) && command_line::split(line, false).is_ok()
+}
+
+/// True if the main process is a shell, or starts one, which would not pass a signal on.
+fn is_wrapped(line: &str) -> bool {
+    let mut words = line.split_whitespace();
+    let program = words.next().unwrap_or_default().rsplit('/').next().unwrap_or_default();
+    let is_shell = ["sh", "bash", "dash", "zsh"].contains(&program)
+        && words.next().is_some_and(|flag| flag.starts_with('-') && flag.contains('c'));
+    program != "exec"
+        && (!is_plain(line) || is_shell || ["npm", "npx", "pnpm", "yarn"].contains(&program))
 }
 
 /// The upper-case variables that a shell command mentions.

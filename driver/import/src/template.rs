@@ -186,6 +186,15 @@ impl Template {
         }
     }
 
+    /// Like [`Self::resolve`], also for the variables in defaults.
+    pub(super) fn resolve_nested(&self, chosen: &impl Fn(&Variable) -> bool) -> Self {
+        let mut resolved = self.resolve(chosen);
+        for variable in &mut resolved.variables {
+            variable.argument = variable.argument.resolve_nested(chosen);
+        }
+        resolved
+    }
+
     /// Gives the first variable this default, if it is empty now. Returns its name.
     pub(super) fn default_to(&mut self, default: impl FnOnce(&str) -> String) -> Option<String> {
         let first = self.variables.first_mut().filter(|_| self.masked.starts_with(MARK))?;

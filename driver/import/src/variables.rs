@@ -1,13 +1,14 @@
 //! The variables of the environment and of `.env`, and the ways to read a value that may use them.
 
 use std::{
-    cell::{Cell, RefCell},
+    cell::{Cell, OnceCell, RefCell},
     collections::{BTreeMap, BTreeSet},
     path::Path,
     rc::Rc,
 };
 
 use driver_config::inputs::Inputs;
+use executor_plugin::variables::EnvFormat;
 use reconciler_core::redact::ends_as_secret;
 
 use super::{
@@ -20,38 +21,97 @@ use super::{
 /// The most text that variables may add to the input.
 const ADDED_BYTES_MAX: usize = 8 << 20;
 
+/// Compose sets this variable to the project's name.
+pub(super) const PROJECT_NAME: &str = "COMPOSE_PROJECT_NAME";
+
+type Values = BTreeMap<String, Rc<str>>;
+
 /// The values of variables during the import.
 pub(super) struct Variables {
-    values: BTreeMap<String, Rc<str>>,
+    values: Values,
     /// The names that only `.env` sets, and that a shell therefore lacks.
     from_file: BTreeSet<String>,
     has_file: bool,
+    /// The env files of included projects, in the order in which they were read.
+    included: RefCell<Vec<(String, Values)>>,
+    project: OnceCell<Rc<str>>,
     is_used: Cell<bool>,
     added_bytes: Cell<usize>,
     /// The variables that were used without having a value or a default.
     unset: RefCell<BTreeSet<String>>,
 }
 
+/// The variables that the env file `file` sets, on top of `outer`.
+fn read_file(
+    directory: &Path,
+    file: &str,
+    outer: impl IntoIterator<Item = (String, String)>,
+) -> Result<Values> {
+    let mut all = executor_plugin::variables::Variables::new(outer);
+    let listed = all.read_as(directory, file, EnvFormat::Compose);
+    let listed = listed.map_err(|error| ImportError::env_file(&directory.join(file), &error))?;
+    let value = |name: String| {
+        let value = Rc::from(all.get(&name)?.value.as_deref().ok()?);
+        Some((name, value))
+    };
+    Ok(listed.into_iter().filter_map(value).collect())
+}
+
 impl Variables {
     pub(super) fn read(directory: &Path, inputs: &Inputs) -> Result<Self> {
-        let path = directory.join(".env");
-        let has_file = path.is_file();
-        let mut all = executor_plugin::variables::Variables::new(inputs.variables.clone());
-        let listed = if has_file { all.read(directory, ".env") } else { Ok(Vec::new()) };
-        let listed = listed.map_err(|error| ImportError::env_file(&path, &error))?;
-        let value =
-            |name: &String| Some((name.clone(), Rc::from(all.get(name)?.value.as_deref().ok()?)));
+        let has_file = directory.join(".env").is_file();
+        let mut values = Values::new();
+        if has_file {
+            values = read_file(directory, ".env", inputs.variables.clone())?;
+        }
+        let from_file = values.keys().filter(|name| !inputs.variables.contains_key(*name));
+        let from_file = from_file.cloned().collect();
+        values.extend(
+            inputs.variables.iter().map(|(name, value)| (name.clone(), value.as_str().into())),
+        );
         Ok(Self {
-            values: inputs.variables.keys().chain(&listed).filter_map(value).collect(),
-            from_file: listed
-                .into_iter()
-                .filter(|name| !inputs.variables.contains_key(name))
-                .collect(),
+            values,
+            from_file,
             has_file,
+            included: RefCell::default(),
+            project: OnceCell::new(),
             is_used: Cell::new(false),
             added_bytes: Cell::new(0),
             unset: RefCell::default(),
         })
+    }
+
+    /// Reads the env file of an included project. Its variables count only for that project.
+    pub(super) fn include(&self, directory: &Path, file: &str) -> Result<()> {
+        if self.included.borrow().iter().all(|(known, _)| known != file) {
+            let outer = self.values.iter().map(|(name, value)| (name.clone(), value.to_string()));
+            let values = read_file(directory, file, outer)?;
+            self.included.borrow_mut().push((file.to_owned(), values));
+        }
+        Ok(())
+    }
+
+    /// Makes `${COMPOSE_PROJECT_NAME}` stand for `name` from now on.
+    pub(super) fn set_project(&self, name: &str) {
+        self.project.get_or_init(|| name.into());
+    }
+
+    /// The value that Compose gives a variable in the file of `node`.
+    fn value_at(&self, name: &str, node: &Node) -> Option<Rc<str>> {
+        let project = self.project.get().filter(|_| name == PROJECT_NAME);
+        let included = self.included.borrow();
+        let in_file = |file: &String| included.iter().find(|(known, _)| known == file)?.1.get(name);
+        project
+            .or_else(|| self.values.get(name))
+            .or_else(|| node.origin.env_files.iter().find_map(in_file))
+            .cloned()
+    }
+
+    /// The value that a variable has in the imported file, which has one list of env files.
+    pub(super) fn value_in_result(&self, name: &str) -> Option<Rc<str>> {
+        let included = self.included.borrow();
+        let in_files = || included.iter().rev().find_map(|(_, values)| values.get(name));
+        self.values.get(name).or_else(in_files).cloned()
     }
 
     pub(super) fn get(&self, name: &str) -> Option<&str> {
@@ -69,8 +129,10 @@ impl Variables {
 
     /// The top-level `env_file`, if the file uses any variable.
     pub(super) fn env_file(&self) -> Option<Value> {
-        let file = if self.has_file { Value::text(".env") } else { Value::optional_file(".env") };
-        self.is_used.get().then(|| Value::List(vec![file]))
+        let included = self.included.borrow();
+        let included = included.iter().map(|(file, _)| Value::env_file(file, true, "compose"));
+        let own = Value::env_file(".env", self.has_file, "compose");
+        self.is_used.get().then(|| Value::List(included.chain([own]).collect()))
     }
 
     pub(super) fn unset(&self) -> Vec<String> {
@@ -86,8 +148,18 @@ impl Variables {
     pub(super) fn parse(&self, text: &str, node: &Node) -> Result<Template> {
         let message =
             "invalid variable; write `${NAME}` or `${NAME:-default}`, or `$$` for a dollar sign";
-        let template = Template::parse(text, &|name| self.values.get(name).cloned())
+        let template = Template::parse(text, &|name| self.value_at(name, node))
             .ok_or_else(|| node.error(message))?;
+        let template = template.resolve_nested(&|variable| {
+            let is_ambiguous = variable.found != self.value_in_result(&variable.name);
+            if is_ambiguous && variable.name != PROJECT_NAME {
+                let name = &variable.name;
+                node.note(format!(
+                    "{name} differs between the included projects, so its current value was used"
+                ));
+            }
+            is_ambiguous || (variable.name == PROJECT_NAME && variable.found.is_some())
+        });
         self.added_bytes.set(self.added_bytes.get() + template.added_bytes());
         if self.added_bytes.get() > ADDED_BYTES_MAX {
             return Err(node.error(format!(

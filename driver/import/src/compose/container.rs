@@ -1,8 +1,10 @@
 //! Resource limits, labels, and the container settings that map one to one.
 
+use executor_plugin::secret::credential::{self, has_token, is_credential_variable};
+
 use crate::{
     document::{Table, Value},
-    outcome::Result,
+    outcome::{Rank, Result},
     template::Template,
     variables::{Variables, resolved},
     yaml::Node,
@@ -37,6 +39,7 @@ pub(super) fn shape(variables: &Variables, service: &Node, table: &mut Table) ->
         {
             entry.skip("a label's name has 1 to 255 ASCII characters, without spaces or `=`");
         } else if labels.iter().all(|(known, _)| *known != name) {
+            note_credentials(&value, entry);
             labels.push((name, Value::Text(value.written())));
         }
     }
@@ -69,9 +72,7 @@ pub(super) fn boot(variables: &Variables, service: &Node, table: &mut Table) -> 
             .filter_map(|item| text(Some(item), variables).transpose());
         table.set_list(&format!("boot.{key}"), items.collect::<Result<_>>()?);
     }
-    let devices =
-        service.items_of("devices")?.iter().filter_map(|item| device(item, variables).transpose());
-    table.set_list("boot.devices", devices.collect::<Result<_>>()?);
+    table.set_list("boot.devices", devices(service, variables)?);
     table.set_list("boot.extra_hosts", extra_hosts(service, variables)?);
     table.set("boot.shm_size", size(service.get("shm_size"), variables)?);
     for section in ["sysctls", "ulimits"] {
@@ -92,6 +93,40 @@ pub(super) fn boot(variables: &Variables, service: &Node, table: &mut Table) -> 
         table.set(&format!("boot.{section}"), Value::Table(entries));
     }
     Ok(())
+}
+
+/// Writes `boot.logging`, also from the keys of the first format.
+pub(super) fn logging(variables: &Variables, service: &Node, table: &mut Table) -> Result<()> {
+    let logging = service.section(&["logging"])?;
+    let field =
+        |key, old| logging.and_then(|logging| logging.get(key)).or_else(|| service.get(old));
+    let mut options = Vec::new();
+    for entry in field("options", "log_opt").map_or(Ok(&[][..]), Node::entries)? {
+        entry.accept();
+        let value = text(Some(entry).filter(|entry| !entry.is_null()), variables)?;
+        options.extend(value.map(|value| (entry.key.clone(), value)));
+    }
+    let options = (!options.is_empty()).then_some(Value::Table(options));
+    let driver = text(field("driver", "log_driver"), variables)?;
+    table.set("boot.logging", Value::fields([("driver", driver), ("options", options)]));
+    Ok(())
+}
+
+/// Says which variables of a label or config are stored as references.
+pub(super) fn note_credentials(value: &Template, node: &Node) {
+    for variable in value.variables() {
+        let found = variable.found.as_deref().unwrap_or_default();
+        let is_hidden = is_credential_variable(&variable.name, found)
+            || has_token(found)
+            || !credential::find(found, &mut ["", ""]).is_empty();
+        if is_hidden && !found.is_empty() {
+            let name = &variable.name;
+            node.note_as(
+                Rank::Harmless,
+                format!("{name} is a credential, so only the container gets its value"),
+            );
+        }
+    }
 }
 
 /// The key of an entry. A config file fills variables only in values.
@@ -168,6 +203,21 @@ fn gpus(service: &Node, variables: &Variables) -> Result<Option<Value>> {
     Ok(Some(Value::scalar(count.written())))
 }
 
+/// A later device replaces an earlier one at the same path in the container.
+fn devices(service: &Node, variables: &Variables) -> Result<Vec<Value>> {
+    let target = |device: &Value| {
+        let Value::Text(text) = device else { return None };
+        text.split(':').take(2).filter(|part| part.starts_with('/')).last().map(str::to_owned)
+    };
+    let mut all: Vec<Value> = Vec::new();
+    for item in service.items_of("devices")? {
+        let Some(device) = device(item, variables)? else { continue };
+        all.retain(|earlier| target(earlier).is_none_or(|path| Some(path) != target(&device)));
+        all.push(device);
+    }
+    Ok(all)
+}
+
 fn device(item: &Node, variables: &Variables) -> Result<Option<Value>> {
     if !item.is_map() {
         if item.text()?.contains('=') && !item.text()?.starts_with(['/', '$']) {
@@ -187,23 +237,18 @@ fn device(item: &Node, variables: &Variables) -> Result<Option<Value>> {
 }
 
 fn extra_hosts(service: &Node, variables: &Variables) -> Result<Vec<Value>> {
-    let Some(hosts) = service.get("extra_hosts") else { return Ok(Vec::new()) };
     let mut all = Vec::new();
-    for entry in if hosts.is_map() { hosts.entries()? } else { hosts.items()? } {
-        let name = if hosts.is_map() { format!("{}:", entry.key) } else { String::new() };
-        for address in if entry.is_text() { std::slice::from_ref(entry) } else { entry.items()? } {
-            let host = variables.parse(&format!("{name}{}", address.text()?), address)?;
-            if host.value().starts_with([':', '='])
-                || host.value().ends_with(['='])
-                || !host.value().trim_end_matches(':').contains([':', '='])
-            {
-                address.skip("its name or address is empty");
-                continue;
-            }
-            all.push(Value::Text(
-                host.edit(|text| text.replacen('=', ":", 1).replace(['[', ']'], "")).written(),
-            ));
+    for item in service.items_of("extra_hosts")? {
+        let host = variables.template(item)?;
+        if host.value().starts_with([':', '='])
+            || host.value().ends_with(['='])
+            || !host.value().trim_end_matches(':').contains([':', '='])
+        {
+            item.skip("its name or address is empty");
+            continue;
         }
+        let host = host.edit(|text| text.replacen('=', ":", 1).replace(['[', ']'], ""));
+        all.push(Value::Text(host.written()));
     }
     Ok(all)
 }

@@ -9,9 +9,9 @@ use super::{
     networks::Networks, ports, project::Project, report,
 };
 use crate::{
-    document::{self, Table},
+    document::{self, Table, Value},
     names,
-    outcome::{ImportError, Imported, Note, Result},
+    outcome::{ImportError, Imported, Note, Rank, Result},
     variables::Variables,
 };
 
@@ -42,24 +42,30 @@ pub(crate) fn convert(
         volumes.mount(service, &mut table)?;
         networks.attach(service, &mut table)?;
         container::boot(variables, service.node, &mut table)?;
+        container::logging(variables, service.node, &mut table)?;
         dependencies.write_policy(variables, service, &mut table)?;
         groups.push(table);
         groups.extend(services);
     }
-    let mut general = volumes.advice();
-    general.extend(dependencies.advice(&project));
     let resources = volumes.tables()?.into_iter().chain(networks.tables()?);
+    let name = Some(project.name.clone()).filter(|name| !name.is_empty());
     let mut header = Table::root(&names::valid(&project.name));
+    header.set("compose_project", name.clone().map(Value::Text));
     header.set("env_file", variables.env_file());
-    let unset = variables.unset();
-    if !unset.is_empty() {
-        general.push(format!(
-            "set these variables in `.env` or the environment: {}",
-            unset.join(", ")
-        ));
-    }
+    let general = |rank, message| Note::general(&first.path, message).ranked(rank);
     let mut notes = report::notes(&root);
-    notes.extend(general.into_iter().map(|message| Note::general(&first.path, message)));
-    let text = document::render([header].into_iter().chain(resources).chain(groups));
-    Ok(Imported { text, notes, builds, ..Imported::default() })
+    notes.extend(dependencies.advice(&project).map(|message| general(Rank::Harmless, message)));
+    let unset = variables.unset().join(", ");
+    if !unset.is_empty() {
+        let message = format!("these variables are not set in `.env` or the environment: {unset}");
+        notes.push(general(Rank::Action, message));
+    }
+    Ok(Imported {
+        text: document::render([header].into_iter().chain(resources).chain(groups)),
+        notes,
+        builds,
+        project: name,
+        starts_at_boot: dependencies.starts_at_boot.get(),
+        ..Imported::default()
+    })
 }

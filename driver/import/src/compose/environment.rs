@@ -1,10 +1,11 @@
-//! The keys `environment`, `env_file` and `secrets`.
+//! The keys `environment`, `env_file`, `secrets`, and the `configs` that are not files.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     os::unix::fs::MetadataExt as _,
 };
 
+use driver_config::parse::source;
 use reconciler_core::desired::is_variable_name;
 
 use super::{
@@ -13,9 +14,9 @@ use super::{
 };
 use crate::{
     document::{Table, Value},
-    outcome::Result,
+    outcome::{Rank, Result},
     template::Template,
-    variables::is_credential,
+    variables::{PROJECT_NAME, is_credential},
     yaml::Node,
 };
 
@@ -23,44 +24,83 @@ use crate::{
 const SECRET_MODE_DENIED: u32 = 0o027;
 
 pub(super) fn write(project: &Project<'_>, service: &Node, table: &mut Table) -> Result<()> {
-    let files =
-        service.items_of("env_file")?.iter().filter_map(|item| env_file(project, item).transpose());
+    let files = service
+        .items_of("env_file")?
+        .iter()
+        .filter_map(|item| env_file(project, service, item).transpose());
     table.set_list("boot.env_file", files.collect::<Result<_>>()?);
     environment(project, service, table)?;
-    let mut secrets = BTreeMap::new();
+    let (mut secrets, mut configs) = (BTreeMap::new(), BTreeMap::new());
     for item in service.items_of("secrets")? {
         let (secret, target) = granted(project, item, "secrets", "/run/secrets")?;
+        if is_empty(project, secret)? {
+            item.note(
+                "it is empty now, so the container gets an empty file; fill it and import again",
+            );
+            configs.insert(target, Value::text(""));
+            continue;
+        }
         secrets
             .extend(secret_source(project, secret, item, &target)?.map(|source| (target, source)));
     }
-    // A config in a file is a mount.
     for item in service.items_of("configs")? {
         let (config, target) = granted(project, item, "configs", "")?;
-        if config.peek("file").is_none() {
+        if let Some(content) = config.get("content") {
+            let text = project.variables.template(content)?;
+            item.note_as(Rank::Harmless, "its content is copied to `boot.configs`");
+            configs.insert(target, Value::Text(text.written()));
+        } else if config.peek("file").is_none() {
             secrets.extend(
                 secret_source(project, config, item, &target)?.map(|source| (target, source)),
             );
         }
     }
     table.set("boot.secret_files", Value::Table(secrets.into_iter().collect()));
+    table.set("boot.configs", Value::Table(configs.into_iter().collect()));
     Ok(())
 }
 
-fn env_file(project: &Project<'_>, item: &Node) -> Result<Option<Value>> {
+fn env_file(project: &Project<'_>, service: &Node, item: &Node) -> Result<Option<Value>> {
     let node = if item.is_map() { item.require("path")? } else { item };
     let Some(path) = project.variables.setting(Some(node))? else { return Ok(None) };
     let path = rebased(&path, node);
-    if let Some(format) = item.get("format") {
-        format.skip("quotes and variables in the file are always interpreted");
+    let format = item.get("format").map(|format| project.variables.fixed(format)).transpose()?;
+    let is_raw = format.as_deref() == Some("raw");
+    let is_optional = project.variables.flag(item.get("required"))? == Some(false);
+    let found = project.directory.join(path.value());
+    if !is_optional && !found.exists() {
+        let message = "the file does not exist, so it was imported with `required = false`; create it before `levelhead up`";
+        node.note_as(Rank::Action, message);
     }
-    if project.variables.flag(item.get("required"))? == Some(false) {
-        return Ok(Some(Value::optional_file(path.written())));
+    if !is_raw && let Ok(file) = source::read(&found) {
+        note_references(project, service, node, &file.text);
     }
-    if !project.directory.join(path.value()).exists() {
-        node.note("the file does not exist, so it was imported with `required = false`; create it before `levelhead up`");
-        return Ok(Some(Value::optional_file(path.written())));
+    let format = if is_raw { "raw" } else { "compose" };
+    Ok(Some(Value::env_file(path.written(), !is_optional && found.exists(), format)))
+}
+
+/// Looks at the variables that the env file of `node` refers to. `text` is its content.
+fn note_references(project: &Project<'_>, service: &Node, node: &Node, text: &str) {
+    let is_name = |c: char| c.is_ascii_alphanumeric() || c == '_';
+    let names = text
+        .split('$')
+        .skip(1)
+        .filter_map(|rest| rest.trim_start_matches('{').split(|c| !is_name(c)).next());
+    for name in names.filter(|name| is_variable_name(name)).collect::<BTreeSet<_>>() {
+        project.variables.pass();
+        let own = service.peek("environment").and_then(|all| all.peek(name));
+        let is_only_own = own.is_some_and(Node::is_text) && project.variables.get(name).is_none();
+        if is_only_own || (name == PROJECT_NAME && project.variables.get(name).is_none()) {
+            node.note_as(
+                Rank::Action,
+                format!("the file uses {name}, which it can no longer see; set it in `.env`"),
+            );
+        } else if project.variables.get(name).is_none()
+            && project.variables.value_in_result(name).is_some()
+        {
+            node.note(format!("the file uses {name}, which it now gets from an included project"));
+        }
     }
-    Ok(Some(Value::Text(path.written())))
 }
 
 fn environment(project: &Project<'_>, service: &Node, table: &mut Table) -> Result<()> {
@@ -91,8 +131,8 @@ fn environment(project: &Project<'_>, service: &Node, table: &mut Table) -> Resu
         };
         // A secret cannot be optional, be empty or have a default. Such a credential stays in
         // `env`, which stores it as a reference too.
-        let secret = value.as_variable().filter(|it| {
-            it.is_required() || (it.has_no_default() && it.found.as_deref() != Some(""))
+        let secret = value.as_variable().filter(|variable| {
+            variable.is_required() || (variable.has_no_default() && !variable.value().is_empty())
         });
         match secret.filter(|it| is_credential(&name) || is_credential(&it.name)) {
             Some(variable) => {
@@ -125,6 +165,18 @@ pub(super) fn granted<'a>(
     Ok((declared, if target.starts_with('/') { target } else { format!("{directory}/{target}") }))
 }
 
+/// True for a declared secret whose file or variable is there, but has no content.
+fn is_empty(project: &Project<'_>, declared: &Node) -> Result<bool> {
+    if let Some(file) = declared.get("file") {
+        let path =
+            project.directory.join(rebased(&project.variables.template(file)?, file).value());
+        return Ok(source::read(&path)
+            .is_ok_and(|file| file.text.trim_end_matches(['\r', '\n']).is_empty()));
+    }
+    let name = declared.get("environment").map(|name| project.variables.fixed(name)).transpose()?;
+    Ok(name.is_some_and(|name| project.variables.get(&name) == Some("")))
+}
+
 /// The reference to the content of a declared secret or config.
 fn secret_source(
     project: &Project<'_>,
@@ -137,7 +189,7 @@ fn secret_source(
         let found = project.directory.join(path.value());
         if found.metadata().is_ok_and(|file| file.mode() & SECRET_MODE_DENIED != 0) {
             let quoted = shell_words::quote(&found.to_string_lossy()).into_owned();
-            file.note(format!("other users may access this secret, so Levelhead refuses it; run `chmod 600 {quoted}`"));
+            file.note_as(Rank::Action, format!("other users may access this secret, so Levelhead refuses it; run `chmod 600 {quoted}`"));
         }
         return Ok(Some(Value::Text(format!("file:{}", path.written()))));
     }

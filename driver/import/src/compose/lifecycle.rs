@@ -1,6 +1,7 @@
 //! The order in which services start, and how they are restarted and stopped.
 
 use std::{
+    cell::Cell,
     collections::{BTreeMap, BTreeSet},
     time::Duration,
 };
@@ -11,7 +12,7 @@ use reconciler_core::desired::{RestartPolicy, Timeouts};
 use super::project::{Project, Service};
 use crate::{
     document::{Table, Value},
-    outcome::Result,
+    outcome::{Rank, Result},
     variables::Variables,
     yaml::Node,
 };
@@ -26,6 +27,8 @@ const ATTEMPTS_MAX: i64 = 1_000;
 pub(super) struct Dependencies<'a> {
     after: BTreeMap<&'a str, BTreeMap<&'a str, &'static str>>,
     jobs: BTreeSet<&'a str>,
+    /// True once a service was written that the engine would start at boot.
+    pub(super) starts_at_boot: Cell<bool>,
 }
 
 impl<'a> Dependencies<'a> {
@@ -40,6 +43,8 @@ impl<'a> Dependencies<'a> {
                     after.extend(other.map(|other| (other.group.as_str(), STARTED)));
                 }
             }
+            let owner = super::networks::network_owner(project, service.node)?;
+            after.extend(owner.map(|owner| (owner.group.as_str(), STARTED)));
             for entry in service.node.entries_of("depends_on")? {
                 after.extend(dependency(project, entry)?);
             }
@@ -88,7 +93,11 @@ impl<'a> Dependencies<'a> {
                 long.map(|grace| Value::Text(format!("{}s", (grace + limit).as_secs()))),
             );
         }
-        restart(variables, service.node, self.jobs.contains(service.group.as_str()), table)
+        let is_job = self.jobs.contains(service.group.as_str());
+        if restart(variables, service.node, is_job, table)? {
+            self.starts_at_boot.set(true);
+        }
+        Ok(())
     }
 
     /// Names the services that Compose would not restart, and Levelhead does.
@@ -103,7 +112,10 @@ impl<'a> Dependencies<'a> {
             .map(|it| it.group.as_str());
         let groups: Vec<&str> = groups.filter(|group| !self.jobs.contains(group)).collect();
         (!groups.is_empty()).then(|| {
-            format!("without `restart`, these are still restarted when they exit: {}; set `kind = \"job\"` for any that should run once", groups.join(", "))
+            format!(
+                "without `restart`, these are still restarted when they fail: {}",
+                groups.join(", ")
+            )
         })
     }
 }
@@ -127,7 +139,7 @@ fn dependency<'a>(
     if let Some(restart) = entry.get("restart")
         && variables.flag(Some(restart))? == Some(true)
     {
-        restart.skip("dependents keep running; use `levelhead restart` if they must reconnect");
+        restart.note("the service restarts after an update of this one, but not after `levelhead restart` of it alone");
     }
     let condition = entry.get("condition");
     let condition = match condition.map(|node| variables.fixed(node)).transpose()?.as_deref() {
@@ -142,7 +154,8 @@ fn dependency<'a>(
     Ok(Some((&other.group, condition)))
 }
 
-fn restart(variables: &Variables, service: &Node, is_job: bool, table: &mut Table) -> Result<()> {
+/// Writes `policy.restart`. Returns true if the service is always restarted.
+fn restart(variables: &Variables, service: &Node, is_job: bool, table: &mut Table) -> Result<bool> {
     let policy = service.section(&["deploy", "restart_policy"])?;
     let field = |key| policy.and_then(|policy| policy.get(key));
     let node = field("condition").or_else(|| service.get("restart"));
@@ -156,23 +169,35 @@ fn restart(variables: &Variables, service: &Node, is_job: bool, table: &mut Tabl
         .transpose()?
         .unwrap_or(retries.to_owned());
     let retries = retries.parse::<i64>().ok().filter(|retries| *retries > 0);
-    let mut attempts = retries.map(|retries| retries.saturating_add(1).min(ATTEMPTS_MAX));
-    let is_always = matches!(mode, "always" | "unless-stopped" | "any");
-    if matches!(mode, "no" | "none" | "false") || (is_job && mode.is_empty() && policy.is_none()) {
-        attempts = Some(1);
-    } else if let Some(node) = node.filter(|_| !is_always && !matches!(mode, "on-failure" | "")) {
-        return Err(node.wrong_type("no, always, unless-stopped or on-failure"));
-    }
+    let attempts = retries.map(|retries| retries.saturating_add(1).min(ATTEMPTS_MAX));
+    let when = match (mode, node) {
+        ("always" | "unless-stopped" | "any", _) => None,
+        // The default condition of a `restart_policy` is `any`.
+        ("", _) if policy.is_some() => None,
+        ("no" | "none" | "false", _) => Some("never"),
+        ("", _) if is_job => Some("never"),
+        ("on-failure" | "", _) | (_, None) => Some("failure"),
+        (_, Some(node)) => return Err(node.wrong_type("no, always, unless-stopped or on-failure")),
+    };
     match node {
-        Some(node) if is_job && is_always => {
+        Some(node) if is_job && when.is_none() => {
             node.skip("another service waits for this one to complete, so it is a job");
         }
-        Some(node) if !is_job && !is_always && !mode.is_empty() => {
-            node.note("a service is also restarted after it exits with 0; set `kind = \"job\"` if it should run once");
+        Some(node) if !is_job && when.is_some() => {
+            let message =
+                "once it has exited with 0, `levelhead restart` runs it again, but `up` does not";
+            node.note_as(Rank::Harmless, message);
         }
         Some(_) | None => {}
     }
-    table.set("policy.restart.attempts", attempts.map(Value::Number));
+    table.set(
+        "policy.restart.when",
+        when.filter(|when| !is_job || *when == "never").map(Value::text),
+    );
+    table.set(
+        "policy.restart.attempts",
+        attempts.filter(|_| when != Some("never")).map(Value::Number),
+    );
     if let Some(delay) = variables.setting(field("delay"))? {
         let length = parse_duration(&delay.value()).unwrap_or_default();
         let cap = Duration::from_millis(RestartPolicy::default().cap.get());
@@ -182,5 +207,5 @@ fn restart(variables: &Variables, service: &Node, is_job: bool, table: &mut Tabl
         );
         table.set("policy.restart.cap", (length > cap).then(|| Value::Text(delay.written())));
     }
-    Ok(())
+    Ok(when.is_none() && !is_job)
 }

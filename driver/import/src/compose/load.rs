@@ -8,7 +8,7 @@ use std::{
 
 use driver_config::parse::source::{self, Source};
 
-use super::merge::{expand_short_forms, merge, remove_reset};
+use super::merge::{Place, expand_short_forms, merge, remove_reset};
 use crate::{
     outcome::{ImportError, Result},
     variables::Variables,
@@ -29,9 +29,9 @@ pub(super) fn load(
     variables: &Variables,
 ) -> Result<Node> {
     let mut loader = Loader { directory, variables, budget: Budget::default(), parsed: Vec::new() };
-    let mut root = loader.file(first, Path::new(""), 0)?;
+    let mut root = loader.file(first, &Scope::default(), 0)?;
     for source in more {
-        merge(&mut root, loader.file(source, Path::new(""), 0)?);
+        merge(&mut root, loader.file(source, &Scope::default(), 0)?, Place::Root);
     }
     remove_reset(&mut root);
     check_counts(&root)?;
@@ -48,6 +48,13 @@ fn check_counts(root: &Node) -> Result<()> {
     }
 }
 
+/// Where the paths and the variables of a file come from.
+#[derive(Default)]
+struct Scope {
+    base: PathBuf,
+    env_files: Vec<String>,
+}
+
 struct Loader<'a> {
     directory: &'a Path,
     variables: &'a Variables,
@@ -58,8 +65,8 @@ struct Loader<'a> {
 
 impl Loader<'_> {
     /// Reads a file with everything that it extends and includes.
-    fn file(&mut self, source: &Source, base: &Path, depth: usize) -> Result<Node> {
-        let mut root = self.parse(source, base)?;
+    fn file(&mut self, source: &Source, scope: &Scope, depth: usize) -> Result<Node> {
+        let mut root = self.parse(source, scope)?;
         let services = root.peek("services").map(Node::children).unwrap_or_default();
         let services = services.iter().map(|service| self.extended(service, &root, 0));
         let services = services.collect::<Result<Vec<_>>>()?;
@@ -70,22 +77,50 @@ impl Loader<'_> {
         for item in root.items_of("include")? {
             let paths = if item.is_text() { item } else { item.require("path")? };
             let paths = if paths.is_text() { slice::from_ref(paths) } else { paths.items()? };
-            let mut base = None;
+            let mut scope = None;
             for path in paths {
                 if depth >= CHAIN_MAX {
                     return Err(path
                         .error(format!("`include` has a cycle, or more than {CHAIN_MAX} levels")));
                 }
-                let (source, own) = self.read(path)?;
-                let file = self.file(&source, base.get_or_insert(own), depth + 1)?;
-                included.push(file);
+                let (source, base) = self.read(path)?;
+                let own = scope.take().map_or_else(|| self.included_scope(item, base), Ok)?;
+                included.push(self.file(&source, &own, depth + 1)?);
+                scope = Some(own);
             }
         }
         Ok(included.into_iter().rev().fold(root, under))
     }
 
-    fn parse(&mut self, source: &Source, base: &Path) -> Result<Node> {
-        let origin = Rc::new(Origin { path: source.path.clone(), base: base.to_owned() });
+    /// The scope of the entry `item` of `include`, whose first file is in `directory`.
+    fn included_scope(&self, item: &Node, directory: PathBuf) -> Result<Scope> {
+        let base =
+            item.get("project_directory").map_or(Ok(directory), |path| self.relative(path))?;
+        let named = item
+            .get("env_file")
+            .map(|files| if files.is_text() { Ok(slice::from_ref(files)) } else { files.items() });
+        let own: Vec<PathBuf> = match named.transpose()? {
+            Some(files) => files.iter().map(|file| self.relative(file)).collect::<Result<_>>()?,
+            None => Vec::from_iter(
+                Some(base.join(".env")).filter(|file| self.directory.join(file).is_file()),
+            ),
+        };
+        let own: Vec<_> = own
+            .iter()
+            .map(|file| file.to_string_lossy().trim_start_matches("./").to_owned())
+            .collect();
+        let own = own.into_iter().filter(|file| file != ".env");
+        own.clone().try_for_each(|file| self.variables.include(self.directory, &file))?;
+        // An outer project takes precedence, and among the files of one project a later one does.
+        Ok(Scope {
+            base,
+            env_files: item.origin.env_files.iter().cloned().chain(own.rev()).collect(),
+        })
+    }
+
+    fn parse(&mut self, source: &Source, scope: &Scope) -> Result<Node> {
+        let (base, env_files) = (scope.base.clone(), scope.env_files.clone());
+        let origin = Rc::new(Origin { path: source.path.clone(), base, env_files });
         let mut root: Option<Node> = None;
         for mut document in yaml::parse(&source.text, &origin, &mut self.budget)? {
             if !document.is_map() {
@@ -109,7 +144,7 @@ impl Loader<'_> {
                 services.iter_mut().try_for_each(expand_short_forms)?;
             }
             match &mut root {
-                Some(root) => merge(root, document),
+                Some(root) => merge(root, document, Place::Root),
                 None => root = Some(document),
             }
         }
@@ -156,7 +191,7 @@ impl Loader<'_> {
         }
         (merged.key, merged.line, merged.origin) =
             (own.key.clone(), own.line, Rc::clone(&own.origin));
-        merge(&mut merged, own);
+        merge(&mut merged, own, Place::Service);
         Ok(merged)
     }
 
@@ -166,7 +201,8 @@ impl Loader<'_> {
             return Ok(Rc::clone(root));
         }
         let (source, base) = self.read(path)?;
-        let root = Rc::new(self.parse(&source, &base)?);
+        let scope = Scope { base, env_files: path.origin.env_files.clone() };
+        let root = Rc::new(self.parse(&source, &scope)?);
         self.parsed.push((relative, Rc::clone(&root)));
         Ok(root)
     }
@@ -178,7 +214,7 @@ fn under(root: Node, mut included: Node) -> Node {
         entries.retain(|entry| entry.key != "name");
     }
     (included.origin, included.line) = (Rc::clone(&root.origin), root.line);
-    merge(&mut included, root);
+    merge(&mut included, root, Place::Root);
     included
 }
 

@@ -87,6 +87,13 @@ impl<'a> Volumes<'a> {
                 *written.entry(key.clone()).or_insert(false) |= !mount.read_only;
                 volumes.push(mount.value(&self.name(key)));
             } else {
+                if matches!(mount.source, Source::Anonymous) {
+                    let path = mount.path.value();
+                    let message = format!(
+                        "the volume at {path} has no name, so it starts empty; copy any data that it has first"
+                    );
+                    service.node.get("volumes").unwrap_or(service.node).note(message);
+                }
                 mounts.push(mount.value(""));
             }
         }
@@ -106,7 +113,7 @@ impl<'a> Volumes<'a> {
             let mut table = Table::new("volume", &self.name(key));
             table.set("access", (*writers > 1).then(|| Value::text("shared")));
             if let Some(volume) = self.declared(key) {
-                networks::identity(self.project.variables, volume, &self.name(key), &mut table)?;
+                networks::identity(self.project, volume, &self.name(key), true, &mut table)?;
                 if let Some(driver) =
                     volume.get("driver").filter(|driver| driver.text() != Ok("local"))
                 {
@@ -116,19 +123,6 @@ impl<'a> Volumes<'a> {
             tables.push(table);
         }
         Ok(tables)
-    }
-
-    /// Tells how to keep the data that Compose stored.
-    pub(super) fn advice(&self) -> Vec<String> {
-        let advice = |key: &String| {
-            let has = |setting| self.declared(key).is_some_and(|it| it.peek(setting).is_some());
-            let name = format!(" and the line `name = \"{}_{key}\"`", self.project.name);
-            let (table, name) = (self.name(key), if has("name") { "" } else { &name });
-            (!has("external")).then(|| {
-                format!("volume {table} starts empty; to keep the data that Compose stored, add the line `external = true`{name} to [volume.{table}]")
-            })
-        };
-        self.writers.keys().filter_map(advice).collect()
     }
 
     fn declared(&self, key: &str) -> Option<&'a Node> {

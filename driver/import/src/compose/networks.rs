@@ -10,7 +10,7 @@ use super::{
 use crate::{
     document::{Table, Value},
     names,
-    outcome::Result,
+    outcome::{Rank, Result},
     template::Template,
     variables::Variables,
     yaml::Node,
@@ -68,7 +68,10 @@ impl<'a> Networks<'a> {
             && let Some(alias) = variables.setting(Some(name))?
         {
             aliases.insert(alias.written());
-            name.note("peers still reach the container by this name, but `docker` shows another");
+            name.note_as(
+                Rank::Harmless,
+                "peers still reach the container by this name, but `docker` shows another",
+            );
         }
         aliases.remove(&service.group);
         let mut attached = Vec::new();
@@ -105,8 +108,14 @@ impl<'a> Networks<'a> {
             if MODES.contains(&mode.as_str()) {
                 return Ok(Some(mode));
             }
+            if let Some(owner) = network_owner(self.project, service)? {
+                let message =
+                    format!("it is restarted whenever {} is, to join the new network", owner.group);
+                node.note_as(Rank::Harmless, message);
+                return Ok(Some(format!("group:{}", owner.group)));
+            }
             if mode.contains(':') {
-                node.skip("containers cannot share a network namespace; this one gets its own, so replace `localhost` with the other's name");
+                node.skip("only the network of a service in this file can be shared; this container gets its own");
             } else if !matches!(mode.as_str(), "" | DEFAULT) {
                 node.skip(
                     "declare the network with `external = true`, and list it in `boot.networks`",
@@ -158,7 +167,7 @@ impl<'a> Networks<'a> {
         for (key, name) in self.names.iter().filter(|(key, _)| self.used.contains(**key)) {
             let Some(network) = self.declared(key) else { continue };
             let mut table = Table::new("network", name);
-            if !identity(variables, network, name, &mut table)? {
+            if !identity(self.project, network, name, false, &mut table)? {
                 settings(variables, network, &mut table)?;
             }
             tables.push(table);
@@ -167,16 +176,44 @@ impl<'a> Networks<'a> {
     }
 }
 
+/// The service that owns the network which `service` shares, directly or through others.
+pub(super) fn network_owner<'a>(
+    project: &'a Project<'a>,
+    service: &Node,
+) -> Result<Option<&'a Service<'a>>> {
+    let (mut owner, mut node) = (None, service);
+    for _ in &project.services {
+        let Some(place) = node.get("network_mode").or_else(|| node.get("net")) else { break };
+        let next = match project.variables.fixed(place)?.split_once(':') {
+            Some(("service", name)) => Some(project.service(name, place)?),
+            Some(("container", name)) => project.services.iter().find(|other| {
+                let own = other.node.peek("container_name");
+                own.is_some_and(|own| {
+                    project.variables.template(own).is_ok_and(|own| own.value() == name)
+                })
+            }),
+            Some(_) | None => None,
+        };
+        let Some(next) = next else { break };
+        (owner, node) = (Some(next), next.node);
+    }
+    Ok(owner)
+}
+
 /// Writes `external` and `name` of a volume or network. Returns true if it is external.
+///
+/// The name that Compose gave it is written if `is_always_named`, or if its key has changed.
 pub(super) fn identity(
-    variables: &Variables,
+    project: &Project<'_>,
     declared: &Node,
     new_name: &str,
+    is_always_named: bool,
     table: &mut Table,
 ) -> Result<bool> {
+    let variables = project.variables;
     declared.entries()?;
     if declared.key != new_name {
-        declared.note(format!("renamed to `{new_name}`"));
+        declared.note_as(Rank::Harmless, format!("renamed to `{new_name}`"));
     }
     let external = declared.get("external");
     let legacy = external.filter(|external| external.is_map());
@@ -184,6 +221,10 @@ pub(super) fn identity(
     let name =
         variables.setting(legacy.and_then(|it| it.get("name")).or_else(|| declared.get("name")))?;
     let name = name.or_else(|| is_external.then(|| Template::literal(&declared.key)));
+    let needs_name = (is_always_named || declared.key != new_name) && !project.name.is_empty();
+    let name = name.or_else(|| {
+        needs_name.then(|| Template::literal(format!("{}_{}", project.name, declared.key)))
+    });
     table.set("external", is_external.then_some(Value::Flag(true)));
     table.set("name", name.map(|name| Value::Text(name.written())));
     Ok(is_external)

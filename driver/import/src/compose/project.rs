@@ -7,7 +7,7 @@ use crate::{
     names,
     outcome::{ImportError, Result},
     template::Template,
-    variables::Variables,
+    variables::{PROJECT_NAME, Variables},
     yaml::Node,
 };
 
@@ -38,6 +38,8 @@ impl<'a> Project<'a> {
         profiles: &[String],
         variables: &'a Variables,
     ) -> Result<Self> {
+        let name = project_name(root, directory, variables)?;
+        variables.set_project(&name);
         let nodes = root.entries_of("services")?.iter();
         let nodes: Vec<&Node> =
             nodes.filter(|node| !(node.key.starts_with("x-") && node.is_anchored)).collect();
@@ -70,13 +72,6 @@ impl<'a> Project<'a> {
             }
             services.push(Service { node, group, count, is_replicated });
         }
-        let written = root.get("name").map(|name| variables.fixed(name)).transpose()?;
-        let name = variables.get("COMPOSE_PROJECT_NAME").map(str::to_owned).or(written);
-        let name =
-            name.filter(|name| !name.is_empty()).unwrap_or_else(|| names::of_directory(directory));
-        let name = name
-            .to_lowercase()
-            .replace(|c: char| !c.is_ascii_alphanumeric() && !"_-".contains(c), "");
         Ok(Self {
             root,
             variables,
@@ -105,6 +100,15 @@ impl<'a> Project<'a> {
         found.entries()?;
         Ok(found)
     }
+}
+
+fn project_name(root: &Node, directory: &Path, variables: &Variables) -> Result<String> {
+    let written = root.get("name").map(|name| variables.fixed(name)).transpose()?;
+    let given = [variables.get(PROJECT_NAME).map(str::to_owned), written];
+    let name = given.into_iter().flatten().find(|name| !name.is_empty());
+    let name = name.unwrap_or_else(|| names::of_directory(directory)).to_lowercase();
+    let name = name.replace(|c: char| !c.is_ascii_alphanumeric() && !"_-".contains(c), "");
+    Ok(name.trim_start_matches(['_', '-']).to_owned())
 }
 
 /// Makes `path`, which is in the file of `node`, start at the project's directory.

@@ -2,24 +2,18 @@
 
 use std::collections::BTreeMap;
 
-use crate::{outcome::Note, yaml::Node};
+use crate::{
+    outcome::{Note, Rank},
+    yaml::Node,
+};
 
 /// What to do instead, by the end of a key's path. The first match counts.
 const ADVICE: &[(&[&str], &str)] = &[
-    (&["expose"], "not needed, because containers on one network reach all of each other's ports"),
-    (
-        &["logging", "log_driver", "log_opt"],
-        "the engine's default logging driver is used; set `log_max_bytes` in [provider.docker] to limit the size",
-    ),
     (
         &["pull_policy"],
         "missing images are pulled; for a newer one, run `docker pull` and then `levelhead up`",
     ),
     (&["deploy.update_config", "deploy.rollback_config"], "set `policy.update` in the group"),
-    (
-        &["deploy.placement", "deploy.endpoint_mode", "deploy.labels", "deploy.mode"],
-        "it applies only to a swarm",
-    ),
     (&["restart_policy.window"], "set `policy.stable` in the group"),
     (&["reservations.devices", "gpus"], "set `shape.gpus` to the number of GPUs"),
     (
@@ -49,16 +43,21 @@ const ADVICE: &[(&[&str], &str)] = &[
         &["driver_opts", "driver", "enable_ipv6", "ipam.options"],
         "create it with `docker`, then declare it with `external = true` and its `name`",
     ),
-    (&["attachable"], "not needed, because any container can join the network"),
     (&["uid", "gid", "mode"], "the owner and mode cannot be set"),
     (&["create_host_path"], "a missing directory is always created"),
     (&["volume.subpath"], "the whole volume is mounted; use a volume for each directory"),
     (&["volume.nocopy"], "an empty volume gets the image's files at that path"),
-    (&["consistency"], "it has no effect on Linux"),
+];
+
+/// The same for keys whose loss changes nothing.
+const HARMLESS: &[(&[&str], &str)] = &[
+    (&["expose"], "not needed, because containers on one network reach all of each other's ports"),
     (
-        &["env_file", "project_directory"],
-        "paths start at the included file, and variables come from the project's `.env`",
+        &["deploy.placement", "deploy.endpoint_mode", "deploy.labels", "deploy.mode"],
+        "it applies only to a swarm",
     ),
+    (&["attachable"], "not needed, because any container can join the network"),
+    (&["consistency"], "it has no effect on Linux"),
 ];
 
 /// Returns the notes in the order of the lines. A line that several services share is listed once.
@@ -85,13 +84,17 @@ pub(super) fn notes(root: &Node) -> Vec<Note> {
 /// Collects notes, each with the last part of its path.
 fn walk(node: &Node, path: &str, all: &mut Vec<(String, Note)>) {
     let name = path.rsplit('.').next().unwrap_or(path);
-    let mut add = |message: String| {
-        all.push((name.to_owned(), Note::at(&node.origin.path, node.line, path, message)));
+    let mut add = |(rank, message): (Rank, String)| {
+        all.push((
+            name.to_owned(),
+            Note::at(&node.origin.path, node.line, path, message).ranked(rank),
+        ));
     };
     if !node.is_used() {
         // An extension with an anchor is carried over wherever an alias uses it.
         if !(node.key.starts_with("x-") && node.is_anchored) {
-            add(format!("not imported: {}", advice(node, path)));
+            let (rank, advice) = advice(node, path);
+            add((rank, format!("not imported: {advice}")));
         }
         return;
     }
@@ -106,18 +109,21 @@ fn walk(node: &Node, path: &str, all: &mut Vec<(String, Note)>) {
     }
 }
 
-fn advice(node: &Node, path: &str) -> &'static str {
+fn advice(node: &Node, path: &str) -> (Rank, &'static str) {
     let is_declaration = path.strip_suffix(&node.key).unwrap_or_default();
     let ends = |end: &&str| path.strip_suffix(end).is_some_and(|rest| rest.ends_with('.'));
     if node.key.starts_with("x-") {
-        "it is an extension for another tool"
+        (Rank::Harmless, "it is an extension for another tool")
     } else if ["volumes", "networks", "secrets", "configs"]
         .iter()
         .any(|section| *section == path || is_declaration.strip_suffix('.') == Some(section))
     {
-        "no service uses it"
+        (Rank::Harmless, "no service uses it")
     } else {
-        let known = ADVICE.iter().find(|(keys, _)| keys.iter().any(ends));
-        known.map_or("Levelhead has no such setting", |(_, advice)| advice)
+        let find = |table: &[(&[&str], &'static str)], rank| {
+            table.iter().find(|(keys, _)| keys.iter().any(ends)).map(|(_, advice)| (rank, *advice))
+        };
+        let known = find(HARMLESS, Rank::Harmless).or_else(|| find(ADVICE, Rank::Difference));
+        known.unwrap_or((Rank::Difference, "Levelhead has no such setting"))
     }
 }

@@ -2,6 +2,7 @@
 
 mod node;
 mod parse;
+mod scalar;
 
 pub(super) use node::{Budget, Content, Merge, Node, Origin};
 pub(super) use parse::parse;

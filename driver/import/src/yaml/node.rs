@@ -7,7 +7,7 @@ use std::{
     rc::Rc,
 };
 
-use crate::outcome::{ImportError, Result};
+use crate::outcome::{ImportError, Rank, Result};
 
 /// The most that all files may hold once aliases and `extends` are expanded.
 const EXPANDED_BYTES_MAX: usize = 8 << 20;
@@ -20,6 +20,8 @@ pub(crate) struct Origin {
     pub(crate) path: PathBuf,
     /// The directory at which its relative paths start, as seen from the project's directory.
     pub(crate) base: PathBuf,
+    /// The env files of the `include` entries that lead to it, the outermost first.
+    pub(crate) env_files: Vec<String>,
 }
 
 #[derive(Clone, Debug)]
@@ -52,7 +54,7 @@ pub(crate) struct Node {
     /// True if it has or contains an anchor.
     pub(crate) is_anchored: bool,
     is_used: Cell<bool>,
-    notes: RefCell<Vec<String>>,
+    notes: RefCell<Vec<(Rank, String)>>,
 }
 
 impl Node {
@@ -173,8 +175,12 @@ impl Node {
 
     /// Tells the user something about this node.
     pub(crate) fn note(&self, message: impl Into<String>) {
+        self.note_as(Rank::Difference, message);
+    }
+
+    pub(crate) fn note_as(&self, rank: Rank, message: impl Into<String>) {
         self.is_used.set(true);
-        self.notes.borrow_mut().push(message.into());
+        self.notes.borrow_mut().push((rank, message.into()));
     }
 
     /// Reports the whole node as not carried over.
@@ -183,7 +189,7 @@ impl Node {
         self.note(format!("not imported: {reason}"));
     }
 
-    pub(crate) fn notes(&self) -> Vec<String> {
+    pub(crate) fn notes(&self) -> Vec<(Rank, String)> {
         self.notes.borrow().clone()
     }
 

@@ -37,8 +37,16 @@ pub(crate) fn parse(text: &str, origin: &Rc<Origin>, budget: &mut Budget) -> Res
                 let is_plain = style == ScalarStyle::Plain
                     && tag.as_ref().is_none_or(|tag| tag.suffix() != "str");
                 let is_null = is_plain && matches!(&*text, "" | "~" | "null" | "Null" | "NULL");
-                let scalar =
-                    node(if is_null { Content::Null } else { Content::Text(text.to_string()) });
+                let is_key = builder
+                    .open
+                    .last()
+                    .is_some_and(|open| open.node.is_map() && open.children.len() % 2 == 0);
+                let value = if is_plain && !is_key {
+                    super::scalar::typed(&text)
+                } else {
+                    text.to_string()
+                };
+                let scalar = node(if is_null { Content::Null } else { Content::Text(value) });
                 if text.contains('\0') {
                     return Err(scalar.error("a value cannot contain a NUL character"));
                 }

@@ -83,12 +83,12 @@ fn mounts_and_networks_are_converted() {
     check(&[
         (
             "volumes: ['data:/a/']",
-            &["[volume.data]\naccess = \"shared\"", "[\"data:/a\"]"],
-            &["_data\""],
+            &["[volume.data]\naccess = \"shared\"\nname = ", "_data\"", "[\"data:/a\"]"],
+            &[],
         ),
         (
             "volumes: ['data:/a:ro,nocopy']",
-            &["[volume.data]\n\n", "data:/a:ro\""],
+            &["[volume.data]\nname = ", "data:/a:ro\""],
             &["the option `nocopy` is not imported"],
         ),
         (
@@ -167,7 +167,10 @@ fn commands_and_variables_are_converted() {
         ),
         (
             "env_file: [web.env, {path: local.env, required: false}]",
-            &[r#"["web.env", { path = "local.env", required = false }]"#],
+            &[
+                r#"{ path = "web.env", format = "compose" }"#,
+                r#""local.env", format = "compose", required = false }"#,
+            ],
             &[],
         ),
     ]);
@@ -189,7 +192,7 @@ fn settings_and_policies_are_converted() {
         (
             "depends_on: {db: {condition: service_healthy, restart: true}}",
             &["{ db = \"ready\" }"],
-            &["db.restart: not imported"],
+            &["db.restart: the service restarts after an update"],
         ),
         (
             "depends_on: {db: {condition: service_completed_successfully}}",
@@ -199,7 +202,7 @@ fn settings_and_policies_are_converted() {
         (
             "restart: 'on-failure:3', stop_grace_period: 5m",
             &["restart.attempts = 4", "timeouts.cancel = \"420s\""],
-            &["after it exits with 0"],
+            &["once it has exited with 0"],
         ),
         (
             "deploy: {resources: {limits: {cpus: '.50', memory: 1.5G}, reservations: {memory: 1G}}}",
@@ -217,14 +220,9 @@ fn settings_and_policies_are_converted() {
             &[],
         ),
         (
-            "expose: [80], logging: {driver: x}, x-tool: 1, futuristic: 1",
+            "expose: [80], x-tool: 1, futuristic: 1",
             &[],
-            &[
-                ":2: services.web.expose: not",
-                "web.logging: not",
-                "web.x-tool: not",
-                "web.futuristic: not",
-            ],
+            &[":2: services.web.expose: not", "web.x-tool: not", "web.futuristic: not"],
         ),
     ]);
 }

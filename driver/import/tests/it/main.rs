@@ -3,4 +3,5 @@
 
 mod compose;
 mod invalid;
+mod meaning;
 mod support;

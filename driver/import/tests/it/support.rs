@@ -19,7 +19,9 @@ impl Project {
 
     pub(crate) fn write(&self, files: &[(&str, &str)]) {
         for (name, text) in files {
-            fs::write(self.0.path().join(name), text).unwrap();
+            let path = self.0.path().join(name);
+            fs::create_dir_all(path.parent().unwrap()).unwrap();
+            fs::write(path, text).unwrap();
         }
     }
 

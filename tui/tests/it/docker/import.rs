@@ -25,13 +25,13 @@ const LOOK_AROUND: &str = "cat /run/secrets/key; for name in my.db sql linked $0
     wget -qO- http://$name:8000/; done";
 
 /// A Compose project in the run's directory, which is removed on drop.
-struct Compose<'a> {
-    fleet: &'a Fleet,
-    name: String,
+pub(super) struct Compose<'a> {
+    pub(super) fleet: &'a Fleet,
+    pub(super) name: String,
 }
 
 impl Compose<'_> {
-    fn command(&self, words: &[&str]) -> Command {
+    pub(super) fn command(&self, words: &[&str]) -> Command {
         let mut command = Command::new("docker-compose");
         command.current_dir(self.fleet.world.dir()).args(["-p", &self.name]).args(words);
         command
@@ -45,7 +45,7 @@ impl Drop for Compose<'_> {
 }
 
 /// Takes the run down on drop, with its networks and volumes.
-struct Imported<'a>(&'a Fleet);
+pub(super) struct Imported<'a>(pub(super) &'a Fleet);
 
 impl Drop for Imported<'_> {
     fn drop(&mut self) {
@@ -53,7 +53,7 @@ impl Drop for Imported<'_> {
     }
 }
 
-fn output(command: &mut Command) -> String {
+pub(super) fn output(command: &mut Command) -> String {
     let output = command.output().unwrap();
     assert!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8(output.stdout).unwrap()

@@ -20,4 +20,5 @@ mod services;
 mod settings;
 mod shop;
 pub(crate) mod support;
+mod takeover;
 mod volumes;

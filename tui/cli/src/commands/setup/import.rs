@@ -1,10 +1,13 @@
 //! `levelhead import`: prints a cluster file for a Compose file or a Procfile.
 
-use std::path::{Path, PathBuf};
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+};
 
 use clap::Args;
 use driver_config::{ConfigError, Inputs, ProviderRegistry, Source};
-use driver_import::{ImportError, Imported};
+use driver_import::{ImportError, Imported, Note, Rank};
 use reconciler_core::id::Uuid;
 use tui_session::output::{
     exit::{Exit, Failure, Outcome},
@@ -47,37 +50,94 @@ pub(crate) fn run(args: &Import, as_json: bool, catalogue: &ProviderRegistry) ->
             "directory": imported.directory.to_string_lossy(),
             "notes": imported.notes,
             "builds": imported.builds,
+            "steps": steps(&imported, &files, args).into_iter().map(|(command, _)| command).collect::<Vec<_>>(),
             "problems": problems.as_ref().map(ConfigError::to_json),
         }))?;
     } else {
         print::line(imported.text.trim_end());
-        explain(&imported, &target, problems.as_ref());
+        print_notes(&imported.notes);
+        if let Some(problems) = problems {
+            print::note("warning: the imported file is not valid yet:");
+            print::notes(problems.render(false).trim_end());
+        }
+        print_steps(&imported, &target, steps(&imported, &files, args));
     }
     Ok(Exit::Done)
 }
 
-/// Prints the notes, and the steps that remain.
-fn explain(imported: &Imported, target: &Path, problems: Option<&ConfigError>) {
-    for note in &imported.notes {
-        print::note(note.to_string());
+/// Prints the notes that matter, and one line for all others.
+fn print_notes(notes: &[Note]) {
+    let (harmless, others): (Vec<_>, Vec<_>) =
+        notes.iter().partition(|note| note.rank == Rank::Harmless);
+    for note in others {
+        print::note(format!("{}{note}", if note.rank == Rank::Action { "warning: " } else { "" }));
     }
-    if let Some(problems) = problems {
-        print::note("warning: the imported file is not valid yet:");
-        print::notes(problems.render(false).trim_end());
-    }
-    if !imported.builds.is_empty() {
-        print::note("Levelhead does not build images. Build them with:");
-    }
-    for build in &imported.builds {
-        print::note(format!("  {build}"));
-    }
-    if imported.directory.as_os_str().is_empty() {
-        print::note(format!("next: save the output as {TARGET}, then run `levelhead up`"));
-    } else {
-        let target = quoted(target);
+    if !harmless.is_empty() {
+        let topics: BTreeSet<_> = harmless.iter().map(|note| topic(note)).collect();
+        let noun = if harmless.len() == 1 { "note" } else { "notes" };
         print::note(format!(
-            "next: save the output as {target}, because its relative paths start there, then run `levelhead up {target}`"
+            "{} harmless {noun} ({}); `levelhead import --json` has the details",
+            harmless.len(),
+            Vec::from_iter(topics).join(", ")
         ));
+    }
+}
+
+/// The key of a service that a note is about, or else the top-level key.
+fn topic(note: &Note) -> &str {
+    let mut parts = note.key.as_deref().unwrap_or("restart").split(['.', '[', ' ']);
+    let first = parts.next().unwrap_or_default();
+    parts.nth(1).filter(|_| first == "services").unwrap_or(first)
+}
+
+/// The commands that follow the import, each with a comment.
+fn steps(imported: &Imported, files: &[PathBuf], args: &Import) -> Vec<(String, &'static str)> {
+    let is_here = imported.directory.as_os_str().is_empty();
+    let file = if is_here {
+        String::new()
+    } else {
+        format!(" {}", quoted(&imported.directory.join(TARGET)))
+    };
+    let mut steps: Vec<_> = imported.builds.iter().map(|build| (build.clone(), "")).collect();
+    if imported.project.is_some() {
+        let named = files
+            .iter()
+            .filter(|_| !args.files.is_empty())
+            .map(|file| format!(" -f {}", quoted(file)));
+        let profiles =
+            args.profiles.iter().map(|name| format!(" --profile {}", quoted(Path::new(name))));
+        let down =
+            format!("{}{} down", compose_program(), named.chain(profiles).collect::<String>());
+        steps.push((down, "keeps named volumes and bind mounts; copy any other data first"));
+    }
+    steps.push((format!("levelhead up -d{file}"), ""));
+    if imported.starts_at_boot {
+        steps.push((
+            format!("levelhead systemd install{file}"),
+            "starts it at boot, as `restart: always` did",
+        ));
+    }
+    steps
+}
+
+/// Compose is a plugin of `docker`, unless only the separate program is installed.
+fn compose_program() -> &'static str {
+    let system = ["/usr/libexec", "/usr/lib", "/usr/local/libexec", "/usr/local/lib"];
+    let plugins = system.map(|dir| Path::new(dir).join("docker")).into_iter();
+    let mut plugins = plugins.chain(std::env::home_dir().map(|home| home.join(".docker")));
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    let is_separate = std::env::split_paths(&path).any(|dir| dir.join("docker-compose").exists())
+        && !plugins.any(|dir| dir.join("cli-plugins/docker-compose").exists());
+    if is_separate { "docker-compose" } else { "docker compose" }
+}
+
+fn print_steps(imported: &Imported, target: &Path, steps: Vec<(String, &str)>) {
+    let is_here = imported.directory.as_os_str().is_empty();
+    let why = if is_here { "" } else { ", because its relative paths start there" };
+    print::note(format!("next: save the output as {}{why}, then run:", quoted(target)));
+    for (command, comment) in steps {
+        let separator = if comment.is_empty() { "" } else { "    # " };
+        print::note(format!("  {command}{separator}{comment}"));
     }
 }
 

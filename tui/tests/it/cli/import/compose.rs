@@ -9,7 +9,7 @@ use crate::support::world::World;
 fn anchors_extends_includes_and_overrides_are_merged() {
     let world = World::new("");
     let compose = "name: Shop\ninclude: [cache/compose.yaml]\n\
-        x-common: &common\n  restart: always\n  logging: {driver: local}\n  environment: &env {A: a, B: b}\n\
+        x-common: &common\n  restart: always\n  logging: {driver: local}\n  expose: [80]\n  cpuset: '0'\n  environment: &env {A: a, B: b}\n\
         services:\n  web:\n    <<: *common\n    extends: {file: shared/base.yaml, service: app}\n\
         \x20   environment: {<<: *env, B: own}\n    ports: ['80:80']\n\
         \x20 2nd.worker: {<<: [*common], image: worker, profiles: [jobs]}\n";
@@ -34,6 +34,7 @@ fn anchors_extends_includes_and_overrides_are_merged() {
     let done = import(&world, &["--profile", "jobs"]);
     let expected = r#"version = 2
 run = "shop"
+compose_project = "shop"
 
 [group.cache]
 shape.image = "cache"
@@ -45,19 +46,25 @@ boot.command = ["debug"]
 boot.env = { C = "c", A = "a", B = "own" }
 boot.mounts = ["./shared/html:/html"]
 boot.dns = ["10.0.0.1", "10.0.0.2"]
+boot.logging = { driver = "local" }
 
 [group.app-2nd-worker]
 shape.image = "worker"
 boot.env = { A = "a", B = "b" }
 boot.networks = [{ name = "default", aliases = ["2nd.worker"] }]
+boot.logging = { driver = "local" }
 "#;
     assert_eq!(done.out, expected);
-    assert_has(&done.err, &["compose.yaml:5: services.web.logging (and 1 more): not imported"]);
-    assert_eq!(done.err.lines().count(), 3, "{}", done.err);
+    let told: Vec<_> = done.err.lines().collect();
+    assert_has(told[0], &["compose.yaml:7: services.web.cpuset (and 1 more): not imported"]);
+    assert_has(told[2], &["1 harmless note (expose)"]);
+    assert_has(told[4], &["compose --profile jobs down"]);
+    assert_eq!((told.len(), told[5]), (7, "  levelhead up -d"), "{}", done.err);
+    assert_has(told[6], &["levelhead systemd install"]);
     assert_has(&import(&world, &["compose.yaml"]).err, &["compose.override.yaml: not imported"]);
     let elsewhere = world.expect(0, &["import", "cache/compose.yaml"]).err;
     assert_has(&elsewhere, &["save the output as cache/cluster.toml"]);
-    assert_eq!(world.json(&["import"])["notes"][0]["line"], 5);
+    assert_eq!(world.json(&["import"])["notes"][0]["line"], 7);
 }
 
 #[test]
