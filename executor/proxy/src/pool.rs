@@ -115,7 +115,9 @@ impl Pool {
     /// Makes every connection check how long it has been silent.
     pub(super) fn wake(&self) {
         let serving = locked(&self.0).serving.clone();
-        serving.iter().for_each(|node| node.woken.notify_waiters());
+        for node in serving {
+            node.woken.notify_waiters();
+        }
     }
 
     pub(super) fn is_empty(&self) -> bool {

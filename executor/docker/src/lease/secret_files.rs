@@ -78,7 +78,9 @@ pub(crate) async fn upload(
     let files = provider.env.secrets.resolve_files(secret_files).map_err(unreadable)?;
     if !configs.is_empty() {
         let secrets = provider.env.secrets.resolve(&spec.boot).map_err(unreadable)?;
-        configs.values_mut().for_each(|text| *text = super::settings::with_secrets(text, &secrets));
+        for text in configs.values_mut() {
+            *text = super::settings::with_secrets(text, &secrets);
+        }
     }
     let files = files.iter().map(|(file, secret)| (file, secret.expose()));
     let volumes = volumes(&provider.options, spec, data)?;

@@ -6,6 +6,7 @@
 use std::time::Instant;
 
 use bollard::{Docker, models::ContainerCreateBody, query_parameters::StopContainerOptions};
+use executor_plugin::ResourceDirectory;
 use reconciler_core::{
     desired::{ContainerSettings, GroupKind},
     effect::NodeRequest,
@@ -55,7 +56,7 @@ pub(crate) async fn stop_guests(
     owner: &NodeRequest,
     limit: Instant,
 ) -> Result<(), Problem> {
-    let Some(shape) = provider.resources.get().and_then(|all| all.live_shape()) else {
+    let Some(shape) = provider.resources.get().and_then(ResourceDirectory::live_shape) else {
         return Ok(());
     };
     let dependents =

@@ -122,7 +122,9 @@ pub(crate) fn problems(options: &Options, spec: &NodeSpec, loopback: bool) -> Ve
     if spec.shape.image.is_none() {
         problems.push(problem("provider", "a pod needs an image", "set `shape.image`"));
     }
-    for (_, key, what, instead) in gaps(spec).into_iter().filter(|gap| gap.0) {
+    for (_, key, what, instead) in
+        gaps(spec).into_iter().chain(engine_gaps(spec)).filter(|gap| gap.0)
+    {
         problems.push(problem(
             &format!("boot.{key}"),
             format!("a pod cannot have {what}"),
@@ -148,8 +150,23 @@ pub(crate) fn problems(options: &Options, spec: &NodeSpec, loopback: bool) -> Ve
     problems
 }
 
-/// The settings that Kubernetes lacks: whether `spec` has one, its key, its name and the way out.
-fn gaps(spec: &NodeSpec) -> [(bool, &'static str, &'static str, &'static str); 16] {
+/// A setting that Kubernetes lacks: whether the spec has it, its key, its name and the way out.
+type Gap = (bool, &'static str, &'static str, &'static str);
+
+/// The gaps among the features of a Docker Engine.
+fn engine_gaps(spec: &NodeSpec) -> [Gap; 4] {
+    let own = spec.container();
+    let has_logging = own.log_driver.is_some() || !own.log_options.is_empty();
+    let shares = own.network_owner().is_some();
+    [
+        (has_logging, "logging", "`logging`", "configure the cluster's log collection"),
+        (!own.configs.is_empty(), "configs", "`configs`", "use `secret_files`"),
+        (shares, "networks", "the network of another group", "run both programs in one Pod"),
+        (has_secret_label(spec), "labels", "a credential in a label", "pass it in `boot.env`"),
+    ]
+}
+
+fn gaps(spec: &NodeSpec) -> [Gap; 12] {
     let (own, node, networks) = (spec.container(), spec.settings(), spec.network_attachments());
     let is_local = |source: &_| matches!(source, MountSource::Bind(path) if !path.starts_with('/'));
     let has_local_bind = own.mounts.values().any(|mount| is_local(&mount.source));
@@ -159,7 +176,6 @@ fn gaps(spec: &NodeSpec) -> [(bool, &'static str, &'static str, &'static str); 1
     let has_signal = is_plain && node.stop_signal.is_some_and(|it| it != StopSignal::TERM);
     let stops_group = node.stop_target == Some(StopTarget::Group);
     let has_gateway = own.extra_hosts.iter().any(|host| host.ends_with(":host-gateway"));
-    let has_logging = own.log_driver.is_some() || !own.log_options.is_empty();
     let has_own_network = networks.len() > 1
         || own.network_mode.as_deref() == Some("none")
         || networks.iter().any(|it| it.address.is_some() || !it.aliases.is_empty());
@@ -190,15 +206,6 @@ fn gaps(spec: &NodeSpec) -> [(bool, &'static str, &'static str, &'static str); 1
             "`security_opt`",
             "set `kubernetes.spec.securityContext`",
         ),
-        (has_logging, "logging", "`logging`", "configure the cluster's log collection"),
-        (!own.configs.is_empty(), "configs", "`configs`", "use `secret_files`"),
-        (
-            own.network_owner().is_some(),
-            "networks",
-            "the network of another group",
-            "run both programs in one Pod",
-        ),
-        (has_secret_label(spec), "labels", "a credential in a label", "pass it in `boot.env`"),
         (has_gateway, "extra_hosts", "`host-gateway`", "write the address"),
         (
             has_own_network,

@@ -1,4 +1,4 @@
-//! Takes over a Compose project with a real PostgreSQL, by following what `import` prints.
+//! Takes over a Compose project with a real database, by following what `import` prints.
 
 use std::{fs, path::Path, process::Command};
 
@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{cli::import::support::write_files, support::world::until};
 
-/// The image has only busybox, so this machine's PostgreSQL is mounted into it.
+/// The image has only busybox, so this machine's `postgres` is mounted into it.
 const COMPOSE: &str = r#"
 services:
   db:

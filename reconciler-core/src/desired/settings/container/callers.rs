@@ -28,10 +28,10 @@ impl ClusterShape {
         let mut moved: Vec<_> =
             self.groups().filter(|group| is_replaced(group) == Some(true)).collect();
         let mut callers = BTreeMap::new();
-        while let Some(callee) = moved.pop() {
+        while let Some(target) = moved.pop() {
             for caller in self.groups().filter(|group| is_replaced(group) == Some(false)) {
-                if !callers.contains_key(&caller.group) && self.calls_by_name(caller, callee) {
-                    callers.insert(caller.group.clone(), callee.group.clone());
+                if !callers.contains_key(&caller.group) && self.calls_by_name(caller, target) {
+                    callers.insert(caller.group.clone(), target.group.clone());
                     moved.push(caller);
                 }
             }
@@ -49,8 +49,8 @@ impl ClusterShape {
         next
     }
 
-    fn calls_by_name(&self, caller: &RunNodeGroupSpec, callee: &RunNodeGroupSpec) -> bool {
-        if !caller.policy.after.contains_key(&callee.group) {
+    fn calls_by_name(&self, caller: &RunNodeGroupSpec, target: &RunNodeGroupSpec) -> bool {
+        if !caller.policy.after.contains_key(&target.group) {
             return false;
         }
         // A container that shares the network of another is on that one's networks.
@@ -61,9 +61,9 @@ impl ClusterShape {
         };
         let used = caller.spec.services_used();
         let mut services = self.services().filter(|(name, _)| used.contains(name));
-        let is_fixed = callee.spec.network_attachments().iter().all(|one| one.address.is_some());
-        !networks(caller).is_disjoint(&networks(callee))
+        let is_fixed = target.spec.network_attachments().iter().all(|one| one.address.is_some());
+        !networks(caller).is_disjoint(&networks(target))
             && !is_fixed
-            && services.all(|(_, service)| service.group != callee.group)
+            && services.all(|(_, service)| service.group != target.group)
     }
 }
