@@ -56,7 +56,7 @@ impl ProviderInfo {
             backends,
             secrets: options.secrets.clone(),
             declared: declared(&options.providers),
-            fit: ProviderSupport::new(&options.all_providers(), &options.catalogue),
+            fit: ProviderSupport::new(&options.all_providers(), &options.catalogue).for_driver(),
             standby: options
                 .standby()
                 .map(|(name, _)| name)

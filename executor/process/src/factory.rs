@@ -50,29 +50,33 @@ impl ProviderFactory for ProcessFactory {
         _loopback: bool,
     ) -> Vec<OptionProblem> {
         let shape = &group.spec.shape;
-        let problem = |key: &str, message, hint| OptionProblem {
-            key: format!("shape.{key}"),
-            message,
-            hint: Some(hint),
-        };
-        let unsupported = [("disk", shape.disk_gib), ("gpus", shape.gpus)]
+        [("disk", shape.disk_gib), ("gpus", shape.gpus)]
             .into_iter()
             .filter(|(_, amount)| amount.is_some())
-            .map(|(key, _)| {
-                let message = format!("the `process` provider does not support `{key}`");
-                problem(
-                    key,
-                    message,
-                    format!("remove `{key}`, or choose a provider that supports it"),
-                )
-            });
-        let unenforced = Quota::find(shape).err().filter(|_| group.count > 0).map(|why| {
-            let key = if shape.memory_mib.is_some() { "memory" } else { "cpus" };
-            let hint =
-                "remove `memory` and `cpus`, or run as root or under `systemd-run --user --scope`";
-            problem(key, format!("its limits cannot be enforced: {why}"), hint.to_owned())
-        });
-        unsupported.chain(unenforced).collect()
+            .map(|(key, _)| OptionProblem {
+                key: format!("shape.{key}"),
+                message: format!("the `process` provider does not support `{key}`"),
+                hint: Some(format!("remove `{key}`, or choose a provider that supports it")),
+            })
+            .collect()
+    }
+
+    fn validate_for_driver(
+        &self,
+        _options: &ProviderOptions,
+        group: &RunNodeGroupSpec,
+    ) -> Vec<OptionProblem> {
+        let shape = &group.spec.shape;
+        let key = if shape.memory_mib.is_some() { "shape.memory" } else { "shape.cpus" };
+        let hint = "run the driver as root, under `systemd-run --user --scope` or with \
+                    `levelhead systemd install`; or remove `memory` and `cpus`";
+        let unenforced = Quota::find(shape).err().filter(|_| group.count > 0);
+        let problem = |why| OptionProblem {
+            key: key.to_owned(),
+            message: format!("its limits cannot be enforced: {why}"),
+            hint: Some(hint.to_owned()),
+        };
+        unenforced.map(problem).into_iter().collect()
     }
 
     fn log_paths(&self, env: &ProviderEnv, slot: &LogicalNodeId) -> Vec<PathBuf> {

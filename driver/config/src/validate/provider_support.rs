@@ -21,6 +21,7 @@ use crate::{
 pub struct ProviderSupport {
     providers: BTreeMap<ProviderName, ProviderDecl>,
     registry: ProviderRegistry,
+    is_for_driver: bool,
 }
 
 impl ProviderSupport {
@@ -28,7 +29,13 @@ impl ProviderSupport {
         providers: &BTreeMap<ProviderName, ProviderDecl>,
         registry: &ProviderRegistry,
     ) -> Self {
-        Self { providers: providers.clone(), registry: registry.clone() }
+        Self { providers: providers.clone(), registry: registry.clone(), is_for_driver: false }
+    }
+
+    /// Also reports the groups whose nodes this process could not start.
+    #[must_use]
+    pub fn for_driver(self) -> Self {
+        Self { is_for_driver: true, ..self }
     }
 
     /// True if these providers are the ones that a file declares. The built-in one for containers
@@ -165,7 +172,10 @@ impl ProviderSupport {
         for group in groups {
             let Some(decl) = self.providers.get(&group.spec.provider) else { continue };
             let Some(factory) = self.registry.get(&decl.kind) else { continue };
-            let alone = factory.validate_group(&decl.options, group, loopback);
+            let mut alone = factory.validate_group(&decl.options, group, loopback);
+            if self.is_for_driver {
+                alone.extend(factory.validate_for_driver(&decl.options, group));
+            }
             let claims = factory.claims(&decl.options, group).into_iter();
             let shared = claims.filter(|_| group.count > 0).filter_map(|claim| {
                 let other = claimed.insert(claim.clone(), &group.group)?;

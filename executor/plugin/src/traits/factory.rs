@@ -180,6 +180,17 @@ pub trait ProviderFactory: Send + Sync {
         self.misfits(options, group, loopback)
     }
 
+    /// Returns the reasons why this process could not start the nodes of a valid `group`, such as a
+    /// missing permission. It is called where a plan is made, and not where a file is read, because
+    /// a driver may have other permissions than the command that talks to it.
+    fn validate_for_driver(
+        &self,
+        _options: &ProviderOptions,
+        _group: &RunNodeGroupSpec,
+    ) -> Vec<OptionProblem> {
+        Vec::new()
+    }
+
     /// The name of [`validate_group`](Self::validate_group) in release 0.1.
     #[doc(hidden)]
     fn misfits(

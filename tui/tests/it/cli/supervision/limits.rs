@@ -7,14 +7,14 @@ use crate::{
     support::world::{World, until, until_true},
 };
 
-/// False if this user cannot set limits, in which case the file must be refused with the reason.
+/// False if this user cannot set limits, in which case the plan must be refused with the reason.
 fn has_limits(world: &World) -> bool {
-    let validated = world.run(&["validate"]);
-    if validated.code != 0 {
-        assert!(validated.err.contains("its limits cannot be enforced: "), "{validated:?}");
+    let planned = world.run(&["up", "--dry-run"]);
+    if planned.code == 65 {
+        assert!(planned.err.contains("its limits cannot be enforced: "), "{planned:?}");
         skip::because("needs delegated cgroups");
     }
-    validated.code == 0
+    planned.code != 65
 }
 
 #[test]
@@ -63,4 +63,36 @@ fn a_busy_node_is_throttled_and_its_cgroup_goes_with_it() {
     });
     world.expect(0, &["down", "--yes"]);
     until_true("the cgroup is removed", || !fs::exists(&dir).unwrap());
+}
+
+#[test]
+fn the_driver_judges_limits_and_not_the_command() {
+    let body = |count: u32| {
+        format!(
+            "[group.small]\ncount = {count}\nshape.memory = '64M'\nboot.command = 'sleep 600'\n"
+        )
+    };
+    let mut world = World::new(&body(1));
+    if !has_limits(&world) {
+        return;
+    }
+    let hide_cgroups = "umount -Rl /sys/fs/cgroup && exec \"$@\"";
+    let confined = ["unshare", "--mount", "sh", "-c", hide_cgroups, "sh"].map(str::to_owned);
+    world.run_under(confined.to_vec());
+    if !world.program("true").output().is_ok_and(|output| output.status.success()) {
+        world.run_under(Vec::new());
+        return skip::because("needs the privilege to create namespaces");
+    }
+    world.expect(0, &["validate"]);
+    let refused = world.expect(65, &["up", "--yes"]);
+    assert!(refused.err.contains("its limits cannot be enforced: "), "{refused:?}");
+
+    world.run_under(Vec::new());
+    world.expect(0, &["up", "-d", "--yes"]);
+    world.run_under(confined.to_vec());
+    world.expect(0, &["scale", "small=2", "--yes"]);
+    world.write(&body(3));
+    world.expect(0, &["up", "--yes"]);
+    world.run_under(Vec::new());
+    assert_eq!(world.pids().len(), 3);
 }
