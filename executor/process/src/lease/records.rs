@@ -67,6 +67,8 @@ pub(crate) struct ShimFacts {
     pub(crate) log_max_bytes: u64,
     /// The parent of the workload's cgroup, if it has one.
     pub(crate) cgroups_in: Option<PathBuf>,
+    /// The socket of its shim. Earlier versions had only the shared one, and did not record it.
+    pub(crate) socket: Option<PathBuf>,
 }
 
 impl StopSettings {

@@ -1,7 +1,7 @@
 //! The driver's side of the shim: starts it on demand, sends it requests, and replaces it if it is
 //! killed.
 //!
-//! Every call blocks, so none may run on the reactor.
+//! Every call but `monitor` blocks, so none may run on the reactor.
 
 use std::{
     fs::{self, File, Permissions},
@@ -16,7 +16,7 @@ use std::{
     },
     path::{Path, PathBuf},
     process::{Command, Stdio},
-    sync::{Arc, Mutex, Weak},
+    sync::{Arc, Mutex, Once, OnceLock, Weak},
     thread,
     time::{Duration, Instant},
 };
@@ -36,7 +36,10 @@ use rustix::{
 };
 use serde_json::{Map, Value};
 
-use super::protocol::{NAME, Record, Reply, Request, SOCKET, Start, Step, send};
+use super::{
+    address,
+    protocol::{NAME, Record, Reply, Request, Start, Step, send},
+};
 use crate::{
     bootstrap::launch::{Launch, Limits},
     entry,
@@ -52,12 +55,23 @@ const TRIES: u32 = 8;
 /// The pause before a shim that could not be replaced is tried again.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
-/// The shim of one provider, whether or not it is running.
+/// The shims of one provider, whether or not they are running.
 #[derive(Debug)]
 pub(crate) struct Shim {
-    dir: PathBuf,
+    /// The one that starts processes.
+    own: Arc<Link>,
+    /// Those that earlier drivers may have left.
+    earlier: OnceLock<Vec<Arc<Link>>>,
+    monitors_earlier: Once,
     limits: Limits,
     log_max_bytes: u64,
+}
+
+/// The access to one shim.
+#[derive(Debug)]
+struct Link {
+    dir: PathBuf,
+    socket: PathBuf,
     /// `Some` while a thread monitors the shim; true if a shim may have been started since it last
     /// connected.
     monitor: Mutex<Option<bool>>,
@@ -82,13 +96,22 @@ enum Need {
 impl Shim {
     pub(crate) fn new(dir: PathBuf, log_max_bytes: u64) -> Arc<Self> {
         let limits = Limits::read(fd_limit::raise_limit());
-        Arc::new(Self { dir, limits, log_max_bytes, monitor: Mutex::new(None) })
+        let (own, earlier) = (Link::new(dir, address::own()), OnceLock::new());
+        Arc::new(Self { own, earlier, monitors_earlier: Once::new(), limits, log_max_bytes })
+    }
+
+    fn earlier(&self) -> &[Arc<Link>] {
+        self.earlier.get_or_init(|| {
+            let Link { dir, socket: own, .. } = &*self.own;
+            let others = address::all(dir).filter(|socket| socket != own);
+            others.map(|socket| Link::new(dir.clone(), socket)).collect()
+        })
     }
 
     /// Starts a workload. The shim writes `fields` to `process.json`, so a driver that dies now
     /// loses nothing.
     pub(crate) fn start_workload(
-        self: &Arc<Self>,
+        &self,
         (dir, owner): (&LeaseDir, &Owner),
         launch: Launch,
         fields: Map<String, Value>,
@@ -139,8 +162,9 @@ impl Shim {
         let (limits, log_max_bytes) = (self.limits.clone(), self.log_max_bytes);
         let request =
             Request::Start(Box::new(Start { lease, tag, launch, limits, log_max_bytes, record }));
-        let sent = self.send(&request, Need::Always).and_then(|sent| Ok(sent.ok_or(Errno::NOENT)?));
-        let mut connection = sent.map_err(Problem::io("start levelhead-shim in", &self.dir))?;
+        let sent =
+            self.own.send(&request, Need::Always).and_then(|sent| Ok(sent.ok_or(Errno::NOENT)?));
+        let mut connection = sent.map_err(Problem::io("start levelhead-shim in", &self.own.dir))?;
         match connection.receive(REPLY_TIMEOUT).map_err(Problem::ShimLost)? {
             Reply::Started(process) => Ok(Spawned { process, connection }),
             Reply::Failed { step, errno } => {
@@ -163,8 +187,24 @@ impl Shim {
         }
     }
 
-    /// Waits until the shim has recorded every start and exit that has happened on a lease.
+    /// Waits until every start and exit that has happened on a lease is recorded.
     pub(crate) fn sync(&self, dir: &LeaseDir) -> Result<(), Problem> {
+        self.earlier().iter().chain([&self.own]).try_for_each(|link| link.sync(dir))
+    }
+
+    /// From now on, replaces a shim that is killed or already was. Does not wait for one.
+    pub(crate) fn monitor(&self) {
+        self.monitors_earlier.call_once(|| self.earlier().iter().for_each(Link::monitor));
+        self.own.monitor();
+    }
+}
+
+impl Link {
+    fn new(dir: PathBuf, socket: PathBuf) -> Arc<Self> {
+        Arc::new(Self { dir, socket, monitor: Mutex::new(None) })
+    }
+
+    fn sync(&self, dir: &LeaseDir) -> Result<(), Problem> {
         let sent = self.send(&Request::Sync { lease: dir.name().to_owned() }, Need::Never);
         let reply = sent.and_then(|sent| sent.map(|mut it| it.receive(REPLY_TIMEOUT)).transpose());
         match reply {
@@ -174,8 +214,7 @@ impl Shim {
         }
     }
 
-    /// From now on, replaces the shim if it is killed or already was. Does not block.
-    pub(crate) fn monitor(self: &Arc<Self>) {
+    fn monitor(self: &Arc<Self>) {
         let mut monitor = locked(&self.monitor);
         if monitor.replace(true).is_none() {
             let shim = Arc::downgrade(self);
@@ -235,8 +274,7 @@ impl Shim {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             dir => dir?,
         };
-        // The address of a socket is limited to 108 bytes, and the state directory's path is not.
-        let address = PathBuf::from(format!("/proc/self/fd/{}/{SOCKET}", dir.as_raw_fd()));
+        let address = address::through(dir.as_raw_fd(), &self.socket);
         // Returns the connection, or whether the last shim was killed.
         let connect = || match UnixStream::connect(&address) {
             Ok(socket) => Ok(Ok(socket)),
@@ -262,6 +300,9 @@ impl Shim {
         if recover {
             tracing::warn!("levelhead-shim was killed; starting a new one");
             fs::remove_file(address)?;
+        }
+        if self.socket.starts_with(address::OF_UNITS) {
+            fs::create_dir_all(self.dir.join(address::OF_UNITS))?;
         }
         let listener = UnixListener::bind(address)?;
         fs::set_permissions(address, Permissions::from_mode(0o600))?;

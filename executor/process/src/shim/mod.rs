@@ -6,7 +6,11 @@
 //! It exits when it has nothing left to watch. If it is killed the nodes keep running, and the
 //! driver (`client`) starts another one that reconnects to their output (`recover`). It makes no
 //! decisions and never signals a workload that was started successfully.
+//!
+//! A provider has more than one shim while nodes from an earlier start of a systemd unit run
+//! (`address`).
 
+mod address;
 mod client;
 mod protocol;
 mod reap;

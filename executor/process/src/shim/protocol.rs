@@ -18,8 +18,6 @@ use crate::{
     lease::files::Ended,
 };
 
-/// The name of the socket in the provider's directory. It remains only if the shim was killed.
-pub(super) const SOCKET: &str = "shim.sock";
 /// The shim's name in process listings.
 pub(super) const NAME: &str = "levelhead-shim";
 pub(super) const VERSION: u32 = 1;

@@ -10,7 +10,7 @@ use std::{
 use executor_os::{descendants::descendants, identity::stat, ports::hold_for_node};
 use rustix::process::Pid;
 
-use super::{server::Server, stream::Stream};
+use super::{address, server::Server, stream::Stream};
 use crate::{
     lease::{
         files::{LeaseDir, Owner, STREAMS, lease_name},
@@ -33,6 +33,9 @@ impl Server {
             return None;
         };
         let (facts, main) = (started.shim?, Pid::from_raw(started.process.pid)?);
+        if facts.socket.as_deref().unwrap_or(Path::new(address::SHARED)) != self.socket {
+            return None;
+        }
         // Its own shim is alive if this is a copy of the state directory. A second reader would
         // steal output.
         let parent = Pid::from_raw(stat(main).ok()??.parent)?;

@@ -29,7 +29,8 @@ use rustix::{
 };
 
 use super::{
-    protocol::{NAME, Reply, Request, SOCKET, VERSION, send},
+    address,
+    protocol::{NAME, Reply, Request, VERSION, send},
     start::Child,
     stream::Stream,
 };
@@ -57,6 +58,8 @@ struct Client {
 /// The state of the shim.
 pub(crate) struct Server {
     pub(super) thread: SingleThread,
+    /// The path of its socket, which tells its workloads from those of another shim.
+    pub(super) socket: PathBuf,
     /// The directory in which cgroups are created; `None` once that has proved impossible.
     pub(super) cgroups_in: Option<PathBuf>,
     /// The processes that it started, by process id.
@@ -87,9 +90,11 @@ pub(crate) fn serve(thread: SingleThread, recover: bool) -> io::Result<()> {
     fd_limit::raise_own_limit();
     let listener = UnixListener::from(rustix::stdio::stdin().try_clone_to_owned()?);
     listener.set_nonblocking(true)?;
-    let socket_inode = || fs::symlink_metadata(SOCKET).map(|facts| facts.ino()).ok();
+    let socket = listener.local_addr()?.as_pathname().and_then(address::relative);
+    let socket = socket.ok_or(io::ErrorKind::InvalidInput)?;
+    let socket_inode = || fs::symlink_metadata(&socket).map(|facts| facts.ino()).ok();
     let own_socket = socket_inode();
-    let mut server = Server::new(thread)?;
+    let mut server = Server::new(thread, socket.clone())?;
     server.register_as(&listener, LISTENER)?;
     server.register_as(&sigchld, SIGCHLD)?;
     if recover {
@@ -97,15 +102,16 @@ pub(crate) fn serve(thread: SingleThread, recover: bool) -> io::Result<()> {
     }
     server.run(&listener, &sigchld)?;
     if socket_inode() == own_socket {
-        drop(fs::remove_file(SOCKET));
+        drop(fs::remove_file(&socket));
     }
     Ok(())
 }
 
 impl Server {
-    fn new(thread: SingleThread) -> io::Result<Self> {
+    fn new(thread: SingleThread, socket: PathBuf) -> io::Result<Self> {
         Ok(Self {
             thread,
+            socket,
             cgroups_in: Cgroup::own_dir(),
             children: BTreeMap::new(),
             starting: BTreeMap::new(),

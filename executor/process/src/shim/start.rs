@@ -105,7 +105,8 @@ impl Server {
         let recorded = identify(pid).map_err(io::Error::from).and_then(|process| {
             let cgroups_in = cgroup.as_ref().and(self.cgroups_in.clone());
             let cgroups_in = unified.map(|quota| quota.parent.clone()).or(cgroups_in);
-            let facts = ShimFacts { pipes, log_max_bytes: start.log_max_bytes, cgroups_in };
+            let (log_max_bytes, socket) = (start.log_max_bytes, Some(self.socket.clone()));
+            let facts = ShimFacts { pipes, log_max_bytes, cgroups_in, socket };
             write_record(start, &process, &facts).map(|()| process)
         });
         let process = match recorded {

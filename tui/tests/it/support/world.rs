@@ -311,7 +311,7 @@ impl World {
         let mut names: Vec<String> = entries
             .filter(|entry| entry.as_ref().unwrap().file_type().unwrap().is_dir())
             .map(|entry| entry.unwrap().file_name().into_string().unwrap())
-            .filter(|name| name != "data" && !name.starts_with(".last."))
+            .filter(|name| name != "data" && name != ".shims" && !name.starts_with(".last."))
             .collect();
         names.sort();
         names

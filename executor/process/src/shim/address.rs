@@ -1,0 +1,39 @@
+//! The sockets of a provider's shims, relative to its directory.
+//!
+//! A node inherits its cgroup and its restrictions from its shim, and a shim from the driver that
+//! started it. So each start of a systemd unit gets a shim of its own, and all other drivers share
+//! one. An earlier shim starts nothing more, and exits with its last node.
+
+use std::{
+    env, fs,
+    path::{Path, PathBuf},
+};
+
+/// The socket of the shared shim. Like the others, it remains only if its shim was killed.
+pub(super) const SHARED: &str = "shim.sock";
+/// The directory of the other sockets.
+pub(super) const OF_UNITS: &str = ".shims";
+
+/// The socket of the shim through which this process starts nodes.
+pub(super) fn own() -> PathBuf {
+    let is_id = |id: &String| id.len() == 32 && id.bytes().all(|byte| byte.is_ascii_hexdigit());
+    let id = env::var("INVOCATION_ID").ok().filter(is_id);
+    id.map_or_else(|| SHARED.into(), |id| Path::new(OF_UNITS).join(id))
+}
+
+/// The sockets that the shims of the provider in `dir` may have.
+pub(super) fn all(dir: &Path) -> impl Iterator<Item = PathBuf> + use<> {
+    let entries = fs::read_dir(dir.join(OF_UNITS)).into_iter().flatten().flatten();
+    entries.map(|entry| Path::new(OF_UNITS).join(entry.file_name())).chain([SHARED.into()])
+}
+
+/// The path of `socket` through the open directory `fd`. The address of a socket is limited to 108
+/// bytes, and the state directory's path is not.
+pub(super) fn through(fd: i32, socket: &Path) -> PathBuf {
+    Path::new("/proc/self/fd").join(fd.to_string()).join(socket)
+}
+
+/// The inverse of [`through`].
+pub(super) fn relative(address: &Path) -> Option<PathBuf> {
+    Some(address.strip_prefix("/proc/self/fd").ok()?.components().skip(1).collect())
+}
