@@ -8,7 +8,7 @@ use reconciler_core::{
     id::{GroupId, LogicalNodeId},
     observed::{ClusterState, Slots},
     ownership::Shortage,
-    reconcile::{Parked, ReconcilePlan, reconcile_some},
+    reconcile::{Parked, ReconcilePlan, Shutdown, reconcile_some},
     time::Timestamp,
 };
 
@@ -31,6 +31,8 @@ pub struct Worklist {
     shortages: BTreeMap<LogicalNodeId, Shortage>,
     /// When to retry the slots that wait for a provider.
     requeue_at: Option<Timestamp>,
+    /// Set while the machine shuts down. It then decides every slot.
+    pub(crate) shutdown: Option<Shutdown>,
 }
 
 impl Worklist {
@@ -94,7 +96,10 @@ impl Worklist {
         if slots.is_empty() {
             return None;
         }
-        let mut plan = reconcile_some(cluster, shape, now, &slots);
+        let mut plan = match &self.shutdown {
+            Some(shutdown) => shutdown.decide(cluster, shape, now, &slots),
+            None => reconcile_some(cluster, shape, now, &slots),
+        };
         let already_waiting = plan.waiting.len();
         let mut gate = CapacityGate::new(providers.declared(), cluster, &plan, now);
         self.queued.admit(&mut plan, cluster, &mut gate, permits);

@@ -27,6 +27,7 @@ mod reload;
 mod requests;
 mod resources;
 mod shared;
+mod shutdown;
 mod standby;
 mod start;
 mod supply;

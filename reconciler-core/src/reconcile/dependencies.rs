@@ -282,7 +282,7 @@ pub(super) fn dependents(
 }
 
 /// The declared dependencies of a group or, if it was removed, those recorded on its nodes.
-fn gates_of<'a>(
+pub(super) fn gates_of<'a>(
     desired: &'a ClusterShape,
     group: &GroupId,
     seen: &'a GroupState,

@@ -15,6 +15,7 @@ mod pass;
 mod resources;
 mod restart_budget;
 mod rollout;
+mod shutdown;
 mod wait;
 
 pub use blocked::{Parked, Parking};
@@ -37,6 +38,7 @@ pub use resources::{
 };
 pub use rollout::migration::{MigrationObstacle, check_migration, is_migrated};
 pub(crate) use rollout::progress::next_update_change;
+pub use shutdown::Shutdown;
 pub use wait::{HostNeed, HostWait, PlaceWait, Wait, WaitCode, Waits};
 
 #[doc(hidden)]

@@ -161,7 +161,7 @@ impl ReconcilePlan {
         }
     }
 
-    fn add_second(&mut self, slot: &LogicalNodeId, decision: Decision, now: Timestamp) {
+    pub(super) fn add_second(&mut self, slot: &LogicalNodeId, decision: Decision, now: Timestamp) {
         let Some(reason) = decision::reason(&decision) else { return };
         self.requeue(reason.until, now);
         match decision {
@@ -189,7 +189,7 @@ impl ReconcilePlan {
     }
 
     #[inline]
-    fn add(
+    pub(super) fn add(
         &mut self,
         slot: LogicalNodeId,
         decision: Decision,

@@ -1,4 +1,5 @@
-//! Reports readiness, status and watchdog pings to systemd through `NOTIFY_SOCKET`, if it is set.
+//! Reports readiness, status and watchdog pings to systemd through `NOTIFY_SOCKET`, if it is set,
+//! and asks systemd whether it is shutting down.
 //!
 //! The `sd-notify` crate is not used because it supports no abstract sockets, and because its
 //! blocking send could stall the driver, which shares this thread.
@@ -12,10 +13,19 @@ use std::{
             net::{SocketAddr, UnixDatagram},
         },
     },
+    path::Path,
+    process::Stdio,
     time::Duration,
 };
 
 use driver_protocol::RunState;
+use tokio::{process::Command, time::timeout};
+
+/// How long systemd may take to report its state.
+const STATE_TIMEOUT: Duration = Duration::from_secs(15);
+/// Sent with each watchdog ping while the nodes stop. Their grace periods change with the file, so
+/// no stop timeout in the unit could cover them.
+const EXTEND_TIMEOUT: &str = "EXTEND_TIMEOUT_USEC=60000000";
 
 /// A sender for the `sd_notify` protocol.
 #[derive(Debug)]
@@ -26,6 +36,8 @@ pub struct Notifier {
     last_status: String,
     /// True if the last send failed. A series of failures is logged once.
     is_lost: bool,
+    /// True while the nodes stop for a shutdown.
+    stops_nodes: bool,
 }
 
 /// The data of the status line.
@@ -58,7 +70,8 @@ impl Notifier {
                 Some((socket, address))
             }
         };
-        Ok(Self { socket, watchdog: watchdog(), last_status: String::new(), is_lost: false })
+        let (watchdog, last_status) = (watchdog(), String::new());
+        Ok(Self { socket, watchdog, last_status, is_lost: false, stops_nodes: false })
     }
 
     /// True if `NOTIFY_SOCKET` is set.
@@ -91,7 +104,7 @@ impl Notifier {
     }
 
     fn set_status(&mut self, text: String) {
-        if text != self.last_status {
+        if text != self.last_status && !self.stops_nodes {
             self.send(&format!("STATUS={text}"));
             self.last_status = text;
         }
@@ -100,6 +113,18 @@ impl Notifier {
     /// Pings the watchdog.
     pub fn alive(&mut self) {
         self.send("WATCHDOG=1");
+        if self.stops_nodes {
+            self.send(EXTEND_TIMEOUT);
+        }
+    }
+
+    /// Returns true if the service manager itself is stopping, and then reports that the nodes stop.
+    pub async fn join_shutdown(&mut self) -> bool {
+        if self.is_active() && !self.stops_nodes && is_manager_stopping().await {
+            self.stops_nodes = true;
+            self.send(&format!("STOPPING=1\nSTATUS=stopping the nodes\n{EXTEND_TIMEOUT}"));
+        }
+        self.stops_nodes
     }
 
     /// Reports that a graceful shutdown has begun.
@@ -118,6 +143,25 @@ impl Notifier {
             }
             Ok(_sent) if was_lost => tracing::info!("the service manager is reachable again"),
             Ok(_) | Err(_) => {}
+        }
+    }
+}
+
+/// True during a poweroff or a reboot, or while the user's manager exits. The stop signal is the
+/// same as for `systemctl stop`, so the manager has to be asked.
+async fn is_manager_stopping() -> bool {
+    let is_user = env::var_os("MANAGERPID").is_some_and(|pid| pid != "1");
+    // The unit's `PATH` is meant for the nodes.
+    let installed = Some(Path::new("/bin/systemctl")).filter(|path| path.exists());
+    let mut command = Command::new(installed.unwrap_or(Path::new("systemctl")));
+    command.args([if is_user { "--user" } else { "--system" }, "is-system-running"]);
+    let output =
+        command.env_remove("NOTIFY_SOCKET").stdin(Stdio::null()).kill_on_drop(true).output();
+    match timeout(STATE_TIMEOUT, output).await {
+        Ok(Ok(output)) if !output.stdout.is_empty() => output.stdout.trim_ascii() == b"stopping",
+        Ok(_) | Err(_) => {
+            tracing::warn!("cannot ask systemd whether it is shutting down; assuming it is not");
+            false
         }
     }
 }

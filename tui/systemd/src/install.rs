@@ -1,6 +1,6 @@
 //! `levelhead systemd install` and `uninstall`. Every step can be repeated.
 
-use std::{env, fs, path::Path, time::Duration};
+use std::{fs, path::Path, time::Duration};
 
 use tui_session::{
     args::values::ListenFlags,
@@ -12,7 +12,7 @@ use tui_session::{
 };
 
 use super::{
-    files,
+    advice, files,
     manager::{Manager, unit_path},
     service::{self, CURRENT, PREVIOUS, Record, Service},
     status, switch, unit,
@@ -67,7 +67,7 @@ pub(super) async fn run(
         service.stop().await?;
     }
     service.start(limit).await?;
-    advise(&service);
+    advice::after_install(context, &service.manager).await;
     status::run(context).await
 }
 
@@ -90,24 +90,6 @@ async fn lock(context: &Context, is_system: bool) -> Result<Service<'_>, Failure
         return Err(Failure::new(Exit::Refused, text).hint("levelhead systemd uninstall"));
     }
     Ok(service)
-}
-
-/// Warns about what would keep the unit from working later.
-fn advise(service: &Service<'_>) {
-    let user = env::var("USER").unwrap_or_default();
-    let lingers = !user.is_empty() && Path::new("/var/lib/systemd/linger").join(user).exists();
-    if !service.manager.is_system && !lingers {
-        print::note(
-            "warning: systemd stops a user unit and its process nodes when you log out; \
-             `loginctl enable-linger` prevents that, and starts the unit at boot",
-        );
-    }
-    if fs::read_to_string(&service.context.file).is_ok_and(|text| text.contains("\"env:")) {
-        print::note(
-            "warning: the unit does not get `env:` secrets from this shell; use `file:` secrets, \
-             or add an EnvironmentFile= with `systemctl edit`",
-        );
-    }
 }
 
 pub(super) async fn remove(context: &Context) -> Outcome {

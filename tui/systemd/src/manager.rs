@@ -79,7 +79,8 @@ impl Manager {
     }
 
     pub(super) async fn properties(&self) -> Result<Properties, Failure> {
-        let names = "--property=ActiveState,FragmentPath,LoadState,MainPID,UnitFileState";
+        let names = "--property=ActiveState,After,FragmentPath,LoadState,MainPID,TimeoutStopUSec,\
+                     UnitFileState";
         let text = self.systemctl(&["show", names, &self.name]).await?;
         let pairs = text.lines().filter_map(|line| line.split_once('='));
         Ok(Properties(pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()))

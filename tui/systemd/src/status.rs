@@ -11,7 +11,7 @@ use tui_session::{
 };
 
 use super::{
-    files,
+    advice, files,
     install::OWN_BINARY,
     manager::Manager,
     service::{self, CURRENT, PREVIOUS, Record, Switch},
@@ -24,7 +24,9 @@ pub(crate) async fn run(context: &Context) -> Outcome {
     let manager = Manager::of(&record.unit);
     let properties = manager.properties().await?;
     let (state, enabled) = (properties.get("ActiveState"), properties.get("UnitFileState"));
-    let file = match unit::inspect(&record.unit, context.paths.dir()) {
+    let found = unit::inspect(&record.unit, context.paths.dir());
+    let is_outdated = matches!(&found, Found::Ours(text) if unit::is_outdated(text));
+    let file = match found {
         Found::Ours(_) => "managed",
         Found::Missing => "missing",
         Found::Edited => "edited",
@@ -36,12 +38,14 @@ pub(crate) async fn run(context: &Context) -> Outcome {
     let pending = record.pending.as_ref().map(Switch::verb);
     let is_well = properties.is_active() && pending.is_none();
     let exit = if is_well { Exit::Done } else { Exit::NotConverged };
+    let outside = advice::nodes_outside(context, &manager);
     if context.global.json {
         print::json(&serde_json::json!({
             "unit": manager.name, "scope": manager.scope(), "path": record.unit, "file": file,
             "state": state, "enabled": enabled == "enabled", "pid": properties.pid(),
             "binary": binary, "version": version, "previous_version": previous,
-            "backup": record.backup, "unfinished": pending,
+            "backup": record.backup, "unfinished": pending, "outdated": is_outdated,
+            "nodes_outside": outside,
         }))?;
         return Ok(exit);
     }
@@ -57,14 +61,18 @@ pub(crate) async fn run(context: &Context) -> Outcome {
     }
     record.backup.iter().for_each(|backup| row("backup", backup.display().to_string()));
     row("log", manager.log_command());
+    let install = if manager.is_system { "install --system" } else { "install" };
     let next = match pending {
-        _ if file == "missing" => Some(("install", "the unit file is missing")),
+        _ if file == "missing" => Some((install, "the unit file is missing")),
         Some(verb) => Some((verb, "it was interrupted")),
         None if file != "managed" => None,
         None if !is_well => Some(("restart", "the driver is not running")),
-        None => (!files::are_equal(Path::new(OWN_BINARY), &binary))
-            .then_some(("upgrade", "the unit runs another binary than this command")),
+        None if !files::are_equal(Path::new(OWN_BINARY), &binary) => {
+            Some(("upgrade", "the unit runs another binary than this command"))
+        }
+        None => is_outdated.then_some((install, "the unit is outdated; repeat any --listen flags")),
     };
+    advice::warn_of_nodes_outside(context, &outside);
     if let Some((verb, why)) = next {
         print::line(format!("next: {}   # {why}", context.command(&format!("systemd {verb}"))));
     }

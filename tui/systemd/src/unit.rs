@@ -23,16 +23,22 @@ const PASSED: [&str; 8] = [
     "DOCKER_TLS_VERIFY",
     "KUBECONFIG",
 ];
+/// Containers can be stopped in order only while their engine runs. Units that do not exist are ignored.
+const ORDER_AND_RETRIES: &str = "\
+After=docker.service snap.docker.dockerd.service podman.service podman.socket
+# Never stop retrying.
+StartLimitIntervalSec=0
+";
 const SUPERVISION: &str = "\
 TimeoutStartSec=120
 WatchdogSec=60
 Restart=on-failure
 RestartSec=5
-# A restart does not fix a usage error (64), an invalid file (65) or a refusal (71). 143 is SIGTERM.
-RestartPreventExitStatus=64 65 71
+# 143 is SIGTERM.
 SuccessExitStatus=143
 # Nodes and proxies outlive their driver, so only the driver gets the stop signal.
 KillMode=process
+# At a shutdown the driver stops the nodes, and extends this for as long as they need.
 TimeoutStopSec=30
 # When the kernel kills a node for lack of memory, the driver must stay to replace it.
 OOMPolicy=continue
@@ -64,6 +70,12 @@ pub(super) fn inspect(path: &Path, state: &Path) -> Found {
         None if text.contains(MARK) => Found::Edited,
         Some(_) | None => Found::Foreign,
     }
+}
+
+/// True if the `text` of a managed unit lacks settings that this version writes.
+pub(super) fn is_outdated(text: &str) -> bool {
+    // tidy: reads a unit file
+    !text.contains(ORDER_AND_RETRIES) || !text.contains(SUPERVISION)
 }
 
 fn checksum(body: &str) -> String {
@@ -103,7 +115,7 @@ pub(super) fn render(
     let environment: String = PASSED.into_iter().filter_map(variable).collect();
     // `User=` makes systemd set HOME.
     let (after, user, target) = if is_system {
-        let after = "Wants=network-online.target\nAfter=network-online.target docker.service\n";
+        let after = "Wants=network-online.target\nAfter=network-online.target\n";
         (after, "User=root\n", "multi-user.target")
     } else {
         ("", "", "default.target")
@@ -111,8 +123,8 @@ pub(super) fn render(
     let body = format!(
         "{owner}# Add your own settings with `systemctl edit`. Levelhead does not manage an edited unit.\n\
          [Unit]\nDescription=Levelhead run {run}\n{after}\
-         StartLimitIntervalSec=600\nStartLimitBurst=5\n\n\
-         [Service]\nType=notify\nNotifyAccess=main\n{user}WorkingDirectory={dir}/\n\
+         {ORDER_AND_RETRIES}\n\
+         [Service]\nType=notify\nNotifyAccess=main\n{user}WorkingDirectory=-{dir}/\n\
          ExecStart={command}\n{environment}{SUPERVISION}\n[Install]\nWantedBy={target}\n",
         owner = owner_line(context.paths.dir()),
         run = context.loaded.shape.run,
@@ -134,4 +146,16 @@ fn unsupported(path: &Path) -> Failure {
 
 fn quote(word: &str) -> String {
     format!("\"{}\"", word.replace('\\', "\\\\").replace('"', "\\\"").replace('%', "%%"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{ORDER_AND_RETRIES, SUPERVISION, is_outdated};
+
+    #[test]
+    fn unit_with_a_start_limit_is_outdated() {
+        let unit = |limit: &str| format!("[Unit]\n{limit}\n[Service]\n{SUPERVISION}");
+        assert!(is_outdated(&unit("StartLimitIntervalSec=600\nStartLimitBurst=5\n")));
+        assert!(!is_outdated(&unit(ORDER_AND_RETRIES)));
+    }
 }

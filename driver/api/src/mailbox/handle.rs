@@ -134,6 +134,12 @@ impl Handle {
         drop(self.inbox.send(Message::Stop(reason)));
     }
 
+    /// Asks the driver to stop the nodes on its machine, and then itself. The next driver starts them.
+    #[doc(hidden)]
+    pub fn stop_with_machine(&self) {
+        drop(self.inbox.send(Message::Shutdown));
+    }
+
     pub(crate) async fn request<T>(
         &self,
         request: impl FnOnce(Responder<T>) -> Request,

@@ -53,6 +53,8 @@ pub enum Message {
     /// The space in etcd, if it could be read.
     Space(Option<checkpoint::etcd::Space>),
     Stop(StopReason),
+    /// The machine shuts down: its nodes must stop, and then the driver.
+    Shutdown,
 }
 
 /// The reason for a supply-chain check that is not part of a confirmed plan.

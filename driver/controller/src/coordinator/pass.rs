@@ -101,7 +101,9 @@ impl Controller {
         }
         pass.output.image_checks = self.begin_image_checks(pass.commit.at);
         // Resources come before nodes, so that no node is created with one that this pass removes.
-        pass.output.resource_inspections = self.decide_resources(pass.commit.at);
+        if self.shutdown().is_none() {
+            pass.output.resource_inspections = self.decide_resources(pass.commit.at);
+        }
         let state = StateRef {
             cluster: &self.cluster,
             shape: self.desired.shape(),
@@ -131,7 +133,8 @@ impl Controller {
         changed.extend(self.recorder.take_unwritten_slots());
         changed.sort();
         changed.dedup();
-        stats.failures = self.write_changes(changed, decided, &mut commit);
+        let may_hold = decided && self.shutdown().is_none();
+        stats.failures = self.write_changes(changed, may_hold, &mut commit);
         if decided {
             self.commit_migrations(&mut commit);
         }

@@ -84,9 +84,9 @@ impl Controller {
     }
 
     /// Folds the decisions of `rule` into the observed state, and returns them. There are none while
-    /// the driver only observes.
+    /// the driver only observes, or the machine shuts down.
     fn follow(&mut self, rule: RunRule, now: Timestamp) -> Vec<RunDecision> {
-        if !self.is_driving() {
+        if !self.is_driving() || self.shutdown().is_some() {
             return Vec::new();
         }
         let mut decisions = self.run_reconciler().decide_by(rule, now);

@@ -10,6 +10,7 @@ use reconciler_core::{
     fold::Fact,
     id::{Fence, LogicalNodeId, ProviderName},
     observed::ClusterState,
+    reconcile::Shutdown,
     time::{Millis, Timestamp},
 };
 
@@ -122,6 +123,16 @@ impl Controller {
     /// Stops making decisions, for a shutdown.
     pub const fn stop_driving(&mut self) {
         self.mode = Mode::ObserveOnly;
+    }
+
+    /// From now on, decides only the steps of `shutdown`.
+    pub fn begin_shutdown(&mut self, shutdown: Shutdown) {
+        self.worklist.shutdown = Some(shutdown);
+    }
+
+    /// The shutdown of the machine, once it has begun.
+    pub const fn shutdown(&self) -> Option<&Shutdown> {
+        self.worklist.shutdown.as_ref()
     }
 
     /// Postpones all deadlines by `gap`. The next pass journals them.

@@ -52,6 +52,7 @@ impl EventLoop {
                 self.publisher.mark_stale();
             }
             Message::Stop(reason) => self.stop = Some(reason),
+            Message::Shutdown => self.shutdown.begin(&mut self.cx),
         }
     }
 
@@ -77,6 +78,7 @@ impl EventLoop {
             | Message::FileChanged
             | Message::Warnings(..)
             | Message::Space(_)
+            | Message::Shutdown
             | Message::Stop(_) => {}
         }
     }

@@ -13,7 +13,8 @@ use crate::{
     agents::registry::Agents, context::Context, election::health::StoreHealth,
     inventory::collect::Inventory, log_sweep::LogSweep, pacer::Pacer, probes::run::Probes,
     publisher::Publisher, reload::apply::Reload, requests::queue::RequestQueue,
-    resources::runner::ResourceRunner, time_gap::LastRun, traces::tracer::Tracer,
+    resources::runner::ResourceRunner, shutdown::MachineShutdown, time_gap::LastRun,
+    traces::tracer::Tracer,
 };
 
 /// A running driver.
@@ -29,6 +30,7 @@ pub struct EventLoop {
     pub(super) publisher: Publisher,
     pub(super) pacer: Pacer,
     pub(super) log_sweep: LogSweep,
+    pub(super) shutdown: MachineShutdown,
     pub(super) store: StoreHealth,
     pub(super) last_run: LastRun,
     /// True once the workloads from the journal are being watched.
@@ -56,6 +58,7 @@ impl EventLoop {
             requests: RequestQueue::default(),
             publisher: Publisher::new(&cx.controller, now),
             log_sweep: LogSweep::new(options.paths.clone()),
+            shutdown: MachineShutdown::new(options.machine_local()),
             pacer: Pacer::new(options.pace),
             store: StoreHealth::default(),
             last_run: LastRun::new(now),

@@ -53,6 +53,9 @@ impl EventLoop {
         self.poll_journal()?;
         self.poll_store();
         self.inventory.list_due(&self.cx);
+        if self.shutdown.poll(&mut self.cx) {
+            self.stop = Some(StopReason::Terminated);
+        }
         if self.first_round_over() {
             self.run_due_work();
         }
@@ -120,6 +123,9 @@ impl EventLoop {
                 self.cx.controller.mark_all();
             }
             self.log_sweep.poll(self.cx.controller.shape().run_settings().retention, now);
+        }
+        // Nodes whose dependencies stop with the machine must not be judged for that.
+        if is_driving && !self.shutdown.has_begun() {
             self.probes.run_due(&mut self.cx, &self.agents);
         }
         while self.may_pass() && self.has_work() {
@@ -174,7 +180,7 @@ impl EventLoop {
     fn next_deadline(&self) -> Option<Timestamp> {
         let controller = &self.cx.controller;
         let due = controller.next_due().into_iter().chain(controller.run_due());
-        due.min().filter(|_| controller.is_driving())
+        due.min().filter(|_| controller.is_driving() && !self.shutdown.has_begun())
     }
 
     /// When to run the pass for queued facts, changed slots or a request for a pass.
@@ -194,7 +200,7 @@ impl EventLoop {
         let audit = is_driving.then(|| self.pacer.audit_at());
         let at = first(
             Instant::now() + MAX_SLEEP,
-            &[self.inventory.next_at(), self.resources.next_at(), audit],
+            &[self.inventory.next_at(), self.resources.next_at(), audit, self.shutdown.next_at()],
         );
         if self.cx.journal.has_barrier() || !self.first_round_over() {
             return at;
@@ -207,7 +213,7 @@ impl EventLoop {
         if let Some(until) = self.agents.listener_starting_until() {
             return at.min(until);
         }
-        let probe = self.probes.next_at().filter(|_| is_driving);
+        let probe = self.probes.next_at().filter(|_| is_driving && !self.shutdown.has_begun());
         let deadline = self.next_deadline().map(|deadline| {
             let wait = Duration::from_millis(deadline.since(self.cx.now()).get());
             let wait = wait.min(NEAR_DEADLINE.max(wait / 2));

@@ -130,7 +130,8 @@ pub(crate) fn stop(record: &NodeRecord, run: Uuid) -> Option<Decision> {
     hooks::due(record, HookPoint::PreStop, run).or_else(|| cancel(record))
 }
 
-fn cancel(record: &NodeRecord) -> Option<Decision> {
+/// The command that stops the workload, if there is one.
+pub(crate) fn cancel(record: &NodeRecord) -> Option<Decision> {
     let (lease, session, workload) = match &record.stage {
         NodeStage::BootstrapRunning { lease, session, .. }
         | NodeStage::SwactorJoined { lease, session, .. }

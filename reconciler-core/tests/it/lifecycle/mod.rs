@@ -6,4 +6,5 @@ mod gates_update;
 mod node_manager;
 mod restart_order;
 mod run_state;
+mod shutdown;
 mod stop_order;

@@ -81,6 +81,16 @@ impl Supervisor<'_> {
         *self.stop.insert(reason)
     }
 
+    /// Stops the driver, and before it the nodes on this machine if systemd is shutting down.
+    async fn stop_driver(&mut self, handle: &Handle, reason: StopReason) {
+        if self.notifier.join_shutdown().await {
+            self.stop = Some(reason);
+            handle.stop_with_machine();
+        } else {
+            handle.stop(self.note_stop(reason));
+        }
+    }
+
     /// Adds the network listener and the copy of the nodes' output.
     fn equip(&self, driver: Driver) -> Result<Driver, Failure> {
         if let Some(format) = self.copy_logs {
@@ -118,7 +128,7 @@ impl Process for Supervisor<'_> {
         let ended = loop {
             tokio::select! {
                 ended = &mut driving => break ended?,
-                reason = self.stops.requested() => handle.stop(self.note_stop(reason)),
+                reason = self.stops.requested() => self.stop_driver(&handle, reason).await,
                 // A summary costs as much as a full view, so compute it only if systemd is listening.
                 Ok(()) = published.changed(), if !is_ready && self.notifier.is_active() => {
                     let latest = published.borrow_and_update().clone();

@@ -10,7 +10,7 @@ use std::{
 use rustix::process::Signal;
 use serde_json::Value;
 
-use crate::support::world::{World, code, ended, group, send, servers, until, until_true};
+use crate::support::world::{World, code, ended, group, kill, send, servers, until, until_true};
 
 /// All notifications received so far, in order.
 fn notifications(socket: &UnixDatagram) -> Vec<String> {
@@ -99,6 +99,43 @@ fn status_is_not_success_during_backoff() {
     assert!(!first.contains("next try"), "{first}");
     send(&driver, Signal::TERM);
     assert_eq!(code(ended(&mut driver)), 143);
+}
+
+/// The parent of a process.
+fn parent(pid: i32) -> i32 {
+    let status = fs::read_to_string(format!("/proc/{pid}/status")).unwrap();
+    status.lines().find_map(|line| line.strip_prefix("PPid:")).unwrap().trim().parse().unwrap()
+}
+
+#[test]
+fn driver_of_a_unit_starts_nodes_through_its_own_shim_and_still_replaces_an_earlier_one() {
+    let mut world = World::new("");
+    let go = world.dir().join("go");
+    let script =
+        format!("until test -e {}; do sleep 0.1; done; seq 100000; exec sleep 600", go.display());
+    let script = format!("echo $$ > {}/$LEVELHEAD_SLOT; {script}", world.dir().display());
+    world.write(&group("web", 1, &format!("['sh', '-c', '{script}']")));
+    world.expect(0, &["up", "--yes"]);
+    let unit = ["env", "INVOCATION_ID=0123456789abcdef0123456789abcdef", "setpriv", "--nnp"];
+    world.run_under(unit.map(str::to_owned).to_vec());
+    world.drive();
+    world.run_under(Vec::new());
+    world.until_state("converged");
+    world.expect(0, &["scale", "web=2", "--yes"]);
+    let [old, new] = ["web-0", "web-1"].map(|slot| {
+        let pid = || fs::read_to_string(world.dir().join(slot)).ok()?.trim().parse::<i32>().ok();
+        until("the node has started", pid)
+    });
+    let status = fs::read_to_string(format!("/proc/{new}/status")).unwrap();
+    assert!(status.contains("NoNewPrivs:\t1"), "{status}");
+    assert_ne!(parent(old), parent(new));
+
+    // A node writes more than a pipe holds, so it finishes only if a shim reads its output.
+    kill(parent(old));
+    fs::write(go, "").unwrap();
+    for slot in ["web-0", "web-1"] {
+        until_true("all output is logged", || world.run(&["logs", slot]).out.contains("100000"));
+    }
 }
 
 #[test]
@@ -200,6 +237,7 @@ fn documented_unit_is_valid() {
         "KillMode=process",
         "Restart=on-failure",
         "OOMPolicy=continue",
+        "StartLimitIntervalSec=0",
     ] {
         assert!(text.contains(line), "{line}");
     }

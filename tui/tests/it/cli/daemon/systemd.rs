@@ -38,14 +38,24 @@ impl<'w> Manager<'w> {
         let cgroup = Path::new(root).join(format!("levelhead-test-{}", world.uuid()));
         fs::create_dir(&cgroup).ok()?;
         fs::create_dir_all("/run/systemd").ok()?;
-        let mut command = Command::new("sh");
-        command.args(["-ec", START, "sh"]).arg(&cgroup).stdin(Stdio::null());
-        let process = with_session(&mut command, world).spawn().unwrap();
-        let manager = Self { world, process, cgroup };
-        until_true("systemd answers", || {
-            manager.tool("systemctl", &["show-environment"]).code == 0
-        });
+        let manager = Self { world, process: spawn(world, &cgroup), cgroup };
+        manager.until_it_answers();
         Some(manager)
+    }
+
+    fn until_it_answers(&self) {
+        until_true("systemd answers", || self.tool("systemctl", &["show-environment"]).code == 0);
+    }
+
+    /// Ends the manager as a shutdown does.
+    fn stop(&mut self) {
+        send(&self.process, Signal::TERM);
+        ended(&mut self.process);
+    }
+
+    fn start_again(&mut self) {
+        self.process = spawn(self.world, &self.cgroup);
+        self.until_it_answers();
     }
 
     fn tool(&self, program: &str, words: &[&str]) -> Done {
@@ -75,14 +85,21 @@ impl<'w> Manager<'w> {
 
 impl Drop for Manager<'_> {
     fn drop(&mut self) {
-        send(&self.process, Signal::TERM);
-        ended(&mut self.process);
+        if self.process.try_wait().unwrap().is_none() {
+            self.stop();
+        }
         drop(self.world.command(&["down", "FILE", "--yes"]).output());
         drop(fs::write(self.cgroup.join("cgroup.kill"), "1"));
         let mut remove = Command::new("find");
         remove.arg(&self.cgroup).args(["-depth", "-type", "d", "-delete"]);
         until_true("the cgroup is removed", || remove.output().unwrap().status.success());
     }
+}
+
+fn spawn(world: &World, cgroup: &Path) -> Child {
+    let mut command = Command::new("sh");
+    command.args(["-ec", START, "sh"]).arg(cgroup).stdin(Stdio::null());
+    with_session(&mut command, world).spawn().unwrap()
 }
 
 fn with_session<'c>(command: &'c mut Command, world: &World) -> &'c mut Command {
@@ -133,6 +150,49 @@ fn a_unit_is_installed_upgraded_and_removed_while_the_nodes_run() {
     manager.expect(69, &["status"]);
     assert!(!unit.exists() && world.status()["driver"].is_null());
     assert_eq!(running(), before);
+}
+
+/// A group whose node appends its name to `events` when it gets its stop signal.
+fn saving(world: &World, name: &str, more: &str) -> String {
+    format!(
+        "[group.{name}]\ncount = 1\nboot.workdir = '{}'\nboot.stop_signal = 'USR1'\n\
+         boot.command = ['sh', '-c', \"trap 'echo {name} >> events; exit' USR1; touch {name}.up; sleep 600 & wait\"]\n\
+         policy.probes.readiness.exec = ['test', '-e', '{name}.up']\n{more}\n",
+        world.dir().display()
+    )
+}
+
+#[test]
+fn a_shutdown_stops_the_nodes_in_order_and_the_next_start_resumes_them() {
+    let world = World::new("");
+    let hook = "policy.hooks.pre_stop = { command = ['sh', '-c', 'sleep 1; echo hook >> events'] }";
+    let web = saving(&world, "web", &format!("after = {{ db = 'ready' }}\n{hook}"));
+    world.write(&[saving(&world, "db", ""), saving(&world, "idle", ""), web].concat());
+    let Some(mut manager) = Manager::start(&world) else {
+        return crate::skip::missing("systemd, and root to run it in a namespace");
+    };
+    world.expect(0, &["up", "--yes"]);
+    let installed = manager.expect(0, &["install"]);
+    assert!(installed.err.contains("restart db idle web"), "{installed:?}");
+    world.expect(0, &["stop", "idle", "--yes"]);
+    world.expect(0, &["restart", "web", "--yes"]);
+    let status = manager.json(&["status"]);
+    assert_eq!(status["nodes_outside"], serde_json::json!(["db-0"]));
+
+    let events = world.dir().join("events");
+    fs::write(&events, "").unwrap();
+    manager.stop();
+    assert_eq!(fs::read_to_string(&events).unwrap(), "hook\nweb\ndb\n");
+    assert!(world.alive().is_empty());
+
+    manager.start_again();
+    manager.tool("systemctl", &["start", status["unit"].as_str().unwrap()]);
+    let view = world.until_state("converged");
+    assert_eq!(Vec::from_iter(world.pids().into_keys()), ["db-0", "web-0"]);
+    for node in view["nodes"].as_array().unwrap() {
+        assert_eq!((&node["attempt"], &node["failures"]), (&1.into(), &0.into()), "{node}");
+    }
+    assert_eq!(manager.json(&["status"])["nodes_outside"], serde_json::json!([]));
 }
 
 fn install(manager: &Manager<'_>) -> PathBuf {
