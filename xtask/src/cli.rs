@@ -69,6 +69,15 @@ pub(crate) enum Verb {
     Upgrade,
     /// Run all tests of the Kubernetes provider, including the slow faults; needs root
     Kubernetes,
+    /// Install units under a real systemd, reboot, and check the order of the stops; needs root and mmdebstrap
+    Systemd {
+        /// Use qemu instead of a container; it is slow, and also checks limits and containers
+        #[arg(long)]
+        vm: bool,
+        /// A static levelhead binary [default: a new build]
+        #[arg(long, value_name = "PATH")]
+        binary: Option<std::path::PathBuf>,
+    },
     /// Open the console on the local example, slowed down
     Demo,
     /// Run the console on the shop example, and save its screen as the README's image

@@ -49,6 +49,7 @@ fn dispatch(verb: Verb) -> Result<()> {
         Verb::Fuzz { cases, names } => long::fuzz(&shell, cases, &names),
         Verb::Semver => released::semver(&shell),
         Verb::Kubernetes => long::kubernetes(&shell),
+        Verb::Systemd { vm, binary } => long::systemd(&shell, vm, binary),
         Verb::Upgrade => released::upgrade(&shell),
         Verb::Demo => shell.run(&Cmd::new("cargo run -- console examples/local.toml --pace 500ms")),
         Verb::Screenshot(args) => screenshot::run(&shell, &args),

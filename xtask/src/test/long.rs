@@ -1,11 +1,14 @@
 //! Test runs that take too long for CI.
 
-use std::time::SystemTime;
+use std::{path::PathBuf, time::SystemTime};
 
 use anyhow::Result;
 
 use super::{seed, suite::runner};
-use crate::shell::{Cmd, Shell};
+use crate::{
+    dist::STATIC_FLAGS,
+    shell::{Cmd, Shell},
+};
 
 /// Runs `cases` new random cases of each core test whose name contains one of `names`.
 pub(crate) fn fuzz(shell: &Shell, cases: u32, names: &[String]) -> Result<()> {
@@ -49,6 +52,21 @@ pub(crate) fn failovers(shell: &Shell, faults: u32, seed: Option<u64>) -> Result
 pub(crate) fn kubernetes(shell: &Shell) -> Result<()> {
     shell.run(&Cmd::new("xtask/kubernetes/cluster.sh install"))?;
     shell.run(&Cmd::new("cargo test -p tui --test it kubernetes::"))
+}
+
+/// Boots a system with systemd in a container or a virtual machine, and runs the checks of units in it.
+pub(crate) fn systemd(shell: &Shell, is_vm: bool, binary: Option<PathBuf>) -> Result<()> {
+    shell.require("mmdebstrap")?;
+    let binary = if let Some(binary) = binary {
+        shell.levelhead(Some(&binary), "dev")?
+    } else {
+        let host = shell.host()?;
+        let build = Cmd::new("cargo build -p tui --target-dir target --target").args([&host]);
+        shell.run(&build.env("RUSTFLAGS", STATIC_FLAGS))?;
+        PathBuf::from(format!("target/{host}/debug/levelhead"))
+    };
+    let mode = if is_vm { "vm" } else { "container" };
+    shell.run(&Cmd::new("xtask/systemd/run.sh").args([binary.display()]).args([mode]))
 }
 
 /// Runs the official client against the mock of Vast.ai, in a namespace that reaches nothing else.
