@@ -21,6 +21,8 @@ use crate::{
 
 /// While following, other slots wait this long for a silent one.
 const PATIENCE: Duration = Duration::from_secs(1);
+/// While following, a line without a line break is shown after this much silence.
+const PAUSE: Duration = Duration::from_secs(1);
 /// The delay before a call that failed is repeated.
 const RETRY: Duration = Duration::from_secs(2);
 /// The number of chunks without a line after which other work gets a turn.
@@ -139,11 +141,24 @@ impl Feed {
             }
             match received {
                 Poll::Ready(Some(chunk)) => self.take(chunk, rules, notices),
-                Poll::Ready(None) | Poll::Pending if self.call.is_some() => return,
+                Poll::Ready(None) | Poll::Pending if self.call.is_some() => {
+                    return self.show_unfinished(rules);
+                }
                 Poll::Ready(None) | Poll::Pending => return self.finish(rules, notices),
             }
         }
         cx.waker().wake_by_ref();
+    }
+
+    fn show_unfinished(&mut self, rules: &Rules) {
+        if self.request.follow {
+            // A removed slot is about to be dropped.
+            let pause = if self.removed.is_some() { Duration::ZERO } else { PAUSE };
+            for filter in &mut self.filters {
+                filter.show_unfinished(pause, rules, &mut self.ready);
+            }
+            self.drop_earlier_lines();
+        }
     }
 
     fn note_end(

@@ -1,6 +1,12 @@
 //! Turns the chunks of one log into lines that are redacted and safe to show.
 
-use std::{borrow::Cow, collections::VecDeque, sync::Arc};
+use std::{
+    borrow::Cow,
+    collections::VecDeque,
+    net::SocketAddr,
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use memchr::{memchr, memchr_iter, memrchr};
 use reconciler_core::redact::output_line;
@@ -32,6 +38,10 @@ pub(super) struct Filter {
     values: Cleaner,
     /// The start of a line whose end has not arrived.
     partial: Vec<u8>,
+    /// When `partial` last grew, unless it has been shown since.
+    grown: Option<Instant>,
+    /// The redacted text of `partial` that has been shown.
+    shown: String,
     /// The time of the latest write.
     time: i64,
 }
@@ -39,7 +49,8 @@ pub(super) struct Filter {
 impl Filter {
     pub(super) fn new(origin: LogOrigin) -> Self {
         let values = Cleaner::new(Arc::default());
-        Self { origin: Arc::new(origin), values, partial: Vec::new(), time: 0 }
+        let (origin, shown) = (Arc::new(origin), String::new());
+        Self { origin, values, partial: Vec::new(), grown: None, shown, time: 0 }
     }
 
     /// Adds the lines that `chunk` completes to `out`. A line has the time of its end.
@@ -63,6 +74,7 @@ impl Filter {
                 bytes = self.without_values(&bytes, &mut writes);
             }
             self.complete_lines(bytes, writes, rules, out);
+            self.grown = (!self.partial.is_empty()).then(Instant::now);
         }
         if is_last {
             self.finish(rules, out);
@@ -77,6 +89,64 @@ impl Filter {
         }
         let writes = vec![(bytes.len(), self.time)];
         self.complete_lines(bytes, writes, rules, out);
+    }
+
+    /// Adds the unterminated last line as far as it has come, once it has not grown for `pause`.
+    ///
+    /// The line stays in the filter, so the rest is redacted together with its start.
+    pub(super) fn show_unfinished(
+        &mut self,
+        pause: Duration,
+        rules: &Rules,
+        out: &mut VecDeque<LogRun>,
+    ) {
+        if self.grown.take_if(|at| at.elapsed() >= pause).is_none() {
+            return;
+        }
+        let raw = String::from_utf8_lossy(&self.partial);
+        // The last character may be incomplete.
+        let coloured = coloured(raw.trim_end_matches(char::REPLACEMENT_CHARACTER));
+        let plain = rules.secrets.needles().cleaned(&without_colours(&coloured));
+        let line = output_line(without_open_account(&plain));
+        if !self.shown.starts_with(&line) {
+            self.show_rest(&line, rules, out);
+            self.shown = line;
+        }
+    }
+
+    /// Adds the part of the redacted `line` that has not been shown. If its start now reads
+    /// differently, that is all of it.
+    fn show_rest(&self, line: &str, rules: &Rules, out: &mut VecDeque<LogRun>) {
+        let is_wanted = |text: &str| rules.grep.as_ref().is_none_or(|grep| grep.is_match(text));
+        let rest = line.strip_prefix(&self.shown).filter(|_| is_wanted(&self.shown));
+        let rest = rest.unwrap_or(line);
+        if !rest.is_empty() && is_wanted(line) {
+            let block = Block { origin: Arc::clone(&self.origin), text: format!("{rest}\n") };
+            let range = 0..block.text.len();
+            out.push_back(LogRun { block: Arc::new(block), range, time: self.time });
+        }
+    }
+
+    /// Completes a line whose start was shown, and takes its end out of `bytes` and `writes`.
+    fn complete_shown(
+        &mut self,
+        bytes: &mut Vec<u8>,
+        writes: &mut [(usize, i64)],
+        rules: &Rules,
+        out: &mut VecDeque<LogRun>,
+    ) {
+        let Some(newline) = memchr(b'\n', bytes) else { return };
+        let mut raw = std::mem::take(&mut self.partial);
+        raw.extend(bytes.drain(..=newline).take(newline));
+        let line = safe(&String::from_utf8_lossy(&raw), &rules.secrets.needles());
+        // Lines must stay in time order, so this one has the time of the write that ends it.
+        let latest = self.time;
+        self.time = writes.iter().find(|(end, _)| *end > newline).map_or(latest, |(_, time)| *time);
+        self.show_rest(&without_colours(&line), rules, out);
+        (self.time, self.shown) = (latest, String::new());
+        for (end, _) in writes {
+            *end = end.saturating_sub(newline + 1);
+        }
     }
 
     fn without_values(&mut self, bytes: &[u8], writes: &mut [(usize, i64)]) -> Vec<u8> {
@@ -96,6 +166,9 @@ impl Filter {
         rules: &mut Rules,
         out: &mut VecDeque<LogRun>,
     ) {
+        if !self.shown.is_empty() {
+            self.complete_shown(&mut bytes, &mut writes, rules, out);
+        }
         let Some(last) = memrchr(b'\n', &bytes) else {
             bytes.truncate(LINE_MAX.saturating_sub(self.partial.len()));
             return self.partial.append(&mut bytes);
@@ -128,6 +201,18 @@ impl Filter {
             }
         }
     }
+}
+
+/// Cuts an unfinished line before the host of a URL at its end, which an `@` could still turn into a
+/// user and a password. A numeric or local address stays.
+fn without_open_account(line: &str) -> &str {
+    // tidy: reads URLs in the output of a workload
+    let Some((_, host)) = line.rsplit_once("://") else { return line };
+    let is_address = host.replacen("localhost", "127.0.0.1", 1).parse::<SocketAddr>().is_ok();
+    if is_address || host.contains(['/', ' ', '\t']) {
+        return line;
+    }
+    line.strip_suffix(host).unwrap_or(line)
 }
 
 /// Filters a whole log that is in one chunk.
@@ -216,6 +301,49 @@ mod tests {
                 }
                 filter.finish(&mut rules, &mut out);
                 assert_eq!(out.iter().map(LogRun::text).collect::<String>(), want);
+            }
+        }
+    }
+
+    /// The output for `pieces`, with a pause after each.
+    fn with_pauses(pieces: &[&str], secrets: &Secrets, grep: Option<&str>) -> String {
+        let (slot, stream) = ("web-0".parse().unwrap(), String::new());
+        let mut filter = Filter::new(LogOrigin { slot, attempt: 1, stream, place: String::new() });
+        let grep = grep.map(|it| Regex::new(it).unwrap());
+        let mut rules = Rules { secrets: secrets.clone(), grep, scratch: Vec::new() };
+        let mut out = VecDeque::new();
+        for piece in pieces {
+            filter.push(
+                LogChunk::new(1, "stdout", 1, piece.as_bytes().into()),
+                &mut rules,
+                &mut out,
+            );
+            filter.show_unfinished(Duration::ZERO, &rules, &mut out);
+        }
+        out.iter().map(LogRun::text).collect()
+    }
+
+    #[test]
+    fn an_unfinished_line_is_shown_once_after_a_pause() {
+        let rows: [(&[&str], _, _); 6] = [
+            (&["one\ntwo"], None, "one\ntwo\n"),
+            (&["one", "", "\ntwo\n"], None, "one\ntwo\n"),
+            (&["load", "ing", " done\nnext"], None, "load\ning\n done\nnext\n"),
+            (&["on http://0.0.0.0:80"], None, "on http://0.0.0.0:80\n"),
+            (&["an ", "error", " here\nfine"], Some("error"), "an error\n here\n"),
+            (&["an ", "error\n"], Some("error"), "an error\n"),
+        ];
+        for (pieces, grep, want) in rows {
+            assert_eq!(with_pauses(pieces, &Secrets::default(), grep), want);
+        }
+    }
+
+    #[test]
+    fn no_pause_shows_a_part_of_a_credential() {
+        for text in ["pass\x1b[0mword=QZQZ b\n", "x://QZ:QZQZ@c\n", "token: \"QZ QZ\" b\n"] {
+            for at in 0..text.len() {
+                let out = with_pauses(&[&text[..at], &text[at..]], &Secrets::default(), None);
+                assert!(!out.contains(['Q', 'Z']) && out.contains("[redacted]"), "{at}: {out}");
             }
         }
     }

@@ -48,3 +48,30 @@ fn size_limit_holds_without_a_driver() {
     let bytes: u64 = files.map(|file| file.metadata().unwrap().len()).sum();
     assert!((50_000..=102_000).contains(&bytes), "{bytes}");
 }
+
+#[test]
+fn follow_prints_a_line_without_a_break_and_no_part_of_a_secret() {
+    let world = World::new("");
+    let (go, key) = (world.dir().join("go"), world.dir().join("key"));
+    fs::write(&key, "QZQZQZQZ-XJXJXJXJ").unwrap();
+    fs::set_permissions(&key, std::os::unix::fs::PermissionsExt::from_mode(0o600)).unwrap();
+    let script = format!(
+        "printf 'waiting for %s' ${{KEY%-*}}; until [ -e {} ]; do sleep 0.02; done; \
+         printf '%s now' -${{KEY#*-}}; exec sleep 120",
+        go.display()
+    );
+    world.write(&format!(
+        "[group.web]\ncount = 1\nboot.command = ['sh', '{}']\nboot.settle = '50ms'\n\
+         boot.secret_env.KEY = 'file:key'\n",
+        world.dir().join("run.sh").display()
+    ));
+    fs::write(world.dir().join("run.sh"), script).unwrap();
+    world.expect(0, &["up", "--yes"]);
+    let mut follow = world.spawn("follow", &["logs", "web-0", "--follow"]);
+    let followed = || fs::read_to_string(world.dir().join("follow.out")).unwrap();
+    until_true("the start of the line is printed", || !followed().is_empty());
+    fs::write(go, "").unwrap();
+    until_true("the rest is printed", || followed().contains("now"));
+    drop((follow.kill(), follow.wait()));
+    assert_eq!(followed(), "waiting for \n[redacted] now\n");
+}
