@@ -193,6 +193,9 @@ pub struct NodeView {
     /// The hold of the node or its group that it waits on. A crash loop does not block the node
     /// while a retry runs.
     pub blocked_by: Option<HoldCode>,
+    /// True if no driver is running, so nothing is retried.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub unsupervised: bool,
     /// The location of a placed node, as `PROVIDER` or `PROVIDER/HOST`.
     pub location: Option<String>,
     /// The last error, redacted.

@@ -33,7 +33,7 @@ pub struct NodeUsage {
     pub cpu_percent: Option<f64>,
     /// The memory in use, without file cache. `None` if unknown.
     pub memory_bytes: Option<u64>,
-    /// The number of earlier attempts, plus the restarts of the current attempt.
+    /// How often it was started again after a failure or an exit.
     pub restarts: u64,
     /// The time since the workload started. `None` if it is not running.
     pub uptime_ms: Option<u64>,

@@ -196,6 +196,7 @@ fn successor(record: &NodeRecord, spec: LogicalNodeSpec, now: Timestamp) -> Node
     (next.second, next.spent, next.begun) = (record.second.clone(), record.spent, record.begun);
     next.follow(record);
     next.left_behind.clone_from(&record.left_behind);
+    next.restarts = record.restarts_once_replaced();
     next.served = record.served && record.revision == next.revision;
     if same {
         next.revived.clone_from(&record.revived);
@@ -271,6 +272,8 @@ fn promote(f: &mut NodeUpdate<'_>) -> Verdict {
     f.record.spent = old.spent.max(f.record.spent);
     f.record.left_behind = core::mem::take(&mut old.left_behind);
     f.record.begun = old.begun.or(f.record.begun);
+    f.record.restarts = f.record.restarts.saturating_add(old.restarts_once_replaced());
+    old.restarts = 0;
     (old.due, old.settled, old.counted) = (None, false, 0);
     f.emit(EventKind::Promoted { from, to });
     if old.is_destroyed() {
@@ -291,6 +294,7 @@ fn retire(f: &mut NodeUpdate<'_>) -> Verdict {
     };
     let ordinal = second.record.attempt.ordinal;
     f.record.spent = f.record.spent.max(ordinal);
+    f.record.restarts = f.record.restarts.saturating_add(second.record.restarts);
     f.emit(EventKind::Beside(ordinal, Box::new(EventKind::Reaped)));
     Verdict::Applied
 }

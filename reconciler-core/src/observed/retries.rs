@@ -72,6 +72,23 @@ pub(crate) const fn is_outage(class: FailureClass) -> bool {
 }
 
 impl NodeRecord {
+    /// How often the slot was started again after a failure or an exit. Updates and requested
+    /// restarts do not count, and nothing resets it.
+    pub fn restarts(&self) -> u32 {
+        self.attempts().fold(0, |sum, attempt| sum.saturating_add(attempt.restarts))
+    }
+
+    /// The value of `restarts` for the attempt that takes the place of this one.
+    pub(crate) fn restarts_once_replaced(&self) -> u32 {
+        let has_failed = matches!(
+            &self.stage,
+            NodeStage::Failed { failure, .. } | NodeStage::Destroyed { failure: Some(failure), .. }
+                // A request that found no room started nothing.
+                if !matches!(failure.class, FailureClass::Capacity | FailureClass::Quota)
+        );
+        self.restarts.saturating_add(has_failed.into())
+    }
+
     /// The crash-loop hold, if the record has one.
     pub(crate) fn crash_loop(&self) -> Option<&Hold> {
         self.hold.as_deref().filter(|hold| hold.code == HoldCode::CrashLoop)

@@ -21,12 +21,14 @@ pub enum NodeStatus {
     Running,
     /// The workload is running, but its readiness probe does not pass.
     NotReady,
-    /// The job exited successfully.
+    /// The workload exited successfully, and is not started again.
     Completed,
     /// The node was stopped on request.
     Stopped,
     /// The node failed and will be retried automatically.
     Backoff,
+    /// The node failed, and no driver is running to retry it.
+    Failed,
     /// Nothing happens to the node until an operator releases a hold.
     Held,
     /// The workload is being stopped, or the node is being deleted.
@@ -36,7 +38,7 @@ pub enum NodeStatus {
 }
 
 impl NodeStatus {
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 11] = [
         Self::Pending,
         Self::Starting,
         Self::Running,
@@ -44,6 +46,7 @@ impl NodeStatus {
         Self::Completed,
         Self::Stopped,
         Self::Backoff,
+        Self::Failed,
         Self::Held,
         Self::Terminating,
         Self::Unreachable,
@@ -51,12 +54,30 @@ impl NodeStatus {
 
     /// Derives the status of `node`.
     pub fn of(node: &NodeView) -> Self {
+        let status = Self::with_a_driver(node);
+        if status != Self::Backoff || !node.unsupervised {
+            return status;
+        }
+        match node.stage {
+            // The retry of a crash loop is still running.
+            StageName::BootstrapRunning | StageName::SwactorJoined => Self::Starting,
+            StageName::HandedOff | StageName::Dormant => Self::NotReady,
+            StageName::New
+            | StageName::LeaseRequested
+            | StageName::LeaseCreated
+            | StageName::EndpointKnown
+            | StageName::Failed
+            | StageName::Destroyed => Self::Failed,
+        }
+    }
+
+    fn with_a_driver(node: &NodeView) -> Self {
         if node.is_unreachable() {
             return Self::Unreachable;
         }
         match node.hold {
             Some(HoldCode::CrashLoop) if is_blocked(node) => return Self::Held,
-            Some(HoldCode::CrashLoop) if !node.ready => return Self::Backoff,
+            Some(HoldCode::CrashLoop) if !node.ready && !node.completed => return Self::Backoff,
             Some(HoldCode::CrashLoop) | None => {}
             Some(_) => return Self::Held,
         }
@@ -103,6 +124,7 @@ impl NodeStatus {
             Self::Completed => "Completed",
             Self::Stopped => "Stopped",
             Self::Backoff => "Backoff",
+            Self::Failed => "Failed",
             Self::Held => "Held",
             Self::Terminating => "Terminating",
             Self::Unreachable => "Unreachable",
@@ -183,6 +205,13 @@ mod tests {
             ("dormant", json!({"ready": true, "completed": true}), "Completed"),
             ("endpoint-known", json!({"off": true}), "Stopped"),
             ("failed", json!({"failures": 1}), "Backoff"),
+            ("failed", json!({"failures": 1, "wait": null, "unsupervised": true}), "Failed"),
+            (
+                "swactor-joined",
+                json!({"hold": looping, "wait": null, "unsupervised": true}),
+                "Starting",
+            ),
+            ("dormant", json!({"completed": true}), "Completed"),
             ("destroyed", json!({"failures": 2, "due": 9}), "Backoff"),
             ("new", json!({"last_error": "timeout", "due": 9}), "Backoff"),
             ("failed", json!({"hold": looping, "reason": held, "due": 9}), "Backoff"),

@@ -66,13 +66,11 @@ impl Round {
             }
             Some(None) | None => recorded(),
         };
-        // Sessions are numbered from one, and the first is not a restart.
-        let in_place = record.next_session.get().saturating_sub(2);
         NodeUsage {
             slot: record.slot.clone(),
             cpu_percent: total_percent(readings.iter().filter_map(|it| it.cpu_percent)),
             memory_bytes: readings.iter().map(|it| it.sample.memory).reduce(u64::saturating_add),
-            restarts: record.attempt.ordinal.get().saturating_sub(1).saturating_add(in_place),
+            restarts: record.restarts().into(),
             uptime_ms,
             unreachable: record.outage().is_some(),
             non_exhaustive: (),

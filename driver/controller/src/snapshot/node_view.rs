@@ -65,6 +65,7 @@ pub(crate) fn absent(snapshot: &Snapshot, slot: &LogicalNodeId, ribbon: String) 
         reason: Rule::Insert.to_string(),
         wait: None,
         blocked_by: None,
+        unsupervised: snapshot.driver.is_none(),
         location: None,
         last_error: None,
         endpoint: None,
@@ -121,6 +122,7 @@ fn node(
     let rule = reason.map(|reason| &reason.rung).filter(|_| overruled.is_none());
     let wait = wait.filter(|_| overruled.is_none());
     let why = overruled
+        .or_else(|| left_dead(snapshot, record, rule))
         .unwrap_or_else(|| describe_rule(snapshot, rule.unwrap_or(&Rule::at_rest(record)), wait));
     let is_silent = record.misses_agent() && record.outage().is_none();
     let doubt = if is_silent { "suspect: its agent is not responding; " } else { "" };
@@ -147,6 +149,7 @@ fn node(
         reason: format!("{}{doubt}{why}", NodeView::reason_prefix(location.as_deref())),
         wait: wait.map(Wait::code),
         blocked_by: rule.and_then(blocking_hold),
+        unsupervised: snapshot.driver.is_none(),
         location,
         last_error: last_error(record),
         endpoint: record.stage.endpoint().map(endpoint),
@@ -154,6 +157,19 @@ fn node(
         second: None,
         ribbon,
     }
+}
+
+/// The reason of a failed node that a driver would replace, while none is running.
+fn left_dead(snapshot: &Snapshot, record: &NodeRecord, rule: Option<&Rule>) -> Option<String> {
+    let has_failed = matches!(
+        record.stage,
+        NodeStage::Failed { .. } | NodeStage::Destroyed { failure: Some(_), .. }
+    );
+    let is_wanted =
+        snapshot.shape.wanted(&record.slot).is_some() && !is_off(snapshot, &record.slot);
+    let is_held = record.hold.is_some() || rule.and_then(blocking_hold).is_some();
+    (snapshot.driver.is_none() && has_failed && is_wanted && !is_held)
+        .then(|| "it failed, and no driver is running to restart it".to_owned())
 }
 
 fn location(snapshot: &Snapshot, record: &NodeRecord) -> Option<String> {

@@ -202,7 +202,10 @@ fn observed(view: GroupView, group: &GroupState, spec: Option<&RunNodeGroupSpec>
         held: group.held() + u32::from(group.hold().is_some()),
         deleting: group.deleting(),
         failing: group.failing(),
-        completed: view.completed.map(|_| group.completed()),
+        // The run of an earlier revision does not count for a job that has changed.
+        completed: view
+            .completed
+            .map(|_| spec.map_or_else(|| group.completed(), |it| group.completed_at(it.revision))),
         orphans: group.strays(),
         stages: stages.filter(|(_, n)| *n > 0).collect(),
         ..view

@@ -77,6 +77,7 @@ impl From<released::NodeView> for crate::NodeView {
             location: legacy::location_and_reason(&view.reason).0.map(str::to_owned),
             wait: legacy::wait(&view.reason),
             blocked_by: legacy::blocked_by(&view.reason),
+            unsupervised: false,
             slot: view.slot,
             stage: view.stage,
             reached: view.reached,
@@ -316,6 +317,8 @@ struct AnyNode {
     #[expect(clippy::option_option, reason = "`null` differs from a missing field")]
     wait: Option<Option<WaitCode>>,
     blocked_by: Option<HoldCode>,
+    #[serde(default)]
+    unsupervised: bool,
     location: Option<String>,
     #[serde(flatten)]
     released: released::NodeView,
@@ -323,9 +326,10 @@ struct AnyNode {
 
 impl<'de> Deserialize<'de> for crate::NodeView {
     fn deserialize<D: Deserializer<'de>>(json: D) -> Result<Self, D::Error> {
-        let AnyNode { wait, blocked_by, location, released } = AnyNode::deserialize(json)?;
+        let AnyNode { wait, blocked_by, unsupervised, location, released } =
+            AnyNode::deserialize(json)?;
         Ok(match wait {
-            Some(wait) => Self { wait, blocked_by, location, ..released.into() },
+            Some(wait) => Self { wait, blocked_by, unsupervised, location, ..released.into() },
             None => released.into(),
         })
     }

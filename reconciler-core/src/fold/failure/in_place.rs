@@ -20,6 +20,7 @@ pub(crate) fn restart_or_fail(f: &mut NodeUpdate<'_>, failure: FailureFacts, rem
     let was_dormant = classify::end_attempt(f, &failure);
     crash_loop::note_failure(f, failure.class, true);
     classify::count(f, &failure, was_dormant);
+    f.record.restarts = f.record.restarts.saturating_add(1);
     let (tries, at) = (1, f.record.backoff.not_before.take().unwrap_or(f.now));
     f.record.retry = Some(Box::new(Retry { tries, at, message: failure.message }));
     f.enter(without_workload(f.record.stage.clone()));

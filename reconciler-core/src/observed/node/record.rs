@@ -157,6 +157,8 @@ pub struct NodeRecord {
     pub(crate) outage: Option<Box<Outage>>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) left_behind: Vec<Self>,
+    #[serde(default, skip_serializing_if = "compact_serde::is_default")]
+    pub(crate) restarts: u32,
 }
 
 impl NodeRecord {
@@ -194,6 +196,7 @@ impl NodeRecord {
             placing: None,
             outage: None,
             left_behind: Vec::new(),
+            restarts: 0,
             due: None,
             settled: false,
             counted: 0,

@@ -96,6 +96,7 @@ fn node_as_of(node: &NodeView, age: usize) -> Option<NodeView> {
         reason: if letter == '?' && reason.is_empty() { "held".to_owned() } else { reason },
         wait: None,
         blocked_by: None,
+        unsupervised: false,
         location: None,
         last_error: None,
         endpoint: None,

@@ -32,7 +32,7 @@ impl Badge {
         let (rank, symbol, role) = match status {
             NodeStatus::Held => (0, '?', Role::Hold),
             NodeStatus::Unreachable => (1, '~', Role::Bad),
-            NodeStatus::Backoff => (2, '!', Role::Bad),
+            NodeStatus::Backoff | NodeStatus::Failed => (2, '!', Role::Bad),
             NodeStatus::NotReady => (3, 'o', Role::Draft),
             NodeStatus::Terminating => (4, 'x', Role::Busy),
             NodeStatus::Pending => (5, '.', Role::Busy),

@@ -61,7 +61,7 @@ impl Progress {
 
     fn draw(&mut self, view: &RunView) {
         let mut groups: Vec<&GroupView> = view.groups.iter().collect();
-        groups.sort_by_key(|group| (group.ready == running_target(group), group.group.clone()));
+        groups.sort_by_key(|group| (done(group) == running_target(group), group.group.clone()));
         let more = groups.len().saturating_sub(BARS_MAX);
         let bars = groups.iter().take(BARS_MAX);
         let width = bars.clone().map(|group| group.group.as_str().len()).max().unwrap_or(0);
@@ -82,13 +82,23 @@ impl Progress {
 
 fn bar(group: &GroupView) -> String {
     let total = usize::try_from(running_target(group).max(1)).unwrap_or(1);
-    let done = usize::try_from(group.ready).unwrap_or(0) * BAR_WIDTH / total;
+    let done = usize::try_from(done(group)).unwrap_or(0) * BAR_WIDTH / total;
     format!("[{}{}]", "#".repeat(done), ".".repeat(BAR_WIDTH - done.min(BAR_WIDTH)))
 }
 
 fn counts(view: &RunView, group: &GroupView) -> String {
     let failing = failing(view, group);
-    let parts = [("deleting", group.deleting), ("failing", failing), ("held", group.held)];
+    let first = view.nodes.partition_point(|node| node.slot.group < group.group);
+    let nodes = view.nodes.iter().skip(first).take_while(|node| node.slot.group == group.group);
+    let is_job = group.completed.is_some();
+    // The other of the two good states: a job that still runs, or a service that has completed.
+    let other =
+        nodes.filter(|node| if is_job { node.ready && !node.completed } else { node.completed });
+    let other = (
+        if is_job { "running" } else { "completed" },
+        other.count().try_into().unwrap_or(u32::MAX),
+    );
+    let parts = [other, ("deleting", group.deleting), ("failing", failing), ("held", group.held)];
     let counted = parts.into_iter().filter(|(_, n)| *n > 0);
     let more: Vec<String> = counted.map(|(word, n)| format!(", {n} {word}")).collect();
     let stopped = (group.off > 0).then(|| format!(", {} stopped", group.off));
@@ -97,8 +107,8 @@ fn counts(view: &RunView, group: &GroupView) -> String {
     let update = group.update.as_ref().filter(|update| !update.reverts);
     let updated = update.map(|update| format!(", {} updated", update.ready));
     let more: String = more.into_iter().chain(stopped).chain(updated).chain(gates).collect();
-    let word = if group.completed.is_some() { "completed" } else { "ready" };
-    format!("{}/{} {word}{more}", group.ready, running_target(group))
+    let word = if is_job { "completed" } else { "ready" };
+    format!("{}/{} {word}{more}", done(group), running_target(group))
 }
 
 /// The number of failing nodes, without those that are being deleted or are on their first retry.
@@ -118,6 +128,11 @@ fn failing(view: &RunView, group: &GroupView) -> u32 {
     let counted = nodes.filter(|node| node.failures > 0 && !node.ready && !node.completed);
     let recovering = counted.filter(|node| is_recovering(node)).count();
     group.failing.saturating_sub(u32::try_from(recovering).unwrap_or(u32::MAX))
+}
+
+/// The number of nodes that have reached their goal. A job is ready long before it has completed.
+fn done(group: &GroupView) -> u32 {
+    group.completed.map_or(group.ready, |completed| completed.min(running_target(group)))
 }
 
 /// The number of nodes that should be running.

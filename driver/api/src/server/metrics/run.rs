@@ -164,7 +164,7 @@ fn usage(out: &mut Encoder<'_>, groups: &[GroupUsage]) -> fmt::Result {
     out.gauges("levelhead_group_cpu_cores", help, "group", cores)?;
     let memory = series(groups, |it| it.memory_bytes, u64::saturating_add);
     out.gauges("levelhead_group_memory_bytes", "Memory in use per group.", "group", memory)?;
-    let help = "Restarts and replacements of the group's current nodes.";
+    let help = "Restarts of the group's current nodes after a failure.";
     let restarts = series(groups, |it| Some(it.restarts), u64::saturating_add);
     out.gauges("levelhead_group_restarts", help, "group", restarts)?;
     let help = "Shortest uptime of a running node per group.";

@@ -108,7 +108,8 @@ impl InspectVerb {
     pub(crate) async fn run(self, target: &Target<'_>) -> Outcome {
         match self {
             Self::Status(args) if args.all => {
-                status_all::run(target.local("status --all")?.global).await
+                let target = target.local("status --all")?;
+                Box::pin(status_all::run(target.global, target.catalogue)).await
             }
             Self::Status(args) => {
                 let target = target.local_if(args.fixture, "status --fixture")?;

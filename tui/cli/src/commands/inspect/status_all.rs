@@ -1,16 +1,18 @@
 //! `levelhead status --all`: lists every run in the default state directory.
 
-use std::{fs, time::Duration};
+use std::{fs, path::Path, time::Duration};
 
 use checkpoint::{local::paths::StatePaths, store::OpenError};
 use driver_api::Client;
+use driver_config::ProviderRegistry;
 use driver_controller::system_clock;
-use driver_protocol::RunState;
+use driver_protocol::{RunState, query};
 use driver_runtime::{Offline, OfflineError};
 use reconciler_core::id::{RunName, Uuid};
 use serde_json::{Value, json};
 use tui_session::{
     args::global::Global,
+    context::Context,
     known_runs::KnownRun,
     output::{
         escape,
@@ -30,7 +32,7 @@ struct Line {
     driver: Option<u32>,
     state: String,
     counts: Option<(u32, u32, usize)>,
-    /// True if the ready count comes from the journal and was not confirmed by a driver.
+    /// True if the ready count comes from the journal and was not confirmed by a driver or an inspection.
     stale: bool,
     /// True after `down`. Only the table says so; JSON keeps the state `unattended`.
     is_down: bool,
@@ -40,7 +42,7 @@ struct Line {
 }
 
 /// Lists all runs. A run that cannot be read gets a row too, and does not fail the command.
-pub(crate) async fn run(global: &Global) -> Outcome {
+pub(crate) async fn run(global: &Global, catalogue: &ProviderRegistry) -> Outcome {
     let home = StatePaths::home().map_err(|error| Failure::new(Exit::Journal, chain(&error)))?;
     let mut dirs = match fs::read_dir(&home) {
         Ok(dirs) => dirs.filter_map(Result::ok).map(|dir| dir.path()).collect::<Vec<_>>(),
@@ -58,7 +60,10 @@ pub(crate) async fn run(global: &Global) -> Outcome {
     }
     let mut lines = queries.join_all().await;
     lines.sort_by_key(|(index, _)| *index);
-    let lines: Vec<Line> = lines.into_iter().map(|(_, line)| line).collect();
+    let mut lines: Vec<Line> = lines.into_iter().map(|(_, line)| line).collect();
+    for line in lines.iter_mut().filter(|line| line.stale && line.driver.is_none()) {
+        line.inspect(global, catalogue).await;
+    }
     if global.json {
         let runs: Vec<Value> = lines.iter().map(Line::json).collect();
         print::json(&json!({ "schema": 1, "runs": runs }))?;
@@ -154,6 +159,19 @@ fn journal_view(offline: &Offline, run: &RunName, uuid: Uuid) -> driver_protocol
 }
 
 impl Line {
+    /// Corrects the counts of a run without a driver, if its file still says how to reach its nodes.
+    async fn inspect(&mut self, global: &Global, catalogue: &ProviderRegistry) -> Option<()> {
+        let known = KnownRun::read(Path::new(&self.dir))?;
+        let file = Path::new(known.shape.origin().path.as_ref()?);
+        let global = Global { state_dir: Some(known.dir.clone()), ..global.clone() };
+        let context = Context::open(&global, catalogue, file).ok();
+        let context = context.filter(|it| it.loaded.shape.uuid == known.shape.uuid)?;
+        let status = Box::pin(context.query(query::Status)).await.ok()?;
+        self.counts = Some((status.view.ready, status.view.want, status.view.holds.len()));
+        self.stale = !status.stale.is_empty();
+        Some(())
+    }
+
     fn text(&self) -> String {
         let uuid: String = self.uuid.chars().take(8).collect();
         let driver = self.driver.map_or_else(|| "-".to_owned(), |pid| pid.to_string());

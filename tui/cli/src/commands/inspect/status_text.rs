@@ -70,7 +70,10 @@ pub(super) fn show(context: &Context, status: &Status, layout: Layout) {
         RunState::Unattended => "unattended",
     };
     let scope = if layout.is_part { " in the whole run" } else { "" };
-    print::line(format!("{word}: {} of {} nodes ready{scope}", view.ready, view.want));
+    let doubt =
+        (!status.stale.is_empty()).then(|| format!(" ({} not inspected)", status.stale.len()));
+    let doubt = doubt.unwrap_or_default();
+    print::line(format!("{word}: {} of {} nodes ready{scope}{doubt}", view.ready, view.want));
     // An expired run without nodes needs no driver, and its next step is shown above.
     let is_expired = view.outstanding.iter().any(OutstandingView::is_expiry);
     let needs_driver = absence.is_none() && !(is_expired && view.nodes.is_empty());
@@ -109,11 +112,11 @@ fn lack_of_space(context: &Context) -> Option<String> {
     Some(format!("etcd is out of space; {}", Failure::from(EtcdError::Full).hint?))
 }
 
-/// True if the node is ready, or is stopped on request.
+/// True if the node is ready, has completed, or is stopped on request.
 fn is_healthy(node: &NodeView) -> bool {
     let leased = [StageName::New, StageName::LeaseCreated, StageName::EndpointKnown];
     let is_stopped = leased.contains(&node.stage) && node.hold.is_none();
-    if node.off { is_stopped || node.completed } else { node.ready }
+    node.completed || if node.off { is_stopped } else { node.ready }
 }
 
 /// The stopped and completed counts of a group, where they apply.
@@ -206,12 +209,19 @@ pub(crate) fn table(heading: &str, rows: impl Iterator<Item = Vec<String>>) -> V
 fn reason(view: &RunView, node: &NodeView) -> String {
     let left = node.due.map(|at| style::length(at.since(view.at).get()));
     if let (Some(_), Some(left), Some(error)) = (next_retry(node), &left, &node.last_error) {
-        return format!("crash loop, retry in {left}: {error}");
+        let next = if node.unsupervised {
+            "no driver to retry it".to_owned()
+        } else {
+            format!("retry in {left}")
+        };
+        return format!("crash loop, {next}: {error}");
     }
     let wait = left.map(|left| format!(" ({left} left)"));
 
     // Without a driver no event reports the failure, so show its cause here.
-    let is_dead = view.driver.is_none() && node.stage == StageName::Failed && node.hold.is_none();
+    let is_dead = node.hold.is_none()
+        && (NodeStatus::of(node) == NodeStatus::Failed
+            || (node.unsupervised && node.stage == StageName::Failed));
     let cause = node.last_error.as_ref().filter(|_| is_dead).map(|cause| format!(" ({cause})"));
     format!("{}{}", node.bare_reason(), cause.or(wait).unwrap_or_default())
 }

@@ -19,7 +19,9 @@ fn dead_processes_are_not_shown_as_ready() {
 
     pids.values().skip(1).copied().for_each(kill);
     until_true("all deaths are seen", || world.status()["ready"] == 0);
-    assert!(world.expect(0, &["status", "FILE"]).out.contains("signal 9"));
+    let text = world.expect(0, &["status", "FILE"]).out;
+    assert!(text.contains("web-0  Failed") && text.contains("signal 9"), "{text}");
+    assert!(!text.contains("Backoff") && !text.contains("terminating"), "{text}");
     assert_eq!(world.events(), events, "status writes nothing");
 }
 
@@ -36,13 +38,22 @@ fn nodes_that_cannot_be_inspected_are_marked_as_stale() {
 }
 
 #[test]
-fn list_of_all_runs_marks_counts_without_a_driver_as_stale() {
+fn list_of_all_runs_inspects_nodes_or_marks_its_counts_as_stale() {
     let dir = tempfile::tempdir().unwrap();
     let state = dir.path().join("levelhead/it");
-    let world = World::at(dir, state, &group("web", 1, r#"["sleep", "600"]"#));
+    let world = World::at(dir, state, &group("web", 2, r#"["sleep", "600"]"#));
     world.expect(0, &["up", "FILE", "--yes"]);
-    let mut all = world.command(&["status", "--all"]);
-    let listed = all.env("XDG_STATE_HOME", world.dir()).output().unwrap();
-    let listed = String::from_utf8([listed.stdout, listed.stderr].concat()).unwrap();
-    assert!(listed.contains("1/1*") && listed.contains("* stale"), "{listed}");
+    let listed = || {
+        let mut all = world.command(&["status", "--all"]);
+        let listed = all.env("XDG_STATE_HOME", world.dir()).output().unwrap();
+        String::from_utf8([listed.stdout, listed.stderr].concat()).unwrap()
+    };
+    kill(world.pids()["web-0"]);
+    until_true("the death is seen", || listed().contains(" 1/2 "));
+
+    let valid = std::fs::read_to_string(world.file()).unwrap();
+    world.write("[group.web]\n");
+    let listed = listed();
+    assert!(listed.contains("2/2*") && listed.contains("* stale"), "{listed}");
+    world.write_raw(&valid);
 }

@@ -55,8 +55,8 @@ fn top_covers_whole_process_trees_and_counts_restarts() {
     let rows: Vec<Vec<_>> = table.lines().map(|row| row.split_whitespace().collect()).collect();
     let rows =
         rows.iter().filter(|row| !row.is_empty()).map(|row| [row[0], row[1], row[4]].join(" "));
-    let expected = "GROUP RUNNING RESTARTS, idle 2/2 2, NODE RUNNING RESTARTS, idle-0 yes 1, \
-                    idle-1 yes 1, busy-0 no 0";
+    let expected = "GROUP RUNNING RESTARTS, idle 2/2 1, NODE RUNNING RESTARTS, idle-1 yes 1, \
+                    busy-0 no 0, idle-0 yes 0";
     assert_eq!(rows.collect::<Vec<_>>().join(", "), expected, "{table}");
     assert!(world.expect(65, &["top", "idel", "FILE"]).err.contains("groups: busy, idle"));
     world.expect(64, &["top", "--interval", "1ms"]);
@@ -66,4 +66,28 @@ fn top_covers_whole_process_trees_and_counts_restarts() {
     until_true("it has refreshed", || printed().lines().count() > 1);
     send(&top, Signal::INT);
     assert_eq!(ended(&mut top).code(), Some(130));
+}
+
+#[test]
+fn restarts_count_failures_and_outlast_updates_and_drivers() {
+    let file = |version: u32, surge: u32| {
+        format!(
+            "[group.web]\ncount = 1\nboot.command = ['sleep', '360{version}']\nboot.settle = '50ms'\n\
+             policy.stable = '100ms'\npolicy.update = {{ max_surge = {surge}, observation = '0s' }}\n"
+        )
+    };
+    let world = World::new(&file(1, 0));
+    let restarts = || node(&world.json(&["top", "--once"]), "web-0")["restarts"].clone();
+    world.expect(0, &["up", "--yes"]);
+    world.write(&file(2, 0));
+    world.expect(0, &["up", "--yes"]);
+    assert_eq!(restarts(), 0);
+
+    kill(world.pids()["web-0"]);
+    until_true("the node is dead", || world.status()["ready"] == 0);
+    for (version, surge) in [(2, 0), (3, 0), (4, 1)] {
+        world.write(&file(version, surge));
+        world.expect(0, &["up", "--yes"]);
+        assert_eq!(restarts(), 1, "version {version}");
+    }
 }

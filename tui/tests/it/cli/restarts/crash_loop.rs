@@ -64,7 +64,7 @@ fn status_gives_the_next_try_without_a_driver() {
     assert_eq!(attempt(&view, "web-0"), 5);
     assert_ne!(node(&view, "web-0")["due"], Value::Null);
     let text = world.expect(0, &["status", "FILE"]).out;
-    assert!(text.contains("web-0  Backoff"), "{text}");
+    assert!(text.contains("web-0  Failed"), "{text}");
 }
 
 #[test]
