@@ -1,10 +1,10 @@
 //! Serves the calls that move bulk data: logs, commands and files.
 
-use std::io;
+use std::{io, time::Duration};
 
 use executor_plugin::{AccessError, ExecCall, ExecInput, ExecIo, ExecOutput, LogChunk, LogRequest};
 use executor_remote::wire::{
-    calls::Stream,
+    calls::{STOP_COMMAND, Stream},
     frame::Refusal,
     peer::{Incoming, Receiver, Sender, parse},
     transfer,
@@ -13,6 +13,8 @@ use serde_json::Value;
 use tokio::sync::mpsc;
 
 use super::{effects::reply, providers::Host, volumes};
+
+const STOP_RETRY: Duration = Duration::from_millis(100);
 
 pub(super) async fn serve(
     host: &Host,
@@ -74,8 +76,16 @@ async fn exec(
     host.localize(&mut call.node.request)?;
     let provider = host.unstamp(&mut call.node.lease)?.provider()?;
     let (io, input, mut output) = ExecIo::channels();
+    let stop = io.stop.clone();
     let feeding = async {
         while let Incoming::Item(item, bytes) = receiver.next().await? {
+            if item == STOP_COMMAND {
+                // The provider may still be starting the command.
+                while !stop.request() {
+                    tokio::time::sleep(STOP_RETRY).await;
+                }
+                continue;
+            }
             let item = parse::<Option<ExecInput>>(item)?.unwrap_or(ExecInput::Stdin(bytes));
             // The command may have closed its input.
             drop(input.send(item).await);

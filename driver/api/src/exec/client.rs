@@ -1,10 +1,10 @@
 //! The client's side of a command.
 
-use std::{convert::Infallible, io, time::Duration};
+use std::{io, pin::pin, time::Duration};
 
 use axum::body::Body;
 use driver_protocol::{ExecRequest, Refusal, RefusalKind, refusal::refuse};
-use executor_plugin::{BoxFuture, ExecInput, ExecIo, ExecOutput};
+use executor_plugin::{BoxFuture, ExecInput, ExecIo, ExecOutput, ExecStop};
 use http_body_util::BodyExt as _;
 use hyper::{
     Method, StatusCode,
@@ -24,6 +24,8 @@ use crate::{CallError, Client, RequestError, client::transport::timed_out};
 
 /// How long the driver may stay silent. It sends a frame every few seconds.
 const SILENCE_MAX: Duration = Duration::from_mins(1);
+/// How long input that the command does not read may hold up the request to end it.
+const STALL_MAX: Duration = Duration::from_secs(2);
 
 /// A command in a node.
 ///
@@ -39,6 +41,8 @@ pub struct ExecSession {
     /// Runs the command, and resolves to its exit status.
     pub status: BoxFuture<'static, Result<ExitStatus, CallError>>,
     #[doc(hidden)]
+    pub stop: ExecStop,
+    #[doc(hidden)]
     pub non_exhaustive: (),
 }
 
@@ -52,8 +56,9 @@ impl Client {
         let text = format!("lost the connection to the driver, which ends the command in {slot}");
         let hint = Some("`levelhead status` shows whether a driver is running".to_owned());
         let lost = Refusal { hint, ..refuse(RefusalKind::Unavailable, text) };
+        let stop = io.stop.clone();
         let status = async move { Ok(relay(stream, io).await.unwrap_or(Err(lost))?) };
-        Ok(ExecSession { slot, input, output, status: Box::pin(status), non_exhaustive: () })
+        Ok(ExecSession { slot, input, output, status: Box::pin(status), stop, non_exhaustive: () })
     }
 
     async fn upgrade(&self, call: &ExecRequest) -> Result<(LogicalNodeId, Upgraded), CallError> {
@@ -99,27 +104,34 @@ async fn relay(stream: Upgraded, io: ExecIo) -> io::Result<Result<ExitStatus, Re
     };
     tokio::select! {
         ended = receive => ended,
-        never = send(writer, io.input, &io.output) => match never {},
+        () = send(writer, io.input, io.stop.requested(&io.output)) => Ok(Ok(ExitStatus::Unknown)),
     }
 }
 
-/// Sends the input. Closes this side of the connection once nobody reads the output.
+/// Sends the input until `stop`, and then closes this side of the connection. Returns only if unread
+/// input is in the way: the driver then notices when the whole connection is closed.
 async fn send(
     mut writer: impl AsyncWrite + Unpin,
     mut input: mpsc::Receiver<ExecInput>,
-    output: &mpsc::Sender<ExecOutput>,
-) -> Infallible {
-    let sending = async {
-        while let Some(item) = input.recv().await {
-            drop(Frame::Input(item).write(&mut writer).await);
+    stop: impl Future<Output = ()>,
+) {
+    let (mut stop, mut is_open, mut is_stopped) = (pin!(stop), true, false);
+    while !is_stopped {
+        let item = tokio::select! {
+            () = &mut stop => break,
+            item = input.recv(), if is_open => item,
+        };
+        is_open = item.is_some();
+        let frame = Frame::Input(item.unwrap_or(ExecInput::CloseStdin));
+        let mut write = pin!(frame.write(&mut writer));
+        tokio::select! {
+            _written = &mut write => {}
+            () = &mut stop => is_stopped = true,
         }
-        drop(Frame::Input(ExecInput::CloseStdin).write(&mut writer).await);
-        std::future::pending::<()>().await;
-    };
-    tokio::select! {
-        () = sending => {}
-        () = output.closed() => {}
+        if is_stopped && timeout(STALL_MAX, write).await.is_err() {
+            return;
+        }
     }
     drop(writer.shutdown().await);
-    std::future::pending().await
+    std::future::pending::<()>().await;
 }

@@ -10,7 +10,7 @@ use axum::{
     routing::{MethodRouter, post},
 };
 use driver_protocol::{ExecRequest, RefusalKind, refusal::refuse};
-use executor_plugin::{ExecInput, ExecIo, ExecOutput};
+use executor_plugin::{ExecInput, ExecIo, ExecOutput, ExecStop};
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 use tokio::{
@@ -37,7 +37,7 @@ const ALIVE_PERIOD: Duration = Duration::from_secs(2);
 /// How long a client may take to close the connection after the last frame.
 const CLOSE_TIME: Duration = Duration::from_secs(30);
 
-type Ends = (mpsc::Sender<ExecInput>, mpsc::Receiver<ExecOutput>);
+type Ends = (mpsc::Sender<ExecInput>, mpsc::Receiver<ExecOutput>, ExecStop);
 
 /// The route, with its own limit.
 pub(crate) fn route() -> MethodRouter<Api> {
@@ -64,10 +64,11 @@ async fn exec(
         refuse(RefusalKind::Busy, format!("{COMMANDS_MAX} commands are already running"))
     })?;
     let (io, input, output) = ExecIo::channels();
+    let stop = io.stop.clone();
     let (slot, running) = api.handle.exec(call, io).await?;
     #[expect(clippy::disallowed_methods, reason = "the task ends with its client or the driver")]
     tokio::spawn(async move {
-        if let Err(error) = serve(upgrade, running, (input, output), &api.handle).await {
+        if let Err(error) = serve(upgrade, running, (input, output, stop), &api.handle).await {
             tracing::debug!(%error, "the connection of a command failed");
         }
         drop(permit);
@@ -80,7 +81,7 @@ async fn exec(
 async fn serve(
     upgrade: OnUpgrade,
     running: Running,
-    (input, output): Ends,
+    (input, output, stop): Ends,
     handle: &Handle,
 ) -> io::Result<()> {
     let upgraded = upgrade.await.map_err(io::Error::other)?.downcast::<TokioIo<Served>>();
@@ -92,12 +93,18 @@ async fn serve(
     let mut reader = BufReader::new(io::Cursor::new(parts.read_buf).chain(reader));
     let mut published = handle.published();
     let stopped = async { while published.changed().await.is_ok() {} };
+    // A client that has closed its side reads the output until the command has ended.
+    let closed = async {
+        receive(&mut reader, &input).await;
+        if stop.request() {
+            std::future::pending::<()>().await;
+        }
+    };
     // When this ends it drops `output`, which tells the provider to end the command.
     let relay = async {
         tokio::select! {
             sent = send(output, &mut writer) => sent,
-            // The client has closed its side, and waits until the command has ended.
-            _closed = receive(&mut reader, input) => Ok(()),
+            () = closed => Ok(()),
             () = stopped => Err(io::ErrorKind::ConnectionAborted.into()),
         }
     };
@@ -122,7 +129,7 @@ async fn send(
     }
 }
 
-async fn receive(reader: &mut (impl AsyncRead + Unpin), input: mpsc::Sender<ExecInput>) {
+async fn receive(reader: &mut (impl AsyncRead + Unpin), input: &mpsc::Sender<ExecInput>) {
     while let Ok(frame) = Frame::read(reader).await {
         if let Frame::Input(item) = frame {
             drop(input.send(item).await);

@@ -1,6 +1,6 @@
 //! Prepares a command for a node: chooses the node, and journals the event.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use checkpoint::model::event::Subject;
 use driver_controller::snapshot::published::Snapshot;
@@ -40,6 +40,10 @@ impl Handle {
         let argv = if is_shell { SHELL.map(str::to_owned).to_vec() } else { request.command };
         let mut call = ExecCall::new(node, argv);
         call.terminal = request.terminal;
+        // An interactive shell ignores SIGTERM, so it keeps the short default.
+        if let Some(record) = snapshot.cluster().record(&slot).filter(|_| !is_shell) {
+            call.grace = Duration::from_millis(record.policy.stop_grace.get());
+        }
         let term = request.terminal.map(|_| request.term.unwrap_or_else(|| "xterm".to_owned()));
         call.env.extend(term.map(|term| ("TERM".to_owned(), term)));
         let name = slot.to_string();

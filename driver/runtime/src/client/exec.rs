@@ -17,9 +17,10 @@ impl DriverClient {
         match self {
             Self::Embedded(handle) => {
                 let (io, input, output) = ExecIo::channels();
+                let stop = io.stop.clone();
                 let (slot, running) = handle.exec(request, io).await?;
                 let status = Box::pin(async move { Ok(running.await?) });
-                Ok(ExecSession { slot, input, output, status, non_exhaustive: () })
+                Ok(ExecSession { slot, input, output, status, stop, non_exhaustive: () })
             }
             Self::Attached(client) => client.exec(&request).await,
         }

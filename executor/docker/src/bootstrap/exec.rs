@@ -22,15 +22,20 @@ use tokio::{
 
 use crate::{context::DockerContext, error::EngineError};
 
-/// Signals the processes whose environment contains `$0`, and kills those that are left after two
-/// seconds. Interactive shells ignore SIGTERM.
+/// Sends SIGTERM to the processes whose environment contains `$0`, and kills those that are left
+/// after `$1` seconds.
 const END_SCRIPT: &str = r#"
 signal() {
     left=1
     for p in /proc/[0-9]*; do grep -qs "$0" "$p/environ" && kill -"$1" "${p#/proc/}" && left=0; done
     return $left
 }
-signal TERM && signal HUP && sleep 2 && signal KILL"#;
+signal TERM && signal CONT
+waited=0
+while [ "$waited" -lt "$1" ] && signal 0; do sleep 1; waited=$((waited + 1)); done
+signal KILL"#;
+/// How long after its grace period a command is given up, as in an image without a shell.
+const KILL_TIME: Duration = Duration::from_secs(3);
 /// The engine always has keys that detach from a terminal. Its own, Ctrl-P Ctrl-Q, delay Ctrl-P.
 const DETACH_KEYS: &str = "ctrl-^,ctrl-],ctrl-^,ctrl-]";
 /// The start of the message that the engine writes as output if it cannot start the program.
@@ -93,14 +98,18 @@ async fn execute(
         let is_unstarted = matches!(status, ExitStatus::Code(126..=128));
         Ok(not_started.filter(|_| is_unstarted).map_or(status, ExitStatus::Code))
     };
+    let end = async {
+        io.stop.requested(&io.output).await;
+        let seconds = call.grace.as_millis().div_ceil(1_000).to_string();
+        start(provider, call, &json!({ "Cmd": ["sh", "-c", END_SCRIPT, mark, seconds] })).await?;
+        tokio::time::sleep(call.grace.saturating_add(KILL_TIME)).await;
+        Ok(ExitStatus::Unknown)
+    };
     tokio::select! {
-        biased;
-        () = io.output.closed() => {}
-        status = relay => return status,
+        status = end => status,
+        status = relay => status,
         never = relay_input(&client, &id, call.terminal, input, io.input) => match never {},
     }
-    let config = json!({ "Cmd": ["sh", "-c", END_SCRIPT, mark] });
-    start(provider, call, &config).await.map(|_| ExitStatus::Unknown)
 }
 
 /// Creates an exec and starts it. Returns its id and its streams.

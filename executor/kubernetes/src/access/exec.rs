@@ -4,7 +4,7 @@
 //! `sh`, which does the first and prints its process id for the second. An image without a shell
 //! runs the command directly.
 
-use std::fmt::Write as _;
+use std::{fmt::Write as _, time::Duration};
 
 use executor_plugin::{ExecInput, ExecIo, ExecOutput, TerminalSize};
 use futures_util::SinkExt as _;
@@ -31,9 +31,11 @@ pub(crate) struct Command<'a> {
     pub(crate) argv: &'a [String],
     pub(crate) env: &'a [(String, String)],
     pub(crate) terminal: Option<TerminalSize>,
+    /// The time between SIGTERM and SIGKILL. With zero, it gets only SIGKILL.
+    pub(crate) grace: Duration,
 }
 
-/// Runs `command` until it exits or its output is closed.
+/// Runs `command` until it exits or is ended.
 pub(crate) async fn run(
     cluster: &Cluster,
     command: &Command<'_>,
@@ -69,21 +71,36 @@ pub(crate) async fn run(
             copy(stderr, ExecOutput::Stderr, &io.output)
         )
     };
+    let ending = async {
+        io.stop.requested(&io.output).await;
+        let Some(pid) = pid else { return Ok(()) };
+        let params = AttachParams::default().container(names::NODE);
+        let script = shell(end_script(pid, command.grace));
+        let mut killer = start(cluster, command.pod, script, &params).await?;
+        // The end of the command's output usually comes first.
+        tokio::time::sleep(command.grace).await;
+        limited(status_of(&mut killer)).await.map(drop)
+    };
     tokio::select! {
         _ = output => {}
         () = input => {}
-        () = io.output.closed() => {}
+        ended = ending => return ended.map(|()| ExitStatus::Unknown),
     }
-    if !io.output.is_closed() {
-        return exit(status_of(&mut process).await?, &io.output).await;
+    if io.output.is_closed() {
+        return Ok(ExitStatus::Unknown);
     }
-    if let Some(pid) = pid {
-        let kill = shell(format!("kill -KILL -{pid} || kill -KILL {pid}"));
-        let params = AttachParams::default().container(names::NODE);
-        let mut killer = start(cluster, command.pod, kill, &params).await?;
-        limited(status_of(&mut killer)).await?;
-    }
-    Ok(ExitStatus::Unknown)
+    exit(status_of(&mut process).await?, &io.output).await
+}
+
+/// A script that ends the process group of `pid`, or else that process.
+fn end_script(pid: u32, grace: Duration) -> String {
+    let seconds = grace.as_millis().div_ceil(1_000);
+    let ask = format!(
+        "signal TERM && signal CONT; waited=0; \
+         while [ $waited -lt {seconds} ] && signal 0; do sleep 1; waited=$((waited + 1)); done;"
+    );
+    let ask = if grace.is_zero() { "" } else { &ask };
+    format!("signal() {{ kill -$1 -{pid} || kill -$1 {pid}; }} 2>/dev/null; {ask} signal KILL")
 }
 
 fn shell(script: String) -> Vec<String> {
@@ -173,11 +190,11 @@ async fn copy(
     let Some(mut from) = from else { return };
     loop {
         let mut bytes = Vec::with_capacity(BUFFER);
-        if !matches!(from.read_buf(&mut bytes).await, Ok(1..))
-            || to.send(wrap(bytes)).await.is_err()
-        {
+        if !matches!(from.read_buf(&mut bytes).await, Ok(1..)) {
             return;
         }
+        // A command that is being ended must still be able to write.
+        drop(to.send(wrap(bytes)).await);
     }
 }
 
@@ -210,4 +227,36 @@ async fn exit(status: Status, output: &mpsc::Sender<ExecOutput>) -> Result<ExitS
     drop(output.send(ExecOutput::Stderr(format!("{why}\n").into_bytes())).await);
     let is_missing = why.contains("not found") || why.contains("no such file");
     Ok(ExitStatus::Code(if is_missing { 127 } else { 126 }))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{
+        io::{BufRead as _, BufReader},
+        os::unix::process::{CommandExt as _, ExitStatusExt as _},
+        process::{Command, ExitStatus, Stdio},
+    };
+
+    use super::*;
+
+    /// Ends a local shell that has `trap`.
+    fn ended(trap: &str, grace: Duration) -> ExitStatus {
+        let script = format!("trap '{trap}' TERM; echo; while :; do sleep 0.1; done");
+        let mut command = Command::new("sh");
+        command.args(["-c", &script]).process_group(0).stdout(Stdio::piped());
+        let mut child = command.spawn().unwrap();
+        BufReader::new(child.stdout.take().unwrap()).read_line(&mut String::new()).unwrap();
+        let script = end_script(child.id(), grace);
+        let mut killer = Command::new("sh").args(["-c", &script]).spawn().unwrap();
+        let status = child.wait().unwrap();
+        killer.wait().unwrap();
+        status
+    }
+
+    #[test]
+    fn a_command_has_its_grace_period_and_is_then_killed() {
+        assert_eq!(ended("sleep 0.3; exit 7", Duration::from_mins(1)).code(), Some(7));
+        assert_eq!(ended("", Duration::from_secs(1)).signal(), Some(9));
+        assert_eq!(ended("exit 7", Duration::ZERO).signal(), Some(9));
+    }
 }

@@ -45,7 +45,13 @@ async fn answer(cluster: &Cluster, call: &ProbeCall) -> Result<ProbeAnswer, Stri
         call.argv.iter().map(|word| values.fill(word)).collect()
     };
     let argv = argv.map_err(|error| error.to_string())?;
-    let command = Command { pod: &pod.metadata.name, argv: &argv, env: &[], terminal: None };
+    let command = Command {
+        pod: &pod.metadata.name,
+        argv: &argv,
+        env: &[],
+        terminal: None,
+        grace: Duration::ZERO,
+    };
     let ((io, _, mut pieces), mut bytes) = (ExecIo::channels(), Vec::new());
     let output = &mut bytes;
     // Dropping the output ends the command.

@@ -26,9 +26,6 @@ use crate::{
     shim::Spawned,
 };
 
-/// The time between the request to end and SIGKILL.
-const GRACE: Duration = Duration::from_secs(2);
-
 /// A command that was started. Dropping this kills it.
 struct Command {
     /// `None` if it has already exited.
@@ -56,7 +53,7 @@ pub(crate) async fn run(
     io: ExecIo,
 ) -> Result<ExitStatus, AccessError> {
     let failed = |problem: Problem| AccessError::Failed(problem.message());
-    let (provider, call) = (Arc::clone(provider), call.clone());
+    let (provider, grace, call) = (Arc::clone(provider), call.grace, call.clone());
     let started = tokio::task::spawn_blocking(move || start(&provider, &call)).await;
     let (mut command, streams, workload) = match started.map_err(AccessError::failed)? {
         Ok(started) => started,
@@ -70,13 +67,18 @@ pub(crate) async fn run(
     let workload = watchable(Arc::new(workload));
     let workload = workload.map_err(|_fd| AccessError::failed("cannot watch the workload"))?;
     let (stdin, outputs) = streams.into_async().map_err(AccessError::failed)?;
-    let ExecIo { input, output, .. } = io;
+    let ExecIo { input, output, stop, .. } = io;
     let (exited, has_exited) = tokio::sync::watch::channel(false);
+    let finish = async {
+        tokio::select! {
+            ended = &mut command.ended => ended,
+            () = stop.requested(&output) => command.end(grace).await,
+            _ = workload.readable() => command.end(grace).await,
+        }
+    };
     let supervise = async {
         let ended = tokio::select! {
-            ended = &mut command.ended => ended,
-            () = output.closed() => command.end().await,
-            _ = workload.readable() => command.end().await,
+            ended = finish => ended,
             never = relay_input(stdin, input) => match never {},
         };
         exited.send_replace(true);
@@ -135,16 +137,19 @@ fn wait_for_exit(mut spawned: Spawned) -> Result<ExitStatus, Problem> {
 }
 
 impl Command {
-    /// Asks the command to end, and kills it if it does not. Interactive shells ignore SIGTERM.
-    async fn end(&mut self) -> Result<Result<ExitStatus, Problem>, oneshot::error::RecvError> {
+    /// Sends SIGTERM, and SIGKILL after `grace`. SIGCONT lets a suspended command handle it.
+    async fn end(
+        &mut self,
+        grace: Duration,
+    ) -> Result<Result<ExitStatus, Problem>, oneshot::error::RecvError> {
         if let Some((pid, fd)) = &self.process
             && wait(fd, deadline_in(Duration::ZERO)).is_ok_and(|exited| !exited)
         {
-            for signal in [Signal::TERM, Signal::HUP, Signal::CONT] {
+            for signal in [Signal::TERM, Signal::CONT] {
                 drop(send_to_group(*pid, signal));
             }
         }
-        if let Ok(ended) = timeout(GRACE, &mut self.ended).await {
+        if let Ok(ended) = timeout(grace, &mut self.ended).await {
             return ended;
         }
         self.kill();

@@ -146,7 +146,11 @@ pub(super) async fn relay_output(
                 read = stream.read_buf(&mut piece) => read,
                 () = lingered => return,
             };
-            if !matches!(read, Ok(1..)) || output.send(wrap(piece)).await.is_err() {
+            if !matches!(read, Ok(1..)) {
+                return;
+            }
+            // Closing the stream would end a command that is cleaning up, with SIGPIPE or SIGHUP.
+            if output.send(wrap(piece)).await.is_err() && *has_exited.borrow() {
                 return;
             }
         }

@@ -12,11 +12,13 @@ use super::{
     session::{Session, result_of},
 };
 use crate::wire::{
-    calls::{Call, Stream, Supplies},
+    calls::{Call, STOP_COMMAND, Stream, Supplies},
     peer::{Ends, Incoming, parse},
 };
 
 const RESUME_DELAY: Duration = Duration::from_millis(200);
+/// How long after its grace period the host may take to report that a command has ended.
+const END_TIME: Duration = Duration::from_secs(5);
 
 /// Sends the output of a slot. A follower resumes after a lost connection where it stopped.
 pub(super) async fn logs(
@@ -72,7 +74,7 @@ pub(super) async fn exec(
     call: &ExecCall,
     io: ExecIo,
 ) -> Result<ExitStatus, AccessError> {
-    let (node, ExecIo { mut input, output, .. }) = (&call.node, io);
+    let (node, ExecIo { mut input, output, stop, .. }) = (&call.node, io);
     let session = host.session(node.request.run, Some(&node.lease.handle)).await;
     let session = session.map_err(|failure| AccessError::Failed(failure.message))?;
     let failed = |error: io::Error| AccessError::Failed(host.describe(&error));
@@ -95,16 +97,28 @@ pub(super) async fn exec(
                 Incoming::Item(_, bytes) => ExecOutput::Stdout(bytes),
                 Incoming::End(end) => return Ok::<_, io::Error>(result_of(end)?),
             };
-            output.send(item).await.map_err(|_gone| io::Error::other("the reader has left"))?;
+            drop(output.send(item).await);
         }
     };
     // The reader reports a lost connection, after the output that came before it.
     let feeding = async {
         drop(feeding.await);
-        std::future::pending().await
+        std::future::pending::<()>().await;
+    };
+    // Unread input can hold the request up. Dropping the call then kills the command.
+    let ending = async {
+        tokio::select! {
+            () = stop.requested(&output) => {}
+            () = feeding => {}
+        }
+        let ask = async {
+            drop(sender.item(STOP_COMMAND, &[]).await);
+            std::future::pending::<()>().await;
+        };
+        drop(tokio::time::timeout(call.grace.saturating_add(END_TIME), ask).await);
     };
     tokio::select! {
         ended = reading => ended.map_err(failed)?,
-        never = feeding => never,
+        () = ending => Ok(ExitStatus::Unknown),
     }
 }

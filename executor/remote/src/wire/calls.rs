@@ -171,13 +171,17 @@ pub enum Stream {
     Volume(Box<Volume>, Option<LogicalNodeId>, VolumeCall),
 }
 
+/// The item among the input of a command that asks the host to end it.
+pub const STOP_COMMAND: &str = "Stop";
+
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub enum VolumeCall {
     Report,
     Users,
     /// The host sends an archive.
     Save,
-    /// The host receives an archive, and sends one of the content that it replaced.
+    /// The host receives an archive, and sends one of the content that it replaced. An item after
+    /// the archive cancels the restore.
     Restore,
 }
 

@@ -8,6 +8,7 @@ fn commands_run_in_containers() {
     let Some(mut fleet) = Fleet::new(&sleepers(2)) else { return };
     fleet.world.expect(0, &["up", "--yes"]);
     checks::interrupt(&fleet.world);
+    checks::clean_up(&fleet.world);
     fleet.world.drive();
     checks::streams(&fleet.world);
     checks::terminal(&fleet.world);

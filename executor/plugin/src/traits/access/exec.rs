@@ -1,9 +1,15 @@
 //! A command that a person runs inside a node.
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 
 use super::NodeRef;
+
+const fn default_grace() -> Duration {
+    Duration::from_secs(2)
+}
 
 /// The size of a terminal, in characters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,6 +31,9 @@ pub struct ExecCall {
     pub terminal: Option<TerminalSize>,
     /// Variables to add to the node's, such as `TERM`.
     pub env: Vec<(String, String)>,
+    /// The time between SIGTERM and SIGKILL, if the command is ended early.
+    #[serde(default = "default_grace")]
+    pub grace: Duration,
     #[doc(hidden)]
     #[serde(skip)]
     pub non_exhaustive: (),
@@ -33,7 +42,14 @@ pub struct ExecCall {
 impl ExecCall {
     /// A command without a terminal.
     pub const fn new(node: NodeRef, argv: Vec<String>) -> Self {
-        Self { node, argv, terminal: None, env: Vec::new(), non_exhaustive: () }
+        Self {
+            node,
+            argv,
+            terminal: None,
+            env: Vec::new(),
+            grace: default_grace(),
+            non_exhaustive: (),
+        }
     }
 }
 
@@ -65,12 +81,35 @@ pub struct ExecIo {
     pub input: mpsc::Receiver<ExecInput>,
     /// The output.
     pub output: mpsc::Sender<ExecOutput>,
+    #[doc(hidden)]
+    pub stop: ExecStop,
+}
+
+/// Asks a command to end while its output is still read.
+#[derive(Clone, Debug, Default)]
+pub struct ExecStop(watch::Sender<()>);
+
+impl ExecStop {
+    /// Returns false if nothing waits for the request. The caller must then close the output, which
+    /// ends a command on every provider.
+    pub fn request(&self) -> bool {
+        self.0.send(()).is_ok()
+    }
+
+    /// Resolves when the command must end: on a request, or when `output` is closed.
+    pub async fn requested(&self, output: &mpsc::Sender<ExecOutput>) {
+        let mut requests = self.0.subscribe();
+        tokio::select! {
+            _ = requests.changed() => {}
+            () = output.closed() => {}
+        }
+    }
 }
 
 impl ExecIo {
     /// Returns the provider's ends, then the caller's.
     pub fn channels() -> (Self, mpsc::Sender<ExecInput>, mpsc::Receiver<ExecOutput>) {
         let ((to_command, input), (output, from_command)) = (mpsc::channel(16), mpsc::channel(16));
-        (Self { input, output }, to_command, from_command)
+        (Self { input, output, stop: ExecStop::default() }, to_command, from_command)
     }
 }

@@ -11,7 +11,7 @@ mod sites;
 mod tunnels;
 mod usage;
 
-pub use exec::{ExecCall, ExecInput, ExecIo, ExecOutput, TerminalSize};
+pub use exec::{ExecCall, ExecInput, ExecIo, ExecOutput, ExecStop, TerminalSize};
 pub use images::ImageStore;
 pub use logs::{ChunkStart, LogChunk, LogRequest, LogSender};
 pub use node::AccessError;

@@ -14,7 +14,7 @@ use tui_session::output::{
     print,
 };
 
-use super::one::{BROKEN_PIPE, END_TIME, exit_code, interruption};
+use super::one::{BROKEN_PIPE, exit_code, impatience, interruption};
 
 /// A longer line is printed in parts.
 const LINE_MAX: usize = 64 * 1_024;
@@ -51,7 +51,10 @@ pub(super) async fn run(
         code = interrupted => code,
     };
     drop(stop);
-    drop(tokio::time::timeout(END_TIME, tasks.join_all()).await);
+    tokio::select! {
+        _ = tasks.join_all() => {}
+        () = impatience() => {}
+    }
     Ok(code)
 }
 
@@ -107,14 +110,18 @@ impl Node {
         session: ExecSession,
         mut stop: watch::Receiver<()>,
     ) -> Result<u8, Failure> {
-        let ExecSession { input, mut output, status, .. } = session;
+        let ExecSession { input, mut output, status, stop: command, .. } = session;
         drop(input);
         let print = async move {
-            let (mut stdout, mut stderr) = (Vec::new(), Vec::new());
+            let (mut stdout, mut stderr, mut is_ending) = (Vec::new(), Vec::new(), false);
             while !print::is_stdout_closed() {
                 let piece = tokio::select! {
                     piece = output.recv() => piece,
-                    _stopped = stop.changed() => None,
+                    _stopped = stop.changed(), if !is_ending => {
+                        is_ending = command.request();
+                        if is_ending { continue }
+                        None
+                    }
                 };
                 match piece {
                     Some(ExecOutput::Stdout(bytes)) => self.push("stdout", &mut stdout, &bytes),

@@ -10,7 +10,7 @@ use reconciler_core::effect::ExitStatus;
 use tokio::{
     io::{self, AsyncWrite, AsyncWriteExt as _},
     signal::unix::{SignalKind, signal},
-    sync::mpsc,
+    sync::{mpsc, watch},
 };
 use tui_session::{
     context::who,
@@ -19,8 +19,8 @@ use tui_session::{
 
 use super::terminal::{self, RawMode};
 
-/// How long an interrupted command may take to end.
-pub(super) const END_TIME: Duration = Duration::from_secs(4);
+/// How long a reader may hold up the output of an interrupted command.
+const STALL_MAX: Duration = Duration::from_secs(4);
 /// The exit code of a program that wrote to a closed pipe.
 pub(super) const BROKEN_PIPE: u8 = 141;
 
@@ -39,7 +39,7 @@ pub(super) fn ask_for_terminal(request: &mut ExecRequest) {
 
 /// Runs the command to its end, and returns its exit code.
 pub(super) async fn attend(session: ExecSession, has_terminal: bool) -> Result<u8, Failure> {
-    let ExecSession { input, output, mut status, .. } = session;
+    let ExecSession { input, output, status, stop, .. } = session;
     let (interrupted, mut resized) = (interruption()?, listen(SignalKind::window_change())?);
     let _raw = has_terminal.then(RawMode::enter);
     let reader = terminal::read_stdin(input.clone());
@@ -50,28 +50,48 @@ pub(super) async fn attend(session: ExecSession, has_terminal: bool) -> Result<u
         }
         std::future::pending::<()>().await;
     };
-    let mut ended = None;
-    let finish = async {
-        let run = async {
-            ended = Some((&mut status).await);
-            Ok(())
-        };
-        tokio::try_join!(run, write_output(output))
+    let (is_interrupted, was_interrupted) = watch::channel(false);
+    let (mut code, (give_up, given_up)) = (None, watch::channel(false));
+    let forward = async {
+        code = Some(interrupted.await);
+        is_interrupted.send_replace(true);
+        give_up.send_replace(!stop.request());
+        impatience().await;
     };
-    let early = tokio::select! {
-        finished = finish => finished.err().map(|error| if error.kind() == io::ErrorKind::BrokenPipe {
-            Ok(BROKEN_PIPE)
-        } else {
-            Err(Failure::internal("cannot write the command's output", &error))
-        }),
-        code = interrupted => Some(Ok(code)),
+    // Dropping the output also ends the command.
+    let write = async {
+        tokio::select! {
+            written = write_output(output, was_interrupted) => written,
+            () = until_set(given_up) => Ok(()),
+        }
+    };
+    let finished = tokio::select! {
+        finished = async { tokio::join!(status, write) } => Some(finished),
+        () = forward => None,
         () = resize => None,
     };
-    if ended.is_none() {
-        // The output has been dropped, which ends the command.
-        drop(tokio::time::timeout(END_TIME, status).await);
+    match (code, finished) {
+        (Some(code), _) => Ok(code),
+        (None, Some((_, Err(error)))) if error.kind() == io::ErrorKind::BrokenPipe => {
+            Ok(BROKEN_PIPE)
+        }
+        (None, Some((_, Err(error)))) => {
+            Err(Failure::internal("cannot write the command's output", &error))
+        }
+        (None, Some((status, Ok(())))) => exit_code(&status?),
+        (None, None) => exit_code(&ExitStatus::Unknown),
     }
-    early.unwrap_or_else(|| exit_code(&ended.unwrap_or(Ok(ExitStatus::Unknown))?))
+}
+
+async fn until_set(mut flag: watch::Receiver<bool>) {
+    drop(flag.wait_for(|is_set| *is_set).await);
+}
+
+/// Resolves at the next Ctrl-C, which ends the wait for an interrupted command.
+pub(super) async fn impatience() {
+    if tokio::signal::ctrl_c().await.is_err() {
+        std::future::pending::<()>().await;
+    }
 }
 
 /// The code with which a shell reports `status`.
@@ -102,13 +122,25 @@ fn listen(kind: SignalKind) -> Result<tokio::signal::unix::Signal, Failure> {
     signal(kind).map_err(|error| Failure::internal("cannot listen for signals", &error))
 }
 
-async fn write_output(mut output: mpsc::Receiver<ExecOutput>) -> io::Result<()> {
+async fn write_output(
+    mut output: mpsc::Receiver<ExecOutput>,
+    is_interrupted: watch::Receiver<bool>,
+) -> io::Result<()> {
     let (mut stdout, mut stderr) = (io::stdout(), io::stderr());
     while let Some(piece) = output.recv().await {
-        if let ExecOutput::Stdout(bytes) = &piece {
-            write(&mut stdout, bytes).await?;
-        } else if let ExecOutput::Stderr(bytes) = &piece {
-            write(&mut stderr, bytes).await?;
+        let written = async {
+            match &piece {
+                ExecOutput::Stdout(bytes) => write(&mut stdout, bytes).await,
+                ExecOutput::Stderr(bytes) => write(&mut stderr, bytes).await,
+            }
+        };
+        let stalled = async {
+            until_set(is_interrupted.clone()).await;
+            tokio::time::sleep(STALL_MAX).await;
+        };
+        tokio::select! {
+            written = written => written?,
+            () = stalled => break,
         }
     }
     Ok(())

@@ -50,6 +50,20 @@ pub(crate) fn interrupt(world: &World) {
     until_true("the command's child is gone", is_gone);
 }
 
+/// A command gets SIGTERM alone, has time to clean up, and can still write.
+pub(crate) fn clean_up(world: &World) {
+    let script = "trap 'echo hangup' HUP; trap 'sleep 3; echo cleaned; exit' TERM; echo started; \
+                  while :; do sleep 0.1; done";
+    for flag in ["--no-tty", "--tty", "--all"] {
+        let mut child = world.spawn("clean", &["exec", "web-0", flag, "--", "sh", "-c", script]);
+        let printed = || fs::read_to_string(world.dir().join("clean.out")).unwrap();
+        until_true("the command runs", || printed().contains("started"));
+        send(&child, Signal::TERM);
+        assert_eq!(code(ended(&mut child)), 143);
+        assert!(printed().contains("cleaned") && !printed().contains("hangup"), "{}", printed());
+    }
+}
+
 /// A shell gets the size and the keys of the terminal, which is restored afterwards.
 pub(crate) fn terminal(world: &World) {
     let flags = OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC;

@@ -5,7 +5,7 @@ use std::{fs, os::unix::fs::PermissionsExt as _};
 use super::checks;
 use crate::{
     cli::guides::shell,
-    support::world::{World, code, ended, until_true},
+    support::world::{World, code, ended, send, until_true},
 };
 
 const SECRET: &str = "correct-horse-battery";
@@ -29,6 +29,7 @@ fn commands_run_through_the_driver_and_end_with_their_node() {
     let before = world.pids();
     checks::streams(&world);
     checks::interrupt(&world);
+    checks::clean_up(&world);
     checks::terminal(&world);
     assert_eq!(world.pids(), before);
 
@@ -64,4 +65,25 @@ fn without_a_driver_commands_are_recorded_and_leave_the_run_unlocked() {
     let status = [program, "status", file.to_str().unwrap(), "--state-dir", state, "--json"];
     let done = world.expect(0, &[&["exec", "web", "--"], &status[..]].concat());
     assert!(done.out.contains("\"driver\":null"), "{done:?}");
+}
+
+#[test]
+fn a_command_that_ignores_sigterm_is_killed_after_the_grace_period() {
+    let mut world = started("[group.web.policy]\nstop_grace = \"1s\"\n");
+    for is_driven in [false, true] {
+        if is_driven {
+            world.drive();
+        }
+        let script = "trap '' TERM; echo $$; exec sleep 3600";
+        let mut command = world.command(&["exec", "web-0", "--", "sh", "-c", script]);
+        // The command does not read this endless input.
+        command.stdin(fs::File::open("/dev/zero").unwrap());
+        let out = world.dir().join("deaf.out");
+        let mut child = command.stdout(fs::File::create(&out).unwrap()).spawn().unwrap();
+        let pid = || fs::read_to_string(&out).unwrap();
+        until_true("it runs", || pid().ends_with('\n'));
+        send(&child, rustix::process::Signal::TERM);
+        assert_eq!(code(ended(&mut child)), 143);
+        until_true("it is gone", || fs::metadata(format!("/proc/{}", pid().trim())).is_err());
+    }
 }
