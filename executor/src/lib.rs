@@ -169,7 +169,7 @@ pub mod volume {
     //! Declared volumes: their lifecycle, and snapshots, backups and restores of their content.
 
     pub use executor_plugin::volume::{
-        Manifest, Restored, SavedCopy, Snapshots, Volume, VolumeError, VolumeReport, VolumeStore,
-        VolumeUser,
+        FileProperty, Manifest, NotKept, Restored, SavedCopy, Snapshots, Volume, VolumeError,
+        VolumeReport, VolumeStore, VolumeUser,
     };
 }

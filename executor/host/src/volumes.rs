@@ -8,7 +8,7 @@ use std::{
 
 use executor_plugin::{
     ResourceCall, ResourceHandler,
-    volume::{Volume, VolumeError, VolumeStore, create_private_dir},
+    volume::{RemoteRestore, Volume, VolumeError, VolumeStore, create_private_dir},
 };
 use executor_remote::wire::{
     calls::{ResourceStep, VolumeCall},
@@ -109,6 +109,15 @@ impl Drop for Scratch {
     }
 }
 
+/// Makes a restore undo its work if its client has left.
+struct CancelOnDrop(VolumeStore);
+
+impl Drop for CancelOnDrop {
+    fn drop(&mut self) {
+        self.0.cancel();
+    }
+}
+
 /// Runs a volume command. An item before an archive announces it.
 pub(super) async fn serve(
     host: &Host,
@@ -140,18 +149,26 @@ pub(super) async fn serve(
             if saved.is_ok() {
                 send(archive).await?;
             }
-            reply(saved.map(drop).map_err(flat))
+            reply(saved.map(|it| it.not_kept).map_err(flat))
         }
         VolumeCall::Restore => {
             host.begin_to_use(runner).await?;
             create_private_dir(&dir)?;
             transfer::receive(receiver, File::create(archive).await?).await?;
+            let cancel = CancelOnDrop(store.clone());
             let restore = move || (store.restore(&volume, slot.as_ref(), &path), scratch);
-            let (restored, _) = blocking(restore).await?;
+            let mut restoring = std::pin::pin!(blocking(restore));
+            let (restored, _) = tokio::select! {
+                done = &mut restoring => done?,
+                _cancelled = receiver.next() => {
+                    drop(cancel);
+                    restoring.await?
+                }
+            };
             if let Some(previous) = restored.as_ref().ok().and_then(|it| it.previous.as_ref()) {
                 send(previous.path.clone()).await?;
             }
-            reply(restored.map(|it| it.slots).map_err(flat))
+            reply(restored.map(RemoteRestore::from).map_err(flat))
         }
     }
 }

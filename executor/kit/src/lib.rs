@@ -1,7 +1,7 @@
 //! Internal: code that providers share.
 //!
-//! It has option readers, fence files, templates, network probes, the client for image registries
-//! and the conformance suite.
+//! It has option readers, fence files, templates, network probes, copies of directory trees, the
+//! client for image registries and the conformance suite.
 //!
 //! May depend on: `executor-plugin`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
@@ -9,6 +9,7 @@
 pub mod conformance;
 pub mod executable;
 pub mod fence_file;
+pub mod file_tree;
 pub mod image_locks;
 pub mod ledger;
 pub mod options;

@@ -1,10 +1,12 @@
 //! The volumes and the slot data of all hosts.
 
-use std::{fmt, fs::File, io};
+use std::{fmt, fs::File, io, sync::atomic::AtomicBool};
 
 use executor_plugin::{
     BoxFuture, DataStore, ResourceCall, ResourceHandler, SlotData,
-    volume::{RemoteVolumes, Volume, VolumeError, VolumeReport, VolumeUser},
+    volume::{
+        NotKept, RemoteRestore, RemoteVolumes, Volume, VolumeError, VolumeReport, VolumeUser,
+    },
 };
 use executor_remote::{RemoteProvider, VolumeCall};
 use reconciler_core::{
@@ -43,12 +45,13 @@ impl Storage {
         &self,
         subject: Subject<'_>,
         call: VolumeCall,
-        input: Option<File>,
+        input: Option<(File, &AtomicBool)>,
         output: Option<File>,
     ) -> Result<T, VolumeError> {
         let host = self.0.named(subject.0.spec.site.as_deref());
         let host = host.map_err(|failure| VolumeError::Invalid(failure.message.to_string()))?;
-        let (input, output) = (input.map(Into::into), output.map(Into::into));
+        let (input, output) =
+            (input.map(|(file, cancelled)| (file.into(), cancelled)), output.map(Into::into));
         Handle::current().block_on(host.remote.volume_command(subject, call, input, output))
     }
 }
@@ -65,7 +68,7 @@ impl RemoteVolumes for Storage {
         self.command(subject, VolumeCall::Users, None, None)
     }
 
-    fn save(&self, subject: Subject<'_>, target: File) -> Result<(), VolumeError> {
+    fn save(&self, subject: Subject<'_>, target: File) -> Result<Vec<NotKept>, VolumeError> {
         self.command(subject, VolumeCall::Save, None, Some(target))
     }
 
@@ -74,8 +77,9 @@ impl RemoteVolumes for Storage {
         subject: Subject<'_>,
         source: File,
         previous: File,
-    ) -> Result<Vec<LogicalNodeId>, VolumeError> {
-        self.command(subject, VolumeCall::Restore, Some(source), Some(previous))
+        cancelled: &AtomicBool,
+    ) -> Result<RemoteRestore, VolumeError> {
+        self.command(subject, VolumeCall::Restore, Some((source, cancelled)), Some(previous))
     }
 }
 

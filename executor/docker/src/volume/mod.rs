@@ -1,7 +1,8 @@
 //! Declared volumes, which are labelled named volumes.
 //!
-//! `named` manages them, `transfer` copies their content through the engine, and `node` mounts them
-//! in containers. `takeover` guards the volumes of a Compose project.
+//! `named` manages them, `transfer` copies their content through the engine where their directories
+//! are out of reach, and `node` mounts them in containers. `takeover` guards the volumes of a Compose
+//! project.
 
 mod named;
 mod node;

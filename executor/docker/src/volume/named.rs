@@ -3,6 +3,7 @@
 use std::{
     collections::HashMap,
     io,
+    os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
     sync::{Arc, OnceLock},
 };
@@ -12,11 +13,15 @@ use bollard::{
     models::{ContainerSummary, VolumeCreateRequest},
     query_parameters::{ListVolumesOptions, RemoveVolumeOptions},
 };
-use executor_kit::fence_file::{FenceFile, check_fence};
+use executor_kit::{
+    fence_file::{FenceFile, check_fence},
+    file_tree,
+};
 use executor_plugin::volume::{
     Volume, VolumeUser,
     archive::item::{Sink, Source},
     backend::{Found, Part, VolumeBackend},
+    losses::Losses,
 };
 use reconciler_core::{
     effect::EffectFailure,
@@ -94,6 +99,27 @@ impl NamedVolumes {
             Err(error) if error.is_absence() => Ok(None),
             found => found.map(Some).map_err(io::Error::other),
         }
+    }
+
+    /// The directory of a part, if this process can use it in place of the engine's API, which loses
+    /// holes, ACLs and most extended attributes, and cannot replace the content in one step.
+    fn directory(&self, part: Part<'_>) -> io::Result<Option<PathBuf>> {
+        if !self.engine.host.is_here() || !rustix::process::geteuid().is_root() {
+            return Ok(None);
+        }
+        let found = self.inspect(part)?.unwrap_or_default();
+        // With options, the data is mounted there only while a container runs.
+        let is_plain = found["Driver"] == "local"
+            && found["Options"].as_object().is_none_or(serde_json::Map::is_empty);
+        let dir = found["Mountpoint"].as_str().map(PathBuf::from);
+        let Some(dir) = dir.filter(|dir| is_plain && dir.is_dir()) else { return Ok(None) };
+        // The socket may lead to another machine, and a user namespace shifts the owners.
+        let transfer = Transfer::open(&self.engine, part)?;
+        let (before, seen, after) = (dir.metadata()?, transfer.root()?, dir.metadata()?);
+        // The engine rounds times, and a writer may be changing the directory.
+        let is_same = (seen.uid, seen.gid) == (after.uid(), after.gid())
+            && (before.mtime()..=after.mtime() + 1).contains(&seen.modified.cast_signed());
+        Ok(is_same.then_some(dir))
     }
 
     fn user(part: Part<'_>, found: ContainerSummary) -> Option<VolumeUser> {
@@ -223,11 +249,22 @@ impl VolumeBackend for NamedVolumes {
         Ok(all.into_iter().filter_map(|found| Self::user(part, found)).collect())
     }
 
-    fn export(&self, part: Part<'_>, sink: Sink<'_>) -> io::Result<()> {
-        Transfer::open(&self.engine, part)?.download(sink)
+    fn export(&self, part: Part<'_>, sink: Sink<'_>, losses: &mut Losses) -> io::Result<()> {
+        match self.directory(part)? {
+            Some(dir) => file_tree::walk(&dir, sink, losses),
+            None => Transfer::open(&self.engine, part)?.download(sink, losses),
+        }
+    }
+
+    /// The engine looks the directory up whenever it starts a container, so it may be a new one.
+    fn swap(&self, part: Part<'_>, content: Source<'_>) -> io::Result<bool> {
+        self.directory(part)?.map_or(Ok(false), |dir| file_tree::swap(&dir, content))
     }
 
     fn overwrite(&self, part: Part<'_>, content: Source<'_>) -> io::Result<()> {
+        if let Some(dir) = self.directory(part)? {
+            return file_tree::overwrite(&dir, content);
+        }
         let transfer = Transfer::open(&self.engine, part)?;
         transfer.clear()?;
         transfer.upload(content)

@@ -119,7 +119,7 @@ fn resolve(engine: &Engine, container: &str, user: &str) -> Option<(u32, u32)> {
         data.take(PASSWD_MAX).read_to_string(&mut passwd).map(drop)
     };
     // An image need not have the file.
-    drop(download(engine, container, "/etc/passwd", &mut read));
+    drop(download(engine, container, "/etc/passwd", &mut read, |_| ()));
     let account = passwd.lines().find_map(|line| match line.split(':').collect::<Vec<_>>()[..] {
         [name, _, uid, gid, ..] if name == user || uid == user => {
             uid.parse().ok().zip(gid.parse().ok())
@@ -138,11 +138,12 @@ fn give(
     is_shared: bool,
 ) -> io::Result<()> {
     let mut first = Vec::new();
-    let listed = download(engine, container, path, &mut |item, _| {
+    let mut note = |item: &Item, _: &mut dyn io::Read| {
         first.push(item.clone());
         // Two entries show that it is not empty.
         if first.len() < 2 { Ok(()) } else { Err(io::ErrorKind::Other.into()) }
-    });
+    };
+    let listed = download(engine, container, path, &mut note, |_| ());
     let Some(root) = first.first() else { return listed };
     // Nodes that run as different users may write to a shared volume.
     let mode = if is_shared { root.mode | 0o777 } else { root.mode | 0o700 };

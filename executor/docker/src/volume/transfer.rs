@@ -19,12 +19,13 @@ use bollard::{
     },
 };
 use executor_plugin::volume::{
-    Volume,
+    FileProperty, Volume,
     archive::{
         item::{BLOCK, Item, Kind, Sink, Source},
         tar_stream::read_tar,
     },
     backend::Part,
+    losses::Losses,
 };
 use futures_util::{Stream, StreamExt as _, TryStreamExt as _};
 use hyper::body::Bytes;
@@ -123,10 +124,25 @@ impl<'a> Transfer<'a> {
         Ok(transfer)
     }
 
-    pub(super) fn download(&self, sink: Sink<'_>) -> io::Result<()> {
-        download(self.engine, &name(self.volume), &format!("/{ROOT}"), &mut |entry, data| {
-            sink(&entry.below(Path::new(ROOT))?, data)
+    pub(super) fn download(&self, sink: Sink<'_>, losses: &mut Losses) -> io::Result<()> {
+        // Of the extended attributes, the engine sends only capabilities.
+        losses.hide(&[FileProperty::Holes, FileProperty::ExtendedAttributes, FileProperty::Acls]);
+        let mut below =
+            |entry: &Item, data: &mut dyn Read| sink(&entry.below(Path::new(ROOT))?, data);
+        download(self.engine, &name(self.volume), &format!("/{ROOT}"), &mut below, |device| {
+            losses.add(FileProperty::SpecialFiles, device.strip_prefix(ROOT).unwrap_or(device));
         })
+    }
+
+    /// The top directory of the volume, as the engine sees it.
+    pub(super) fn root(&self) -> io::Result<Item> {
+        let mut root = None;
+        let mut take_first = |item: &Item, _: &mut dyn Read| {
+            root = Some(item.clone());
+            Err(io::Error::other("only the first entry is needed"))
+        };
+        let ended = self.download(&mut take_first, &mut Losses::default());
+        root.ok_or_else(|| ended.err().unwrap_or_else(|| io::ErrorKind::UnexpectedEof.into()))
     }
 
     /// Empties the volume.
@@ -134,14 +150,17 @@ impl<'a> Transfer<'a> {
     /// The API cannot delete files, but an uploaded file replaces a directory of its name. The engine
     /// deletes the directory's content, and then fails at the mount point itself.
     pub(super) fn clear(&self) -> io::Result<()> {
-        let file =
-            Item { path: "".into(), kind: Kind::File(0), mode: 0, uid: 0, gid: 0, modified: 0 };
+        let file = Item::new("".into(), Kind::File(0));
         let failure = self.upload(&|sink| sink(&file, &mut io::empty())).err();
-        self.download(&mut |item, _| match (item.path.as_os_str().is_empty(), &failure) {
-            (true, _) => Ok(()),
-            (false, Some(why)) => Err(io::Error::other(format!("cannot empty the volume: {why}"))),
-            (false, None) => Err(io::Error::other("the engine did not empty the volume")),
-        })
+        let mut check =
+            |item: &Item, _: &mut dyn Read| match (item.path.as_os_str().is_empty(), &failure) {
+                (true, _) => Ok(()),
+                (false, Some(why)) => {
+                    Err(io::Error::other(format!("cannot empty the volume: {why}")))
+                }
+                (false, None) => Err(io::Error::other("the engine did not empty the volume")),
+            };
+        self.download(&mut check, &mut Losses::default())
     }
 
     /// Adds `content` to the volume. Unpacking it in the parent also sets the owner of the root.
@@ -154,7 +173,7 @@ impl<'a> Transfer<'a> {
             client.upload_to_container(&name, Some(options), body).await
         });
         let mut tar = tar::Builder::new(BufWriter::with_capacity(PIECE, Upload(sender)));
-        let sent = content(&mut |item, data| item.append(&mut tar, Path::new(ROOT), data));
+        let sent = content(&mut |item, data| item.append_filled(&mut tar, Path::new(ROOT), data));
         // This ends the stream, also after a failure.
         let ended = tar.into_inner().and_then(|mut rest| rest.flush());
         let response = Handle::current().block_on(request)?;
@@ -175,17 +194,21 @@ impl Drop for Transfer<'_> {
     }
 }
 
-/// Passes the file or tree at `path` in a container to `sink`.
+/// Passes the file or tree at `path` in a container to `sink`, and its devices to `left_out`.
 pub(super) fn download(
     engine: &Engine,
     container: &str,
     path: &str,
     sink: Sink<'_>,
+    mut left_out: impl FnMut(&Path),
 ) -> io::Result<()> {
     let options = Some(DownloadFromContainerOptions { path: path.to_owned() });
     let client = wait(engine.client())?;
     let pieces = Box::pin(client.download_from_container(container, options));
-    read_tar(&mut Download { pieces, piece: Cursor::default() }, sink, |_device| Ok(()))
+    read_tar(&mut Download { pieces, piece: Cursor::default() }, sink, |device| {
+        left_out(device);
+        Ok(())
+    })
 }
 
 struct Download<S> {

@@ -10,9 +10,13 @@ use std::{
 
 use executor_plugin::{
     ExecInput, ExecIo, ExecOutput,
-    volume::archive::{
-        item::{Sink, Source},
-        tar_stream::read_tar,
+    volume::{
+        FileProperty,
+        archive::{
+            item::{Attributes, Item, Sink, Source},
+            tar_stream::read_tar,
+        },
+        losses::Losses,
     },
 };
 use reconciler_core::effect::ExitStatus;
@@ -36,6 +40,8 @@ const ROOT: &str = "volume";
 const ROLE: &str = "transfer";
 const POLL: Duration = Duration::from_millis(250);
 const PIECE: usize = 64 * 1024;
+/// The options with which GNU tar keeps extended attributes, and so ACLs and capabilities.
+const GNU_OPTIONS: &str = "--numeric-owner --xattrs --xattrs-include='*'";
 
 /// A Pod that mounts a claim.
 pub(super) struct User {
@@ -127,24 +133,56 @@ impl<'a> Transfer<'a> {
         Ok(transfer)
     }
 
-    pub(super) fn download(&self, sink: Sink<'_>) -> io::Result<()> {
-        self.run(&format!("tar -c -f - -C / {ROOT}"), |_, output| {
+    /// Only GNU tar keeps holes and extended attributes.
+    fn has_gnu_tar(&self) -> io::Result<bool> {
+        // tidy: reads the output of tar
+        let mut version = Vec::new();
+        self.run("tar --version 2>&1; true", |_, output| {
+            output.read_to_end(&mut version).map(drop)
+        })?;
+        Ok(version.starts_with(b"tar (GNU tar)"))
+    }
+
+    pub(super) fn download(&self, sink: Sink<'_>, losses: &mut Losses) -> io::Result<()> {
+        let script = if self.has_gnu_tar()? {
+            // It exits with 1 if a file changed while it was read.
+            format!("tar -c -f - --format=posix --sparse {GNU_OPTIONS} -C / {ROOT} || [ $? = 1 ]")
+        } else {
+            use FileProperty::{Acls, Capabilities, ExtendedAttributes, Holes};
+            losses.hide(&[Holes, ExtendedAttributes, Acls, Capabilities]);
+            format!("tar -c -f - -C / {ROOT}")
+        };
+        self.run(&script, |_, output| {
             read_tar(
                 output,
                 &mut |item, data| sink(&item.below(Path::new(ROOT))?, data),
-                |_device| Ok(()),
+                |device| {
+                    losses.add(
+                        FileProperty::SpecialFiles,
+                        device.strip_prefix(ROOT).unwrap_or(device),
+                    );
+                    Ok(())
+                },
             )
         })
     }
 
     pub(super) fn replace(&self, content: Source<'_>) -> io::Result<()> {
+        let is_gnu = self.has_gnu_tar()?;
+        let options = if is_gnu { GNU_OPTIONS } else { "" };
         // Its messages are held back, because nothing reads them while it is being fed.
         let script = format!(
-            "errors=$(find /{ROOT} -mindepth 1 -maxdepth 1 -exec rm -rf {{}} + 2>&1 && tar -x -f - -C / 2>&1) || {{ echo \"$errors\" >&2; exit 1; }}"
+            "errors=$(find /{ROOT} -mindepth 1 -maxdepth 1 -exec rm -rf {{}} + 2>&1 && tar -x -f - {options} -C / 2>&1) || {{ echo \"$errors\" >&2; exit 1; }}"
         );
         self.run(&script, |input, _| {
             let mut tar = tar::Builder::new(BufWriter::with_capacity(PIECE, input));
-            content(&mut |item, data| item.append(&mut tar, Path::new(ROOT), data))?;
+            content(&mut |item, data| {
+                if is_gnu {
+                    return item.append(&mut tar, Path::new(ROOT), data);
+                }
+                let plain = Item { attributes: Attributes::new(), ..item.clone() };
+                plain.append_filled(&mut tar, Path::new(ROOT), data)
+            })?;
             tar.into_inner()?.flush()
         })
     }
@@ -159,8 +197,9 @@ impl<'a> Transfer<'a> {
         let (cluster, pod) = (Arc::clone(self.cluster), pod_name(&self.claim));
         let argv = ["sh", "-c", script].map(str::to_owned);
         let task = Handle::current().spawn(async move {
-            exec::run(&cluster, &Command { pod: &pod, argv: &argv, env: &[], terminal: None }, io)
-                .await
+            let grace = Duration::ZERO;
+            let command = Command { pod: &pod, argv: &argv, env: &[], terminal: None, grace };
+            exec::run(&cluster, &command, io).await
         });
         let mut output = Output { pieces, piece: Cursor::default(), errors: Vec::new() };
         let worked = work(Input(input), &mut output);

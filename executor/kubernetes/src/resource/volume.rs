@@ -8,6 +8,7 @@ use executor_plugin::volume::{
     archive::item::{Sink, Source},
     backend::{Found, Part, VolumeBackend},
     error::class_of,
+    losses::Losses,
 };
 use reconciler_core::{
     desired::VolumeAccess,
@@ -183,8 +184,8 @@ impl VolumeBackend for Claims {
         Ok(transfer::users(&self.0, &name_of(part))?.into_iter().map(user).collect())
     }
 
-    fn export(&self, part: Part<'_>, sink: Sink<'_>) -> io::Result<()> {
-        Transfer::open(&self.0, name_of(part))?.download(sink)
+    fn export(&self, part: Part<'_>, sink: Sink<'_>, losses: &mut Losses) -> io::Result<()> {
+        Transfer::open(&self.0, name_of(part))?.download(sink, losses)
     }
 
     fn overwrite(&self, part: Part<'_>, content: Source<'_>) -> io::Result<()> {

@@ -9,7 +9,10 @@ use reconciler_core::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::archive::item::{Sink, Source};
+use super::{
+    archive::item::{Sink, Source},
+    losses::Losses,
+};
 
 /// A volume of a run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -118,8 +121,9 @@ pub trait VolumeBackend: Send + Sync + fmt::Debug {
 
     fn users(&self, part: Part<'_>) -> io::Result<Vec<VolumeUser>>;
 
-    /// Passes the content to `sink`, each directory before its entries.
-    fn export(&self, part: Part<'_>, sink: Sink<'_>) -> io::Result<()>;
+    /// Passes the content to `sink`, each directory before its entries. Adds to `losses` what it
+    /// leaves out or cannot see.
+    fn export(&self, part: Part<'_>, sink: Sink<'_>, losses: &mut Losses) -> io::Result<()>;
 
     /// Replaces the content in one atomic step. Returns false, having changed nothing, if that is
     /// not possible for this part.

@@ -8,6 +8,7 @@ use super::{
     archive::{manifest::Manifest, write::write},
     backend::{Found, Part, Volume},
     error::VolumeError,
+    losses::Losses,
     snapshots::SavedCopy,
     state::{Gate, Lock, Marker, create_private_dir},
     store::{VolumeStore, parts},
@@ -50,6 +51,7 @@ impl VolumeStore {
             return super::remote::save(remote.as_ref(), (volume, slot), target, &self.cancelled);
         }
         let _command = self.state(volume).command(volume)?;
+        self.undo_killed_restore(volume)?;
         let slots = self.selected(volume, slot)?;
         let parts = parts(volume, &slots);
         if parts.is_empty() {
@@ -106,13 +108,13 @@ impl VolumeStore {
         manifest: Manifest,
         target: &Path,
     ) -> Result<SavedCopy, VolumeError> {
-        let per_slot = manifest.per_slot;
+        let (per_slot, mut losses) = (manifest.per_slot, Losses::default());
         let manifest = write(target, manifest, &self.cancelled, |archive| {
             parts.iter().try_for_each(|part| {
                 let slot = part.slot.filter(|_| per_slot);
-                self.backend.export(*part, &mut |item, data| archive(slot, item, data))
+                self.backend.export(*part, &mut |item, data| archive(slot, item, data), &mut losses)
             })
         })?;
-        Ok(SavedCopy::new(target.to_owned(), Some(manifest)))
+        Ok(SavedCopy { not_kept: losses.0, ..SavedCopy::new(target.to_owned(), Some(manifest)) })
     }
 }

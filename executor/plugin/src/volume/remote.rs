@@ -7,6 +7,7 @@ use reconciler_core::{
     effect::EffectFailure,
     id::{Fence, LogicalNodeId},
 };
+use serde::{Deserialize, Serialize};
 
 use super::{
     archive::{
@@ -16,6 +17,7 @@ use super::{
     },
     backend::{Found, Part, Volume, VolumeBackend, VolumeUser},
     error::{VolumeError, cannot},
+    losses::{Losses, NotKept},
     restore::Restored,
     snapshots::{SavedCopy, Snapshots},
     state::create_private_dir,
@@ -25,21 +27,38 @@ use super::{
 /// A volume, and the slot whose copy is meant.
 type Subject<'a> = (&'a Volume, Option<&'a LogicalNodeId>);
 
+/// The result of a restore on another machine.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct RemoteRestore {
+    slots: Vec<LogicalNodeId>,
+    not_kept: Vec<NotKept>,
+    /// What the snapshot of the earlier content lacks.
+    not_saved: Vec<NotKept>,
+}
+
+impl From<Restored> for RemoteRestore {
+    fn from(Restored { slots, not_kept, previous, .. }: Restored) -> Self {
+        Self { slots, not_kept, not_saved: previous.map(|it| it.not_kept).unwrap_or_default() }
+    }
+}
+
 /// The commands of a [`VolumeStore`](super::VolumeStore) on another machine. All calls block.
 pub trait RemoteVolumes: Send + Sync + fmt::Debug {
     fn report(&self, volume: &Volume) -> Result<VolumeReport, VolumeError>;
 
     fn users(&self, subject: Subject<'_>) -> Result<Vec<VolumeUser>, VolumeError>;
 
-    fn save(&self, subject: Subject<'_>, target: File) -> Result<(), VolumeError>;
+    fn save(&self, subject: Subject<'_>, target: File) -> Result<Vec<NotKept>, VolumeError>;
 
-    /// Writes the content that is replaced to `previous`, if there is any. Returns the slots.
+    /// Writes the content that is replaced to `previous`, if there is any. Once `cancelled` is set,
+    /// it makes the other machine undo its work, and waits for that.
     fn restore(
         &self,
         subject: Subject<'_>,
         source: File,
         previous: File,
-    ) -> Result<Vec<LogicalNodeId>, VolumeError>;
+        cancelled: &AtomicBool,
+    ) -> Result<RemoteRestore, VolumeError>;
 }
 
 pub(super) fn save(
@@ -52,8 +71,8 @@ pub(super) fn save(
         return Err(VolumeError::Invalid(format!("{} already exists", target.display())));
     }
     let new = NewFile::beside(target).map_err(cannot("create", target))?;
-    remote.save(subject, new.file.try_clone()?)?;
-    publish(new, target, cancelled)
+    let not_kept = remote.save(subject, new.file.try_clone()?)?;
+    Ok(SavedCopy { not_kept, ..publish(new, target, cancelled)? })
 }
 
 pub(super) fn restore(
@@ -65,10 +84,18 @@ pub(super) fn restore(
     let target = snapshots.next(&subject.0.name, "before-restore")?;
     target.parent().map_or(Ok(()), create_private_dir)?;
     let new = NewFile::beside(&target).map_err(cannot("create", &target))?;
-    let slots = remote.restore(subject, File::open(&from.path)?, new.file.try_clone()?)?;
+    let RemoteRestore { slots, not_kept, not_saved } =
+        remote.restore(subject, File::open(&from.path)?, new.file.try_clone()?, cancelled)?;
     let had_content = new.file.metadata()?.len() > 0;
-    let previous = had_content.then(|| publish(new, &target, cancelled)).transpose()?;
-    Ok(Restored { from, previous, slots })
+    // The volume has been restored, so it is too late for an interruption.
+    let previous = had_content.then(|| publish(new, &target, &AtomicBool::new(false)));
+    let previous = previous.transpose().map_err(|why| {
+        io::Error::other(format!(
+            "the volume was restored, but its earlier content is only on its host: {why}"
+        ))
+    })?;
+    let previous = previous.map(|saved| SavedCopy { not_kept: not_saved, ..saved });
+    Ok(Restored { from, previous, slots, not_kept })
 }
 
 /// Verifies a received archive, and gives it its name.
@@ -121,7 +148,7 @@ impl VolumeBackend for Elsewhere {
         Err(io::ErrorKind::Unsupported.into())
     }
 
-    fn export(&self, _: Part<'_>, _: Sink<'_>) -> io::Result<()> {
+    fn export(&self, _: Part<'_>, _: Sink<'_>, _: &mut Losses) -> io::Result<()> {
         Err(io::ErrorKind::Unsupported.into())
     }
 

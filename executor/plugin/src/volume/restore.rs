@@ -2,21 +2,27 @@
 //!
 //! The archive is verified and the present content is saved before anything changes. Where the
 //! backend cannot swap the content atomically, the parts are marked as incomplete while they are
-//! written, and a failure puts the saved content back. The marks outlive a kill, and keep nodes from
-//! starting until a restore succeeds.
+//! written, and `undo` puts the saved content back after a failure or a kill. Afterwards the volume is
+//! read back, to find the properties of files that it did not keep.
 
-use std::{io, path::Path, sync::atomic::AtomicBool};
+use std::{cell::RefCell, io, path::Path};
 
 use reconciler_core::id::LogicalNodeId;
 use serde::Serialize;
 
 use super::{
-    archive::{item::fingerprint, manifest::Manifest, read::Archive},
-    backend::{Found, Part, Volume},
+    archive::{
+        item::{Item, Sink, fingerprint},
+        manifest::Manifest,
+        read::Archive,
+    },
+    backend::{Part, Volume},
     error::VolumeError,
+    losses::{Expected, Losses, NotKept},
     snapshots::SavedCopy,
     state::{Gate, Lock, Marker},
     store::{VolumeStore, parts},
+    undo::{Changed, Undo},
 };
 
 /// The result of a restore.
@@ -29,6 +35,9 @@ pub struct Restored {
     pub previous: Option<SavedCopy>,
     /// The slots whose copies were restored, for a per-slot volume.
     pub slots: Vec<LogicalNodeId>,
+    /// What the archive has and the volume did not keep.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub not_kept: Vec<NotKept>,
 }
 
 /// A part to restore.
@@ -77,6 +86,10 @@ impl VolumeStore {
         let parts = parts(volume, &slots);
         let _command = self.state(volume).command(volume)?;
         let _gates = self.exclude_users(&parts)?;
+        // If that fails, this restore is the way to repair the volume.
+        if let Err(error) = self.undo_killed_restore(volume) {
+            tracing::warn!(%error, "cannot undo an earlier restore");
+        }
         let mut targets = Vec::new();
         for part in parts {
             let from = part.slot.or(slot).filter(|_| archive.manifest.per_slot);
@@ -85,17 +98,24 @@ impl VolumeStore {
         let present: Vec<_> =
             targets.iter().filter(|it| it.was_present).map(|it| it.part).collect();
         let previous = self.set_aside(volume, &present, "before-restore")?;
-        if !self.swap(&targets, &archive)?
-            && let Err(error) = self.overwrite(volume, &targets, &archive)
-        {
-            return Err(self.undo(volume, &targets, previous.as_ref(), &error));
+        let mut losses = Losses::default();
+        if !self.swap(&targets, &archive, &mut losses)? {
+            let changed = |it: &Target<'_>| Changed {
+                slot: it.part.slot.cloned(),
+                was_present: it.was_present,
+            };
+            let snapshot = previous.as_ref().map(|saved| saved.name.clone());
+            let undo = Undo { snapshot, parts: targets.iter().map(changed).collect() };
+            self.record_undo(volume, &undo).map_err(unchanged)?;
+            if let Err(error) = self.overwrite(volume, &targets, &archive, &mut losses) {
+                return Err(self.undo(volume, &targets, &undo, &error));
+            }
         }
-        for Target { part, .. } in &targets {
-            self.state(volume).set(Marker::Created, *part)?;
-            self.state(volume).clear(Marker::Incomplete, *part)?;
-        }
+        targets.iter().try_for_each(|it| self.state(volume).set(Marker::Created, it.part))?;
+        targets.iter().try_for_each(|it| self.state(volume).clear(Marker::Incomplete, it.part))?;
+        self.forget_undo(volume)?;
         let from = SavedCopy::new(source.to_owned(), Some(archive.manifest.clone()));
-        Ok(Restored { from, previous, slots })
+        Ok(Restored { from, previous, slots, not_kept: losses.0 })
     }
 
     /// Keeps nodes from starting, and fails if one is running.
@@ -117,9 +137,41 @@ impl VolumeStore {
         check().map(|()| gates)
     }
 
-    fn swap(&self, targets: &[Target<'_>], archive: &Archive<'_>) -> io::Result<bool> {
+    fn swap(
+        &self,
+        targets: &[Target<'_>],
+        archive: &Archive<'_>,
+        losses: &mut Losses,
+    ) -> io::Result<bool> {
         let [Target { part, from, was_present: true }] = targets else { return Ok(false) };
-        self.backend.swap(*part, &|sink| archive.export(*from, sink)).map_err(unchanged)
+        let expected = RefCell::default();
+        let content = |sink: Sink<'_>| export_noting(archive, *from, &expected, sink);
+        if !self.backend.swap(*part, &content).map_err(unchanged)? {
+            return Ok(false);
+        }
+        // The new content is in place, whatever this finds.
+        if let Err(error) = self.read_back(*part, &expected.borrow(), losses, &mut |_, _| Ok(())) {
+            tracing::warn!(%error, "cannot read a restored volume back");
+        }
+        Ok(true)
+    }
+
+    /// Passes the content of `part` to `sink`, and notes how its properties differ from `expected`.
+    fn read_back(
+        &self,
+        part: Part<'_>,
+        expected: &Expected,
+        losses: &mut Losses,
+        sink: Sink<'_>,
+    ) -> io::Result<()> {
+        let mut unseen = Losses::default();
+        let mut compare = |item: &Item, data: &mut dyn io::Read| {
+            expected.compare(item, losses);
+            sink(item, data)
+        };
+        self.backend.export(part, &mut compare, &mut unseen)?;
+        losses.mark_hidden_as(&unseen);
+        Ok(())
     }
 
     fn overwrite(
@@ -127,6 +179,7 @@ impl VolumeStore {
         volume: &Volume,
         targets: &[Target<'_>],
         archive: &Archive<'_>,
+        losses: &mut Losses,
     ) -> Result<(), VolumeError> {
         targets.iter().try_for_each(|it| self.state(volume).set(Marker::Incomplete, it.part))?;
         if volume.is_per_slot() {
@@ -137,19 +190,23 @@ impl VolumeStore {
                 self.check_space(target.part)?;
                 self.backend.create(target.part)?;
             }
-            self.write_and_compare(target.part, archive, target.from)?;
+            self.write_and_compare(target.part, archive, target.from, losses)?;
         }
         Ok(())
     }
 
-    fn write_and_compare(
+    pub(super) fn write_and_compare(
         &self,
         part: Part<'_>,
         archive: &Archive<'_>,
         from: Option<&LogicalNodeId>,
+        losses: &mut Losses,
     ) -> io::Result<()> {
-        self.backend.overwrite(part, &|sink| archive.export(from, sink))?;
-        let written = fingerprint(&|sink| self.backend.export(part, sink))?;
+        let (expected, losses) = (RefCell::default(), RefCell::new(losses));
+        self.backend.overwrite(part, &|sink| export_noting(archive, from, &expected, sink))?;
+        let written = fingerprint(&|sink| {
+            self.read_back(part, &expected.borrow(), &mut losses.borrow_mut(), sink)
+        })?;
         if written != fingerprint(&|sink| archive.export(from, sink))? {
             return Err(io::Error::other(format!("{part} differs from what was written to it")));
         }
@@ -161,33 +218,30 @@ impl VolumeStore {
         &self,
         volume: &Volume,
         targets: &[Target<'_>],
-        previous: Option<&SavedCopy>,
+        undo: &Undo,
         error: &VolumeError,
     ) -> VolumeError {
-        // The interruption that ended the restore must not end this.
-        let never = AtomicBool::new(false);
-        let put_back = || -> Result<(), VolumeError> {
-            let saved = previous.map(|saved| Archive::open(&saved.path, &never)).transpose()?;
-            for Target { part, was_present, .. } in targets {
-                if *was_present {
-                    let has =
-                        |it: &&Archive<'_>| part.slot.is_none_or(|slot| it.slots.contains(slot));
-                    let Some(saved) = saved.as_ref().filter(has) else { continue };
-                    self.write_and_compare(*part, saved, part.slot)?;
-                } else if self.backend.find(*part)? == Found::Present {
-                    self.backend.delete(*part)?;
-                }
-                self.state(volume).clear(Marker::Incomplete, *part)?;
+        let is_whole = |()| targets.iter().try_for_each(|target| self.check_complete(target.part));
+        match self.put_back(volume, undo).and_then(is_whole) {
+            Ok(()) => unchanged(error).into(),
+            Err(second) => {
+                VolumeError::Incomplete(format!("{error}; {second}{}", undo.whereabouts()))
             }
-            targets.iter().try_for_each(|target| self.check_complete(target.part))
-        };
-        let Err(second) = put_back() else {
-            return unchanged(error).into();
-        };
-        let saved =
-            previous.map(|it| format!(". Its earlier content is in snapshot `{}`", it.name));
-        VolumeError::Incomplete(format!("{error}; {second}{}", saved.unwrap_or_default()))
+        }
     }
+}
+
+/// Passes the items of `slot` in `archive` to `sink`, and adds them to `expected`.
+fn export_noting(
+    archive: &Archive<'_>,
+    slot: Option<&LogicalNodeId>,
+    expected: &RefCell<Expected>,
+    sink: Sink<'_>,
+) -> io::Result<()> {
+    archive.export(slot, &mut |item, data| {
+        expected.borrow_mut().add(item);
+        sink(item, data)
+    })
 }
 
 fn unchanged(error: impl std::fmt::Display) -> io::Error {

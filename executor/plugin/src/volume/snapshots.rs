@@ -12,6 +12,7 @@ use serde::Serialize;
 use super::{
     archive::manifest::Manifest,
     error::{VolumeError, cannot, if_found},
+    losses::NotKept,
 };
 
 /// The longest name of a snapshot.
@@ -28,12 +29,15 @@ pub struct SavedCopy {
     /// Its description. `None` if the file is damaged.
     #[serde(flatten)]
     pub manifest: Option<Manifest>,
+    /// What the copy could not keep. It is known only to the command that made the copy.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub not_kept: Vec<NotKept>,
 }
 
 impl SavedCopy {
     pub(super) fn new(path: PathBuf, manifest: Option<Manifest>) -> Self {
         let name = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
-        Self { name, path, manifest }
+        Self { name, path, manifest, not_kept: Vec::new() }
     }
 }
 

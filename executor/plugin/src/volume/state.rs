@@ -1,4 +1,4 @@
-//! The locks and markers of one volume, which are empty files in the provider's directory.
+//! The locks and markers of one volume, which are files in the provider's directory.
 
 use std::{
     fs::{self, DirBuilder, File, TryLockError},
@@ -68,6 +68,11 @@ impl State {
 
     pub(super) fn path(&self, marker: Marker, part: Part<'_>) -> PathBuf {
         self.file(marker.as_str(), part)
+    }
+
+    /// The file that says how to undo the restore in progress.
+    pub(super) fn undo_file(&self) -> PathBuf {
+        self.0.join("undo.json")
     }
 
     fn file(&self, name: &str, part: Part<'_>) -> PathBuf {

@@ -42,6 +42,9 @@ pub struct VolumeReport {
     pub exists: bool,
     /// True if a restore or a deletion has not finished.
     pub incomplete: bool,
+    /// True if it is incomplete because of a restore, and the next node to start undoes that.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub can_be_undone: bool,
     /// Its directory, or its name at the backend.
     pub location: String,
     /// The total length of its files in bytes, if it can be measured.
@@ -67,6 +70,12 @@ impl VolumeStore {
         Self { remote: Some(remote), ..Self::new(Arc::new(Elsewhere), dir) }
     }
 
+    /// True if the volumes and their locks are on another machine.
+    #[doc(hidden)]
+    pub const fn is_remote(&self) -> bool {
+        self.remote.is_some()
+    }
+
     /// Makes the copy or restore in progress fail soon, and undo what it has done.
     pub fn cancel(&self) {
         self.cancelled.store(true, Ordering::Relaxed);
@@ -86,10 +95,12 @@ impl VolumeStore {
         let mut lost_slots = state.slots_with(Marker::Created)?;
         lost_slots.retain(|slot| !slots.contains(slot));
         lost_slots.sort();
+        let incomplete = state.has(Marker::Incomplete, volume.whole())?
+            || !state.slots_with(Marker::Incomplete)?.is_empty();
         Ok(VolumeReport {
             exists,
-            incomplete: state.has(Marker::Incomplete, volume.whole())?
-                || !state.slots_with(Marker::Incomplete)?.is_empty(),
+            incomplete,
+            can_be_undone: incomplete && state.undo_file().exists(),
             location: self.backend.location(volume.whole()),
             size: parts
                 .iter()
@@ -204,6 +215,7 @@ impl VolumeStore {
     pub fn attach(&self, part: Part<'_>, writes: bool, is_new: bool) -> Result<Lock, VolumeError> {
         let state = self.state(part.volume);
         let lock = state.pass(if writes { Gate::Writers } else { Gate::Readers }, part)?;
+        self.undo_killed_restore_of(part)?;
         self.check_complete(part)?;
         if writes && let Some(why) = self.backend.objection(part.volume, None)? {
             return Err(VolumeError::Invalid(why));
@@ -243,8 +255,12 @@ impl VolumeStore {
         if volume.spec.external {
             return Ok(());
         }
-        let (state, slots) = (self.state(volume), self.slots(volume)?);
+        let state = self.state(volume);
         let _command = state.command(volume)?;
+        if back_up {
+            self.undo_killed_restore(volume)?;
+        }
+        let slots = self.slots(volume)?;
         let present = if self.exists(volume)? { parts(volume, &slots) } else { Vec::new() };
         if let Some(user) = self.users_of(&present)?.first() {
             let whole = volume.whole();
@@ -254,6 +270,7 @@ impl VolumeStore {
             // A repeated deletion finds its parts incomplete, and their backup exists.
             self.set_aside(volume, &present, "before-delete")?;
         }
+        self.forget_undo(volume)?;
         present.iter().try_for_each(|part| state.set(Marker::Incomplete, *part))?;
         present.iter().try_for_each(|part| self.backend.delete(*part))?;
         if volume.is_per_slot() && self.backend.find(volume.whole())? == Found::Present {

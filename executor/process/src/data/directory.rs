@@ -14,6 +14,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use executor_kit::file_tree::remove_tree;
 use reconciler_core::{
     desired::NodeSpec,
     id::{PlanHash, Uuid},
@@ -130,23 +131,4 @@ pub(super) fn delete(path: &Path) -> io::Result<()> {
         }
     }
     remove_tree(path)
-}
-
-pub(crate) fn remove_tree(path: &Path) -> io::Result<()> {
-    match fs::remove_dir_all(path) {
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
-        // Some programs, such as Go for its module cache, make their directories read-only.
-        Err(error) if error.kind() == ErrorKind::PermissionDenied => {
-            make_writable(path).and_then(|()| fs::remove_dir_all(path))
-        }
-        result => result,
-    }
-}
-
-fn make_writable(path: &Path) -> io::Result<()> {
-    if !path.symlink_metadata()?.is_dir() {
-        return Ok(());
-    }
-    fs::set_permissions(path, Permissions::from_mode(0o700))?;
-    fs::read_dir(path)?.try_for_each(|entry| make_writable(&entry?.path()))
 }

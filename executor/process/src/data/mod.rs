@@ -12,6 +12,6 @@ mod store;
 
 pub(super) use claims::{Claims, claim, release};
 pub(super) use directory::{
-    create_shared_parents, is_empty, prepare, remove_tree, runs_as_other_user, shared_dir,
+    create_shared_parents, is_empty, prepare, runs_as_other_user, shared_dir,
 };
 pub(super) use store::Store;

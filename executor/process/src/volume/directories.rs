@@ -7,34 +7,39 @@
 use std::{
     fs::{self, File, Permissions},
     io::{self, ErrorKind},
-    os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink},
+    os::unix::fs::{PermissionsExt as _, symlink},
     path::{Path, PathBuf},
     sync::Mutex,
 };
 
-use executor_kit::{fence_file::FenceFile, ledger::names_in};
+use executor_kit::{
+    fence_file::FenceFile,
+    file_tree::{self, is_mount_point, remove_tree, staging},
+    ledger::names_in,
+};
 use executor_plugin::{
     ProviderEnv,
     atomic_file::write_state,
     mutex::locked,
     volume::{
         Volume, VolumeUser,
-        archive::item::{Kind, Sink, Source},
+        archive::item::{Item, Kind, Sink, Source},
         backend::{Found, Part, VolumeBackend},
         create_private_dir,
         error::{cannot, if_found},
+        losses::Losses,
     },
 };
 use reconciler_core::{
     effect::EffectFailure,
     id::{Fence, LogicalNodeId},
 };
-use rustix::fs::{CWD, RenameFlags, renameat_with, statvfs};
+use rustix::fs::statvfs;
 
-use super::{files, node};
+use super::node;
 use crate::{
     context::resolved,
-    data::{create_shared_parents, is_empty, remove_tree, shared_dir},
+    data::{create_shared_parents, is_empty, shared_dir},
     error::Problem,
 };
 
@@ -116,15 +121,6 @@ fn create_dir(path: &Path, part: Part<'_>) -> io::Result<()> {
 /// Notes a mount point, so that the volume counts as lost, not as empty, while its disk is missing.
 fn claim_of(name: &str, dir: &Path) -> io::Result<String> {
     Ok(format!("{name}{}", if is_mount_point(dir)? { "\nmount point" } else { "" }))
-}
-
-fn is_mount_point(dir: &Path) -> io::Result<bool> {
-    Ok(fs::metadata(dir.join(".."))?.dev() != fs::metadata(dir)?.dev())
-}
-
-/// The directory in which new content for `dir` is prepared.
-fn staging(dir: &Path) -> PathBuf {
-    dir.with_file_name(format!(".{}.restoring", dir.file_name().unwrap_or_default().display()))
 }
 
 impl VolumeBackend for Directories {
@@ -213,52 +209,30 @@ impl VolumeBackend for Directories {
     }
 
     fn size(&self, part: Part<'_>) -> Option<u64> {
-        let mut total = 0;
-        let walked = files::walk(&self.path(part), &mut |item, _| {
+        let mut total = 0_u64;
+        let mut add = |item: &Item, _: &mut dyn io::Read| {
             if let Kind::File(size) = item.kind {
-                total += size;
+                total = total.saturating_add(size);
             }
             Ok(())
-        });
-        walked.ok().map(|()| total)
+        };
+        file_tree::walk(&self.path(part), &mut add, &mut Losses::default()).ok().map(|()| total)
     }
 
     fn users(&self, part: Part<'_>) -> io::Result<Vec<VolumeUser>> {
         node::users(&self.state_dir, part).map_err(|it| io::Error::other(it.message().to_string()))
     }
 
-    fn export(&self, part: Part<'_>, sink: Sink<'_>) -> io::Result<()> {
-        files::walk(&self.path(part), sink)
+    fn export(&self, part: Part<'_>, sink: Sink<'_>, losses: &mut Losses) -> io::Result<()> {
+        file_tree::walk(&self.path(part), sink, losses)
     }
 
     fn swap(&self, part: Part<'_>, content: Source<'_>) -> io::Result<bool> {
-        let dir = fs::canonicalize(self.path(part))?;
-        let (new, Some(parent)) = (staging(&dir), dir.parent()) else { return Ok(false) };
         // Others may have an external directory open or mounted, so it must stay the same one.
-        if is_mount_point(&dir)?
-            || part.volume.spec.external
-            || remove_tree(&new).and_then(|()| create_private_dir(&new)).is_err()
-        {
-            return Ok(false);
-        }
-        let swapped = files::unpack(&new, content)
-            .map(|()| renameat_with(CWD, &new, CWD, &dir, RenameFlags::EXCHANGE).is_ok());
-        // The result stands either way, and the next restore removes what is left.
-        if let Err(error) =
-            File::open(parent).and_then(|it| it.sync_all()).and_then(|()| remove_tree(&new))
-        {
-            tracing::warn!(path = %new.display(), %error, "cannot remove a directory");
-        }
-        swapped
+        Ok(!part.volume.spec.external && file_tree::swap(&self.path(part), content)?)
     }
 
     fn overwrite(&self, part: Part<'_>, content: Source<'_>) -> io::Result<()> {
-        let dir = fs::canonicalize(self.path(part))?;
-        for entry in fs::read_dir(&dir).map_err(cannot("list", &dir))? {
-            let (path, is_dir) = entry.and_then(|it| Ok((it.path(), it.file_type()?.is_dir())))?;
-            let removed = if is_dir { remove_tree(&path) } else { fs::remove_file(&path) };
-            removed.map_err(cannot("delete", &path))?;
-        }
-        files::unpack(&dir, content)
+        file_tree::overwrite(&self.path(part), content)
     }
 }

@@ -1,6 +1,10 @@
 //! The volumes, the slot data and the images of a host.
 
-use std::{io, time::Instant};
+use std::{
+    io,
+    sync::atomic::{AtomicBool, Ordering},
+    time::{Duration, Instant},
+};
 
 use executor_plugin::{
     AccessError, BoxFuture, ResourceCall, ResourceHandler, SlotData,
@@ -22,9 +26,11 @@ use super::{
 };
 use crate::wire::{
     calls::{Call, Query, ResourceStep, Stream, Supplies, VolumeCall},
-    peer::Incoming,
+    peer::{Incoming, Sender},
     transfer,
 };
+
+const CANCEL_POLL: Duration = Duration::from_millis(20);
 
 impl RemoteProvider {
     async fn step(
@@ -76,12 +82,12 @@ impl RemoteProvider {
     }
 
     /// Runs a volume command on the host. It sends the archive `input`, and writes to `output` the
-    /// archive that the host returns, if any.
+    /// archive that the host returns, if any. The flag of `input` cancels the command.
     pub async fn volume_command<T: DeserializeOwned>(
         &self,
         (volume, slot): (&Volume, Option<&LogicalNodeId>),
         call: VolumeCall,
-        input: Option<File>,
+        input: Option<(File, &AtomicBool)>,
         output: Option<File>,
     ) -> Result<T, VolumeError> {
         let session = self.0.session(volume.run, None).await.map_err(|it| other(&it))?;
@@ -93,8 +99,8 @@ impl RemoteProvider {
             let mut ends = session.begin(Call::Stream(stream), Supplies::default())?;
             let (sender, receiver) = (&ends.sender, &mut ends.receiver);
             let sending = async {
-                if let Some(input) = input {
-                    transfer::send(input, sender).await?;
+                if let Some((input, cancelled)) = input {
+                    send_archive(input, cancelled, sender).await?;
                 }
                 std::future::pending().await
             };
@@ -113,6 +119,23 @@ impl RemoteProvider {
         let done = work.await.map_err(|error| other(&self.0.unsent(&error)))?;
         done.map_err(VolumeError::from_parts)
     }
+}
+
+/// Sends an archive, and then one more item if the command is cancelled.
+async fn send_archive(archive: File, cancelled: &AtomicBool, to: &Sender) -> io::Result<()> {
+    let cancellation = async || {
+        while !cancelled.load(Ordering::Relaxed) {
+            tokio::time::sleep(CANCEL_POLL).await;
+        }
+    };
+    tokio::select! {
+        sent = transfer::send(archive, to) => sent?,
+        () = cancellation() => {
+            return Err(io::Error::other("interrupted; the volume is as it was before"));
+        }
+    }
+    cancellation().await;
+    to.item((), &[]).await
 }
 
 fn other(failure: &EffectFailure) -> io::Error {

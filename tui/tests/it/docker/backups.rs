@@ -12,7 +12,9 @@ use super::{
     support::fleet::{Fleet, provider},
 };
 use crate::{
-    cli::data::volumes::support::{directory, fill_with_everything, listed, run, tree},
+    cli::data::volumes::support::{
+        directory, fill_with_attributes, fill_with_everything, listed, run, tree,
+    },
     support::world::World,
 };
 
@@ -35,6 +37,40 @@ policy.probes.readiness = {{ exec = "grep -q n$ {{volume:data}}/rows", interval 
 "#,
         provider("networks = ['none']")
     )
+}
+
+fn is_directory_usable(fleet: &Fleet, volume: &str) -> bool {
+    let found = fleet.ask(fleet.docker.inspect_volume(volume)).unwrap();
+    rustix::process::geteuid().is_root() && fs::metadata(found.mountpoint).is_ok()
+}
+
+#[test]
+fn a_copy_through_the_api_says_what_it_loses() {
+    let Some(mut fleet) = Fleet::new("") else { return };
+    let name = format!("levelhead-test-{}", fleet.world.uuid());
+    let body = format!("{}[volume.data]\nname = '{name}'\nprovider = 'box'\n", provider(""));
+    let idle = "[group.a]\ncount = 0\nboot.command = ['true']";
+    fleet.world.write(&(body + idle));
+    run(&fleet.world, 0, "up --yes");
+    if is_directory_usable(&fleet, &name) {
+        // The commands get a view in which the engine's directory is empty.
+        let dir = fleet.ask(fleet.docker.inspect_volume(&name)).unwrap().mountpoint;
+        let hide = format!("mount -t tmpfs none {dir}/.. && exec \"$@\"");
+        let prefix = ["unshare", "--mount", "sh", "-c", &hide, "sh"];
+        fleet.world.run_under(prefix.map(str::to_owned).to_vec());
+    }
+    let (world, other) = (&fleet.world, World::new(&format!("[volume.data]\n{idle}")));
+    run(&other, 0, "up --yes");
+    let (dir, archive) = (directory(&other, "data"), world.dir().join("in.tar"));
+    fill_with_everything(&dir);
+    fill_with_attributes(&dir);
+    run(&other, 0, &format!("volume backup data {}", archive.display()));
+    let done = run(world, 0, "volume restore data in.tar");
+    assert!(done.err.contains("holes of sparse files: hole"), "{done:?}");
+    assert!(!done.err.contains("capabilities") && !done.err.contains("owners"), "{done:?}");
+    assert!(run(world, 0, "volume snapshot data").err.contains("extended attributes, ACLs"));
+    run(world, 0, "down --volumes --yes");
+    fleet.assert_cleaned_up();
 }
 
 #[test]
@@ -61,6 +97,9 @@ fn a_named_volume_is_owned_copied_and_never_recreated_empty() {
     assert_eq!(fs::read_to_string(dir.join("rows")).unwrap(), "hn");
     fs::remove_file(dir.join("rows")).unwrap();
     fill_with_everything(&dir);
+    if is_directory_usable(&fleet, &name) {
+        fill_with_attributes(&dir);
+    }
     let content = tree(&dir);
     run(&other, 0, &format!("volume backup data {}", file("in.tar")));
     run(world, 71, "volume restore data in.tar");

@@ -2,16 +2,22 @@
 
 use std::fs;
 
+use rustix::process::Signal;
+
 use super::{
     provider::{until_logged, write_v2},
     support::Rig,
 };
-use crate::support::world::World;
+use crate::{
+    cli::exec::checks,
+    support::world::{World, ended, send, until_true},
+};
 
 /// Writes to the volume `db`, which `db-0` has at `$DIR`, saves it, changes it and restores it.
 fn back_up_and_restore(world: &World) {
     let sh = |script: &str| world.expect(0, &["exec", "db-0", "--", "sh", "-c", script]).out;
     sh("echo saved >$DIR/row; head -c 2000000 /dev/urandom >$DIR/blob");
+    sh("dd if=/dev/null of=$DIR/hole bs=1M seek=8");
     let sum = sh("cat $DIR/row $DIR/blob | md5sum");
     world.expect(0, &["volume", "backup", "db", "db.tar"]);
     assert!(fs::metadata(world.dir().join("db.tar")).unwrap().len() > 2_000_000);
@@ -20,6 +26,9 @@ fn back_up_and_restore(world: &World) {
     assert!(refused.code != 0 && refused.err.contains("db-0"), "{refused:?}");
     world.expect(0, &["volume", "restore", "db", "db.tar", "--stop", "--yes"]);
     assert_eq!(sh("cat $DIR/row $DIR/blob | md5sum"), sum);
+    let restored = world.json(&["volume", "snapshot", "db"]);
+    let is_listed = restored["not_kept"][0]["property"] == "holes";
+    assert!(is_listed || sh("du -k $DIR/hole").starts_with('0'), "{restored}");
     let shown = world.expect(0, &["volume", "list", "--json"]).out;
     assert!(shown.contains("10.77.0.12:") && shown.contains("before-restore"), "{shown}");
 }
@@ -72,4 +81,37 @@ fn a_group_with_an_image_runs_as_containers_beside_processes() {
     back_up_and_restore(world);
     world.expect(0, &["down", "--volumes", "--yes"]);
     fleet.assert_cleaned_up();
+}
+
+#[test]
+fn an_interruption_reaches_a_command_and_a_restore_on_the_host() {
+    let Some(rig) = Rig::start(1) else { return };
+    let world = rig.world("");
+    let body = rig.provider("own")
+        + "[volume.db]\n[group.web]\nprovider = \"own\"\n[group.web.boot]\n\
+           command = [\"sleep\", \"3600\"]\nvolumes = [\"db\"]\nenv.DIR = \"{volume:db}\"\n\
+           settle = \"50ms\"\n";
+    write_v2(&world, &body);
+    world.expect(0, &["up", "--yes"]);
+    checks::clean_up(&world);
+
+    let sh = |script: &str| world.expect(0, &["exec", "web-0", "--", "sh", "-c", script]).out;
+    let dir = sh("cd $DIR; seq 20000 | xargs touch; pwd");
+    let dir = dir.trim();
+    world.expect(0, &["volume", "snapshot", "db", "many"]);
+    sh("find $DIR -type f -delete; touch $DIR/present");
+    world.expect(0, &["stop", "web", "--yes"]);
+    let mut restore = world.spawn("restore", &["volume", "restore", "db", "many"]);
+    let staged = format!("ls -a {dir}/..");
+    until_true("the host unpacks the archive", || {
+        rig.on_host(1, &staged).contains(".restoring") || restore.try_wait().unwrap().is_some()
+    });
+    if restore.try_wait().unwrap().is_none() {
+        send(&restore, Signal::INT);
+    }
+    // The signal may come too late, but the exit code must say what happened.
+    let is_restored = ended(&mut restore).success();
+    let count = rig.on_host(1, &format!("ls {dir} | wc -l"));
+    assert_eq!(count.trim(), if is_restored { "20000" } else { "1" });
+    world.expect(0, &["down", "--volumes", "--yes"]);
 }

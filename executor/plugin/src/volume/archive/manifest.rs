@@ -16,6 +16,8 @@ use crate::volume::backend::Volume;
 
 const NAME: &str = "levelhead.json";
 const FORMAT: u32 = 1;
+/// The format of an archive with sparse files, which a reader of format 1 would get wrong.
+pub(super) const SPARSE_FORMAT: u32 = 2;
 /// The length of the entry with its header. It is fixed, so that it can be written last.
 pub(super) const LENGTH: usize = 3 * BLOCK;
 
@@ -65,8 +67,7 @@ impl Manifest {
         let json = serde_json::to_string(self)?;
         let json = format!("{json:width$}\n", width = LENGTH - BLOCK - 1);
         let (kind, modified) = (Kind::File(json.len() as u64), self.created.as_millis() / 1_000);
-        let mut header =
-            Item { path: NAME.into(), kind, mode: 0o600, uid: 0, gid: 0, modified }.header();
+        let mut header = Item { mode: 0o600, modified, ..Item::new(NAME.into(), kind) }.header();
         header.set_path(NAME)?;
         header.set_cksum();
         Ok([header.as_bytes(), json.as_bytes()].concat())
@@ -82,7 +83,7 @@ impl Manifest {
         let json = json.ok_or_else(|| invalid(why.to_owned()))?;
         let manifest = serde_json::from_slice::<Self>(json).ok();
         match manifest {
-            Some(Self { format, .. }) if format > FORMAT => {
+            Some(Self { format, .. }) if format > SPARSE_FORMAT => {
                 Err(invalid(format!("its format {format} needs a newer version of levelhead")))
             }
             Some(manifest) if manifest.entry()?[..BLOCK] == entry[..BLOCK] => Ok(manifest),

@@ -9,5 +9,6 @@ pub mod item;
 pub(super) mod manifest;
 pub(super) mod new_file;
 pub(super) mod read;
+pub mod sparse;
 pub mod tar_stream;
 pub(super) mod write;

@@ -137,7 +137,7 @@ impl Seen {
     }
 }
 
-fn key(path: &Path) -> [u8; 16] {
+pub(in crate::volume) fn key(path: &Path) -> [u8; 16] {
     let digest = Sha256::digest(path.components().collect::<PathBuf>().as_os_str().as_bytes());
     std::array::from_fn(|index| digest[index])
 }

@@ -13,10 +13,13 @@ use std::{
 
 use tar::Header;
 
-use super::item::{BLOCK, Item, Kind, Sink, invalid};
+use super::{
+    item::{ATTRIBUTE, Attributes, BLOCK, Item, Kind, Sink, invalid, is_copied},
+    sparse,
+};
 
 /// The longest extension header, which holds names and extended attributes.
-const EXTENSION_MAX: u64 = 1 << 20;
+const EXTENSION_MAX: u64 = 16 << 20;
 
 /// The values that replace those in the next header, by PAX keyword.
 type Extensions = BTreeMap<Vec<u8>, Vec<u8>>;
@@ -26,7 +29,7 @@ type Extensions = BTreeMap<Vec<u8>, Vec<u8>>;
 pub fn read_tar(
     stream: &mut dyn Read,
     sink: Sink<'_>,
-    other: fn(&Path) -> io::Result<()>,
+    mut other: impl FnMut(&Path) -> io::Result<()>,
 ) -> io::Result<()> {
     let mut extensions = Extensions::new();
     while let Some(header) = header(stream)? {
@@ -37,8 +40,9 @@ pub fn read_tar(
         if is_extension {
             extend(&mut extensions, &header, &mut data)?;
         } else {
-            match item(&header, &std::mem::take(&mut extensions), size)? {
-                Ok(item) => sink(&item, &mut data)?,
+            let extensions = std::mem::take(&mut extensions);
+            match item(&header, &extensions, size)? {
+                Ok(item) => sink(&with_holes(item, &extensions, &mut data)?, &mut data)?,
                 Err(path) => other(&path)?,
             }
         }
@@ -126,5 +130,38 @@ fn item(header: &Header, extensions: &Extensions, size: u64) -> io::Result<Resul
     };
     let (uid, gid) = (id("uid", header.uid())?, id("gid", header.gid())?);
     let (mode, modified) = (header.mode()? & 0o7777, header.mtime().unwrap_or(0));
-    Ok(Ok(Item { path, kind, mode, uid, gid, modified }))
+    let attributes = attributes(extensions);
+    Ok(Ok(Item { path, kind, mode, uid, gid, modified, attributes, extents: None }))
+}
+
+fn attributes(extensions: &Extensions) -> Attributes {
+    let attribute = |(key, value): (&Vec<u8>, &Vec<u8>)| {
+        let (mut rest, mut name) = (key.strip_prefix(ATTRIBUTE)?, Vec::new());
+        loop {
+            let (byte, after) = match rest {
+                [b'%', b'2', b'5', after @ ..] => (b'%', after),
+                [b'%', b'3', b'D', after @ ..] => (b'=', after),
+                [byte, after @ ..] => (*byte, after),
+                [] => return is_copied(&name).then(|| (name, value.clone())),
+            };
+            name.push(byte);
+            rest = after;
+        }
+    };
+    extensions.iter().filter_map(attribute).collect()
+}
+
+/// Gives a sparse file its name, its size and the extents from the map at the start of `data`.
+fn with_holes(
+    item: Item,
+    extensions: &Extensions,
+    data: &mut io::Take<impl Read>,
+) -> io::Result<Item> {
+    let Some(name) = extensions.get(b"GNU.sparse.name".as_slice()) else { return Ok(item) };
+    let is_known =
+        number(extensions, "GNU.sparse.major") == Some(1) && matches!(item.kind, Kind::File(_));
+    let size = number(extensions, "GNU.sparse.realsize").filter(|_| is_known);
+    let size = size.ok_or_else(malformed)?;
+    let extents = Some(sparse::read_map(data, size)?.ok_or_else(malformed)?);
+    Ok(Item { path: OsStr::from_bytes(name).into(), kind: Kind::File(size), extents, ..item })
 }

@@ -13,7 +13,7 @@ use rustix::fs::{Advice, fadvise};
 use super::{
     digest::{BUFFER, Digesting},
     item::{Item, Kind},
-    manifest::{LENGTH, Manifest},
+    manifest::{LENGTH, Manifest, SPARSE_FORMAT},
     new_file::NewFile,
     read::{Archive, root_of},
 };
@@ -38,7 +38,10 @@ pub(in crate::volume) fn write(
         content(&mut |slot, item, data| {
             if let Kind::File(size) = item.kind {
                 manifest.files += 1;
-                manifest.bytes += size;
+                manifest.bytes = manifest.bytes.saturating_add(size);
+            }
+            if item.extents.is_some() {
+                manifest.format = SPARSE_FORMAT;
             }
             item.append(&mut tar, &root_of(slot), data)
         })?;

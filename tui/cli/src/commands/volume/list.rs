@@ -157,7 +157,11 @@ fn show(context: &Context, rows: &[Row]) {
         for slot in report.iter().flat_map(|report| &report.lost_slots) {
             print::note(format!("volume `{name}`: the copy of {slot} is lost"));
         }
-        if matches!(status.as_str(), "lost" | "incomplete") {
+        if report.as_ref().is_some_and(|report| report.can_be_undone) {
+            print::note(format!(
+                "a restore of volume `{name}` has not finished; if it was killed, the earlier content is put back before a node starts"
+            ));
+        } else if matches!(status.as_str(), "lost" | "incomplete") {
             let restore = context.command(&format!("volume restore {name} SNAPSHOT"));
             print::note(format!("no node starts on volume `{name}` until you run `{restore}`"));
         }

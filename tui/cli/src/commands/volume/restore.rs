@@ -1,9 +1,15 @@
 //! `levelhead volume restore`.
 
-use std::path::PathBuf;
+use std::{
+    io::{self, IsTerminal as _},
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 use clap::Args;
+use driver_controller::StartMode;
 use driver_protocol::Edit;
+use executor_plugin::volume::{Manifest, VolumeError};
 use reconciler_core::resource::ResourceState;
 use tui_session::{
     absolute_path::absolute,
@@ -16,9 +22,10 @@ use tui_session::{
 
 use super::{
     known::{self, blocking},
-    save::describe,
+    save::{describe, note_losses, size},
     target::{Target, TargetArgs},
 };
+use crate::change::prompt;
 
 #[derive(Debug, Args)]
 pub(crate) struct RestoreArgs {
@@ -31,11 +38,17 @@ pub(crate) struct RestoreArgs {
 
 pub(super) async fn run(context: &Context, args: RestoreArgs) -> Outcome {
     let (target, name) = (Target::open(context, &args.of).await?, &args.of.volume);
+    check_leader(context, &target)?;
     let source = source(context, &args)?;
-    if args.of.stop {
-        // No node should stop for an archive that cannot be restored.
-        let (it, source) = (target.clone(), source.clone());
-        blocking(move || it.store.verify(&it.volume, it.slot.as_ref(), &source)).await?;
+    let asks = !args.of.yes && io::stdin().is_terminal() && io::stderr().is_terminal();
+    if asks || args.of.stop {
+        // No node should stop, and nobody be asked, for an archive that cannot be restored.
+        let (it, path) = (target.clone(), source.clone());
+        let manifest =
+            blocking(move || it.store.verify(&it.volume, it.slot.as_ref(), &path)).await?;
+        if asks {
+            confirm(&target, args.of.stop, &source, &manifest).await?;
+        }
     }
     let job = move |it: Target| it.store.restore(&it.volume, it.slot.as_ref(), &source);
     let restored = target.run(context, |_| true, job).await?;
@@ -43,6 +56,10 @@ pub(super) async fn run(context: &Context, args: RestoreArgs) -> Outcome {
     if let Ok(Some(driver)) = context.attached().await {
         drop(driver.propose(Edit::None.into()).await);
     }
+    if let Some(previous) = &restored.previous {
+        note_losses(&format!("snapshot `{}`", previous.name), &previous.not_kept);
+    }
+    note_losses("the restored volume", &restored.not_kept);
     if context.global.json {
         print::json(&restored)?;
         return Ok(Exit::Done);
@@ -58,6 +75,65 @@ pub(super) async fn run(context: &Context, args: RestoreArgs) -> Outcome {
         print::note(format!("next: {}", context.command("up")));
     }
     Ok(Exit::Done)
+}
+
+/// Fails if a leader on another machine could start a node on the volume during the restore. The
+/// locks that prevent that hold back only this machine's driver, unless they are on an SSH host.
+fn check_leader(context: &Context, target: &Target) -> Result<(), Failure> {
+    let local = || context.options(StartMode::Waiting, Duration::ZERO).machine_local();
+    if target.store.is_remote() || local().contains(&target.volume.spec.provider) {
+        return Ok(());
+    }
+    context.check_may_lead().map_err(|failure| {
+        if failure.exit != Exit::Refused {
+            return failure;
+        }
+        failure.hint("run the restore on the leader's machine")
+    })
+}
+
+/// Shows what the restore will do, and fails unless the user agrees.
+async fn confirm(
+    target: &Target,
+    may_stop: bool,
+    source: &Path,
+    manifest: &Manifest,
+) -> Result<(), Failure> {
+    let it = target.clone();
+    let (report, mut users) = blocking(move || {
+        Ok((it.store.report(&it.volume)?, it.store.users(&it.volume, it.slot.as_ref())?))
+    })
+    .await?;
+    users.retain(|user| user.running);
+    let names = users.iter().map(|user| user.name.as_str()).collect::<Vec<_>>().join(", ");
+    let (name, made) = (&target.volume.name, style::time(manifest.created));
+    if users.iter().any(|user| !may_stop || !user.is_node) {
+        let in_use = VolumeError::InUse(format!("volume `{name}` is in use by {names}"));
+        return Err(known::failure(&in_use));
+    }
+    let slot = target.slot.as_ref().map(|slot| format!(" of {slot}")).unwrap_or_default();
+    print::note(format!("Plan: restore volume `{name}`{slot} from {}", source.display()));
+    print::note(format!(
+        "  the archive: volume `{}` at {made}, {}",
+        manifest.volume,
+        describe(Some(manifest))
+    ));
+    if !users.is_empty() {
+        print::note(format!("  stop {names} first, and start again afterwards"));
+    }
+    if report.exists {
+        let bytes = report.size.filter(|_| target.slot.is_none());
+        let bytes = bytes.map(|bytes| format!(" ({})", size(bytes))).unwrap_or_default();
+        print::note(format!("  save the present content{bytes} as a snapshot `before-restore-N`"));
+        print::note(format!("  replace the content of {}", report.location));
+    } else {
+        print::note(format!("  create {}", report.location));
+    }
+    if prompt::ask_yes("This replaces the volume's data. Continue? Type yes: ").await? {
+        return Ok(());
+    }
+    let failure = Failure::new(Exit::Refused, "not confirmed; nothing was changed");
+    Err(failure.hint("answer yes, or add --yes"))
 }
 
 /// The newest snapshot with the given name, or else the file.

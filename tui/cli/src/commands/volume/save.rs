@@ -3,12 +3,13 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use executor_plugin::volume::Manifest;
+use executor_plugin::volume::{Manifest, NotKept};
 use reconciler_core::desired::VolumeAccess;
 use tui_session::{
     absolute_path::absolute,
     context::Context,
     output::{
+        escape,
         exit::{Exit, Failure, Outcome},
         print,
     },
@@ -82,12 +83,35 @@ async fn save(context: &Context, target: &Target, path: PathBuf, is_snapshot: bo
             saved.path.display()
         ));
     }
+    note_losses(if is_snapshot { "the snapshot" } else { "the backup" }, &saved.not_kept);
     if saved.manifest.is_some_and(|manifest| !manifest.writers_stopped) {
         print::note(
             "warning: the files were copied while they could change, so they may be inconsistent; --stop prevents that",
         );
     }
     Ok(Exit::Done)
+}
+
+/// Warns about each property of files that `subject`, a copy or a restored volume, lacks.
+pub(super) fn note_losses(subject: &str, not_kept: &[NotKept]) {
+    let (unknown, known): (Vec<_>, Vec<_>) = not_kept.iter().partition(|it| it.count == 0);
+    for NotKept { property, hidden, count, paths, .. } in known {
+        let lacks = if *hidden { "may lack" } else { "lacks" };
+        let more = count.saturating_sub(paths.len() as u64);
+        let more = if more > 0 { format!(" and {more} more") } else { String::new() };
+        let paths = paths.join(", ");
+        print::note(format!(
+            "warning: {subject} {lacks} the {property}: {}{more}",
+            escape::line(&paths)
+        ));
+    }
+    if !unknown.is_empty() {
+        let names: Vec<_> = unknown.iter().map(|it| it.property.to_string()).collect();
+        print::note(format!(
+            "warning: the provider does not show these, so {subject} lacks any that the volume has: {}",
+            names.join(", ")
+        ));
+    }
 }
 
 /// The size of a copy, and whether its writers were stopped.

@@ -42,9 +42,9 @@ pub(crate) struct TargetArgs {
     /// Stop the nodes outside the maintenance windows. The reason is journaled.
     #[arg(long, value_name = "REASON", value_parser = reason, requires = "stop")]
     override_maintenance: Option<String>,
-    /// Accepted as on other commands. This one never asks.
-    #[arg(long, short, hide = true)]
-    yes: bool,
+    /// Do not ask for confirmation. Only `restore` asks, and only on a terminal.
+    #[arg(long, short)]
+    pub(super) yes: bool,
     #[command(flatten)]
     pub(super) file: FileFlag,
 }

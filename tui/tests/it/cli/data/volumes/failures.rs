@@ -2,10 +2,12 @@
 
 use std::fs;
 
+use rustix::process::Signal;
+
 use super::support::{directory, fill_with_everything, idlers, listed, run, snapshot_names, tree};
 use crate::{
     cli::journal::write_failure::Mount,
-    support::world::{World, ended, until, until_true},
+    support::world::{World, ended, send, until, until_true},
 };
 
 /// A run whose volume `data` is the directory `disk`, and whose volume `spare` is not mounted.
@@ -45,6 +47,24 @@ fn a_damaged_archive_changes_nothing() {
     assert!(!dir.join("newer").exists());
 }
 
+/// Sends `signal` to a restore of `many.tar` that has begun to write.
+fn interrupt_restore(world: &World, marker: &std::path::Path, signal: Signal) {
+    until("a restore is interrupted half way", || {
+        let mut restore = world.spawn("restore", &["volume", "restore", "data", "many.tar"]);
+        until_true("it writes or ends", || {
+            world.dir().join("disk/0").exists() || restore.try_wait().unwrap().is_some()
+        });
+        if restore.try_wait().unwrap().is_none() {
+            send(&restore, signal);
+        }
+        if !ended(&mut restore).success() && (marker.exists() || signal == Signal::INT) {
+            return Some(());
+        }
+        run(world, 0, "volume restore data before-restore-1");
+        None
+    });
+}
+
 #[test]
 fn a_full_disk_or_a_kill_leaves_nothing_half_done() {
     let world = world();
@@ -66,20 +86,24 @@ fn a_full_disk_or_a_kill_leaves_nothing_half_done() {
     (0..3_000).for_each(|index| fs::write(spare.join(index.to_string()), "").unwrap());
     run(&world, 0, "volume backup spare many.tar");
     let marker = world.state().join("providers/process/volume-state/data/incomplete");
-    until("a restore is killed half way", || {
-        let mut restore = world.spawn("restore", &["volume", "restore", "data", "many.tar"]);
-        until_true("it writes or ends", || {
-            marker.exists() || restore.try_wait().unwrap().is_some()
-        });
-        restore.kill().unwrap();
-        ended(&mut restore);
-        marker.exists().then_some(())
-    });
+    let interrupt = |signal| interrupt_restore(&world, &marker, signal);
+    interrupt(Signal::INT);
+    assert_eq!((tree(&disk), marker.exists()), (content.clone(), false));
+    interrupt(Signal::KILL);
     assert_eq!(listed(&world, "data")["status"], "incomplete");
+    run(&world, 0, "start db --yes");
+    assert_eq!((tree(&disk), marker.exists()), (content.clone(), false));
+
+    // Without the snapshot nothing can be put back, so no node starts.
+    run(&world, 0, "stop db --yes");
+    interrupt(Signal::KILL);
+    let last = snapshot_names(&world, "data").pop().unwrap();
+    let snapshot = world.state().join(format!("providers/process/snapshots/data/{last}.tar"));
+    fs::remove_file(snapshot).unwrap();
     run(&world, 72, "volume snapshot data");
     assert_ne!(world.run(&["start", "db", "--yes", "--timeout", "2s"]).code, 0);
     assert!(world.alive().is_empty());
-    run(&world, 0, "volume restore data before-restore-2");
+    run(&world, 0, "volume restore data before-restore-1");
     assert_eq!(tree(&disk), content);
 
     fs::write(disk.join("filler"), vec![1; 1 << 20]).unwrap();

@@ -2,5 +2,6 @@
 
 mod declaration;
 mod failures;
+mod fidelity;
 mod lifecycle;
 pub(crate) mod support;

@@ -2,10 +2,11 @@
 
 use std::{
     fs::{self, Permissions},
-    os::unix::fs::{MetadataExt as _, PermissionsExt as _, lchown, symlink},
+    os::unix::fs::{FileExt as _, MetadataExt as _, PermissionsExt as _, lchown, symlink},
     path::{Path, PathBuf},
 };
 
+use rustix::fs::{XattrFlags, lgetxattr, setxattr};
 use serde_json::Value;
 
 use crate::support::world::{Done, World};
@@ -70,8 +71,56 @@ pub(crate) fn tree(dir: &Path) -> Vec<String> {
             let sum: u64 = fs::read(&path).unwrap().into_iter().map(u64::from).sum();
             format!("{} {sum} {} {}", facts.len(), facts.nlink(), facts.mtime())
         };
+        let content = format!("{content} {}", properties(&path));
         lines.push(format!("{name} {:o} {}:{} {content}", facts.mode(), facts.uid(), facts.gid()));
     }
     lines.sort();
     lines
+}
+
+const ATTRIBUTES: [&str; 4] =
+    ["user.a=b%25", "system.posix_acl_access", "system.posix_acl_default", "security.capability"];
+
+/// Adds sparse files, extended attributes, ACLs and, for root, a capability.
+pub(crate) fn fill_with_attributes(dir: &Path) {
+    let set = |name: &str, attribute: &str, value: &[u8]| {
+        setxattr(dir.join(name), attribute, value, XattrFlags::empty()).unwrap();
+    };
+    let sparse = fs::File::create(dir.join("s".repeat(120))).unwrap();
+    sparse.set_len(8 << 20).unwrap();
+    sparse.write_all_at(b"middle", 3 << 20).unwrap();
+    fs::File::create(dir.join("hole")).unwrap().set_len(2 << 20).unwrap();
+    fs::create_dir(dir.join("shared")).unwrap();
+    fs::write(dir.join("shared/plain"), "").unwrap();
+    fs::write(dir.join("tool"), "x").unwrap();
+    set("hole", ATTRIBUTES[0], b"line\nbreak\0\xff");
+    // The version, then the owner, user 1234, the group, the mask and others.
+    let mut acl = 2_u32.to_le_bytes().to_vec();
+    for (tag, id) in [(1_u16, u32::MAX), (2, 1234), (4, u32::MAX), (16, u32::MAX), (32, u32::MAX)] {
+        acl.extend([&tag.to_le_bytes()[..], &7_u16.to_le_bytes(), &id.to_le_bytes()].concat());
+    }
+    set("tool", ATTRIBUTES[1], &acl);
+    set("shared", ATTRIBUTES[2], &acl);
+    set("", ATTRIBUTES[2], &acl);
+    if rustix::process::geteuid().is_root() {
+        set(
+            "tool",
+            ATTRIBUTES[3],
+            &[0x0200_0001_u32, 1 << 10, 0, 0, 0].map(u32::to_le_bytes).concat(),
+        );
+    }
+}
+
+/// The attributes of `path`, and whether it is sparse.
+fn properties(path: &Path) -> String {
+    let value = |name: &str| {
+        let mut value = [0; 256];
+        lgetxattr(path, name, &mut value[..]).ok().map(|length| value[..length].to_vec())
+    };
+    let facts = path.symlink_metadata().unwrap();
+    format!(
+        "{:?} {}",
+        ATTRIBUTES.map(value),
+        facts.is_file() && facts.blocks() * 1024 < facts.len()
+    )
 }

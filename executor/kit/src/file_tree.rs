@@ -1,0 +1,313 @@
+//! Reads and writes a directory tree with its owners, modes, times, links, holes and extended
+//! attributes, which include ACLs and capabilities.
+
+use std::{
+    collections::{BTreeMap, btree_map::Entry},
+    fs::{self, DirBuilder, File, Metadata, Permissions},
+    io::{self, ErrorKind, Read, Seek as _},
+    ops::Range,
+    os::unix::fs::{
+        DirBuilderExt as _, FileExt as _, FileTypeExt as _, MetadataExt as _, OpenOptionsExt as _,
+        PermissionsExt as _, lchown, symlink,
+    },
+    path::{Path, PathBuf},
+};
+
+use executor_plugin::volume::{
+    FileProperty,
+    archive::{
+        item::{Attributes, Item, Kind, Sink, Source, is_copied},
+        sparse::{EXTENTS_MAX, Extents},
+    },
+    create_private_dir,
+    error::{cannot, if_found},
+    losses::Losses,
+};
+use rustix::{
+    fs::{
+        AtFlags, CWD, Mode, RenameFlags, SeekFrom, Timespec, Timestamps, XattrFlags, lgetxattr,
+        llistxattr, lremovexattr, lsetxattr, mkfifoat, renameat_with, seek, syncfs, utimensat,
+    },
+    io::Errno,
+};
+
+/// Linux limits an attribute's value, and the names of a file's attributes, to this size.
+const ATTRIBUTE_MAX: usize = 64 * 1024;
+
+/// The first path of each file that has several, by device and inode.
+type Linked = BTreeMap<(u64, u64), PathBuf>;
+
+/// Passes the tree at `root` to `sink` in the order of its names. Follows no link below the root.
+///
+/// A writer may be running: a file that vanishes is left out, and one that shrinks is padded.
+pub fn walk(root: &Path, sink: Sink<'_>, losses: &mut Losses) -> io::Result<()> {
+    let root = fs::canonicalize(root).map_err(cannot("read", root))?;
+    let (mut todo, mut linked) = (vec![PathBuf::new()], Linked::new());
+    let mut buffer = vec![0; ATTRIBUTE_MAX];
+    while let Some(path) = todo.pop() {
+        let full = root.join(&path);
+        let opened = open(&full, path.clone(), &mut todo, &mut linked);
+        let Some(opened) = if_found(opened).map_err(cannot("read", &full))? else { continue };
+        let Some((mut item, file)) = opened else {
+            losses.add(FileProperty::SpecialFiles, &path);
+            continue;
+        };
+        if !matches!(item.kind, Kind::HardLink(_)) {
+            item.attributes = attributes(&full, &mut buffer).unwrap_or_else(|_unreadable| {
+                losses.add(FileProperty::ExtendedAttributes, &path);
+                Attributes::new()
+            });
+        }
+        if let (Kind::File(size), Some(file)) = (&item.kind, file) {
+            let whole = || std::iter::once(0..*size).collect();
+            let mut rest = item.extents.clone().unwrap_or_else(whole).into_iter();
+            sink(&item, &mut Content { file, extent: rest.next().unwrap_or_default(), rest })?;
+        } else {
+            sink(&item, &mut io::empty())?;
+        }
+    }
+    Ok(())
+}
+
+/// The bytes of the extents of a file.
+struct Content {
+    file: File,
+    extent: Range<u64>,
+    rest: std::vec::IntoIter<Range<u64>>,
+}
+
+impl Read for Content {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        if self.extent.is_empty() {
+            self.extent = self.rest.next().unwrap_or_default();
+        }
+        let left = usize::try_from(self.extent.end - self.extent.start).unwrap_or(usize::MAX);
+        let (buffer, _) = buffer.split_at_mut(left.min(buffer.len()));
+        let mut count = self.file.read_at(buffer, self.extent.start)?;
+        if count == 0 {
+            buffer.fill(0);
+            count = buffer.len();
+        }
+        self.extent.start += count as u64;
+        Ok(count)
+    }
+}
+
+fn attribute_names(path: &Path, buffer: &mut [u8]) -> io::Result<Vec<Vec<u8>>> {
+    let length = match llistxattr(path, &mut *buffer) {
+        Err(Errno::NOTSUP | Errno::NOENT) => 0,
+        length => length?,
+    };
+    let names = buffer[..length].split(|byte| *byte == 0);
+    Ok(names.filter(|name| !name.is_empty() && is_copied(name)).map(<[u8]>::to_vec).collect())
+}
+
+fn attributes(path: &Path, buffer: &mut [u8]) -> io::Result<Attributes> {
+    let mut all = Attributes::new();
+    for name in attribute_names(path, buffer)? {
+        let length = match lgetxattr(path, name.as_slice(), &mut *buffer) {
+            Err(Errno::NODATA | Errno::NOENT) => continue,
+            length => length?,
+        };
+        all.insert(name, buffer[..length].to_vec());
+    }
+    Ok(all)
+}
+
+/// `None` if the file has no holes, or its file system does not report them.
+fn extents(file: &File, facts: &Metadata) -> Option<Extents> {
+    let (size, mut extents, mut end) = (facts.len(), Extents::new(), 0);
+    // Space that is allocated and not yet written also counts as a hole, but must stay allocated.
+    if facts.blocks().saturating_mul(512) >= size {
+        return None;
+    }
+    while end < size {
+        let start = match seek(file, SeekFrom::Data(end)) {
+            Ok(start) if start < size => start,
+            Ok(_) | Err(Errno::NXIO) => break,
+            Err(_) => return None,
+        };
+        let is_last = extents.len() + 1 == EXTENTS_MAX;
+        let hole = if is_last { size } else { seek(file, SeekFrom::Hole(start)).ok()? };
+        end = hole.clamp(start + 1, size);
+        extents.push(start..end);
+    }
+    (extents.first() != Some(&(0..size))).then_some(extents)
+}
+
+/// Describes one entry, and adds those of a directory to `todo`. `None` for a socket or a device.
+fn open(
+    full: &Path,
+    path: PathBuf,
+    todo: &mut Vec<PathBuf>,
+    linked: &mut Linked,
+) -> io::Result<Option<(Item, Option<File>)>> {
+    let (mut facts, mut file) = (fs::symlink_metadata(full)?, None);
+    if facts.is_file() {
+        let flags = libc::O_NOFOLLOW | libc::O_NONBLOCK;
+        // The name may have been given to another file since.
+        facts =
+            file.insert(File::options().read(true).custom_flags(flags).open(full)?).metadata()?;
+    }
+    let kind = if facts.is_dir() {
+        let entries = fs::read_dir(full)?.map(|entry| Ok(path.join(entry?.file_name())));
+        let mut entries = entries.collect::<io::Result<Vec<_>>>()?;
+        entries.sort_by(|a, b| b.cmp(a));
+        todo.extend(entries);
+        Kind::Directory
+    } else if facts.is_file() {
+        Kind::File(facts.len())
+    } else if facts.is_symlink() {
+        Kind::Symlink(fs::read_link(full)?)
+    } else if facts.file_type().is_fifo() {
+        Kind::Fifo
+    } else {
+        return Ok(None);
+    };
+    let kind = earlier_name(&facts, &path, linked).map_or(kind, Kind::HardLink);
+    let (mode, modified) = (facts.mode() & 0o7777, u64::try_from(facts.mtime()).unwrap_or(0));
+    let regular = file.as_ref().filter(|_| matches!(kind, Kind::File(_)));
+    let (uid, gid, extents) =
+        (facts.uid(), facts.gid(), regular.and_then(|it| extents(it, &facts)));
+    Ok(Some((Item { mode, uid, gid, modified, extents, ..Item::new(path, kind) }, file)))
+}
+
+fn earlier_name(facts: &Metadata, path: &Path, linked: &mut Linked) -> Option<PathBuf> {
+    if facts.is_dir() || facts.nlink() < 2 {
+        return None;
+    }
+    match linked.entry((facts.dev(), facts.ino())) {
+        Entry::Occupied(first) => Some(first.get().clone()),
+        Entry::Vacant(first) => {
+            first.insert(path.to_owned());
+            None
+        }
+    }
+}
+
+/// The directory in which new content for `dir` is prepared.
+pub fn staging(dir: &Path) -> PathBuf {
+    dir.with_file_name(format!(".{}.restoring", dir.file_name().unwrap_or_default().display()))
+}
+
+pub fn is_mount_point(dir: &Path) -> io::Result<bool> {
+    Ok(fs::metadata(dir.join(".."))?.dev() != fs::metadata(dir)?.dev())
+}
+
+/// Replaces `dir` in one atomic step by a new directory with `content`. Returns false, having changed
+/// nothing, if that is not possible there.
+pub fn swap(dir: &Path, content: Source<'_>) -> io::Result<bool> {
+    let dir = fs::canonicalize(dir)?;
+    let (new, Some(parent)) = (staging(&dir), dir.parent()) else { return Ok(false) };
+    if is_mount_point(&dir)? || remove_tree(&new).and_then(|()| create_private_dir(&new)).is_err() {
+        return Ok(false);
+    }
+    let swapped = unpack(&new, content)
+        .map(|()| renameat_with(CWD, &new, CWD, &dir, RenameFlags::EXCHANGE).is_ok());
+    // The result stands either way, and the next restore removes what is left.
+    if let Err(error) =
+        File::open(parent).and_then(|it| it.sync_all()).and_then(|()| remove_tree(&new))
+    {
+        tracing::warn!(path = %new.display(), %error, "cannot remove a directory");
+    }
+    swapped
+}
+
+/// Deletes the entries of `dir`, and writes `content` into it.
+pub fn overwrite(dir: &Path, content: Source<'_>) -> io::Result<()> {
+    let dir = fs::canonicalize(dir)?;
+    for entry in fs::read_dir(&dir).map_err(cannot("list", &dir))? {
+        let (path, is_dir) = entry.and_then(|it| Ok((it.path(), it.file_type()?.is_dir())))?;
+        let removed = if is_dir { remove_tree(&path) } else { fs::remove_file(&path) };
+        removed.map_err(cannot("delete", &path))?;
+    }
+    unpack(&dir, content)
+}
+
+/// Deletes a directory with its content, if it exists.
+pub fn remove_tree(path: &Path) -> io::Result<()> {
+    match fs::remove_dir_all(path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+        // Some programs, such as Go for its module cache, make their directories read-only.
+        Err(error) if error.kind() == ErrorKind::PermissionDenied => {
+            make_writable(path).and_then(|()| fs::remove_dir_all(path))
+        }
+        result => result,
+    }
+}
+
+fn make_writable(path: &Path) -> io::Result<()> {
+    if !path.symlink_metadata()?.is_dir() {
+        return Ok(());
+    }
+    fs::set_permissions(path, Permissions::from_mode(0o700))?;
+    fs::read_dir(path)?.try_for_each(|entry| make_writable(&entry?.path()))
+}
+
+/// Writes `content`, whose paths have been checked, into the empty directory `root`, and syncs it.
+fn unpack(root: &Path, content: Source<'_>) -> io::Result<()> {
+    let mut directories = Vec::new();
+    let handle = File::open(root).map_err(cannot("open", root))?;
+    // Otherwise the new files would inherit its default ACL. Some attributes cannot be removed.
+    for name in attribute_names(root, &mut vec![0; ATTRIBUTE_MAX]).map_err(cannot("read", root))? {
+        lremovexattr(root, name.as_slice()).unwrap_or(());
+    }
+    content(&mut |item, data| {
+        if item.kind == Kind::Directory {
+            directories.push(item.clone());
+        }
+        create(root, item, data).map_err(cannot("write", &item.path))
+    })?;
+    // Directories come last: they may be read-only, and their owners must not get in earlier.
+    for item in directories.iter().rev() {
+        set_attributes(&root.join(&item.path), item).map_err(cannot("write", &item.path))?;
+    }
+    Ok(syncfs(handle)?)
+}
+
+fn create(root: &Path, item: &Item, data: &mut dyn Read) -> io::Result<()> {
+    let path = root.join(&item.path);
+    match &item.kind {
+        Kind::Directory if item.path.as_os_str().is_empty() => return Ok(()),
+        Kind::Directory => return DirBuilder::new().mode(0o700).create(path),
+        Kind::HardLink(target) => return fs::hard_link(root.join(target), path),
+        Kind::File(size) => {
+            let mut file = File::options().write(true).create_new(true).mode(0o600).open(&path)?;
+            if let Some(extents) = &item.extents {
+                file.set_len(*size)?;
+                for extent in extents {
+                    file.seek(io::SeekFrom::Start(extent.start))?;
+                    io::copy(&mut data.take(extent.end - extent.start), &mut file)?;
+                }
+            } else {
+                io::copy(data, &mut file)?;
+            }
+        }
+        Kind::Symlink(target) => symlink(target, &path)?,
+        Kind::Fifo => mkfifoat(CWD, &path, Mode::RUSR | Mode::WUSR)?,
+    }
+    set_attributes(&path, item)
+}
+
+fn set_attributes(path: &Path, item: &Item) -> io::Result<()> {
+    // Only root can give files away. For others they stay their own, and then must not be setuid.
+    let mode = match lchown(path, Some(item.uid), Some(item.gid)) {
+        Ok(()) => item.mode,
+        // In a user namespace, an id that is not mapped is invalid.
+        Err(error) if matches!(error.raw_os_error(), Some(libc::EPERM | libc::EINVAL)) => {
+            item.mode & 0o1777
+        }
+        Err(error) => return Err(error),
+    };
+    // A change of owner clears capabilities, and an ACL may take away the write permission that the
+    // `user.` attributes need. The restore finds and lists those that could not be set.
+    for (name, value) in item.attributes.iter().rev() {
+        lsetxattr(path, name.as_slice(), value, XattrFlags::empty()).unwrap_or(());
+    }
+    if !matches!(item.kind, Kind::Symlink(_)) {
+        fs::set_permissions(path, Permissions::from_mode(mode))?;
+    }
+    let time = Timespec { tv_sec: i64::try_from(item.modified).unwrap_or(0), tv_nsec: 0 };
+    let times = Timestamps { last_access: time, last_modification: time };
+    Ok(utimensat(CWD, path, &times, AtFlags::SYMLINK_NOFOLLOW)?)
+}
