@@ -5,7 +5,8 @@ use crate::cli::exec::checks;
 
 #[test]
 fn commands_run_in_containers() {
-    let Some(mut fleet) = Fleet::new(&sleepers(2)) else { return };
+    let body = sleepers(2).replace("stop_grace = \"1s\"", "stop_grace = \"10s\"");
+    let Some(mut fleet) = Fleet::new(&body) else { return };
     fleet.world.expect(0, &["up", "--yes"]);
     checks::interrupt(&fleet.world);
     checks::clean_up(&fleet.world);

@@ -69,7 +69,7 @@ fn without_a_driver_commands_are_recorded_and_leave_the_run_unlocked() {
 
 #[test]
 fn a_command_that_ignores_sigterm_is_killed_after_the_grace_period() {
-    let mut world = started("[group.web.policy]\nstop_grace = \"1s\"\n");
+    let mut world = started("stop_grace = \"1s\"\n");
     for is_driven in [false, true] {
         if is_driven {
             world.drive();
