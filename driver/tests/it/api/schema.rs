@@ -212,7 +212,8 @@ fn full_delta(old: RunView, new: &RunView) -> RunDelta {
 /// Records the types and fields that a short run does not produce.
 fn record_rare_fields(served: &mut Served, view: RunView) {
     let populated = populated(&view);
-    let with_added_fields = driver_protocol::RunView::from(populated.clone());
+    let mut with_added_fields = driver_protocol::RunView::from(populated.clone());
+    with_added_fields.nodes[0].unsupervised = true;
     served.record("RunView", &serde_json::to_value(with_added_fields).unwrap());
     let delta = full_delta(view, &populated);
     served.record("RunDelta", &serde_json::to_value(delta).unwrap());

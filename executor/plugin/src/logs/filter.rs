@@ -206,7 +206,6 @@ impl Filter {
 /// Cuts an unfinished line before the host of a URL at its end, which an `@` could still turn into a
 /// user and a password. A numeric or local address stays.
 fn without_open_account(line: &str) -> &str {
-    // tidy: reads URLs in the output of a workload
     let Some((_, host)) = line.rsplit_once("://") else { return line };
     let is_address = host.replacen("localhost", "127.0.0.1", 1).parse::<SocketAddr>().is_ok();
     if is_address || host.contains(['/', ' ', '\t']) {
