@@ -11,6 +11,9 @@ use rustix::fs::{Mode, OFlags};
 /// The maximum size of an env file.
 const BYTES_MAX: u64 = 1 << 20;
 
+/// The most malformed lines that are tolerated.
+const MALFORMED_MAX: usize = 64;
+
 const BLANKS: [char; 2] = [' ', '\t'];
 
 /// Why an env file cannot be used. It never quotes the file.
@@ -52,7 +55,8 @@ pub(super) struct Entry {
     pub(super) template: Option<String>,
 }
 
-pub(super) fn read(path: &Path, format: EnvFormat) -> Result<Vec<Entry>, EnvFileError> {
+/// With `is_tolerant`, a malformed line is no error, and spoils only the variable that it names.
+pub(super) fn read(path: &Path, format: EnvFormat, is_tolerant: bool) -> Result<Vec<Entry>, EnvFileError> {
     // Without `NONBLOCK`, opening a FIFO that has no writer would block forever.
     let flags = OFlags::RDONLY | OFlags::CLOEXEC | OFlags::NOCTTY | OFlags::NONBLOCK;
     let file = File::from(rustix::fs::open(path, flags, Mode::empty()).map_err(io::Error::from)?);
@@ -65,6 +69,7 @@ pub(super) fn read(path: &Path, format: EnvFormat) -> Result<Vec<Entry>, EnvFile
     }
     let text = String::from_utf8(bytes).ok().filter(|text| !text.contains('\0'));
     let text = text.ok_or_else(|| io::Error::other("it is not UTF-8 text"))?;
+    let text = if is_tolerant && format != EnvFormat::Raw { without_malformed_lines(&text) } else { text };
     match format {
         EnvFormat::Strict => parse(&text),
         EnvFormat::Compose | EnvFormat::ComposeService => {
@@ -130,6 +135,19 @@ fn parse(text: &str) -> Result<Vec<Entry>, EnvFileError> {
         .trim_start();
     }
     Ok(entries)
+}
+
+/// Replaces each malformed line with one that gives its variable a value which cannot be expanded.
+fn without_malformed_lines(text: &str) -> String {
+    let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n");
+    let mut lines: Vec<String> = text.split(['\n', '\r']).map(str::to_owned).collect();
+    for _ in 0..MALFORMED_MAX {
+        let Err(EnvFileError::Syntax { line, .. }) = parse(&lines.join("\n")) else { break };
+        let Some(line) = lines.get_mut(line - 1) else { break };
+        let head = line.split(['=', ':']).next().unwrap_or_default();
+        *line = entry(head).map(|(it, _)| format!("{}=${{", it.name)).unwrap_or_default();
+    }
+    lines.join("\n")
 }
 
 fn split_line(text: &str) -> (&str, &str) {
@@ -236,6 +254,12 @@ mod tests {
     fn raw_values_keep_quotes_and_dollar_signs() {
         let entry = Entry { name: "A".into(), template: Some("\"$$b\" # c".into()) };
         assert_eq!(parse_raw("# note\r\n\nA=\"$b\" # c\r\n"), [entry]);
+    }
+
+    #[test]
+    fn a_malformed_line_spoils_only_its_own_variable() {
+        let text = without_malformed_lines("A=1\r\n<<<<<<< HEAD\nB=2\nexport B=\"open\nC=3");
+        assert_eq!(text, "A=1\n\nB=2\nB=${\nC=3");
     }
 
     #[test]

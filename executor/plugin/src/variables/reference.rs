@@ -47,8 +47,16 @@ impl EnvReference {
     }
 
     /// Reads the value, or returns `None` if the variable is not set.
+    ///
+    /// A typing error elsewhere in a file must not keep the nodes of a run from starting again.
     pub(crate) fn read(&self, base_dir: &Path) -> Result<Option<String>, String> {
+        self.read_with(base_dir, false)
+            .or_else(|error| self.read_with(base_dir, true).ok().flatten().map(Some).ok_or(error))
+    }
+
+    fn read_with(&self, base_dir: &Path, is_tolerant: bool) -> Result<Option<String>, String> {
         let mut variables = Variables::new(Variables::of_process());
+        variables.is_tolerant = is_tolerant;
         let overridden = variables.in_environment(&self.name).filter(|_| self.environment_wins);
         if let Some(variable) = overridden {
             return variable.value.clone().map(Some);

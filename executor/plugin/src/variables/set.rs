@@ -53,6 +53,8 @@ pub struct Variables {
     /// The files as references name them.
     files: Vec<(String, EnvFormat)>,
     bytes: usize,
+    /// True if a malformed line spoils only the variable that it names.
+    pub(super) is_tolerant: bool,
 }
 
 impl Variables {
@@ -66,6 +68,7 @@ impl Variables {
             of_project: None,
             files: Vec::new(),
             bytes: 0,
+            is_tolerant: false,
         }
     }
 
@@ -96,7 +99,7 @@ impl Variables {
         file: &str,
         format: EnvFormat,
     ) -> Result<Vec<String>, EnvFileError> {
-        let entries = env_file::read(&base_dir.join(file), format)?;
+        let entries = env_file::read(&base_dir.join(file), format, self.is_tolerant)?;
         let position = self.files.len();
         self.files.push((file.to_owned(), format));
         if format == EnvFormat::ComposeService {
