@@ -7,7 +7,7 @@ pub(crate) mod permissions;
 mod receipt;
 pub(crate) mod run_lock;
 
-pub use filesystem::network_filesystem;
+pub use filesystem::{is_disk_full, network_filesystem};
 pub use permissions::{check_modes, make_dir};
 pub use receipt::Receipt;
 pub use run_lock::this_machine;

@@ -3,7 +3,7 @@
 
 use std::{
     collections::VecDeque,
-    path::Path,
+    path::{Path, PathBuf},
     sync::{
         Arc,
         atomic::Ordering,
@@ -34,14 +34,17 @@ use super::{
     },
 };
 use crate::{
-    local::{operation_lock::OperationLocks, paths::StatePaths, permissions, run_lock::RunLock},
+    local::{
+        is_disk_full, operation_lock::OperationLocks, paths::StatePaths, permissions,
+        run_lock::RunLock,
+    },
     model::{
         owner::{OwnerClaim, OwnerRecord},
         recovered::Recovered,
     },
     store::{
-        Commit, Committed, OpenError, ResourceStore, ResourceWrite, Store, StoreError, StoreStats,
-        Ticket, seal::ResourceIntents,
+        BackendError, BackendErrorKind, Commit, Committed, OpenError, ResourceStore, ResourceWrite,
+        Store, StoreError, StoreStats, Ticket, seal::ResourceIntents,
     },
 };
 
@@ -74,6 +77,7 @@ pub struct Journal {
     intents: ResourceIntents,
     last: Ticket,
     fence: Fence,
+    dir: PathBuf,
     shared: Arc<Shared>,
     writer: Option<JoinHandle<()>>,
     /// Declared last, so that it is released after the writer has exited.
@@ -148,8 +152,7 @@ impl Journal {
         });
         let (conn, taken) = opened.map_err(|error| sidecars.clean_up(error))?;
         if !was_used {
-            let marked = lock.mark_used(claim.run);
-            marked.map_err(|error| OpenError::io(&paths.lock(), error))?;
+            lock.mark_used(claim.run).map_err(|error| OpenError::io(&paths.lock(), error))?;
         }
         taken.used.into_iter().for_each(|hash| shared.use_plan(hash));
         let recovered = taken.recovered;
@@ -181,6 +184,7 @@ impl Journal {
             intents: ResourceIntents::default(),
             last: Ticket(0),
             fence: recovered.fence,
+            dir: dir.to_owned(),
             shared,
             writer: Some(writer),
             _lock: lock,
@@ -261,6 +265,18 @@ impl Store for Journal {
         self.shared.is_used(hash)
     }
 
+    fn keep_trying(&mut self) {
+        self.shared.keeps_trying.store(true, Ordering::Relaxed);
+    }
+
+    fn outage(&self) -> Option<BackendError> {
+        // The log may still have room on a full disk, but the files of a node do not.
+        if self.shared.keeps_trying.load(Ordering::Relaxed) && is_disk_full(&self.dir) {
+            return Some(BackendError::new(BackendErrorKind::Full, "the disk is full"));
+        }
+        self.shared.outage().map(BackendError::from)
+    }
+
     fn stats(&self) -> StoreStats {
         StoreStats {
             syncs: self.shared.syncs.load(Ordering::Relaxed),
@@ -292,6 +308,7 @@ impl Drop for Journal {
         // Closing the queue makes the writer finish its work and exit. Hold the lock until then.
         drop(self.jobs.take());
         if let Some(writer) = self.writer.take() {
+            writer.thread().unpark();
             // If the writer panicked, its open transaction was rolled back.
             writer.join().unwrap_or_default();
         }

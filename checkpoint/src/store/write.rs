@@ -2,7 +2,9 @@
 
 use reconciler_core::{durable::Durable, effect::Intent, id::PlanHash};
 
-use super::{commit::Commit, error::StoreError, resources::ResourceStore};
+use super::{
+    backend_error::BackendError, commit::Commit, error::StoreError, resources::ResourceStore,
+};
 
 /// Durable storage for commits.
 ///
@@ -29,6 +31,16 @@ pub trait Store: Send {
     /// Counters since the store was opened. The default is all zeros.
     fn stats(&self) -> StoreStats {
         StoreStats::default()
+    }
+
+    /// From now on, a write that fails is repeated until it succeeds or the store is dropped. Its
+    /// commits have no result until then. A store that cannot do that needs no implementation.
+    fn keep_trying(&mut self) {}
+
+    /// The reason that commits cannot be written at the moment, after
+    /// [`keep_trying`](Self::keep_trying).
+    fn outage(&self) -> Option<BackendError> {
+        None
     }
 
     /// The store's support for volumes, networks and services. With the default, `None`, a driver

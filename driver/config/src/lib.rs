@@ -25,6 +25,7 @@ mod run_settings;
 mod salvage;
 pub mod sections;
 mod starter;
+mod startup;
 pub mod validate;
 pub mod watch_file;
 mod writeback;
@@ -56,5 +57,6 @@ pub use sections::{
     store::{StoreConfig, StoreKind},
 };
 pub use starter::starter;
+pub use startup::Startup;
 pub use validate::provider_support::ProviderSupport;
 pub use writeback::{WriteBackError, with_counts, with_counts_for};

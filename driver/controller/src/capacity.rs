@@ -23,7 +23,7 @@ use reconciler_core::{
 pub(crate) type Declared = BTreeMap<ProviderName, Capacity>;
 
 const HINT: &str = "request fewer resources, scale down other groups, or raise the provider's \
-    capacity in the config file and restart the driver; then plan again";
+    capacity in the config file; then plan again";
 
 pub fn declared(providers: &BTreeMap<ProviderName, ProviderDecl>) -> Declared {
     providers.iter().filter_map(|(name, decl)| Some((name.clone(), decl.capacity?))).collect()

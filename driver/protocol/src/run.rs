@@ -68,7 +68,7 @@ pub struct FileView {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum FileProblemKind {
-    /// It changes providers, which needs a restart of the driver.
+    /// It changes providers, which needs an `up`.
     ProvidersChanged,
     /// It waits for a maintenance window.
     Deferred,

@@ -3,7 +3,8 @@
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use checkpoint::store::{
-    Commit, Committed, ResourceStore, ResourceWrite, Store, StoreError, StoreStats, Ticket,
+    BackendError, Commit, Committed, ResourceStore, ResourceWrite, Store, StoreError, StoreStats,
+    Ticket,
 };
 use driver_api::mailbox::message::Responder;
 use driver_controller::log_event::{LogEvent, PendingLogEvents};
@@ -13,6 +14,9 @@ use reconciler_core::{durable::Durable, id::PlanHash, resource::ResourceRecord};
 use tokio::time::Instant;
 
 use super::traces::tracer::{Changes, Tracer};
+
+/// The most commits that may wait for a failing store, well below the length of its queue.
+const BACKLOG_MAX: usize = 256;
 
 /// A reply that waits for a commit.
 type DeferredReply = Box<dyn FnOnce(Result<(), Refusal>) + Send>;
@@ -106,6 +110,20 @@ impl JournalWriter {
     /// True if every submitted commit has a result.
     pub(crate) const fn is_idle(&self) -> bool {
         self.open_commits == 0
+    }
+
+    /// True if more observations can be submitted while the store returns no results.
+    pub(crate) const fn has_room(&self) -> bool {
+        self.barrier.is_none() && self.open_commits < BACKLOG_MAX
+    }
+
+    /// See [`Store::keep_trying`].
+    pub(crate) fn keep_trying(&mut self) {
+        self.store.keep_trying();
+    }
+
+    pub(crate) fn outage(&self) -> Option<BackendError> {
+        self.store.outage()
     }
 
     /// How long the store has been working on commits without a result.
@@ -206,9 +224,14 @@ pub(crate) fn journal_refusal(error: &StoreError) -> Refusal {
     if let StoreError::Fenced { .. } = error {
         return refuse(RefusalKind::Forbidden, error.to_string());
     }
-    let mut text = format!("the journal failed: {error}");
-    let mut last = error.to_string();
-    let mut cause = std::error::Error::source(error);
+    refuse(RefusalKind::Journal, format!("the journal failed: {}", with_causes(error)))
+}
+
+/// An error and its causes on one line.
+pub(crate) fn with_causes(error: &dyn std::error::Error) -> String {
+    let mut text = error.to_string();
+    let mut last = text.clone();
+    let mut cause = error.source();
     while let Some(error) = cause {
         // Some errors already include their cause, and some causes repeat their parent.
         let more = error.to_string();
@@ -219,5 +242,5 @@ pub(crate) fn journal_refusal(error: &StoreError) -> Refusal {
         }
         cause = error.source();
     }
-    refuse(RefusalKind::Journal, text)
+    text
 }

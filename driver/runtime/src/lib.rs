@@ -18,6 +18,7 @@ mod election;
 pub mod event_loop;
 mod fact_queue;
 mod inventory;
+mod journal_pause;
 mod journal_writer;
 mod log_sweep;
 mod pacer;

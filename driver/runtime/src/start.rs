@@ -117,6 +117,14 @@ impl Driver {
         self
     }
 
+    /// Accepts a plan that the previous driver made under `fence`.
+    #[must_use]
+    #[doc(hidden)]
+    pub const fn planning_under(mut self, fence: Fence) -> Self {
+        self.event_loop.plan_under(fence);
+        self
+    }
+
     /// Adds a check that every effect must pass. Under a `[supply]` policy, each image must also
     /// pass its [`check_image`](Preflight::check_image), in plans too.
     #[must_use]
@@ -143,8 +151,9 @@ impl Driver {
     /// Supervises the run and serves the control socket until [`Handle::stop`] is called.
     ///
     /// # Errors
-    /// Fails if the journal does. A leader that loses its lease fails with
-    /// [`StoreError::Fenced`](checkpoint::store::StoreError::Fenced).
+    /// A driver that another one has replaced, or that loses its lease, fails with
+    /// [`StoreError::Fenced`](checkpoint::store::StoreError::Fenced). If the journal cannot be
+    /// written, a driver that watches a config file pauses until it can, and any other fails.
     ///
     /// # Cancel safety
     /// Dropping the future is like killing the driver. The next one recovers from the journal.

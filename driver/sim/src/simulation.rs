@@ -143,7 +143,10 @@ pub(crate) struct Simulation {
     pub(crate) ended: UnboundedSender<usize>,
     /// The duration of the next write in milliseconds, and whether it fails.
     pub(crate) slow_write: Option<u64>,
-    pub(crate) full: bool,
+    /// The disk is full until this time.
+    pub(crate) full_until: u64,
+    /// True if a driver sees that before a write fails.
+    pub(crate) is_seen_full: bool,
     /// The version and content of the watched file. The content is `None` if it is unreadable.
     pub(crate) file: (u64, Option<Arc<reconciler_core::desired::ClusterShape>>),
     /// The queue of operator requests. The first one is in progress.
@@ -183,7 +186,8 @@ impl SharedSim {
             takeover: None,
             ended,
             slow_write: None,
-            full: false,
+            full_until: 0,
+            is_seen_full: false,
             file: (0, None),
             requests: VecDeque::new(),
             wakeups: watch::Sender::new(0),

@@ -57,6 +57,20 @@ fn invariants_hold_through_each_transition_of_a_resource() {
     panic!("no scenario has {missing:?}");
 }
 
+/// The disk fills up again and again, between all other faults of these seeds.
+#[test]
+fn driver_outlasts_a_full_disk() {
+    for seed in [1, 2, 3, 5, 8, 195] {
+        let mut scenario = generate(seed);
+        let full = |timed: &Timed| Timed { at: timed.at, input: Input::FullDisk };
+        let inputs = scenario.inputs.chunks(3).flat_map(|some| [&[full(&some[0])], some].concat());
+        scenario.inputs = inputs.collect();
+        let outcome = run(&scenario);
+        assert_eq!(outcome.broken, None, "seed {seed}:\n{}", scenario.write());
+        assert!(outcome.trace.contains("without a writable journal"), "seed {seed}");
+    }
+}
+
 /// This seed stalls a driver while a step is ambiguous.
 #[test]
 fn deadlines_that_move_after_a_stall_are_journaled() {

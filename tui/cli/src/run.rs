@@ -116,6 +116,10 @@ fn usage(error: &clap::Error) -> ExitCode {
 }
 
 fn run(verb: Verb, target: &Target<'_>, serve_host: ServeHost) -> Result<ExitCode, Failure> {
+    // The agent passes its descriptors on to its workload.
+    if !matches!(verb, Verb::Agent { .. }) {
+        tui_session::background::launcher::withhold_descriptors();
+    }
     match verb {
         // The agent exits with its workload's status.
         Verb::Agent { below: Some(agent), command } => Err(agent::below(agent, &command)),

@@ -12,6 +12,7 @@ use checkpoint::{
 };
 use driver_config::{
     AgentListenConfig, ConfigError, Confirm, Inputs, Loaded, ProviderRegistry, Resolved, Source,
+    Startup,
 };
 use driver_runtime::Offline;
 use reconciler_core::{
@@ -73,13 +74,7 @@ impl ConfigFile {
             find_applied(declared.as_ref(), &path, state_dir.as_deref())
         };
         if let Some(applied) = &applied {
-            let origin = applied.shape.origin();
-            let last = if matches!(etcd::location(&applied.dir), Ok(Location::Etcd(_))) {
-                Inputs::of_applied_elsewhere(origin, &path)
-            } else {
-                Inputs::of_applied(&origin.inputs)
-            };
-            reuse(&mut inputs, last, purpose);
+            reuse(&mut inputs, last_inputs(applied, &path), purpose);
         }
         let journaled = applied.as_ref().map(|it| (it.shape.run.clone(), it.shape.uuid));
         let identity = match in_file(&inputs).or(declared) {
@@ -97,6 +92,29 @@ impl ConfigFile {
             inputs.uuid = Some(identity.as_ref().map_or(Uuid::from_bytes([0; 16]), |it| it.1));
         }
         Self { path, purpose, source, inputs, identity, applied, resolved: None, stale: None }
+    }
+
+    /// Stands in for `file` without loading it. `global` names the state directory of the run.
+    pub(crate) fn of_startup(
+        global: &Global,
+        file: &Path,
+        purpose: Purpose,
+        startup: Startup,
+    ) -> Self {
+        let (path, source) = (driver_config::absolute_path(file), driver_config::read(file).ok());
+        let applied = global.state_dir.as_deref().and_then(KnownRun::read);
+        let mut inputs = global.inputs.given();
+        if let Some(applied) = &applied {
+            reuse(&mut inputs, last_inputs(applied, &path), Purpose::Manage);
+        }
+        inputs.uuid = startup.is_found_by_path.then_some(startup.uuid);
+        let identity = Some((startup.run.clone(), startup.uuid));
+        let resolved = Some(startup.into_resolved(file));
+        Self { path, purpose, source, inputs, identity, applied, resolved, stale: None }
+    }
+
+    pub(crate) const fn known_run(&self) -> Option<&KnownRun> {
+        self.applied.as_ref()
     }
 
     /// Validates the file, which the user named `file`.
@@ -188,7 +206,8 @@ impl ConfigFile {
 
     /// The shape that applies the file, if it is valid.
     pub fn shape_to_apply(&self) -> Option<ClusterShape> {
-        let shape = self.resolved.as_ref()?.shape_to_apply(&self.inputs);
+        let resolved = self.resolved.as_ref().filter(|it| !it.loaded.digest.is_empty())?;
+        let shape = resolved.shape_to_apply(&self.inputs);
         let mut origin = shape.origin().clone();
         if let Purpose::Apply(flags) = self.purpose {
             origin.options.merge &= !flags.reset;
@@ -313,6 +332,19 @@ fn find_applied(
             let mut found = all.filter(|known| is_by_path(known) && known.is_from(file));
             found.next().filter(|_| found.next().is_none())
         }
+    }
+}
+
+/// The inputs that `run` was last applied with, for its file at `path`.
+fn last_inputs(run: &KnownRun, path: &Path) -> Inputs {
+    let origin = run.shape.origin();
+    let has_moved = origin.path.as_deref().is_some_and(|old| !Path::new(old).exists());
+    let elsewhere = Inputs::of_applied_elsewhere(origin, path);
+    let are_here = || elsewhere.overlays.iter().chain(&elsewhere.env_files).all(|it| it.exists());
+    if matches!(etcd::location(&run.dir), Ok(Location::Etcd(_))) || (has_moved && are_here()) {
+        elsewhere
+    } else {
+        Inputs::of_applied(&origin.inputs)
     }
 }
 

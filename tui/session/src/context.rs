@@ -8,7 +8,7 @@ use std::{
 
 use checkpoint::{
     etcd::Cluster,
-    local::{network_filesystem, paths::StatePaths},
+    local::{is_disk_full, network_filesystem, paths::StatePaths},
     read_journal,
     store::OpenError,
 };
@@ -30,7 +30,7 @@ use super::{
     driver_gone::{DRIVERS_TRIED, DriverError, is_gone},
     logging, ping,
     remote::{self, Remote},
-    store,
+    renewal, saved, store,
 };
 use crate::{
     args::global::Global,
@@ -81,14 +81,12 @@ impl Context {
         file: &Path,
         purpose: Purpose,
     ) -> Result<Self, Failure> {
-        let mut config = ConfigFile::locate(global, file, purpose);
-        let loaded = read(global, catalogue, file, &mut config)?;
-        Self::with(global, catalogue, file, config, loaded)
+        Self::with_config(global, catalogue, file, ConfigFile::locate(global, file, purpose))
     }
 
     /// Like [`Self::open`], for verbs that only read. An invalid file is tolerated if it still
     /// identifies the run. A missing one is tolerated if the run is found by its path, or while a
-    /// driver runs on the given `--state-dir`.
+    /// driver supervises it.
     pub fn open_lenient(
         global: &Global,
         catalogue: &ProviderRegistry,
@@ -100,10 +98,10 @@ impl Context {
             Err(failure) if failure.exit == Exit::Journal => return Err(failure),
             Err(failure) => failure,
         };
-        let Some(identity) = config.identity.clone().or_else(|| identity_from_journal(global))
-        else {
-            return Err(failure);
-        };
+        let driven =
+            || saved::driven_from(global, file).map(|it| (it.shape.run.clone(), it.shape.uuid));
+        let identity = config.identity.clone().or_else(|| identity_from_journal(global));
+        let Some(identity) = identity.or_else(driven) else { return Err(failure) };
         let what = if file.exists() { "is not valid" } else { "does not exist" };
         print::note(format!("warning: {} {what}; showing the run without it", file.display()));
         Self::with(global, catalogue, file, config, placeholder(file, identity))
@@ -138,6 +136,20 @@ impl Context {
         let shown = file.display();
         print::note(format!("warning: {shown} is not valid; using the run as it was last applied"));
         Ok(context)
+    }
+
+    /// Opens the run of a `config` that is loaded already.
+    pub(crate) fn with_config(
+        global: &Global,
+        catalogue: &ProviderRegistry,
+        file: &Path,
+        mut config: ConfigFile,
+    ) -> Result<Self, Failure> {
+        let loaded = match &config.resolved {
+            Some(resolved) => resolved.loaded.clone(),
+            None => read(global, catalogue, file, &mut config)?,
+        };
+        Self::with(global, catalogue, file, config, loaded)
     }
 
     fn with(
@@ -237,7 +249,7 @@ impl Context {
     /// Makes `driver` reload the run's file.
     pub fn watching(&self, driver: Driver) -> Driver {
         let ignored = self.config.ignored_variables(&self.catalogue).join(", ");
-        if !ignored.is_empty() {
+        if !ignored.is_empty() && !self.config.is_being_applied() {
             tracing::warn!(
                 "using the variables of the last `up`, not those of this environment ({ignored}); \
                  run `levelhead up` to change them"
@@ -265,9 +277,11 @@ impl Context {
         ))
     }
 
-    /// True if a driver holds the run's lock, or `--attach` was given.
+    /// True if a driver holds the run's lock or is being renewed, or `--attach` was given.
     pub fn is_driven(&self) -> Result<bool, Failure> {
-        Ok(self.remote.is_some() || Offline::is_driven(&self.paths)?)
+        Ok(self.remote.is_some()
+            || Offline::is_driven(&self.paths)?
+            || renewal::lock::is_held(&self.paths))
     }
 
     /// True if a driver supervises the run, here or as the leader on another machine.
@@ -361,15 +375,28 @@ impl Context {
         begin: StartMode,
         pace: Duration,
     ) -> Result<Driver, Failure> {
-        Ok(start_leading(self.options(begin, pace), leadership)?)
+        let options = self.options(begin, pace);
+        let driver = start_leading(options.clone(), leadership)?;
+        self.save_startup(options);
+        Ok(renewal::restart::Handover::prepare(driver, begin))
     }
 
     /// Locks the run, or becomes its leader, and creates an embedded driver.
     pub fn take(&self, begin: StartMode, pace: Duration) -> Result<Driver, Failure> {
-        match self.cluster()? {
-            Some(cluster) => self.lead(store::lead(&cluster)?, begin, pace),
-            None => Ok(start(self.options(begin, pace))?),
+        if let Some(cluster) = self.cluster()? {
+            return self.lead(store::lead(&cluster)?, begin, pace);
         }
+        let options = self.options(begin, pace);
+        let driver = start(options.clone())?;
+        self.save_startup(options);
+        Ok(renewal::restart::Handover::prepare(driver, begin))
+    }
+
+    /// True if the run exists, and no driver can start until its disk has room.
+    pub fn lacks_room(&self) -> bool {
+        is_disk_full(self.paths.dir())
+            && self.paths.journal().exists()
+            && !Offline::is_driven(&self.paths).unwrap_or(false)
     }
 }
 

@@ -4,13 +4,14 @@ use std::{
     fs::{self, Permissions},
     io::{self, Write},
     os::unix::fs::PermissionsExt as _,
+    panic::{AssertUnwindSafe, catch_unwind},
     path::{Path, PathBuf},
     time::{SystemTime, UNIX_EPOCH},
 };
 
 use checkpoint::local::{make_dir, paths::StatePaths};
 use driver_runtime::StartError;
-use reconciler_core::desired::ClusterShape;
+use reconciler_core::desired::{ClusterShape, Retention};
 use tracing_appender::{
     non_blocking::{NonBlockingBuilder, WorkerGuard},
     rolling::{Builder, RollingFileAppender, Rotation},
@@ -45,10 +46,7 @@ pub fn start(
     shape: &ClusterShape,
     stderr: Option<LogFormat>,
 ) -> Result<Guard, Failure> {
-    // The driver applies the age itself; the appender must only not delete a file before that.
-    let age = shape.run_settings().retention.logs.max_age;
-    let days = age.map(|age| age.get() / 1_000 / DAY_SECS + 3);
-    let kept = days.and_then(|days| usize::try_from(days).ok()).unwrap_or(0).max(FILES_KEPT);
+    let kept = files_kept(&shape.run_settings().retention);
     let dir = paths.logs();
     let fail = |error: &dyn std::error::Error| {
         let text = format!("cannot write logs to {}: {error}", dir.display());
@@ -85,13 +83,21 @@ pub fn start(
     Ok(Guard { _files: guard })
 }
 
+/// The number of daily files that the appender keeps.
+pub(crate) fn files_kept(retention: &Retention) -> usize {
+    // The driver applies the age itself; the appender must only not delete a file before that.
+    let days = retention.logs.max_age.map(|age| age.get() / 1_000 / DAY_SECS + 3);
+    days.and_then(|days| usize::try_from(days).ok()).unwrap_or(0).max(FILES_KEPT)
+}
+
 /// Writes whole lines to stderr, with control characters escaped.
 struct EscapedStderr;
 
 impl Write for EscapedStderr {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let text = escape::styled(&String::from_utf8_lossy(bytes));
-        io::stderr().lock().write_all(text.as_bytes())?;
+        // A line is lost if stderr is on a full disk, and there is nowhere to report that.
+        drop(io::stderr().lock().write_all(text.as_bytes()));
         Ok(bytes.len())
     }
 
@@ -116,7 +122,9 @@ impl PrivateFiles {
 
 impl Write for PrivateFiles {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let written = self.files.write(bytes)?;
+        // The appender panics if it can neither begin a new day's file nor print that error.
+        let write = AssertUnwindSafe(|| self.files.write(bytes));
+        let written = catch_unwind(write).map_err(|_panic| io::ErrorKind::StorageFull)??;
         let today = today();
         if today != self.day {
             restrict(&self.dir)?;

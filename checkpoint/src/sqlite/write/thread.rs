@@ -1,7 +1,8 @@
 //! The writer thread. It batches commits into one transaction with one sync, then sends their
 //! results.
 //!
-//! No commit is reported as written before its sync, and nothing more is written after a failure.
+//! No commit is reported as written before its sync, and no later one is written after a failure.
+//! A failed batch is either repeated until it succeeds, or ends all writing.
 
 use std::{
     collections::BTreeSet,
@@ -36,6 +37,8 @@ const BUSY_PAGES: u32 = 512;
 const IDLE_AFTER: Duration = Duration::from_millis(250);
 /// How long to wait for an operation's lock. A handoff holds it for one transaction.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(5);
+/// The delay before a failed batch is written again.
+const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
 /// A submitted commit.
 pub(crate) type Job = (Ticket, Commit, Vec<ResourceWrite>);
@@ -103,6 +106,10 @@ pub(crate) struct Shared {
     pub(crate) log_pages: AtomicU32,
     /// True once the journal is being dropped.
     pub(crate) closing: AtomicBool,
+    /// True if a failed batch is repeated.
+    pub(crate) keeps_trying: AtomicBool,
+    /// The last error of the batch that is being repeated.
+    outage: Mutex<Option<StoreError>>,
     used: Mutex<BTreeSet<PlanHash>>,
 }
 
@@ -132,6 +139,15 @@ impl Shared {
         } else {
             seen.next()
         }
+    }
+
+    /// The error of the batch that is being repeated, if there is one.
+    pub(crate) fn outage(&self) -> Option<StoreError> {
+        self.outage.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    fn set_outage(&self, error: Option<StoreError>) {
+        *self.outage.lock().unwrap_or_else(PoisonError::into_inner) = error;
     }
 
     /// Notes that a plan was confirmed.
@@ -217,7 +233,7 @@ impl Writer {
         let mut batch = Batch::new(first);
         let written = match self.failed.clone() {
             Some(error) => Err(error),
-            None => self.write(&mut batch),
+            None => self.write_with_retries(&mut batch),
         };
         match written {
             Ok(()) => {
@@ -235,8 +251,44 @@ impl Writer {
         }
     }
 
-    fn write(&mut self, batch: &mut Batch) -> Result<(), StoreError> {
-        let Written { rows, ended } = self.transact(batch).inspect_err(|error| {
+    /// Writes the batch, and repeats that for as long as its error may pass.
+    fn write_with_retries(&mut self, batch: &mut Batch) -> Result<(), StoreError> {
+        let mut written = self.write(batch, false);
+        while let Some(error) = written.as_ref().err().filter(|error| self.may_retry(error)) {
+            self.shared.set_outage(Some(error.clone()));
+            (self.wake.0)();
+            std::thread::park_timeout(RETRY_PAUSE);
+            // A log that was checkpointed is written from its start, and needs no new space.
+            self.checkpoint_log(1);
+            written = self.write(batch, true);
+        }
+        self.shared.set_outage(None);
+        written
+    }
+
+    fn may_retry(&self, error: &StoreError) -> bool {
+        self.keeps_trying()
+            && !self.shared.closing.load(Ordering::Relaxed)
+            && !error.is_refusal()
+            && !matches!(error, StoreError::Fenced { .. })
+            && !self.database.is_behind_log()
+    }
+
+    fn keeps_trying(&self) -> bool {
+        self.shared.keeps_trying.load(Ordering::Relaxed)
+    }
+
+    /// Handles an error that has lost no commit.
+    fn note_failure(&mut self, error: StoreError) {
+        if self.keeps_trying() {
+            tracing::debug!(%error, "cannot clean up after a commit");
+        } else {
+            self.failed = Some(error);
+        }
+    }
+
+    fn write(&mut self, batch: &mut Batch, is_retry: bool) -> Result<(), StoreError> {
+        let Written { rows, ended } = self.transact(batch, is_retry).inspect_err(|error| {
             if let StoreError::Fenced { present, .. } = error {
                 self.shared.fence.store(present.get(), Ordering::SeqCst);
             }
@@ -246,9 +298,9 @@ impl Writer {
         })?;
         self.shared.syncs.fetch_add(u64::from(rows > 0), Ordering::Relaxed);
         self.shared.rows.fetch_add(rows, Ordering::Relaxed);
-        // The batch is on disk, so it succeeds even if unlocking fails. Later commits then fail.
+        // The batch is on disk, so it succeeds even if unlocking fails.
         if let Err(error) = self.unlock(&batch.done, &ended) {
-            self.failed = Some(error);
+            self.note_failure(error);
         }
         Ok(())
     }
@@ -273,8 +325,11 @@ impl Writer {
 
     /// Runs one transaction. Commits are applied as they arrive, while the driver is still working,
     /// and synced once.
-    fn transact(&mut self, batch: &mut Batch) -> Result<Written, StoreError> {
+    fn transact(&mut self, batch: &mut Batch, is_retry: bool) -> Result<Written, StoreError> {
         self.begin()?;
+        if is_retry {
+            self.database.redo(batch.accepted())?;
+        }
         while let Some((_, commit, writes)) = &batch.next {
             lock(&mut self.locks, commit)?;
             let result = self.database.apply(commit, writes);
@@ -322,7 +377,7 @@ impl Writer {
                 self.shared.syncs.fetch_add(2, Ordering::Relaxed);
                 self.shared.log_pages.store(left, Ordering::Relaxed);
             }
-            Err(error) => self.failed = Some(error),
+            Err(error) => self.note_failure(error),
         }
     }
 }

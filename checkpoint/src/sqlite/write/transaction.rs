@@ -50,6 +50,8 @@ pub(crate) struct Database {
     written: Written,
     /// The log that must store a transaction before it commits, if the journal is replicated.
     log: Option<Box<dyn Log>>,
+    /// True if the log has a transaction that this copy could not commit.
+    is_behind_log: bool,
 }
 
 impl Database {
@@ -61,7 +63,17 @@ impl Database {
         at: Timestamp,
     ) -> Self {
         let (current, pruner, written) = (LatestSteps::of(open), Pruner::new(), Written::default());
-        Self { conn, holder, current, event_dedup, pruner, at, written, log: None }
+        Self {
+            conn,
+            holder,
+            current,
+            event_dedup,
+            pruner,
+            at,
+            written,
+            log: None,
+            is_behind_log: false,
+        }
     }
 
     /// Takes the retention limits from `shape`, if there is one.
@@ -165,7 +177,12 @@ impl Database {
             let mine = self.holder.fence;
             return Err(StoreError::Fenced { mine, present: mine.next() });
         }
-        self.run("COMMIT")
+        self.run("COMMIT").inspect_err(|_| self.is_behind_log = self.log.is_some())
+    }
+
+    /// True if the failed transaction is in the log, and so must not be written again.
+    pub(crate) const fn is_behind_log(&self) -> bool {
+        self.is_behind_log
     }
 
     /// Rolls the transaction back, unless the database has already done so.

@@ -1,5 +1,7 @@
 //! Behaviour on a full disk, and the number of syncs per commit.
 
+use std::time::{Duration, Instant};
+
 use checkpoint::{
     sqlite::{Journal, JournalLimits},
     store::{Commit, Store, StoreError},
@@ -71,4 +73,38 @@ fn empty_commit_needs_no_sync() {
     assert!(persist(&mut journal, Commit::default()).unwrap().is_empty());
     assert_eq!(journal.stats().syncs, before);
     assert!(journal.poll().is_none());
+}
+
+/// A trigger stands in for a disk that fails and then recovers.
+#[test]
+fn failed_commits_are_written_once_the_journal_recovers() {
+    let home = home();
+    let dir = home.path().join("run");
+    let (mut journal, recovered) = open(&dir);
+    persist(&mut journal, first_commit()).unwrap();
+    journal.keep_trying();
+    let other = rusqlite::Connection::open(dir.join("journal.db")).unwrap();
+    let fault = "CREATE TRIGGER fault BEFORE INSERT ON record BEGIN SELECT abs(-9223372036854775807 - 1); END";
+    other.execute_batch(fault).unwrap();
+    let tickets = [1, 2].map(|n| journal.submit(step_commit(n.into(), 1, n, recovered.fence)));
+    let deadline = Instant::now() + Duration::from_secs(60);
+    while journal.outage().is_none() {
+        assert!(journal.poll().is_none(), "no intent is durable");
+        assert!(Instant::now() < deadline, "the failure is reported");
+        std::thread::sleep(Duration::from_millis(5));
+    }
+    other.execute_batch("DROP TRIGGER fault").unwrap();
+    for ticket in tickets {
+        let done = journal.wait().unwrap();
+        assert_eq!((done.ticket, done.result.unwrap().len()), (ticket, 1));
+    }
+    assert!(journal.outage().is_none());
+
+    // A journal that is still failing can be closed, and loses only the failed commit.
+    other.execute_batch(fault).unwrap();
+    journal.submit(step_commit(3, 1, 3, recovered.fence));
+    drop(journal);
+    other.execute_batch("DROP TRIGGER fault").unwrap();
+    let (_journal, recovered) = open(&dir);
+    assert_eq!((recovered.open_operations[0].steps.len(), recovered.records.len()), (2, 2));
 }

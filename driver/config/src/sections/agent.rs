@@ -9,7 +9,7 @@ use crate::{
 };
 
 /// The address on which a driver accepts connections from agents.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct AgentListenConfig {
     /// The address to bind. With port 0 the system chooses a port, and later drivers reuse it.
     pub listen: SocketAddr,

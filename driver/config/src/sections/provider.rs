@@ -43,7 +43,7 @@ const OWN_KEYS: [&str; 4] = ["kind", "capacity", REPLACE_AFTER, super::limits::K
 const PROVIDERS_MAX: usize = 64;
 
 /// A provider as declared in the config file.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct ProviderDecl {
     /// The kind, which selects the factory.
     pub kind: String,

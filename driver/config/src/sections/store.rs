@@ -21,7 +21,7 @@ use crate::{
 const LEASE_SECONDS: RangeInclusive<u64> = 2..=600;
 
 /// The kinds of store.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 #[non_exhaustive]
 pub enum StoreKind {
     /// A file in the state directory.
@@ -32,7 +32,7 @@ pub enum StoreKind {
 }
 
 /// The `[store]` table. The etcd keys may be set for either kind, because a move needs them.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 #[non_exhaustive]
 pub struct StoreConfig {
     /// Where the journal is kept.

@@ -140,6 +140,11 @@ impl Controller {
         self.recorder.mark_unwritten(self.cluster.skip_time(gap, now));
     }
 
+    /// Puts `fence` in plan hashes, so that a plan which was made under it stays valid.
+    pub const fn plan_under(&mut self, fence: Fence) {
+        self.planner.set_fence(fence);
+    }
+
     /// Makes the next pass journal the record of `slot` again.
     pub fn mark_unwritten(&mut self, slot: LogicalNodeId) {
         self.recorder.mark_unwritten([slot]);

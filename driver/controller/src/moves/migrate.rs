@@ -24,8 +24,7 @@ impl StateRef<'_> {
         let Some(can) = providers.get(to) else {
             let known: Vec<_> = providers.keys().map(ProviderName::as_str).collect();
             let hint = format!(
-                "declare it as [provider.{to}], and restart the driver if one runs; the providers \
-                 are: {}",
+                "declare it as [provider.{to}], and run `levelhead up`; the providers are: {}",
                 known.join(", ")
             );
             let message = format!("there is no provider `{to}`");

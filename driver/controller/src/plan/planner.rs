@@ -279,6 +279,10 @@ impl Planner {
         Self { fence, serial, recent: RecentPlans::default() }
     }
 
+    pub(crate) const fn set_fence(&mut self, fence: Fence) {
+        self.fence = fence;
+    }
+
     pub const fn recent(&self) -> &RecentPlans {
         &self.recent
     }

@@ -17,8 +17,8 @@ use reconciler_core::{
     plan::{LifecyclePlan, PlanStep},
 };
 
-const HINT: &str = "make the referenced file or variable available to the driver (or to this \
-    command if no driver is running), then plan again";
+const HINT: &str = "make the referenced file or variable available to the driver, then plan \
+    again; `up` passes on the variables of its environment";
 
 /// Registers every secret that a node may have received. Call it before reading any node's output,
 /// so that the output can be redacted.

@@ -1,5 +1,6 @@
 //! Answers queries about a run that has no driver here. It takes no lock and writes nothing.
 
+use crate::journal_pause::Outage;
 use std::{
     collections::BTreeSet,
     sync::{Arc, OnceLock},
@@ -71,7 +72,11 @@ impl<'a> OfflineSource<'a> {
             return Ok(Reading { is_led_elsewhere: true, ..Reading::of(snapshot) });
         }
         let inspected = journal.inspect_nodes(self.options, with_resources).await;
-        Ok(Reading { stale: inspected.stale, ..Reading::of(inspected.published) })
+        let (mut snapshot, dir) = (inspected.published, self.options.paths.dir());
+        if checkpoint::local::is_disk_full(dir) {
+            snapshot.store_warning = Some(Arc::new(Outage::full_disk(dir).warning()));
+        }
+        Ok(Reading { stale: inspected.stale, ..Reading::of(snapshot) })
     }
 
     /// Connects to the declared hosts.

@@ -131,6 +131,9 @@ impl EventLoop {
     /// Starts on a request. It goes through three stages, and may wait after each of the first two:
     /// refreshing the backends, observing the providers, and answering.
     pub(super) fn handle_request(&mut self, request: Request) {
+        if let Some(outage) = self.pause.outage().filter(|_| request.writes()) {
+            return request.refuse(&outage.refusal());
+        }
         if let Some(mut refusal) = self.store.refusal().filter(|_| request.writes()) {
             refusal.message.push_str("; nothing was changed");
             return request.refuse(&refusal);
@@ -198,8 +201,10 @@ impl EventLoop {
                 self.publisher.mark_stale();
             }
             // A hanging journal must look like a hanging driver to the watchdog. A restart does not
-            // help with etcd.
-            Request::Ping(_) if self.cx.journal.has_barrier() && !self.store.is_etcd() => {
+            // help with etcd, or with a journal that reports errors.
+            Request::Ping(_)
+                if self.cx.journal.has_barrier() && !self.store.is_etcd() && !self.is_paused() =>
+            {
                 self.requests.postpone(request);
             }
             Request::Ping(responder) => drop(responder.send(Ok(()))),
@@ -228,6 +233,9 @@ impl EventLoop {
         checks: Checks,
         responder: Responder<Accepted>,
     ) {
+        if let Some(outage) = self.pause.outage() {
+            return drop(responder.send(Err(outage.refusal())));
+        }
         self.catch_up();
         if let Some(edit) = handlers::apply(&mut self.cx, change, checks, responder) {
             self.reload.note_confirmed(&edit);

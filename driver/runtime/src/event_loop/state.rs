@@ -10,10 +10,20 @@ use driver_controller::{options::Options, snapshot::published::Snapshot};
 use tokio::sync::mpsc;
 
 use crate::{
-    agents::registry::Agents, context::Context, election::health::StoreHealth,
-    inventory::collect::Inventory, log_sweep::LogSweep, pacer::Pacer, probes::run::Probes,
-    publisher::Publisher, reload::apply::Reload, requests::queue::RequestQueue,
-    resources::runner::ResourceRunner, shutdown::MachineShutdown, time_gap::LastRun,
+    agents::registry::Agents,
+    context::Context,
+    election::health::StoreHealth,
+    inventory::collect::Inventory,
+    journal_pause::{JournalPause, Outage},
+    log_sweep::LogSweep,
+    pacer::Pacer,
+    probes::run::Probes,
+    publisher::Publisher,
+    reload::apply::Reload,
+    requests::queue::RequestQueue,
+    resources::runner::ResourceRunner,
+    shutdown::MachineShutdown,
+    time_gap::LastRun,
     traces::tracer::Tracer,
 };
 
@@ -32,6 +42,7 @@ pub struct EventLoop {
     pub(super) log_sweep: LogSweep,
     pub(super) shutdown: MachineShutdown,
     pub(super) store: StoreHealth,
+    pub(super) pause: JournalPause,
     pub(super) last_run: LastRun,
     /// True once the workloads from the journal are being watched.
     pub(super) adopted: bool,
@@ -61,6 +72,7 @@ impl EventLoop {
             shutdown: MachineShutdown::new(options.machine_local()),
             pacer: Pacer::new(options.pace),
             store: StoreHealth::default(),
+            pause: JournalPause::default(),
             last_run: LastRun::new(now),
             adopted: false,
             stop: None,
@@ -105,6 +117,11 @@ impl EventLoop {
         self.reload.watch(path, inputs);
     }
 
+    /// See [`Driver::planning_under`](crate::Driver::planning_under).
+    pub(crate) const fn plan_under(&mut self, fence: reconciler_core::id::Fence) {
+        self.cx.controller.plan_under(fence);
+    }
+
     /// Watches the space and the responsiveness of the etcd cluster that has the journal.
     pub(crate) fn watch_store(&mut self, cluster: checkpoint::etcd::Cluster) {
         self.store = StoreHealth::of(cluster);
@@ -125,6 +142,11 @@ impl EventLoop {
         self.inventory.first_round_over() && self.resources.has_observed()
     }
 
+    /// True while the journal cannot be written. Nothing is decided during that time.
+    pub fn is_paused(&self) -> bool {
+        self.pause.outage().is_some()
+    }
+
     /// True while work in progress may still change the state without anyone acting.
     pub(super) fn is_in_progress(&self) -> bool {
         !self.first_round_over()
@@ -143,7 +165,8 @@ impl EventLoop {
         let mut snapshot = Snapshot::live(controller, self.publisher.driver(), self.cx.now());
         snapshot.file = self.reload.view(controller.desired()).map(Arc::new);
         snapshot.warnings = Arc::clone(self.inventory.warnings());
-        snapshot.store_warning = self.store.warning().map(Arc::new);
+        let outage = self.pause.outage().map(Outage::warning);
+        snapshot.store_warning = outage.or_else(|| self.store.warning()).map(Arc::new);
         snapshot.totals.store = self.cx.journal.stats();
         snapshot.in_progress = self.is_in_progress();
         snapshot.verifying |= self.reload.is_pending();

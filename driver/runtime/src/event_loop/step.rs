@@ -7,6 +7,7 @@ use reconciler_core::time::Timestamp;
 use tokio::time::Instant;
 
 use super::{run::DriveError, state::EventLoop};
+use crate::journal_pause;
 
 /// The longest sleep. A jump of the clock is noticed within this time.
 const MAX_SLEEP: Duration = Duration::from_secs(5);
@@ -17,6 +18,10 @@ const NEAR_DEADLINE: Duration = Duration::from_secs(1);
 impl EventLoop {
     /// Lists every provider and publishes the journaled state.
     pub fn begin(&mut self) {
+        // A driver without a file to watch belongs to a command, which must report the failure.
+        if self.reload.files().is_some() {
+            self.cx.journal.keep_trying();
+        }
         self.inventory.list_all(&self.cx);
         crate::supply::check_at_start(&self.cx);
         self.resources.poll(&self.cx);
@@ -43,6 +48,9 @@ impl EventLoop {
     /// Fails if the journal does.
     pub fn step(&mut self, message: Option<Message>) -> Result<(), DriveError> {
         self.last_run.check(&mut self.cx, &mut self.agents, &mut self.probes);
+        if self.pause.poll(&mut self.cx) {
+            self.publisher.mark_stale();
+        }
         self.inventory.follow_sites(&mut self.cx);
         if let Some(message) = message {
             self.handle_message(message);
@@ -52,14 +60,22 @@ impl EventLoop {
         }
         self.poll_journal()?;
         self.poll_store();
-        self.inventory.list_due(&self.cx);
+        // Observations that cannot be folded would pile up for as long as a pause lasts.
+        let may_observe = !self.is_paused() || self.cx.journal.has_room();
+        if may_observe {
+            self.inventory.list_due(&self.cx);
+        }
         if self.shutdown.poll(&mut self.cx) {
             self.stop = Some(StopReason::Terminated);
         }
-        if self.first_round_over() {
+        if self.first_round_over() && self.is_paused() {
+            self.run_paused();
+        } else if self.first_round_over() {
             self.run_due_work();
         }
-        self.resources.poll(&self.cx);
+        if may_observe {
+            self.resources.poll(&self.cx);
+        }
         // One sync covers all commits of this step. Start it before the snapshot is built.
         self.cx.journal.flush();
         if self.publisher.take_due(self.is_in_progress(), self.first_round_over()) {
@@ -102,6 +118,28 @@ impl EventLoop {
         self.cx.journal.refuse_all(&refusal);
     }
 
+    /// Answers requests, and keeps the status and the tables of proxies current. Decides nothing.
+    fn run_paused(&mut self) {
+        for request in self.requests.take_postponed() {
+            self.handle_request(request);
+        }
+        if self.cx.journal.has_room() {
+            self.probes.expire_agent_probes(&mut self.cx, Instant::now());
+            if self.cx.controller.is_driving() {
+                self.probes.run_due(&mut self.cx, &self.agents);
+            }
+            self.catch_up();
+        }
+        if self.cx.journal.has_room() {
+            self.answer_ready_plans();
+        } else if let Some(outage) = self.pause.outage() {
+            self.requests.refuse_all(&outage.refusal());
+        }
+        if let Some(outage) = self.pause.outage() {
+            self.cx.journal.refuse_all(&outage.delay());
+        }
+    }
+
     fn run_due_work(&mut self) {
         if self.reload.poll(&mut self.cx) {
             self.publish();
@@ -138,6 +176,10 @@ impl EventLoop {
         }
         self.answer_releases();
         self.advance_handoffs();
+        self.answer_ready_plans();
+    }
+
+    fn answer_ready_plans(&mut self) {
         if !self.cx.journal.has_barrier() && self.requests.has_listed_plans() {
             self.catch_up();
             self.requests.await_inspections(&self.inventory);
@@ -193,6 +235,9 @@ impl EventLoop {
 
     /// When to wake up if no message arrives.
     fn wake_at(&self) -> Instant {
+        if self.is_paused() {
+            return Instant::now() + journal_pause::CHECK_PERIOD;
+        }
         let first = |at: Instant, others: &[Option<Instant>]| {
             others.iter().flatten().copied().fold(at, Instant::min)
         };

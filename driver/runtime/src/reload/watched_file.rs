@@ -130,10 +130,7 @@ impl WatchedConfig {
         let backends = controller.providers().backends();
         let hint =
             backends.reload_hint(moved.into_iter().map(|(name, _)| name), controller.cluster());
-        let text = format!(
-            "its providers changed{what}; restart the driver to use them, and to have further edits \
-             applied: `levelhead driver --stop`, then `levelhead driver -d`{hint}"
-        );
+        let text = format!("its providers changed{what}; run `levelhead up` to apply it{hint}");
         Err(Problem { kind: FileProblemKind::ProvidersChanged, text })
     }
 

@@ -91,7 +91,6 @@ fn heal(sim: &mut Simulation) {
     sim.crash_at = None;
     sim.takeover = None;
     sim.slow_write = None;
-    sim.full = false;
     sim.settles = true;
     sim.status = Some(crate::simulation::RunStatus::default());
     let now = sim.now();

@@ -220,6 +220,13 @@ const OF_NODES: [Invariant; 1] = [invariant(
     commits::restarts_in_order,
 )];
 
+const OF_JOURNAL: [Invariant; 1] = [invariant(
+    "pauses-while-full",
+    "durability",
+    "a driver pauses while it knows that the disk is full, and at no other time",
+    quiescence::pauses_while_full,
+)];
+
 /// Checks every invariant against an event, and records the first violation.
 pub(crate) fn check(sim: &mut Simulation, event: &Event<'_>) {
     if sim.broken.is_some() {
@@ -227,9 +234,8 @@ pub(crate) fn check(sim: &mut Simulation, event: &Event<'_>) {
     }
     let broken =
         |invariant: &Invariant| Some((invariant.name, (invariant.check)(sim, event).err()?));
-    if let Some((invariant, why)) =
-        INVARIANTS.iter().chain(&OF_NODES).chain(&OF_RESOURCES).find_map(broken)
-    {
+    let mut all = INVARIANTS.iter().chain(&OF_NODES).chain(&OF_RESOURCES).chain(&OF_JOURNAL);
+    if let Some((invariant, why)) = all.find_map(broken) {
         let at = sim.now();
         sim.log(&format!("BROKEN {invariant}: {why}"));
         sim.broken = Some(Broken { law: invariant, why, at });

@@ -113,7 +113,7 @@ pub enum Input {
     Clock(i64),
     /// The next journal write takes this many milliseconds.
     SlowDisk(u64),
-    /// The next journal write fails.
+    /// The journal cannot be written for up to a minute.
     FullDisk,
 }
 

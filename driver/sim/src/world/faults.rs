@@ -47,7 +47,7 @@ pub(crate) fn inject(sim: &mut Simulation, input: &Input) {
             sim.history.jumped = true;
         }
         Input::SlowDisk(length) => sim.slow_write = Some(*length),
-        Input::FullDisk => sim.full = true,
+        Input::FullDisk => super::store::fill_disk(sim),
         Input::Scale(..)
         | Input::Revise(..)
         | Input::Restart(..)

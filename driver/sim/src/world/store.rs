@@ -9,7 +9,10 @@ use std::{
 
 use checkpoint::{
     model::{record::RecordWrite, recovered::Recovered},
-    store::{Commit, Committed, ResourceStore, ResourceWrite, Store, StoreError, Ticket},
+    store::{
+        BackendError, BackendErrorKind, Commit, Committed, ResourceStore, ResourceWrite, Store,
+        StoreError, Ticket,
+    },
 };
 use driver_runtime::StoreWake;
 use executor_plugin::mutex::locked;
@@ -48,6 +51,8 @@ pub(crate) struct SimStore {
     durable: Arc<Mutex<Vec<Durable<Arc<ResourceRecord>>>>>,
     /// When the writer finishes the batches submitted so far.
     free_at: Instant,
+    /// A batch waits for room on the disk until this time.
+    failing_until: u64,
     wake: Arc<Mutex<StoreWake>>,
 }
 
@@ -74,6 +79,7 @@ impl SimStore {
             answers: Arc::default(),
             durable: Arc::default(),
             free_at: Instant::now(),
+            failing_until: 0,
             wake: Arc::new(Mutex::new(wake)),
         };
         let recovered = taken_over(bug, through_bytes(recovered));
@@ -162,7 +168,12 @@ impl Store for SimStore {
         if batch.is_empty() || self.shared.is_dead(self.process) {
             return;
         }
-        self.free_at = self.free_at.max(Instant::now()) + self.delay();
+        let (now, full_until) = self.shared.with(|sim| (sim.now(), sim.full_until));
+        if full_until > now.max(std::mem::replace(&mut self.failing_until, full_until)) {
+            locked(&self.wake)();
+        }
+        let room_at = Instant::now() + Duration::from_millis(full_until.saturating_sub(now));
+        self.free_at = self.free_at.max(room_at) + self.delay();
         let (shared, process, fence) = (self.shared.clone(), self.process, self.fence);
         let (answers, wake, at) = (Arc::clone(&self.answers), Arc::clone(&self.wake), self.free_at);
         let durable = Arc::clone(&self.durable);
@@ -183,9 +194,23 @@ impl Store for SimStore {
         locked(&self.answers).pop_front()
     }
 
+    fn outage(&self) -> Option<BackendError> {
+        let is_full = self.shared.with(|sim| {
+            sim.now() < if sim.is_seen_full { sim.full_until } else { self.failing_until }
+        });
+        is_full.then(|| BackendError::new(BackendErrorKind::Full, "the disk is full"))
+    }
+
     fn is_used(&self, hash: &PlanHash) -> bool {
         self.shared.with(|sim| sim.disk.is_used(hash))
     }
+}
+
+/// Fills the disk for a time that depends on the seed.
+pub(crate) fn fill_disk(sim: &mut Simulation) {
+    let mut rng = Rng::new(sim.seed, ("full", sim.now()));
+    sim.full_until = sim.full_until.max(sim.now() + rng.between(1_000, 60_000));
+    sim.is_seen_full = rng.one_in(2);
 }
 
 /// Writes a batch with one sync. Returns `None` if the driver dies before or just after it.
@@ -199,16 +224,11 @@ fn write(
         sim.log(&format!("lost: {} commits of driver {process}", batch.len()));
         return None;
     }
-    let full = std::mem::take(&mut sim.full);
     let mut done = Vec::new();
     for (ticket, commit, writes) in batch {
         sim.attachments.writes = writes;
         let acked = acks_early(sim.bug, &commit);
-        let result = if full {
-            Err(StoreError::WriterGone)
-        } else {
-            commit_fenced(sim, process, fence, commit)
-        };
+        let result = commit_fenced(sim, process, fence, commit);
         if let Err(error) = &result {
             sim.log(&format!("commit of driver {process} failed: {error}"));
         }

@@ -63,12 +63,25 @@ pub fn prepare_runtime() {
 /// Closes every descriptor above standard error. A helper that kept a pipe of its parent's would keep
 /// its reader waiting.
 pub fn close_inherited(_helper: &SingleThread) -> io::Result<()> {
-    let number = |entry: io::Result<fs::DirEntry>| entry.ok()?.file_name().to_str()?.parse().ok();
-    let open: Vec<i32> = fs::read_dir("/proc/self/fd")?.filter_map(number).collect();
-    for fd in open.into_iter().filter(|fd| *fd > 2) {
+    for fd in above_stderr()? {
         // SAFETY: a helper calls this before it opens anything, so nothing that it uses owns these
         // descriptors.
         unsafe { libc::close(fd) };
     }
     Ok(())
+}
+
+/// Keeps every descriptor above standard error from the programs that this process starts. One that
+/// outlives it would keep a lock or a pipe of its caller's.
+pub fn withhold_inherited() -> io::Result<()> {
+    for fd in above_stderr()? {
+        // SAFETY: the call touches no memory, and fails for a number that is not open.
+        unsafe { libc::fcntl(fd, libc::F_SETFD, libc::FD_CLOEXEC) };
+    }
+    Ok(())
+}
+
+fn above_stderr() -> io::Result<Vec<i32>> {
+    let number = |entry: io::Result<fs::DirEntry>| entry.ok()?.file_name().to_str()?.parse().ok();
+    Ok(fs::read_dir("/proc/self/fd")?.filter_map(number).filter(|fd| *fd > 2).collect())
 }

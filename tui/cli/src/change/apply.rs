@@ -4,7 +4,7 @@ use driver_api::{RequestError, StopReason};
 use driver_controller::StartMode;
 use driver_protocol::{Accepted, Consent, Edit, Frontend, RecoveryVerb, RefusalKind, Requester};
 use driver_runtime::Offline;
-use reconciler_core::id::{Generation, PlanHash};
+use reconciler_core::id::{Fence, Generation, PlanHash};
 use tokio::time::Instant;
 use tui_session::{
     args::{flags::ApplyFlags, hash::HashPrefix},
@@ -18,7 +18,7 @@ use tui_session::{
     signals::StopSignals,
 };
 
-use super::{kills::Kills, prompt::ask, request::ChangeRequest, wait};
+use super::{kills::Kills, prompt::ask, renew::Renewed, request::ChangeRequest, wait};
 use crate::commands::deploy::{plan, volumes::Deletion};
 
 /// The plan that the user confirmed. With `since` (set by `--yes`), a newer plan for the same edit
@@ -27,6 +27,8 @@ use crate::commands::deploy::{plan, volumes::Deletion};
 struct ConfirmedPlan {
     hash: PlanHash,
     since: Option<Generation>,
+    /// The fence that the plan was made under, unless only its hash was given.
+    fence: Option<Fence>,
 }
 
 /// Plans `edit`, asks for confirmation and applies it. `words` is the verb with its arguments, for
@@ -82,7 +84,7 @@ pub(crate) async fn change(
         {
             demand.require(flags.confirmation().as_deref())?;
         }
-        let shown = ConfirmedPlan { hash, since };
+        let shown = ConfirmedPlan { hash, since, fence: Some(plan.bound.fence) };
         match execute(&confirmed_request, edit.clone(), shown, &mut log).await {
             Err(failure) if failure.exit == Exit::Stale && request.flags.yes => {
                 if request.deadline.is_over() {
@@ -138,7 +140,8 @@ pub(crate) async fn confirmed_deleting(
     deletion: &Deletion,
 ) -> Outcome {
     let outcome =
-        execute(request, edit.clone(), ConfirmedPlan { hash, since: None }, &mut None).await?;
+        execute(request, edit.clone(), ConfirmedPlan { hash, since: None, fence: None }, &mut None)
+            .await?;
     deletion.finish(request.context, &edit, outcome).await
 }
 
@@ -151,7 +154,10 @@ async fn execute(
     log: &mut Option<logging::Guard>,
 ) -> Outcome {
     let ChangeRequest { context, flags, deadline, .. } = request;
-    if shown.since.is_none() && !context.is_driven()? {
+    let is_outdated =
+        deadline.wait("the driver's response", Renewed::is_due(context, &edit)).await??;
+    let mut fence = shown.fence;
+    if shown.since.is_none() && (is_outdated || !context.is_driven()?) {
         context.check_may_lead()?;
         // Check the hash and the guardrails before taking the lock. Taking it raises the fence,
         // which would make the right hash stale after a typing error.
@@ -159,6 +165,7 @@ async fn execute(
         let holds = plan::check_current(context, &change, shown.hash);
         let present = deadline.wait(&context.waiting_for("a plan"), holds).await??;
         request.check_window(&present)?;
+        fence = Some(present.bound.fence);
         if let Some(demand) = &present.demand {
             demand.require(flags.confirmation().as_deref())?;
         }
@@ -166,10 +173,12 @@ async fn execute(
     if log.is_none() {
         *log = context.log()?;
     }
+    let renewing = Renewed::begin(context, &edit, fence.filter(|_| is_outdated));
+    let renewed = deadline.wait("the renewal of the driver", renewing).await??;
     let opening = Session::open(context, StartMode::Waiting, flags.pace);
     let mut session = deadline.wait("the driver's response", opening).await??;
     let mut stops = StopSignals::listen()?;
-    let outcome = apply_and_wait(request, &mut session, edit, shown, &mut stops).await;
+    let outcome = apply_and_wait(request, &mut session, edit, shown, renewed, &mut stops).await;
     finish(session, outcome).await
 }
 
@@ -178,6 +187,7 @@ async fn apply_and_wait(
     session: &mut Session,
     edit: Edit,
     shown: ConfirmedPlan,
+    renewed: Renewed,
     stops: &mut StopSignals,
 ) -> Outcome {
     let ChangeRequest { context, flags, deadline, .. } = request;
@@ -191,8 +201,8 @@ async fn apply_and_wait(
     }
     let kills = Kills::new();
     let accepted = apply(request, session, &edit, shown);
-    let generation =
-        deadline.wait(&context.waiting_for("the driver's acceptance"), accepted).await??;
+    let accepted = deadline.wait(&context.waiting_for("the driver's acceptance"), accepted).await;
+    let generation = renewed.finish(request, &session.link, accepted.flatten()).await?;
     if matches!(edit, Edit::Recover { verb: RecoveryVerb::Release, .. }) {
         print::note("operation closed; the driver will plan any remaining work");
         return Ok(Exit::Done);

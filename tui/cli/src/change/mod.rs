@@ -6,5 +6,6 @@ pub(crate) mod entry;
 pub(crate) mod kills;
 pub(crate) mod prompt;
 mod pulls;
+mod renew;
 pub(crate) mod request;
 pub(crate) mod wait;

@@ -205,6 +205,9 @@ fn summary(
         print::note(
             context.hints.text(&format!("warning: the file is not fully in use: {problem}")),
         );
+        print::note(
+            "`up` renews only a driver on its own machine, and not a console or an earlier release",
+        );
     }
     resource_text::outcome(edit, resources).iter().for_each(print::note);
     let has_kept = resources.iter().any(|it| it.status == ResourceStatus::Kept);

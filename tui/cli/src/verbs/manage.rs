@@ -150,8 +150,11 @@ impl ManageVerb {
                 // The plan that it waits for was made with exactly the inputs that it was given.
                 let reset = ResetFlags { reset: false, reset_inputs: true };
                 let target = target.local("driver")?;
-                let context =
-                    if mode.await_plan { target.applying(reset) } else { target.for_driver() };
+                let context = if mode.awaits_first_plan() {
+                    target.applying(reset)
+                } else {
+                    target.for_driver()
+                };
                 Box::pin(background::run(&context?, mode, pace)).await
             }
             Self::Systemd(verb) => run_systemd(target, verb).await,

@@ -5,7 +5,6 @@ use std::{cell::Cell, path::Path};
 use checkpoint::{etcd::Cluster, local::paths::StatePaths};
 use driver_config::ProviderRegistry;
 use driver_runtime::Offline;
-use reconciler_core::desired::JoinMode;
 use tui_session::{
     args::{global::Global, inputs::ResetFlags},
     config_file::{ConfigFile, Purpose},
@@ -15,6 +14,7 @@ use tui_session::{
         exit::{Exit, Failure},
         print,
     },
+    renewal::restart::{Handover, Restart},
     store,
 };
 
@@ -79,17 +79,18 @@ impl<'a> Target<'a> {
         })
     }
 
-    /// Opens the run to supervise it. An invalid file does not keep a driver from enforcing a `ttl` or
-    /// `max_total`, unless the run has agents, which need the file's `[agent]` table.
+    /// Opens the run to supervise it. If the file is invalid or missing, the run continues as it was
+    /// last applied.
     pub(crate) fn for_driver(&self) -> Result<Context, Failure> {
+        let Self { global, catalogue, file, .. } = *self;
+        if let Some(handover) = Handover::inherited() {
+            return handover.open(global, catalogue).inspect(|it| self.note(it));
+        }
+        if let Some(restart) = Restart::of_unit(global, file) {
+            return Err(restart.execute());
+        }
         self.open_offline().or_else(|failure| {
-            let located = ConfigFile::locate(self.global, self.file, Purpose::Manage);
-            let may_go_on = located.applied().is_some_and(|live| {
-                let has_agents = live.groups().any(|group| group.spec.join == JoinMode::Agent);
-                let budget = live.budget();
-                (budget.has_deadline() || !budget.expiry.groups.is_empty()) && !has_agents
-            });
-            if may_go_on { self.for_down() } else { Err(failure) }
+            Context::open_last_applied(global, catalogue, file, failure).inspect(|it| self.note(it))
         })
     }
 

@@ -5,6 +5,8 @@
 //! once it has decided.
 
 use std::{
+    env,
+    ffi::OsString,
     io,
     process::Stdio,
     sync::{Mutex, PoisonError},
@@ -26,6 +28,10 @@ use crate::{
 const POLL_PERIOD: Duration = Duration::from_millis(10);
 /// Well above the time that a graceful shutdown takes.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// The variables that name files which a driver reads.
+const FILE_VARIABLES: [&str; 6] =
+    ["DOCKER_CERT_PATH", "DOCKER_CONFIG", "KUBECONFIG", "SSL_CERT_DIR", "SSL_CERT_FILE", "TMPDIR"];
 
 /// Starts background drivers for one command.
 pub struct Launcher {
@@ -104,7 +110,8 @@ impl Launcher {
         }
     }
 
-    /// Starts a driver of a run in etcd, waits until it leads or stands by, and returns its pid.
+    /// Starts a driver that may have to stand by, for a leader in etcd or for room on the disk. Waits
+    /// until it has started, and returns its pid.
     pub async fn start_candidate(&self, context: &Context, pace: Duration) -> Result<u32, Failure> {
         let failed = |error| Failure::internal("cannot start the background driver", &error);
         let mut command = self.command(context, StartMode::Driving, pace).map_err(failed)?;
@@ -120,7 +127,7 @@ impl Launcher {
     }
 
     fn command(&self, context: &Context, begin: StartMode, pace: Duration) -> io::Result<Command> {
-        let mut command = Command::new(std::env::current_exe()?);
+        let mut command = Command::new(env::current_exe()?);
         command.arg("driver").arg(absolute_path(&context.file));
         command.args(["--json", "--launched"]);
         command.args((begin == StartMode::Waiting).then_some("--await-plan"));
@@ -138,10 +145,27 @@ impl Launcher {
                 command.arg(flag).arg(file);
             }
         }
-        command.env_remove("NOTIFY_SOCKET");
+        // The driver must not keep the caller's directory from being unmounted.
+        command.env_remove("NOTIFY_SOCKET").current_dir("/").envs(absolute_variables());
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         Ok(command)
     }
+}
+
+/// [`FILE_VARIABLES`] with paths that are valid in any working directory.
+fn absolute_variables() -> impl Iterator<Item = (&'static str, OsString)> {
+    FILE_VARIABLES.into_iter().filter_map(|name| {
+        let value = env::var_os(name)?;
+        let paths = env::split_paths(&value).filter_map(|path| std::path::absolute(path).ok());
+        Some((name, env::join_paths(paths).ok()?))
+    })
+}
+
+/// Keeps the descriptors that this process has inherited from the drivers, relays and `ssh`
+/// connections that it starts.
+pub fn withhold_descriptors() {
+    // Without `/proc` none of those can start either.
+    drop(executor_os::sys::withhold_inherited());
 }
 
 /// The failure that a driver printed as JSON before it exited.

@@ -11,7 +11,7 @@ use clap::Args;
 use driver_api::{Handle, StopReason};
 use driver_controller::StartMode;
 use driver_protocol::RunState;
-use driver_runtime::{Driver, DriverClient, Role};
+use driver_runtime::{Driver, Role};
 use tokio::sync::watch;
 use tui_session::{
     background::{
@@ -24,6 +24,10 @@ use tui_session::{
     output::{
         exit::{Exit, Failure, Outcome, chain},
         print,
+    },
+    renewal::{
+        restart::{self, Handover, Restart},
+        server::Renewals,
     },
     signals::{StopSignals, exit_of},
 };
@@ -45,41 +49,79 @@ pub(crate) struct BackgroundFlags {
     pub(crate) launched: bool,
     /// Change nothing until a plan is confirmed.
     #[arg(long, hide = true, requires = "launched")]
-    pub(crate) await_plan: bool,
+    await_plan: bool,
     /// Exit when stdin closes.
     #[arg(long, hide = true, requires = "launched")]
     tied: bool,
-    /// Start as a standby if another driver leads.
+    /// Start as a standby if another driver leads, or if the disk is full.
     #[arg(long, hide = true, requires = "launched")]
     may_stand_by: bool,
 }
 
+impl BackgroundFlags {
+    /// True if the driver waits for the plan of the command that has launched it.
+    pub(crate) fn awaits_first_plan(self) -> bool {
+        self.await_plan && Handover::inherited().is_none()
+    }
+}
+
 /// Supervises the run in a session of its own, so that it outlives the terminal.
 pub(crate) async fn run(context: &Context, flags: BackgroundFlags, pace: Duration) -> Outcome {
-    let failed = |error| Failure::internal("cannot move to the background", &error);
-    rustix::process::setsid().map_err(|error| failed(io::Error::from(error)))?;
-    let _guard = logging::start(&context.paths, &context.loaded.shape, None)?;
-    let (stops, is_tied) = (StopSignals::listen()?, flags.tied);
-    let parent = Parent { is_waiting: true, is_tied, wants_notice: flags.may_stand_by };
-    let mut process = Background { context, stops, requests: None, parent, stop: None };
+    let parent = if let Some(handover) = Handover::inherited() {
+        Parent { is_waiting: handover.is_tied, is_tied: handover.is_tied, wants_notice: false }
+    } else {
+        let failed = |error| Failure::internal("cannot move to the background", &error);
+        rustix::process::setsid().map_err(|error| failed(io::Error::from(error)))?;
+        Parent { is_waiting: true, is_tied: flags.tied, wants_notice: flags.may_stand_by }
+    };
+    let guard = logging::start(&context.paths, &context.loaded.shape, None)?;
+    let stops = StopSignals::listen()?;
+    let mut process =
+        Background { context, stops, requests: None, parent, stop: None, restart: None };
+    let reason = Box::pin(supervise(&mut process, flags, pace)).await?;
+    let Some(mut restart) = process.restart else { return Ok(exit_of(reason)) };
+    restart.handover.is_tied = process.parent.is_tied;
+    if !process.parent.is_tied {
+        process.parent.release();
+    }
+    drop(guard);
+    Err(restart.execute())
+}
+
+async fn supervise(
+    process: &mut Background<'_>,
+    flags: BackgroundFlags,
+    pace: Duration,
+) -> Result<StopReason, Failure> {
+    let (context, has_restarted) = (process.context, Handover::inherited().is_some());
     let cluster = context.cluster()?;
-    let _claim = if cluster.is_some() { Some(claim::take(&context.paths).await?) } else { None };
-    if !flags.may_stand_by {
+    let may_stand_by = flags.may_stand_by || (has_restarted && cluster.is_some());
+    let needs_claim = cluster.is_some() || may_stand_by;
+    let _claim = if needs_claim { Some(claim::take(&context.paths).await?) } else { None };
+    if may_stand_by
+        && cluster.is_none()
+        && let Some(reason) = process.wait_for_room().await?
+    {
+        return Ok(reason);
+    }
+    if !may_stand_by || cluster.is_none() {
         provider::check(context).await?;
-        let begin = if flags.await_plan { StartMode::Waiting } else { StartMode::Driving };
-        let driver = context.take(begin, pace)?;
+        let begin =
+            if flags.awaits_first_plan() { StartMode::Waiting } else { Handover::start_mode() };
+        let driver = restart::take(context, begin, pace).await?;
         let driver = driver.watching(context.file.clone(), context.config.inputs.clone());
         let ended = process.drive(driver).await;
-        // A leader that `up -d` has left behind stands by once it has lost its lease.
-        let is_deposed = ended.as_ref().is_err_and(|failure| failure.exit == Exit::Refused);
+        // A leader that `up -d` has left behind stands by once it has lost its lease or its disk.
+        let is_deposed =
+            ended.as_ref().is_err_and(|it| it.exit == Exit::Refused || context.lacks_room());
         if !is_deposed || cluster.is_none() || process.parent.is_waiting || process.stop.is_some() {
-            return ended.map(exit_of);
+            return ended;
         }
     }
     let Some(cluster) = cluster else {
         return Err(Failure::new(Exit::Usage, "only a driver of a run in etcd can stand by"));
     };
-    standby::run(context, cluster, None, pace, &mut process).await.map(exit_of)
+    standby::run(context, cluster, None, pace, process).await
 }
 
 /// The command that started a background driver.
@@ -100,9 +142,26 @@ struct Background<'a> {
     requests: Option<Requests>,
     parent: Parent,
     stop: Option<StopReason>,
+    /// Set if the driver has stopped in order to be renewed.
+    restart: Option<Restart>,
 }
 
 impl Background<'_> {
+    /// Waits until the disk has room. Returns the reason if the driver is stopped before that.
+    async fn wait_for_room(&mut self) -> Result<Option<StopReason>, Failure> {
+        self.settle()?;
+        while self.context.lacks_room() {
+            tokio::select! {
+                reason = self.stops.requested() => return Ok(Some(reason)),
+                request = next(&mut self.requests) => if request == Some(Request::Stop) {
+                    return Ok(Some(StopReason::Done));
+                },
+                () = tokio::time::sleep(standby::ROOM_PERIOD) => {}
+            }
+        }
+        Ok(None)
+    }
+
     /// Opens the pipe for requests, and stops reporting errors to the parent.
     fn settle(&mut self) -> Result<(), Failure> {
         let failed = |error| Failure::internal("cannot move to the background", &error);
@@ -143,16 +202,26 @@ impl Process for Background<'_> {
 
     async fn drive(&mut self, driver: Driver) -> Result<StopReason, Failure> {
         self.settle()?;
-        let Self { context, stops, requests, parent, stop } = self;
+        let Self { context, stops, requests, parent, stop, restart } = self;
         tracing::info!(run = %context.loaded.shape.run, "supervising the run in the background");
-        let handle = driver.handle();
+        let (handle, renewals) = (driver.handle(), Renewals::listen(context, true));
         let stopping = async {
             let reason = tokio::select! {
                 reason = stops.requested() => reason,
                 () = until_unwanted(&handle, requests, parent) => StopReason::Done,
+                due = renewals.until_restart(&handle) => {
+                    *restart = Some(due);
+                    StopReason::Done
+                }
             };
-            tracing::info!(?reason, "shutting down; the nodes keep running");
+            tracing::info!(
+                ?reason,
+                restarts = restart.is_some(),
+                "shutting down; the nodes keep running"
+            );
             handle.stop(*stop.insert(reason));
+            *stop = Some(stops.requested().await);
+            *restart = None;
             std::future::pending().await
         };
         let ended = tokio::select! {
@@ -221,9 +290,16 @@ pub(crate) async fn start(context: &Context, pace: Duration) -> Outcome {
     if let Some(cluster) = context.cluster()? {
         return start_candidate(context, &cluster, &launcher, pace).await;
     }
-    let (link, pid) = launcher.connect_lasting(context, pace).await?;
-    announce(context, &link, pid).await;
-    launcher.release().await;
+    let pid = if context.lacks_room() {
+        let pid = launcher.start_candidate(context, pace).await?;
+        print::note(format!("process {pid} is {}", standby::waiting_for_room(context)));
+        pid
+    } else {
+        let (_, pid) = launcher.connect_lasting(context, pace).await?;
+        announce(context, pid);
+        launcher.release().await;
+        pid
+    };
     if context.global.json {
         print::json(&serde_json::json!({ "pid": pid }))?;
     }
@@ -259,21 +335,13 @@ async fn start_candidate(
 }
 
 /// Reports the driver, and keeps it running if `up --logs` started it.
-pub(crate) async fn announce(context: &Context, link: &DriverClient, pid: u32) {
+pub(crate) fn announce(context: &Context, pid: u32) {
     if BackgroundDriver::find(&context.paths).is_some_and(|driver| driver.send(Request::Stay)) {
         print::note(format!(
             "supervised in the background by process {pid}, until `down` or `driver --stop`"
         ));
     } else {
         print::note(format!("supervised by the driver that was already running, process {pid}"));
-    }
-    let endpoints = ["OTEL_EXPORTER_OTLP_ENDPOINT", "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT"];
-    let wants_traces =
-        endpoints.iter().any(|name| std::env::var_os(name).is_some_and(|it| !it.is_empty()));
-    if wants_traces && matches!(link.trace_export().await, Ok(None)) {
-        print::note(
-            "it exports no traces; a driver reads the OTEL_* variables only when it starts",
-        );
     }
 }
 

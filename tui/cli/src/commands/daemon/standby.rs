@@ -12,12 +12,15 @@ use tui_session::{
     config_file::Purpose,
     context::Context,
     output::exit::{Exit, Failure},
+    renewal::restart::Handover,
 };
 
 use crate::commands::repair::provider;
 
 /// After this many failed starts in a row, the cause is not a brief outage of etcd.
 const STARTS_TRIED: u32 = 5;
+/// The interval between checks for room on a full disk.
+pub(super) const ROOM_PERIOD: Duration = Duration::from_millis(500);
 
 /// The parts in which a foreground and a background driver differ.
 pub(super) trait Process {
@@ -47,6 +50,8 @@ struct Roles<'a, P> {
     /// True if another driver has led since this one began to stand by.
     has_followed: bool,
     failed_starts: u32,
+    /// The mode of the next term. Only a driver that was just renewed waits for a plan.
+    begin: StartMode,
 }
 
 /// Takes part in the election until `process` is stopped. Its API listens on `address`.
@@ -72,6 +77,7 @@ pub(super) async fn run(
         standby: None,
         has_followed: false,
         failed_starts: 0,
+        begin: Handover::start_mode(),
     };
     let ended = Box::pin(candidate.run(&mut roles)).await;
     if let Some(standby) = roles.standby {
@@ -97,18 +103,24 @@ pub(super) fn describe(role: &Role) -> Option<String> {
     Some(format!("standing by; {why}"))
 }
 
+/// One line about a driver that cannot start yet.
+pub(super) fn waiting_for_room(context: &Context) -> String {
+    format!("waiting for free space on the disk of {}", context.paths.dir().display())
+}
+
 impl<P: Process> Roles<'_, P> {
     /// Creates the driver of a term. The file and the inputs of the last `up` may have changed since
     /// the process started. An invalid file must not prevent a takeover.
     async fn start(&self, leadership: Leadership) -> Result<Driver, Failure> {
         let Context { global, catalogue, file, .. } = self.context;
         self.context.shared(leadership.cluster()).refresh()?;
-        let reread = Context::open_for(global, catalogue, file, Purpose::Manage).ok();
+        let reread = || Context::open_for(global, catalogue, file, Purpose::Manage).ok();
+        let reread = (self.begin == StartMode::Driving).then(reread).flatten();
         let is_same_run = |it: &Context| it.loaded.shape.uuid == self.context.loaded.shape.uuid;
         let reread = reread.filter(|it| is_same_run(it) && matches!(it.cluster(), Ok(Some(_))));
         let context = reread.as_ref().unwrap_or(self.context);
         provider::check(context).await?;
-        Ok(context.watching(context.lead(leadership, StartMode::Driving, self.pace)?))
+        Ok(context.watching(context.lead(leadership, self.begin, self.pace)?))
     }
 }
 
@@ -131,6 +143,9 @@ impl<P: Process> Duties for Roles<'_, P> {
     }
 
     async fn lead(&mut self, leadership: Leadership) -> Result<Option<StopReason>, Failure> {
+        if self.has_followed {
+            self.begin = StartMode::Driving;
+        }
         match (self.standby.take(), std::mem::take(&mut self.has_followed)) {
             (Some(standby), true) => standby.take_over().await,
             (Some(standby), false) => standby.stop().await,
@@ -138,7 +153,7 @@ impl<P: Process> Duties for Roles<'_, P> {
         }
         let ended = match self.start(leadership.clone()).await {
             Ok(driver) => {
-                self.failed_starts = 0;
+                (self.failed_starts, self.begin) = (0, StartMode::Driving);
                 self.process.drive(driver).await
             }
             Err(failure) => {
@@ -154,6 +169,11 @@ impl<P: Process> Duties for Roles<'_, P> {
         match ended {
             Ok(reason) => Ok(Some(reason)),
             Err(_) if !leadership.is_held() => Ok(self.process.stop_reason()),
+            Err(_) if self.context.lacks_room() => {
+                tracing::warn!("cannot lead: {}", waiting_for_room(self.context));
+                tokio::time::sleep(ROOM_PERIOD).await;
+                Ok(self.process.stop_reason())
+            }
             Err(failure) if may_pass(&failure) => {
                 tracing::warn!("cannot lead: {}", failure.message);
                 Ok(self.process.stop_reason())

@@ -15,7 +15,14 @@ use tui_session::{
     background::claim,
     context::Context,
     logging,
-    output::exit::{Exit, Failure, Outcome, chain},
+    output::{
+        exit::{Exit, Failure, Outcome, chain},
+        print,
+    },
+    renewal::{
+        restart::{self, Handover, Restart},
+        server::Renewals,
+    },
     signals::{StopSignals, exit_of},
     systemd::{Notifier, RunSummary},
 };
@@ -34,13 +41,16 @@ pub(crate) async fn run(
     copy_logs: bool,
     listening: &ListenFlags,
 ) -> Outcome {
-    let _guard = logging::start(&context.paths, &context.loaded.shape, Some(log_format))?;
+    let mut stops = StopSignals::listen()?;
+    let mut notifier = Notifier::from_env()
+        .map_err(|error| Failure::internal("cannot use NOTIFY_SOCKET", &error))?;
+    if let Some(reason) = wait_for_room(context, &mut stops, &mut notifier).await {
+        return Ok(exit_of(reason));
+    }
+    let guard = logging::start(&context.paths, &context.loaded.shape, Some(log_format))?;
     if let Some(warning) = context.filesystem_warning() {
         tracing::warn!("{warning}");
     }
-    let stops = StopSignals::listen()?;
-    let notifier = Notifier::from_env()
-        .map_err(|error| Failure::internal("cannot use NOTIFY_SOCKET", &error))?;
     let cluster = context.cluster()?;
     let _claim = if cluster.is_some() { Some(claim::take(&context.paths).await?) } else { None };
     // Bind before locking the run, so that a bad listener changes nothing.
@@ -50,12 +60,37 @@ pub(crate) async fn run(
         tracing::info!(%address, "serving the control API over TLS");
     }
     let copy_logs = copy_logs.then_some(log_format);
-    let mut supervisor = Supervisor { context, stops, notifier, listen, copy_logs, stop: None };
-    let Some(cluster) = cluster else {
+    let mut supervisor =
+        Supervisor { context, stops, notifier, listen, copy_logs, stop: None, restart: None };
+    let reason = if let Some(cluster) = cluster {
+        standby::run(context, cluster, address, pace, &mut supervisor).await?
+    } else {
         provider::check(context).await?;
-        return supervisor.drive(context.supervisor(pace)?).await.map(exit_of);
+        let driver = restart::take(context, Handover::start_mode(), pace).await?;
+        supervisor.drive(context.watching(driver)).await?
     };
-    standby::run(context, cluster, address, pace, &mut supervisor).await.map(exit_of)
+    let Some(restart) = supervisor.restart else { return Ok(exit_of(reason)) };
+    drop(guard);
+    Err(restart.execute())
+}
+
+/// Waits until the disk has room. Returns the reason if the driver is stopped before that.
+async fn wait_for_room(
+    context: &Context,
+    stops: &mut StopSignals,
+    notifier: &mut Notifier,
+) -> Option<StopReason> {
+    if context.lacks_room() {
+        print::note(standby::waiting_for_room(context));
+    }
+    while context.lacks_room() {
+        notifier.standing_by(standby::waiting_for_room(context));
+        notifier.alive();
+        if let Ok(reason) = tokio::time::timeout(standby::ROOM_PERIOD, stops.requested()).await {
+            return Some(reason);
+        }
+    }
+    None
 }
 
 /// The state of a foreground driver that lasts from one term to the next.
@@ -66,8 +101,10 @@ struct Supervisor<'a> {
     listen: Option<Listen>,
     /// The format in which the output of nodes is copied to stdout, if it is.
     copy_logs: Option<LogFormat>,
-    /// Set once a signal has arrived.
+    /// Set once a signal has arrived, or a restart is due.
     stop: Option<StopReason>,
+    /// Set if the driver stops in order to be renewed.
+    restart: Option<Restart>,
 }
 
 impl Supervisor<'_> {
@@ -78,6 +115,7 @@ impl Supervisor<'_> {
     fn note_stop(&mut self, reason: StopReason) -> StopReason {
         tracing::info!(?reason, "shutting down; the nodes keep running");
         self.notifier.stopping();
+        self.restart = None;
         *self.stop.insert(reason)
     }
 
@@ -85,10 +123,18 @@ impl Supervisor<'_> {
     async fn stop_driver(&mut self, handle: &Handle, reason: StopReason) {
         if self.notifier.join_shutdown().await {
             self.stop = Some(reason);
+            self.restart = None;
             handle.stop_with_machine();
         } else {
             handle.stop(self.note_stop(reason));
         }
+    }
+
+    /// The service manager is not told, because the process stays.
+    fn note_restart(&mut self, restart: Restart) -> StopReason {
+        tracing::info!("restarting for `up`; the nodes keep running");
+        self.restart = Some(restart);
+        *self.stop.insert(StopReason::Done)
     }
 
     /// Adds the network listener and the copy of the nodes' output.
@@ -120,6 +166,8 @@ impl Process for Supervisor<'_> {
         let (context, driver) = (self.context, self.equip(driver)?);
         let handle = driver.handle();
         tracing::info!(run = %context.loaded.shape.run, state = %context.paths.dir().display(), "supervising the run");
+        let renewals = Renewals::listen(context, false);
+        let mut renewed = Box::pin(renewals.until_restart(&handle));
         let mut driving = Box::pin(driver.run());
         let mut published = handle.published();
         let mut next = Instant::now() + self.period();
@@ -129,6 +177,7 @@ impl Process for Supervisor<'_> {
             tokio::select! {
                 ended = &mut driving => break ended?,
                 reason = self.stops.requested() => self.stop_driver(&handle, reason).await,
+                due = &mut renewed, if self.stop.is_none() => handle.stop(self.note_restart(due)),
                 // A summary costs as much as a full view, so compute it only if systemd is listening.
                 Ok(()) = published.changed(), if !is_ready && self.notifier.is_active() => {
                     let latest = published.borrow_and_update().clone();
@@ -153,7 +202,7 @@ impl Process for Supervisor<'_> {
                 "provider calls were still in flight; the next driver will check their outcome"
             );
         }
-        Ok(ended.reason)
+        Ok(self.stop.unwrap_or(ended.reason))
     }
 
     fn listener(&self) -> Result<Option<Listen>, Failure> {

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use checkpoint::{read_journal, store::OpenError};
 use driver_controller::StartMode;
-use driver_protocol::{Change, Edit, Plan, Refusal};
+use driver_protocol::{Change, Edit, Plan, Refusal, RefusalCode};
 use driver_runtime::Offline;
 use reconciler_core::id::PlanHash;
 use serde::Serialize;
@@ -15,6 +15,7 @@ use tui_session::{
         exit::{Exit, Failure, Outcome},
         plan_text, print,
     },
+    renewal,
 };
 
 /// Shows the plan for the file. With `offline`, no provider is contacted.
@@ -50,14 +51,30 @@ pub(crate) async fn dry_run(context: &Context, change: &Change) -> Result<Plan, 
     if context.is_driven()? {
         crate::commands::repair::provider::check(context).await?;
     }
-    if let Some(answer) =
-        context.query_driver(async |link| link.propose(change.clone()).await).await?
-    {
-        return Ok(context.hints.proposed(answer?));
+    if let Some(plan) = plan_by_driver(context, change).await? {
+        return Ok(context.hints.proposed(plan));
     }
     let options = context.options(StartMode::Waiting, std::time::Duration::ZERO);
     let offline = Offline::open(&context.paths)?;
     Ok(context.hints.proposed(Box::pin(offline.propose(&options, change.clone())).await?))
+}
+
+/// The plan of the running driver. `None` if there is none, or if it lacks the providers or secrets
+/// that a renewal is about to give it.
+async fn plan_by_driver(context: &Context, change: &Change) -> Result<Option<Plan>, Failure> {
+    let is_file = matches!(change.edit, Edit::File { .. });
+    let outdated = if is_file { Some(renewal::client::differences(context).await?) } else { None };
+    let outdated = outdated.filter(|found| !found.is_empty());
+    if outdated.as_ref().is_some_and(renewal::Differences::affects_plans) {
+        return Ok(None);
+    }
+    let answer = context.query_driver(async |link| link.propose(change.clone()).await).await?;
+    let lacks_secret =
+        |it: &Failure| it.refusal.as_deref() == Some(&RefusalCode::SecretUnavailable);
+    match answer.transpose().map_err(Failure::from) {
+        Err(failure) if outdated.is_some() && lacks_secret(&failure) => Ok(None),
+        answer => answer,
+    }
 }
 
 /// True if the plan `hash` has succeeded and `change` has nothing left to do, which makes repeating a

@@ -13,6 +13,7 @@ use tui_session::{
         exit::{Exit, Failure, Outcome},
         print, resource_text,
     },
+    renewal,
     signals::{StopSignals, exit_of},
 };
 
@@ -97,13 +98,31 @@ async fn apply(
         let (link, pid) =
             deadline.wait("the driver that will supervise the run", lasting).await??;
         if background {
-            announce(context, &link, pid).await;
+            announce(context, pid);
         }
-        if logs { follow(context, &link, &edit).await } else { Ok(applied) }
+        if logs { follow_through_renewals(context, link, &edit).await } else { Ok(applied) }
     };
     tokio::select! {
         outcome = Box::pin(rest) => outcome,
         reason = stops.requested() => Ok(exit_of(reason)),
+    }
+}
+
+/// Like [`follow`], and continues if another `up` renews the driver.
+async fn follow_through_renewals(
+    context: &Context,
+    mut link: DriverClient,
+    edit: &Edit,
+) -> Outcome {
+    loop {
+        match follow(context, &link, edit).await {
+            Err(gone)
+                if gone.exit == Exit::Unavailable && renewal::lock::is_held(&context.paths) =>
+            {
+                link = context.attached().await?.ok_or(gone)?;
+            }
+            outcome => return outcome,
+        }
     }
 }
 

@@ -22,7 +22,7 @@ pub(super) async fn run(context: &Context) -> Outcome {
         print::json(&serde_json::json!({ "hosts": hosts }))?;
     } else if hosts.is_empty() {
         print::note(
-            "the run has no hosts; declare a provider of kind `ssh`, and restart the driver if one runs",
+            "the run has no hosts; declare a provider of kind `ssh`, and run `levelhead up`",
         );
     } else {
         let heading = "HOST PROVIDER STATUS PLACEMENT LABELS NODES";

@@ -123,16 +123,17 @@ fn events_and_operations_expire_by_age() {
 }
 
 #[test]
-fn a_new_size_of_output_asks_for_a_restart_of_the_driver() {
+fn up_gives_the_driver_a_new_size_of_output() {
     let mut world = World::new(&servers("web", 1));
     world.expect(0, &["up", "--yes"]);
     world.drive();
     world.until_state("converged");
     world.write(&(servers("web", 1) + "[retention]\noutput.max_size = '2M'\n"));
     until_true("the driver has read the file", || world.status()["file"]["problem"].is_string());
+    let problem = world.status()["file"]["problem"].to_string();
+    assert!(problem.contains("`retention.output.max_size`") && problem.contains("levelhead up"));
+    assert!(!problem.contains("provider confirm"), "{problem}");
     let said = world.expect(0, &["up", "--yes"]).err;
-    for part in ["output.max_size: 2M", "`retention.output.max_size`", "levelhead driver --stop"] {
-        assert!(said.replace('"', "").contains(part), "{part}: {said}");
-    }
-    assert!(!said.contains("provider confirm"), "{said}");
+    assert!(said.replace('"', "").contains("output.max_size: 2M"), "{said}");
+    assert!(world.status()["file"]["problem"].is_null());
 }

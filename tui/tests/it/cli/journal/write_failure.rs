@@ -12,7 +12,7 @@ use std::{
 use rustix::process::Signal;
 use tempfile::TempDir;
 
-use crate::support::world::{Done, World, servers};
+use crate::support::world::{Done, World, kill, servers, until_true};
 
 /// A tmpfs mount that is unmounted on drop.
 pub(crate) struct Mount {
@@ -172,24 +172,54 @@ fn run_is_readable_in_a_read_only_directory() {
     }
 }
 
-/// The driver logs nothing that the journal did not store.
+fn is_paused(world: &World) -> bool {
+    world.status()["drift"].as_array().unwrap().iter().any(|it| it["subject"] == "journal")
+}
+
 #[test]
-fn journal_failure_is_reported_to_the_client() {
+fn driver_pauses_on_a_full_disk_and_resumes_by_itself() {
     let Some((mut world, mount)) = mounted() else { return };
-    world.drive();
+    let driver = world.drive();
     world.until_state("converged");
     world.until_written();
     let pids = world.pids();
     let filler = mount.fill();
     let refused = world.expect(66, &["scale", "web=4", "--yes", "--file", "FILE"]);
-    refused_clearly(&refused, "the journal failed");
-    assert!(refused.err.contains("next: free space"), "{refused:?}");
-    assert_eq!(world.end_driver(Signal::TERM), 66);
-    let log = fs::read_to_string(world.dir().join("driver-0.err")).unwrap();
-    assert!(!log.contains("generation 1 -> 2"), "{log}");
-    assert_eq!(world.pids(), pids);
+    refused_clearly(&refused, "paused");
+    assert!(refused.next().starts_with("free space"), "{refused:?}");
+    kill(pids["web-0"]);
+    until_true("the exit is shown", || world.status()["ready"] == 1);
+    assert!(is_paused(&world));
+    assert!(world.expect(0, &["status"]).out.contains("the disk is full"));
+    assert!(!world.alive().contains_key("web-0"));
+
     fs::remove_file(filler).unwrap();
+    until_true("the node is back", || world.status()["ready"] == 2);
+    let status = world.status();
+    assert_eq!((&status["want"], &status["driver"]["pid"]), (&2.into(), &driver.into()));
+    assert_eq!(world.pids()["web-1"], pids["web-1"]);
+    assert!(!is_paused(&world));
+    assert_eq!(world.events_of("store", "run").len(), 1);
     world.expect(0, &["down", "--yes", "FILE"]);
+}
+
+#[test]
+fn driver_that_starts_on_a_full_disk_waits_for_room() {
+    for words in [&["driver", "FILE"][..], &["driver", "-d", "FILE"]] {
+        let Some((world, mount)) = mounted() else { return };
+        world.expect(0, &["up", "--yes", "FILE"]);
+        let filler = mount.fill();
+        world.pids().into_values().for_each(kill);
+        let mut command = world.spawn("boot", words);
+        until_true("the driver waits", || {
+            fs::read_to_string(world.dir().join("boot.err")).unwrap().contains("free space")
+        });
+        assert!(is_paused(&world));
+        fs::remove_file(filler).unwrap();
+        until_true("the nodes are back", || world.alive().len() == 2);
+        world.expect(0, &["down", "--yes", "FILE"]);
+        drop((command.kill(), command.wait()));
+    }
 }
 
 #[test]

@@ -1,0 +1,79 @@
+//! Finds the variables that a driver reads from its environment on behalf of a config file.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    env,
+};
+
+use driver_config::{Inputs, Resolved};
+use reconciler_core::{desired::SecretRef, redact::MARK};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+/// The variables of a command that its driver should have. It holds secrets, so it has no `Debug`.
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct Variables {
+    pub(super) set: BTreeMap<String, String>,
+    /// Variables that the command lacks, and that would hide the value in an env file. Any other that
+    /// it lacks is kept, because the driver may have the only copy.
+    pub(super) unset: BTreeSet<String>,
+}
+
+impl Variables {
+    /// The variables of this process that `file` uses.
+    pub(super) fn of(file: &Resolved) -> Self {
+        let mut found = Self::default();
+        found.add("PATH");
+        let all = Inputs::from_environment().variables;
+        all.keys().filter(|name| name.starts_with("OTEL_")).for_each(|name| found.add(name));
+        // The journal has the values of the others.
+        let hidden = file.variables.iter().filter(|(_, value)| *value == MARK);
+        hidden.for_each(|(name, _)| found.add(name));
+        for group in file.loaded.shape.groups() {
+            group.spec.all_secrets().secret_env.values().for_each(|it| found.add_secret(it));
+        }
+        let password = file.store.login.iter().map(|(_, password)| password);
+        password.chain(&file.store.encryption_key).for_each(|it| found.add_secret(it));
+        for (key, value) in file.loaded.providers.values().flat_map(|decl| &decl.options) {
+            found.add_option(key, value);
+        }
+        found
+    }
+
+    fn add(&mut self, name: &str) {
+        self.set.extend(env::var(name).ok().map(|value| (name.to_owned(), value)));
+    }
+
+    fn add_secret(&mut self, reference: &SecretRef) {
+        // tidy: reads the format of a secret reference
+        let SecretRef::Env(text) = reference else { return };
+        match text.split_once('@') {
+            Some((name, _files)) if env::var_os(name).is_none() => {
+                self.unset.insert(name.to_owned());
+            }
+            Some((name, _files)) => self.add(name),
+            None => self.add(text),
+        }
+    }
+
+    /// Adds the secrets in an option of a provider, and the names in a list called `env`.
+    fn add_option(&mut self, key: &str, value: &Value) {
+        match value {
+            Value::String(name) if key == "env" => self.add(name),
+            Value::String(text) => {
+                text.parse::<SecretRef>().iter().for_each(|it| self.add_secret(it))
+            }
+            Value::Array(items) => items.iter().for_each(|item| self.add_option(key, item)),
+            Value::Object(table) => table.iter().for_each(|(key, it)| self.add_option(key, it)),
+            Value::Null | Value::Bool(_) | Value::Number(_) => {}
+        }
+    }
+
+    /// The names whose value in this process is another.
+    pub(super) fn differing(&self) -> Vec<String> {
+        let set =
+            self.set.iter().filter(|(name, value)| env::var(name).ok().as_ref() != Some(value));
+        let unset = self.unset.iter().filter(|name| env::var_os(name).is_some());
+        set.map(|(name, _)| name).chain(unset).cloned().collect()
+    }
+}

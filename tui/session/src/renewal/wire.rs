@@ -1,0 +1,97 @@
+//! The messages between `up` and a driver. A connection carries one request and its reply, each as a
+//! line of JSON.
+
+use std::{
+    fs::File,
+    io,
+    os::fd::AsRawFd as _,
+    path::{Path, PathBuf},
+};
+
+use driver_config::Startup;
+use driver_protocol::Refusal;
+use reconciler_core::id::Fence;
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use tokio::{
+    io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader},
+    net::UnixStream,
+};
+
+use super::variables::Variables;
+
+pub(super) const SOCKET: &str = "renew.sock";
+/// Well above the size of a config file and an environment together.
+const LINE_BYTES_MAX: u64 = 16 << 20;
+
+/// The things that a driver would inherit if the command started it.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Inheritance {
+    /// The absolute path of the config file.
+    pub(super) file: PathBuf,
+    pub(super) startup: Startup,
+    pub(super) variables: Variables,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Request {
+    /// Reports the differences.
+    Compare(Inheritance),
+    /// Also restarts if there are any, and then waits for a plan that was made under this fence.
+    Renew(Inheritance, Fence),
+    /// Stops waiting for a plan.
+    Resume,
+}
+
+/// The ways in which a driver is out of date.
+#[derive(Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Differences {
+    /// The names of the variables.
+    pub(super) variables: Vec<String>,
+    pub(super) has_moved: bool,
+    pub(super) has_new_settings: bool,
+}
+
+impl Differences {
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// True if the driver would plan with other providers than the file's.
+    pub const fn affects_plans(&self) -> bool {
+        self.has_moved || self.has_new_settings
+    }
+
+    /// A list for the user, such as `PATH, the file's location`.
+    pub(super) fn text(&self) -> String {
+        let others =
+            [(self.has_moved, "the file's location"), (self.has_new_settings, "its settings")];
+        let others = others.into_iter().filter_map(|(differs, text)| differs.then_some(text));
+        self.variables.iter().map(String::as_str).chain(others).collect::<Vec<_>>().join(", ")
+    }
+}
+
+/// The driver closes the connection after this, or when it restarts.
+pub(super) type Reply = Result<Differences, Refusal>;
+
+/// The address of the socket in `dir`, which is valid while the file is open. The length of an
+/// address is limited, and that of a state directory is not.
+pub(super) fn address(dir: &Path) -> io::Result<(File, PathBuf)> {
+    let dir = File::open(dir)?;
+    let address = format!("/proc/self/fd/{}/{SOCKET}", dir.as_raw_fd());
+    Ok((dir, address.into()))
+}
+
+pub(super) async fn send(stream: &mut UnixStream, message: &impl Serialize) -> io::Result<()> {
+    let mut line = serde_json::to_vec(message)?;
+    line.push(b'\n');
+    stream.write_all(&line).await
+}
+
+pub(super) async fn receive<T: DeserializeOwned>(stream: &mut UnixStream) -> io::Result<T> {
+    let mut line = Vec::new();
+    BufReader::new(stream.take(LINE_BYTES_MAX)).read_until(b'\n', &mut line).await?;
+    // The parser's message may quote a value.
+    serde_json::from_slice(&line).map_err(|_error| io::ErrorKind::InvalidData.into())
+}
