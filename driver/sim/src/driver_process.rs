@@ -114,6 +114,7 @@ async fn run_event_loop(
             let ended = driver.finish(reason).await;
             return shared.with(|sim| sim.log(&format!("driver {number} ended: {ended:?}")));
         }
+        let mut has_stepped = false;
         tokio::select! {
             biased;
             changed = wakeups.changed() => drop(changed),
@@ -126,13 +127,17 @@ async fn run_event_loop(
                     return shared.with(|sim| sim.log(&format!("driver {number} failed: {error}")));
                 }
                 driver.log_events();
+                has_stepped = true;
             }
         }
         if shared.is_dead(number) {
             return;
         }
         operator.turn(number, &driver);
-        shared.with(|sim| stepped(sim, number, &driver));
+        shared.with(|sim| {
+            sim.has_stepped = has_stepped;
+            stepped(sim, number, &driver);
+        });
     }
 }
 

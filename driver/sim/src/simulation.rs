@@ -147,6 +147,8 @@ pub(crate) struct Simulation {
     pub(crate) full_until: u64,
     /// True if a driver sees that before a write fails.
     pub(crate) is_seen_full: bool,
+    /// False if the driver was woken only for the operator, and has not looked at the disk.
+    pub(crate) has_stepped: bool,
     /// The version and content of the watched file. The content is `None` if it is unreadable.
     pub(crate) file: (u64, Option<Arc<reconciler_core::desired::ClusterShape>>),
     /// The queue of operator requests. The first one is in progress.
@@ -188,6 +190,7 @@ impl SharedSim {
             slow_write: None,
             full_until: 0,
             is_seen_full: false,
+            has_stepped: false,
             file: (0, None),
             requests: VecDeque::new(),
             wakeups: watch::Sender::new(0),

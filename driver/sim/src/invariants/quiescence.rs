@@ -41,6 +41,9 @@ pub(crate) fn sleeps(sim: &Simulation, event: &Event<'_>) -> CheckResult {
 
 pub(crate) fn pauses_while_full(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Stepped { driver, .. } = event else { return Ok(()) };
+    if !sim.has_stepped {
+        return Ok(());
+    }
     match (sim.now() < sim.full_until, driver.is_paused()) {
         (true, false) if sim.is_seen_full => Err("the driver works on a full disk".to_owned()),
         (false, true) => Err("the driver is paused although the disk has room".to_owned()),
