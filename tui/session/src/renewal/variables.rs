@@ -45,7 +45,6 @@ impl Variables {
     }
 
     fn add_secret(&mut self, reference: &SecretRef) {
-        // tidy: reads the format of a secret reference
         let SecretRef::Env(text) = reference else { return };
         match text.split_once('@') {
             Some((name, _files)) if env::var_os(name).is_none() => {
