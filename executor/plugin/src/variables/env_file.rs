@@ -56,7 +56,11 @@ pub(super) struct Entry {
 }
 
 /// With `is_tolerant`, a malformed line is no error, and spoils only the variable that it names.
-pub(super) fn read(path: &Path, format: EnvFormat, is_tolerant: bool) -> Result<Vec<Entry>, EnvFileError> {
+pub(super) fn read(
+    path: &Path,
+    format: EnvFormat,
+    is_tolerant: bool,
+) -> Result<Vec<Entry>, EnvFileError> {
     // Without `NONBLOCK`, opening a FIFO that has no writer would block forever.
     let flags = OFlags::RDONLY | OFlags::CLOEXEC | OFlags::NOCTTY | OFlags::NONBLOCK;
     let file = File::from(rustix::fs::open(path, flags, Mode::empty()).map_err(io::Error::from)?);
@@ -69,7 +73,8 @@ pub(super) fn read(path: &Path, format: EnvFormat, is_tolerant: bool) -> Result<
     }
     let text = String::from_utf8(bytes).ok().filter(|text| !text.contains('\0'));
     let text = text.ok_or_else(|| io::Error::other("it is not UTF-8 text"))?;
-    let text = if is_tolerant && format != EnvFormat::Raw { without_malformed_lines(&text) } else { text };
+    let text =
+        if is_tolerant && format != EnvFormat::Raw { without_malformed_lines(&text) } else { text };
     match format {
         EnvFormat::Strict => parse(&text),
         EnvFormat::Compose | EnvFormat::ComposeService => {
