@@ -283,7 +283,8 @@ impl ConfigFile {
             // Runs of other names matter only until this one exists, and an overlay is meant to add one.
             let is_expected = self.applied.is_some() || !self.inputs.overlays.is_empty();
             let others = KnownRun::all(is_expected.then_some(run));
-            notes.extend(others.iter().filter_map(|other| other.warning(&self.path, run)));
+            let is_new = self.applied.is_none();
+            notes.extend(others.iter().filter_map(|other| other.warning(&self.path, run, is_new)));
         }
         if let (Purpose::Apply(_), Some(live), Some(file)) =
             (self.purpose, self.applied(), self.shape_to_apply())

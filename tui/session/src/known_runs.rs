@@ -63,37 +63,51 @@ impl KnownRun {
         self.shape.origin().path.as_deref() == Some(&file.to_string_lossy())
     }
 
-    /// A warning if this run has nodes, and the user probably means it when naming `file`, which
-    /// now leads to the run `name`.
-    pub fn warning(&self, file: &Path, name: &RunName) -> Option<String> {
+    /// True if the run has kept a volume. With `or_slot_data`, also if its nodes had slot data. The
+    /// journal does not say whether that was deleted since.
+    fn has_data(&self, or_slot_data: bool) -> bool {
+        let found = read_journal(&self.dir).and_then(|mut it| it.recovered_with_resources());
+        let resources = found.map(|(_, resources)| resources).unwrap_or_default();
+        resources.iter().any(|resource| resource.holds_data() && resource.location().is_some())
+            || (or_slot_data && self.shape.groups().any(|group| group.spec.boot.uses_data()))
+    }
+
+    /// A warning if this run has nodes or data, and the user probably means it when naming `file`,
+    /// which now leads to the run `name`. `is_new` is true if that run has not been applied yet.
+    pub fn warning(&self, file: &Path, name: &RunName, is_new: bool) -> Option<String> {
         let (origin, run, from) = (self.shape.origin(), &self.shape.run, self.file()?);
-        if !origin.found_by_path || self.shape.groups().all(|group| group.count == 0) {
+        if !origin.found_by_path {
             return None;
         }
+        let has_nodes = self.shape.groups().any(|group| group.count > 0);
+        let left =
+            || if has_nodes { Some("nodes") } else { self.has_data(is_new).then_some("data") };
         if self.is_from(file) {
             let overlays: Vec<_> = origin.inputs.overlays.iter().map(PathBuf::from).collect();
             let status =
                 CommandHints::new(file, None).with_inputs(&overlays, &[]).command("status");
-            return (run != name).then(|| {
+            return (run != name).then(left).flatten().map(|left| {
                 let how = if overlays.is_empty() {
-                    format!("set `run = \"{run}\"` again to reach them")
+                    format!("set `run = \"{run}\"` again to reach it")
                 } else {
-                    format!("`{status}` shows them")
+                    format!("`{status}` shows it")
                 };
-                format!("note: this file also has nodes in the run `{run}`; {how}")
+                format!("note: this file also has {left} in the run `{run}`; {how}")
             });
         }
         let dir = |file: &Path| file.parent().and_then(|dir| dir.canonicalize().ok());
         let is_same = dir(from) == dir(file) && from.file_name() == file.file_name();
         let what = if is_same { "another path to this file" } else { "which no longer exists" };
-        (run == name && (is_same || !from.exists())).then(|| {
+        (run == name && (is_same || !from.exists())).then(left).flatten().map(|left| {
             let old = CommandHints::new(file, Some(&self.dir));
+            let (down, effect) =
+                if has_nodes { ("down", "removes") } else { ("down --volumes", "deletes") };
             format!(
-                "warning: another run named `{run}` still has nodes. It was started from {}, {what}. \
-                 `{}` moves it to this path, and `{}` removes its nodes",
+                "warning: another run named `{run}` still has {left}. It was started from {}, {what}. \
+                 `{}` moves it to this path, and `{}` {effect} its {left}",
                 quoted(from),
                 old.command("up"),
-                old.command("down")
+                old.command(down)
             )
         })
     }

@@ -63,3 +63,20 @@ fn moved_or_renamed_run_is_reported_with_a_command_that_reaches_it() {
     let note = site.expect(0, "levelhead plan").err;
     assert!(note.contains("also has nodes in the run `shop`"), "{note}");
 }
+
+#[test]
+fn data_of_a_run_that_was_moved_while_down_is_reported() {
+    for data in ["boot.volumes = ['files']\n[volume.files]\n", "boot.workdir = '{data}'\n"] {
+        let site = Site::new();
+        site.write("old/cluster.toml", &format!("{IDLE}{data}"));
+        site.expect(0, "cd old; levelhead up -y && levelhead down -y");
+        let uuid = site.json("cd old; levelhead status")["uuid"].clone();
+        let warning = site.expect(0, "mv old/cluster.toml .; levelhead plan").err;
+        assert!(warning.contains("another run named `shop` still has data"), "{warning}");
+        let mut commands = warning.split('`').filter(|part| part.starts_with("levelhead "));
+        let (adopt, delete) = (commands.next().unwrap(), commands.next().unwrap());
+        site.expect(0, &format!("{adopt} -y"));
+        assert_eq!(site.status()["uuid"], uuid);
+        site.expect(0, &format!("{delete} -y"));
+    }
+}
