@@ -121,6 +121,9 @@ pub(crate) enum Problem {
     NoAgents,
     #[error("there is no container {0}")]
     NoLease(String),
+    /// The container that the request describes does not exist, only one with an older value.
+    #[error("the secret in {0} changed after the container was created")]
+    OldSecret(String),
     #[error(transparent)]
     Engine(#[from] EngineError),
 }
@@ -159,7 +162,7 @@ impl Problem {
             Self::NoAgents | Self::Unavailable(_) => {
                 (Certainty::Definite, FailureClass::Unavailable)
             }
-            Self::NoLease(_) => (Certainty::Definite, FailureClass::NotFound),
+            Self::NoLease(_) | Self::OldSecret(_) => (Certainty::Definite, FailureClass::NotFound),
             Self::Engine(error) => (error.certainty(), error.class()),
         };
         EffectFailure { certainty, class, message: self.message() }

@@ -10,7 +10,7 @@ use super::{
     hooks,
     node_update::{NodeUpdate, ambiguity},
     observation::{inspection, verify},
-    stages,
+    stages, transition,
 };
 use crate::{
     effect::{
@@ -19,7 +19,7 @@ use crate::{
     },
     id::{AttemptId, LogicalNodeId, StepId},
     limits,
-    observed::{ClusterState, FailureFacts, NodeStage, Pending, Remains},
+    observed::{ClusterState, DeleteReason, FailureFacts, NodeRecord, NodeStage, Pending, Remains},
     redact::Redacted,
     time::{Millis, Timestamp},
 };
@@ -215,6 +215,9 @@ fn fold_definite(
     match (command, f.record.stage.clone()) {
         (CommandKind::CreateLease, _) => classify::fail_create(f, facts, leftover(seen)),
         (CommandKind::LookupEndpoint, _) if gone => classify::fail(f, facts, Remains::Nothing),
+        (CommandKind::StartBootstrap, _) if gone && is_started_on_request(f.record) => {
+            let _begun = transition::begin_delete(f, DeleteReason::Rerun);
+        }
         (CommandKind::StartBootstrap, stage) => {
             let remains = stage
                 .lease()
@@ -250,6 +253,14 @@ fn fold_definite(
             classify::retry_later(f, &error.message);
         }
     }
+}
+
+/// True if the lease ran before, and is started again after a stop instead of after a crash.
+///
+/// If such a lease is gone or no longer usable, as a container with an old secret is, the node has
+/// not failed: it gets a new lease. A first start is never excused, so this cannot repeat.
+fn is_started_on_request(record: &NodeRecord) -> bool {
+    record.next_session.get() > 1 && (record.backoff.failures == 0 || in_place::limit(record) == 0)
 }
 
 /// Keeps a lease that the provider created before it failed, so that it is cleaned up.

@@ -299,7 +299,7 @@ fn retire(f: &mut NodeUpdate<'_>) -> Verdict {
     Verdict::Applied
 }
 
-fn begin_delete(f: &mut NodeUpdate<'_>, reason: DeleteReason) -> Verdict {
+pub(super) fn begin_delete(f: &mut NodeUpdate<'_>, reason: DeleteReason) -> Verdict {
     let now = f.now;
     if f.record.deletion.is_some() {
         return Verdict::Illegal;

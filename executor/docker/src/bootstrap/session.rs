@@ -132,9 +132,7 @@ fn same_secrets(
     for (name, value) in &secrets {
         let line = format!("{name}={}", value.expose());
         if !node.env.contains(&line) {
-            return Err(Problem::Workload(format!(
-                "the secret in {name} changed after the container was created; the next container gets the new value"
-            )));
+            return Err(Problem::OldSecret(name.to_string()));
         }
     }
     Ok(())

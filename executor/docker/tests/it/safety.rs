@@ -258,7 +258,7 @@ async fn secret_appears_only_in_its_own_variable() {
     // A container's environment is fixed at creation, so a new value needs a new container.
     write("canary-other");
     let failure = fx.start(&leased, 2).await.unwrap_err();
-    refused(&failure, FailureClass::Workload, "API_KEY changed");
+    refused(&failure, FailureClass::NotFound, "API_KEY changed");
     assert!(!failure.message.as_str().contains("canary"), "{failure:?}");
     fx.clean().await;
 }

@@ -5,6 +5,7 @@ use reconciler_core::{
     effect::{CommandKind, EffectOutcome, ExitStatus, FailureClass, Inspection},
     fold::{Fact, Transition, Verdict},
     hold::{Hold, HoldCode},
+    id::SessionId,
     observed::{
         Backoff, ClusterState, DeleteReason, Deletion, NodeStage, ProviderMetadata, StageName,
     },
@@ -293,5 +294,20 @@ fn lookup_of_a_missing_lease_fails_the_attempt() {
         let record = of(&state, SLOT);
         assert_eq!(record.stage.lease().is_none(), gone, "{class:?}");
         assert_eq!(record.stage.name() == StageName::Failed, gone, "{class:?}");
+    }
+}
+
+#[test]
+fn unusable_lease_is_a_failure_only_at_its_first_start() {
+    for (session, failures) in [(1, 1), (2, 0)] {
+        let mut record = in_stage(&one(&policy(0)), SLOT, stage(StageName::EndpointKnown));
+        record.next_session = SessionId::new(session);
+        let mut state = state([record]);
+        let _sent = dispatch(&mut state, SLOT, CommandKind::StartBootstrap, 1, at(0));
+        let _logged = reported(&mut state, SLOT, 1, Err(definite(FailureClass::NotFound)), at(1));
+        let record = of(&state, SLOT);
+        let reason = record.deletion.map(|deletion| deletion.reason);
+        assert_eq!(record.backoff.failures, failures);
+        assert_eq!(reason, (failures == 0).then_some(DeleteReason::Rerun));
     }
 }

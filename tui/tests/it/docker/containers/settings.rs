@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::json;
 
-use super::support::{down, inspect, shell, write, write_secret};
+use super::support::{down, inspect, shell, sleeper, write, write_secret};
 use crate::docker::support::fleet::Fleet;
 
 const FILE: &str = r#"
@@ -91,5 +91,23 @@ fn settings_and_secret_files_reach_the_container() {
     write_secret(world, "db", "rotated-value");
     world.expect(0, &["restart", "web", "--yes", "--file", "FILE"]);
     assert_eq!(shell(&fleet, "web-0", "cat /run/secrets/db"), "rotated-value");
+    down(&fleet);
+}
+
+#[test]
+fn restart_after_a_changed_secret_is_no_failure() {
+    let Some(fleet) = Fleet::new("") else { return };
+    let world = &fleet.world;
+    let keys = "boot.secret_env.KEY = 'file:key'\npolicy.restart.when = 'never'";
+    write(world, &sleeper("web", &format!("boot.networks = ['none']\n{keys}")));
+    write_secret(world, "key", "first-value");
+    world.expect(0, &["up", "FILE", "--yes"]);
+    write_secret(world, "key", "second-value");
+    let done = world.expect(0, &["restart", "web", "--yes", "--file", "FILE"]);
+    assert!(!format!("{done:?}").contains("failed"), "{done:?}");
+    assert_eq!(shell(&fleet, "web-0", "printf %s $KEY"), "second-value");
+    let metrics = world.expect(0, &["metrics", "--file", "FILE"]).out;
+    let restarts = metrics.lines().find(|line| line.starts_with("levelhead_group_restarts"));
+    assert!(restarts.unwrap().ends_with(" 0"), "{metrics}");
     down(&fleet);
 }
