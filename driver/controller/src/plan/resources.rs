@@ -124,6 +124,9 @@ fn view(
         (ResourceChangeKind::Create, Some(record)) if record.state == ResourceState::Lost => {
             "no longer exists".to_owned()
         }
+        (ResourceChangeKind::Create, _) if matches!(declared, Some(ResourceSpec::Volume(volume)) if volume.adopt) => {
+            "takes over Compose's volume with its data, if there is one".to_owned()
+        }
         (ResourceChangeKind::Create, _) => "does not exist yet".to_owned(),
         _ if config_changes.is_empty() => "not ready yet".to_owned(),
         _ => "configuration changed".to_owned(),
