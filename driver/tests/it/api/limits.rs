@@ -49,9 +49,14 @@ fn rate_limit_returns_429_with_retry_after() {
     let run = env.up(&[("web", 1)]);
     run.client();
     let socket = env.paths().socket();
-    let busy = (0..2_000).find_map(|_| {
-        let response = post(&socket, "/v1/plan", "{");
-        (response.status != 400).then_some(response)
+    // On a busy machine, a single client may be slower than the limit.
+    let flood = || {
+        let mut responses = (0..500).map(|_| post(&socket, "/v1/plan", "{"));
+        responses.find(|response| response.status != 400)
+    };
+    let busy = std::thread::scope(|scope| {
+        let clients: Vec<_> = (0..16).map(|_| scope.spawn(flood)).collect();
+        clients.into_iter().find_map(|client| client.join().unwrap())
     });
     let busy = busy.expect("no request was rate-limited");
     assert_eq!((busy.status, busy.json()["kind"].clone()), (429, "busy".into()));
