@@ -121,6 +121,7 @@ fn held(cluster: &ClusterState) -> Vec<String> {
     held
 }
 
+#[expect(clippy::struct_excessive_bools, reason = "the conditions are independent")]
 pub(crate) struct Simulation {
     pub(crate) seed: u64,
     pub(crate) bug: Option<Bug>,

@@ -87,7 +87,7 @@ fn failed_commits_are_written_once_the_journal_recovers() {
     let fault = "CREATE TRIGGER fault BEFORE INSERT ON record BEGIN SELECT abs(-9223372036854775807 - 1); END";
     other.execute_batch(fault).unwrap();
     let tickets = [1, 2].map(|n| journal.submit(step_commit(n.into(), 1, n, recovered.fence)));
-    let deadline = Instant::now() + Duration::from_secs(60);
+    let deadline = Instant::now() + Duration::from_mins(1);
     while journal.outage().is_none() {
         assert!(journal.poll().is_none(), "no intent is durable");
         assert!(Instant::now() < deadline, "the failure is reported");

@@ -94,8 +94,7 @@ impl Server {
         }
         let (errors, report) = io::pipe()?;
         let id = self.register(&errors)?;
-        let shim = process::getpid();
-        let legacy_cgroups = self.create_legacy_cgroups(start)?;
+        let (shim, legacy_cgroups) = (process::getpid(), self.create_legacy_cgroups(start)?);
         let unified = start.launch.quotas.iter().find(|quota| quota.is_unified);
         let (forked, cgroup) = self.fork(start, unified)?;
         let Some(pid) = forked else {

@@ -20,7 +20,7 @@ use crate::{
 };
 
 /// Well above the time that a graceful shutdown takes.
-const REPLY_TIMEOUT: Duration = Duration::from_secs(60);
+const REPLY_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// A renewed driver that waits for the plan of this command.
 pub struct Renewal {

@@ -60,7 +60,7 @@ impl Variables {
         match value {
             Value::String(name) if key == "env" => self.add(name),
             Value::String(text) => {
-                text.parse::<SecretRef>().iter().for_each(|it| self.add_secret(it))
+                text.parse::<SecretRef>().iter().for_each(|it| self.add_secret(it));
             }
             Value::Array(items) => items.iter().for_each(|item| self.add_option(key, item)),
             Value::Object(table) => table.iter().for_each(|(key, it)| self.add_option(key, it)),

@@ -51,7 +51,7 @@ pub(super) async fn attend(session: ExecSession, has_terminal: bool) -> Result<u
         std::future::pending::<()>().await;
     };
     let (is_interrupted, was_interrupted) = watch::channel(false);
-    let (mut code, (give_up, given_up)) = (None, watch::channel(false));
+    let (mut code, (give_up, is_abandoned)) = (None, watch::channel(false));
     let forward = async {
         code = Some(interrupted.await);
         is_interrupted.send_replace(true);
@@ -62,7 +62,7 @@ pub(super) async fn attend(session: ExecSession, has_terminal: bool) -> Result<u
     let write = async {
         tokio::select! {
             written = write_output(output, was_interrupted) => written,
-            () = until_set(given_up) => Ok(()),
+            () = until_set(is_abandoned) => Ok(()),
         }
     };
     let finished = tokio::select! {

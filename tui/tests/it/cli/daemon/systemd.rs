@@ -188,7 +188,7 @@ fn a_shutdown_stops_the_nodes_in_order_and_the_next_start_resumes_them() {
     manager.start_again();
     manager.tool("systemctl", &["start", status["unit"].as_str().unwrap()]);
     let view = world.until_state("converged");
-    assert_eq!(Vec::from_iter(world.pids().into_keys()), ["db-0", "web-0"]);
+    assert_eq!(world.pids().into_keys().collect::<Vec<_>>(), ["db-0", "web-0"]);
     for node in view["nodes"].as_array().unwrap() {
         assert_eq!((&node["attempt"], &node["failures"]), (&1.into(), &0.into()), "{node}");
     }
