@@ -78,7 +78,13 @@ pub(crate) fn powered(
     if let Some(closed) = group.unmet_dependencies(record) {
         return Some(wait(closed, None));
     }
-    if let Some(changing) = group.changing_dependencies().filter(|_| !record.has_run_pre_stop()) {
+    // An outdated node waits for no update: its own comes later, and may be blocked for long.
+    let delays = |rule: &Rule| {
+        let are_updates =
+            matches!(rule, Rule::Gate(all) if all.iter().all(|lack| lack.outdated > 0));
+        !record.has_run_pre_stop() && (record.revision == wanted.revision || !are_updates)
+    };
+    if let Some(changing) = group.changing_dependencies().filter(delays) {
         return Some(wait(changing, None));
     }
     if record.is_ready() {

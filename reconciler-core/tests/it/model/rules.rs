@@ -188,7 +188,12 @@ impl GroupView<'_> {
         if let Some(closed) = self.closed_to(record) {
             return Some(closed);
         }
-        if let Some(changing) = self.changing().filter(|_| !pre_stop_has_run(record)) {
+        let delays = |rule: &Rule| {
+            let restarts =
+                matches!(rule, Rule::Gate(all) if all.iter().any(|one| one.outdated == 0));
+            !pre_stop_has_run(record) && (restarts || record.revision == spec.revision)
+        };
+        if let Some(changing) = self.changing().filter(delays) {
             return Some(wait(changing, None));
         }
         if serves(record) {
