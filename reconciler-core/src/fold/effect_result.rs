@@ -19,7 +19,7 @@ use crate::{
     },
     id::{AttemptId, LogicalNodeId, StepId},
     limits,
-    observed::{ClusterState, DeleteReason, FailureFacts, NodeRecord, NodeStage, Pending, Remains},
+    observed::{ClusterState, DeleteReason, FailureFacts, NodeStage, Pending, Remains},
     redact::Redacted,
     time::{Millis, Timestamp},
 };
@@ -215,15 +215,7 @@ fn fold_definite(
     match (command, f.record.stage.clone()) {
         (CommandKind::CreateLease, _) => classify::fail_create(f, facts, leftover(seen)),
         (CommandKind::LookupEndpoint, _) if gone => classify::fail(f, facts, Remains::Nothing),
-        (CommandKind::StartBootstrap, _) if gone && is_started_on_request(f.record) => {
-            let _begun = transition::begin_delete(f, DeleteReason::Rerun);
-        }
-        (CommandKind::StartBootstrap, stage) => {
-            let remains = stage
-                .lease()
-                .map_or(Remains::Nothing, |lease| Remains::Lease { lease: lease.clone() });
-            classify::fail(f, facts, remains);
-        }
+        (CommandKind::StartBootstrap, _) => fail_start(f, facts),
         (
             CommandKind::BootstrapConvergenceObserved,
             NodeStage::SwactorJoined { lease, session, .. },
@@ -255,12 +247,18 @@ fn fold_definite(
     }
 }
 
-/// True if the lease ran before, and is started again after a stop instead of after a crash.
-///
-/// If such a lease is gone or no longer usable, as a container with an old secret is, the node has
-/// not failed: it gets a new lease. A first start is never excused, so this cannot repeat.
-fn is_started_on_request(record: &NodeRecord) -> bool {
-    record.next_session.get() > 1 && (record.backoff.failures == 0 || in_place::limit(record) == 0)
+/// Fails the attempt, unless a lease that was stopped on request is gone or no longer usable, as a
+/// container with an old secret is. That node gets a new lease, and no failure is counted. A first
+/// start is never excused, so this cannot repeat.
+fn fail_start(f: &mut NodeUpdate<'_>, failure: FailureFacts) {
+    let may_have_crashed = f.record.backoff.failures > 0 && in_place::limit(f.record) > 0;
+    let was_stopped = f.record.next_session.get() > 1 && !may_have_crashed;
+    if was_stopped && failure.class == FailureClass::NotFound {
+        let _begun = transition::begin_delete(f, DeleteReason::Rerun);
+        return;
+    }
+    let lease = f.record.stage.lease().cloned();
+    classify::fail(f, failure, lease.map_or(Remains::Nothing, |lease| Remains::Lease { lease }));
 }
 
 /// Keeps a lease that the provider created before it failed, so that it is cleaned up.

@@ -132,7 +132,7 @@ fn same_secrets(
     for (name, value) in &secrets {
         let line = format!("{name}={}", value.expose());
         if !node.env.contains(&line) {
-            return Err(Problem::OldSecret(name.to_string()));
+            return Err(Problem::OldSecret(name.clone()));
         }
     }
     Ok(())
