@@ -63,13 +63,17 @@ impl KnownRun {
         self.shape.origin().path.as_deref() == Some(&file.to_string_lossy())
     }
 
-    /// True if the run has kept a volume. With `or_slot_data`, also if its nodes had slot data. The
-    /// journal does not say whether that was deleted since.
-    fn has_data(&self, or_slot_data: bool) -> bool {
+    /// True if the run has kept a volume or a process's slot data. With `or_may_have`, also if other
+    /// nodes had slot data. The journal does not say whether that was deleted since.
+    fn has_data(&self, or_may_have: bool) -> bool {
         let found = read_journal(&self.dir).and_then(|mut it| it.recovered_with_resources());
         let resources = found.map(|(_, resources)| resources).unwrap_or_default();
+        let entries = |dir: PathBuf| dir.read_dir().into_iter().flatten().flatten();
+        let providers = entries(self.dir.join("providers"));
+        let mut slots = providers.flat_map(|provider| entries(provider.path().join("data")));
         resources.iter().any(|resource| resource.holds_data() && resource.location().is_some())
-            || (or_slot_data && self.shape.groups().any(|group| group.spec.boot.uses_data()))
+            || slots.any(|slot| entries(slot.path()).next().is_some())
+            || (or_may_have && self.shape.groups().any(|group| group.spec.boot.uses_data()))
     }
 
     /// A warning if this run has nodes or data, and the user probably means it when naming `file`,

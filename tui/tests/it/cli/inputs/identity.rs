@@ -66,7 +66,10 @@ fn moved_or_renamed_run_is_reported_with_a_command_that_reaches_it() {
 
 #[test]
 fn data_of_a_run_that_was_moved_while_down_is_reported() {
-    for data in ["boot.volumes = ['files']\n[volume.files]\n", "boot.workdir = '{data}'\n"] {
+    for data in [
+        "boot.volumes = ['files']\n[volume.files]\n",
+        "boot.workdir = '{data}'\nboot.verify = [{ command = 'touch kept' }]\n",
+    ] {
         let site = Site::new();
         site.write("old/cluster.toml", &format!("{IDLE}{data}"));
         site.expect(0, "cd old; levelhead up -y && levelhead down -y");
