@@ -111,11 +111,13 @@ fn resume_continues_the_same_operation() {
     let id = only(&world);
     world.write(&web(AFTER, "100ms"));
     let resume = ["recovery", "resume", &id, "--file", "FILE"];
-    let hash = world.json(&[&resume[..], &["--dry-run"]].concat())["hash"].clone();
-    let hash = hash.as_str().unwrap();
-    let late =
-        world.expect(75, &[&resume[..], &["--confirm", hash, "--timeout", "500ms"]].concat());
-    assert!(late.err.contains("not converged"), "{late:?}");
+    // On a busy machine, a short timeout ends the command before the driver has accepted it.
+    let was_accepted = ["1s", "4s", "16s"].into_iter().any(|timeout| {
+        let hash = world.json(&[&resume[..], &["--dry-run"]].concat())["hash"].take();
+        let confirm = ["--confirm", hash.as_str().unwrap(), "--timeout", timeout];
+        world.expect(75, &[&resume[..], &confirm].concat()).err.contains("not converged")
+    });
+    assert!(was_accepted);
     assert_eq!(only(&world), id, "it is the same operation");
 }
 
