@@ -7,7 +7,10 @@ use std::net::IpAddr;
 
 use hickory_proto::{
     op::{Edns, Message, MessageType, Metadata, OpCode, Query, ResponseCode},
-    rr::{DNSClass, Name, RData, Record, RecordType, rdata::SRV},
+    rr::{
+        DNSClass, Name, RData, Record, RecordType,
+        rdata::{SOA, SRV},
+    },
 };
 
 use crate::protocol::{Zone, ZoneNode};
@@ -33,6 +36,10 @@ pub(super) fn respond(zone: &Zone, bytes: &[u8], over_udp: bool) -> Option<Vec<u
         response.set_edns(edns);
     }
     response.metadata.response_code = match request.queries.as_slice() {
+        _ if request.edns.as_ref().is_some_and(|edns| edns.version() > 0) => {
+            response.add_queries(request.queries.clone());
+            ResponseCode::BADVERS
+        }
         _ if request.metadata.op_code != OpCode::Query => ResponseCode::NotImp,
         [query] => answer(zone, query, response.add_query(query.clone())),
         _ => ResponseCode::FormErr,
@@ -50,8 +57,34 @@ fn answer(zone: &Zone, query: &Query, response: &mut Message) -> ResponseCode {
     };
     response.metadata.authoritative = true;
     let labels: Vec<_> = below.split('.').skip(1).collect();
-    let Some((subject, service)) = labels.split_last() else { return ResponseCode::NoError };
-    let Some(nodes) = zone.nodes_named(subject) else { return ResponseCode::NXDomain };
+    let code = match labels.split_last() {
+        Some((subject, service)) => add_records(zone, query, subject, service, response),
+        None if query.query_type == RecordType::SOA => {
+            response.add_answers(zone.authority());
+            ResponseCode::NoError
+        }
+        None => ResponseCode::NoError,
+    };
+    // Without this, a resolver may cache the absence for as long as it likes.
+    if response.answers.is_empty() {
+        response.add_authorities(zone.authority());
+    }
+    code
+}
+
+/// Answers for the group or slot `subject`. `service` has the labels before it.
+fn add_records(
+    zone: &Zone,
+    query: &Query,
+    subject: &str,
+    service: &[&str],
+    response: &mut Message,
+) -> ResponseCode {
+    let may_exist = matches!(service, [] | ["_tcp" | "_udp"])
+        || matches!(service, [port, "_tcp" | "_udp"] if port.starts_with('_'));
+    let Some(nodes) = zone.nodes_named(subject).filter(|_| may_exist) else {
+        return ResponseCode::NXDomain;
+    };
     let nodes = nodes.into_iter().take(NODES_MAX);
     let record = |data| Record::from_rdata(query.name.clone(), TTL, data);
     if query.query_type == RecordType::SRV {
@@ -73,6 +106,14 @@ fn answer(zone: &Zone, query: &Query, response: &mut Message) -> ResponseCode {
 }
 
 impl Zone {
+    /// The SOA record. No other server copies the zone, so only its last number matters: the time
+    /// for which an absence may be cached.
+    fn authority(&self) -> Option<Record> {
+        let apex = Name::from_ascii(format!("{}.", self.domain)).ok()?;
+        let soa = SOA::new(apex.clone(), apex.clone(), 1, 3_600, 600, 86_400, TTL);
+        Some(Record::from_rdata(apex, TTL, RData::SOA(soa)))
+    }
+
     /// The ready nodes of a group or slot. `None` if there is no such group and no such ready slot.
     fn nodes_named(&self, name: &str) -> Option<Vec<&ZoneNode>> {
         if let Some(nodes) = self.groups.get(name) {
@@ -137,6 +178,10 @@ mod tests {
             ("_http._udp.web.shop.internal.", RecordType::SRV, ResponseCode::NoError, 0),
             ("db.shop.internal.", RecordType::A, ResponseCode::NoError, 0),
             ("web-2.shop.internal.", RecordType::A, ResponseCode::NXDomain, 0),
+            ("a.b.web.shop.internal.", RecordType::A, ResponseCode::NXDomain, 0),
+            ("_tcp.web.shop.internal.", RecordType::A, ResponseCode::NoError, 0),
+            ("shop.internal.", RecordType::SOA, ResponseCode::NoError, 1),
+            ("shop.internal.", RecordType::A, ResponseCode::NoError, 0),
             ("web.myshop.internal.", RecordType::A, ResponseCode::Refused, 0),
             (".", RecordType::NS, ResponseCode::Refused, 0),
         ];
@@ -147,8 +192,24 @@ mod tests {
                 (code, answers),
                 "{name}"
             );
+            let soa = response.authorities.iter().any(|one| one.record_type() == RecordType::SOA);
+            assert_eq!(soa, answers == 0 && code != ResponseCode::Refused, "{name}");
         }
         assert_eq!(respond(&zone(2), b"not a query", true), None);
+    }
+
+    #[test]
+    fn a_later_version_of_edns_is_refused() {
+        let (mut query, mut edns) = (Message::query(), Edns::new());
+        edns.set_version(1);
+        query.add_query(Query::query(
+            Name::from_ascii("web.shop.internal.").unwrap(),
+            RecordType::A,
+        ));
+        let bytes = respond(&zone(2), &query.set_edns(edns).to_vec().unwrap(), true).unwrap();
+        let response = Message::from_vec(&bytes).unwrap();
+        assert_eq!(u16::from(response.metadata.response_code), 16);
+        assert_eq!((response.answers.len(), response.edns.unwrap().version()), (0, 0));
     }
 
     #[test]
