@@ -79,10 +79,18 @@ fn listed(items: impl IntoIterator<Item = String>) -> String {
     }
 }
 
+impl super::Claim {
+    /// True for an image signature, and false for an attestation.
+    #[doc(hidden)]
+    pub fn is_signature(&self) -> bool {
+        SIGNATURE_TYPES.contains(&self.kind.as_str())
+    }
+}
+
 fn signature(threshold: u32, digest: &str, evidence: &Evidence) -> Finding {
     let has_signed = |signer: &&SignedBy| {
         let mut claims = signer.claims.iter().filter(|claim| claim.digest == digest);
-        claims.any(|claim| SIGNATURE_TYPES.contains(&claim.kind.as_str()))
+        claims.any(super::Claim::is_signature)
     };
     let (signed, others): (Vec<_>, Vec<_>) = evidence.signers.iter().partition(has_signed);
     let distinct: BTreeMap<_, _> =

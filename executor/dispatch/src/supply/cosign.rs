@@ -2,7 +2,8 @@
 
 use std::{ffi::OsString, io, path::Path, process::Stdio, sync::Arc, time::Duration};
 
-use reconciler_core::supply::{Evidence, Identity, SignedBy, Supply};
+use executor_kit::registry::{reference::Reference, settings::Settings};
+use reconciler_core::supply::{Claim, Evidence, Identity, SignedBy, Supply};
 use tokio::{
     process::Command,
     sync::Semaphore,
@@ -15,8 +16,10 @@ use super::parse;
 const TIMEOUT: Duration = Duration::from_secs(45);
 /// The most `cosign` processes for one image.
 const PARALLELISM: usize = 4;
+/// Selects the format of cosign 2, which cosign 3 ignores once an image has anything in its own.
+const OLD_FORMAT: &str = "--new-bundle-format=false";
 /// Parts of the messages with which `cosign` reports a problem of the network or the registry.
-const OUTAGES: [&str; 9] = [
+const OUTAGES: [&str; 10] = [
     "dial tcp",
     "connection re",
     "timeout",
@@ -24,6 +27,7 @@ const OUTAGES: [&str; 9] = [
     ": EOF",
     "unexpected EOF",
     "TOOMANYREQUESTS",
+    "status code 429",
     "status code 5",
     "UNAVAILABLE",
 ];
@@ -56,10 +60,12 @@ pub(super) async fn collect(
     let (mut calls, turns) = (JoinSet::new(), Arc::new(Semaphore::new(PARALLELISM)));
     for (nth, (_, flags)) in signers.iter().enumerate().filter(|(_, it)| it.0.problem.is_none()) {
         for kind in policy.predicate_types().into_iter().map(Some).chain([None]) {
-            let (command, turns) = (command(flags, kind, image), Arc::clone(&turns));
+            let commands =
+                [None, Some(OLD_FORMAT)].map(|format| command(flags, format, kind, image));
+            let turns = Arc::clone(&turns);
             calls.spawn(async move {
                 let _turn = turns.acquire().await;
-                (nth, run(command, kind.is_some()).await)
+                (nth, run_both(commands, kind.is_some()).await)
             });
         }
     }
@@ -117,15 +123,35 @@ fn identity(identity: &Identity) -> (SignedBy, Vec<OsString>) {
 }
 
 /// The command that verifies the attestations of type `kind`, or else the signatures.
-fn command(flags: &[OsString], kind: Option<&str>, image: &str) -> Command {
+fn command(flags: &[OsString], format: Option<&str>, kind: Option<&str>, image: &str) -> Command {
     let mut command = Command::new("cosign");
     match kind {
         Some(kind) => command.args(["verify-attestation", "--type", kind]),
         None => command.arg("verify"),
     };
-    command.args(flags).args(["--output=json", "--", image]);
+    command.args(flags).args(format).args(["--output=json", "--", image]);
+    // This adds to the system's authorities, which cosign also finds in their directory.
+    if let Some(authority) = Settings::of_user().authorities(Reference::parse(image).host).first() {
+        command.env("SSL_CERT_FILE", authority);
+    }
     command.stdin(Stdio::null()).kill_on_drop(true);
     command
+}
+
+/// Verifies the current format, and the older one too if that does not give what is wanted.
+async fn run_both(
+    [current, older]: [Command; 2],
+    is_attestation: bool,
+) -> Result<SignedBy, Unchecked> {
+    let is_found = |part: &SignedBy| {
+        !part.statements.is_empty() || part.claims.iter().any(Claim::is_signature)
+    };
+    let first = run(current, is_attestation).await?;
+    if is_found(&first) {
+        return Ok(first);
+    }
+    let second = run(older, is_attestation).await?;
+    Ok(if is_found(&second) { second } else { first })
 }
 
 /// Runs `command`, and returns what it has verified.

@@ -139,6 +139,8 @@ fn only_a_signature_of_a_trusted_key_allows_an_image() {
     rig.attest("vuln", &json!({"matches": []}), attested);
     rig.sign("cosign", "", current);
     rig.sign("cosign", "--new-bundle-format=false", older);
+    // An attestation in the newer format hides that signature from a plain `cosign verify`.
+    rig.attest("vuln", &json!({"matches": []}), older);
     rig.sign("other", "", wrong);
     let world = &rig.fleet.world;
     let groups: String = names.iter().zip(&images).map(|(name, it)| group(name, it, "")).collect();
