@@ -139,7 +139,8 @@ pub enum FailureClass {
     Capacity,
     /// The provider is rate limiting requests.
     RateLimited {
-        /// How long to wait before the next request.
+        /// How long to wait before the next request. With zero, only this request is repeated,
+        /// after a backoff and with its message shown.
         retry_after: Millis,
     },
     /// The resource does not exist.

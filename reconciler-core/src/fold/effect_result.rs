@@ -24,13 +24,17 @@ use crate::{
     time::{Millis, Timestamp},
 };
 
+/// The range of the delay before a postponed step is repeated, whatever the restart policy says.
+const POSTPONED_MIN: Millis = Millis::from_secs(1);
+const POSTPONED_MAX: Millis = Millis::from_secs(15);
+
 impl ClusterState {
     pub(super) fn fold_report(&mut self, mut report: EffectReport, now: Timestamp) -> Verdict {
         let EffectReport { step, ref slot, attempt, command, result, look: ref mut inspection } =
             report;
         let pause = match &result {
             Err(EffectFailure { class: FailureClass::RateLimited { retry_after }, .. }) => {
-                Some(*retry_after)
+                Some(*retry_after).filter(|length| *length != Millis::ZERO)
             }
             Ok(_) | Err(_) => None,
         };
@@ -192,7 +196,11 @@ fn fold_definite(
     f.settle_failed(end_of(error.class), failure, error.message.clone());
     f.record.pending = None;
     let event = EventKind::Failure { command: Some(kind), message: error.message.clone() };
-    if matches!(error.class, FailureClass::RateLimited { .. } | FailureClass::Withdrawn) {
+    if error.class == (FailureClass::RateLimited { retry_after: Millis::ZERO }) {
+        if brings_node_up(f, kind) {
+            return postpone(f, event, &error.message);
+        }
+    } else if matches!(error.class, FailureClass::RateLimited { .. } | FailureClass::Withdrawn) {
         // A rate limit or a withdrawn step is not the node's fault, so no failure is counted.
         if matches!(f.record.stage, NodeStage::LeaseRequested) {
             f.enter(NodeStage::New);
@@ -244,6 +252,31 @@ fn fold_definite(
             f.emit(event);
             classify::retry_later(f, &error.message);
         }
+    }
+}
+
+/// True for a step whose failure would fail the attempt.
+fn brings_node_up(f: &NodeUpdate<'_>, kind: ActionKind) -> bool {
+    match kind {
+        ActionKind::Hook(point) => point.is_of_start() && f.record.deletion.is_none(),
+        ActionKind::Command(command) => {
+            matches!(command, CommandKind::CreateLease | CommandKind::StartBootstrap)
+        }
+    }
+}
+
+/// Repeats a step that the provider refuses for now, as under a quota. No failure is counted, and
+/// the other nodes of the provider go on. Only a new reason is an event.
+fn postpone(f: &mut NodeUpdate<'_>, event: EventKind, message: &Redacted) {
+    if f.record.retry.as_ref().is_none_or(|retry| retry.message != *message) {
+        f.emit(event);
+    }
+    if matches!(f.record.stage, NodeStage::LeaseRequested) {
+        f.enter(NodeStage::New);
+    }
+    classify::retry_later(f, message);
+    if let Some(retry) = &mut f.record.retry {
+        retry.at = retry.at.clamp(f.now.after(POSTPONED_MIN), f.now.after(POSTPONED_MAX));
     }
 }
 

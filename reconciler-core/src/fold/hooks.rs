@@ -150,8 +150,8 @@ fn not_started(f: &mut NodeUpdate<'_>, point: HookPoint) {
     f.settle(StepEnd::NoEffect, Redacted::new("the hook was not started"));
     f.record.ambiguity = None;
     if classify::tried_enough(f) {
-        let text = format!("the {} hook could not be started in three tries", point.as_str());
-        let (class, message) = (FailureClass::Unavailable, Redacted::new(&text));
+        let message = classify::never_started(f, &format!("the {} hook", point.as_str()));
+        let class = FailureClass::Unavailable;
         failed(f, point, FailureFacts { at: f.now, class, message });
     }
 }

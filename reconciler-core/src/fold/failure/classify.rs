@@ -136,6 +136,13 @@ pub(crate) fn tried_enough(f: &NodeUpdate<'_>) -> bool {
     f.record.retry.as_ref().is_some_and(|retry| retry.tries >= limits::EFFECT_TRIES_MAX)
 }
 
+/// The failure message for `what`, which could not be started in any of its tries.
+pub(crate) fn never_started(f: &NodeUpdate<'_>, what: &str) -> Redacted {
+    let cause = f.record.retry.as_ref().map(|retry| format!(": {}", retry.message));
+    let cause = cause.unwrap_or_default();
+    Redacted::new(&format!("{what} could not be started in three tries{cause}"))
+}
+
 /// True if the failure being folded is that of the last try.
 pub(crate) fn is_last_try(f: &NodeUpdate<'_>) -> bool {
     let before = f.record.retry.as_ref().map_or(0, |retry| retry.tries);

@@ -158,7 +158,7 @@ fn resolve(f: &mut NodeUpdate<'_>, open: &Ambiguity, command: CommandKind, seen:
             stages::stopped(f, stage);
         }
         (CommandKind::StartBootstrap, WorkloadState::Absent) if classify::tried_enough(f) => {
-            let message = Redacted::new("the workload could not be started in three tries");
+            let message = classify::never_started(f, "the workload");
             let facts = FailureFacts { at: f.now, class: FailureClass::Unavailable, message };
             classify::fail(f, facts, Remains::Lease { lease });
         }

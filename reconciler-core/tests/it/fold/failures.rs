@@ -3,7 +3,7 @@
 use reconciler_core::{
     desired::{ClusterShape, Policy, RestartPolicy},
     effect::{CommandKind, EffectOutcome, ExitStatus, FailureClass, Inspection},
-    fold::{Fact, Transition, Verdict},
+    fold::{EventKind, Fact, Transition, Verdict},
     hold::{Hold, HoldCode},
     id::SessionId,
     observed::{
@@ -309,5 +309,32 @@ fn unusable_lease_is_a_failure_only_at_its_first_start() {
         let reason = record.deletion.map(|deletion| deletion.reason);
         assert_eq!(record.backoff.failures, failures);
         assert_eq!(reason, (failures == 0).then_some(DeleteReason::Rerun));
+    }
+}
+
+#[test]
+fn postponed_step_is_repeated_without_a_failure_or_a_pause() {
+    let later = definite(FailureClass::RateLimited { retry_after: Millis::ZERO });
+    for (name, command) in [
+        (StageName::New, CommandKind::CreateLease),
+        (StageName::EndpointKnown, CommandKind::StartBootstrap),
+    ] {
+        let (mut state, mut events) = (at_stage(&policy(0), name), 0);
+        for step in 1..=20 {
+            let now = at(step * 20_000);
+            let _sent = dispatch(&mut state, SLOT, command, step, now);
+            let logged = reported(&mut state, SLOT, step, Err(later.clone()), now);
+            assert_eq!(logged, Verdict::Applied);
+            let notes = state.take_notes();
+            events +=
+                notes.iter().filter(|it| matches!(it.what, EventKind::Failure { .. })).count();
+            let record = of(&state, SLOT);
+            let retry = record.retry.as_deref().unwrap();
+            assert!(now < retry.at && retry.at <= now.after(Millis::from_secs(15)), "{retry:?}");
+            assert_eq!((&retry.message, record.stage.name()), (&later.message, name));
+            assert_eq!((record.backoff.failures, &record.hold), (0, &None));
+        }
+        assert_eq!(events, 1);
+        assert!(state.providers().values().all(|provider| provider.paused_until.is_none()));
     }
 }
