@@ -20,7 +20,7 @@ use driver_api::{
 use driver_config::{Inputs, ProviderDecl};
 use driver_controller::{
     Controller, Setup,
-    backend::{Holdings, ProviderGuards, Providers},
+    backend::{Holdings, ProviderGuards, Providers, is_confirmed_gone, unbuilt_provider},
     capacity,
     options::{Options, StartMode},
     plan::secrets,
@@ -210,7 +210,34 @@ pub(crate) fn build_provider(
         secrets: options.secrets.clone(),
     };
     let provider = factory.build(&decl.options, &env);
-    provider.map_err(|source| StartError::Provider { name: name.clone(), source })
+    match provider.map_err(|source| StartError::Provider { name: name.clone(), source }) {
+        Err(error) if is_confirmed_gone(options, name) => stand_in(options, decl, error),
+        built => built,
+    }
+}
+
+/// Builds the provider `name` alone, if it is declared. With `may_be_gone`, one that cannot be built
+/// counts as unreachable.
+pub(crate) fn build_to_confirm(
+    options: &Options,
+    name: &ProviderName,
+    may_be_gone: bool,
+) -> Result<Providers, StartError> {
+    let Some(decl) = options.providers.get(name) else { return build_unguarded(options) };
+    let provider = match build_provider(options, name, decl) {
+        Err(error) if may_be_gone => stand_in(options, decl, error),
+        built => built,
+    };
+    Ok([(name.clone(), provider?)].into())
+}
+
+fn stand_in(
+    options: &Options,
+    decl: &ProviderDecl,
+    error: StartError,
+) -> Result<Arc<dyn Provider>, StartError> {
+    let Some(factory) = options.catalogue.get(&decl.kind) else { return Err(error) };
+    Ok(unbuilt_provider(factory.capabilities(&decl.options), &error.to_string()))
 }
 
 /// The store and providers that a driver runs on.

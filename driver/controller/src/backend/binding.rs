@@ -161,7 +161,7 @@ impl Binding {
                 (self.generation.max(1), Vec::new())
             }
         };
-        Record { generation, backend, confirmed }
+        Record { generation, backend, confirmed, is_gone: false }
     }
 
     /// The record after an operator confirmed that the present backend is the one of all leases.
@@ -174,7 +174,7 @@ impl Binding {
             }
         }
         let last = self.record.as_ref().map_or(0, |record| record.generation).max(self.generation);
-        Record { generation: last + 1, backend: self.current.clone(), confirmed }
+        Record { generation: last + 1, backend: self.current.clone(), confirmed, is_gone: false }
     }
 }
 

@@ -48,6 +48,9 @@ impl Guarded {
         success_may_be_absence: bool,
         effect: impl Future<Output = Result<T, EffectFailure>>,
     ) -> Result<T, EffectFailure> {
+        if self.0.is_gone().await {
+            return Err(self.0.lease_is_gone());
+        }
         let began = self.admit(Some(lease)).await?;
         let result = effect.await;
         if result.as_ref().map_or_else(may_be_absence, |_| success_may_be_absence) {
@@ -65,6 +68,10 @@ impl Guarded {
         request: &NodeRequest,
     ) -> Result<Leased, EffectFailure> {
         let guard = &self.0;
+        if guard.is_gone().await {
+            let class = FailureClass::RateLimited { retry_after: Millis::ZERO };
+            return Err(EffectFailure { class, ..guard.lease_is_gone() });
+        }
         let began = self.admit(None).await?;
         let unwritten = |error| paused(format!("cannot record the backend: {error}").into());
         let before = guard.bind().map_err(unwritten)?;
@@ -92,6 +99,10 @@ impl Guarded {
         let (guard, began) = (&self.0, Instant::now());
         if let Err(mismatch) = guard.check_machine() {
             return Listing::Unknown(guard.reason(&mismatch));
+        }
+        guard.reread_gone();
+        if guard.is_gone().await {
+            return Listing::Complete(Vec::new());
         }
         let mut listing = guard.provider.list_owned(run).await;
         guard.seek_proof(&listing).await;

@@ -60,6 +60,26 @@ async fn confirm_sites(
     Err(Refusal { hint: Some(force_hint(name)), ..refuse(RefusalKind::Forbidden, message) })
 }
 
+/// Refuses a backend that does not answer, or with `force` records that it is gone.
+fn unreachable(guard: &Guard, why: &str, force: bool) -> Result<ConfirmedBackend, Refusal> {
+    let (provider, may_be_gone) = (guard.name.clone(), guard.provider.backend().is_some());
+    if !(force && may_be_gone) {
+        let hint = may_be_gone.then(|| {
+            format!(
+                "only if its backend is gone for good, forget its nodes and volumes with \
+                 `levelhead provider confirm {provider} --force`"
+            )
+        });
+        let message = format!("cannot reach provider `{provider}`: {why}");
+        return Err(Refusal { hint, ..refuse(RefusalKind::Unavailable, message) });
+    }
+    let generation = guard.confirm_gone().map_err(|error| {
+        refuse(RefusalKind::Journal, format!("cannot record the backend: {error}"))
+    })?;
+    let backend = "no backend until one answers".to_owned();
+    Ok(ConfirmedBackend { provider, backend, generation, changed: true })
+}
+
 /// Records that `provider` now points to the backend of its leases and resources.
 pub async fn confirm_provider(
     options: &Options,
@@ -88,11 +108,12 @@ pub async fn confirm_provider(
         let message = guard.reason(&elsewhere).to_string();
         return Err(Refusal { hint, ..refuse(RefusalKind::Forbidden, message) });
     }
-    let count = count_leases(&guard, options).await.map_err(|why| {
-        let why = options.secrets.cleaned(why.as_str());
-        refuse(RefusalKind::Unavailable, format!("cannot reach provider `{provider}`: {why}"))
-    })?;
-    let (changed, backend) = (guard.check().is_err(), guard.binding().current.to_string());
+    let count = match count_leases(&guard, options).await {
+        Ok(count) => count,
+        Err(why) => return unreachable(&guard, &options.secrets.cleaned(why.as_str()), force),
+    };
+    let changed = guard.was_gone() || guard.check().is_err();
+    let backend = guard.binding().current.to_string();
     if changed && count == 0 && !force {
         let leases = guard.binding().holdings();
         let message = format!(

@@ -39,14 +39,16 @@ pub(super) struct Guard {
     pub(super) tie: Option<Tie>,
     /// True if the last check found them there.
     is_elsewhere: AtomicBool,
-    run: Uuid,
-    file: PathBuf,
+    pub(super) run: Uuid,
+    pub(super) file: PathBuf,
     /// False for a command that only plans.
-    may_write: bool,
+    pub(super) may_write: bool,
     binding: Mutex<Binding>,
     /// The start and the result of the last query for the id. Callers that wait together share one
     /// query.
     last_query: tokio::sync::Mutex<Option<(Instant, Result<(), Redacted>)>>,
+    /// The last time that a backend which is recorded as gone did not answer.
+    pub(super) last_silence: tokio::sync::Mutex<Option<Instant>>,
 }
 
 impl Guard {
@@ -74,6 +76,7 @@ impl Guard {
             may_write,
             binding,
             last_query,
+            last_silence: tokio::sync::Mutex::default(),
         }
     }
 
@@ -96,6 +99,9 @@ impl Guard {
     /// Checks the backend as it was last seen.
     pub(super) fn check(&self) -> Result<(), Mismatch> {
         self.check_machine()?;
+        if self.was_gone() {
+            return Ok(());
+        }
         let mut binding = self.binding();
         binding.check().or_else(|mismatch| {
             // `levelhead provider confirm` may have replaced the file.
@@ -159,6 +165,9 @@ impl Guard {
     /// Finds out where the provider points now. An unreachable backend leaves the last state as it
     /// is.
     pub(super) async fn refresh(&self, since: Instant) {
+        if self.is_gone().await {
+            return;
+        }
         if !self.note_reported(since) {
             let _unreachable = self.identify(since).await;
         }

@@ -102,6 +102,9 @@ impl Provider for Guarded {
             if let Err(mismatch) = guard.check_machine() {
                 return Inspection::Unknown { why: guard.reason(&mismatch) };
             }
+            if guard.is_gone().await {
+                return Inspection::Absent;
+            }
             let mut inspection = guard.provider.inspect(run, slot, attempt, own.as_ref()).await;
             let vouched = match &mut inspection {
                 Inspection::Unknown { .. } => return inspection,
@@ -292,7 +295,8 @@ impl Provider for Guarded {
     }
 
     fn resource_handler(&self, kind: ResourceKind) -> Option<&dyn ResourceHandler> {
-        self.0.provider.resource_handler(kind).and(Some(self))
+        let has_some = self.0.provider.resource_handler(kind).is_some() || self.0.was_gone();
+        has_some.then_some(self)
     }
 }
 

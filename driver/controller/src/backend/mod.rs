@@ -7,6 +7,7 @@
 mod binding;
 mod checks;
 mod confirm;
+mod gone;
 mod guard;
 mod guarded;
 mod machine;
@@ -17,4 +18,5 @@ mod set;
 mod tests;
 
 pub use confirm::{ConfirmedBackend, confirm_provider};
+pub use gone::{is_confirmed_gone, unbuilt_provider};
 pub use set::{Holdings, ProviderGuards, Providers, check_declared};

@@ -85,6 +85,9 @@ pub(super) struct Record {
     /// Earlier identities that an operator confirmed to be this backend.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) confirmed: Vec<Identity>,
+    /// True if an operator confirmed that the backend is gone, and none has answered since.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_gone: bool,
 }
 
 impl Record {

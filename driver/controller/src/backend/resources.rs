@@ -54,6 +54,9 @@ impl ResourceHandler for Guarded {
         call: &'a ResourceCall,
     ) -> BoxFuture<'a, Result<ProviderMetadata, EffectFailure>> {
         Box::pin(async move {
+            if self.0.is_gone().await {
+                return Err(refused(self.0.gone_reason()));
+            }
             let (handler, own) = self.admit_resource(call).await?;
             let unwritten = |error| refused(format!("cannot record the backend: {error}").into());
             let (before, began) = (self.0.bind().map_err(unwritten)?, Instant::now());
@@ -66,6 +69,9 @@ impl ResourceHandler for Guarded {
 
     fn inspect<'a>(&'a self, call: &'a ResourceCall) -> BoxFuture<'a, ResourceInspection> {
         let inspect = async move {
+            if self.0.is_gone().await {
+                return Ok(ResourceInspection::Absent);
+            }
             let ((handler, own), began) = (self.inner(call)?, Instant::now());
             let inspection = handler.inspect(&own).await;
             if !matches!(inspection, ResourceInspection::Unknown(_)) {
@@ -78,6 +84,9 @@ impl ResourceHandler for Guarded {
 
     fn remove<'a>(&'a self, call: &'a ResourceCall) -> BoxFuture<'a, Result<(), EffectFailure>> {
         Box::pin(async move {
+            if self.0.is_gone().await {
+                return Ok(());
+            }
             let (handler, own) = self.admit_resource(call).await?;
             let began = Instant::now();
             handler.remove(&own).await?;
@@ -96,7 +105,8 @@ impl ResourceHandler for Guarded {
         group: &'a GroupId,
         serving: &'a [LeaseFacts],
     ) -> BoxFuture<'a, Result<(), EffectFailure>> {
-        match self.0.provider.resource_handler(ResourceKind::Service) {
+        match self.0.provider.resource_handler(ResourceKind::Service).filter(|_| !self.0.was_gone())
+        {
             Some(handler) => handler.route(run, group, serving),
             None => Box::pin(std::future::ready(Ok(()))),
         }

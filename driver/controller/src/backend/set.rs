@@ -183,13 +183,17 @@ impl ProviderGuards {
     }
 }
 
+pub(super) fn record_file(options: &Options, provider: &ProviderName) -> std::path::PathBuf {
+    options.paths.dir().join("backends").join(format!("{provider}.json"))
+}
+
 pub(super) fn guard_of(
     options: &Options,
     provider: (ProviderName, Arc<dyn Provider>),
     records: Holdings<'_>,
     may_write: bool,
 ) -> Guard {
-    let file = options.paths.dir().join("backends").join(format!("{}.json", provider.0));
+    let file = record_file(options, &provider.0);
     let held = held(&provider.0, records.nodes.iter());
     let resources = resources_at(&provider.0, records.resources.iter());
     let tie = Tie::foreign(options, &provider.0, records.uses(&provider.0));

@@ -8,7 +8,7 @@ use driver_protocol::released;
 use reconciler_core::id::ProviderName;
 
 use super::offline::{Offline, OfflineError};
-use crate::start::{build_providers, build_unguarded};
+use crate::start::{build_providers, build_to_confirm};
 
 impl Offline {
     /// Checks that every provider with leases is declared and still points to their backend.
@@ -38,8 +38,8 @@ impl Offline {
     /// From then on a "not found" from that backend counts as proof that a node is gone.
     ///
     /// # Errors
-    /// Fails if the backend cannot be reached. Unless `force` is set, refuses a backend that has
-    /// none of the leases.
+    /// Unless `force` is set, refuses a backend that has none of the leases or cannot be reached.
+    /// With it, a backend that cannot be reached counts as empty until one answers.
     pub async fn confirm_backend(
         &self,
         options: &Options,
@@ -47,7 +47,7 @@ impl Offline {
         force: bool,
     ) -> Result<ConfirmedBackend, OfflineError> {
         self.expect_secrets(&options.secrets);
-        let providers = build_unguarded(options)?;
+        let providers = build_to_confirm(options, provider, force)?;
         Ok(confirm_provider(options, providers, self.holdings(), provider, force).await?)
     }
 }

@@ -23,8 +23,8 @@ pub(crate) enum ProviderVerb {
     Confirm {
         /// The provider, as in `[provider.NAME]`.
         name: ProviderName,
-        /// Confirm even if the backend has none of the nodes. They are forgotten, wherever they may
-        /// still run.
+        /// Confirm even if the backend has none of the nodes, or no longer answers. They are
+        /// forgotten, wherever they may still run.
         #[arg(long)]
         force: bool,
         #[command(flatten)]
