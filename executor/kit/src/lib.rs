@@ -7,6 +7,7 @@
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 pub mod conformance;
+pub mod dns_label;
 pub mod executable;
 pub mod fence_file;
 pub mod file_tree;

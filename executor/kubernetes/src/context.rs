@@ -172,7 +172,14 @@ impl Backend for Cluster {
     /// The UID of the namespace is unique to it and to its cluster, and a `Role` may read it.
     fn id(&self, _run: Uuid) -> BoxFuture<'_, Result<Option<String>, EffectFailure>> {
         Box::pin(async move {
-            let namespace: Object = self.api.read(&self.api.path("")).await?;
+            let namespace: Object = self.api.read(&self.api.path("")).await.map_err(|error| {
+                let hint = format!(
+                    "; if it was deleted with this run's nodes, run `levelhead provider confirm {} --force`",
+                    self.env.state_dir.file_name().unwrap_or_default().display()
+                );
+                let hint = if error.has_code(404) { hint.as_str() } else { "" };
+                definite(FailureClass::Unavailable, &format!("{error}{hint}"))
+            })?;
             Ok(Some(namespace.metadata.uid))
         })
     }

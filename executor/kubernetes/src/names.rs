@@ -1,5 +1,6 @@
 //! The names and labels of the objects that the provider creates.
 
+use executor_kit::dns_label;
 use reconciler_core::id::{LogicalNodeId, Uuid};
 use sha2::{Digest as _, Sha256};
 
@@ -22,12 +23,15 @@ pub(super) const SESSION: &str = "levelhead/session";
 /// The annotation with the last hook of a lease.
 pub(super) const HOOK: &str = "levelhead/hook";
 
+/// The longest name of most objects.
+const OBJECT_MAX: usize = 253;
+
 /// The role of a workload's Pod, and the name of its container.
 pub(super) const NODE: &str = "node";
 
 /// The name of an attempt's `ConfigMap`, Pod and Secret.
 pub(super) fn lease(slot: &LogicalNodeId, attempt: Uuid) -> String {
-    format!("{slot}-{:.12}", digest(&attempt.to_string()))
+    object(&format!("{slot}-{:.12}", digest(&attempt.to_string())))
 }
 
 /// The name of the Pod for an attempt's verify commands, and for its hooks while no workload runs.
@@ -37,26 +41,42 @@ pub(super) fn helper(lease: &str) -> String {
 
 /// `text` if it is a DNS label that starts with a letter, and otherwise a similar one that is.
 pub(super) fn label(text: &str) -> String {
-    shorten(text, 63)
+    dns_label::of(text, dns_label::MAX)
 }
 
 /// The name of a container's port.
 pub(super) fn port(name: &str) -> String {
-    shorten(name, 15)
+    dns_label::of(name, 15)
 }
 
-fn shorten(text: &str, max: usize) -> String {
-    let is_legal = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
-    if text.len() <= max
-        && text.starts_with(|c: char| c.is_ascii_lowercase())
-        && !text.ends_with('-')
-        && !text.contains("--")
-        && text.chars().all(is_legal)
-    {
+/// `text` if a Pod or a claim can have that name, and otherwise a similar one that is its own.
+pub(super) fn object(text: &str) -> String {
+    if text.len() <= OBJECT_MAX && text.split('.').all(is_part) {
         return text.to_owned();
     }
-    let kept: String = text.chars().filter(|c| is_legal(*c) && *c != '-').take(max - 10).collect();
-    format!("x{kept}-{:.8}", digest(text))
+    format!("{}-{:.8}", plain(text, dns_label::MAX - 9), digest(text))
+}
+
+/// The same for a Service.
+pub(super) fn service(text: &str) -> String {
+    let starts_well = text.starts_with(|c: char| c.is_ascii_lowercase());
+    if starts_well && host(text) == text { text.to_owned() } else { label(text) }
+}
+
+/// `text` as a Pod's host name, which is one DNS label.
+pub(super) fn host(text: &str) -> String {
+    plain(text, dns_label::MAX)
+}
+
+fn is_part(text: &str) -> bool {
+    plain(text, OBJECT_MAX) == text
+}
+
+/// At most `max` bytes of `text` in lower case, with a hyphen for each other character inside it.
+fn plain(text: &str, max: usize) -> String {
+    let legal = |c: char| if c.is_ascii_alphanumeric() { c.to_ascii_lowercase() } else { '-' };
+    let all: String = text.chars().map(legal).take(max).collect();
+    Some(all.trim_matches('-')).filter(|inner| !inner.is_empty()).unwrap_or("x").to_owned()
 }
 
 fn digest(text: &str) -> String {
@@ -78,5 +98,28 @@ mod tests {
         }
         assert_eq!(names.iter().collect::<std::collections::BTreeSet<_>>().len(), names.len());
         assert!(label(&"a".repeat(64)).len() <= 63);
+    }
+
+    #[test]
+    fn legal_names_of_objects_are_kept() {
+        for name in ["web-0-0123456789ab", "data-01234567.web-0", "a--b", &"a".repeat(253)] {
+            assert_eq!(object(name), name);
+        }
+        assert_eq!(service("a--b"), "a--b");
+        assert_eq!(host("0db"), "0db");
+    }
+
+    #[test]
+    fn every_name_of_the_file_gives_a_legal_object() {
+        let long = "a".repeat(254);
+        let given = ["my_db-0", "My-DB-0", "my-db-0.", "a..b", "web_", "_", "9.a_", &long];
+        let names = given.map(object);
+        assert!(names[0].starts_with("my-db-0-"), "{names:?}");
+        assert_eq!(names.iter().collect::<std::collections::BTreeSet<_>>().len(), names.len());
+        for (name, text) in names.iter().zip(given) {
+            assert_eq!(object(name), *name);
+            assert_eq!(label(&service(text)), service(text));
+        }
+        assert_eq!(host("Mail_1.example.com."), "mail-1-example-com");
     }
 }

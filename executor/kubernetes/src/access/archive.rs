@@ -14,6 +14,7 @@ use executor_plugin::{
     logs::filter_once,
     output::{Archive, time_entry, times_file},
 };
+use reconciler_core::effect::ExitStatus;
 use tokio::time::timeout;
 
 use super::logs::{self, timed};
@@ -21,6 +22,7 @@ use crate::{
     api::{client::Lines, objects::Pod},
     context::Cluster,
     lease::identity::Identity,
+    names,
     pod::state::Run,
 };
 
@@ -45,6 +47,26 @@ impl Capture {
         let mut capture = Self::default();
         capture.request(cluster, pod, container, false).await;
         capture
+    }
+
+    /// Saves the output of a workload that has succeeded. Its Pod stays, until the cluster removes it.
+    pub(crate) async fn keep_if_done(cluster: &Cluster, pod: &Pod) {
+        let is_done =
+            matches!(pod.run(names::NODE), Run::Ended { status: ExitStatus::Code(0), .. });
+        if let Some(identity) = Identity::of(&pod.metadata).filter(|_| is_done)
+            && !Self::is_saved(cluster, pod)
+        {
+            Self::whole(cluster, pod, names::NODE).await.save(cluster, &identity, "stdout").await;
+        }
+    }
+
+    /// True if the state directory has the output of the workload of `pod`.
+    pub(super) fn is_saved(cluster: &Cluster, pod: &Pod) -> bool {
+        Identity::of(&pod.metadata).is_some_and(|Identity { slot, ordinal, .. }| {
+            let dir =
+                Archive::new(&cluster.env.state_dir, &slot).dir().join(format!("{slot}.{ordinal}"));
+            dir.join(format!("{}.{}.saved", pod.metadata.uid, names::NODE)).exists()
+        })
     }
 
     /// Reads the output of a container that has ended, or begins to follow one that runs.

@@ -12,6 +12,7 @@ use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use reconciler_core::{id::AttemptOrdinal, redact::Redacted};
 use tokio::time::{sleep, timeout};
 
+use super::archive::Capture;
 use crate::{
     api::{
         client::{Lines, PODS},
@@ -72,6 +73,15 @@ pub(crate) async fn send(
 ) -> Result<(), AccessError> {
     let current: Vec<_> =
         request.attempts.iter().map(|it| number(it.request.attempt.ordinal)).collect();
+    // The files have the output of these Pods.
+    let mut seen = BTreeSet::new();
+    let listed = if request.previous { Ok(()) } else { cluster.pods(request.run).listed().await };
+    let label = names::label(&request.slot.to_string());
+    if !request.previous {
+        let pods = cluster.pods(request.run).slot(&label).borrow().live.clone();
+        let saved = pods.iter().filter(|pod| Capture::is_saved(cluster, pod));
+        seen.extend(saved.map(|pod| pod.metadata.uid.clone()));
+    }
     let saved = Archive::new(&cluster.env.state_dir, &request.slot).paths().into_iter();
     // A current attempt has saved output too: that of its hooks, and from before a restart.
     let (own, earlier): (Vec<_>, Vec<_>) =
@@ -85,11 +95,9 @@ pub(crate) async fn send(
     if request.previous {
         return Ok(());
     }
-    let cache = cluster.pods(request.run);
-    cache.listed().await.map_err(AccessError::failed)?;
-    let mut slot = cache.slot(&names::label(&request.slot.to_string()));
-    let (mut seen, mut streams, mut tail) =
-        (BTreeSet::new(), FuturesUnordered::new(), request.tail);
+    listed.map_err(AccessError::failed)?;
+    let mut slot = cluster.pods(request.run).slot(&label);
+    let (mut streams, mut tail) = (FuturesUnordered::new(), request.tail);
     loop {
         let mut pods = slot.borrow_and_update().live.clone();
         seen.retain(|uid| pods.iter().any(|pod| pod.metadata.uid == *uid));

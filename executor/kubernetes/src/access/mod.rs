@@ -2,6 +2,7 @@
 
 pub(crate) mod archive;
 pub(crate) mod exec;
+mod exit_report;
 pub(crate) mod forward;
 pub(crate) mod logs;
 pub(crate) mod probe;

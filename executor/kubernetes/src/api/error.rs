@@ -56,6 +56,27 @@ impl ApiError {
         Self::Refused { code, message }
     }
 
+    pub(crate) fn is_over_quota(&self) -> bool {
+        // tidy: reads the messages of Kubernetes
+        matches!(self, Self::Refused { code: 403, message } if message.contains("exceeded quota"))
+    }
+
+    /// True if the server did nothing, and may accept the same request later.
+    fn may_pass(&self) -> bool {
+        // tidy: reads the messages of Kubernetes
+        let Self::Refused { code, message } = self else { return false };
+        match code {
+            401 => true,
+            // A new quota and a new namespace's default account are ready a moment later.
+            403 => {
+                let marks = ["status unknown for quota", "looking up service account"];
+                self.is_over_quota() || marks.iter().any(|mark| message.contains(mark))
+            }
+            500 => message.contains("failed calling webhook"),
+            _ => false,
+        }
+    }
+
     pub(crate) const fn has_code(&self, wanted: u16) -> bool {
         matches!(self, Self::Refused { code, .. } if *code == wanted)
     }
@@ -79,9 +100,9 @@ fn root_cause(error: &dyn std::error::Error) -> String {
 
 impl From<ApiError> for EffectFailure {
     fn from(error: ApiError) -> Self {
-        // tidy: reads the messages of Kubernetes
         let message = error.to_string();
         let class = match error {
+            _ if error.may_pass() => return postponed(&message),
             ApiError::Broken(_) | ApiError::Refused { code: 500.., .. } => {
                 return ambiguous(&message);
             }
@@ -89,16 +110,7 @@ impl From<ApiError> for EffectFailure {
             ApiError::Unreachable(_) | ApiError::Refused { code: 429, .. } => {
                 FailureClass::RateLimited { retry_after: RETRY_AFTER }
             }
-            ApiError::Refused { code: 403, .. } if message.contains("exceeded quota") => {
-                FailureClass::Quota
-            }
-            // A new namespace gets its default account a moment later.
-            ApiError::Refused { code: 403, .. }
-                if message.contains("looking up service account") =>
-            {
-                FailureClass::Unavailable
-            }
-            ApiError::Refused { code: 401 | 403, .. } => FailureClass::Auth,
+            ApiError::Refused { code: 403, .. } => FailureClass::Auth,
             ApiError::NotFound(_) | ApiError::Refused { code: 404 | 409 | 410, .. } => {
                 FailureClass::Unavailable
             }
@@ -110,6 +122,11 @@ impl From<ApiError> for EffectFailure {
 
 pub(crate) fn definite(class: FailureClass, message: &str) -> EffectFailure {
     EffectFailure { certainty: Certainty::Definite, class, message: Redacted::new(message) }
+}
+
+/// A request that is repeated after a backoff. It counts against no node, and delays no other.
+pub(crate) fn postponed(message: &str) -> EffectFailure {
+    definite(FailureClass::RateLimited { retry_after: Millis::ZERO }, message)
 }
 
 pub(crate) fn invalid(why: impl std::fmt::Display) -> EffectFailure {
@@ -124,6 +141,27 @@ pub(crate) fn ambiguous(message: &str) -> EffectFailure {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn refusals_that_may_pass_are_postponed_with_their_message() {
+        let later = (Certainty::Definite, FailureClass::RateLimited { retry_after: Millis::ZERO });
+        let webhook = r#"Internal error occurred: failed calling webhook "policy.example""#;
+        for (code, message, expected) in [
+            (401, "Unauthorized", later),
+            (403, "pods is forbidden: exceeded quota: small", later),
+            (500, webhook, later),
+            (500, "etcdserver: timed out", (Certainty::Ambiguous, FailureClass::Unavailable)),
+            (
+                403,
+                "failed quota: must specify limits.cpu",
+                (Certainty::Definite, FailureClass::Auth),
+            ),
+        ] {
+            let failure = EffectFailure::from(ApiError::refused(code, message.to_owned()));
+            assert_eq!((failure.certainty, failure.class), expected, "{message}");
+            assert!(failure.message.as_str().contains(message), "{failure:?}");
+        }
+    }
 
     #[test]
     fn errors_about_a_namespace_point_to_its_name() {

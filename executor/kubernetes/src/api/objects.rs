@@ -42,6 +42,9 @@ pub(crate) struct Annotations {
     pub(crate) session: String,
     #[serde(rename = "levelhead/hook")]
     pub(crate) hook: String,
+    /// The slot of a claim whose name cannot show it.
+    #[serde(rename = "levelhead/slot")]
+    pub(crate) slot: String,
 }
 
 /// An object other than a Pod.
@@ -61,6 +64,8 @@ pub(crate) struct Spec {
     pub(crate) cluster_ip: String,
     #[serde(rename = "ephemeralContainers")]
     pub(crate) ephemeral_containers: Box<[Named]>,
+    #[serde(rename = "schedulingGates")]
+    pub(crate) scheduling_gates: Box<[Named]>,
 }
 
 #[derive(Clone, Debug, Deserialize)]

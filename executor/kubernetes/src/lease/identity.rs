@@ -128,7 +128,8 @@ pub(crate) fn locate(
 }
 
 pub(crate) fn hostname(request: &NodeRequest) -> String {
-    request.spec.container().hostname.unwrap_or_else(|| names::label(&request.slot.to_string()))
+    let given = request.spec.container().hostname;
+    given.map_or_else(|| names::label(&request.slot.to_string()), |name| names::host(&name))
 }
 
 /// The headless Service of the node's network.

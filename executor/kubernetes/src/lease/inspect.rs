@@ -1,8 +1,9 @@
 //! Lists and inspects leases. Both ask the API server, and never the cache.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use executor_plugin::Warning;
+use futures_util::StreamExt as _;
 use reconciler_core::{
     drift::DriftKind,
     effect::{ExitStatus, HookSight, Inspection, Listing, OwnedLease, Site, WorkloadState},
@@ -12,7 +13,7 @@ use reconciler_core::{
 
 use super::identity::Identity;
 use crate::{
-    access::logs,
+    access::{archive::Capture, logs},
     api::{
         client::{LEASES, PODS},
         error::ApiError,
@@ -24,10 +25,21 @@ use crate::{
     workload::hook,
 };
 
+/// The part of a listing's time for saving the output of jobs. The next listing continues.
+const SAVE_TIME: Duration = Duration::from_secs(3);
+const SAVES_AT_ONCE: usize = 8;
+
 pub(crate) async fn list(cluster: &Cluster, run: Uuid) -> Result<Listing, ApiError> {
     let selector = cluster.selector(run);
     let (leases, _) = cluster.api.list::<Object>(LEASES, &selector).await?;
     let (pods, _) = cluster.api.list::<Pod>(PODS, &selector).await?;
+    // A job may have completed while no driver ran.
+    let keep = |pod| Box::pin(Capture::keep_if_done(cluster, pod));
+    let saving =
+        pods.iter().filter(|pod| pod.is_node() && pod.status.phase == "Succeeded").map(keep);
+    let saving =
+        futures_util::stream::iter(saving.collect::<Vec<_>>()).buffer_unordered(SAVES_AT_ONCE);
+    drop(tokio::time::timeout(SAVE_TIME, saving.count()).await);
     let (mut owned, mut unreadable) = (BTreeMap::new(), None);
     // A Pod counts too, because it may outlive a `ConfigMap` that someone deleted.
     let leases = leases.iter().map(|lease| (&lease.metadata, None));
@@ -83,6 +95,9 @@ pub(crate) async fn inspect(
     if let WorkloadState::Exited { tail, .. } = &mut workload {
         let output = logs::tail(cluster, &name, names::NODE).await;
         *tail = Redacted::new(format!("{tail} {output}").trim());
+    }
+    if let Some(pod) = &pod {
+        Capture::keep_if_done(cluster, pod).await;
     }
     let hook = match &lease {
         Some(lease) => hook::last(cluster, &lease.metadata).await?,

@@ -48,7 +48,13 @@ pub(crate) async fn create(
     cluster.admit(ctx.fence)?;
     let wanted = Identity::new(cluster, request, ctx.fence)?;
     let object = json!({"metadata": wanted.metadata(cluster, &wanted.name())});
-    let found: Object = cluster.api.create_or_get(LEASES, &object).await?;
+    let found: Object = match cluster.api.create_or_get(LEASES, &object).await {
+        // Another provider of the group may have room.
+        Err(error) if error.is_over_quota() && request.spec.is_placed() => {
+            return Err(definite(FailureClass::Quota, &error.to_string()));
+        }
+        created => created?,
+    };
     let identity = Identity::owned(ctx, &found.metadata)?;
     if identity.revision.is_other_than(request.revision) {
         let message =

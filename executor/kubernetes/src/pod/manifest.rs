@@ -175,7 +175,8 @@ impl<'a> Manifest<'a> {
     fn metadata(&self, name: &str) -> Value {
         let (mut metadata, owner) =
             (self.lease.identity.metadata(self.cluster, name), &self.lease.object);
-        metadata["ownerReferences"] = json!([{"apiVersion": "v1", "kind": "ConfigMap", "name": owner.name, "uid": owner.uid}]);
+        // `kubectl drain` refuses a Pod that has no controller.
+        metadata["ownerReferences"] = json!([{"apiVersion": "v1", "kind": "ConfigMap", "name": owner.name, "uid": owner.uid, "controller": true}]);
         metadata
     }
 

@@ -33,6 +33,11 @@ impl Pod {
         self.metadata.deletion_timestamp.is_some()
     }
 
+    /// True while something else, such as a queue, keeps the scheduler from this Pod.
+    pub(crate) fn is_gated(&self) -> bool {
+        !self.spec.scheduling_gates.is_empty()
+    }
+
     /// The metadata of the workload that this Pod is.
     pub(crate) fn handle(&self) -> ProviderMetadata {
         ProviderMetadata::new([("uid".to_owned(), self.metadata.uid.clone())].into())
@@ -85,6 +90,14 @@ impl Pod {
     pub(crate) fn unschedulable(&self) -> Option<String> {
         // tidy: reads the messages of Kubernetes
         let condition = self.condition("PodScheduled", "False")?;
+        if self.is_gated() {
+            let gates: Vec<_> = self.spec.scheduling_gates.iter().map(|gate| &*gate.name).collect();
+            return Some(format!("the pod waits behind the scheduling gate {}", gates.join(", ")));
+        }
+        // The condition outlasts the last gate by a moment.
+        if condition.reason == "SchedulingGated" {
+            return None;
+        }
         let cause = condition.message.split(" preemption:").next().unwrap_or_default();
         let cause = cause.trim_end_matches([' ', ',', '.']);
         Some(format!("the pod cannot be scheduled ({}): {cause}", condition.reason))

@@ -88,7 +88,7 @@ fn variable<'a>(container: &'a Value, name: &str) -> Option<&'a str> {
 fn a_pod_belongs_to_its_lease_and_is_never_restarted_by_the_kubelet() {
     let pod = pod(plain());
     let (metadata, spec) = (&pod["metadata"], &pod["spec"]);
-    let owner = json!([{"apiVersion": "v1", "kind": "ConfigMap", "name": metadata["name"], "uid": "lease-uid"}]);
+    let owner = json!([{"apiVersion": "v1", "kind": "ConfigMap", "name": metadata["name"], "uid": "lease-uid", "controller": true}]);
     assert_eq!(metadata["ownerReferences"], owner);
     assert_eq!(metadata["labels"]["levelhead/provider"], "own");
     assert_eq!(spec["restartPolicy"], "Never");

@@ -1,5 +1,6 @@
 //! Volumes, networks and services.
 
+mod copy_pod;
 pub(crate) mod network;
 pub(crate) mod owned;
 pub(crate) mod service;

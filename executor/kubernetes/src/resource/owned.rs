@@ -40,7 +40,8 @@ pub(super) fn object_name(call: &ResourceCall, given: Option<&str>, is_external:
     let (run, name) = (&call.run_name, &call.record.id.name);
     let default =
         || if is_external { name.to_string() } else { names::label(&format!("{run}-{name}")) };
-    given.or(call.record.handle.get("name")).map_or_else(default, str::to_owned)
+    let legal = |name: &str| if is_external { name.to_owned() } else { names::service(name) };
+    given.or(call.record.handle.get("name")).map_or_else(default, legal)
 }
 
 pub(super) fn inspection(exists: Result<bool, ApiError>) -> ResourceInspection {
@@ -77,9 +78,19 @@ impl<'a> Owned<'a> {
 
     /// Creates the object `name`, or returns it if it exists. Refuses a foreign one.
     pub(super) async fn ensure(&self, name: &str, spec: &Value) -> Result<Object, EffectFailure> {
+        self.ensure_annotated(name, &Value::Null, spec).await
+    }
+
+    pub(super) async fn ensure_annotated(
+        &self,
+        name: &str,
+        annotations: &Value,
+        spec: &Value,
+    ) -> Result<Object, EffectFailure> {
         let mut labels = self.cluster.labels(self.run);
         labels[names::RESOURCE] = self.label().into();
-        let wanted = json!({"metadata": {"name": name, "labels": labels}, "spec": spec});
+        let metadata = json!({"name": name, "labels": labels, "annotations": annotations});
+        let wanted = json!({"metadata": metadata, "spec": spec});
         // A create is validated before its name is checked, and a Service's own address counts as taken.
         let object = match self.cluster.api.get(self.kind, name).await? {
             Some(object) => object,

@@ -19,25 +19,27 @@ use executor_plugin::{
         losses::Losses,
     },
 };
-use reconciler_core::effect::ExitStatus;
+use reconciler_core::{effect::ExitStatus, id::ResourceName};
 use serde::Deserialize as _;
-use serde_json::{Value, json};
+use serde_json::Value;
 use tokio::{runtime::Handle, sync::mpsc};
 
-use super::volume::wait;
+use super::{
+    copy_pod::{self, ROLE, ROOT},
+    volume::wait,
+};
 use crate::{
     access::exec::{self, Command},
     api::{
-        client::PODS,
-        objects::{Meta, Pod},
+        client::{CLAIMS, PODS},
+        error::ApiError,
+        objects::{Meta, Object, Pod},
     },
     context::Cluster,
     names,
     pod::state::Run,
 };
 
-const ROOT: &str = "volume";
-const ROLE: &str = "transfer";
 const POLL: Duration = Duration::from_millis(250);
 const PIECE: usize = 64 * 1024;
 /// The options with which GNU tar keeps extended attributes, and so ACLs and capabilities.
@@ -69,14 +71,10 @@ pub(super) fn users(cluster: &Cluster, claim: &str) -> io::Result<Vec<User>> {
     Ok(pods.iter().filter_map(user).collect())
 }
 
-fn pod_name(claim: &str) -> String {
-    format!("{claim}-{ROLE}")
-}
-
 /// Removes the Pod, also that of a command that was killed.
 pub(super) fn clean_up(cluster: &Cluster, claim: &str) -> io::Result<()> {
     let begun = Instant::now();
-    while let Some(pod) = wait(cluster.api.get::<Pod>(PODS, &pod_name(claim)))? {
+    while let Some(pod) = wait(cluster.api.get::<Pod>(PODS, &copy_pod::name(claim)))? {
         if pod.metadata.labels.role != ROLE || begun.elapsed() > cluster.options.schedule_timeout {
             return Err(io::Error::other(format!(
                 "pod {} is in the way; delete it",
@@ -94,30 +92,24 @@ pub(super) fn clean_up(cluster: &Cluster, claim: &str) -> io::Result<()> {
 pub(super) struct Transfer<'a> {
     cluster: &'a Arc<Cluster>,
     claim: String,
+    is_root: bool,
 }
 
 impl<'a> Transfer<'a> {
-    pub(super) fn open(cluster: &'a Arc<Cluster>, claim: String) -> io::Result<Self> {
+    pub(super) fn open(
+        cluster: &'a Arc<Cluster>,
+        volume: &ResourceName,
+        claim: String,
+    ) -> io::Result<Self> {
         clean_up(cluster, &claim)?;
+        let object: Object =
+            wait(cluster.api.read(&cluster.api.path(&format!("{CLAIMS}/{claim}"))))?;
         // Most claims can be mounted on one node only.
         let node = users(cluster, &claim)?.into_iter().find(|it| it.may_run).map(|it| it.node);
-        let (name, options) = (pod_name(&claim), &cluster.options);
-        let pod = json!({"metadata": {"name": name, "labels": {names::ROLE: ROLE}}, "spec": {
-            "nodeName": node,
-            "restartPolicy": "Never",
-            "automountServiceAccountToken": false,
-            "shareProcessNamespace": true,
-            "imagePullSecrets": options.pull_secrets.iter().map(|it| json!({"name": it})).collect::<Value>(),
-            "volumes": [{"name": ROOT, "persistentVolumeClaim": {"claimName": claim}}],
-            "containers": [{
-                "name": names::NODE,
-                "image": options.copy_image,
-                "command": ["sleep", "86400"],
-                "volumeMounts": [{"name": ROOT, "mountPath": format!("/{ROOT}")}],
-            }],
-        }});
-        let (transfer, begun) = (Self { cluster, claim }, Instant::now());
-        let mut pod: Pod = wait(cluster.api.create(PODS, &pod))?;
+        let forms = copy_pod::forms(cluster, volume, &object.metadata, node.as_deref());
+        let (name, options) = (copy_pod::name(&claim), &cluster.options);
+        let (mut transfer, begun) = (Self { cluster, claim, is_root: true }, Instant::now());
+        let mut pod = transfer.create(&forms)?;
         while pod.run(names::NODE) != Run::Running {
             let blocked = pod.blocked(names::NODE).is_some_and(|(_, is_hopeless)| is_hopeless);
             if blocked || begun.elapsed() > options.schedule_timeout {
@@ -131,6 +123,24 @@ impl<'a> Transfer<'a> {
                 .ok_or_else(|| io::Error::other("the pod was deleted"))?;
         }
         Ok(transfer)
+    }
+
+    /// Creates the first of `forms` that the namespace admits.
+    fn create(&mut self, forms: &[Value]) -> io::Result<Pod> {
+        let mut refusal = String::new();
+        for form in forms {
+            self.is_root = copy_pod::is_root(form);
+            match Handle::current().block_on(Box::pin(self.cluster.api.create(PODS, form))) {
+                Err(ApiError::Refused { code: 400 | 403 | 422, message }) => refusal = message,
+                created => return created.map_err(io::Error::other),
+            }
+        }
+        if self.is_root {
+            refusal.push_str(
+                "; if it may not run as root, set `boot.user` in a group that mounts the volume",
+            );
+        }
+        Err(io::Error::other(refusal))
     }
 
     /// Only GNU tar keeps holes and extended attributes.
@@ -170,13 +180,23 @@ impl<'a> Transfer<'a> {
     pub(super) fn replace(&self, content: Source<'_>) -> io::Result<()> {
         let is_gnu = self.has_gnu_tar()?;
         let options = if is_gnu { GNU_OPTIONS } else { "" };
+        // Any other user than root cannot empty a read-only folder, and applies its umask.
+        let (unlock, exact) = if self.is_root {
+            (String::new(), "")
+        } else {
+            (format!("chmod -R u+w /{ROOT} 2>/dev/null;"), "-p")
+        };
         // Its messages are held back, because nothing reads them while it is being fed.
         let script = format!(
-            "errors=$(find /{ROOT} -mindepth 1 -maxdepth 1 -exec rm -rf {{}} + 2>&1 && tar -x -f - {options} -C / 2>&1) || {{ echo \"$errors\" >&2; exit 1; }}"
+            "{unlock} errors=$(find /{ROOT} -mindepth 1 -maxdepth 1 -exec rm -rf {{}} + 2>&1 && tar -x {exact} -f - {options} -C / 2>&1) || {{ echo \"$errors\" >&2; exit 1; }}"
         );
         self.run(&script, |input, _| {
             let mut tar = tar::Builder::new(BufWriter::with_capacity(PIECE, input));
             content(&mut |item, data| {
+                // The volume's own folder belongs to root.
+                if !self.is_root && item.path.as_os_str().is_empty() {
+                    return Ok(());
+                }
                 if is_gnu {
                     return item.append(&mut tar, Path::new(ROOT), data);
                 }
@@ -194,7 +214,7 @@ impl<'a> Transfer<'a> {
         work: impl FnOnce(Input, &mut Output) -> io::Result<()>,
     ) -> io::Result<()> {
         let (io, input, pieces) = ExecIo::channels();
-        let (cluster, pod) = (Arc::clone(self.cluster), pod_name(&self.claim));
+        let (cluster, pod) = (Arc::clone(self.cluster), copy_pod::name(&self.claim));
         let argv = ["sh", "-c", script].map(str::to_owned);
         let task = Handle::current().spawn(async move {
             let grace = Duration::ZERO;
@@ -220,7 +240,7 @@ impl<'a> Transfer<'a> {
 impl Drop for Transfer<'_> {
     fn drop(&mut self) {
         if let Err(error) = clean_up(self.cluster, &self.claim) {
-            tracing::warn!(pod = pod_name(&self.claim), %error, "cannot remove a pod");
+            tracing::warn!(pod = copy_pod::name(&self.claim), %error, "cannot remove a pod");
         }
     }
 }

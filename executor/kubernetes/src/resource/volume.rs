@@ -11,7 +11,7 @@ use executor_plugin::volume::{
     losses::Losses,
 };
 use reconciler_core::{
-    desired::VolumeAccess,
+    desired::{ClusterShape, VolumeAccess},
     effect::{EffectFailure, FailureClass, NodeRequest},
     id::{Fence, LogicalNodeId, ResourceId, ResourceName},
 };
@@ -54,7 +54,8 @@ fn name_of(part: Part<'_>) -> String {
     let own = || names::label(&format!("{name}-{:.8}", run.to_string()));
     let base =
         spec.name.clone().unwrap_or_else(|| if spec.external { name.to_string() } else { own() });
-    part.slot.map_or_else(|| base.clone(), |slot| format!("{base}.{slot}"))
+    let whole = part.slot.map_or_else(|| base.clone(), |slot| format!("{base}.{slot}"));
+    if spec.external && part.slot.is_none() { whole } else { names::object(&whole) }
 }
 
 /// A per-slot volume is only its slots' copies, and has no claim of its own.
@@ -106,6 +107,10 @@ impl VolumeBackend for Claims {
         self.0.admit(fence)
     }
 
+    fn set_shape(&self, shape: &ClusterShape) {
+        self.0.resources.get_or_init(Default::default).set_shape(Arc::new(shape.clone()));
+    }
+
     fn location(&self, part: Part<'_>) -> String {
         let (namespace, name) = (&self.0.api.target.namespace, name_of(part));
         format!(
@@ -125,7 +130,10 @@ impl VolumeBackend for Claims {
 
     fn slots(&self, volume: &Volume) -> io::Result<Vec<LogicalNodeId>> {
         let claims = self.with(volume, |owned| wait(owned.list()))?;
-        let slot = |claim: &Object| claim.metadata.name.rsplit_once('.')?.1.parse().ok();
+        let slot = |Object { metadata, .. }: &Object| {
+            let named = || metadata.name.rsplit_once('.')?.1.parse().ok();
+            metadata.annotations.slot.parse().ok().or_else(named)
+        };
         let mut slots: Vec<_> = claims.iter().filter_map(slot).collect();
         slots.sort();
         Ok(slots)
@@ -148,7 +156,8 @@ impl VolumeBackend for Claims {
             "storageClassName": options.storage_class,
             "resources": {"requests": {"storage": size}},
         });
-        self.with(volume, |owned| wait(owned.ensure(&name_of(part), &claim))).map(drop)
+        let (name, slot) = (name_of(part), json!(part.slot.map(|slot| json!({names::SLOT: slot}))));
+        self.with(volume, |owned| wait(owned.ensure_annotated(&name, &slot, &claim))).map(drop)
     }
 
     fn delete(&self, part: Part<'_>) -> io::Result<()> {
@@ -185,10 +194,10 @@ impl VolumeBackend for Claims {
     }
 
     fn export(&self, part: Part<'_>, sink: Sink<'_>, losses: &mut Losses) -> io::Result<()> {
-        Transfer::open(&self.0, name_of(part))?.download(sink, losses)
+        Transfer::open(&self.0, &part.volume.name, name_of(part))?.download(sink, losses)
     }
 
     fn overwrite(&self, part: Part<'_>, content: Source<'_>) -> io::Result<()> {
-        Transfer::open(&self.0, name_of(part))?.replace(content)
+        Transfer::open(&self.0, &part.volume.name, name_of(part))?.replace(content)
     }
 }

@@ -14,7 +14,7 @@ use crate::{
     access::logs,
     api::{
         client::PODS,
-        error::{ambiguous, definite},
+        error::{ambiguous, definite, postponed},
         objects::{Meta, Pod},
     },
     context::{Cluster, in_time},
@@ -23,6 +23,9 @@ use crate::{
         state::{Run, with_cause},
     },
 };
+
+/// The time for which one effect waits at a scheduling gate. The next one finds the same Pod.
+const GATE_WAIT: Duration = Duration::from_secs(5);
 
 /// The end of a command.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -91,7 +94,7 @@ pub(super) async fn started(
     container: &str,
     mut progress: impl FnMut(&str),
 ) -> Result<(), EffectFailure> {
-    let (begun, mut last) = (Instant::now(), None);
+    let (begun, mut last, mut is_gated) = (Instant::now(), None, false);
     let fail = |class, message: &str| Some(Err(definite(class, message)));
     let check = |now: Option<&Pod>| {
         let Some(now) = now else {
@@ -100,9 +103,13 @@ pub(super) async fn started(
         if now.run(container) != Run::Waiting {
             return Some(Ok(()));
         }
+        is_gated = now.is_gated();
         let (class, why) = match (now.unschedulable(), now.blocked(container)) {
+            (Some(why), _) if is_gated && begun.elapsed() >= GATE_WAIT => {
+                return Some(Err(postponed(&why)));
+            }
             (_, Some((why, true))) => return fail(FailureClass::Workload, &why),
-            (Some(why), _) if begun.elapsed() >= cluster.options.schedule_timeout => {
+            (Some(why), _) if !is_gated && begun.elapsed() >= cluster.options.schedule_timeout => {
                 return fail(FailureClass::Capacity, &why);
             }
             (Some(why), _) => (FailureClass::Capacity, why),
@@ -120,6 +127,7 @@ pub(super) async fn started(
     };
     let result = cluster.wait(ctx.run, pod, in_time(ctx.deadline), check).await;
     result.unwrap_or_else(|| match last {
+        Some((_, why)) if is_gated => Err(postponed(&why)),
         // The attempt fails, and the Pod is deleted with its lease.
         Some((class, why)) => Err(definite(class, &why)),
         None => Err(ambiguous("the API server did not report the state of the pod")),

@@ -41,12 +41,20 @@ pub(crate) async fn start(
         let manifest = Manifest::new(cluster, &lease, &request)?;
         manifest.prepare().await?;
         let limit = Instant::now() + start.timeout;
-        for command in &start.request.spec.boot.verify {
+        let verify = &start.request.spec.boot.verify;
+        let (first, mut resumed) = resume(cluster, &lease, &session, verify.len()).await?;
+        for (index, command) in verify.iter().enumerate().skip(first) {
             let program = command.argv.first().map(String::as_str).unwrap_or_default();
             report(SessionStage::BootChecking, Some(program));
             let time = Duration::from_millis(command.timeout.get());
             let time = time.min(limit.saturating_duration_since(Instant::now()));
-            let pod = helper::create(cluster, ctx, &manifest.helper(&command.argv, None)?).await?;
+            let pod = if let Some(pod) = resumed.take() {
+                pod
+            } else {
+                let mut pod = manifest.helper(&command.argv, None)?;
+                pod["metadata"]["annotations"][names::SESSION] = step(&session, index).into();
+                helper::create(cluster, ctx, &pod).await?
+            };
             let end = helper::finish(cluster, ctx, &pod.metadata, names::NODE, time).await?;
             remove_named(cluster, ctx, &pod.metadata.name, Duration::ZERO).await?;
             let result = end.result(&format!("verify command `{program}`"));
@@ -63,12 +71,36 @@ pub(crate) async fn start(
     let started = helper::started(cluster, ctx, &pod.metadata, names::NODE, progress).await;
     match &started {
         Ok(()) => report(SessionStage::WaitingForSwactorJoin, None),
+        Err(EffectFailure { class: FailureClass::RateLimited { .. }, .. }) => {}
         Err(it) if it.certainty == Certainty::Definite => {
             report(SessionStage::StartFailed, Some(it.message.as_str()));
         }
         Err(_) => {}
     }
     started.map(|()| pod.handle())
+}
+
+/// Names the verify command at `index` of a session.
+fn step(session: &str, index: usize) -> String {
+    format!("{session}.{index}")
+}
+
+/// The first of `count` verify commands that has not passed, and its Pod if it has one.
+async fn resume(
+    cluster: &Cluster,
+    lease: &Lease,
+    session: &str,
+    count: usize,
+) -> Result<(usize, Option<Pod>), EffectFailure> {
+    if count == 0 {
+        return Ok((0, None));
+    }
+    let pod: Option<Pod> = cluster.api.get(PODS, &names::helper(&lease.object.name)).await?;
+    let found = pod.filter(|pod| !pod.is_deleted()).and_then(|pod| {
+        let is_its_own = |index: &usize| pod.metadata.annotations.session == step(session, *index);
+        Some(((0..count).find(is_its_own)?, Some(pod)))
+    });
+    Ok(found.unwrap_or_default())
 }
 
 /// Returns the Pod that this session already has, or one that runs. Removes any other.

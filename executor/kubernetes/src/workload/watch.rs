@@ -37,6 +37,9 @@ async fn finish(cluster: &Cluster, run: Uuid, pod: &Meta, mut last: Option<Arc<P
     } else if last.as_deref().is_some_and(|it| !has_ended(it)) {
         last = until(cluster, run, pod, has_ended).await;
     }
+    if let Some(last) = &last {
+        Capture::keep_if_done(cluster, last).await;
+    }
     let (status, cause) = match last.as_ref().map(|it| it.run(names::NODE)) {
         Some(Run::Ended { status, cause }) => (status, cause),
         Some(Run::Running | Run::Waiting) | None => {

@@ -93,6 +93,9 @@ pub trait VolumeBackend: Send + Sync + fmt::Debug {
     /// Refuses the fence of a driver that has been superseded.
     fn admit(&self, fence: Fence) -> Result<(), EffectFailure>;
 
+    /// Gives a backend that has no driver the groups that mount its volumes.
+    fn set_shape(&self, _shape: &reconciler_core::desired::ClusterShape) {}
+
     /// The directory, or the name at the backend.
     fn location(&self, part: Part<'_>) -> String;
 

@@ -2,8 +2,14 @@
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
-use executor_kit::probe::{authority, is_loopback};
-use executor_plugin::placeholder::{Address, find};
+use executor_kit::{
+    dns_label,
+    probe::{authority, is_loopback},
+};
+use executor_plugin::{
+    INDIRECT_PORTS,
+    placeholder::{Address, find},
+};
 use reconciler_core::{
     desired::{NodeSpec, RunNodeGroupSpec},
     effect::{EffectFailure, FailureClass, NodeRequest},
@@ -139,12 +145,20 @@ impl Addresses<'_> {
             // Networks of the same name on two hosts are not connected.
             let is_apart = node.is_some_and(|node| node.spec.site() != self.request.spec.site());
             if is_neighbour && !is_apart {
-                all.extend(inside(group, port).or(published).map(|port| format!("{slot}:{port}")));
+                let name = self.name_of(&slot);
+                all.extend(inside(group, port).or(published).map(|port| format!("{name}:{port}")));
             } else if let Some((node, port)) = node.zip(published) {
                 all.push(self.address_of(node, port)?);
             }
         }
         Ok(Some(all.join(",")))
+    }
+
+    /// The name of a neighbour. A Pod's must be a DNS label.
+    fn name_of(&self, slot: &LogicalNodeId) -> String {
+        let own = self.attempt_of(&self.request.slot).and_then(|node| node.stage.lease());
+        let is_pod = own.is_some_and(|lease| lease.handle.get(INDIRECT_PORTS).is_some());
+        if is_pod { dns_label::of(&slot.to_string(), dns_label::MAX) } else { slot.to_string() }
     }
 
     /// The attempt that stands for `slot`: the node itself, or else a live one with an address.

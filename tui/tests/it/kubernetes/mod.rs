@@ -3,6 +3,7 @@
 mod config;
 mod failures;
 mod faults;
+mod guarded;
 mod guide;
 mod images;
 mod lifecycle;

@@ -65,7 +65,9 @@ pub(super) fn store(context: &Context, volume: &Volume) -> Result<VolumeStore, F
     let store =
         context.catalogue.get(&declared.kind).map(|it| it.volume_store(&declared.options, &env));
     let store = store.transpose().map_err(|error| unusable(&error))?;
-    store.flatten().ok_or_else(|| unusable(&"its volumes cannot be read"))
+    let store = store.flatten().ok_or_else(|| unusable(&"its volumes cannot be read"))?;
+    store.backend.set_shape(&context.loaded.shape);
+    Ok(store)
 }
 
 /// The snapshots by volume. Those at every provider count, because a volume may have moved.
