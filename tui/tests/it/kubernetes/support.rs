@@ -13,11 +13,9 @@ use std::{
 
 use serde_json::{Value, json};
 
-use crate::support::world::{World, until};
+use crate::support::world::{NAMESPACE, World, until};
 
 const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../xtask/kubernetes/cluster.sh");
-/// Is set in the copy of a test that runs on the cluster's network.
-const NAMESPACE: &str = "LEVELHEAD_TEST_NAMESPACE";
 
 /// The keys of a group of pods. The image has busybox.
 pub(crate) const POD: &str =

@@ -21,8 +21,15 @@ use super::{
 
 /// The timeout for every wait. It is generous because a loaded machine is slow.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(90);
+/// Is set in the copy of a test that runs on the network of a Kubernetes cluster.
+pub(crate) const NAMESPACE: &str = "LEVELHEAD_TEST_NAMESPACE";
 /// The shortest delay between two checks of a condition.
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+/// The timeout for a wait or a command. In a cluster, each Pod takes seconds even on an idle machine.
+fn patience() -> Duration {
+    if std::env::var_os(NAMESPACE).is_some() { TIMEOUT * 4 } else { TIMEOUT }
+}
 
 /// The exit code and output of a finished command.
 #[derive(Debug)]
@@ -59,7 +66,7 @@ pub(crate) fn until<T>(what: &str, mut found: impl FnMut() -> Option<T>) -> T {
         if let Some(found) = found() {
             return found;
         }
-        assert!(begun.elapsed() < TIMEOUT, "timed out waiting until {what}");
+        assert!(begun.elapsed() < patience(), "timed out waiting until {what}");
         // Most checks start a process, so a long wait would use a whole core without a backoff.
         thread::sleep((begun.elapsed() / 5).clamp(POLL_INTERVAL, 20 * POLL_INTERVAL));
     }
@@ -354,7 +361,7 @@ pub(crate) fn kill(pid: i32) {
 
 /// Waits for a child. On timeout, kills it and fails the test.
 pub(crate) fn ended(child: &mut Child) -> ExitStatus {
-    let deadline = Instant::now() + TIMEOUT;
+    let deadline = Instant::now() + patience();
     loop {
         if let Some(status) = child.try_wait().unwrap() {
             return status;
