@@ -274,7 +274,6 @@ fn cannot_start(status: &Status) -> Option<&str> {
 }
 
 fn is_success(status: &Status) -> bool {
-    // tidy: reads the messages of Kubernetes
     status.status.as_deref() == Some("Success")
 }
 
