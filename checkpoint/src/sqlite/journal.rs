@@ -277,6 +277,10 @@ impl Store for Journal {
         self.shared.outage().map(BackendError::from)
     }
 
+    fn is_in_doubt(&self) -> bool {
+        self.shared.is_in_doubt.load(Ordering::SeqCst)
+    }
+
     fn stats(&self) -> StoreStats {
         StoreStats {
             syncs: self.shared.syncs.load(Ordering::Relaxed),

@@ -90,7 +90,7 @@ pub(super) fn take(
         ownership::fill(&tx, &recovered.records, &holder.controller, fence)?;
         let (resources, ledger) = (resource::all(&tx)?, ledger::find(&tx)?);
         if let Some(replication) = replication
-            && !capture::ship(&tx, &mut *replication.log, &AtomicBool::new(true))?
+            && !capture::ship(&tx, &mut *replication.log, &AtomicBool::new(true), &mut false)?
         {
             return Ok(Err(OpenError::Held { dir: paths.dir().to_owned(), owner: None }));
         }

@@ -43,6 +43,13 @@ pub trait Store: Send {
         None
     }
 
+    /// True if the commits that have failed may be stored all the same, because they were sent to
+    /// another machine. It says nothing about a [refusal](StoreError::is_refusal).
+    #[doc(hidden)]
+    fn is_in_doubt(&self) -> bool {
+        false
+    }
+
     /// The store's support for volumes, networks and services. With the default, `None`, a driver
     /// reports each of them as failed.
     fn resources(&mut self) -> Option<&mut dyn ResourceStore> {
@@ -70,7 +77,7 @@ pub struct Ticket(pub u64);
 pub struct Committed {
     /// The commit's ticket.
     pub ticket: Ticket,
-    /// The commit's intents, now durable and in their original order, or the reason nothing was
-    /// written.
+    /// The commit's intents, now durable and in their original order, or the reason that it
+    /// failed. A journal in etcd may have stored a commit that failed, unless it was refused.
     pub result: Result<Vec<Durable<Intent>>, StoreError>,
 }

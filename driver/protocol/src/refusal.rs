@@ -67,7 +67,7 @@ pub enum RefusalCode {
     NotLeader { leader: Option<Box<Member>> },
     /// The driver has stopped.
     DriverStopped,
-    /// The request was cut off, so a change may or may not have been applied.
+    /// The request was cut off or its commit has no result, so a change may or may not have been applied.
     OutcomeUnknown,
     /// The driver has no such route, perhaps because it is older than the client.
     NoRoute,
@@ -96,6 +96,13 @@ impl Refusal {
     pub fn driver_stopped() -> Self {
         refuse(RefusalKind::Unavailable, "the driver has stopped")
             .with_code(RefusalCode::DriverStopped)
+    }
+
+    /// The answer to a change that was submitted to the journal, but has no result because of `cause`.
+    pub fn outcome_unknown(kind: RefusalKind, cause: &str) -> Self {
+        refuse(kind, format!("{cause}; the change may or may not have been applied"))
+            .with_hint("check `levelhead status` before you repeat the change")
+            .with_code(RefusalCode::OutcomeUnknown)
     }
 
     pub fn plan_used() -> Self {

@@ -4,7 +4,7 @@ use std::{path::Path, time::Duration};
 
 use checkpoint::store::{BackendError, BackendErrorKind};
 use driver_controller::clock::millis;
-use driver_protocol::{DriftView, Refusal, RefusalKind, refusal::refuse};
+use driver_protocol::{DriftView, Refusal, RefusalCode, RefusalKind, refusal::refuse};
 use reconciler_core::drift::{DriftKind, Repair, Severity};
 use tokio::time::Instant;
 
@@ -48,7 +48,8 @@ impl Outage {
              unless the driver stops first",
             self.cause
         );
-        Refusal { hint: Some(self.remedy.clone()), ..refuse(RefusalKind::Busy, text) }
+        let refusal = refuse(RefusalKind::Busy, text).with_code(RefusalCode::OutcomeUnknown);
+        refusal.with_hint(&self.remedy)
     }
 
     /// The entry for `status`.

@@ -21,6 +21,25 @@ const BACKLOG_MAX: usize = 256;
 /// A reply that waits for a commit.
 type DeferredReply = Box<dyn FnOnce(Result<(), Refusal>) + Send>;
 
+/// The replies that wait for their commits, oldest first.
+#[derive(Default)]
+struct Replies(VecDeque<(Ticket, DeferredReply)>);
+
+impl Replies {
+    fn refuse_all(&mut self, refusal: &Refusal) {
+        for (_, reply) in self.0.drain(..) {
+            reply(Err(refusal.clone()));
+        }
+    }
+}
+
+impl Drop for Replies {
+    /// A driver that is dropped, as at the end of its lease, may still store its commits.
+    fn drop(&mut self) {
+        self.refuse_all(&stopped_in_doubt());
+    }
+}
+
 /// The event loop's side of the journal.
 pub(crate) struct JournalWriter {
     store: Box<dyn Store>,
@@ -30,7 +49,7 @@ pub(crate) struct JournalWriter {
     progressed: Instant,
     /// The commit that must be durable before the next pass.
     barrier: Option<Ticket>,
-    replies: VecDeque<(Ticket, DeferredReply)>,
+    replies: Replies,
     log: PendingLogEvents,
     tracer: Option<Tracer>,
 }
@@ -42,7 +61,7 @@ impl JournalWriter {
             open_commits: 0,
             progressed: Instant::now(),
             barrier: None,
-            replies: VecDeque::new(),
+            replies: Replies::default(),
             log: PendingLogEvents::default(),
             tracer: None,
         }
@@ -154,7 +173,7 @@ impl JournalWriter {
     ) {
         // Sending fails only if the client has disconnected.
         let send = move |result: Result<(), Refusal>| drop(responder.send(result.map(|()| value)));
-        self.replies.push_back((ticket, Box::new(send)));
+        self.replies.0.push_back((ticket, Box::new(send)));
     }
 
     /// Takes the result of the next commit, and sends the replies that waited for it.
@@ -162,14 +181,15 @@ impl JournalWriter {
         let committed = self.store.poll()?;
         self.progressed = Instant::now();
         self.open_commits = self.open_commits.saturating_sub(1);
-        while self.replies.front().is_some_and(|(ticket, _)| *ticket <= committed.ticket) {
-            let Some((_, reply)) = self.replies.pop_front() else { break };
+        while self.replies.0.front().is_some_and(|(ticket, _)| *ticket <= committed.ticket) {
+            let Some((_, reply)) = self.replies.0.pop_front() else { break };
             reply(match &committed.result {
                 Ok(_) => Ok(()),
                 Err(error @ StoreError::PlanUsed(_)) => {
                     Err(refuse(RefusalKind::Stale, error.to_string()))
                 }
-                Err(error) => Err(journal_refusal(error)),
+                Err(error) if error.is_refusal() => Err(journal_refusal(error)),
+                Err(error) => Err(self.failure(error)),
             });
         }
         self.log.settle(committed.ticket, committed.result.is_ok());
@@ -204,9 +224,26 @@ impl JournalWriter {
 
     /// Sends `refusal` in place of every deferred reply.
     pub(crate) fn refuse_all(&mut self, refusal: &Refusal) {
-        for (_, reply) in self.replies.drain(..) {
-            reply(Err(refusal.clone()));
+        self.replies.refuse_all(refusal);
+    }
+
+    /// Answers every deferred reply for a driver that stops, because of `error` if there is one.
+    pub(crate) fn abandon_replies(&mut self, error: Option<&StoreError>) {
+        // After a refusal, the store goes on to write the later commits.
+        let failure = error.filter(|error| !error.is_refusal()).map(|error| self.failure(error));
+        self.replies.refuse_all(&failure.unwrap_or_else(stopped_in_doubt));
+    }
+
+    /// The answer to a change that was submitted to a store that has failed with `error`.
+    fn failure(&self, error: &StoreError) -> Refusal {
+        let refusal = journal_refusal(error);
+        if !self.store.is_in_doubt() {
+            return refusal;
         }
+        let is_fenced = matches!(error, StoreError::Fenced { .. });
+        let cause = if is_fenced { "the driver has lost the lead" } else { &refusal.message };
+        // Released clients take `Unavailable` for an exiting driver, and would repeat the change.
+        Refusal::outcome_unknown(RefusalKind::Busy, cause)
     }
 
     pub(crate) fn has_events_to_log(&self) -> bool {
@@ -219,7 +256,11 @@ impl JournalWriter {
     }
 }
 
-/// The refusal for a request whose commit failed.
+fn stopped_in_doubt() -> Refusal {
+    Refusal::outcome_unknown(RefusalKind::Unavailable, "the driver has stopped")
+}
+
+/// The refusal for a request of which nothing was stored.
 pub(crate) fn journal_refusal(error: &StoreError) -> Refusal {
     if let StoreError::Fenced { .. } = error {
         return refuse(RefusalKind::Forbidden, error.to_string());

@@ -2,14 +2,16 @@
 
 use std::time::Duration;
 
+use checkpoint::store::StoreError;
 use driver_api::{Handle, StopReason};
 use driver_controller::StartMode;
+use driver_protocol::{Refusal, RefusalKind};
 use driver_runtime::{DriveError, DriverClient, Ended};
 use tokio::task::{JoinError, JoinHandle};
 
 use super::context::Context;
 use crate::output::{
-    exit::{Exit, Failure},
+    exit::{Exit, Failure, chain},
     print,
 };
 
@@ -24,6 +26,7 @@ pub struct OwnDriver(Option<Running>);
 
 struct Running {
     handle: Handle,
+    is_in_etcd: bool,
     task: JoinHandle<Result<Ended, DriveError>>,
 }
 
@@ -45,7 +48,8 @@ impl Session {
         let handle = driver.handle();
         let task = tokio::spawn(driver.run());
         let link = DriverClient::Embedded(handle.clone());
-        Ok(Self { link, own: OwnDriver(Some(Running { handle, task })) })
+        let running = Running { handle, is_in_etcd: context.is_in_etcd(), task };
+        Ok(Self { link, own: OwnDriver(Some(running)) })
     }
 
     /// True if the driver is embedded, and so exits with this verb.
@@ -61,7 +65,7 @@ impl Session {
         if let Some(problem) = own.handle.trace_export().and_then(|view| view.problem) {
             print::note(format!("warning: cannot export traces: {problem}"));
         }
-        Ok(Some(ended?))
+        ended.map(Some).map_err(|error| stopped(error, own.is_in_etcd))
     }
 }
 
@@ -69,14 +73,28 @@ impl OwnDriver {
     /// Resolves when the embedded driver exits unexpectedly, and never if there is none.
     pub async fn failed(&mut self) -> Failure {
         let Some(own) = &mut self.0 else { return std::future::pending().await };
-        let ended = (&mut own.task).await;
+        let (ended, is_in_etcd) = ((&mut own.task).await, own.is_in_etcd);
         self.0 = None;
         match ended {
-            Ok(Err(error)) => error.into(),
+            Ok(Err(error)) => stopped(error, is_in_etcd),
             Ok(Ok(_)) => Failure::new(Exit::Unavailable, "the driver has stopped"),
             Err(error) => crashed(&error),
         }
     }
+}
+
+/// etcd may have stored a commit that failed, and another driver then carries it out.
+fn stopped(error: DriveError, is_in_etcd: bool) -> Failure {
+    if !is_in_etcd {
+        return error.into();
+    }
+    let DriveError::Journal(cause) = &error;
+    let cause = if matches!(cause, StoreError::Fenced { .. }) {
+        "this command has lost the lead".to_owned()
+    } else {
+        format!("the journal failed: {}", chain(cause))
+    };
+    Refusal::outcome_unknown(RefusalKind::Unavailable, &cause).into()
 }
 
 fn crashed(error: &JoinError) -> Failure {

@@ -46,19 +46,20 @@ pub(crate) fn begin(conn: &Connection) -> rusqlite::Result<()> {
 }
 
 /// Appends the changes of the open transaction to `log`. Returns false if that failed, and the
-/// transaction must then be rolled back.
+/// transaction must then be rolled back. Sets `is_sent` as soon as the log may have them.
 pub(crate) fn ship(
     conn: &Connection,
     log: &mut dyn Log,
     closing: &AtomicBool,
+    is_sent: &mut bool,
 ) -> rusqlite::Result<bool> {
     let changes = collect(conn)?;
     if conn.prepare_cached("DELETE FROM changed")?.execute([])? == 0 {
         return Ok(true);
     }
-    let Some(stored) = log.append(&changes, &position::read(conn)?, closing) else {
-        return Ok(false);
-    };
+    let last = position::read(conn)?;
+    *is_sent = true;
+    let Some(stored) = log.append(&changes, &last, closing) else { return Ok(false) };
     position::advance(conn, &stored).map(|()| true)
 }
 

@@ -108,6 +108,8 @@ pub(crate) struct Shared {
     pub(crate) closing: AtomicBool,
     /// True if a failed batch is repeated.
     pub(crate) keeps_trying: AtomicBool,
+    /// True once a batch has failed that the log of a replicated journal may have stored.
+    pub(crate) is_in_doubt: AtomicBool,
     /// The last error of the batch that is being repeated.
     outage: Mutex<Option<StoreError>>,
     used: Mutex<BTreeSet<PlanHash>>,
@@ -245,6 +247,7 @@ impl Writer {
             }
             Err(error) => {
                 self.failed = Some(error.clone());
+                self.shared.is_in_doubt.store(self.database.is_behind_log(), Ordering::SeqCst);
                 let begun = batch.done.into_iter().map(|(job, _)| job).chain(batch.next);
                 begun.map(|job| (job, Err(error.clone()))).collect()
             }

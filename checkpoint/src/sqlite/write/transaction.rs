@@ -50,7 +50,7 @@ pub(crate) struct Database {
     written: Written,
     /// The log that must store a transaction before it commits, if the journal is replicated.
     log: Option<Box<dyn Log>>,
-    /// True if the log has a transaction that this copy could not commit.
+    /// True if the log may have a transaction that this copy has not committed.
     is_behind_log: bool,
 }
 
@@ -172,15 +172,16 @@ impl Database {
     /// Commits the transaction, once the log has it.
     fn finish(&mut self, closing: &AtomicBool) -> Result<(), StoreError> {
         if let Some(log) = &mut self.log
-            && !capture::ship(&self.conn, &mut **log, closing).map_err(failure)?
+            && !capture::ship(&self.conn, &mut **log, closing, &mut self.is_behind_log)
+                .map_err(failure)?
         {
             let mine = self.holder.fence;
             return Err(StoreError::Fenced { mine, present: mine.next() });
         }
-        self.run("COMMIT").inspect_err(|_| self.is_behind_log = self.log.is_some())
+        self.run("COMMIT").inspect(|()| self.is_behind_log = false)
     }
 
-    /// True if the failed transaction is in the log, and so must not be written again.
+    /// True if the failed transaction may be in the log, and so must not be written again.
     pub(crate) const fn is_behind_log(&self) -> bool {
         self.is_behind_log
     }

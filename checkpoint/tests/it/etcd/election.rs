@@ -2,7 +2,7 @@
 
 use checkpoint::{
     etcd::{EtcdError, Member},
-    store::StoreError,
+    store::{Store as _, StoreError},
 };
 
 use super::machine::Machine;
@@ -36,6 +36,7 @@ fn former_leader_cannot_write_and_its_operations_are_taken_over() {
     assert_eq!(after.open_operations.len(), 1);
     let refused = persist(&mut stale, step_commit(1, 1, 0, before.fence));
     assert!(matches!(refused, Err(StoreError::Fenced { .. })), "{refused:?}");
+    assert!(stale.is_in_doubt() && !journal.is_in_doubt());
     assert!(stale.fence_reader()() > before.fence);
     persist(&mut journal, step_commit(1, 1, 0, after.fence)).unwrap();
     drop(stale);

@@ -4,7 +4,7 @@ use checkpoint::{
     etcd::EtcdError,
     model::event::Subject,
     sqlite::maintenance::{finding::Integrity, verify},
-    store::{Commit, Store as _},
+    store::{Commit, Store as _, StoreError},
 };
 use sha2::{Digest as _, Sha256};
 
@@ -117,4 +117,21 @@ fn full_etcd_delays_commits_until_there_is_space() {
     etcd.ctl(&["defrag"]);
     etcd.ctl(&["alarm", "disarm"]);
     journal.wait().unwrap().result.unwrap();
+}
+
+#[test]
+fn commit_that_only_the_local_copy_cannot_store_is_in_doubt() {
+    let etcd = Etcd::start(1, &[]);
+    let (leader, standby) = (Machine::new(&etcd), Machine::new(&etcd));
+    let (mut journal, _) = leader.lead();
+    journal.keep_trying();
+    // The copy notes its position after etcd has stored the rows.
+    let fault = "CREATE TRIGGER fault BEFORE UPDATE ON replica BEGIN SELECT RAISE(FAIL, 'no'); END";
+    let copy = rusqlite::Connection::open(leader.cluster.paths().journal()).unwrap();
+    copy.execute_batch(fault).unwrap();
+    let failed = persist(&mut journal, first_commit());
+    assert!(matches!(failed, Err(StoreError::Database(_))), "{failed:?}");
+    assert!(journal.is_in_doubt());
+    drop(journal);
+    assert_eq!(standby.lead().1.open_operations.len(), 1);
 }

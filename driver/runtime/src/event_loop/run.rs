@@ -165,11 +165,9 @@ impl EventLoop {
 
     /// Refuses every request that still waits, with the journal's error if there is one.
     fn refuse_all(&mut self, error: Option<&DriveError>) {
-        let refusal = match error {
-            Some(DriveError::Journal(error)) => journal_refusal(error),
-            None => Refusal::driver_stopped(),
-        };
-        self.cx.journal.refuse_all(&refusal);
+        let error = error.map(|DriveError::Journal(error)| error);
+        let refusal = error.map_or_else(Refusal::driver_stopped, journal_refusal);
+        self.cx.journal.abandon_replies(error);
         self.requests.refuse_all(&refusal);
         self.inbox.close();
         while let Ok(message) = self.inbox.try_recv() {

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use driver_api::mailbox::message::{Message, StopReason};
+use driver_protocol::RefusalCode;
 use reconciler_core::time::Timestamp;
 use tokio::time::Instant;
 
@@ -115,7 +116,7 @@ impl EventLoop {
             self.requests.refuse_all(&refusal);
         }
         refusal.message.push_str("; the change still takes effect if etcd recovers in time");
-        self.cx.journal.refuse_all(&refusal);
+        self.cx.journal.refuse_all(&refusal.with_code(RefusalCode::OutcomeUnknown));
     }
 
     /// Answers requests, and keeps the status and the tables of proxies current. Decides nothing.

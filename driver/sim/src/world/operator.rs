@@ -6,7 +6,8 @@ use std::collections::BTreeMap;
 use driver_api::mailbox::message::{Message, Request};
 use driver_controller::Controller;
 use driver_protocol::{
-    Accepted, Change, Consent, Edit, Frontend, Refusal, RefusalKind, ReleaseView, Requester,
+    Accepted, Change, Consent, Edit, Frontend, Refusal, RefusalCode, RefusalKind, ReleaseView,
+    Requester,
 };
 use driver_runtime::event_loop::EventLoop;
 use reconciler_core::{id::PlanHash, plan::DeleteVolumes};
@@ -104,6 +105,10 @@ impl Operator {
     }
 
     fn refused(&mut self, refusal: &Refusal) {
+        // The driver was killed, so the request goes to its successor.
+        if refusal.code == RefusalCode::OutcomeUnknown && refusal.kind == RefusalKind::Unavailable {
+            return;
+        }
         self.tries += 1;
         if refusal.kind == RefusalKind::Stale && self.tries < TRIES {
             return;

@@ -2,7 +2,9 @@
 
 use driver_api::{RequestError, StopReason};
 use driver_controller::StartMode;
-use driver_protocol::{Accepted, Consent, Edit, Frontend, RecoveryVerb, RefusalKind, Requester};
+use driver_protocol::{
+    Accepted, Consent, Edit, Frontend, RecoveryVerb, Refusal, RefusalKind, Requester,
+};
 use driver_runtime::Offline;
 use reconciler_core::id::{Fence, Generation, PlanHash};
 use tokio::time::Instant;
@@ -227,12 +229,31 @@ async fn apply_and_wait(
 
 /// Submits the confirmed plan, and fails over to the next driver if this one exits.
 ///
-/// After a failover, the journal's list of used plans shows whether the change was accepted.
+/// A leader that is lost may have stored the change in etcd, where this machine's copy of the
+/// journal does not show it yet. From then on, no failure proves that nothing was changed.
 async fn apply(
     request: &ChangeRequest<'_>,
     session: &mut Session,
     edit: &Edit,
     shown: ConfirmedPlan,
+) -> Result<Generation, Failure> {
+    let mut was_cut = false;
+    let accepted = Box::pin(submit(request, session, edit, shown, &mut was_cut)).await;
+    let is_unknown = was_cut && request.context.is_in_etcd();
+    accepted.map_err(|failure| if is_unknown { cut_off() } else { failure })
+}
+
+fn cut_off() -> Failure {
+    Refusal::outcome_unknown(RefusalKind::Unavailable, "the driver exited before responding").into()
+}
+
+/// After a failover, the journal's list of used plans shows whether the change was accepted.
+async fn submit(
+    request: &ChangeRequest<'_>,
+    session: &mut Session,
+    edit: &Edit,
+    shown: ConfirmedPlan,
+    was_cut: &mut bool,
 ) -> Result<Generation, Failure> {
     let ChangeRequest { context, flags, .. } = request;
     for _ in 1..driver_gone::DRIVERS_TRIED {
@@ -243,7 +264,7 @@ async fn apply(
                 if refusal.kind == RefusalKind::Stale =>
             {
                 let consent = Consent::since(shown.hash, since);
-                return apply_current_plan(request, session, edit, consent).await;
+                return apply_current_plan(request, session, edit, consent, was_cut).await;
             }
             (Err(error), _)
                 if session.is_own()
@@ -252,7 +273,7 @@ async fn apply(
             {
                 return Err(error.into());
             }
-            (Err(_gone), _) => {}
+            (Err(_gone), _) => *was_cut = true,
         }
         // The old driver can still write until it has released the lock.
         drop(context.attached().await?);
@@ -272,11 +293,13 @@ async fn apply_current_plan(
     session: &mut Session,
     edit: &Edit,
     consent: Consent,
+    was_cut: &mut bool,
 ) -> Result<Generation, Failure> {
     let ChangeRequest { context, flags, .. } = request;
     let mut answer = accept(request, session, edit, consent).await?;
-    let was_cut = answer.as_ref().is_err_and(driver_gone::is_gone);
-    if was_cut && !session.is_own() && context.remote.is_none() {
+    let is_cut = answer.as_ref().is_err_and(driver_gone::is_gone);
+    if is_cut && !session.is_own() && context.remote.is_none() {
+        *was_cut = true;
         // The consent is tied to a generation, so a successor refuses a change that was applied.
         *session = Session::open(context, StartMode::Waiting, flags.pace).await?;
         answer = accept(request, session, edit, consent).await?;
@@ -284,11 +307,7 @@ async fn apply_current_plan(
     let accepted = match answer {
         Ok(accepted) => accepted,
         // The new plan's hash is unknown, so it cannot be looked up in the journal.
-        Err(_) if was_cut => {
-            let text =
-                "the driver exited before responding; the change may or may not have been applied";
-            return Err(Failure::new(Exit::Unavailable, text).hint("levelhead status"));
-        }
+        Err(_) if is_cut => return Err(cut_off()),
         Err(error) => return Err(error.into()),
     };
     if let Some(plan) = accepted.plan.filter(|_| !request.is_step) {
@@ -308,6 +327,7 @@ async fn accept(
 ) -> Result<Result<Accepted, RequestError>, Failure> {
     let source = Requester { face: Frontend::Cli, who: who(), typed: request.flags.confirmation() };
     tokio::select! {
+        biased;
         answer = session.link.confirm(request.change(edit), consent, source) => Ok(answer),
         failure = session.own.failed() => Err(failure),
         never = Box::pin(super::pulls::report(&session.link)) => match never {},

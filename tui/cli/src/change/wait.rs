@@ -134,11 +134,21 @@ async fn reconnect(
     if session.is_own() || !driver_gone::is_gone(&error) {
         return Err(error.into());
     }
-    *session = Session::open(context, StartMode::Driving, flags.pace).await?;
+    let opened = Session::open(context, StartMode::Driving, flags.pace).await;
+    *session = opened.map_err(|failure| {
+        // A refusal would say that nothing was changed.
+        if failure.exit == Exit::Refused { lost_driver() } else { failure }
+    })?;
     if session.is_own() {
         print::note("the driver has exited; continuing with a temporary one");
     }
     Ok(())
+}
+
+fn lost_driver() -> Failure {
+    let text = "the change was accepted, but its driver has stopped, and this command cannot \
+                follow another one";
+    Failure::new(Exit::Unavailable, text).hint("levelhead status")
 }
 
 /// True if all outstanding work waits for other nodes or for an operator.

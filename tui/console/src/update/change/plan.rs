@@ -85,8 +85,14 @@ pub(crate) fn applied(model: &mut Model, id: u64, answer: Result<Generation, Ref
         }
         (Err(refusal), true) => show(model, refused(refusal)),
         (Ok(generation), false) => model.flash(format!("applied: generation {generation}")),
+        (Err(refusal), false) if is_in_doubt(&refusal) => model.flash(refusal.message),
         (Err(refusal), false) => model.flash(format!("not applied: {}", refusal.message)),
     }
+}
+
+/// True if the driver may have stored the change. The message then says what is known.
+pub(super) const fn is_in_doubt(refusal: &Refusal) -> bool {
+    matches!(refusal.kind, RefusalKind::Unavailable | RefusalKind::Busy)
 }
 
 fn refused(refusal: Refusal) -> PlanStage {

@@ -74,6 +74,7 @@ fn late(model: &mut Model, answer: Result<Box<ReleaseView>, Refusal>) {
     match answer {
         Ok(view) if view.released => model.flash(format!("released {}", view.subject)),
         Ok(_) => {}
+        Err(refusal) if super::plan::is_in_doubt(&refusal) => model.flash(refusal.message),
         Err(refusal) => model.flash(format!("not released: {}", refusal.message)),
     }
 }

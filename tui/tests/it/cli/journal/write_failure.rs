@@ -34,7 +34,7 @@ impl Mount {
     }
 
     /// Fills the remaining space with a file, and returns its path.
-    fn fill(&self) -> PathBuf {
+    pub(crate) fn fill(&self) -> PathBuf {
         let path = self.at.join("filler");
         let mut file = File::create(&path).unwrap();
         for len in [4096, 1] {
