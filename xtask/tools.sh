@@ -2,8 +2,8 @@
 # Installs the outside programs that tests run, into a directory of their own. No service starts.
 #
 #   tools.sh install     downloads them, unless they are there
-#   tools.sh path NAME   prints the path of etcd, etcdctl, promtool, cosign, or a python that has
-#                        opentelemetry-proto; it waits for an installation that is in progress
+#   tools.sh path NAME   prints the path of etcd, etcd-current, etcdctl, promtool, cosign, or a python
+#                        that has opentelemetry-proto; it waits for an installation that is in progress
 set -euo pipefail
 tools=${LEVELHEAD_TOOLS:-/var/tmp/levelhead-tools}
 
@@ -27,6 +27,23 @@ install() {
         printf '#!/bin/sh\nPYTHONPATH="%s" exec python3 "$@"\n' "$tools/packages" >bin/python
         chmod +x bin/python
     fi
+    [ -x bin/etcd-current ] || install_current_etcd
+}
+
+# Takes the server from Debian's unstable suite, with package lists of its own.
+install_current_etcd() {
+    local dir=$tools/unstable keys=/usr/share/keyrings/debian-archive-keyring.gpg
+    local apt=(apt-get -qq -o "Dir::Etc::SourceList=$dir/sources.list" -o Dir::Etc::SourceParts=-
+        -o "Dir::State::Lists=$dir/lists" -o "Dir::Cache=$dir/cache" -o Acquire::Languages=none)
+    rm -rf "$dir"
+    mkdir -p "$dir/lists/partial" "$dir/cache"
+    cd "$dir"
+    echo "deb [signed-by=$keys] http://deb.debian.org/debian unstable main" >sources.list
+    "${apt[@]}" update
+    "${apt[@]}" download etcd-server
+    dpkg -x ./etcd-server_*.deb files
+    rm -rf lists cache
+    ln -sf "$dir/files/usr/bin/etcd" "$tools/bin/etcd-current"
 }
 
 case ${1:-} in

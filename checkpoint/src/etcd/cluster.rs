@@ -1,10 +1,16 @@
 //! One machine's access to one run in etcd.
 
-use std::{fmt, path::Path, sync::Arc};
+use std::{
+    fmt,
+    path::Path,
+    sync::{Arc, Mutex},
+    time::Instant,
+};
 
 use reconciler_core::id::Uuid;
 
 use super::{
+    denials::Denials,
     error::EtcdError,
     gateway::{client::Client, wire::KeyValue},
     keys::{self, FORMAT, Keys, RunRecord, Stage},
@@ -54,6 +60,7 @@ struct Inner {
     settings: Settings,
     paths: StatePaths,
     run: Uuid,
+    denials: Mutex<Option<(Instant, Denials)>>,
 }
 
 /// The small keys of a run, at one revision.
@@ -88,7 +95,8 @@ impl Cluster {
     /// Fails if a certificate or key cannot be read.
     pub fn new(settings: Settings, run: Uuid, dir: &Path) -> Result<Self, EtcdError> {
         let (client, keys) = (Client::new(&settings)?, Keys::new(&settings.prefix));
-        Ok(Self(Arc::new(Inner { client, keys, settings, paths: StatePaths::new(dir), run })))
+        let (paths, denials) = (StatePaths::new(dir), Mutex::default());
+        Ok(Self(Arc::new(Inner { client, keys, settings, paths, run, denials })))
     }
 
     /// The settings that it was made with.
@@ -111,6 +119,11 @@ impl Cluster {
 
     pub(super) fn run(&self) -> Uuid {
         self.0.run
+    }
+
+    /// The last result of [`denials`](Self::denials), with its time.
+    pub(super) fn known_denials(&self) -> &Mutex<Option<(Instant, Denials)>> {
+        &self.0.denials
     }
 
     /// Names the state directory to people on other machines.

@@ -6,7 +6,10 @@ use super::{
     cluster::Cluster,
     election::Member,
     error::EtcdError,
-    gateway::wire::{Empty, Int, Range, Status},
+    gateway::{
+        metrics::Metrics,
+        wire::{Alarms, Empty, Int, Range, Status},
+    },
     keys,
 };
 
@@ -104,24 +107,26 @@ impl Cluster {
     ///
     /// Fails if etcd is unreachable, or does not tell this user.
     pub fn space(&self) -> Result<Space, EtcdError> {
-        let status = self.status()?;
-        let quota = self.client().metrics().as_deref().and_then(quota);
-        Ok(Space {
-            used: status.db_size.0,
-            quota: quota.unwrap_or(DEFAULT_QUOTA),
-            is_full: status.errors.iter().any(|error| error.contains("NOSPACE")),
-        })
+        // tidy: reads the alarms of etcd
+        let (status, metrics) = (self.status()?, self.metrics());
+        let quota = metrics.as_ref().ok().and_then(|it| it.quota).unwrap_or(DEFAULT_QUOTA);
+        if let Some(status) = status {
+            let is_full = status.errors.iter().any(|error| error.contains("NOSPACE"));
+            return Ok(Space { used: status.db_size.0, quota, is_full });
+        }
+        let hidden = || EtcdError::Denied("it tells this user neither status nor metrics".into());
+        let used = metrics?.size.ok_or_else(hidden)?;
+        let alarms = self.client().call_if_permitted("maintenance/alarm", &Empty {})?;
+        let has_alarm = |all: Alarms| all.alarms.iter().any(|it| it.alarm == "NOSPACE");
+        Ok(Space { used, quota, is_full: alarms.map_or(used >= quota, has_alarm) })
     }
 
-    pub(super) fn status(&self) -> Result<Status, EtcdError> {
-        self.client().call("maintenance/status", &Empty {})
+    /// `None` if etcd does not tell this user.
+    pub(super) fn status(&self) -> Result<Option<Status>, EtcdError> {
+        self.client().call_if_permitted("maintenance/status", &Empty {})
     }
-}
 
-fn quota(metrics: &str) -> Option<u64> {
-    // tidy: reads the metrics of etcd
-    let mut lines = metrics.lines();
-    let text = lines.find_map(|line| line.strip_prefix("etcd_server_quota_backend_bytes "))?;
-    // The value has an exponent, as in `2.147483648e+09`.
-    format!("{:.0}", text.trim().parse::<f64>().ok()?).parse().ok().filter(|quota| *quota > 0)
+    pub(super) fn metrics(&self) -> Result<Metrics, EtcdError> {
+        Ok(Metrics::parse(&self.client().metrics()?))
+    }
 }

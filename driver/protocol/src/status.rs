@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use checkpoint::etcd::Denials;
 use reconciler_core::{id::LogicalNodeId, image::ImageLease, supply::ImageVerdict};
 use serde::{Deserialize, Serialize};
 
@@ -28,6 +29,9 @@ pub struct Status {
     /// The reason that the drivers of a run in etcd are unknown.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub drivers_problem: Option<String>,
+    /// The calls that etcd denies to the drivers' user.
+    #[serde(default, skip_serializing_if = "Denials::is_empty")]
+    pub etcd_denies: Denials,
     /// The location of each placed node, by slot.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub locations: BTreeMap<String, String>,
@@ -51,6 +55,7 @@ impl Status {
             features: Features::default(),
             drivers: None,
             drivers_problem: None,
+            etcd_denies: Denials::default(),
             stale: BTreeSet::new(),
         }
     }

@@ -43,10 +43,10 @@ pub(crate) fn run(shell: &Shell, linking: Linking, args: &[String]) -> Result<()
     if package.is_some() && runner != "test" {
         tests = tests.args(["--no-tests=warn"]);
     }
-    // The script installs Python last.
+    // The script installs the current etcd last.
     let lacks_tools = args.is_empty()
         && std::env::var_os("CI").is_none()
-        && !shell.succeeds(&Cmd::new("xtask/tools.sh path python"));
+        && !shell.succeeds(&Cmd::new("xtask/tools.sh path etcd-current"));
     if lacks_tools {
         tests = tests.args(["--"]).args(NEED_TOOLS.map(|name| ["--skip", name]).concat());
     }

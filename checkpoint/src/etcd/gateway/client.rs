@@ -28,6 +28,8 @@ const BYTES_A_SECOND: usize = 256 << 10;
 const PAGE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The timeout for a login, in which etcd hashes the password.
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(3);
+/// The timeout for the metrics, which are about 200 kB.
+const METRICS_TIMEOUT: Duration = Duration::from_secs(3);
 
 pub(crate) struct Client {
     agent: Agent,
@@ -103,12 +105,32 @@ impl Client {
         }
     }
 
-    /// The current member's metrics, in the Prometheus text format.
-    pub(crate) fn metrics(&self) -> Option<String> {
-        let endpoint = self.endpoints.get(self.current.load(Ordering::Relaxed))?;
+    /// Like [`call`](Self::call), for a method that some versions of etcd keep for the root role.
+    /// Returns `None` if this user may not call it.
+    pub(crate) fn call_if_permitted<R: DeserializeOwned>(
+        &self,
+        method: &str,
+        request: &impl Serialize,
+    ) -> Result<Option<R>, EtcdError> {
+        match self.call(method, request) {
+            Err(error) if lacks_permission(&error) => Ok(None),
+            result => result.map(Some),
+        }
+    }
+
+    /// The current member's metrics, in the Prometheus text format. They need no login. The text
+    /// is empty if a proxy does not pass them on.
+    pub(crate) fn metrics(&self) -> Result<String, EtcdError> {
+        let current = self.endpoints.get(self.current.load(Ordering::Relaxed));
+        let Some(endpoint) = current else { return Ok(String::new()) };
         let request = self.agent.get(format!("{endpoint}/metrics"));
-        let request = request.config().timeout_global(Some(self.timeout)).build();
-        request.call().ok()?.body_mut().read_to_string().ok()
+        let request = request.config().timeout_global(Some(METRICS_TIMEOUT)).build();
+        let failed = |why: ureq::Error| unreachable(endpoint, &why.to_string());
+        let mut response = request.call().map_err(failed)?;
+        if !response.status().is_success() {
+            return Ok(String::new());
+        }
+        response.body_mut().read_to_string().map_err(failed)
     }
 
     fn try_each<R>(&self, send: impl Fn() -> Result<R, EtcdError>) -> Result<R, EtcdError> {
@@ -137,10 +159,17 @@ impl Client {
         };
         let result = match send(false) {
             // A token expires, and ends with any change of users or roles.
-            Err(EtcdError::Denied(_)) if self.login.is_some() => send(true),
+            Err(error @ EtcdError::Denied(_))
+                if self.login.is_some() && !lacks_permission(&error) =>
+            {
+                send(true)
+            }
             result => result,
         };
         if matches!(result, Err(EtcdError::Unreachable(_))) {
+            // A token names a Raft index, and etcd holds each request until it has reached that.
+            // A restored cluster starts its log again, so with this token it would never answer.
+            *self.token.lock().unwrap_or_else(PoisonError::into_inner) = None;
             let next = index.saturating_add(1).checked_rem(self.endpoints.len()).unwrap_or(0);
             // Another thread may have moved on already.
             self.current
@@ -209,6 +238,12 @@ impl Client {
             )),
         })
     }
+}
+
+/// True if etcd knows the user, but none of its roles allows the request.
+fn lacks_permission(error: &EtcdError) -> bool {
+    // tidy: reads the errors of etcd
+    matches!(error, EtcdError::Denied(why) if why == "permission denied")
 }
 
 /// A failed connection, with its likely cause if that is a TLS setting.

@@ -204,6 +204,18 @@ pub(crate) struct Status {
     pub(crate) errors: Vec<String>,
 }
 
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Alarms {
+    pub(crate) alarms: Vec<Alarm>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Alarm {
+    pub(crate) alarm: String,
+}
+
 #[derive(Serialize)]
 pub(super) struct Authenticate<'a> {
     pub(super) name: &'a str,

@@ -166,7 +166,7 @@ impl Writer {
         let lineage = known().next().map_or(epoch, |at| at.lineage);
         let at = Position { lineage, epoch, seq: 0, digest: blob::digest(&[rows]) };
         let parts = self.put_parts((epoch, 0), &blob::deflate(rows))?;
-        let (names, mark) = (self.cluster.keys(), self.cluster.mark()?);
+        let (names, mark) = (self.cluster.keys(), Some(self.cluster.mark()?));
         let run = RunRecord { format: FORMAT, run: self.cluster.run(), stage, mark };
         let mut writes = self.prune_before(epoch, 0);
         writes.extend([

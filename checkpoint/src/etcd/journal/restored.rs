@@ -1,12 +1,24 @@
 //! Detects that etcd was restored from a snapshot, without needing a copy that has seen more.
 
+use std::{thread, time::Duration};
+
 use crate::etcd::{
     cluster::{Cluster, Stored},
     election::Writer,
     error::EtcdError,
-    gateway::wire::{Op, Txn},
+    gateway::wire::{Op, Range, Status, Txn},
     keys::{self, ClusterMark, RunRecord},
 };
+
+/// The pause before a second reading. In the metrics, the Raft index can lag behind the revision.
+const METRICS_LAG: Duration = Duration::from_millis(500);
+
+/// One member's view of its cluster.
+struct Progress {
+    cluster: u64,
+    /// The Raft index and the revision. `None` if etcd does not tell this user.
+    log: Option<(u64, u64)>,
+}
 
 fn lead(index: u64, revision: u64) -> i64 {
     index.cast_signed().saturating_sub(revision.cast_signed())
@@ -25,30 +37,41 @@ impl Cluster {
     /// Fails if the cluster is not the one that stored the run's mark.
     pub(in crate::etcd) fn check_mark(&self, stored: &Stored) -> Result<(), EtcdError> {
         let Some(mark) = stored.run.as_ref().and_then(|(run, _)| run.mark) else { return Ok(()) };
-        let status = match self.status() {
-            Err(EtcdError::Denied(_)) => return Ok(()),
-            status => status?,
-        };
         // Both numbers are from one member, whose log is never behind the revision that it serves.
-        let now = lead(status.raft_index.0, status.header.revision.0.min(stored.revision));
-        if status.header.cluster_id.0 != mark.cluster {
-            Err(self.flag_restore("the cluster has another ID than before"))
-        } else if now < mark.lead && status.header.revision.0 >= stored.revision {
-            Err(self.flag_restore("its Raft log has started again"))
-        } else {
-            Ok(())
+        let has_restarted = |(index, revision)| {
+            revision >= stored.revision && lead(index, stored.revision) < mark.lead
+        };
+        let Progress { cluster, log } = self.progress()?;
+        if cluster != mark.cluster {
+            return Err(self.flag_restore("the cluster has another ID than before"));
         }
+        if log.is_some_and(has_restarted) {
+            thread::sleep(METRICS_LAG);
+            if self.progress()?.log.is_some_and(has_restarted) {
+                return Err(self.flag_restore("its Raft log has started again"));
+            }
+        }
+        Ok(())
     }
 
-    /// The cluster's mark. `None` if etcd does not tell this user.
-    pub(super) fn mark(&self) -> Result<Option<ClusterMark>, EtcdError> {
-        let status = match self.status() {
-            Err(EtcdError::Denied(_)) => return Ok(None),
-            status => status?,
-        };
+    /// The cluster's mark. Without a Raft index, it has only the cluster's ID.
+    pub(super) fn mark(&self) -> Result<ClusterMark, EtcdError> {
+        let Progress { cluster, log } = self.progress()?;
         // The revision is read last, so that writes in between can only lower the mark.
-        let lead = lead(status.raft_index.0, self.client().get([&self.keys().head])?.0);
-        Ok(Some(ClusterMark { cluster: status.header.cluster_id.0, lead }))
+        let (revision, _) = self.client().get([&self.keys().head])?;
+        let lead = log.map_or(i64::MIN, |(index, _)| lead(index, revision));
+        Ok(ClusterMark { cluster, lead })
+    }
+
+    fn progress(&self) -> Result<Progress, EtcdError> {
+        if let Some(Status { header, raft_index, .. }) = self.status()? {
+            let log = Some((raft_index.0, header.revision.0));
+            return Ok(Progress { cluster: header.cluster_id.0, log });
+        }
+        let success = vec![Op::Get(Range::key(&self.keys().head))];
+        let header = self.client().txn(&Txn { success, ..Txn::default() })?.header;
+        let metrics = self.metrics()?;
+        Ok(Progress { cluster: header.cluster_id.0, log: metrics.raft_index.zip(metrics.revision) })
     }
 }
 
@@ -56,7 +79,7 @@ impl Writer {
     /// Stores the current mark, so that a snapshot from now on is recognised.
     pub(super) fn refresh_mark(&self, stored: &Stored) -> Result<(), EtcdError> {
         let Some((run, revision)) = stored.run.clone() else { return Ok(()) };
-        let run = RunRecord { mark: self.cluster.mark()?, ..run };
+        let run = RunRecord { mark: Some(self.cluster.mark()?), ..run };
         self.replace(&self.cluster.keys().run, revision, &keys::encode(&run), Vec::new())
     }
 }

@@ -99,9 +99,13 @@ impl Writer {
         self.refresh_mark(&stored)?;
         if self.cluster.settings().compact {
             let upto = Compaction { revision: Int(self.cluster.stored()?.revision) };
-            match self.cluster.client().call::<Empty>("kv/compaction", &upto) {
+            match self.cluster.client().call_if_permitted::<Empty>("kv/compaction", &upto) {
                 // Someone else has compacted further.
-                Ok(_) | Err(EtcdError::Contended) => {}
+                Ok(Some(_)) | Err(EtcdError::Contended) => {}
+                Ok(None) => tracing::warn!(
+                    "cannot prune etcd's history, because this user may not compact it; \
+                     `levelhead doctor` says what to configure"
+                ),
                 Err(error) => return Err(error),
             }
         }

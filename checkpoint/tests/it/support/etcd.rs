@@ -46,13 +46,39 @@ pub(crate) struct Etcd {
     ports: Vec<[u16; 2]>,
     members: Vec<Option<Child>>,
     scheme: &'static str,
+    server: PathBuf,
     flags: Vec<String>,
+    /// The flag with which `etcdctl` logs in.
+    user: Option<&'static str>,
 }
 
 impl Etcd {
     /// Starts `size` members with the extra `flags`, and waits for a quorum. With `--cert-file` it
     /// serves TLS, and the caller must wait.
     pub(crate) fn start(size: usize, flags: &[&str]) -> Self {
+        Self::of(tool("etcd"), size, flags)
+    }
+
+    /// Starts one member of a current version, with logins. The users are `root:top`, and
+    /// `driver:sesame`, whose role covers only `prefix`.
+    pub(crate) fn current_with_logins(prefix: &str, flags: &[&str]) -> Self {
+        let mut etcd = Self::of(tool("etcd-current"), 1, &[&["--bcrypt-cost=4"], flags].concat());
+        for command in [
+            "user add root:top",
+            "user grant-role root root",
+            "role add run",
+            &format!("role grant-permission run --prefix readwrite {prefix}/"),
+            "user add driver:sesame",
+            "user grant-role driver run",
+            "auth enable",
+        ] {
+            etcd.ctl(&command.split(' ').collect::<Vec<_>>());
+        }
+        etcd.user = Some("--user=root:top");
+        etcd
+    }
+
+    fn of(server: PathBuf, size: usize, flags: &[&str]) -> Self {
         let host = host();
         let bind = || TcpListener::bind((host.as_str(), 0)).unwrap();
         let held: Vec<_> = (0..size).map(|_| [bind(), bind()]).collect();
@@ -65,6 +91,8 @@ impl Etcd {
             ports,
             members: (0..size).map(|_| None).collect(),
             scheme: if has_tls { "https" } else { "http" },
+            server,
+            user: None,
             flags: flags.iter().map(|flag| (*flag).to_owned()).collect(),
         };
         (0..size).for_each(|member| etcd.restart(member));
@@ -86,7 +114,8 @@ impl Etcd {
     /// Runs `etcdctl`, and returns its output if it succeeds.
     pub(crate) fn try_ctl(&self, arguments: &[&str]) -> Option<String> {
         let mut ctl = Command::new(tool("etcdctl"));
-        ctl.arg(format!("--endpoints={}", self.endpoints().join(","))).args(arguments);
+        ctl.arg(format!("--endpoints={}", self.endpoints().join(",")));
+        ctl.args(self.user).args(arguments);
         let output = ctl.stderr(Stdio::null()).output().unwrap();
         output.status.success().then(|| String::from_utf8_lossy(&output.stdout).into_owned())
     }
@@ -113,7 +142,7 @@ impl Etcd {
         self.kill(member);
         let (client, peer) = (&self.endpoints()[member], self.peer(member));
         let log = File::create(self.dir.path().join(format!("m{member}.log"))).unwrap();
-        let mut etcd = Command::new(tool("etcd"));
+        let mut etcd = Command::new(&self.server);
         etcd.args(self.identity(member)).args(["--listen-peer-urls", &peer]);
         etcd.args(["--listen-client-urls", client, "--advertise-client-urls", client]);
         etcd.args(&self.flags).stdout(Stdio::null()).stderr(log);
@@ -124,7 +153,11 @@ impl Etcd {
     pub(crate) fn save(&self) {
         let (file, first) = (self.dir.path().join("snapshot"), self.endpoints().remove(0));
         let mut ctl = Command::new(tool("etcdctl"));
-        let saved = ctl.args(["--endpoints", &first, "snapshot", "save"]).arg(file).output();
+        let saved = ctl
+            .args(self.user)
+            .args(["--endpoints", &first, "snapshot", "save"])
+            .arg(file)
+            .output();
         assert!(saved.unwrap().status.success());
     }
 

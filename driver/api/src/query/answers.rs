@@ -3,7 +3,10 @@
 use std::sync::Arc;
 
 use axum::Router;
-use checkpoint::local::paths::StatePaths;
+use checkpoint::{
+    etcd::{Cluster, Denials},
+    local::paths::StatePaths,
+};
 use driver_controller::{explain_past, read_trace, snapshot::published::Snapshot};
 use driver_protocol::{
     BundleView, Refusal, RefusalKind, query,
@@ -19,6 +22,7 @@ use super::{
     source::{Inspect, Source},
 };
 use crate::{
+    mailbox::drivers::read_etcd,
     mailbox::handle::Handle,
     server::{metrics, serve::Api},
 };
@@ -53,6 +57,10 @@ impl Answer for query::Status {
     async fn answer<S: Source>(self, source: &S) -> Answered<Self, S> {
         // This may wait for etcd, so the snapshot is taken afterwards.
         let drivers = source.drivers().await;
+        let etcd_denies = match source.cluster().filter(|_| drivers.is_ok()) {
+            Some(cluster) => read_etcd(cluster, Cluster::denials).await.unwrap_or_default(),
+            None => Denials::default(),
+        };
         let reading = source.read(Inspect::NodesAndResources).await?;
         let (now, features) = (source.now(), features_of(source.paths(), source.driver()));
         let services_dir = source.paths().services();
@@ -61,7 +69,7 @@ impl Answer for query::Status {
             let resources = snapshot.resources_with_warnings(&services_dir);
             let status = Status::new(reading.view(), resources);
             let (cost, features) = (snapshot.cost(now), features(snapshot, now));
-            Status { cost, features, stale: reading.stale, ..status }
+            Status { cost, features, etcd_denies, stale: reading.stale, ..status }
         });
         Ok(status.await?.with_drivers(drivers))
     }

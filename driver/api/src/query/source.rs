@@ -44,6 +44,11 @@ pub trait Source: Sync {
     /// The drivers of a run in etcd, or `None` for another run.
     fn drivers(&self) -> impl Future<Output = Result<Option<Drivers>, Refusal>> + Send;
 
+    /// The cluster of a run in etcd.
+    fn cluster(&self) -> Option<&Cluster> {
+        self.driver()?.reach().cluster.as_ref()
+    }
+
     /// When an orphan was first reported, if that was before the snapshot knew it.
     fn first_reported(&self, _orphan: &OwnedLease) -> Option<Timestamp> {
         None

@@ -157,6 +157,10 @@ impl Source for OfflineSource<'_> {
         self.drivers.get_or_init(|| read).await.clone().map(Some)
     }
 
+    fn cluster(&self) -> Option<&Cluster> {
+        self.cluster.as_ref()
+    }
+
     fn first_reported(&self, owned: &OwnedLease) -> Option<Timestamp> {
         let (slot, lease) = (owned.slot.to_string(), owned.lease.id.as_str());
         let Offline { recovered, event_details, .. } = self.journal().ok()?;

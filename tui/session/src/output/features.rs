@@ -1,6 +1,7 @@
 //! The optional features of a run. Each one in use has lines in `status`, and a few words in the
 //! console.
 
+use checkpoint::etcd::Denials;
 use driver_protocol::{
     BundleView, Drivers, MaintenanceView, Member, RestartBudgetView, TraceExportView,
     status::Features,
@@ -106,6 +107,22 @@ fn bundles(all: &[BundleView]) -> Option<Entry> {
 
 fn counted(count: usize, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
+/// A warning for each call that etcd denies, with the remedy.
+pub fn denial_lines(denials: Denials) -> Vec<String> {
+    let compaction = denials.compaction.then_some(
+        "etcd lets only its root role compact, so its history grows until it is full; start etcd \
+         with --auto-compaction-retention=1h and set `store.compact = false`",
+    );
+    let status = denials.status.then_some(if denials.metrics {
+        "etcd gives this user neither its status nor its metrics, so a lack of space or a restore \
+         may go unnoticed; upgrade etcd to 3.5.32 or 3.6.12, or let drivers reach its /metrics"
+    } else {
+        "etcd gives its status only to its root role, so drivers read its /metrics instead; keep \
+         those reachable, or upgrade etcd to 3.5.32 or 3.6.12"
+    });
+    compaction.into_iter().chain(status).map(|text| format!("warning: {text}")).collect()
 }
 
 /// One line for each driver.

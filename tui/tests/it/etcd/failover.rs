@@ -7,7 +7,7 @@ use tempfile::TempDir;
 
 use super::{
     cluster::Etcd,
-    rig::{Machine, Rig},
+    rig::{Machine, PREFIX, Rig},
 };
 use crate::support::world::{servers, until_true};
 
@@ -190,6 +190,19 @@ fn another_store_or_prefix_needs_a_move() {
     rig.store = declared;
     rig.write(&local, &servers("web", 0));
     assert!(local.expect(71, &["driver"]).next().contains("journal move --to etcd"));
+}
+
+#[test]
+fn status_and_doctor_say_what_a_current_etcd_denies() {
+    let mut rig = Rig::on(Etcd::current_with_logins(PREFIX, &[]));
+    rig.store.push_str("user = \"driver\"\npassword = \"file:password\"\n");
+    rig.store = rig.store.replace("4s", "15s");
+    let machine = rig.machine(&servers("web", 0));
+    super::shared::write_secret(&machine.dir().join("password"), "sesame");
+    machine.expect(0, &["up", "--yes"]);
+    let remedy = "--auto-compaction-retention";
+    until_true("status warns", || machine.run(&["status"]).out.contains(remedy));
+    until_true("doctor warns", || machine.run(&["doctor"]).err.contains(remedy));
 }
 
 #[test]

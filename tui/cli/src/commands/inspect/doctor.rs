@@ -2,7 +2,7 @@
 
 use std::{io, path::Path};
 
-use checkpoint::{local::check_modes, store::OpenError};
+use checkpoint::{etcd::Denials, local::check_modes, store::OpenError};
 use driver_runtime::{Offline, StartError};
 use executor_kit::conformance::{self, Outcome as CheckOutcome, Report, SuiteOptions};
 use executor_plugin::{ProviderEnv, secret::Secrets};
@@ -15,7 +15,7 @@ use tui_session::{
     context::Context,
     output::{
         exit::{Exit, Failure, Outcome},
-        print,
+        features, print,
     },
 };
 
@@ -55,6 +55,17 @@ fn is_on_path(program: &str) -> bool {
     std::env::split_paths(&path).any(|dir| access(dir.join(program), Access::EXEC_OK).is_ok())
 }
 
+/// Warns about the calls that etcd denies, if the journal is there.
+fn check_etcd(context: &Context) -> Denials {
+    let Ok(Some(cluster)) = context.cluster() else { return Denials::default() };
+    let denials = cluster.denials().unwrap_or_else(|error| {
+        print::note(format!("warning: cannot check the permissions in etcd: {error}"));
+        Denials::default()
+    });
+    features::denial_lines(denials).into_iter().for_each(print::note);
+    denials
+}
+
 fn check_environment(context: &Context) -> Outcome {
     let dir = context.paths.dir();
     check_modes(&context.paths).map_err(StartError::Journal)?;
@@ -65,7 +76,7 @@ fn check_environment(context: &Context) -> Outcome {
     if context.loaded.shape.supply().threshold > 0 && !is_on_path("cosign") {
         print::note("warning: [supply] needs `cosign`, which is not on the PATH");
     }
-    let driven = context.is_supervised()?;
+    let (denials, driven) = (check_etcd(context), context.is_supervised()?);
     if context.global.json {
         let providers: Vec<_> = context
             .loaded
@@ -79,13 +90,17 @@ fn check_environment(context: &Context) -> Outcome {
                 provider
             })
             .collect();
-        print::json(&serde_json::json!({
+        let mut report = serde_json::json!({
             "file": context.file,
             "state": context.paths.dir(),
             "records": Offline::open(&context.paths)?.records().len(),
             "driven": driven,
             "providers": providers,
-        }))?;
+        });
+        if !denials.is_empty() {
+            report["etcd_denies"] = serde_json::json!(denials);
+        }
+        print::json(&report)?;
         return Ok(Exit::Done);
     }
     let offline = Offline::open(&context.paths)?;

@@ -62,6 +62,7 @@ pub(super) fn show(context: &Context, status: &Status, layout: Layout) {
         .iter()
         .flat_map(cost_text::remarks)
         .chain(features::lines(&status.features))
+        .chain(features::denial_lines(status.etcd_denies))
         .for_each(print::line);
     let word = match view.state {
         RunState::Converged => "converged",
