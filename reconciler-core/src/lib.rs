@@ -75,6 +75,8 @@ pub mod fold;
 pub mod hold;
 pub mod id;
 pub mod image;
+#[doc(hidden)]
+pub mod leadership;
 pub mod limits;
 mod money;
 pub mod node_manager;

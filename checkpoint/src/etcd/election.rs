@@ -12,6 +12,7 @@ use super::{
     cluster::Cluster,
     error::EtcdError,
     gateway::wire::{Bytes, Compare, Op, Range, Txn},
+    handover::Readiness,
     keys,
     lease::Lease,
 };
@@ -29,13 +30,17 @@ pub struct Member {
     pub address: Option<String>,
     /// When it joined.
     pub since: Timestamp,
+    /// The result of its own checks. Commands and earlier releases have none.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub readiness: Option<Box<Readiness>>,
 }
 
 impl Member {
     /// Describes the calling process.
     pub fn this_process(address: Option<String>, now: Timestamp) -> Self {
         let host = rustix::system::uname().nodename().to_string_lossy().into_owned();
-        Self { host, pid: std::process::id(), address, since: now }
+        Self { host, pid: std::process::id(), address, since: now, readiness: None }
     }
 }
 
@@ -43,14 +48,14 @@ impl Member {
 /// dropped, or until its lease cannot be renewed. The driver must then join again.
 #[derive(Debug)]
 pub struct Membership {
-    lease: Arc<Lease>,
+    pub(super) lease: Arc<Lease>,
     member: Member,
 }
 
 /// The right to write the run. Once the last clone, the journal and the [`Membership`] are dropped,
 /// a standby can take over at once.
 #[derive(Clone, Debug)]
-pub struct Leadership(Arc<Lease>);
+pub struct Leadership(pub(super) Arc<Lease>);
 
 impl Cluster {
     /// Registers a driver as a standby.
@@ -60,7 +65,7 @@ impl Cluster {
     /// Fails if etcd is unreachable or full.
     pub fn join(&self, member: Member) -> Result<Membership, EtcdError> {
         let joined = Membership { lease: Arc::new(Lease::grant(self)?), member };
-        let key = format!("{}/{:016x}", self.keys().drivers, joined.lease.id.0);
+        let key = self.keys().driver(joined.lease.id.0);
         self.client().txn(&Txn { success: vec![joined.announce(&key)], ..Txn::default() })?;
         Ok(joined)
     }
@@ -94,7 +99,7 @@ impl Membership {
         if !self.is_alive() {
             return Err(EtcdError::Deposed);
         }
-        // This also recognises an earlier attempt whose response was lost.
+        // This also recognises a handover, and an earlier attempt whose response was lost.
         Ok(leader.filter(|leader| leader.lease == *id).map(|leader| {
             term.elected.store(leader.create_revision.0, Ordering::SeqCst);
             Leadership(Arc::clone(&self.lease))

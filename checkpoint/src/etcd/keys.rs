@@ -4,6 +4,7 @@
 //! PREFIX/run                        the run that the prefix belongs to, and any move
 //! PREFIX/restored                   exists from a detected restore until it is accepted
 //! PREFIX/leader, drivers/ID         the drivers; these end with their leases
+//! PREFIX/handover                   a request to the leader; it ends with the leader's lease
 //! PREFIX/head                       the position of the newest log entry
 //! PREFIX/log/EPOCH/SEQ              the rows that one transaction changed
 //! PREFIX/snapshot                   the position and the parts of the newest snapshot
@@ -25,6 +26,7 @@ pub(super) struct Keys {
     pub(super) restored: String,
     pub(super) leader: String,
     pub(super) drivers: String,
+    pub(super) handover: String,
     pub(super) head: String,
     pub(super) log: String,
     pub(super) snapshot: String,
@@ -40,12 +42,18 @@ impl Keys {
             restored: key("restored"),
             leader: key("leader"),
             drivers: key("drivers"),
+            handover: key("handover"),
             head: key("head"),
             log: key("log"),
             snapshot: key("snapshot"),
             parts: key("parts"),
             files: key("files"),
         }
+    }
+
+    /// The key of the driver that holds `lease`.
+    pub(super) fn driver(&self, lease: u64) -> String {
+        format!("{}/{lease:016x}", self.drivers)
     }
 }
 

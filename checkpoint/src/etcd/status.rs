@@ -8,9 +8,9 @@ use super::{
     error::EtcdError,
     gateway::{
         metrics::Metrics,
-        wire::{Alarms, Empty, Int, Range, Status},
+        wire::{Alarms, Empty, Status},
     },
-    keys,
+    handover::Peers,
 };
 
 /// etcd's quota, unless its metrics give another.
@@ -55,15 +55,9 @@ impl Cluster {
     ///
     /// Fails if etcd is unreachable.
     pub fn drivers(&self) -> Result<Drivers, EtcdError> {
-        let (revision, [leader]) = self.client().get([&self.keys().leader])?;
-        let range = Range { revision: Int(revision), ..Range::under(&self.keys().drivers) };
-        let mut others = self.client().list(range, 100)?;
-        others.retain(|other| leader.as_ref().is_none_or(|leader| leader.lease != other.lease));
-        others.sort_by_key(|other| other.create_revision.0);
-        Ok(Drivers {
-            leader: leader.as_ref().map(keys::decode).transpose()?,
-            standbys: others.iter().map(keys::decode).collect::<Result<_, _>>()?,
-        })
+        let Peers { leader, standbys } = self.peers()?;
+        let standbys = standbys.into_iter().map(|peer| peer.member).collect();
+        Ok(Drivers { leader: leader.map(|peer| peer.member), standbys })
     }
 
     /// How many times a standby has taken over.
@@ -107,7 +101,6 @@ impl Cluster {
     ///
     /// Fails if etcd is unreachable, or does not tell this user.
     pub fn space(&self) -> Result<Space, EtcdError> {
-        // tidy: reads the alarms of etcd
         let (status, metrics) = (self.status()?, self.metrics());
         let quota = metrics.as_ref().ok().and_then(|it| it.quota).unwrap_or(DEFAULT_QUOTA);
         if let Some(status) = status {

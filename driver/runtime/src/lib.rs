@@ -45,7 +45,10 @@ pub use client::{
     offline_source::OfflineSource,
     watcher::Watcher,
 };
-pub use election::candidate::{Candidate, Duties, Role};
+pub use election::{
+    candidate::{Candidate, Duties, Role},
+    succession::HandedOver,
+};
 pub use event_loop::{DriveError, Ended};
 pub use shared::{applied::Applied, files::Shared, sharing::Sharing};
 pub use standby::driver::Standby;

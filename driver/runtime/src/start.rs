@@ -41,7 +41,10 @@ use tokio::sync::mpsc;
 
 use crate::{
     context::Context,
-    election::term::Term,
+    election::{
+        succession::{HandedOver, Succession},
+        term::Term,
+    },
     event_loop::{DriveError, Ended, EventLoop},
     fact_queue::FactQueue,
     journal_writer::JournalWriter,
@@ -122,6 +125,19 @@ impl Driver {
     #[doc(hidden)]
     pub const fn planning_under(mut self, fence: Fence) -> Self {
         self.event_loop.plan_under(fence);
+        self
+    }
+
+    /// Lets a leader in etcd stop and give the lead to a standby, on request or because that one
+    /// can do more. It then sets `handed_over`.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn handing_over(mut self, options: Options, handed_over: &HandedOver) -> Self {
+        if let Some(term) = &mut self.term {
+            let (leadership, handle) = (term.leadership.clone(), self.event_loop.handle());
+            let succession = Succession::new(leadership, handle, options, handed_over.clone());
+            term.succession = Some(Box::new(succession));
+        }
         self
     }
 
@@ -279,7 +295,10 @@ pub fn start_leading(options: Options, leadership: Leadership) -> Result<Driver,
     let mut driver = on_journal(options, (journal, recovered), (mailbox, inbox))?;
     driver.event_loop.lead(leadership.cluster());
     driver.event_loop.watch_store(leadership.cluster().clone());
-    Ok(Driver { term: Some(Term { _sharing: sharing, leadership, fences }), ..driver })
+    Ok(Driver {
+        term: Some(Term { _sharing: sharing, leadership, fences, succession: None }),
+        ..driver
+    })
 }
 
 fn claim(options: &Options) -> OwnerClaim {

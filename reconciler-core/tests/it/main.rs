@@ -8,6 +8,7 @@ mod fold;
 mod hooks;
 mod hosts;
 mod inventory;
+mod leadership;
 mod lifecycle;
 mod model;
 mod ownership;

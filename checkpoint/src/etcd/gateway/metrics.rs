@@ -12,7 +12,6 @@ pub(crate) struct Metrics {
 
 impl Metrics {
     pub(crate) fn parse(text: &str) -> Self {
-        // tidy: reads the metrics of etcd
         let gauge = |name: &str| {
             let value = text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '))?;
             // The value has an exponent, as in `2.147483648e+09`. Zero means that it was never set.

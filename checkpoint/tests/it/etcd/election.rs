@@ -1,9 +1,10 @@
 //! One leader at a time, and no write from a former one.
 
 use checkpoint::{
-    etcd::{EtcdError, Member},
+    etcd::{EtcdError, Member, Peers, Readiness},
     store::{Store as _, StoreError},
 };
+use reconciler_core::leadership::Obstacle;
 
 use super::machine::Machine;
 use crate::support::{
@@ -73,4 +74,28 @@ fn only_the_leader_sets_files() {
     let files = machine.cluster.files("hosts/").unwrap();
     assert_eq!(files.keys().collect::<Vec<_>>(), ["hosts/a"]);
     assert_eq!(files["hosts/a"].content, b"key");
+}
+
+#[test]
+fn handover_names_the_successor_and_fences_the_former_leader() {
+    let etcd = Etcd::start(1, &[]);
+    let machine = Machine::new(&etcd);
+    let (cluster, leader) = (&machine.cluster, machine.elected());
+    let [other, chosen] = [(); 2].map(|()| cluster.join(Member::default()).unwrap());
+    let readiness = Readiness::new([Obstacle::Version].into());
+    chosen.report(readiness.clone(), [Obstacle::Disk].into()).unwrap();
+    let Peers { leader: Some(first), standbys } = cluster.peers().unwrap() else { panic!() };
+    assert_eq!(standbys[0].obstacles(), None);
+    assert_eq!(standbys[1].obstacles(), Some(&readiness.obstacles));
+
+    cluster.request_handover(&first, &standbys[1]).unwrap();
+    assert_eq!(cluster.requested_successor(leader.id()).unwrap(), Some(chosen.id()));
+    leader.hand_over(&standbys[1], 3).unwrap();
+    assert!(matches!(leader.set_file("a", Some(b"late")), Err(EtcdError::Deposed)));
+    assert!(other.campaign().unwrap().is_none());
+    let successor = chosen.campaign().unwrap().unwrap();
+    successor.set_file("a", Some(b"new")).unwrap();
+    assert_eq!(cluster.requested_successor(successor.id()).unwrap(), None);
+    let after = cluster.peers().unwrap();
+    assert_eq!((after.leader.unwrap().streak, after.standbys.len()), (3, 1));
 }

@@ -94,7 +94,7 @@ impl ProviderGuards {
     }
 
     /// The providers whose nodes were last found on the machine of another driver.
-    pub(crate) fn elsewhere(&self) -> BTreeSet<ProviderName> {
+    pub fn elsewhere(&self) -> BTreeSet<ProviderName> {
         let guards = self.guards.values().filter(|guard| guard.is_elsewhere());
         guards.map(|guard| guard.name.clone()).collect()
     }

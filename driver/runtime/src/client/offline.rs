@@ -116,6 +116,11 @@ impl Offline {
         }
     }
 
+    /// The desired state, unless the journal is blank.
+    pub(crate) fn live_shape(&self) -> Option<&reconciler_core::desired::ClusterShape> {
+        self.recovered.shape.as_ref().map(|row| &*row.shape)
+    }
+
     /// True if no shape was ever journaled.
     pub fn is_blank(&self) -> bool {
         self.recovered.shape.is_none()

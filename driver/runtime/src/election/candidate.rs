@@ -5,10 +5,17 @@ use std::{
     time::Duration,
 };
 
-use checkpoint::etcd::{Cluster, EtcdError, Leadership, Member, Membership};
+use checkpoint::{
+    etcd::{Cluster, EtcdError, Leadership, Member, Membership, Peers, Readiness},
+    local::is_disk_full,
+};
 use driver_api::mailbox::message::StopReason;
-use driver_controller::clock::system_clock;
+use driver_controller::{clock::system_clock, options::Options};
+use executor_plugin::mutex::locked;
+use reconciler_core::leadership::{Obstacle, is_older};
 use tokio::{sync::watch, task::spawn_blocking};
+
+use super::checker::Checker;
 
 /// The interval at which a standby updates its copy of the journal, and looks for a leader.
 const POLL_PERIOD: Duration = Duration::from_millis(200);
@@ -60,20 +67,33 @@ struct Elector {
     cluster: Cluster,
     member: Member,
     membership: Mutex<Option<Membership>>,
+    /// Set if the driver reports whether it could take over.
+    checker: Mutex<Option<Checker>>,
 }
 
 enum Round {
     Won(Leadership),
     /// Another driver leads, unless it has just resigned.
     Lost(Option<Member>),
+    /// The driver takes no part until its disk has room.
+    DiskFull,
 }
 
 impl Candidate {
     /// Prepares a driver whose API is at `address`, if it serves one on the network.
     pub fn new(cluster: Cluster, address: Option<String>) -> Self {
         let member = Member::this_process(address, system_clock()());
-        let elector = Arc::new(Elector { cluster, member, membership: Mutex::new(None) });
+        let (membership, checker) = (Mutex::new(None), Mutex::new(None));
+        let elector = Arc::new(Elector { cluster, member, membership, checker });
         Self { elector, role: watch::Sender::new(Role::Joining) }
+    }
+
+    /// While it stands by, checks whether it could lead with `options`, and tells the other drivers.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn checking(self, options: Options) -> Self {
+        *locked(&self.elector.checker) = Some(Checker::new(options));
+        self
     }
 
     /// Follows the role.
@@ -120,6 +140,7 @@ impl Candidate {
             match round.unwrap_or_else(|crash| Err(EtcdError::Refused(crash.to_string()))) {
                 Ok(Round::Won(leadership)) => return Ok(leadership),
                 Ok(Round::Lost(Some(leader))) => self.enter(Role::Standby(leader)),
+                Ok(Round::DiskFull) => self.enter(Role::Waiting("its disk is full".to_owned())),
                 // The next round joins again.
                 Ok(Round::Lost(None)) | Err(EtcdError::Deposed) => {}
                 Err(error) if self.outlasts(&error) => self.enter(Role::Waiting(error.to_string())),
@@ -133,7 +154,9 @@ impl Candidate {
     fn outlasts(&self, error: &EtcdError) -> bool {
         let is_access =
             matches!(error, EtcdError::Denied(_) | EtcdError::Settings(_) | EtcdError::Refused(_));
-        error.is_transient() || (is_access && *self.role.borrow() != Role::Joining)
+        let lacks_room = matches!(error, EtcdError::Local(_))
+            && is_disk_full(self.elector.cluster.paths().dir());
+        error.is_transient() || lacks_room || (is_access && *self.role.borrow() != Role::Joining)
     }
 
     /// Publishes and logs a role, unless it is the current one.
@@ -174,14 +197,74 @@ impl Elector {
     /// Updates the copy first, so that a driver that cannot use the journal never wins.
     fn round(&self) -> Result<Round, EtcdError> {
         let mut membership = self.membership();
-        self.cluster.catch_up()?;
+        let lacks_room = is_disk_full(self.cluster.paths().dir());
+        if !lacks_room && let Err(error) = self.cluster.catch_up() {
+            // A leader may just have handed over to this driver, which must not keep the key.
+            if !matches!(error, EtcdError::Unreachable(_)) {
+                membership
+                    .take_if(|joined| self.cluster.peers().is_ok_and(|it| leads(joined, &it)));
+            }
+            return Err(error);
+        }
         let joined = match membership.take().filter(Membership::is_alive) {
             Some(joined) => joined,
             None => self.cluster.join(self.member.clone())?,
         };
-        match membership.insert(joined).campaign()? {
-            Some(leadership) => Ok(Round::Won(leadership)),
-            None => Ok(Round::Lost(self.cluster.drivers()?.leader)),
+        let joined = membership.insert(joined);
+        if !lacks_room && let Some(leadership) = joined.campaign()? {
+            locked(&self.checker).iter_mut().for_each(Checker::reset);
+            return Ok(Round::Won(leadership));
         }
+        let peers = self.cluster.peers()?;
+        if let Err(error) = self.report(joined, &peers, lacks_room) {
+            tracing::debug!(%error, "cannot report whether this driver could take over");
+        }
+        let is_named = leads(joined, &peers);
+        if lacks_room {
+            membership.take_if(|_| is_named);
+            return Ok(Round::DiskFull);
+        }
+        let leader = peers.leader.filter(|_| !is_named);
+        // A new report of the same leader is not a new role.
+        Ok(Round::Lost(leader.map(|mut peer| {
+            peer.member.readiness = None;
+            peer.member
+        })))
     }
+
+    /// Publishes the result of the last check, unless etcd has it.
+    fn report(
+        &self,
+        joined: &Membership,
+        peers: &Peers,
+        lacks_room: bool,
+    ) -> Result<(), EtcdError> {
+        let mut checker = locked(&self.checker);
+        let (Some(checker), Some(leader)) = (checker.as_mut(), &peers.leader) else {
+            return Ok(());
+        };
+        let Some(own) = peers.standbys.iter().find(|it| it.id == joined.id()) else {
+            return Ok(());
+        };
+        let occasion = leader.obstacles().cloned().unwrap_or_default();
+        let (obstacles, compared_with) = if lacks_room {
+            checker.reset();
+            ([Obstacle::Disk].into(), occasion)
+        } else if let Some(checked) = checker.poll(&occasion) {
+            (checked.obstacles.clone(), checked.occasion.clone())
+        } else {
+            return Ok(());
+        };
+        let mut readiness = Readiness::new(obstacles);
+        if leader.member.readiness.iter().any(|it| is_older(&readiness.version, &it.version)) {
+            readiness.obstacles.insert(Obstacle::Version);
+        }
+        let is_known = own.member.readiness.as_deref() == Some(&readiness)
+            && own.compared_with.as_ref() == Some(&compared_with);
+        if is_known { Ok(()) } else { joined.report(readiness, compared_with) }
+    }
+}
+
+fn leads(joined: &Membership, peers: &Peers) -> bool {
+    peers.leader.as_ref().is_some_and(|leader| leader.id == joined.id())
 }

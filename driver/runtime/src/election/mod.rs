@@ -1,5 +1,8 @@
 //! Several drivers of one run in etcd: standing by, and the term of a leader.
 
 pub(crate) mod candidate;
+mod checker;
+mod checks;
 pub(crate) mod health;
+pub(crate) mod succession;
 pub(crate) mod term;

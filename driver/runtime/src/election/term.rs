@@ -10,6 +10,7 @@ use executor_dispatch::FenceReader;
 use reconciler_core::id::Fence;
 use tokio::sync::oneshot;
 
+use super::succession::{Succession, Successor};
 use crate::event_loop::{DriveError, Ended};
 
 /// The interval between checks of the lease, which need no request.
@@ -22,12 +23,14 @@ pub(crate) struct Term {
     pub(crate) leadership: Leadership,
     /// The driver's own fence, and the one in force.
     pub(crate) fences: (Fence, FenceReader),
+    /// Set if the driver may hand over.
+    pub(crate) succession: Option<Box<Succession>>,
 }
 
 impl Term {
     /// Runs `driving` until it ends, the leadership is lost, or this future is dropped.
     pub(crate) async fn run(
-        self,
+        mut self,
         driving: impl Future<Output = Result<Ended, DriveError>> + Send + 'static,
     ) -> Result<Ended, DriveError> {
         let (mut result, received) = oneshot::channel();
@@ -37,16 +40,27 @@ impl Term {
                 Ok(runtime) => runtime,
                 Err(error) => return tracing::error!(%error, "cannot start the leader's runtime"),
             };
+            let (succession, mut successor) = (self.succession.take(), None::<Successor>);
+            let search = async {
+                if let Some(succession) = succession {
+                    successor = succession.run().await;
+                }
+                std::future::pending().await
+            };
             let ended = runtime.block_on(async {
                 tokio::select! {
                     biased;
                     () = result.closed() => Err(DriveError::Journal(StoreError::WriterGone)),
                     lost = self.lost() => Err(DriveError::Journal(lost)),
                     ended = Box::pin(driving) => ended,
+                    never = search => never,
                 }
             });
             runtime.shutdown_background();
-            // Unless a candidate still has the lease, this hands the run over.
+            if let Some(successor) = successor {
+                successor.appoint(&self.leadership);
+            }
+            // Unless a candidate still has the lease, this lets a standby take over.
             drop(self);
             drop(result.send(ended));
         };

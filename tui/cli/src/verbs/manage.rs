@@ -19,7 +19,7 @@ use crate::{
     args::recovery::RecoveryCommand,
     commands::{
         budget::BudgetVerb,
-        daemon::{background, supervise},
+        daemon::{background, hand_over, supervise},
         host::HostVerb,
         image::ImageVerb,
         inspect::doctor,
@@ -53,6 +53,9 @@ pub(crate) enum ManageVerb {
         logs: bool,
         #[command(flatten)]
         mode: background::BackgroundFlags,
+        /// The standby that --hand-over chooses, even if it can do less than the leader.
+        #[arg(long, value_name = "HOST[:PID]", requires = "hand_over")]
+        to: Option<String>,
         #[command(flatten)]
         listening: ListenFlags,
     },
@@ -142,6 +145,9 @@ impl ManageVerb {
         match self {
             Self::Driver { mode, .. } if mode.stop => {
                 background::stop(&target.local("driver")?.lenient_offline()?).await
+            }
+            Self::Driver { mode, to, .. } if mode.hand_over => {
+                hand_over::run(&target.local("driver")?.open_offline()?, to.as_deref()).await
             }
             Self::Driver { mode, pace, .. } if mode.background => {
                 background::start(&target.local("driver")?.for_driver()?, pace).await

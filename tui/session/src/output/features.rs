@@ -6,7 +6,7 @@ use driver_protocol::{
     BundleView, Drivers, MaintenanceView, Member, RestartBudgetView, TraceExportView,
     status::Features,
 };
-use reconciler_core::{image::ImageLease, supply::ImageVerdict};
+use reconciler_core::{image::ImageLease, leadership::Obstacle, supply::ImageVerdict};
 use tui_console::model::external::Brief;
 
 use super::{escape, style};
@@ -127,14 +127,38 @@ pub fn denial_lines(denials: Denials) -> Vec<String> {
 
 /// One line for each driver.
 pub fn driver_lines(drivers: &Drivers) -> Vec<String> {
-    let line = |role: &str, member: &Member| {
-        let address = member.address.as_ref().map(|it| format!(" at {it}")).unwrap_or_default();
-        let (pid, since) = (member.pid, style::time(member.since));
-        let text = format!("{role}: {} pid {pid}{address}, started {since}", member.host);
-        String::from(escape::line(&text))
-    };
-    let leader = drivers.leader.as_ref().map_or("leader: none".to_owned(), |it| line("leader", it));
-    let standbys = drivers.standbys.iter().map(|it| line("standby", it));
+    let leader = drivers.leader.as_ref().map_or("leader: none".to_owned(), |member| {
+        let remark = obstacles(member).map(|list| format!("; it {list}"));
+        driver_line("leader", member, &remark.unwrap_or_default())
+    });
     let none = drivers.standbys.is_empty().then(|| "standby: none".to_owned());
-    [leader].into_iter().chain(standbys).chain(none).collect()
+    [leader].into_iter().chain(drivers.standbys.iter().map(standby_line)).chain(none).collect()
+}
+
+/// A standby, and whether it could take over.
+pub fn standby_line(member: &Member) -> String {
+    let is_total = member.readiness.iter().flat_map(|it| &it.obstacles).any(Obstacle::is_total);
+    let remark = match obstacles(member) {
+        Some(list) if is_total => format!("; cannot take over: it {list}"),
+        Some(list) => format!("; can take over in part: it {list}"),
+        None if member.readiness.is_some() => "; can take over".to_owned(),
+        None => "; not checked".to_owned(),
+    };
+    driver_line("standby", member, &remark)
+}
+
+fn driver_line(role: &str, member: &Member, remark: &str) -> String {
+    let address = member.address.as_ref().map(|it| format!(" at {it}")).unwrap_or_default();
+    let (pid, since) = (member.pid, style::time(member.since));
+    let text = format!("{role}: {} pid {pid}{address}, started {since}{remark}", member.host);
+    String::from(escape::line(&text))
+}
+
+/// The first obstacles of a driver, if it has reported any.
+fn obstacles(member: &Member) -> Option<String> {
+    const SHOWN: usize = 3;
+    let all = &member.readiness.as_ref()?.obstacles;
+    let more = (all.len() > SHOWN).then(|| format!("has {} more problems", all.len() - SHOWN));
+    let shown: Vec<_> = all.iter().take(SHOWN).map(ToString::to_string).chain(more).collect();
+    (!shown.is_empty()).then(|| shown.join(", and "))
 }

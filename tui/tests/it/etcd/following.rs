@@ -152,7 +152,7 @@ fn clients_follow_when_the_leader_hangs_and_when_it_hands_back() {
     assert!(pair.get(1, "/metrics", true).contains("levelhead_failovers_total 1\n"));
 
     pair.machines[0].signal(Signal::CONT);
-    pair.rig.until_standby(&pair.machines[0]);
+    pair.rig.until_joined(&pair.machines[0]);
     let before = pair.output("logs").lines().count();
     pair.machines[1].signal(Signal::TERM);
     pair.machines[1].exited();

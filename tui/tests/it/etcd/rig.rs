@@ -1,9 +1,10 @@
 //! A run in a real etcd cluster, and machines that each have a state directory and a copy of its file.
 
-use std::{fs, ops::Deref, process::Child};
+use std::{fs, ops::Deref, path::PathBuf, process::Child};
 
 use checkpoint::etcd::{Cluster, Drivers, Settings};
 use rustix::process::Signal;
+use tempfile::TempDir;
 
 use super::cluster::Etcd;
 use crate::support::{
@@ -49,6 +50,14 @@ impl Rig {
         machine
     }
 
+    /// Like [`Self::machine`], with the state directory `state` in the directory `dir`.
+    pub(crate) fn machine_at(&self, dir: TempDir, state: PathBuf, body: &str) -> Machine {
+        let world = World::at(dir, state, "");
+        let machine = Machine { driver: None, uuid: self.uuid.clone(), world };
+        self.write(&machine, body);
+        machine
+    }
+
     /// Replaces the file of `machine`.
     pub(crate) fn write(&self, machine: &Machine, body: &str) {
         let Self { uuid, store, .. } = self;
@@ -71,6 +80,14 @@ impl Rig {
             let view = serde_json::from_str(&machine.run(&["status", "FILE", "--json"]).out);
             view.is_ok_and(|view: serde_json::Value| view["driver"]["pid"] == pid)
                 && machine.state().join("control.sock").exists()
+        });
+    }
+
+    /// Waits until the driver of `machine` has either role. With local nodes, it soon gets the lead.
+    pub(crate) fn until_joined(&self, machine: &Machine) {
+        until_true("the driver has joined", || {
+            let Drivers { leader, standbys, .. } = self.drivers();
+            leader.iter().chain(&standbys).any(|it| it.pid == machine.pid())
         });
     }
 

@@ -128,7 +128,7 @@ fn a_standby_serves_through_an_update_and_a_failover_until_the_run_is_down() {
     first.exited();
     rig.until_leader(&second);
     first.start(&[]);
-    rig.until_standby(&first);
+    rig.until_joined(&first);
     second.signal(Signal::TERM);
     second.exited();
     rig.until_leader(&first);

@@ -11,7 +11,7 @@ use clap::Args;
 use driver_api::{Handle, StopReason};
 use driver_controller::StartMode;
 use driver_protocol::RunState;
-use driver_runtime::{Driver, Role};
+use driver_runtime::{Driver, HandedOver, Role};
 use tokio::sync::watch;
 use tui_session::{
     background::{
@@ -44,6 +44,9 @@ pub(crate) struct BackgroundFlags {
     /// Stop the background driver. The nodes keep running.
     #[arg(long, conflicts_with_all = ["listen", "pace", "log_format", "background"])]
     pub(crate) stop: bool,
+    /// Ask the leader of a run in etcd to hand over to a standby, and to stand by itself.
+    #[arg(long, conflicts_with_all = ["listen", "pace", "log_format", "logs", "background", "stop"])]
+    pub(crate) hand_over: bool,
     /// Run as the driver of the command that holds the other end of stdin.
     #[arg(long, hide = true)]
     pub(crate) launched: bool,
@@ -109,12 +112,17 @@ async fn supervise(
         let begin =
             if flags.awaits_first_plan() { StartMode::Waiting } else { Handover::start_mode() };
         let driver = restart::take(context, begin, pace).await?;
-        let driver = driver.watching(context.file.clone(), context.config.inputs.clone());
+        let mut driver = driver.watching(context.file.clone(), context.config.inputs.clone());
+        let handed_over = HandedOver::default();
+        if cluster.is_some() && !process.parent.is_tied {
+            driver = driver.handing_over(context.options(begin, pace), &handed_over);
+        }
         let ended = process.drive(driver).await;
         // A leader that `up -d` has left behind stands by once it has lost its lease or its disk.
         let is_deposed =
             ended.as_ref().is_err_and(|it| it.exit == Exit::Refused || context.lacks_room());
-        if !is_deposed || cluster.is_none() || process.parent.is_waiting || process.stop.is_some() {
+        let stands_by = handed_over.is_set() || (is_deposed && !process.parent.is_waiting);
+        if !stands_by || cluster.is_none() || process.stop.is_some() {
             return ended;
         }
     }

@@ -2,6 +2,7 @@
 
 pub(crate) mod agent;
 pub(crate) mod background;
+pub(crate) mod hand_over;
 pub(crate) mod pid1;
 pub(crate) mod relay;
 mod standby;

@@ -6,7 +6,7 @@ use std::{net::SocketAddr, time::Duration};
 use checkpoint::etcd::{Cluster, Leadership, Member};
 use driver_api::{Listen, StopReason};
 use driver_controller::StartMode;
-use driver_runtime::{Candidate, Driver, Duties, Role, Standby};
+use driver_runtime::{Candidate, Driver, Duties, HandedOver, Role, Standby};
 use tokio::sync::watch;
 use tui_session::{
     config_file::Purpose,
@@ -66,7 +66,8 @@ pub(super) async fn run(
     if let Some(failure) = context.config.stale.as_ref().filter(|it| it.exit == Exit::Invalid) {
         return Err(failure.clone());
     }
-    let candidate = Candidate::new(cluster.clone(), address.map(advertised));
+    let candidate = Candidate::new(cluster.clone(), address.map(advertised))
+        .checking(context.options(StartMode::Waiting, pace));
     let role = candidate.role();
     let mut roles = Roles {
         context,
@@ -111,7 +112,11 @@ pub(super) fn waiting_for_room(context: &Context) -> String {
 impl<P: Process> Roles<'_, P> {
     /// Creates the driver of a term. The file and the inputs of the last `up` may have changed since
     /// the process started. An invalid file must not prevent a takeover.
-    async fn start(&self, leadership: Leadership) -> Result<Driver, Failure> {
+    async fn start(
+        &self,
+        leadership: Leadership,
+        handed_over: &HandedOver,
+    ) -> Result<Driver, Failure> {
         let Context { global, catalogue, file, .. } = self.context;
         self.context.shared(leadership.cluster()).refresh()?;
         let reread = || Context::open_for(global, catalogue, file, Purpose::Manage).ok();
@@ -120,7 +125,8 @@ impl<P: Process> Roles<'_, P> {
         let reread = reread.filter(|it| is_same_run(it) && matches!(it.cluster(), Ok(Some(_))));
         let context = reread.as_ref().unwrap_or(self.context);
         provider::check(context).await?;
-        Ok(context.watching(context.lead(leadership, self.begin, self.pace)?))
+        let driver = context.watching(context.lead(leadership, self.begin, self.pace)?);
+        Ok(driver.handing_over(context.options(self.begin, self.pace), handed_over))
     }
 }
 
@@ -151,7 +157,8 @@ impl<P: Process> Duties for Roles<'_, P> {
             (Some(standby), false) => standby.stop().await,
             (None, _) => {}
         }
-        let ended = match self.start(leadership.clone()).await {
+        let handed_over = HandedOver::default();
+        let ended = match self.start(leadership.clone(), &handed_over).await {
             Ok(driver) => {
                 (self.failed_starts, self.begin) = (0, StartMode::Driving);
                 self.process.drive(driver).await
@@ -167,6 +174,7 @@ impl<P: Process> Duties for Roles<'_, P> {
                 || self.context.is_driven().unwrap_or(false)
         };
         match ended {
+            _ if handed_over.is_set() => Ok(self.process.stop_reason()),
             Ok(reason) => Ok(Some(reason)),
             Err(_) if !leadership.is_held() => Ok(self.process.stop_reason()),
             Err(_) if self.context.lacks_room() => {

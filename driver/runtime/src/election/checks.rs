@@ -1,0 +1,99 @@
+//! Finds the parts of a leader's work that this machine could not do. It changes no node.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use driver_config::sections::provider::is_used;
+use driver_controller::{backend::check_declared, options::Options};
+use executor_plugin::{Provider, secret::Missing};
+use futures_util::future::join_all;
+use reconciler_core::{
+    desired::ClusterShape, effect::Listing, id::ProviderName, leadership::Obstacle,
+    redact::Redacted,
+};
+
+use crate::{Applied, Offline, journal_writer::with_causes, start::build_providers};
+
+/// A provider that takes longer counts as unreachable.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Each obstacle with its cause, which is only logged.
+pub(super) type Findings = BTreeMap<Obstacle, String>;
+
+/// Checks the journal, the providers and the secrets, as a new leader would use them.
+pub(super) async fn check(options: Options) -> Findings {
+    try_check(options).await.unwrap_or_else(|why| [(Obstacle::Startup, why)].into())
+}
+
+async fn try_check(mut options: Options) -> Result<Findings, String> {
+    // A provider may have been added since this process started.
+    for (name, decl) in Applied::read(options.paths.dir()).into_iter().flat_map(Applied::providers)
+    {
+        options.providers.entry(name).or_insert(decl);
+    }
+    let journal = Offline::open(&options.paths).map_err(|error| with_causes(&error))?;
+    let (Some(shape), holdings) = (journal.live_shape(), journal.holdings()) else {
+        return Ok(Findings::new());
+    };
+    check_declared(&options, holdings).map_err(|refusal| refusal.message)?;
+    let built = build_providers(&options, holdings, false);
+    let (mut providers, guards) = built.map_err(|error| with_causes(&error))?;
+    guards.refresh().await;
+    if let Some(refusal) = guards.refusal() {
+        return Err(refusal.message);
+    }
+    let (elsewhere, mut findings) = (guards.elsewhere(), missing_secrets(&options, shape));
+    providers.retain(|name, _| {
+        !elsewhere.contains(name) && (holdings.uses(name) || is_used(name, shape))
+    });
+    let reached = providers.iter().map(|(name, it)| unreachable(&options, name, it.as_ref()));
+    findings.extend(join_all(reached).await.into_iter().flatten());
+    for provider in elsewhere {
+        let why = "only the driver of their machine can".to_owned();
+        findings.insert(Obstacle::LocalNodes { provider }, why);
+    }
+    Ok(findings)
+}
+
+fn missing_secrets(options: &Options, shape: &ClusterShape) -> Findings {
+    let missing = shape.groups().filter(|it| it.count > 0).filter_map(|it| {
+        let missing = options.secrets.resolve(&it.spec.all_secrets()).err()?;
+        Some((Obstacle::Secret { group: it.group.clone() }, Missing::summary(&missing)))
+    });
+    missing.collect()
+}
+
+/// The provider, or those of its hosts that do not answer.
+async fn unreachable(options: &Options, name: &ProviderName, provider: &dyn Provider) -> Findings {
+    let answer = tokio::time::timeout(ANSWER_TIMEOUT, ask(options, name, provider)).await;
+    let answer = answer.unwrap_or_else(|_late| Err(Redacted::new("it did not respond in time")));
+    let hosts = provider.sites().into_iter().flat_map(executor_plugin::Sites::states);
+    let hosts = hosts.filter_map(|(host, why)| {
+        Some((Obstacle::Host { provider: name.clone(), host }, why?.to_string()))
+    });
+    let whole =
+        answer.err().map(|it| (Obstacle::Provider { provider: name.clone() }, it.to_string()));
+    hosts.chain(whole).collect()
+}
+
+/// Lists the provider, unless that would open tunnels to its machines.
+async fn ask(
+    options: &Options,
+    name: &ProviderName,
+    provider: &dyn Provider,
+) -> Result<(), Redacted> {
+    if let Some(store) = provider.sites().and(provider.image_store()) {
+        // This connects to every host, whose states then have the result.
+        store.images(options.uuid).await;
+        return Ok(());
+    }
+    let rents = options.providers.get(name).is_some_and(|decl| {
+        options.catalogue.get(&decl.kind).is_some_and(|it| it.rents_machines(&decl.options))
+    });
+    if let Some(backend) = provider.backend().filter(|it| rents && it.always_has_id()) {
+        return backend.id(options.uuid).await.map(drop).map_err(|failure| failure.message);
+    }
+    match options.secrets.listing(provider.list_owned(options.uuid).await) {
+        Listing::Complete(_) | Listing::Partial(..) => Ok(()),
+        Listing::Unknown(why) => Err(why),
+    }
+}
