@@ -53,7 +53,7 @@ async fn digest_with(settings: &Settings, image: &Reference<'_>) -> Result<Strin
         match digest_at(settings, mirror, image.tag).await {
             Ok(digest) => return Ok(digest),
             Err(why) => {
-                tracing::debug!(mirror = mirror.host, why, "a mirror did not resolve a tag")
+                tracing::debug!(mirror = mirror.host, why, "a mirror did not resolve a tag");
             }
         }
     }

@@ -1,5 +1,6 @@
 //! Builds the Pod that copies a claim, in the forms that a guarded namespace may ask for.
 
+use executor_plugin::ResourceDirectory;
 use reconciler_core::{desired::NodeSpec, id::ResourceName};
 use serde_json::{Value, json};
 
@@ -26,7 +27,7 @@ pub(super) fn forms(
     node: Option<&str>,
 ) -> Vec<Value> {
     let (options, shape) =
-        (&cluster.options, cluster.resources.get().and_then(|all| all.live_shape()));
+        (&cluster.options, cluster.resources.get().and_then(ResourceDirectory::live_shape));
     let specs = shape.iter().flat_map(|shape| shape.groups()).map(|group| &*group.spec);
     let mount = |spec: &NodeSpec| spec.volume_mounts().into_iter().find(|it| it.name == *volume);
     let mut users: Vec<_> = specs.filter(|spec| mount(spec).is_some()).collect();
