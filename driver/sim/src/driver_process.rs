@@ -21,9 +21,8 @@ use super::{
     world::{operator::Operator, provider::sim_providers, store::SimStore},
 };
 
-/// How long the world must be quiet before a run counts as settled: enough for two listings of each
-/// provider.
-const QUIET_MS: u64 = 70_000;
+/// The time between two readings of the run's status, in milliseconds. One costs more than a step.
+const STATUS_PERIOD_MS: u64 = 10_000;
 
 pub(crate) struct DriverProcess {
     pub(crate) number: usize,
@@ -164,16 +163,21 @@ fn stepped(sim: &mut Simulation, number: usize, driver: &EventLoop) {
         // A spinning driver would keep the simulation from ending.
         return sim.kill(number);
     }
-    if number + 1 < sim.processes.len() || sim.status.is_none() {
+    let Some(last) = sim.status.as_ref().filter(|_| number + 1 == sim.processes.len()) else {
+        return;
+    };
+    // Prefer a moment at which the driver is idle, since only then can the run be settled.
+    let quiescent = driver.is_idle();
+    if now - last.at < STATUS_PERIOD_MS * if quiescent { 1 } else { 2 } {
         return;
     }
     let published = driver.snapshot(sim.wall());
-    let quiescent = driver.is_idle();
     // Treat a rolled-back run as converged.
     let shape = published.shape.as_ref().clone().with_failed_updates([]);
     let published = Snapshot { shape: shape.into(), ..published };
     let status = RunStatus::of(driver, published.state(), quiescent, sim.wall());
-    if sim.settles && status.settled() && sim.now() - sim.last_activity >= QUIET_MS {
+    let status = RunStatus { at: now, ..status };
+    if status.converged && sim.is_at_rest(&status) {
         registry::check(sim, &Event::Settled { driver });
         sim.over = true;
     }

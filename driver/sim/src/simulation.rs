@@ -34,6 +34,9 @@ use super::{
     },
 };
 
+/// How long the world must be quiet before a run is at rest: enough for two listings of each provider.
+const QUIET_MS: u64 = 70_000;
+
 /// The state of a driver process.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ProcessState {
@@ -45,6 +48,8 @@ pub(crate) struct ProcessState {
 /// The status of the run, as its driver reports it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RunStatus {
+    /// When it was read, in simulated milliseconds.
+    pub(crate) at: u64,
     pub(crate) converged: bool,
     /// True if no work is in flight or waiting for a decision.
     pub(crate) quiescent: bool,
@@ -83,6 +88,7 @@ impl RunStatus {
         let resources = resource_outlook(cluster, shape, wall).into_iter();
         let blocked = resources.filter(|one| one.waits_for != WaitsFor::Itself);
         Self {
+            at: 0,
             blocked: blocked.map(|one| format!("{}: {}", one.id, one.why)).collect(),
             converged: state == RunState::Converged,
             quiescent,
@@ -94,11 +100,6 @@ impl RunStatus {
             orphans: orphans.map(|(_, orphan)| orphan.lease.id.to_string()).collect(),
             reasons: plan.reasons.iter().map(|(slot, why)| format!("{slot}: {why}")).collect(),
         }
-    }
-
-    /// Returns true if the run has converged and nothing more will happen.
-    pub(crate) const fn settled(&self) -> bool {
-        self.converged && self.quiescent && self.idle
     }
 
     /// Returns true if the driver gives a reason why the run has not converged.
@@ -240,6 +241,12 @@ impl Simulation {
     /// are measured on the wall clock, so the driver may conclude too early that it is gone.
     pub(crate) fn hides(&self, resource: &Resource) -> bool {
         self.history.jumped && resource.visible_at > self.now()
+    }
+
+    /// Returns true if nothing more happens without an operator, according to `status`.
+    pub(crate) fn is_at_rest(&self, status: &RunStatus) -> bool {
+        let is_quiet = status.at >= self.last_activity + QUIET_MS;
+        is_quiet && status.quiescent && status.idle && self.requests.is_empty()
     }
 
     /// Records that the world changed.

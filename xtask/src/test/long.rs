@@ -26,13 +26,13 @@ pub(crate) fn mutants(shell: &Shell, files: &[String]) -> Result<()> {
 
 /// Runs the simulator, which is an example program of the driver.
 pub(crate) fn sim(shell: &Shell, flag: &str, value: &str) -> Result<()> {
-    let cargo = Cmd::new("cargo run -q -p driver --features sim --example sim --");
+    let cargo = Cmd::new("cargo run -q -p driver-sim --example sim --");
     shell.run(&cargo.args([flag, value]))
 }
 
 /// Runs the simulator's test of fixed seeds on the first `count` of them.
 pub(crate) fn fixed_seeds(shell: &Shell, count: u64) -> Result<()> {
-    let test = Cmd::new("cargo test -p driver --features sim --test sim fixed_seeds");
+    let test = Cmd::new("cargo test -p driver-sim --test sim fixed_seeds");
     shell.run(&test.env("LEVELHEAD_SIM_SEEDS", count))
 }
 

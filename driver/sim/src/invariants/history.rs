@@ -3,7 +3,10 @@
 //! It is recorded from the world's side only, so that no invariant relies on the driver's own
 //! beliefs.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    cell::RefCell,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use checkpoint::{
     model::{operation::OperationWrite, record::RecordWrite},
@@ -17,6 +20,8 @@ use reconciler_core::{
         PassNumber, StepId, Uuid,
     },
 };
+
+use super::quiescence::Compared;
 
 /// The time between two listings that together prove an absence, in milliseconds.
 const GRACE_MS: u64 = 60_000;
@@ -82,6 +87,7 @@ pub(crate) struct History {
     pub(crate) steps: (u64, u32),
     /// True once the wall clock has jumped, which makes ages unreliable.
     pub(crate) jumped: bool,
+    pub(crate) compared: RefCell<Compared>,
 }
 
 impl History {

@@ -23,6 +23,8 @@ const UNAIDED: Duration = Duration::from_mins(30);
 /// The number of rounds of operator help after that, and the length of each.
 const ROUNDS: u32 = 64;
 const ROUND: Duration = Duration::from_mins(1);
+/// How often in a round the simulation may end.
+const PARTS: u32 = 12;
 
 /// Runs the liveness phase. A run with resources is then taken down, and must leave none behind.
 pub(crate) async fn play(supervisor: &mut Supervisor) {
@@ -56,6 +58,9 @@ async fn settle(supervisor: &mut Supervisor) {
         if run_round(supervisor).await {
             return;
         }
+        if supervisor.shared.with(needs_help) {
+            break;
+        }
     }
     if supervisor.shared.with(stuck) {
         return;
@@ -77,8 +82,18 @@ async fn settle(supervisor: &mut Supervisor) {
 async fn run_round(supervisor: &mut Supervisor) -> bool {
     supervisor.shared.with(finish_jobs);
     supervisor.shared.with(unblock_resources);
-    supervisor.until(Instant::now() + ROUND).await;
-    supervisor.shared.with(|sim| sim.over || sim.broken.is_some())
+    for _ in 0..PARTS {
+        supervisor.until(Instant::now() + ROUND / PARTS).await;
+        if supervisor.shared.with(|sim| sim.over || sim.broken.is_some()) {
+            return true;
+        }
+    }
+    false
+}
+
+/// Returns true if the driver has no work and no timer, so that waiting longer would change nothing.
+fn needs_help(sim: &mut Simulation) -> bool {
+    sim.status.as_ref().is_some_and(|status| sim.is_at_rest(status) && status.blocked.is_empty())
 }
 
 /// Stops all faults.

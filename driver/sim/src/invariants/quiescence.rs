@@ -1,8 +1,11 @@
 //! Invariants of a driver between steps: its memory matches the journal, and a settled run is
 //! correct.
 
+use std::{collections::BTreeMap, sync::Arc};
+
 use driver_runtime::event_loop::EventLoop;
 use reconciler_core::{
+    id::LogicalNodeId,
     observed::{DeadlinePause, NodeRecord, Rollout, Shared},
     reconcile::reconcile,
 };
@@ -67,13 +70,30 @@ pub(crate) fn taken_over(sim: &Simulation, event: &Event<'_>) -> CheckResult {
         return Ok(());
     }
     // Effects in flight become ambiguous in a takeover. Everything else must match.
-    agree(sim, driver, |mut record| {
+    let agreed = agree(sim, driver, |mut record| {
         (record.pending, record.ambiguity) = (None, None);
         if let Some(second) = &mut record.second {
             (second.record.pending, second.record.ambiguity) = (None, None);
         }
         record
-    })
+    });
+    sim.history.compared.take();
+    agreed
+}
+
+/// The last pair of records of each slot that matched. Comparing them again after every step would
+/// take a quarter of a simulation's time. A record that is shared here is copied before it changes.
+#[derive(Default)]
+pub(crate) struct Compared {
+    records: BTreeMap<LogicalNodeId, (Shared<NodeRecord>, Shared<NodeRecord>)>,
+}
+
+impl Compared {
+    fn has_records(&self, known: &Shared<NodeRecord>, stored: &Shared<NodeRecord>) -> bool {
+        let is_pair =
+            |pair: &(_, _)| Shared::ptr_eq(&pair.0, known) && Shared::ptr_eq(&pair.1, stored);
+        Shared::ptr_eq(known, stored) || self.records.get(&known.slot).is_some_and(is_pair)
+    }
 }
 
 /// Checks that the driver's memory matches the journal, after normalizing records with `normalize`.
@@ -87,12 +107,16 @@ fn agree(
     let mut stored = sim.disk.records();
     let same = |known: &Shared<NodeRecord>, stored: &Shared<NodeRecord>| {
         let shown = |record: &NodeRecord| serde_json::to_string(&normalize(record.clone())).ok();
-        Shared::ptr_eq(known, stored) || known.slot == stored.slot && shown(known) == shown(stored)
+        known.slot == stored.slot && shown(known) == shown(stored)
     };
+    let mut compared = sim.history.compared.borrow_mut();
     loop {
         match (known.next(), stored.next()) {
             (None, None) => break,
-            (Some(known), Some(stored)) if same(known, stored) => {}
+            (Some(known), Some(stored)) if compared.has_records(known, stored) => {}
+            (Some(known), Some(stored)) if same(known, stored) => {
+                compared.records.insert(known.slot.clone(), (known.clone(), stored.clone()));
+            }
             (known, stored) => return Err(differs(known, stored)),
         }
     }
@@ -108,7 +132,9 @@ fn agree(
     if !state.cluster().rollouts().map(|(group, known)| (group, known.clone())).eq(stored) {
         return Err("the updates in memory differ from the journal".to_owned());
     }
-    let shape = sim.disk.shape().is_none_or(|row| row.shape.same_content(state.shape()));
+    let shape = sim.disk.shape().is_none_or(|row| {
+        Arc::ptr_eq(&row.shape, state.shape()) || row.shape.same_content(state.shape())
+    });
     let why = || "the shape in memory differs from the journal".to_owned();
     if shape { Ok(()) } else { Err(why()) }
 }

@@ -240,26 +240,3 @@ fn line(value: &impl Serialize) -> String {
     let text = serde_json::to_string(value).expect("a scenario is always valid JSON");
     text + "\n"
 }
-
-#[cfg(test)]
-mod tests {
-    use super::{Scenario, ScenarioError};
-    use crate::generate;
-
-    #[test]
-    fn a_scenario_round_trips_through_text() {
-        for seed in 0..20 {
-            let scenario = generate(seed);
-            assert_eq!(Scenario::read(&scenario.write()).unwrap(), scenario);
-        }
-    }
-
-    #[test]
-    fn an_invalid_line_is_reported_by_number() {
-        let text = generate(1).write() + "{\"at\":1,\"input\":\"sleep\"}\n";
-        let last = text.lines().count();
-        let error = Scenario::read(&text).unwrap_err();
-        assert!(matches!(error, ScenarioError::Line { line, .. } if line == last), "{error}");
-        assert!(matches!(Scenario::read(" \n"), Err(ScenarioError::Empty)));
-    }
-}

@@ -3,7 +3,7 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use driver::sim::{Group, Input, Scenario, Timed, generate, run, shrink};
+use driver_sim::{Group, Input, Scenario, Timed, generate, run, shrink};
 use reconciler_core::desired::{GateCondition, GroupKind};
 
 /// Runs these seeds, and returns their traces. Panics with a shrunk scenario at the first violation.

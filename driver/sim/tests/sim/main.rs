@@ -2,3 +2,4 @@
 
 mod bugs;
 mod seeds;
+mod text;

@@ -9,7 +9,7 @@ use std::{
     time::{SystemTime, UNIX_EPOCH},
 };
 
-use driver::sim::{Scenario, generate, run, shrink};
+use driver_sim::{Scenario, generate, run, shrink};
 
 const USAGE: &str = "usage: sim --seeds N | --seed S | --replay FILE";
 

@@ -1,6 +1,6 @@
 //! Tests the simulator itself: it must find every seeded bug.
 
-use driver::sim::{Bug, INVARIANTS, Scenario, generate, run, shrink};
+use driver_sim::{Bug, INVARIANTS, Scenario, generate, run, shrink};
 
 /// Each bug must be found within this many seeds.
 const SEEDS: u64 = 64;
