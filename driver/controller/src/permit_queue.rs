@@ -57,11 +57,11 @@ impl PermitQueue {
         })
     }
 
-    pub(crate) fn push(&mut self, record: &NodeRecord) {
-        for attempt in record.attempts() {
-            let key = (Priority::of(attempt), attempt.spec.provider.clone());
-            self.waiting.entry(key).or_default().insert(record.slot.clone());
-        }
+    /// Queues the slot of an attempt whose command got no permit. The slot's other attempt may be at
+    /// a provider with free permits, which are of no use to this one.
+    pub(crate) fn push(&mut self, attempt: &NodeRecord) {
+        let key = (Priority::of(attempt), attempt.spec.provider.clone());
+        self.waiting.entry(key).or_default().insert(attempt.slot.clone());
     }
 
     /// Moves the waiting slots that may get a permit now into `slots`.
@@ -81,14 +81,14 @@ impl PermitQueue {
     }
 
     /// Keeps the commands of `plan` that pass `gate` and get a permit. The others move to
-    /// `plan.waiting`.
-    pub(crate) fn admit(
+    /// `plan.waiting`, and their attempts are returned.
+    pub(crate) fn admit<'a>(
         &mut self,
         plan: &mut ReconcilePlan,
-        cluster: &ClusterState,
+        cluster: &'a ClusterState,
         gate: &mut CapacityGate,
         permits: &mut AvailablePermits,
-    ) {
+    ) -> Vec<&'a NodeRecord> {
         let present = plan.per_node.iter().map(|(slot, _)| (slot, AttemptSide::Present));
         let second = plan.per_second.iter().map(|(slot, _)| (slot, AttemptSide::Second));
         let mut commands = Vec::new();
@@ -105,6 +105,7 @@ impl PermitQueue {
         let mut moving = moving.filter(|record| record.is_under_repair());
 
         self.round += 1;
+        let mut refused = Vec::new();
         let mut admitted = vec![false; plan.per_node.len() + plan.per_second.len()];
         for ((priority, _, index), side, record) in commands {
             let provider = &record.spec.provider;
@@ -120,9 +121,12 @@ impl PermitQueue {
                 };
             if admitted[index] {
                 self.served.insert(provider.clone(), self.round);
+            } else {
+                refused.push(record);
             }
         }
         let mut admitted = admitted.into_iter();
         plan.admit_where(|_, _| admitted.next().unwrap_or(false));
+        refused
     }
 }

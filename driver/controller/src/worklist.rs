@@ -102,12 +102,11 @@ impl Worklist {
         };
         let already_waiting = plan.waiting.len();
         let mut gate = CapacityGate::new(providers.declared(), cluster, &plan, now);
-        self.queued.admit(&mut plan, cluster, &mut gate, permits);
+        let refused = self.queued.admit(&mut plan, cluster, &mut gate, permits);
         let (admissions, mut shortages) = gate.finish();
-        let refused =
-            plan.waiting.drain(already_waiting..).filter(|slot| !shortages.contains_key(slot));
-        for record in refused.filter_map(|slot| cluster.record(&slot)) {
-            self.queued.push(record);
+        plan.waiting.truncate(already_waiting);
+        for attempt in refused.into_iter().filter(|it| !shortages.contains_key(&it.slot)) {
+            self.queued.push(attempt);
         }
         self.shortages.append(&mut shortages);
         self.work = plan.waiting.drain(..).collect();
