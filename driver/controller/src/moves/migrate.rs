@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use driver_protocol::{Refusal, RefusalKind, refusal::refuse};
 use executor_plugin::Capabilities;
 use reconciler_core::{
-    desired::{ClusterShape, GroupKind, JoinMode, ProbeCheck, RunNodeGroupSpec},
+    desired::{ClusterShape, GroupKind, JoinMode, Placement, ProbeCheck, RunNodeGroupSpec},
     id::{GroupId, ProviderName},
     reconcile::{MigrationObstacle, check_migration},
 };
@@ -59,6 +59,22 @@ impl StateRef<'_> {
             let hint = format!("to change the group too, set `provider = \"{to}\"` in the file");
             return Err(cannot(RefusalKind::Invalid, need.to_owned(), hint));
         }
+        // After an earlier migration, the group's list applies again once it has the provider.
+        let listed = target.placement().groups.get(name).map(|rules| rules.providers.as_slice());
+        if let Some([first, later @ ..]) = listed
+            && later.contains(to)
+        {
+            let why = format!("its `providers` list would apply again, and fill `{first}` first");
+            let hint = format!("migrate it to `{first}`, or set `provider = \"{to}\"` in the file");
+            return Err(cannot(RefusalKind::Forbidden, why, hint));
+        }
+        // A plan finds this only for a group with nodes. An empty one could get none afterwards.
+        if !has_required_labels(target.placement(), name, to) {
+            let why = "it has no location with the labels in `placement.require`".to_owned();
+            let hint =
+                format!("change `group.{name}.placement.require`, or choose another provider");
+            return Err(cannot(RefusalKind::Forbidden, why, hint));
+        }
         self.refuse_unsupported(&target)?;
         Ok(target)
     }
@@ -68,6 +84,16 @@ impl StateRef<'_> {
         group.spec.boot.uses_data()
             || (group.spec.shape.image.is_none() && self.providers.fit().keeps_data(group))
     }
+}
+
+/// True if some location of `provider` has every label that `group` requires.
+fn has_required_labels(placement: &Placement, group: &GroupId, provider: &ProviderName) -> bool {
+    let Some(rules) = placement.groups.get(group) else { return true };
+    placement.locations(provider).iter().any(|location| {
+        rules.require.iter().all(|(key, values)| {
+            placement.label(location, key).is_some_and(|found| values.iter().any(|it| it == found))
+        })
+    })
 }
 
 /// The first thing that `group` needs and a provider with the capabilities `can` lacks.
