@@ -83,8 +83,8 @@ impl Reload {
         self.file.as_ref().map(WatchedConfig::files)
     }
 
-    pub(crate) fn view(&self, desired: &Desired) -> Option<FileView> {
-        Some(self.file.as_ref()?.view(desired.shape(), desired.file_digest()))
+    pub(crate) fn view(&mut self, desired: &Desired) -> Option<FileView> {
+        Some(self.file.as_mut()?.view(desired.shape(), desired.file_digest()))
     }
 
     /// When to read the file again, if its content is waiting out the quiet period.

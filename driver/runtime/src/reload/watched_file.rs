@@ -7,6 +7,7 @@ use std::{
     collections::BTreeMap,
     os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
+    sync::Arc,
     time::{Duration, SystemTime},
 };
 
@@ -71,6 +72,9 @@ pub(super) struct WatchedConfig {
     providers: BTreeMap<ProviderName, ProviderDecl>,
     /// The shape of the last valid content.
     shape: Option<ClusterShape>,
+    /// The last comparison with that shape, and the live shape that it was made for. Every pass
+    /// publishes one, and few change either side.
+    compared: Option<(Arc<ClusterShape>, FileView)>,
     /// The error in the current content. It is reported only once.
     problem: Option<Problem>,
     pending: Option<Pending>,
@@ -145,6 +149,7 @@ impl WatchedConfig {
             loader,
             providers,
             shape: None,
+            compared: None,
             problem: None,
             pending: None,
 
@@ -163,7 +168,7 @@ impl WatchedConfig {
             None => now + QUIET_PERIOD.saturating_sub(self.age().unwrap_or_default()),
         };
         self.quiet_at = Some(quiet_at);
-        self.shape = Some(content.shape.clone());
+        (self.shape, self.compared) = (Some(content.shape.clone()), None);
         self.digest = Some(content.digest.clone());
         self.pending = if !is_new {
             None
@@ -205,6 +210,7 @@ impl WatchedConfig {
         let has_new_inputs = self.loader.adopt(Inputs::of_applied(&shape.origin().inputs));
         if has_new_inputs && !self.has_content(edit) {
             (self.digest, self.pending, self.problem, self.shape) = (None, None, None, None);
+            self.compared = None;
         }
         has_new_inputs
     }
@@ -238,17 +244,27 @@ impl WatchedConfig {
 
     /// Compares the file with the `live` shape. `applied` is the digest of the last applied
     /// content.
-    pub(super) fn view(&self, live: &ClusterShape, applied: Option<&str>) -> FileView {
+    pub(super) fn view(&mut self, live: &Arc<ClusterShape>, applied: Option<&str>) -> FileView {
         // Once the content is applied, by anyone, its problem no longer matters.
         let is_applied = self.digest.is_some() && self.digest.as_deref() == applied;
         let pending = self.pending.map(|pending| pending.text().to_owned().into());
         let problem = self.problem.clone().or(pending).filter(|_| !is_applied);
+        let known = self.compared.take().filter(|(shape, _)| Arc::ptr_eq(shape, live));
+        let compared = known.unwrap_or_else(|| (Arc::clone(live), self.compare(live)));
+        FileView {
+            problem_kind: problem.as_ref().map(|problem| problem.kind),
+            problem: problem.map(|problem| problem.text),
+            ..self.compared.insert(compared).1.clone()
+        }
+    }
+
+    fn compare(&self, live: &ClusterShape) -> FileView {
         let file = self.shape.as_ref().unwrap_or(live);
         let revisions = driver_config::file_revisions(file, live);
         FileView {
             path: self.path.display().to_string(),
-            problem_kind: problem.as_ref().map(|problem| problem.kind),
-            problem: problem.map(|problem| problem.text),
+            problem_kind: None,
+            problem: None,
             differs: driver_config::differs(&file.counts(), &live.counts()),
             off_differs: driver_config::differs(&file.offs(), &live.offs()),
             revised: driver_config::revised(&revisions, &driver_config::revisions(live)),

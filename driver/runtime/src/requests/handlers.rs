@@ -139,11 +139,14 @@ pub(crate) fn check_prerequisite(cx: &Context, missing: MissingPrerequisite, the
         MissingPrerequisite::LockAndSecrets { images, secrets: needs, backs_up } => {
             let backup = backs_up.then(|| (cx.paths.clone(), cx.now()));
             cx.dispatcher.images(images.locks(), move |locked| {
-                drop(tokio::task::spawn_blocking(move || {
+                let reads_files = backs_up || !needs.is_empty();
+                let finish = move || {
                     let result = images.locked(&locked).and_then(|()| needs.check(&secrets));
                     let result = result.and_then(|()| backup.map_or(Ok(()), back_up));
                     send(result.map(|()| Checks { images, is_complete: true }));
-                }));
+                };
+                // The simulator needs a fixed order of tasks, which another thread would change.
+                if reads_files { drop(tokio::task::spawn_blocking(finish)) } else { finish() }
             });
         }
     }
