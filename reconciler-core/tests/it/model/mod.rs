@@ -6,6 +6,7 @@ mod compare;
 mod fleets;
 mod generator;
 mod group;
+mod limits;
 mod missing_nodes;
 mod node;
 mod reappeared;

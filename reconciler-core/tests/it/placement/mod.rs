@@ -2,5 +2,6 @@
 
 mod choices;
 mod fleet;
+mod model;
 mod moves;
 mod properties;
