@@ -90,7 +90,7 @@ pub(crate) enum Verb {
         /// Run only this seed
         #[arg(long)]
         seed: Option<u64>,
-        /// Run the seeds from 0 on instead of new ones; CI runs only the first few
+        /// Run the seeds from 0 on instead of new ones; the tests run the first 256
         #[arg(long, conflicts_with = "seed")]
         fixed: bool,
     },

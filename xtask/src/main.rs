@@ -54,7 +54,7 @@ fn dispatch(verb: Verb) -> Result<()> {
         Verb::Demo => shell.run(&Cmd::new("cargo run -- console examples/local.toml --pace 500ms")),
         Verb::Screenshot(args) => screenshot::run(&shell, &args),
         Verb::Sim { seed: Some(seed), .. } => long::sim(&shell, "--seed", &seed.to_string()),
-        Verb::Sim { seeds, fixed: true, .. } => long::fixed_seeds(&shell, seeds),
+        Verb::Sim { seeds, fixed: true, .. } => long::sim(&shell, "--fixed", &seeds.to_string()),
         Verb::Sim { seeds, .. } => long::sim(&shell, "--seeds", &seeds.to_string()),
         Verb::Replay { file } => long::sim(&shell, "--replay", &file),
         Verb::Sweep { points } => long::repeat(&shell, "sweep", "LEVELHEAD_SWEEP_POINTS", points),

@@ -1,4 +1,4 @@
-//! The simulator from the command line: plays seeds or a stored story. `cargo xtask sim` and `replay` run it.
+//! Simulates seeds or a saved script. `cargo xtask sim` and `cargo xtask replay` run this.
 
 use std::{
     error::Error,
@@ -9,21 +9,22 @@ use std::{
     time::{SystemTime, UNIX_EPOCH},
 };
 
-use driver_sim::{Scenario, generate, run, shrink};
+use driver_sim::{Script, play};
 
-const USAGE: &str = "usage: sim --seeds N | --seed S | --replay FILE";
+const USAGE: &str = "usage: sim --seeds N | --fixed N | --seed S | --replay FILE";
 
 fn main() -> ExitCode {
     let args: Vec<String> = std::env::args().skip(1).collect();
     let args: Vec<&str> = args.iter().map(String::as_str).collect();
     let done = match args.as_slice() {
         ["--seeds", n] => n.parse().map_err(Into::into).and_then(fresh),
+        ["--fixed", n] => n.parse().map_err(Into::into).and_then(|n| seeds(0..n)),
         ["--seed", seed] => seed.parse().map_err(Into::into).and_then(|seed| seeds([seed])),
         ["--replay", file] => replay(Path::new(file)),
         _ => say(USAGE).map(|()| ExitCode::from(64)),
     };
     done.unwrap_or_else(|error| {
-        // Where nobody can be told, the exit code tells.
+        // If the error cannot be printed, the exit code still reports it.
         drop(say(&format!("error: {error}")));
         ExitCode::FAILURE
     })
@@ -35,7 +36,7 @@ fn say(line: &str) -> Result<(), Box<dyn Error>> {
     Ok(writeln!(io::stdout(), "{line}")?)
 }
 
-/// Plays `n` seeds that nobody played before; the first is printed, the others follow it.
+/// Runs `n` consecutive new seeds, and prints their range.
 fn fresh(n: u64) -> Done {
     let since = SystemTime::now().duration_since(UNIX_EPOCH)?;
     let first = u64::try_from(since.as_millis())? * 1_000;
@@ -43,43 +44,43 @@ fn fresh(n: u64) -> Done {
     seeds(first..first + n)
 }
 
-/// Plays seeds until one breaks a law.
+/// Runs seeds until one violates an invariant.
 fn seeds(seeds: impl IntoIterator<Item = u64>) -> Done {
     let mut n = 0_u64;
     for seed in seeds {
-        let story = generate(seed);
+        let script = Script::generate(seed);
         n += 1;
-        if run(&story).broken.is_some() {
-            say(&format!("seed {seed} breaks a law; its story is made short"))?;
-            return show(&shrink(&story), true);
+        if play(&script).broken.is_some() {
+            say(&format!("seed {seed} violates an invariant; shrinking its script"))?;
+            return show(&script.shrunk(), true);
         }
     }
-    say(&format!("{n} stories, no law broken"))?;
+    say(&format!("{n} seeds, no invariant violated"))?;
     Ok(ExitCode::SUCCESS)
 }
 
 fn replay(file: &Path) -> Done {
-    let story = Scenario::read(&fs::read_to_string(file)?)?;
-    show(&story, false)
+    let script = Script::read(&fs::read_to_string(file)?)?;
+    show(&script, false)
 }
 
-/// Prints what happens in a story, and what broke; keeps the story where that is asked for.
-fn show(story: &Scenario, keep: bool) -> Done {
-    let outcome = run(story);
+/// Prints the trace of a script and its violation. With `keep`, saves the script instead of the trace.
+fn show(script: &Script, keep: bool) -> Done {
+    let outcome = play(script);
     if keep {
         let place = PathBuf::from("target/sim");
         fs::create_dir_all(&place)?;
-        let file = place.join(format!("{}.story", story.seed));
-        fs::write(&file, story.write())?;
-        say(&story.write())?;
+        let file = place.join(format!("{}.story", script.scenario.seed));
+        fs::write(&file, script.write())?;
+        say(&script.write())?;
         say(&format!("cargo xtask replay {}", file.display()))?;
     } else {
         say(&outcome.trace)?;
     }
     if let Some(broken) = outcome.broken {
-        say(&format!("{} broke at {} ms: {}", broken.law, broken.at, broken.why))?;
+        say(&format!("{} violated at {} ms: {}", broken.law, broken.at, broken.why))?;
         return Ok(ExitCode::FAILURE);
     }
-    say("no law broken")?;
+    say("no invariant violated")?;
     Ok(ExitCode::SUCCESS)
 }

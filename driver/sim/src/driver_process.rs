@@ -8,17 +8,20 @@ use driver_api::mailbox::message::Message;
 use driver_config::ProviderRegistry;
 use driver_controller::{ConfigWatch, Content, Options, StartMode, snapshot::published::Snapshot};
 use driver_runtime::{Backends, event_loop::EventLoop, start_on};
-use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
+use tokio::sync::{
+    mpsc::{UnboundedSender, unbounded_channel},
+    watch,
+};
 
 use super::{
     bugs::{catalog::Bug, provider::faulty},
-    invariants::registry,
+    invariants::{registry, traffic},
     scenario::{
         event::Event,
-        fleet::{PARALLELISM, RUN, run_name},
+        fleet::{PARALLELISM, RUN, digest, run_name},
     },
     simulation::{ProcessState, RunStatus, SharedSim, Simulation},
-    world::{operator::Operator, provider::sim_providers, store::SimStore},
+    world::{images::SimCheck, operator::Operator, provider::sim_providers, store::SimStore},
 };
 
 /// The time between two readings of the run's status, in milliseconds. One costs more than a step.
@@ -37,11 +40,11 @@ pub(crate) fn begin(shared: &SharedSim) -> DriverProcess {
         sim.processes.len() - 1
     });
     let driver = start_on(options(shared), |_, wake| Ok::<_, ()>(backends(shared, number, wake)));
-    let (driver, inbox) = match driver {
-        Ok(driver) => driver.into_parts(),
-        // Unreachable: building the simulated backends cannot fail.
-        Err(()) => return DriverProcess { number, inbox: unbounded_channel().0 },
-    };
+    // Unreachable: building the simulated backends cannot fail.
+    let Ok(driver) = driver else { return DriverProcess { number, inbox: unbounded_channel().0 } };
+    let published = driver.handle().published();
+    let check = SimCheck { shared: shared.clone(), process: number };
+    let (driver, inbox) = driver.with_preflight(Arc::new(check)).into_parts();
     shared.with(|sim| {
         let fence = sim.disk.fence();
         sim.log(&format!("driver {number} starts with fence {fence}"));
@@ -50,7 +53,7 @@ pub(crate) fn begin(shared: &SharedSim) -> DriverProcess {
     let shared = shared.clone();
     let operator = Operator::new(shared.clone(), inbox.clone());
     tokio::spawn(async move {
-        run_event_loop(&shared, number, driver, operator).await;
+        run_event_loop(&shared, number, (driver, published), operator).await;
         shared.with(|sim| {
             sim.kill(number);
             sim.ended.send(number).unwrap_or_default();
@@ -70,20 +73,24 @@ fn backends(shared: &SharedSim, number: usize, wake: driver_runtime::StoreWake) 
 }
 
 fn options(shared: &SharedSim) -> Options {
-    let file = shared.clone();
+    let declared = shared.with(|sim| {
+        sim.config.as_ref().map(|config| (config.providers.clone(), config.registry.clone()))
+    });
+    let (providers, catalogue) =
+        declared.unwrap_or_else(|| (BTreeMap::new(), ProviderRegistry::new([])));
+    let (file, in_file) = (shared.clone(), providers.clone());
     let load = move || {
         let (number, shape) = file.with(|sim| sim.file.clone());
         let shape = shape.ok_or("the file cannot be read")?;
         let shape = reconciler_core::desired::ClusterShape::clone(&shape);
-        let digest = format!("content {number}");
-        Ok(Content { shape, providers: BTreeMap::new(), digest, auto: true })
+        Ok(Content { shape, providers: in_file.clone(), digest: digest(number), auto: true })
     };
     Options {
         paths: StatePaths::new(PathBuf::from("sim")),
         run: run_name(),
         uuid: RUN,
-        providers: BTreeMap::new(),
-        catalogue: ProviderRegistry::new([]),
+        providers,
+        catalogue,
         base_dir: PathBuf::from("sim"),
         secrets: executor_plugin::secret::Secrets::default(),
         parallelism: PARALLELISM,
@@ -99,7 +106,7 @@ fn options(shared: &SharedSim) -> Options {
 async fn run_event_loop(
     shared: &SharedSim,
     number: usize,
-    mut driver: EventLoop,
+    (mut driver, mut published): (EventLoop, watch::Receiver<Arc<Snapshot>>),
     mut operator: Operator,
 ) {
     let mut wakeups = shared.with(|sim| sim.wakeups.subscribe());
@@ -135,6 +142,7 @@ async fn run_event_loop(
         operator.turn(number, &driver);
         shared.with(|sim| {
             sim.has_stepped = has_stepped;
+            traffic::route(sim, number, &mut published);
             stepped(sim, number, &driver);
         });
     }
@@ -177,9 +185,9 @@ fn stepped(sim: &mut Simulation, number: usize, driver: &EventLoop) {
     let published = Snapshot { shape: shape.into(), ..published };
     let status = RunStatus::of(driver, published.state(), quiescent, sim.wall());
     let status = RunStatus { at: now, ..status };
-    if status.converged && sim.is_at_rest(&status) {
+    if status.is_converged() && quiescent && sim.is_quiet(&status) {
         registry::check(sim, &Event::Settled { driver });
-        sim.over = true;
+        (sim.over, sim.truth.last_settled) = (true, Some(driver.controller().shape().generation));
     }
     sim.status = Some(status);
 }

@@ -7,6 +7,9 @@
 //! every event. [`shrink`] minimizes a failing scenario. [`Bug`] lists seeded defects that the
 //! simulator must find.
 //!
+//! Those types are released, and cannot grow. A [`Script`] adds the rules and limits of a config file,
+//! their faults, and the seeded bugs in [`Defect`]. [`play`] runs it.
+//!
 //! None of this is part of the `levelhead` program.
 //!
 //! May depend on: `checkpoint`, `driver-api`, `driver-config`, `driver-controller`,
@@ -22,12 +25,13 @@ mod simulation;
 mod supervisor;
 mod world;
 
-pub use bugs::catalog::Bug;
+pub use bugs::{catalog::Bug, defects::Defect};
 pub use invariants::registry::{INVARIANTS, Invariant};
-pub use run::{Outcome, run};
+pub use run::{Outcome, play, run};
 pub use scenario::{
     event::Broken,
     generate::generate,
     model::{Group, Input, Scenario, ScenarioError, Timed},
+    script::Script,
     shrink::shrink,
 };

@@ -4,7 +4,7 @@ use tokio::sync::mpsc::unbounded_channel;
 
 use super::{
     invariants::liveness,
-    scenario::{event::Broken, model::Scenario},
+    scenario::{event::Broken, model::Scenario, script::Script},
     simulation::SharedSim,
     supervisor::Supervisor,
 };
@@ -24,6 +24,11 @@ pub struct Outcome {
 ///
 /// Panics if a tokio runtime cannot be built.
 pub fn run(scenario: &Scenario) -> Outcome {
+    play(&scenario.clone().into())
+}
+
+/// Like [`run`], for a script.
+pub fn play(script: &Script) -> Outcome {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_time()
         .start_paused(true)
@@ -31,9 +36,9 @@ pub fn run(scenario: &Scenario) -> Outcome {
         .expect("a runtime without threads or I/O can always be built");
     let sim = runtime.block_on(async {
         let (notify_ended, ended) = unbounded_channel();
-        let shared = SharedSim::new(scenario, notify_ended);
-        let mut supervisor = Supervisor::begin(&shared, scenario, ended);
-        if supervisor.play(scenario).await {
+        let shared = SharedSim::new(script, notify_ended);
+        let mut supervisor = Supervisor::begin(&shared, &script.scenario, ended);
+        if supervisor.play(script).await {
             liveness::play(&mut supervisor).await;
         }
         shared

@@ -21,21 +21,29 @@ use tokio::{
 };
 
 use super::{
-    bugs::catalog::Bug,
-    invariants::history::History,
+    bugs::{catalog::Bug, defects::Defect},
+    invariants::{
+        history::History,
+        truth::{self, Truth},
+    },
     scenario::{
         event::Broken,
         fleet::START_TIME_MS,
-        model::{CrashPoint, Input, Scenario},
+        model::{CrashPoint, Input},
+        script::{Command, Script, Setup},
     },
     world::{
         attachments::Attachments,
+        config::ConfigFile,
         resources::{Resource, Resources},
     },
 };
 
 /// How long the world must be quiet before a run is at rest: enough for two listings of each provider.
 const QUIET_MS: u64 = 70_000;
+
+/// Far more readings of the clock than any step of a driver needs.
+const CLOCK_READS_MAX: u32 = 20_000;
 
 /// The state of a driver process.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -50,7 +58,7 @@ pub(crate) struct ProcessState {
 pub(crate) struct RunStatus {
     /// When it was read, in simulated milliseconds.
     pub(crate) at: u64,
-    pub(crate) converged: bool,
+    pub(crate) state: Option<RunState>,
     /// True if no work is in flight or waiting for a decision.
     pub(crate) quiescent: bool,
     /// True if no timer is pending.
@@ -90,7 +98,7 @@ impl RunStatus {
         Self {
             at: 0,
             blocked: blocked.map(|one| format!("{}: {}", one.id, one.why)).collect(),
-            converged: state == RunState::Converged,
+            state: Some(state),
             quiescent,
             idle: driver.controller().next_due().is_none() && cluster.missing().is_empty(),
             held: held(cluster),
@@ -100,6 +108,10 @@ impl RunStatus {
             orphans: orphans.map(|(_, orphan)| orphan.lease.id.to_string()).collect(),
             reasons: plan.reasons.iter().map(|(slot, why)| format!("{slot}: {why}")).collect(),
         }
+    }
+
+    pub(crate) fn is_converged(&self) -> bool {
+        self.state == Some(RunState::Converged)
     }
 
     /// Returns true if the driver gives a reason why the run has not converged.
@@ -126,6 +138,9 @@ fn held(cluster: &ClusterState) -> Vec<String> {
 pub(crate) struct Simulation {
     pub(crate) seed: u64,
     pub(crate) bug: Option<Bug>,
+    pub(crate) defect: Option<Defect>,
+    /// The config file, if the script has a setup.
+    pub(crate) config: Option<ConfigFile>,
     begun: Instant,
     /// The offset of the wall clock from simulated time, in milliseconds.
     pub(crate) skew: i64,
@@ -154,7 +169,7 @@ pub(crate) struct Simulation {
     /// The version and content of the watched file. The content is `None` if it is unreadable.
     pub(crate) file: (u64, Option<Arc<reconciler_core::desired::ClusterShape>>),
     /// The queue of operator requests. The first one is in progress.
-    pub(crate) requests: VecDeque<Input>,
+    pub(crate) requests: VecDeque<Command>,
     /// Wakes the drivers when one is killed or a request is queued.
     pub(crate) wakeups: watch::Sender<u64>,
     /// The latest status of the run. It is tracked only in the liveness phase.
@@ -165,6 +180,7 @@ pub(crate) struct Simulation {
     /// When the world last changed, in simulated milliseconds.
     pub(crate) last_activity: u64,
     pub(crate) history: History,
+    pub(crate) truth: Truth,
     pub(crate) trace: String,
     pub(crate) broken: Option<Broken>,
 }
@@ -175,10 +191,13 @@ pub(crate) struct SharedSim(Arc<Mutex<Simulation>>);
 
 impl SharedSim {
     /// Creates the initial state. Call it on the simulation's runtime.
-    pub(crate) fn new(scenario: &Scenario, ended: UnboundedSender<usize>) -> Self {
+    pub(crate) fn new(script: &Script, ended: UnboundedSender<usize>) -> Self {
+        let Script { scenario, setup, defect, .. } = script;
         let sim = Simulation {
             seed: scenario.seed,
             bug: scenario.bug,
+            defect: *defect,
+            config: setup.as_ref().map(|setup| ConfigFile::new(setup, &scenario.groups, *defect)),
             begun: Instant::now(),
             skew: 0,
             resources: Resources::default(),
@@ -201,6 +220,7 @@ impl SharedSim {
             over: false,
             last_activity: 0,
             history: History::default(),
+            truth: Truth::default(),
             trace: String::new(),
             broken: None,
         };
@@ -223,7 +243,18 @@ impl SharedSim {
     /// Returns the simulated wall clock.
     pub(crate) fn clock(&self) -> driver_controller::Clock {
         let shared = self.clone();
-        Arc::new(move || shared.with(|sim| sim.wall()))
+        Arc::new(move || {
+            shared.with(|sim| {
+                // A step that never ends can only be left from within.
+                sim.history.clock_reads += 1;
+                if sim.history.clock_reads > CLOCK_READS_MAX {
+                    sim.history.clock_reads = 0;
+                    sim.fail("sleeps", "a step of the driver does not end".to_owned());
+                    std::panic::resume_unwind(Box::new("the driver spins"));
+                }
+                sim.wall()
+            })
+        })
     }
 }
 
@@ -243,24 +274,48 @@ impl Simulation {
         self.history.jumped && resource.visible_at > self.now()
     }
 
-    /// Returns true if nothing more happens without an operator, according to `status`.
-    pub(crate) fn is_at_rest(&self, status: &RunStatus) -> bool {
-        let is_quiet = status.at >= self.last_activity + QUIET_MS;
-        is_quiet && status.quiescent && status.idle && self.requests.is_empty()
+    /// Returns true if the world had been quiet for long at the time of `status`, and no timer or
+    /// request is pending.
+    pub(crate) fn is_quiet(&self, status: &RunStatus) -> bool {
+        status.at >= self.last_activity + QUIET_MS && status.idle && self.requests.is_empty()
     }
 
     /// Records that the world changed.
     pub(crate) fn record_activity(&mut self) {
         self.last_activity = self.now();
         self.resources.notify_changed();
+        truth::count_spend(self);
+    }
+
+    /// The rules and limits that the file declares.
+    pub(crate) fn setup(&self) -> Option<&Setup> {
+        self.config.as_ref().map(|config| &config.setup)
+    }
+
+    /// Changes the config file, and parses it.
+    pub(crate) fn edit_config(&mut self, edit: impl FnOnce(&mut ConfigFile)) {
+        let Some(config) = &mut self.config else { return };
+        edit(config);
+        let shape = config.load().map_err(|why| self.log(&format!("the file is invalid: {why}")));
+        self.file = (self.file.0 + 1, shape.ok().map(Arc::new));
     }
 
     /// Queues an operator request, unless it is already queued.
     pub(crate) fn request(&mut self, input: Input) {
-        if !self.requests.contains(&input) {
-            self.requests.push_back(input);
+        self.command(Command::Plain(input));
+    }
+
+    pub(crate) fn command(&mut self, command: Command) {
+        if !self.requests.contains(&command) {
+            self.requests.push_back(command);
             self.wakeups.send_modify(|n| *n += 1);
         }
+    }
+
+    /// Returns true if the request in progress need not wait for a maintenance window.
+    pub(crate) fn overrides_maintenance(&self) -> bool {
+        let is_asked = self.settles || matches!(self.requests.front(), Some(Command::Override(_)));
+        is_asked && self.config.is_some()
     }
 
     pub(crate) fn is_dead(&self, process: usize) -> bool {
@@ -296,6 +351,13 @@ impl Simulation {
         let until = self.now() + length;
         self.processes[process].stalled_until = until;
         self.ended.send(process).unwrap_or_default();
+    }
+
+    /// Records a violation, unless there is an earlier one.
+    pub(crate) fn fail(&mut self, law: &'static str, why: String) {
+        let at = self.now();
+        self.log(&format!("BROKEN {law}: {why}"));
+        self.broken.get_or_insert(Broken { law, why, at });
     }
 
     /// Appends a line to the trace.

@@ -11,6 +11,7 @@ use super::{
     scenario::{
         fleet::{self, changed},
         model::{CrashPoint, Input, Scenario},
+        script::{Action, Script},
     },
     simulation::{SharedSim, Simulation},
     world::faults,
@@ -18,6 +19,11 @@ use super::{
 
 /// The default delay before restarting a driver, in milliseconds.
 const RESTART_MS: u64 = 1_000;
+
+enum Step<'a> {
+    Input(&'a Input),
+    Action(&'a Action),
+}
 
 pub(crate) struct Supervisor {
     pub(crate) shared: SharedSim,
@@ -38,7 +44,10 @@ impl Supervisor {
         ended: UnboundedReceiver<usize>,
     ) -> Self {
         let shape = fleet::shape(&scenario.groups).ok().map(Arc::new);
-        shared.with(|sim| sim.file = (1, shape));
+        shared.with(|sim| {
+            sim.file = (1, shape);
+            sim.edit_config(|_| ());
+        });
         Self {
             shared: shared.clone(),
             begun: Instant::now(),
@@ -49,14 +58,25 @@ impl Supervisor {
         }
     }
 
-    /// Applies all inputs. Returns false if an invariant was violated.
-    pub(crate) async fn play(&mut self, scenario: &Scenario) -> bool {
-        for timed in &scenario.inputs {
-            self.until(self.begun + Duration::from_millis(timed.at)).await;
+    /// Applies all inputs and actions. Returns false if an invariant was violated.
+    pub(crate) async fn play(&mut self, script: &Script) -> bool {
+        let inputs =
+            script.scenario.inputs.iter().map(|timed| (timed.at, Step::Input(&timed.input)));
+        let actions = script.actions.iter().map(|(at, action)| (*at, Step::Action(action)));
+        let mut steps: Vec<_> = inputs.chain(actions).collect();
+        steps.sort_by_key(|(at, _)| *at);
+        for (at, step) in steps {
+            self.until(self.begun + Duration::from_millis(at)).await;
             if self.is_broken() {
                 return false;
             }
-            self.apply_input(&timed.input);
+            match step {
+                Step::Input(input) => self.apply_input(input),
+                Step::Action(action) => self.shared.with(|sim| {
+                    sim.log(&format!("> {action:?}"));
+                    faults::act(sim, action);
+                }),
+            }
         }
         true
     }
@@ -72,6 +92,9 @@ impl Supervisor {
             tokio::select! {
                 biased;
                 ended = self.ended.recv() => {
+                    if self.is_broken() {
+                        return;
+                    }
                     if ended != Some(self.process.number) {
                         continue;
                     }
@@ -96,7 +119,7 @@ impl Supervisor {
         }
     }
 
-    fn apply_input(&mut self, input: &Input) {
+    pub(crate) fn apply_input(&mut self, input: &Input) {
         self.shared.with(|sim| sim.log(&format!("> {input:?}")));
         match input {
             Input::Crash(moment, pause) => {
@@ -121,12 +144,14 @@ impl Supervisor {
                     state.stalled_until = until;
                 }
             }),
-            Input::File(..) | Input::BadFile => {
+            Input::Revise(..) if self.shared.with(|sim| sim.config.is_none()) => {
+                self.shared.with(|sim| sim.request(input.clone()));
+            }
+            Input::Revise(..) | Input::File(..) | Input::BadFile => {
                 self.shared.with(|sim| file(sim, input));
                 drop(self.process.inbox.send(Message::FileChanged));
             }
             Input::Scale(..)
-            | Input::Revise(..)
             | Input::Restart(..)
             | Input::Stop(..)
             | Input::Start(..)
@@ -150,6 +175,19 @@ impl Supervisor {
 }
 
 fn file(sim: &mut Simulation, input: &Input) {
+    if sim.config.is_some() && *input != Input::BadFile {
+        return sim.edit_config(|config| {
+            if let Input::File(name, count) = input
+                && let Some((group, _)) = config.group_mut(name)
+            {
+                group.count = *count;
+            } else if let Input::Revise(name, new) = input
+                && let Some((_, revision)) = config.group_mut(name)
+            {
+                *revision = *new;
+            }
+        });
+    }
     let (number, content) = &sim.file;
     let next = if let Input::File(group, count) = input {
         content.as_deref().and_then(|shape| {

@@ -24,16 +24,12 @@ pub(crate) fn mutants(shell: &Shell, files: &[String]) -> Result<()> {
     shell.run(&cmd.args(files.iter().map(|file| format!("--file={file}"))))
 }
 
-/// Runs the simulator, which is an example program of the driver.
+/// Runs the simulator, which is an example program of its crate.
+///
+/// It is optimized, which takes minutes to build and pays off only over many seeds.
 pub(crate) fn sim(shell: &Shell, flag: &str, value: &str) -> Result<()> {
-    let cargo = Cmd::new("cargo run -q -p driver-sim --example sim --");
+    let cargo = Cmd::new("cargo run -q --profile mutants -p driver-sim --example sim --");
     shell.run(&cargo.args([flag, value]))
-}
-
-/// Runs the simulator's test of fixed seeds on the first `count` of them.
-pub(crate) fn fixed_seeds(shell: &Shell, count: u64) -> Result<()> {
-    let test = Cmd::new("cargo test -p driver-sim --test sim fixed_seeds");
-    shell.run(&test.env("LEVELHEAD_SIM_SEEDS", count))
 }
 
 /// Runs the end-to-end tests that match `filter`, which read a repeat count from `variable`.

@@ -7,13 +7,8 @@ use reconciler_core::{
     resource::{ResourceAction, ResourceRecord, ResourceState},
 };
 
+use super::registry::{CheckResult, unless};
 use crate::{scenario::event::Event, simulation::Simulation};
-
-type CheckResult = Result<(), String>;
-
-fn unless(broken: bool, why: impl FnOnce() -> String) -> CheckResult {
-    if broken { Err(why()) } else { Ok(()) }
-}
 
 fn stored(sim: &Simulation, id: &ResourceId) -> Option<ResourceRecord> {
     sim.disk.recovered_resources().into_iter().find(|record| record.id == *id)

@@ -8,19 +8,14 @@ use reconciler_core::{
     observed::{NodeRecord, NodeStage},
 };
 
+use super::registry::{CheckResult, unless};
 use crate::{
     scenario::event::{Event, Written},
     simulation::Simulation,
 };
 
-type CheckResult = Result<(), String>;
-
-fn unless(broken: bool, why: impl FnOnce() -> String) -> CheckResult {
-    if broken { Err(why()) } else { Ok(()) }
-}
-
 /// Calls `check` with the slot, the old record and the new record of each write in a commit.
-fn each(
+pub(super) fn each(
     event: &Event<'_>,
     mut check: impl FnMut(&LogicalNodeId, Option<&NodeRecord>, Option<&NodeRecord>) -> CheckResult,
 ) -> CheckResult {
@@ -42,9 +37,13 @@ fn attempts(record: Option<&NodeRecord>) -> impl Iterator<Item = &NodeRecord> {
 pub(crate) fn lease_kept(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     each(event, |slot, before, after| {
         let kept = |id: &str| {
-            attempts(after).any(|r| r.stage.lease().is_some_and(|l| l.id.as_str() == id))
+            let left = after.into_iter().flat_map(NodeRecord::left_behind);
+            attempts(after)
+                .chain(left)
+                .any(|r| r.stage.lease().is_some_and(|l| l.id.as_str() == id))
         };
-        let lost = attempts(before).find_map(|record| {
+        let left = before.into_iter().flat_map(NodeRecord::left_behind);
+        let lost = attempts(before).chain(left).find_map(|record| {
             let lease = record.stage.lease()?.id.as_str();
             let proven = sim.history.lacked.contains(&record.attempt.uuid);
             let there =
@@ -68,6 +67,7 @@ pub(crate) fn loss_proven(sim: &Simulation, event: &Event<'_>) -> CheckResult {
             failed(one)
                 && !was.is_some_and(failed)
                 && !sim.history.causes.contains(&one.attempt.uuid)
+                && !one.spec.shape.image.as_ref().is_some_and(|it| sim.truth.refused.contains(it))
         });
         new.map_or(Ok(()), |one| Err(format!("{slot} failed without a cause: {:?}", one.stage)))
     })

@@ -6,18 +6,15 @@ use reconciler_core::{
     observed::{NodeRecord, NodeStage},
 };
 
-use super::history::Call;
+use super::{
+    history::Call,
+    registry::{CheckResult, unless},
+};
 use crate::{
     scenario::{event::Event, fleet::PARALLELISM},
     simulation::Simulation,
     world::resources::{Origin, lease_id},
 };
-
-type CheckResult = Result<(), String>;
-
-fn unless(broken: bool, why: impl FnOnce() -> String) -> CheckResult {
-    if broken { Err(why()) } else { Ok(()) }
-}
 
 /// Returns the journaled record of a call's attempt.
 fn record<'a>(sim: &'a Simulation, call: &Call) -> Option<&'a NodeRecord> {
@@ -101,9 +98,12 @@ pub(crate) fn inspected_before_retry(sim: &Simulation, event: &Event<'_>) -> Che
         sim.history.ambiguous_since.get(&call.attempt.uuid).filter(|since| **since < call.at);
     // A superseded driver cannot know which outcomes are ambiguous to its successor.
     let stale = call.process + 1 < sim.processes.len();
-    // A cleanup continues after three inspections without an answer.
+    // A cleanup continues after three inspections without an answer. An attempt that was left behind
+    // on its host is destroyed whatever became of its last effect.
+    let attempt = &call.attempt.uuid;
     let cleans_up = matches!(call.kind, CommandKind::CancelBootstrap | CommandKind::DestroyLease)
-        && sim.history.unanswered.get(&call.attempt.uuid).is_some_and(|tries| *tries >= 3);
+        && (sim.history.unanswered.get(attempt).is_some_and(|tries| *tries >= 3)
+            || sim.truth.lives.get(attempt).is_some_and(|life| life.was_left_behind));
     unless(doubt.is_some() && !stale && !cleans_up, || {
         let since = doubt.copied().unwrap_or_default();
         format!("{} of {} without an inspection since {since}", call.kind.as_str(), call.slot)
@@ -150,7 +150,7 @@ pub(crate) fn own_only(_scene: &Simulation, event: &Event<'_>) -> CheckResult {
 }
 
 /// Returns the call if the event created a lease that its driver could know about.
-fn created<'a>(sim: &Simulation, event: &Event<'a>) -> Option<&'a Call> {
+pub(super) fn created<'a>(sim: &Simulation, event: &Event<'a>) -> Option<&'a Call> {
     let Event::Applied { call, new: true } = event else { return None };
     let resource = sim.resources.leases.get(&lease_id(call.attempt.uuid))?;
     (resource.origin == Origin::Ours).then_some(*call)
@@ -159,7 +159,7 @@ fn created<'a>(sim: &Simulation, event: &Event<'a>) -> Option<&'a Call> {
 pub(crate) fn one_lease(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Some(call) = created(sim, event) else { return Ok(()) };
     let leases = sim.resources.leases.values();
-    let mine = leases.filter(|t| t.slot == call.slot && t.origin == Origin::Ours).count();
+    let mine = leases.filter(|t| t.slot == call.slot && sim.truth.counts(t)).count();
     let shape = sim.disk.shape().map(|row| &row.shape);
     let group = shape.and_then(|shape| shape.group(&call.slot.group));
     // The count may have dropped to zero since the intent was written.
@@ -170,7 +170,7 @@ pub(crate) fn one_lease(sim: &Simulation, event: &Event<'_>) -> CheckResult {
 pub(crate) fn within_count(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Some(call) = created(sim, event) else { return Ok(()) };
     let leases = sim.resources.leases.values();
-    let of_group = leases.filter(|t| t.slot.group == call.slot.group && t.origin == Origin::Ours);
+    let of_group = leases.filter(|t| t.slot.group == call.slot.group && sim.truth.counts(t));
     // The count may have changed since the intent was written, so allow the larger limit.
     let then = sim.history.bounds.get(&call.step).copied().unwrap_or(0);
     let shape = sim.disk.shape().map(|row| &row.shape);

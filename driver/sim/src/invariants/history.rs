@@ -87,6 +87,8 @@ pub(crate) struct History {
     pub(crate) steps: (u64, u32),
     /// True once the wall clock has jumped, which makes ages unreliable.
     pub(crate) jumped: bool,
+    /// How often the clock was read since the last step ended.
+    pub(crate) clock_reads: u32,
     pub(crate) compared: RefCell<Compared>,
 }
 
@@ -94,6 +96,7 @@ impl History {
     /// Records one step of the event loop.
     pub(crate) fn stepped(&mut self, now: u64) {
         let (at, n) = self.steps;
+        self.clock_reads = 0;
         self.steps = if at == now { (at, n + 1) } else { (now, 1) };
     }
 

@@ -5,17 +5,21 @@
 use std::time::Duration;
 
 use checkpoint::store::ResourceStore as _;
+use driver_protocol::RunState;
 use reconciler_core::{desired::GroupKind, resource::ResourceRecord};
 use tokio::time::Instant;
 
+use super::registry;
 use crate::{
     scenario::{
-        event::Broken,
+        event::Event,
         fleet::{ATTACHED_GROUP, VOLUMES_SUBJECT},
-        model::Input,
+        model::{CrashPoint, Input},
+        script::Command,
     },
     simulation::Simulation,
     supervisor::Supervisor,
+    world::hosts::HOSTS,
 };
 
 /// How long the run has to converge without help. It exceeds every policy deadline.
@@ -26,19 +30,34 @@ const ROUND: Duration = Duration::from_mins(1);
 /// How often in a round the simulation may end.
 const PARTS: u32 = 12;
 
-/// Runs the liveness phase. A run with resources is then taken down, and must leave none behind.
+/// Runs the liveness phase. A run with a setup then has a failover. A run with resources is taken
+/// down last, and must leave none behind.
 pub(crate) async fn play(supervisor: &mut Supervisor) {
     supervisor.shared.with(heal);
     settle(supervisor).await;
+    if supervisor.shared.with(begin_failover) {
+        supervisor.apply_input(&Input::Crash(CrashPoint::Now, 1));
+        settle(supervisor).await;
+    }
     if supervisor.shared.with(take_down) {
         settle(supervisor).await;
         supervisor.shared.with(|sim| {
             let left = &sim.attachments.existing;
             if sim.broken.is_none() && !left.is_empty() {
-                fail(sim, format!("{left:?} are left after deleting everything"));
+                sim.fail("converges", format!("{left:?} are left after deleting everything"));
             }
         });
     }
+}
+
+/// Returns true if a standby is to take over the settled run.
+fn begin_failover(sim: &mut Simulation) -> bool {
+    if sim.broken.is_some() || sim.config.is_none() {
+        return false;
+    }
+    (sim.over, sim.truth.settled_at) = (false, sim.truth.last_settled);
+    sim.record_activity();
+    true
 }
 
 /// Requests `down --volumes`, and returns true, if any volume or network exists.
@@ -62,10 +81,13 @@ async fn settle(supervisor: &mut Supervisor) {
             break;
         }
     }
+    supervisor.shared.with(|sim| sim.log(&format!("the run needs help: {:?}", sim.status)));
     if supervisor.shared.with(stuck) {
         return;
     }
-    for _ in 0..ROUNDS {
+    supervisor.shared.with(|sim| registry::check(sim, &Event::Waits));
+    for round in 0..ROUNDS {
+        supervisor.shared.with(|sim| lift_limits(sim, round));
         supervisor.shared.with(help);
         if run_round(supervisor).await {
             return;
@@ -74,7 +96,7 @@ async fn settle(supervisor: &mut Supervisor) {
     supervisor.shared.with(|sim| {
         let reasons = sim.status.as_ref().map(|status| status.reasons.clone());
         let why = format!("the run does not settle: {reasons:?}; {:?}", sim.status);
-        fail(sim, why);
+        sim.fail("converges", why);
     });
 }
 
@@ -91,9 +113,12 @@ async fn run_round(supervisor: &mut Supervisor) -> bool {
     false
 }
 
-/// Returns true if the driver has no work and no timer, so that waiting longer would change nothing.
+/// Returns true if the driver has no timer and has changed nothing for a while, so that waiting
+/// longer would not help.
 fn needs_help(sim: &mut Simulation) -> bool {
-    sim.status.as_ref().is_some_and(|status| sim.is_at_rest(status) && status.blocked.is_empty())
+    sim.status.as_ref().is_some_and(|status| {
+        sim.is_quiet(status) && status.blocked.is_empty() && !status.is_converged()
+    })
 }
 
 /// Stops all faults.
@@ -103,6 +128,8 @@ fn heal(sim: &mut Simulation) {
     sim.resources.listing_faults.clear();
     sim.resources.failing_inspections = 0;
     sim.resources.probe_faults.clear();
+    sim.resources.down.clear();
+    sim.resources.revoked.clear();
     sim.crash_at = None;
     sim.takeover = None;
     sim.slow_write = None;
@@ -139,17 +166,48 @@ fn unblock_resources(sim: &mut Simulation) {
         let known = &mut sim.attachments;
         known.existing.extend(known.vanished.take(&record.id));
     }
-    sim.request(Input::Revise(ATTACHED_GROUP.to_owned(), 0));
+    let revise = Command::Plain(Input::Revise(ATTACHED_GROUP.to_owned(), 0));
+    sim.command(if sim.config.is_some() { Command::Up } else { revise });
 }
 
 /// Fails the simulation and returns true if the run is idle, has not converged and gives no reason.
 fn stuck(sim: &mut Simulation) -> bool {
     let Some(status) = sim.status.clone() else { return false };
-    let stuck = !status.converged && status.quiescent && status.idle && !status.explained();
+    // A run that waits for room, money or the end of an expiry says that it is held.
+    let is_limited = sim.config.is_some() && status.state == Some(RunState::Held);
+    let is_explained = status.is_converged() || status.explained() || is_limited;
+    let stuck = status.quiescent && status.idle && !is_explained;
     if stuck {
-        fail(sim, format!("the run is idle, has not converged and gives no reason: {status:?}"));
+        sim.fail(
+            "converges",
+            format!("the run is idle, has not converged and gives no reason: {status:?}"),
+        );
     }
     stuck
+}
+
+/// Acts as an operator whose run does not fit its limits. If lifting them is not enough, the
+/// groups get smaller.
+fn lift_limits(sim: &mut Simulation, round: u32) {
+    let is_last_resort = round >= 3;
+    let is_down = sim.disk.shape().is_some_and(|row| row.shape.origin().down);
+    let Some(setup) = sim.setup().filter(|_| round <= 3 && !is_down) else { return };
+    let hosts = HOSTS.into_iter().filter(|_| setup.host_nodes.is_some());
+    let mut commands: Vec<_> = hosts.map(|(host, _)| Command::Uncordon(host.to_owned())).collect();
+    commands.extend([Command::Up, Command::ClearExpiry]);
+    sim.edit_config(|config| {
+        let setup = &mut config.setup;
+        (setup.max_per_hour, setup.max_total, setup.ttl) = (None, None, None);
+        for (group, _) in &mut config.groups {
+            if is_last_resort || setup.writer.as_ref() == Some(&group.name) {
+                group.count = group.count.min(1);
+                commands.insert(0, Command::Plain(Input::Scale(group.name.clone(), group.count)));
+            }
+        }
+    });
+    for command in commands {
+        sim.command(command);
+    }
 }
 
 /// Acts as an operator: releases holds, resumes updates, starts stopped groups and removes orphans.
@@ -170,10 +228,4 @@ fn help(sim: &mut Simulation) {
             sim.record_activity();
         }
     }
-}
-
-fn fail(sim: &mut Simulation, why: String) {
-    let at = sim.now();
-    sim.log(&format!("BROKEN converges: {why}"));
-    sim.broken.get_or_insert(Broken { law: "converges", why, at });
 }

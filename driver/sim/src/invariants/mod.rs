@@ -1,9 +1,14 @@
 //! The invariants that every simulation checks.
 
 pub(crate) mod attachments;
+pub(crate) mod changes;
 pub(crate) mod commits;
 pub(crate) mod effects;
 pub(crate) mod history;
+pub(crate) mod limits;
 pub(crate) mod liveness;
+pub(crate) mod placement;
 pub(crate) mod quiescence;
 pub(crate) mod registry;
+pub(crate) mod traffic;
+pub(crate) mod truth;

@@ -10,10 +10,8 @@ use reconciler_core::{
     reconcile::reconcile,
 };
 
-use super::effects::owns;
+use super::{effects::owns, registry::CheckResult};
 use crate::{scenario::event::Event, simulation::Simulation};
-
-type CheckResult = Result<(), String>;
 
 pub(crate) fn promise_kept(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Stepped { .. } = event else { return Ok(()) };

@@ -5,14 +5,16 @@
 
 use std::fmt;
 
-use super::{attachments, commits, effects, quiescence};
-use crate::{
-    scenario::event::{Broken, Event},
-    simulation::Simulation,
-};
+use super::{attachments, changes, commits, effects, limits, placement, quiescence, traffic};
+use crate::{scenario::event::Event, simulation::Simulation};
 
 /// Checks one event, and describes the violation if there is one.
-pub(crate) type Check = fn(&Simulation, &Event<'_>) -> Result<(), String>;
+pub(crate) type Check = fn(&Simulation, &Event<'_>) -> CheckResult;
+pub(crate) type CheckResult = Result<(), String>;
+
+pub(crate) fn unless(broken: bool, why: impl FnOnce() -> String) -> CheckResult {
+    if broken { Err(why()) } else { Ok(()) }
+}
 
 /// A property that must hold throughout every simulation.
 pub struct Invariant {
@@ -227,6 +229,121 @@ const OF_JOURNAL: [Invariant; 1] = [invariant(
     quiescence::pauses_while_full,
 )];
 
+const OF_TRAFFIC: [Invariant; 2] = [
+    invariant(
+        "only-ready-get-traffic",
+        "traffic",
+        "only ready nodes get traffic",
+        traffic::only_ready_get_traffic,
+    ),
+    invariant(
+        "unrouted-before-stop",
+        "traffic",
+        "a node leaves the table of its service before it is stopped",
+        traffic::unrouted_before_stop,
+    ),
+];
+
+/// The invariants of a script with a setup.
+const OF_SETUP: [Invariant; 16] = [
+    invariant(
+        "host-capacity",
+        "placement",
+        "a host never has more nodes than its capacity",
+        placement::host_capacity,
+    ),
+    invariant(
+        "placed-by-rules",
+        "placement",
+        "a node is on a host with its labels and its volume",
+        placement::placed_by_rules,
+    ),
+    invariant(
+        "unreachable-is-not-gone",
+        "evidence",
+        "a node on an unreachable host gets no copy before `replace_after`",
+        placement::unreachable_is_not_gone,
+    ),
+    invariant(
+        "closed-host-unused",
+        "placement",
+        "a cordoned or drained host gets no new node without data",
+        placement::closed_host_unused,
+    ),
+    invariant(
+        "drained-host-empty",
+        "placement",
+        "a settled run has no node without data on a drained host",
+        placement::drained_host_empty,
+    ),
+    invariant(
+        "single-writer",
+        "ownership",
+        "a single-writer volume never has two writers",
+        placement::single_writer,
+    ),
+    invariant(
+        "hourly-limit",
+        "limits",
+        "the leases never cost more than `max_per_hour`",
+        limits::hourly_limit,
+    ),
+    invariant(
+        "spend-capped",
+        "limits",
+        "the first step after `max_total` is spent gives up every rented node",
+        limits::spend_capped,
+    ),
+    invariant(
+        "ttl-ends",
+        "limits",
+        "the first step after a `ttl` gives up the nodes of its group",
+        limits::ttl_ends,
+    ),
+    invariant(
+        "restarts-budgeted",
+        "limits",
+        "no window has more restarts than the restart budget",
+        limits::restarts_budgeted,
+    ),
+    invariant(
+        "disrupts-in-window",
+        "ordering",
+        "a change that disrupts a node begins in a maintenance window",
+        changes::disrupts_in_window,
+    ),
+    invariant(
+        "image-verified",
+        "supply",
+        "a node is created or started only with an image that has just passed",
+        changes::image_verified,
+    ),
+    invariant(
+        "update-verified-first",
+        "supply",
+        "an update removes a node only after the new image has passed",
+        changes::update_verified_first,
+    ),
+    invariant(
+        "migration-keeps-capacity",
+        "ordering",
+        "a migration removes a healthy node only after its successor was ready",
+        changes::migration_keeps_capacity,
+    ),
+    invariant(
+        "migration-commits-last",
+        "ordering",
+        "a migration is committed only after its old nodes are gone",
+        changes::migration_commits_last,
+    ),
+    invariant(
+        "failover-is-quiet",
+        "recovery",
+        "a driver that takes over a settled run sends no effect",
+        changes::failover_is_quiet,
+    ),
+];
+
 /// Checks every invariant against an event, and records the first violation.
 pub(crate) fn check(sim: &mut Simulation, event: &Event<'_>) {
     if sim.broken.is_some() {
@@ -234,10 +351,13 @@ pub(crate) fn check(sim: &mut Simulation, event: &Event<'_>) {
     }
     let broken =
         |invariant: &Invariant| Some((invariant.name, (invariant.check)(sim, event).err()?));
-    let mut all = INVARIANTS.iter().chain(&OF_NODES).chain(&OF_RESOURCES).chain(&OF_JOURNAL);
-    if let Some((invariant, why)) = all.find_map(broken) {
-        let at = sim.now();
-        sim.log(&format!("BROKEN {invariant}: {why}"));
-        sim.broken = Some(Broken { law: invariant, why, at });
+    let of_setup = if sim.config.is_some() { &OF_SETUP[..] } else { &[] };
+    let lists = [&INVARIANTS[..], &OF_NODES, &OF_RESOURCES, &OF_JOURNAL, &OF_TRAFFIC, of_setup];
+    let find = |list: &[Invariant]| match sim.defect {
+        None => list.iter().find_map(broken),
+        Some(defect) => list.iter().find(|it| it.name == defect.invariant()).and_then(broken),
+    };
+    if let Some((invariant, why)) = lists.into_iter().find_map(find) {
+        sim.fail(invariant, why);
     }
 }

@@ -6,6 +6,7 @@ use checkpoint::store::Commit;
 use driver_runtime::event_loop::EventLoop;
 use executor_plugin::ResourceCall;
 use reconciler_core::{
+    desired::ClusterShape,
     id::{Fence, LogicalNodeId, OperationId, PassNumber, StepId},
     observed::{NodeRecord, Shared},
     resource::ResourceRecord,
@@ -32,6 +33,8 @@ pub(crate) enum Event<'a> {
     Stepped { process: usize, driver: &'a EventLoop },
     /// The faults have stopped and the run has settled.
     Settled { driver: &'a EventLoop },
+    /// The faults have stopped, and the run makes no more progress without an operator.
+    Waits,
 }
 
 /// A durable commit, with the state before it.
@@ -46,6 +49,8 @@ pub(crate) struct Written<'a> {
     pub(crate) all: &'a [Shared<NodeRecord>],
     /// The previous records of volumes and networks.
     pub(crate) resources: &'a [ResourceRecord],
+    /// The previous shape.
+    pub(crate) shape: Option<&'a ClusterShape>,
     /// The previous highest pass, operation and step numbers.
     pub(crate) numbers: (PassNumber, OperationId, StepId),
 }

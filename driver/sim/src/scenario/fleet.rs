@@ -37,6 +37,11 @@ pub(crate) fn run_name() -> RunName {
     "sim".parse().expect("a valid run name")
 }
 
+/// The digest of a version of the watched file.
+pub(crate) fn digest(version: u64) -> String {
+    format!("content {version}")
+}
+
 fn policy(group: &Group) -> Policy {
     let after = group.after.iter();
     let after = after.filter_map(|(on, condition)| Some((on.parse().ok()?, *condition)));

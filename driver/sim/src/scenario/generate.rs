@@ -152,7 +152,7 @@ fn resource_inputs(seed: u64) -> Vec<Timed> {
     (0..count).map(timed).collect()
 }
 
-fn small(n: u64) -> u32 {
+pub(super) fn small(n: u64) -> u32 {
     u32::try_from(n).unwrap_or(u32::MAX)
 }
 
@@ -211,6 +211,7 @@ fn effect_fault(rng: &mut Rng) -> EffectFault {
         FailureClass::Workload,
         FailureClass::Invalid,
         FailureClass::RateLimited { retry_after: Millis::from_secs(20) },
+        FailureClass::RateLimited { retry_after: Millis::ZERO },
     ]);
     match rng.below(9) {
         0..=2 => EffectFault::Refused(class),

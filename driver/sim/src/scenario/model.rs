@@ -236,7 +236,7 @@ impl Scenario {
     }
 }
 
-fn line(value: &impl Serialize) -> String {
+pub(super) fn line(value: &impl Serialize) -> String {
     let text = serde_json::to_string(value).expect("a scenario is always valid JSON");
     text + "\n"
 }

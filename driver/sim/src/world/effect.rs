@@ -1,11 +1,17 @@
 //! The life of a simulated effect: it reaches a provider, is applied, and gets a response.
 
 use executor_plugin::EffectContext;
-use reconciler_core::effect::{Certainty, CommandKind, EffectFailure, FailureClass};
+use reconciler_core::{
+    effect::{Certainty, CommandKind, EffectFailure, FailureClass, NodeRequest},
+    observed::{LeaseFacts, ProviderMetadata},
+};
 
-use super::resources::{Origin, Resources};
+use super::{
+    provider::is_strict,
+    resources::{Origin, Resources},
+};
 use crate::{
-    invariants::{history::Call, registry},
+    invariants::{history::Call, registry, truth},
     scenario::{
         event::Event,
         model::{CrashPoint, EffectFault},
@@ -16,6 +22,22 @@ use crate::{
 
 /// The delay of a late effect. It exceeds every policy timeout, so the driver has moved on.
 const LATE_MS: u64 = 310_000;
+
+/// The object of an effect.
+#[derive(Clone, Copy)]
+pub(crate) enum Target<'a> {
+    New(&'a NodeRequest),
+    Lease(&'a LeaseFacts),
+}
+
+impl<'a> Target<'a> {
+    pub(crate) fn host(self) -> Option<&'a str> {
+        match self {
+            Self::New(request) => request.spec.site(),
+            Self::Lease(lease) => lease.handle.get(ProviderMetadata::SITE),
+        }
+    }
+}
 
 /// The fault and latencies of one call.
 pub(crate) struct CallPlan {
@@ -35,7 +57,7 @@ impl SharedSim {
         ctx: &EffectContext,
         kind: CommandKind,
         provider: &str,
-        lease: Option<&str>,
+        target: Target<'_>,
     ) -> Option<CallPlan> {
         self.with(|sim| {
             if sim.is_dead(process) || sim.dies_at(CrashPoint::BeforeEffect, process) {
@@ -44,6 +66,13 @@ impl SharedSim {
             let now = sim.now();
             let left = ctx.deadline.saturating_duration_since(tokio::time::Instant::now().into());
             let left = u64::try_from(left.as_millis()).unwrap_or(u64::MAX);
+            let lease = match target {
+                Target::New(request) => {
+                    sim.truth.requested(request, now);
+                    None
+                }
+                Target::Lease(lease) => Some(lease.id.to_string()),
+            };
             let call = Call {
                 process,
                 at: now,
@@ -52,7 +81,7 @@ impl SharedSim {
                 provider: provider.to_owned(),
                 slot: ctx.slot.clone(),
                 attempt: ctx.attempt,
-                lease: lease.map(str::to_owned),
+                lease,
                 key: ctx.key,
                 fence: ctx.fence,
                 step: ctx.step,
@@ -102,6 +131,7 @@ impl SharedSim {
             let what = if done.is_ok() { "done" } else { "not done" };
             sim.log(&format!("{what}: {} of {}", call.kind.as_str(), call.slot));
             if done.is_ok() {
+                truth::applied(sim, &call, new);
                 registry::check(sim, &Event::Applied { call: &call, new });
                 sim.history.applied(&call);
             }
@@ -138,6 +168,8 @@ impl SharedSim {
             {
                 resource.origin = Origin::Stray;
             }
+            sim.truth.update(attempt, |life| life.was_misreported = true);
+            truth::count_spend(sim);
         });
     }
 }
@@ -155,7 +187,7 @@ pub(crate) struct ApplyContext<'a> {
 impl<'a> ApplyContext<'a> {
     fn new(sim: &Simulation, call: &'a Call) -> Self {
         let now = sim.now();
-        let lags = call.provider == "lax";
+        let lags = !is_strict(&call.provider);
         let mut rng = Rng::new(sim.seed, ("lag", call.attempt.uuid.as_bytes()));
         Self {
             call,

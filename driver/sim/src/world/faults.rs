@@ -4,13 +4,19 @@ use executor_plugin::ProbeCall;
 use reconciler_core::{
     desired::ProbeKind,
     id::{Fence, Uuid},
-    observed::ProbeAnswer,
+    observed::{ProbeAnswer, ProviderMetadata},
     redact::Redacted,
 };
 
-use super::resources::{Origin, ProbeFault, Resource, lease_id};
+use super::{
+    config::RENTED,
+    images::image,
+    resources::{Origin, ProbeFault, Resource, lease_id},
+};
 use crate::{
-    scenario::{fleet::PROVIDER_NAMES, model::Input, rng::Rng},
+    bugs::defects::Defect,
+    invariants::truth,
+    scenario::{fleet::PROVIDER_NAMES, model::Input, rng::Rng, script::Action},
     simulation::Simulation,
 };
 
@@ -72,8 +78,9 @@ fn foreign(sim: &mut Simulation, group: &str, index: u32) {
     let mut rng = Rng::new(sim.seed, ("foreign", group, index));
     let bytes: Vec<u8> = (0..16).map(|_| u8::try_from(rng.below(256)).unwrap_or(0)).collect();
     let bytes = <[u8; 16]>::try_from(bytes).unwrap_or_default();
+    let providers = if sim.config.is_some() { ["strict", RENTED] } else { PROVIDER_NAMES };
     let resource = Resource {
-        provider: (*rng.pick(&PROVIDER_NAMES)).to_owned(),
+        provider: (*rng.pick(&providers)).to_owned(),
         slot,
         attempt: Uuid::from_bytes(bytes),
         fence: Fence::new(0),
@@ -82,25 +89,47 @@ fn foreign(sim: &mut Simulation, group: &str, index: u32) {
         exit: None,
         visible_at: 0,
         origin: Origin::Foreign,
+        handle: ProviderMetadata::default(),
     };
     sim.resources.leases.insert(format!("foreign-{group}-{index}"), resource);
 }
 
-pub(crate) fn answer(sim: &mut Simulation, call: &ProbeCall) -> ProbeAnswer {
+/// Applies an action of a script.
+pub(crate) fn act(sim: &mut Simulation, action: &Action) {
+    match action {
+        Action::HostDown(host) => {
+            sim.resources.down.insert(host.clone());
+            truth::cut_off(sim, host);
+        }
+        Action::HostUp(host) => drop(sim.resources.down.remove(host)),
+        Action::Revoke(revision) => drop(sim.resources.revoked.insert(image(*revision))),
+        Action::Approve(revision) => drop(sim.resources.revoked.remove(&image(*revision))),
+        Action::Command(command) => return sim.command(command.clone()),
+    }
+    sim.record_activity();
+}
+
+/// Answers a probe of a driver.
+pub(crate) fn answer(sim: &mut Simulation, process: usize, call: &ProbeCall) -> ProbeAnswer {
     let attempt = call.request.attempt.uuid;
-    let runs = sim.resources.leases.get(&lease_id(attempt)).is_some_and(Resource::runs);
-    let now = sim.now();
-    let fault = sim.resources.probe_faults.get(&call.request.slot.to_string());
-    let why = Redacted::new("injected by the scenario");
-    match fault.filter(|fault| runs && fault.until > now) {
+    let resource = sim.resources.leases.get(&lease_id(attempt));
+    let runs = resource.is_some_and(|it| it.runs() && !sim.resources.is_down(it.host()));
+    let (now, faults) = (sim.now(), &sim.resources.probe_faults);
+    let fault = (!faults.is_empty()).then(|| faults.get(&call.request.slot.to_string())).flatten();
+    let why = || Redacted::new("injected by the scenario");
+    let answer = match fault.filter(|fault| runs && fault.until > now) {
         None if runs => ProbeAnswer::Passed,
-        None => ProbeAnswer::Unknown(why),
-        Some(fault) if fault.mute => ProbeAnswer::Unknown(why),
+        None => ProbeAnswer::Unknown(why()),
+        Some(fault) if fault.mute => ProbeAnswer::Unknown(why()),
         Some(_) => {
             if call.kind != ProbeKind::Readiness {
                 sim.history.causes.insert(attempt);
             }
-            ProbeAnswer::Failed(why)
+            ProbeAnswer::Failed(why())
         }
+    };
+    if call.kind == ProbeKind::Readiness {
+        sim.truth.probed(attempt, (process, now), &answer);
     }
+    if sim.defect == Some(Defect::ProbeFaked) { ProbeAnswer::Passed } else { answer }
 }

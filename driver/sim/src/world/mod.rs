@@ -1,8 +1,11 @@
 //! Simulated providers, disk and operators.
 
 pub(crate) mod attachments;
+pub(crate) mod config;
 pub(crate) mod effect;
 pub(crate) mod faults;
+pub(crate) mod hosts;
+pub(crate) mod images;
 mod observation;
 pub(crate) mod operator;
 pub(crate) mod provider;

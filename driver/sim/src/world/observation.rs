@@ -6,20 +6,27 @@ use reconciler_core::{
     redact::Redacted,
 };
 
-use super::resources::lease_id;
-use crate::{scenario::model::ListingFault, simulation::Simulation};
+use super::{
+    hosts::{OWN, unreachable},
+    resources::lease_id,
+};
+use crate::{bugs::defects::Defect, scenario::model::ListingFault, simulation::Simulation};
 
-/// Inspects one attempt.
-pub(super) fn inspect_attempt(sim: &mut Simulation, attempt: AttemptId) -> Inspection {
-    if sim.resources.failing_inspections > 0 {
-        sim.resources.failing_inspections -= 1;
+/// Inspects one attempt. It `is_hidden` if its host may be down.
+pub(super) fn inspect_attempt(
+    sim: &mut Simulation,
+    attempt: AttemptId,
+    is_hidden: bool,
+) -> Inspection {
+    if is_hidden || sim.resources.failing_inspections > 0 {
+        sim.resources.failing_inspections -= u32::from(!is_hidden);
         *sim.history.unanswered.entry(attempt.uuid).or_default() += 1;
         return Inspection::Unknown { why: Redacted::new("injected by the scenario") };
     }
     let now = sim.now();
     sim.history.observed(attempt.uuid, now);
     let id = lease_id(attempt.uuid);
-    let resource = sim.resources.leases.get(&id).filter(|resource| resource.visible_at <= now);
+    let resource = sim.resources.leases.get(&id).filter(|it| sim.resources.shows(it, now));
     resource.map_or(Inspection::Absent, |resource| Inspection::Present {
         lease: resource.facts(&id),
         endpoint: None,
@@ -36,8 +43,9 @@ pub(super) fn listing(
 ) -> Listing {
     let now = sim.now();
     let here = sim.resources.leases.iter();
-    let here =
-        here.filter(|(_, resource)| resource.provider == provider && resource.visible_at <= now);
+    let here = here.filter(|(_, resource)| {
+        resource.provider == provider && sim.resources.shows(resource, now)
+    });
     let mut shown: Vec<OwnedLease> = here.map(|(id, resource)| resource.owned(id)).collect();
     if let Some(listing_fault) = listing_fault {
         sim.log(&format!("{provider} lists {listing_fault:?}"));
@@ -66,6 +74,10 @@ pub(super) fn listing(
     let attempts: std::collections::BTreeSet<Uuid> = shown.iter().map(|l| l.attempt).collect();
     for attempt in &attempts {
         sim.history.observed(*attempt, now);
+    }
+    let has_gaps = provider == OWN && !sim.resources.down.is_empty();
+    if has_gaps && sim.defect != Some(Defect::OutageIsAbsence) {
+        return Listing::Partial(shown, unreachable());
     }
     let lacking = sim.resources.leases.values().filter(|resource| resource.provider == provider);
     let lacking: Vec<Uuid> = lacking.map(|t| t.attempt).filter(|a| !attempts.contains(a)).collect();

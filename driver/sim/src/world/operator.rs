@@ -6,19 +6,22 @@ use std::collections::BTreeMap;
 use driver_api::mailbox::message::{Message, Request};
 use driver_controller::Controller;
 use driver_protocol::{
-    Accepted, Change, Consent, Edit, Frontend, Refusal, RefusalCode, RefusalKind, ReleaseView,
-    Requester,
+    Accepted, Change, Consent, Edit, Frontend, HostAction, Refusal, RefusalCode, RefusalKind,
+    ReleaseView, Requester,
 };
 use driver_runtime::event_loop::EventLoop;
 use reconciler_core::{id::PlanHash, plan::DeleteVolumes};
 use tokio::sync::{mpsc::UnboundedSender, oneshot};
 
 use crate::{
+    bugs::defects::Defect,
+    invariants::truth,
     scenario::{
         fleet,
         model::{Group, Input},
+        script::Command,
     },
-    simulation::SharedSim,
+    simulation::{SharedSim, Simulation},
 };
 
 /// The maximum number of tries for a request whose plan is stale.
@@ -57,11 +60,11 @@ impl Operator {
         if self.pending.is_some() || !driver.first_round_over() {
             return;
         }
-        let Some(input) = self.shared.with(|sim| sim.requests.front().cloned()) else { return };
-        self.pending = if let Input::Release(subject) = &input {
+        let Some(command) = self.shared.with(|sim| sim.requests.front().cloned()) else { return };
+        self.pending = if let Command::Plain(Input::Release(subject)) = &command {
             Some(Pending::Preview(self.release(subject, None)))
         } else {
-            self.change(&input, driver)
+            self.change(&command, driver)
         };
     }
 
@@ -73,6 +76,7 @@ impl Operator {
                 Ok(Ok(accepted)) => {
                     self.shared.with(|sim| {
                         sim.history.promised = sim.history.promised.max(accepted.generation);
+                        truth::confirmed(sim);
                     });
                     self.done("confirmed");
                 }
@@ -99,8 +103,8 @@ impl Operator {
     fn done(&mut self, what: &str) {
         self.tries = 0;
         self.shared.with(|sim| {
-            let input = sim.requests.pop_front();
-            sim.log(&format!("{what}: {}", describe(input.as_ref())));
+            let command = sim.requests.pop_front();
+            sim.log(&format!("{what}: {}", describe(command.as_ref())));
         });
     }
 
@@ -124,37 +128,67 @@ impl Operator {
     }
 
     /// Plans a change and requests that exact plan.
-    fn change(&mut self, input: &Input, driver: &EventLoop) -> Option<Pending> {
-        // tidy: reads the format of a scenario
-        let Some(edit) = edit(input, driver.controller()) else {
+    fn change(&mut self, command: &Command, driver: &EventLoop) -> Option<Pending> {
+        let Some(change) = self.shared.with(|sim| change(sim, command, driver.controller())) else {
             self.done("not applicable");
             return None;
         };
-        let mut change = Change::from(edit);
-        if matches!(input, Input::Stop(subject) if subject == fleet::VOLUMES_SUBJECT) {
-            change = change.deleting(DeleteVolumes::All);
-        }
-        let planner = driver.controller().prepare_plan(&change, driver.now());
-        match planner.and_then(|planner| planner.plan()) {
-            Err(refusal) => {
-                self.refused(&refusal);
-                None
-            }
-            Ok(plan) => {
-                let (answer, reply) = oneshot::channel();
-                let source =
-                    Requester { face: Frontend::Cli, who: "somebody".to_owned(), typed: None };
-                let ask =
-                    Request::Apply { change, consent: Consent::to(plan.hash), source, answer };
-                drop(self.inbox.send(Message::Request(ask)));
-                Some(Pending::Change(reply))
-            }
-        }
+        // A plan with images has a hash only after their checks. `--yes` needs none.
+        let consent = if self.shared.with(|sim| sim.config.is_some()) {
+            Ok(Consent::since(PlanHash::of(b"not planned"), driver.controller().shape().generation))
+        } else {
+            let planner = driver.controller().prepare_plan(&change, driver.now());
+            planner.and_then(|planner| planner.plan()).map(|plan| Consent::to(plan.hash))
+        };
+        let consent = consent.inspect_err(|refusal| self.refused(refusal)).ok()?;
+        let (answer, reply) = oneshot::channel();
+        let source = Requester { face: Frontend::Cli, who: "somebody".to_owned(), typed: None };
+        drop(self.inbox.send(Message::Request(Request::Apply { change, consent, source, answer })));
+        Some(Pending::Change(reply))
     }
 }
 
-fn describe(input: Option<&Input>) -> String {
-    input.map_or_else(String::new, |input| format!("{input:?}"))
+fn describe(command: Option<&Command>) -> String {
+    match command {
+        Some(Command::Plain(input)) => format!("{input:?}"),
+        Some(command) => format!("{command:?}"),
+        None => String::new(),
+    }
+}
+
+/// Converts a command into a change. Returns `None` if it is not one.
+fn change(sim: &mut Simulation, command: &Command, state: &Controller) -> Option<Change> {
+    // tidy: reads the format of a scenario
+    let hosts = |action, host: &String| Edit::Hosts {
+        action,
+        hosts: vec![host.clone()],
+        abandon_data: false,
+    };
+    let mut change = Change::from(match command {
+        Command::Plain(input) | Command::Override(input) => edit(input, state)?,
+        Command::Up => {
+            let shape = Box::new(sim.file.1.as_deref()?.clone());
+            Edit::File { shape, digest: fleet::digest(sim.file.0) }
+        }
+        Command::Drain(host) if sim.defect != Some(Defect::DrainIsCordon) => {
+            hosts(HostAction::Drain, host)
+        }
+        Command::Cordon(host) | Command::Drain(host) => hosts(HostAction::Cordon, host),
+        Command::Uncordon(host) => hosts(HostAction::Uncordon, host),
+        Command::Migrate(group, to) => {
+            Edit::Migrate { group: group.parse().ok()?, to: to.parse().ok()? }
+        }
+        Command::ClearExpiry => Edit::ClearExpiry { groups: Vec::new(), reset: true },
+    });
+    if matches!(command, Command::Plain(Input::Stop(subject)) if subject == fleet::VOLUMES_SUBJECT)
+    {
+        change = change.deleting(DeleteVolumes::All);
+    }
+    if sim.overrides_maintenance() {
+        change.override_maintenance = Some("it cannot wait".to_owned());
+    }
+    truth::sent(sim, command);
+    Some(change)
 }
 
 /// Converts an input into an edit of the live shape. Returns `None` if it is not an edit.

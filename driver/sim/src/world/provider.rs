@@ -2,15 +2,19 @@
 //! fault.
 //!
 //! `strict` rejects stale fences and reports workload exits. `lax` does neither, and shows new
-//! resources only after a delay.
+//! resources only after a delay. `own` is strict and has hosts, and `rented` is lax and has a price.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, Mutex},
+    time::Duration,
+};
 
 use executor_plugin::{
-    BoxFuture, Capabilities, EffectContext, Exit, Fencing, Leased, ProbeCall, Provider,
-    ResourceHandler, SessionObservation, SessionSink, StartRequest,
+    Abilities, BoxFuture, Capabilities, EffectContext, Exit, Fencing, Leased, ProbeCall, Provider,
+    ResourceHandler, SessionObservation, SessionSink, Sites, StartRequest,
 };
 use reconciler_core::{
+    cost::Money,
     effect::{
         CommandKind, EffectFailure, ExitStatus, FailureClass, Inspection, LeaseRevision, Listing,
         NodeRequest,
@@ -22,14 +26,17 @@ use reconciler_core::{
 
 use super::{
     attachments::SimHandler,
-    effect::ApplyContext,
+    config::{ConfigFile, HOURLY_DOLLARS, RENTED},
+    effect::{ApplyContext, Target},
     faults::answer,
+    hosts::{OWN, SimHosts},
     observation::{inspect_attempt, listing},
     resources::{
         Origin, Resource, Resources, doubt, endpoint, handle, lease_id, refusal, session_of,
     },
 };
 use crate::{
+    bugs::defects::Defect,
     scenario::{
         fleet::PROVIDER_NAMES,
         model::{EffectFault, ListingFault},
@@ -44,28 +51,47 @@ pub(crate) struct SimProvider {
     name: &'static str,
     capabilities: Capabilities,
     handler: SimHandler,
+    /// Set for the provider that has hosts.
+    hosts: Option<SimHosts>,
+    defect: Option<Defect>,
+}
+
+/// Returns true for a provider that rejects stale fences, reports exits and shows a lease at once.
+pub(crate) fn is_strict(name: &str) -> bool {
+    name == "strict" || name == OWN
+}
+
+pub(crate) fn capabilities(name: &'static str) -> Capabilities {
+    let strict = is_strict(name);
+    Capabilities {
+        fencing: if strict { Fencing::Enforced } else { Fencing::Advisory },
+        visibility: if strict { Duration::ZERO } else { Duration::from_secs(5) },
+        listing_period: Duration::from_secs(if strict { 30 } else { 15 }),
+        probes: true,
+        ..Capabilities::new(name)
+    }
 }
 
 impl SimProvider {
     pub(crate) fn new(shared: SharedSim, process: usize, name: &'static str) -> Self {
-        let strict = name == "strict";
-        let capabilities = Capabilities {
-            kind: name,
-            version: 1,
-            fencing: if strict { Fencing::Enforced } else { Fencing::Advisory },
-            visibility: if strict { Duration::ZERO } else { Duration::from_secs(5) },
-            listing_period: Duration::from_secs(if strict { 30 } else { 15 }),
-            rate: None,
-            images: false,
-            resources: false,
-            hooks: false,
-            probes: true,
-            agents: false,
-            secrets: false,
-            mounts: Vec::new(),
-        };
+        let (images, defect) = shared.with(|sim| (sim.config.is_some(), sim.defect));
+        let capabilities = Capabilities { images, ..capabilities(name) };
         let handler = SimHandler { shared: shared.clone(), process };
-        Self { shared, process, name, capabilities, handler }
+        let hosts =
+            (name == OWN).then(|| SimHosts { shared: shared.clone(), located: Mutex::default() });
+        Self { shared, process, name, capabilities, handler, hosts, defect }
+    }
+
+    /// The facts of a new lease for `request`.
+    fn lease_handle(&self, request: &NodeRequest) -> ProviderMetadata {
+        let site = request.spec.site().map(|site| (ProviderMetadata::SITE.into(), site.into()));
+        let mut facts = site.into_iter().collect();
+        if self.name == RENTED {
+            let dollar =
+                if self.defect == Some(Defect::PriceUnderstated) { 100_000 } else { 1_000_000 };
+            Money::from_micros(HOURLY_DOLLARS * dollar).store_as_price(&mut facts);
+        }
+        ProviderMetadata::new(facts)
     }
 
     /// Runs one effect, from request to response.
@@ -73,15 +99,17 @@ impl SimProvider {
         &self,
         ctx: &EffectContext,
         kind: CommandKind,
-        lease: Option<&LeaseFacts>,
+        target: Target<'_>,
         claim: impl FnOnce() -> T + Send,
         act: impl FnOnce(&mut Resources, &ApplyContext<'_>) -> Result<T, EffectFailure> + Send,
     ) -> Result<T, EffectFailure> {
-        let lease = lease.map(|lease| lease.id.as_str());
-        let Some(turn) = self.shared.enter(self.process, ctx, kind, self.name, lease) else {
+        let Some(turn) = self.shared.enter(self.process, ctx, kind, self.name, target) else {
             return std::future::pending().await;
         };
         let act = |resources: &mut Resources, context: &ApplyContext<'_>| {
+            if resources.is_down(target.host()) {
+                return Err(refusal(FailureClass::Unavailable));
+            }
             fenced(resources, context)?;
             act(resources, context)
         };
@@ -112,6 +140,8 @@ impl SimProvider {
             }
         };
         tokio::time::sleep(Duration::from_millis(turn.back)).await;
+        let is_cut_off = self.shared.with(|sim| sim.resources.is_down(target.host()));
+        let result = result.and_then(|done| if is_cut_off { Err(doubt()) } else { Ok(done) });
         self.shared.answer(at, &result);
         result
     }
@@ -120,7 +150,7 @@ impl SimProvider {
 /// Rejects a fence lower than the highest one seen, if the provider enforces fences.
 fn fenced(resources: &mut Resources, context: &ApplyContext<'_>) -> Result<(), EffectFailure> {
     let call = context.call;
-    if call.provider != "strict" {
+    if !is_strict(&call.provider) {
         return Ok(());
     }
     let highest = resources.highest.entry(call.provider.clone()).or_default();
@@ -135,6 +165,7 @@ fn create(
     resources: &mut Resources,
     context: &ApplyContext<'_>,
     revision: LeaseRevision,
+    handle: ProviderMetadata,
 ) -> Leased {
     let call = context.call;
     let id = lease_id(call.attempt.uuid);
@@ -149,6 +180,7 @@ fn create(
         exit: None,
         visible_at: context.now + context.hidden_ms,
         origin: if context.known { Origin::Ours } else { Origin::Stray },
+        handle,
     });
     Leased { lease: resource.facts(&id), endpoint: None }
 }
@@ -156,6 +188,11 @@ fn create(
 impl Provider for SimProvider {
     fn capabilities(&self) -> &Capabilities {
         &self.capabilities
+    }
+
+    fn abilities(&self) -> Abilities<'_> {
+        let hosts = self.hosts.as_ref().map(|hosts| hosts as &dyn Sites);
+        Abilities { hosts, ..Abilities::default() }
     }
 
     fn resource_handler(&self, _kind: ResourceKind) -> Option<&dyn ResourceHandler> {
@@ -168,11 +205,12 @@ impl Provider for SimProvider {
         request: &'a NodeRequest,
     ) -> BoxFuture<'a, Result<Leased, EffectFailure>> {
         let id = LeaseId::new(&lease_id(ctx.attempt.uuid));
-        let lease = LeaseFacts { id, fence: ctx.fence, handle: ProviderMetadata::default() };
+        let handle = self.lease_handle(request);
+        let lease = LeaseFacts { id, fence: ctx.fence, handle: handle.clone() };
         let claim = move || Leased { lease, endpoint: None };
         let (kind, of) = (CommandKind::CreateLease, LeaseRevision::new(request.revision));
-        Box::pin(self.effect(ctx, kind, None, claim, move |resources, context| {
-            Ok(create(resources, context, of))
+        Box::pin(self.effect(ctx, kind, Target::New(request), claim, move |resources, context| {
+            Ok(create(resources, context, of, handle))
         }))
     }
 
@@ -185,7 +223,7 @@ impl Provider for SimProvider {
         Box::pin(self.effect(
             ctx,
             kind,
-            Some(lease),
+            Target::Lease(lease),
             || None,
             |resources, context| {
                 let resource = resources.leases.get(lease.id.as_str());
@@ -216,11 +254,13 @@ impl Provider for SimProvider {
         _run: Uuid,
         _slot: &'a LogicalNodeId,
         attempt: AttemptId,
-        _lease: Option<&'a LeaseFacts>,
+        lease: Option<&'a LeaseFacts>,
     ) -> BoxFuture<'a, Inspection> {
         Box::pin(async move {
             tokio::time::sleep(Duration::from_millis(30)).await;
-            self.shared.with(|sim| inspect_attempt(sim, attempt))
+            let is_hidden = self.defect != Some(Defect::OutageIsAbsence)
+                && self.hosts.as_ref().is_some_and(|hosts| hosts.hide(attempt, lease));
+            self.shared.with(|sim| inspect_attempt(sim, attempt, is_hidden))
         })
     }
 
@@ -233,10 +273,14 @@ impl Provider for SimProvider {
         Box::pin(self.effect(
             ctx,
             kind,
-            Some(lease),
+            Target::Lease(lease),
             || (),
             |resources, _| {
-                resources.leases.remove(lease.id.as_str());
+                let gone = resources.leases.remove(lease.id.as_str());
+                if let Some(gone) = gone.filter(|_| self.defect == Some(Defect::DestroyFaked)) {
+                    let hidden = Resource { visible_at: u64::MAX, ..gone };
+                    resources.leases.insert(lease.id.to_string(), hidden);
+                }
                 Ok(())
             },
         ))
@@ -253,7 +297,7 @@ impl Provider for SimProvider {
         let work = self.effect(
             ctx,
             kind,
-            Some(&start.lease),
+            Target::Lease(&start.lease),
             move || handle(session),
             move |resources, _| {
                 let resource = resources.leases.get_mut(start.lease.id.as_str());
@@ -280,7 +324,7 @@ impl Provider for SimProvider {
         Box::pin(self.effect(
             ctx,
             kind,
-            Some(lease),
+            Target::Lease(lease),
             || (),
             |resources, _| {
                 let ended = session_of(workload);
@@ -306,7 +350,7 @@ impl Provider for SimProvider {
         Box::pin(self.effect(
             ctx,
             kind,
-            Some(lease),
+            Target::Lease(lease),
             || (),
             |resources, _| {
                 let there = resources.leases.contains_key(lease.id.as_str());
@@ -318,7 +362,7 @@ impl Provider for SimProvider {
     fn probe<'a>(&'a self, call: &'a ProbeCall) -> BoxFuture<'a, ProbeAnswer> {
         Box::pin(async move {
             tokio::time::sleep(Duration::from_millis(10)).await;
-            self.shared.with(|sim| answer(sim, call))
+            self.shared.with(|sim| answer(sim, self.process, call))
         })
     }
 
@@ -327,7 +371,7 @@ impl Provider for SimProvider {
         lease: &LeaseFacts,
         workload: &ProviderMetadata,
     ) -> Option<BoxFuture<'static, Exit>> {
-        if self.name != "strict" {
+        if !is_strict(self.name) {
             return None;
         }
         let (shared, process) = (self.shared.clone(), self.process);
@@ -335,7 +379,7 @@ impl Provider for SimProvider {
         Some(Box::pin(async move {
             let mut changes = shared.with(|sim| sim.resources.changes.subscribe());
             loop {
-                if let Some(status) = shared.with(|sim| ended(sim, &id, session)) {
+                if let Some(status) = shared.with(|sim| ended(sim, process, &id, session)) {
                     return Exit { status, tail: Redacted::default() };
                 }
                 if changes.changed().await.is_err() || shared.is_dead(process) {
@@ -346,10 +390,12 @@ impl Provider for SimProvider {
     }
 }
 
-/// Returns the exit status of a session's workload, if it has exited.
-fn ended(sim: &Simulation, id: &str, session: u64) -> Option<ExitStatus> {
-    let resource = sim.resources.leases.get(id)?;
-    resource.exit.clone().filter(|_| resource.session == Some(session))
+/// Reports the exit status of a session's workload to a driver, if it has exited.
+fn ended(sim: &mut Simulation, process: usize, id: &str, session: u64) -> Option<ExitStatus> {
+    let resource = sim.resources.leases.get(id).filter(|it| !sim.resources.is_down(it.host()))?;
+    let status = resource.exit.clone().filter(|_| resource.session == Some(session))?;
+    sim.truth.report_unready(resource.attempt, process, sim.now());
+    Some(status)
 }
 
 pub(crate) fn sim_providers(
@@ -360,5 +406,6 @@ pub(crate) fn sim_providers(
         let provider: Arc<dyn Provider> = Arc::new(SimProvider::new(shared.clone(), process, name));
         (name.parse().expect("a valid provider name"), provider)
     };
-    PROVIDER_NAMES.into_iter().map(entry).collect()
+    let declared = shared.with(|sim| sim.config.as_ref().map(ConfigFile::provider_names));
+    declared.map_or_else(|| PROVIDER_NAMES.map(entry).into(), |names| names.map(entry).collect())
 }

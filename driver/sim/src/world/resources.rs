@@ -1,6 +1,6 @@
 //! The true state of the simulated providers, and the faults queued for their next calls.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use reconciler_core::{
     effect::{
@@ -49,6 +49,8 @@ pub(crate) struct Resource {
     /// When it appears in listings and inspections, in simulated milliseconds.
     pub(crate) visible_at: u64,
     pub(crate) origin: Origin,
+    /// The facts that the provider reports with the lease: its host and its price.
+    pub(crate) handle: ProviderMetadata,
 }
 
 impl Resource {
@@ -67,7 +69,11 @@ impl Resource {
     }
 
     pub(crate) fn facts(&self, id: &str) -> LeaseFacts {
-        LeaseFacts { id: LeaseId::new(id), fence: self.fence, handle: ProviderMetadata::default() }
+        LeaseFacts { id: LeaseId::new(id), fence: self.fence, handle: self.handle.clone() }
+    }
+
+    pub(crate) fn host(&self) -> Option<&str> {
+        self.handle.get(ProviderMetadata::SITE)
     }
 
     /// Returns the resource's entry in a listing.
@@ -99,6 +105,10 @@ pub(crate) struct Resources {
     pub(crate) failing_inspections: u32,
     /// By slot.
     pub(crate) probe_faults: BTreeMap<String, ProbeFault>,
+    /// The hosts that are unreachable.
+    pub(crate) down: BTreeSet<String>,
+    /// The images that fail their supply check.
+    pub(crate) revoked: BTreeSet<String>,
     /// Notifies exit watchers of every change.
     pub(crate) changes: watch::Sender<u64>,
 }
@@ -112,6 +122,8 @@ impl Default for Resources {
             listing_faults: VecDeque::new(),
             failing_inspections: 0,
             probe_faults: BTreeMap::new(),
+            down: BTreeSet::new(),
+            revoked: BTreeSet::new(),
             changes: watch::Sender::new(0),
         }
     }
@@ -134,6 +146,15 @@ impl Resources {
     pub(crate) fn of_slot(&self, slot: &str) -> Vec<String> {
         let mine = |(_, resource): &(&String, &Resource)| resource.slot.to_string() == slot;
         self.leases.iter().filter(mine).map(|(id, _)| id.clone()).collect()
+    }
+
+    pub(crate) fn is_down(&self, host: Option<&str>) -> bool {
+        host.is_some_and(|host| self.down.contains(host))
+    }
+
+    /// Returns true if a lease shows in listings and inspections.
+    pub(crate) fn shows(&self, resource: &Resource, now: u64) -> bool {
+        resource.visible_at <= now && !self.is_down(resource.host())
     }
 
     pub(crate) fn notify_changed(&self) {

@@ -29,9 +29,10 @@ use super::resources::Origin;
 use crate::{
     bugs::{
         catalog::Bug,
+        defects,
         store::{acks_early, fake_ack, taken_over, torn},
     },
-    invariants::registry,
+    invariants::{registry, truth},
     scenario::{
         event::{Event, Written},
         model::CrashPoint,
@@ -63,7 +64,8 @@ impl SimStore {
     /// Takes over the run for a new driver, and returns the durable state.
     pub(crate) fn take(shared: &SharedSim, process: usize, wake: StoreWake) -> (Self, Recovered) {
         let (fence, bug, recovered) = shared.with(|sim| {
-            let (disk, recovered) = sim.disk.restart();
+            let (disk, mut recovered) = sim.disk.restart();
+            defects::corrupt(sim.defect, &mut recovered);
             sim.disk = disk;
             sim.taken_at = sim.now();
             let now = sim.taken_at;
@@ -126,7 +128,7 @@ impl ResourceStore for SimStore {
     }
 
     fn recovered_ledger(&self) -> reconciler_core::cost::Ledger {
-        self.shared.with(|sim| sim.disk.recovered_ledger())
+        self.shared.with(|sim| defects::recovered_ledger(sim.defect, &sim.disk.recovered_ledger()))
     }
 
     fn take_durable(&mut self) -> Vec<Durable<Arc<ResourceRecord>>> {
@@ -261,7 +263,7 @@ fn commit_fenced(
 /// Marks resources as stray if the driver dropped them while they were not visible yet.
 fn disown(sim: &mut Simulation, before: &BTreeMap<LogicalNodeId, Option<Shared<NodeRecord>>>) {
     let leases = |record: Option<&NodeRecord>| -> BTreeSet<String> {
-        let attempts = record.into_iter().flat_map(NodeRecord::attempts);
+        let attempts = record.into_iter().flat_map(|it| it.attempts().chain(it.left_behind()));
         attempts.filter_map(|one| Some(one.stage.lease()?.id.to_string())).collect()
     };
     for (slot, before) in before {
@@ -295,6 +297,7 @@ fn commit_atomic(
     let all =
         if commit.intents.is_empty() { Vec::new() } else { sim.disk.records().cloned().collect() };
     let kept = commit.clone();
+    let shape_before = sim.disk.shape().map(|row| Arc::clone(&row.shape));
     let resources = &sim.disk.recovered_resources();
     sim.disk.submit_with(commit, std::mem::take(&mut sim.attachments.writes));
     let result = sim.disk.poll().map_or(Err(StoreError::WriterGone), |done| done.result);
@@ -307,13 +310,16 @@ fn commit_atomic(
             before: &before,
             all: &all,
             resources,
+            shape: shape_before.as_deref(),
             numbers,
         };
         sim.log(&written.to_string());
+        truth::wrote(sim, &written);
         registry::check(sim, &Event::Written(&written));
         let shape = sim.disk.shape().map(|row| Arc::clone(&row.shape));
         sim.history.wrote(&kept, shape.as_deref());
         disown(sim, &before);
+        truth::count_spend(sim);
         let intents = sim.disk.take_durable();
         if !kept.intents.is_empty() || !intents.is_empty() {
             sim.start_takeover(process);

@@ -1,5 +1,6 @@
 //! Simulator tests: invariants hold, runs are deterministic, and seeded bugs are found.
 
 mod bugs;
+mod scripts;
 mod seeds;
 mod text;

@@ -3,43 +3,51 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use driver_sim::{Group, Input, Scenario, Timed, generate, run, shrink};
+use driver_sim::{Group, Input, Scenario, Script, Timed, generate, play, run};
 use reconciler_core::desired::{GateCondition, GroupKind};
 
-/// Runs these seeds, and returns their traces. Panics with a shrunk scenario at the first violation.
+/// Runs these seeds, and returns their traces. Panics at the first violation.
 #[track_caller]
 fn assert_invariants(seeds: impl IntoIterator<Item = u64>) -> String {
     let mut traces = String::new();
     for seed in seeds {
-        let scenario = generate(seed);
-        let outcome = run(&scenario);
+        let outcome = play(&Script::generate(seed));
         traces.push_str(&outcome.trace);
         if let Some(broken) = outcome.broken {
-            let short = shrink(&scenario);
             panic!(
-                "seed {seed} violates {} at {} ms: {}\n{}\nshrunk from `cargo xtask sim --seed {seed}`",
-                broken.law,
-                broken.at,
-                broken.why,
-                short.write()
+                "seed {seed} violates {} at {} ms: {}\n`cargo xtask sim --seed {seed}` shrinks it",
+                broken.law, broken.at, broken.why
             );
         }
     }
     traces
 }
 
-/// Runs the first 16 seeds, or as many as `LEVELHEAD_SIM_SEEDS` says.
-#[test]
-fn invariants_hold_for_fixed_seeds() {
-    let count = std::env::var("LEVELHEAD_SIM_SEEDS").map_or(16, |count| count.parse().unwrap());
-    assert_invariants(0..count);
+/// The fixed seeds are split over tests of this many, which can run side by side.
+const PART: u64 = 64;
+
+/// Runs one part of the seeds 0 to 255, and asserts that their traces have each of `expected`.
+#[track_caller]
+fn assert_part(part: u64, expected: &[&str]) {
+    let traces = assert_invariants(part * PART..(part + 1) * PART);
+    let missing: Vec<_> = expected.iter().filter(|text| !traces.contains(**text)).collect();
+    assert!(missing.is_empty(), "no seed has {missing:?}");
 }
 
-/// Every fourth seed from 131 on has resources. The test ends once it has seen each transition, for
-/// which the first four seeds here are enough.
 #[test]
-fn invariants_hold_through_each_transition_of_a_resource() {
-    let mut missing = vec![
+fn fixed_seeds_hold_from_0() {
+    assert_part(0, &["left behind on", "is committed", "max_total", "confirmed: Drain"]);
+}
+
+#[test]
+fn fixed_seeds_hold_from_64() {
+    assert_part(1, &["restart budget", "maintenance windows block", "refused by [supply]"]);
+}
+
+/// Every fourth seed from 131 on has resources. These go through each of their transitions.
+#[test]
+fn fixed_seeds_hold_from_128() {
+    let transitions = [
         "volume.data: removed",
         "network.odd: removed",
         "Lost(true)",
@@ -47,14 +55,12 @@ fn invariants_hold_through_each_transition_of_a_resource() {
         "gone, although",
         "volume.data: updating",
     ];
-    for seed in [195, 199, 211, 231].into_iter().chain((131..256).step_by(4)) {
-        let trace = assert_invariants([seed]);
-        missing.retain(|text| !trace.contains(text));
-        if missing.is_empty() {
-            return;
-        }
-    }
-    panic!("no scenario has {missing:?}");
+    assert_part(2, &transitions);
+}
+
+#[test]
+fn fixed_seeds_hold_from_192() {
+    assert_part(3, &["deferred"]);
 }
 
 /// The disk fills up again and again, between all other faults of these seeds.
@@ -74,7 +80,7 @@ fn driver_outlasts_a_full_disk() {
 /// This seed stalls a driver while a step is ambiguous.
 #[test]
 fn deadlines_that_move_after_a_stall_are_journaled() {
-    assert_invariants([1_798_233_462_004]);
+    assert_eq!(run(&generate(1_798_233_462_004)).broken, None);
 }
 
 /// Starts from `PROPTEST_RNG_SEED` if it is set, and otherwise from the current time.
@@ -89,12 +95,10 @@ fn invariants_hold_for_fresh_seeds() {
 
 #[test]
 fn same_seed_gives_the_same_trace() {
-    for seed in [3, 17, 40, 187] {
-        let scenario = generate(seed);
-        let (one, other) = (run(&scenario), run(&scenario));
-        assert_eq!(one, other, "seed {seed}");
-        let read = Scenario::read(&scenario.write()).unwrap();
-        assert_eq!(run(&read).trace, one.trace, "seed {seed}, written and read");
+    for seed in [3, 17, 40, 50, 187] {
+        let script = Script::generate(seed);
+        let one = play(&script);
+        assert_eq!(play(&Script::read(&script.write()).unwrap()), one, "seed {seed}");
     }
 }
 

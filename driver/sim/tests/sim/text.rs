@@ -1,12 +1,14 @@
 //! The text format of scenarios.
 
-use driver_sim::{Scenario, ScenarioError, generate};
+use driver_sim::{Scenario, ScenarioError, Script, generate};
 
 #[test]
 fn a_scenario_round_trips_through_text() {
     for seed in 0..20 {
         let scenario = generate(seed);
         assert_eq!(Scenario::read(&scenario.write()).unwrap(), scenario);
+        let script = Script::generate(seed);
+        assert_eq!(Script::read(&script.write()).unwrap(), script);
     }
 }
 

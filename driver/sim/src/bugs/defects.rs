@@ -1,0 +1,108 @@
+//! The seeded bugs of a [`Script`](crate::Script). [`Bug`](crate::Bug) is released and cannot grow.
+//!
+//! Each must violate one particular invariant, so a run with a defect checks no other.
+
+use std::sync::Arc;
+
+use checkpoint::model::recovered::Recovered;
+use reconciler_core::cost::Ledger;
+use serde::{Deserialize, Serialize};
+
+use crate::world::hosts::{HOSTS, OWN};
+
+/// A seeded bug.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Defect {
+    /// A provider does not declare the capacity of its hosts.
+    CapacityDropped,
+    /// A provider gives every host the labels of the first.
+    LabelsMixedUp,
+    /// A provider reports the nodes of an unreachable host as gone.
+    OutageIsAbsence,
+    /// A new driver loses the marks of hosts.
+    MarksForgotten,
+    /// A drain only cordons.
+    DrainIsCordon,
+    /// A single-writer volume is read as a shared one.
+    AccessIgnored,
+    /// A provider reports a tenth of a lease's price.
+    PriceUnderstated,
+    /// A new driver loses the spend.
+    SpendForgotten,
+    /// A new driver starts each `ttl` again.
+    TtlForgotten,
+    /// A new driver loses the restarts that the budget has counted.
+    RestartsForgotten,
+    /// A window is read as an hour long.
+    WindowMisread,
+    /// The supply check lets every image pass.
+    VerdictIgnored,
+    /// The supply check remembers that an image has passed.
+    VerdictCached,
+    /// The provider `rented` reports a workload as running without starting it.
+    StartFaked,
+    /// A provider hides a lease instead of destroying it.
+    DestroyFaked,
+    /// A failed probe counts as passed.
+    ProbeFaked,
+    /// The table of a service is sent only every ten seconds.
+    TableDelayed,
+    /// A standby takes over with a copy of the journal that lacks the last record.
+    StandbyBehind,
+}
+
+impl Defect {
+    /// The invariant that it violates.
+    pub const fn invariant(self) -> &'static str {
+        match self {
+            Self::CapacityDropped => "host-capacity",
+            Self::LabelsMixedUp => "placed-by-rules",
+            Self::OutageIsAbsence => "unreachable-is-not-gone",
+            Self::MarksForgotten => "closed-host-unused",
+            Self::DrainIsCordon => "drained-host-empty",
+            Self::AccessIgnored => "single-writer",
+            Self::PriceUnderstated => "hourly-limit",
+            Self::SpendForgotten => "spend-capped",
+            Self::TtlForgotten => "ttl-ends",
+            Self::RestartsForgotten => "restarts-budgeted",
+            Self::WindowMisread => "disrupts-in-window",
+            Self::VerdictIgnored => "image-verified",
+            Self::VerdictCached => "update-verified-first",
+            Self::StartFaked => "migration-keeps-capacity",
+            Self::DestroyFaked => "migration-commits-last",
+            Self::ProbeFaked => "only-ready-get-traffic",
+            Self::TableDelayed => "unrouted-before-stop",
+            Self::StandbyBehind => "failover-is-quiet",
+        }
+    }
+}
+
+/// Corrupts the recovered state as `defect` requires.
+pub(crate) fn corrupt(defect: Option<Defect>, recovered: &mut Recovered) {
+    if defect == Some(Defect::StandbyBehind) {
+        recovered.records.pop();
+    }
+    if let Some(row) = recovered.shape.as_mut().filter(|_| defect == Some(Defect::MarksForgotten)) {
+        let own = OWN.parse().expect("a valid provider name");
+        for (host, _) in HOSTS {
+            let open = row.shape.with_site_mark(&own, host, None);
+            row.shape = Arc::new(open.at_generation(row.shape.generation));
+        }
+    }
+}
+
+/// Round-trips a ledger through JSON, as a real journal does, without the field that `defect` loses.
+pub(crate) fn recovered_ledger(defect: Option<Defect>, ledger: &Ledger) -> Ledger {
+    let mut stored = serde_json::to_value(ledger).expect("a ledger is written as JSON");
+    for (loser, field) in [
+        (Defect::SpendForgotten, "groups"),
+        (Defect::TtlForgotten, "started"),
+        (Defect::RestartsForgotten, "restarts"),
+    ] {
+        if let Some(fields) = stored.as_object_mut().filter(|_| defect == Some(loser)) {
+            fields.remove(field);
+        }
+    }
+    serde_json::from_value(stored).expect("a written ledger can be read back")
+}

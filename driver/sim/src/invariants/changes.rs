@@ -1,0 +1,147 @@
+//! Invariants of changes to a run: maintenance windows, supply checks, migrations and failovers.
+
+use checkpoint::model::record::ShapeSource;
+use reconciler_core::{
+    desired::{ClusterShape, GroupKind, Location, RunNodeGroupSpec, SiteMark},
+    effect::CommandKind,
+    observed::NodeRecord,
+};
+
+use super::{
+    commits::each,
+    registry::{CheckResult, unless},
+    truth::{Life, healthy},
+};
+use crate::{
+    scenario::{event::Event, model::Input, script::Command},
+    simulation::Simulation,
+    world::{
+        config::{FIRST_MINUTE, RENTED},
+        hosts::OWN,
+        resources::Origin,
+    },
+};
+
+/// How long an image counts as verified, in milliseconds: five minutes, and the time to send.
+const VERIFIED_MS: u64 = 301_000;
+
+pub(crate) fn disrupts_in_window(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Written(written) = event else { return Ok(()) };
+    let Some((row, old)) = written.commit.shape.as_ref().zip(written.shape) else { return Ok(()) };
+    let Some((start, length)) = sim.setup().and_then(|setup| setup.window) else { return Ok(()) };
+    let minute = written.commit.at.as_millis() / 60_000;
+    let is_open = (FIRST_MINUTE + start..FIRST_MINUTE + start + length).contains(&minute);
+    let is_rollback = matches!(sim.requests.front(), Some(Command::Plain(Input::Rollback(_))));
+    let is_exempt = row.source == ShapeSource::Driver
+        || (row.source == ShapeSource::Cli && (is_rollback || sim.overrides_maintenance()));
+    let lives = sim.disk.records().filter_map(|record| healthy(sim, record.attempt.uuid));
+    let hit = lives.filter(|_| !is_open && !is_exempt).find(|life| disrupts(life, old, &row.shape));
+    hit.map_or(Ok(()), |life| Err(format!("a change disrupts {} outside the window", life.slot)))
+}
+
+/// Returns true if a running node may stay as it is under `old`, but not under `new`.
+fn disrupts(life: &Life, old: &ClusterShape, new: &ClusterShape) -> bool {
+    let index = life.slot.index;
+    let location = Location::new(life.spec.provider.clone(), life.spec.site().map(Into::into));
+    let stays = |shape: &ClusterShape| {
+        let group = shape.wanted(&life.slot)?;
+        let moves = group.policy.kind == GroupKind::Service
+            && life.spec.volume_mounts().is_empty()
+            && shape.placement().mark(&location) == Some(SiteMark::Draining);
+        let stays = group.revision == life.revision && !group.power.is_off(index) && !moves;
+        stays.then(|| group.power.round(index))
+    };
+    stays(old).is_some_and(|round| stays(new).is_none_or(|next| next > round))
+}
+
+pub(crate) fn image_verified(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Entered(call) = event else { return Ok(()) };
+    let uses = matches!(call.kind, CommandKind::CreateLease | CommandKind::StartBootstrap);
+    let life = sim.truth.lives.get(&call.attempt.uuid).filter(|_| uses);
+    let Some(image) = life.and_then(|life| life.spec.shape.image.clone()) else { return Ok(()) };
+    let passed = sim.truth.verified.get(&(call.process, image));
+    unless(passed.is_none_or(|(at, _)| at + VERIFIED_MS < call.at), || {
+        format!("{} of {}, whose image last passed at {passed:?}", call.kind.as_str(), call.slot)
+    })
+}
+
+/// Calls `check` for each healthy node whose removal a commit begins, although its slot is wanted at
+/// another revision.
+fn each_replaced(
+    sim: &Simulation,
+    event: &Event<'_>,
+    check: impl Fn(&Life, &RunNodeGroupSpec) -> CheckResult,
+) -> CheckResult {
+    each(event, |slot, before, after| {
+        let wanted = sim.disk.shape().and_then(|row| row.shape.wanted(slot));
+        let Some((old, wanted)) = before.zip(wanted) else { return Ok(()) };
+        let is_going = |one: &NodeRecord| one.deletion.is_some();
+        let goes = after.and_then(|record| record.of_attempt(old.attempt)).is_some_and(is_going);
+        let is_replaced =
+            old.is_ready() && !is_going(old) && goes && !wanted.power.is_off(slot.index);
+        let life = healthy(sim, old.attempt.uuid)
+            .filter(|it| is_replaced && it.revision != wanted.revision);
+        life.map_or(Ok(()), |life| check(life, wanted))
+    })
+}
+
+pub(crate) fn update_verified_first(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Written(written) = event else { return Ok(()) };
+    each_replaced(sim, event, |old, wanted| {
+        let image = wanted.spec.shape.image.clone().filter(|_| !sim.history.jumped);
+        let Some(image) = image else { return Ok(()) };
+        let passed = sim.truth.verified.get(&(written.process, image)).map(|(_, at)| at);
+        unless(passed < sim.truth.revised_at.get(&wanted.group), || {
+            format!("{} is removed before the image of its successor has passed", old.slot)
+        })
+    })
+}
+
+pub(crate) fn migration_keeps_capacity(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    each_replaced(sim, event, |old, wanted| {
+        let mut open = sim.disk.shape().into_iter().flat_map(|row| row.shape.open_migrations());
+        let migrates = open.any(|(group, _)| group.group == wanted.group)
+            && old.spec.provider != wanted.spec.provider
+            && wanted.policy.kind == GroupKind::Service;
+        let is_successor = |new: &Life| {
+            let was_ready =
+                new.has_run && (new.has_passed || wanted.policy.probes.readiness.is_none());
+            new.slot == old.slot && new.requested_at > old.requested_at && was_ready
+        };
+        unless(migrates && !sim.truth.lives.values().any(is_successor), || {
+            format!(
+                "{} is removed before its successor on {} was ready",
+                old.slot, wanted.spec.provider
+            )
+        })
+    })
+}
+
+pub(crate) fn migration_commits_last(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Written(written) = event else { return Ok(()) };
+    let Some((row, old)) = written.commit.shape.as_ref().zip(written.shape) else { return Ok(()) };
+    old.open_migrations().try_for_each(|(group, generation)| {
+        let migration = row.shape.origin().migrations.get(&group.group);
+        let is_committed = migration.is_some_and(|migration| migration.committed >= generation);
+        // Back on `own`, a group overflows as its file says.
+        let overflows = group.spec.provider.as_str() == OWN
+            && sim
+                .setup()
+                .is_some_and(|it| it.overflow.iter().any(|name| name == group.group.as_str()));
+        let left = sim.resources.leases.values().filter(|_| is_committed).find(|lease| {
+            let is_old = lease.provider != group.spec.provider.as_str()
+                && !(overflows && lease.provider == RENTED);
+            is_old && lease.slot.group == group.group && lease.origin == Origin::Ours
+        });
+        left.map_or(Ok(()), |left| {
+            Err(format!("the migration is committed while {} is on {}", left.slot, left.provider))
+        })
+    })
+}
+
+pub(crate) fn failover_is_quiet(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Entered(call) = event else { return Ok(()) };
+    let is_settled =
+        sim.disk.shape().is_some_and(|row| Some(row.shape.generation) == sim.truth.settled_at);
+    unless(is_settled, || format!("the new driver sends {} of {}", call.kind.as_str(), call.slot))
+}

@@ -1,0 +1,92 @@
+//! Invariants of the cost budget, of `ttl` and of the restart budget.
+
+use reconciler_core::effect::CommandKind;
+
+use super::{
+    effects::created,
+    registry::{CheckResult, unless},
+};
+use crate::{
+    scenario::{event::Event, fleet::START_TIME_MS},
+    simulation::Simulation,
+    world::{
+        config::{HOURLY_DOLLARS, RENTED},
+        resources::{Origin, Resource},
+    },
+};
+
+/// The time that a driver has to notice a limit, in milliseconds.
+const STEP_MS: u64 = 1_000;
+
+pub(crate) fn hourly_limit(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let limit = created(sim, event).filter(|call| call.provider == RENTED).and(sim.setup());
+    let Some(limit) = limit.and_then(|setup| setup.max_per_hour) else { return Ok(()) };
+    let price = sim.truth.spend.leases * HOURLY_DOLLARS;
+    unless(price > limit, || format!("the leases cost ${price} an hour, limit ${limit}"))
+}
+
+pub(crate) fn spend_capped(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Some(end) = sim.truth.spend.ends_at.filter(|_| !sim.history.jumped) else { return Ok(()) };
+    if let Event::Written(written) = event {
+        let is_late = written.commit.at.as_millis() > START_TIME_MS + end;
+        let mut creates =
+            written.commit.intents.iter().filter(|it| it.action.kind() == CommandKind::CreateLease);
+        return unless(is_late && creates.any(|it| it.provider.as_str() == RENTED), || {
+            format!("a machine is rented, although max_total was spent at {end}")
+        });
+    }
+    given_up(sim, event, ("max_total", end), |lease| lease.provider == RENTED)
+}
+
+pub(crate) fn ttl_ends(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let ttl = sim.setup().and_then(|setup| setup.ttl.as_ref()).filter(|_| !sim.history.jumped);
+    let Some((name, seconds)) = ttl else { return Ok(()) };
+    let first = sim.truth.first_lease.iter().find(|(group, _)| group.as_str() == name);
+    // Once the group is emptied it has no first lease, and only its removal is left to check.
+    let expired =
+        || sim.disk.shape()?.shape.budget().expiry.groups.keys().find(|it| it.as_str() == name);
+    let end = first.map(|(_, at)| at + seconds * 1_000).or_else(|| expired().map(|_| 0));
+    end.map_or(Ok(()), |end| {
+        given_up(sim, event, ("ttl", end), |it| it.slot.group.as_str() == name)
+    })
+}
+
+/// Checks that the leases under a limit that ended at `end` are unwanted as soon as a driver has
+/// had its turn, and are gone without the help of an operator.
+fn given_up(
+    sim: &Simulation,
+    event: &Event<'_>,
+    (limit, end): (&str, u64),
+    is_under: impl Fn(&Resource) -> bool,
+) -> CheckResult {
+    let mut leases =
+        sim.resources.leases.values().filter(|it| it.origin == Origin::Ours && is_under(it));
+    let left = if sim.now() < end + STEP_MS {
+        None
+    } else if let Event::Stepped { process, driver } = event {
+        let had_turn = sim.has_stepped
+            && process + 1 == sim.processes.len()
+            && driver.first_round_over()
+            && !driver.is_paused()
+            && !driver.has_open_commits()
+            && !sim.is_dead(*process);
+        let shape = sim.disk.shape().filter(|_| had_turn);
+        shape.and_then(|row| leases.find(|lease| row.shape.wanted(&lease.slot).is_some()))
+    } else {
+        leases.find(|_| matches!(event, Event::Waits))
+    };
+    left.map_or(Ok(()), |left| Err(format!("{} is kept, although {limit} was reached", left.slot)))
+}
+
+pub(crate) fn restarts_budgeted(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Written(_) = event else { return Ok(()) };
+    let budget = sim.setup().and_then(|setup| setup.restart_budget).filter(|_| !sim.history.jumped);
+    let Some(((attempts, seconds), last)) = budget.zip(sim.truth.restarts.last()) else {
+        return Ok(());
+    };
+    let recent =
+        sim.truth.restarts.iter().filter(|at| last.since(**at).get() < seconds * 1_000).count();
+    unless(recent > attempts as usize, || {
+        format!("{recent} restarts in {seconds} s, budget {attempts}")
+    })
+}

@@ -1,0 +1,306 @@
+//! The facts that the invariants of placement, limits, changes and traffic are judged by.
+//!
+//! They are kept beside the driver's own accounts, and from other sources: the calls that providers
+//! receive, the answers that they give, and the commands of the operator.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use checkpoint::model::record::RecordWrite;
+use reconciler_core::{
+    desired::{ClusterShape, NodeSpec},
+    effect::{CommandKind, NodeRequest},
+    id::{Generation, GroupId, LogicalNodeId, RevisionDigest, Uuid},
+    observed::{NodeRecord, NodeStage, ProbeAnswer},
+    time::Timestamp,
+};
+
+use super::history::Call;
+use crate::{
+    bugs::defects::Defect,
+    scenario::{event::Written, script::Command},
+    simulation::Simulation,
+    world::{
+        config::RENTED,
+        resources::{Origin, Resource, lease_id},
+    },
+};
+
+/// The time for which one dollar rents one lease, in milliseconds.
+const LEASE_MS_PER_DOLLAR: u64 = 100_000;
+/// The failed readiness probes in a row that make a node unready.
+const READINESS_FAILURES: u32 = 2;
+
+/// The life of one attempt, from the first request for its lease. Times are simulated milliseconds.
+#[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
+pub(crate) struct Life {
+    pub(crate) slot: LogicalNodeId,
+    pub(crate) spec: Arc<NodeSpec>,
+    pub(crate) revision: RevisionDigest,
+    pub(crate) requested_at: u64,
+    /// True once a workload was really started.
+    pub(crate) has_run: bool,
+    /// True once a readiness probe has really passed.
+    pub(crate) has_passed: bool,
+    /// True once a readiness probe did not pass, or its host was down.
+    pub(crate) was_troubled: bool,
+    /// True once a provider has lied about one of its effects.
+    pub(crate) was_misreported: bool,
+    /// True once the journal had it as started, and as failed.
+    has_started: bool,
+    has_failed: bool,
+    /// True once the journal had it as left behind on its host.
+    pub(crate) was_left_behind: bool,
+    /// The driver that probes it, and the readiness probes that have failed in a row.
+    failures: (usize, u32),
+    /// The driver that has learned that it is not ready, and when.
+    pub(crate) unready: Option<(usize, u64)>,
+    /// When its host first went down, if it was its slot's only node and in good order then.
+    pub(crate) cut_off_at: Option<u64>,
+}
+
+/// The true spend.
+#[derive(Default)]
+pub(crate) struct Spend {
+    /// The rented time of all leases together, up to the time `at`.
+    lease_ms: u64,
+    at: u64,
+    /// The rented leases since then.
+    pub(crate) leases: u64,
+    /// When the spend reached `max_total`, or will at this rate.
+    pub(crate) ends_at: Option<u64>,
+}
+
+#[derive(Default)]
+pub(crate) struct Truth {
+    pub(crate) lives: BTreeMap<Uuid, Life>,
+    pub(crate) spend: Spend,
+    /// When each group got its first lease since it last had a count of zero.
+    pub(crate) first_lease: BTreeMap<GroupId, u64>,
+    /// When the count, the revision or the power of each group last changed.
+    pub(crate) changed_at: BTreeMap<GroupId, u64>,
+    /// When the revision of each group was decided.
+    pub(crate) revised_at: BTreeMap<GroupId, Timestamp>,
+    /// When each restart was decided.
+    pub(crate) restarts: Vec<Timestamp>,
+    /// The hosts that an operator has closed, and whether each is drained.
+    pub(crate) closed: BTreeMap<String, bool>,
+    /// The hosts that an operator has ever asked to drain.
+    pub(crate) ever_drained: BTreeSet<String>,
+    /// When each driver last saw each image pass, in simulated time and on the wall clock.
+    pub(crate) verified: BTreeMap<(usize, String), (u64, Timestamp)>,
+    /// The images that a check has refused.
+    pub(crate) refused: BTreeSet<String>,
+    /// The table of each driver, with the time at which it was sent.
+    pub(crate) tables: BTreeMap<usize, (u64, Vec<Route>)>,
+    /// The generation in which the run last settled.
+    pub(crate) last_settled: Option<Generation>,
+    /// The generation in which the run had settled before its last failover.
+    pub(crate) settled_at: Option<Generation>,
+}
+
+/// A node that gets traffic.
+pub(crate) struct Route {
+    pub(crate) attempt: Uuid,
+    pub(crate) is_probed: bool,
+}
+
+impl Truth {
+    pub(crate) fn requested(&mut self, request: &NodeRequest, now: u64) {
+        self.lives.entry(request.attempt.uuid).or_insert_with(|| Life {
+            slot: request.slot.clone(),
+            spec: Arc::clone(&request.spec),
+            revision: request.revision,
+            requested_at: now,
+            has_run: false,
+            has_passed: false,
+            was_troubled: false,
+            was_misreported: false,
+            has_started: false,
+            has_failed: false,
+            was_left_behind: false,
+            failures: (0, 0),
+            unready: None,
+            cut_off_at: None,
+        });
+    }
+
+    pub(crate) fn update(&mut self, attempt: Uuid, change: impl FnOnce(&mut Life)) {
+        if let Some(life) = self.lives.get_mut(&attempt) {
+            change(life);
+        }
+    }
+
+    /// Returns true if a lease counts towards the limits of its slot, its group and its host.
+    pub(crate) fn counts(&self, resource: &Resource) -> bool {
+        let life = self.lives.get(&resource.attempt);
+        resource.origin == Origin::Ours && !life.is_some_and(|life| life.was_left_behind)
+    }
+
+    /// Records the answer to a readiness probe.
+    pub(crate) fn probed(
+        &mut self,
+        attempt: Uuid,
+        (process, now): (usize, u64),
+        answer: &ProbeAnswer,
+    ) {
+        let Some(life) = self.lives.get_mut(&attempt) else { return };
+        let earlier = if life.failures.0 == process { life.failures.1 } else { 0 };
+        match answer {
+            ProbeAnswer::Passed => {
+                (life.has_passed, life.failures, life.unready) = (true, (process, 0), None);
+            }
+            ProbeAnswer::Unknown(_) => life.was_troubled = true,
+            ProbeAnswer::Failed(_) => {
+                (life.was_troubled, life.failures) = (true, (process, earlier + 1));
+            }
+        }
+        if life.failures == (process, READINESS_FAILURES) {
+            self.report_unready(attempt, process, now);
+        }
+    }
+
+    pub(crate) fn report_unready(&mut self, attempt: Uuid, process: usize, now: u64) {
+        self.update(attempt, |life| life.unready = Some((process, now)));
+    }
+}
+
+/// The life of an attempt whose workload runs, and that has given no reason to replace it.
+pub(crate) fn healthy(sim: &Simulation, attempt: Uuid) -> Option<&Life> {
+    let resource = sim.resources.leases.get(&lease_id(attempt)).filter(|it| it.runs())?;
+    let is_sound = sim.truth.counts(resource) && !sim.history.causes.contains(&attempt);
+    sim.truth.lives.get(&attempt).filter(|life| is_sound && life.has_run && !life.was_troubled)
+}
+
+/// Records an effect that was applied.
+pub(crate) fn applied(sim: &mut Simulation, call: &Call, is_new: bool) {
+    let is_faked = sim.defect == Some(Defect::StartFaked) && call.provider == RENTED;
+    if call.kind == CommandKind::StartBootstrap && !is_faked {
+        sim.truth.update(call.attempt.uuid, |life| {
+            (life.has_run, life.failures, life.unready) = (true, (call.process, 0), None);
+        });
+    }
+    let lease = sim.resources.leases.get(&lease_id(call.attempt.uuid)).filter(|_| is_new);
+    let is_wanted = sim.disk.shape().is_some_and(|row| row.shape.wanted(&call.slot).is_some());
+    if is_wanted && lease.is_some_and(|lease| lease.origin == Origin::Ours) {
+        let now = sim.now();
+        sim.truth.first_lease.entry(call.slot.group.clone()).or_insert(now);
+    }
+}
+
+/// Brings the spend up to date. Call it after every change of the leases.
+pub(crate) fn count_spend(sim: &mut Simulation) {
+    let Some(cap) = sim.setup().map(|setup| setup.max_total) else { return };
+    let (now, leases) = (sim.now(), sim.resources.leases.values());
+    let leases =
+        leases.filter(|it| it.provider == RENTED && it.origin == Origin::Ours).count() as u64;
+    let last = &sim.truth.spend;
+    let lease_ms = last.lease_ms + last.leases * (now - last.at);
+    let ends_at = cap.and_then(|cap| {
+        let left = (cap * LEASE_MS_PER_DOLLAR).saturating_sub(lease_ms);
+        let reached = last.ends_at.filter(|at| *at <= now);
+        reached.or_else(|| (leases > 0).then(|| now + left.div_ceil(leases)))
+    });
+    sim.truth.spend = Spend { lease_ms, at: now, leases, ends_at };
+}
+
+/// Records that a host has gone down.
+pub(crate) fn cut_off(sim: &mut Simulation, host: &str) {
+    let there = sim.resources.leases.values().filter(|it| it.host() == Some(host));
+    let is_steady = |resource: &Resource| {
+        let wanted = sim.disk.shape().and_then(|row| row.shape.wanted(&resource.slot));
+        sim.disk.record(&resource.slot).zip(wanted).is_some_and(|(record, wanted)| {
+            let is_alone = record.attempt.uuid == resource.attempt && record.second.is_none();
+            is_alone
+                && record.is_ready()
+                && !record.is_stopping()
+                && record.revision == wanted.revision
+        })
+    };
+    let there = there.map(|it| (it.attempt, healthy(sim, it.attempt).is_some() && is_steady(it)));
+    let now = sim.now();
+    for (attempt, is_in_order) in there.collect::<Vec<_>>() {
+        sim.truth.update(attempt, |life| {
+            life.was_troubled = true;
+            life.cut_off_at = life.cut_off_at.or(is_in_order.then_some(now));
+        });
+    }
+}
+
+/// Records that an operator has sent a command. It may take effect from now on.
+pub(crate) fn sent(sim: &mut Simulation, command: &Command) {
+    if let Command::Drain(host) = command {
+        sim.truth.ever_drained.insert(host.clone());
+    } else if let Command::Uncordon(host) = command {
+        sim.truth.closed.remove(host);
+    } else if let Command::Cordon(host) = command {
+        sim.truth.closed.entry(host.clone()).and_modify(|is_drained| *is_drained = false);
+    }
+}
+
+/// Records that the command in progress was confirmed.
+pub(crate) fn confirmed(sim: &mut Simulation) {
+    if let Some(command @ (Command::Cordon(host) | Command::Drain(host))) = sim.requests.front() {
+        sim.truth.closed.insert(host.clone(), matches!(command, Command::Drain(_)));
+    }
+}
+
+/// Records a commit.
+pub(crate) fn wrote(sim: &mut Simulation, written: &Written<'_>) {
+    if sim.config.is_none() {
+        return;
+    }
+    if let Some(row) = &written.commit.shape {
+        reshaped(sim, written, &row.shape);
+    }
+    for write in &written.commit.records {
+        let RecordWrite::Put(record) = write else { continue };
+        for old in record.left_behind() {
+            sim.truth.update(old.attempt.uuid, |life| life.was_left_behind = true);
+        }
+        for one in record.attempts().filter(|one| one.stage.has_workload()) {
+            sim.truth.update(one.attempt.uuid, |life| life.has_started = true);
+        }
+        for one in record.attempts().filter(|one| matches!(one.stage, NodeStage::Failed { .. })) {
+            sim.truth.update(one.attempt.uuid, |life| life.has_failed = true);
+        }
+        let before = written.before.get(&record.slot).and_then(Option::as_deref);
+        if before.is_some_and(|before| is_restart(sim, before, record)) {
+            sim.truth.restarts.push(written.commit.at);
+        }
+    }
+}
+
+/// Returns true if `after` is a new attempt for a workload that ran and failed, and that no operator
+/// has changed since. A workload that exits before its start is confirmed counts as never started.
+fn is_restart(sim: &Simulation, before: &NodeRecord, after: &NodeRecord) -> bool {
+    let life = sim.truth.lives.get(&before.attempt.uuid);
+    let wanted = sim.disk.shape().and_then(|row| row.shape.wanted(&after.slot));
+    before.of_attempt(after.attempt).is_none()
+        && (before.revision, before.round) == (after.revision, after.round)
+        && life.is_some_and(|life| life.has_run && life.has_started && life.has_failed)
+        && wanted.is_some_and(|wanted| !wanted.power.is_off(after.slot.index))
+}
+
+fn reshaped(sim: &mut Simulation, written: &Written<'_>, shape: &ClusterShape) {
+    let now = sim.now();
+    for group in shape.groups() {
+        let (name, old) = (&group.group, written.shape.and_then(|old| old.group(&group.group)));
+        if old.is_none_or(|old| old.revision != group.revision) {
+            sim.truth.revised_at.insert(name.clone(), written.commit.at);
+        }
+        if old.is_none_or(|old| {
+            (old.count, old.revision, &old.power) != (group.count, group.revision, &group.power)
+        }) {
+            sim.truth.changed_at.insert(name.clone(), now);
+        }
+        if group.count == 0 {
+            sim.truth.first_lease.remove(name);
+        }
+    }
+    if written.shape.is_some_and(|old| old.budget().expiry.resets != shape.budget().expiry.resets) {
+        sim.truth.spend = Spend { at: now, ..Spend::default() };
+    }
+}

@@ -1,0 +1,136 @@
+//! Generates a script from a seed. Every second one has a [`Setup`], with actions that concern it.
+
+use reconciler_core::desired::GroupKind;
+
+use super::{
+    generate::{LENGTH_MS, generate, small},
+    model::{CrashPoint, Group, Input, Timed},
+    rng::Rng,
+    script::{Action, Command, Script, Setup},
+};
+use crate::world::{config::HOURLY_DOLLARS, hosts::HOSTS};
+
+impl Script {
+    /// Generates the script for a seed. That of an odd seed is just its scenario.
+    pub fn generate(seed: u64) -> Self {
+        let mut script = Self::from(generate(seed));
+        if seed % 2 == 1 {
+            return script;
+        }
+        let rng = &mut Rng::new(seed, "setup");
+        let (groups, inputs) = (&mut script.scenario.groups, &mut script.scenario.inputs);
+        let mut setup = Setup { supply: rng.one_in(3), ..Setup::default() };
+        place(&mut setup, groups, rng);
+        limit(&mut setup, groups, rng);
+        adapt(inputs, &setup, rng);
+        for _ in 0..rng.between(3, 9) {
+            let at = rng.below(LENGTH_MS / 2);
+            script.actions.extend(actions(at, &setup, groups, rng));
+            inputs.extend(around(at, &setup, groups, rng));
+        }
+        inputs.sort_by_key(|timed| timed.at);
+        script.actions.sort_by_key(|(at, _)| *at);
+        Self { setup: Some(setup), ..script }
+    }
+}
+
+/// Gives each group its providers. The initial fleet always fits.
+fn place(setup: &mut Setup, groups: &mut [Group], rng: &mut Rng) {
+    let has_hosts = !rng.one_in(3);
+    let (mut anywhere, mut east) = (0, 0);
+    for group in groups {
+        let is_own = has_hosts && !rng.one_in(4);
+        let other = *rng.pick(&["strict", "rented", "rented"]);
+        if is_own { "own" } else { other }.clone_into(&mut group.provider);
+        if setup.writer.is_none() && group.kind == GroupKind::Service && rng.one_in(6) {
+            (group.count, group.surge, setup.writer) = (1, 0, Some(group.name.clone()));
+            east += u32::from(is_own);
+        } else if is_own {
+            let overflows = rng.one_in(3);
+            if overflows {
+                setup.overflow.push(group.name.clone());
+            } else if rng.one_in(3) {
+                setup.east.push(group.name.clone());
+                east += group.count;
+            } else {
+                anywhere += group.count;
+            }
+        }
+    }
+    let needed = (anywhere + east).div_ceil(3).max(east.div_ceil(2)).max(1);
+    setup.host_nodes = has_hosts.then(|| needed + small(rng.below(3)));
+    setup.replace_after = (has_hosts && rng.one_in(2)).then(|| rng.between(10, 60));
+}
+
+fn limit(setup: &mut Setup, groups: &[Group], rng: &mut Rng) {
+    let rents = |group: &&Group| group.provider == "rented" || setup.overflow.contains(&group.name);
+    let rented = u64::from(groups.iter().filter(rents).map(|group| group.count).sum::<u32>());
+    if rented > 0 {
+        setup.max_per_hour = rng.one_in(2).then(|| (rented + rng.below(2)) * HOURLY_DOLLARS);
+        setup.max_total = rng.one_in(2).then(|| rng.between(1, rented * 2));
+    }
+    setup.ttl = rng.one_in(5).then(|| (rng.pick(groups).name.clone(), rng.between(30, 240)));
+    setup.restart_budget = rng.one_in(3).then(|| (small(rng.between(1, 2)), rng.between(20, 90)));
+    setup.window = rng.one_in(4).then(|| (rng.between(1, 3), rng.between(1, 2)));
+}
+
+/// Fits the inputs of a plain scenario to a setup.
+fn adapt(inputs: &mut Vec<Timed>, setup: &Setup, rng: &mut Rng) {
+    // The script gets further inputs, and many invariants apply only to nodes without a fault.
+    inputs.retain(|timed| timed.at < LENGTH_MS * 2 / 3 && rng.one_in(2));
+    // Invariants that measure time stop at a clock jump, so most scripts have none.
+    if !rng.one_in(4) {
+        inputs.retain(|timed| !matches!(timed.input, Input::Clock(_)));
+    }
+    for timed in inputs {
+        if let Input::Listing(provider, _) = &mut timed.input {
+            let is_own = setup.host_nodes.is_some() && rng.one_in(2);
+            if is_own { "own" } else { *rng.pick(&["strict", "rented"]) }.clone_into(provider);
+        }
+    }
+}
+
+/// An action at `at`, and the one that ends it.
+fn actions(at: u64, setup: &Setup, groups: &[Group], rng: &mut Rng) -> Vec<(u64, Action)> {
+    let (host, group) = (rng.pick(&HOSTS).0.to_owned(), rng.pick(groups).name.clone());
+    let (end, revision) = (at + rng.between(1_000, 80_000), small(rng.below(3)));
+    let pair = |first, second| vec![(at, first), (end, second)];
+    let command = |command| vec![(at, Action::Command(command))];
+    let has_hosts = setup.host_nodes.is_some();
+    match rng.below(10) {
+        0..=2 if has_hosts => pair(Action::HostDown(host.clone()), Action::HostUp(host)),
+        3 | 4 if has_hosts => {
+            let close = if rng.one_in(3) { Command::Cordon } else { Command::Drain };
+            let mut both =
+                [close(host.clone()), Command::Uncordon(host)].map(Action::Command).into_iter();
+            [at, end].into_iter().zip(&mut both).take(1 + usize::from(rng.one_in(2))).collect()
+        }
+        0..=6 if setup.supply => pair(Action::Revoke(revision), Action::Approve(revision)),
+        7 if setup.ttl.is_some() || setup.max_total.is_some() => command(Command::ClearExpiry),
+        8 if setup.window.is_some() => {
+            command(Command::Override(Input::Scale(group, small(rng.below(4)))))
+        }
+        _ => {
+            let to = *rng.pick(&["strict", "rented", if has_hosts { "own" } else { "strict" }]);
+            command(Command::Migrate(group, to.to_owned()))
+        }
+    }
+}
+
+/// Updates, exits and changes of the driver close to an action, where they interact with it.
+fn around(at: u64, setup: &Setup, groups: &[Group], rng: &mut Rng) -> Vec<Timed> {
+    let group = rng.pick(groups);
+    let at = (at + rng.below(6_000)).saturating_sub(2_000);
+    let exit = |index| Timed { at, input: Input::Exit(format!("{}-{index}", group.name), 1) };
+    match rng.below(6) {
+        0 | 1 => vec![Timed { at, input: Input::Revise(group.name.clone(), small(rng.below(3))) }],
+        2 | 3 if setup.restart_budget.is_some() => (0..group.count).map(exit).collect(),
+        2 => vec![exit(0)],
+        // A failover: the leader's writes hang until its lease ends, and a standby starts at once.
+        4 => vec![
+            Timed { at, input: Input::SlowDisk(4_000) },
+            Timed { at: at + rng.below(4_000), input: Input::Crash(CrashPoint::Now, 1) },
+        ],
+        _ => Vec::new(),
+    }
+}

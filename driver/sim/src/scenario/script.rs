@@ -1,0 +1,126 @@
+//! A script: a [`Scenario`], and everything that its released types have no room for.
+//!
+//! The text is that of the scenario, followed by a line for the setup, the defect and each action.
+
+use serde::{Deserialize, Serialize};
+
+use super::model::{Input, Scenario, ScenarioError, line};
+use crate::bugs::defects::Defect;
+
+/// The whole input of one simulation.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Script {
+    pub scenario: Scenario,
+    /// With a setup, the run is declared in a config file, which the real parser reads. Its groups
+    /// then run on the providers `strict`, `own` and `rented`.
+    pub setup: Option<Setup>,
+    pub defect: Option<Defect>,
+    /// The actions with their times in milliseconds, in time order.
+    pub actions: Vec<(u64, Action)>,
+}
+
+/// The rules and limits of a run. Invariants read them here, and never from the driver's shape.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "kebab-case", deny_unknown_fields)]
+pub struct Setup {
+    /// Declares the provider `own`, whose hosts each have room for this many nodes.
+    pub host_nodes: Option<u32>,
+    /// In seconds.
+    pub replace_after: Option<u64>,
+    /// The groups that overflow from `own` to `rented`.
+    pub overflow: Vec<String>,
+    /// The groups that require the zone `east`.
+    pub east: Vec<String>,
+    /// The group that writes to a single-writer volume.
+    pub writer: Option<String>,
+    /// In dollars. A rented lease costs 36 dollars an hour, or one dollar in 100 seconds.
+    pub max_per_hour: Option<u64>,
+    pub max_total: Option<u64>,
+    /// A group, and its `ttl` in seconds.
+    pub ttl: Option<(String, u64)>,
+    /// The attempts, and the window in seconds.
+    pub restart_budget: Option<(u32, u64)>,
+    /// The start and the length of a maintenance window, in minutes. The scenario begins 40 seconds
+    /// into minute 0.
+    pub window: Option<(u64, u64)>,
+    /// True if images must pass a supply check.
+    pub supply: bool,
+}
+
+/// An operator action or a fault that needs a [`Setup`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Action {
+    /// A host becomes unreachable. Its nodes keep running.
+    HostDown(String),
+    HostUp(String),
+    /// The images of a revision fail their supply check.
+    Revoke(u32),
+    Approve(u32),
+    /// An operator gives a command.
+    Command(Command),
+}
+
+/// A command of an operator.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Command {
+    /// One that a scenario has too.
+    Plain(Input),
+    /// The same with `--override-maintenance`.
+    Override(Input),
+    /// Applies the config file.
+    Up,
+    Cordon(String),
+    Drain(String),
+    Uncordon(String),
+    /// Moves a group to a provider.
+    Migrate(String, String),
+    /// `budget clear --reset`.
+    ClearExpiry,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+enum Line {
+    Setup(Setup),
+    Defect(Defect),
+    Action(u64, Action),
+}
+
+impl From<Scenario> for Script {
+    fn from(scenario: Scenario) -> Self {
+        Self { scenario, setup: None, defect: None, actions: Vec::new() }
+    }
+}
+
+impl Script {
+    /// Parses a script. The text of a scenario is one too.
+    pub fn read(text: &str) -> Result<Self, ScenarioError> {
+        let is_own = |text: &&str| {
+            let value: serde_json::Value = serde_json::from_str(text).unwrap_or_default();
+            ["setup", "defect", "action"].iter().any(|key| value.get(key).is_some())
+        };
+        // Empty lines keep the numbers of the others.
+        let plain: Vec<_> = text.lines().map(|it| if is_own(&it) { "" } else { it }).collect();
+        let mut script = Self::from(Scenario::read(&plain.join("\n"))?);
+        for (line, text) in (1..).zip(text.lines()).filter(|(_, text)| is_own(text)) {
+            match serde_json::from_str(text)
+                .map_err(|source| ScenarioError::Line { line, source })?
+            {
+                Line::Setup(setup) => script.setup = Some(setup),
+                Line::Defect(defect) => script.defect = Some(defect),
+                Line::Action(at, action) => script.actions.push((at, action)),
+            }
+        }
+        Ok(script)
+    }
+
+    /// Serializes the script in the format that [`Script::read`] parses.
+    pub fn write(&self) -> String {
+        let Self { scenario, setup, defect, actions } = self.clone();
+        let actions = actions.into_iter().map(|(at, action)| Line::Action(at, action));
+        let lines = setup.map(Line::Setup).into_iter().chain(defect.map(Line::Defect));
+        lines.chain(actions).fold(scenario.write(), |text, own| text + &line(&own))
+    }
+}

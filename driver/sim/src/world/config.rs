@@ -1,0 +1,196 @@
+//! The config file of a script with a [`Setup`], and the factories of the providers that it declares.
+
+use std::{collections::BTreeMap, fmt::Write as _, sync::Arc};
+
+use driver_config::{Inputs, ProviderDecl, ProviderRegistry, Source};
+use executor_plugin::{
+    BuildError, Capabilities, OptionProblem, Provider, ProviderEnv, ProviderFactory,
+    ProviderOptions, SiteDecl,
+};
+use reconciler_core::{
+    cost::Money,
+    desired::{ClusterShape, GroupKind, NodeSpec},
+    id::ProviderName,
+    ownership::Capacity,
+};
+
+use super::{
+    hosts::{HOSTS, OWN},
+    images::image,
+    provider::capabilities,
+};
+use crate::{
+    bugs::defects::Defect,
+    scenario::{
+        fleet::{PARALLELISM, RUN, START_TIME_MS},
+        model::Group,
+        script::Setup,
+    },
+};
+
+/// The provider that rents machines.
+pub(crate) const RENTED: &str = "rented";
+/// The hourly price of each of its leases.
+pub(crate) const HOURLY_DOLLARS: u64 = 36;
+/// The minute of the wall clock in which a scenario begins.
+pub(crate) const FIRST_MINUTE: u64 = START_TIME_MS / 60_000;
+
+/// The content of the file, as an operator edits it.
+pub(crate) struct ConfigFile {
+    pub(crate) setup: Setup,
+    /// Each group with its revision.
+    pub(crate) groups: Vec<(Group, u32)>,
+    pub(crate) registry: ProviderRegistry,
+    /// The providers of the first valid content. No edit changes them.
+    pub(crate) providers: BTreeMap<ProviderName, ProviderDecl>,
+    defect: Option<Defect>,
+}
+
+impl ConfigFile {
+    pub(crate) fn new(setup: &Setup, groups: &[Group], defect: Option<Defect>) -> Self {
+        let nodes = setup.host_nodes.filter(|_| defect != Some(Defect::CapacityDropped));
+        let factory = |kind| Arc::new(Factory { kind, nodes, defect }) as Arc<dyn ProviderFactory>;
+        Self {
+            setup: setup.clone(),
+            groups: groups.iter().map(|group| (group.clone(), 0)).collect(),
+            registry: ProviderRegistry::new(["strict", RENTED, OWN].map(factory)),
+            providers: BTreeMap::new(),
+            defect,
+        }
+    }
+
+    pub(crate) fn provider_names(&self) -> impl Iterator<Item = &'static str> + use<> {
+        ["strict", RENTED].into_iter().chain(self.setup.host_nodes.map(|_| OWN))
+    }
+
+    pub(crate) fn group_mut(&mut self, name: &str) -> Option<&mut (Group, u32)> {
+        self.groups.iter_mut().find(|(group, _)| group.name == name)
+    }
+
+    /// Parses the file, or returns its first problem.
+    pub(crate) fn load(&mut self) -> Result<ClusterShape, String> {
+        let source = Source::new("/sim/cluster.toml", self.text());
+        let inputs = Inputs::default();
+        let resolved =
+            driver_config::resolve(&source, &inputs, &self.registry).map_err(|error| {
+                error.to_views().into_iter().next().map_or_else(String::new, |view| view.message)
+            })?;
+        self.providers.clone_from(&resolved.loaded.providers);
+        Ok(resolved.shape_to_apply(&inputs))
+    }
+
+    fn text(&self) -> String {
+        let Setup { replace_after, max_per_hour, max_total, restart_budget, window, .. } =
+            self.setup;
+        let mut lines = vec![format!("run = 'sim'\nuuid = '{RUN}'\nparallelism = {PARALLELISM}")];
+        lines.extend(self.provider_names().map(|name| format!("provider.{name}.kind = '{name}'")));
+        lines.extend(replace_after.map(|after| format!("provider.own.replace_after = '{after}s'")));
+        lines.extend(max_per_hour.map(|limit| format!("budget.max_per_hour = {limit}")));
+        lines.extend(max_total.map(|limit| format!("budget.max_total = {limit}")));
+        lines.extend(restart_budget.map(|(attempts, window)| {
+            format!("restart_budget = {{ attempts = {attempts}, window = '{window}s' }}")
+        }));
+        lines.extend(window.map(|(start, length)| {
+            let length = if self.defect == Some(Defect::WindowMisread) { 60 } else { length };
+            let (hour, minute) = ((FIRST_MINUTE + start) / 60 % 24, (FIRST_MINUTE + start) % 60);
+            let window = format!("{{ at = '{hour}:{minute:02}', length = '{length}m' }}");
+            format!("maintenance = {{ timezone = 'UTC', window = [{window}] }}")
+        }));
+        lines.extend(self.setup.supply.then(|| "supply.images = 'digests'".to_owned()));
+        lines.extend(self.groups.iter().map(|(group, revision)| self.group_text(group, *revision)));
+        lines.join("\n")
+    }
+
+    fn group_text(&self, group: &Group, revision: u32) -> String {
+        let (Group { name, count, provider, surge, .. }, setup) = (group, &self.setup);
+        let kind = if group.kind == GroupKind::Job { "job" } else { "service" };
+        let mut text = format!(
+            "[group.{name}]\ncount = {count}\nkind = '{kind}'\n\
+             boot.command = ['serve', '--revision={revision}']\n\
+             policy.stable = '5s'\npolicy.restart.attempts = 4\npolicy.update.max_surge = {surge}\n"
+        );
+        let mut add = |line: &str| writeln!(text, "{line}").unwrap_or_default();
+        if setup.overflow.contains(name) {
+            add("providers = ['own', 'rented']");
+        } else {
+            add(&format!("provider = '{provider}'"));
+        }
+        if setup.east.contains(name) {
+            add("placement.require.zone = 'east'");
+        }
+        if setup.supply {
+            add(&format!("shape.image = '{}'", image(revision)));
+        }
+        if let Some((on, condition)) = &group.after {
+            add(&format!("after.{on} = '{}'", condition.as_str()));
+        }
+        if let Some((_, ttl)) = setup.ttl.as_ref().filter(|(of, _)| of == name) {
+            add(&format!("ttl = '{ttl}s'"));
+        }
+        let probes = [("startup", 2, 5), ("liveness", 5, 3), ("readiness", 3, 2)];
+        for (kind, interval, failures) in probes.into_iter().filter(|_| group.probed) {
+            let probe = format!("exec = ['ask'], interval = {interval}, failures = {failures}");
+            add(&format!("policy.probes.{kind} = {{ {probe} }}"));
+        }
+        if setup.writer.as_ref() == Some(name) {
+            let is_shared = self.defect == Some(Defect::AccessIgnored);
+            add("boot.volumes = ['data']\n[volume.data]");
+            add(if is_shared { "access = 'shared'" } else { "access = 'single'" });
+            add(if provider == OWN { "host = 'a'" } else { "" });
+        }
+        text
+    }
+}
+
+/// Describes a simulated provider to the parser and the planner.
+struct Factory {
+    kind: &'static str,
+    /// The capacity of each host.
+    nodes: Option<u32>,
+    defect: Option<Defect>,
+}
+
+impl ProviderFactory for Factory {
+    fn kind(&self) -> &'static str {
+        self.kind
+    }
+
+    fn capabilities(&self, _options: &ProviderOptions) -> Capabilities {
+        Capabilities { images: true, ..capabilities(self.kind) }
+    }
+
+    fn validate(&self, _options: &ProviderOptions) -> Vec<OptionProblem> {
+        Vec::new()
+    }
+
+    fn sites(&self, _options: &ProviderOptions) -> Vec<SiteDecl> {
+        let is_mixed_up = self.defect == Some(Defect::LabelsMixedUp);
+        let site = |(name, zone): (&str, &str)| SiteDecl {
+            name: name.to_owned(),
+            labels: [("zone".into(), if is_mixed_up { HOSTS[0].1 } else { zone }.into())].into(),
+            capacity: Some(Capacity { nodes: self.nodes.map(u64::from), ..Capacity::default() }),
+            ..SiteDecl::default()
+        };
+        HOSTS.into_iter().filter(|_| self.kind == OWN).map(site).collect()
+    }
+
+    fn runs_on_hosts(&self, _options: &ProviderOptions) -> bool {
+        self.kind == OWN
+    }
+
+    fn rents_machines(&self, _options: &ProviderOptions) -> bool {
+        self.kind == RENTED
+    }
+
+    fn max_price(&self, _options: &ProviderOptions, _spec: &NodeSpec) -> Option<Money> {
+        (self.kind == RENTED).then_some(Money::from_micros(HOURLY_DOLLARS * 1_000_000))
+    }
+
+    fn has_volumes(&self) -> bool {
+        true
+    }
+
+    fn build(&self, _: &ProviderOptions, _: &ProviderEnv) -> Result<Arc<dyn Provider>, BuildError> {
+        Err(BuildError::Options("a simulated driver gets its providers at its start".to_owned()))
+    }
+}

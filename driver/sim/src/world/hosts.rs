@@ -1,0 +1,54 @@
+//! The hosts of the provider `own`, and their outages.
+
+use std::{collections::BTreeMap, sync::Mutex};
+
+use executor_plugin::{Sites, mutex::locked};
+use reconciler_core::{
+    id::{AttemptId, Uuid},
+    observed::{LeaseFacts, ProviderMetadata},
+    redact::Redacted,
+};
+
+use crate::{bugs::defects::Defect, simulation::SharedSim};
+
+/// The provider that has hosts.
+pub(crate) const OWN: &str = "own";
+/// The name and the zone of each host.
+pub(crate) const HOSTS: [(&str, &str); 3] = [("a", "east"), ("b", "east"), ("c", "west")];
+
+pub(crate) fn unreachable() -> Redacted {
+    Redacted::new("the host does not respond")
+}
+
+/// The hosts as one driver sees them.
+pub(crate) struct SimHosts {
+    pub(crate) shared: SharedSim,
+    pub(crate) located: Mutex<BTreeMap<Uuid, String>>,
+}
+
+impl SimHosts {
+    /// Returns true if an attempt may be on a host that is down, for all that the provider knows.
+    pub(crate) fn hide(&self, attempt: AttemptId, lease: Option<&LeaseFacts>) -> bool {
+        let named = lease.and_then(|lease| lease.handle.get(ProviderMetadata::SITE));
+        let host =
+            named.map(str::to_owned).or_else(|| locked(&self.located).get(&attempt.uuid).cloned());
+        self.shared.with(|sim| {
+            let down = &sim.resources.down;
+            host.map_or(!down.is_empty(), |host| down.contains(&host))
+        })
+    }
+}
+
+impl Sites for SimHosts {
+    fn states(&self) -> BTreeMap<String, Option<Redacted>> {
+        self.shared.with(|sim| {
+            let is_honest = sim.defect != Some(Defect::OutageIsAbsence);
+            let is_down = |host| is_honest && sim.resources.down.contains(host);
+            HOSTS.map(|(host, _)| (host.to_owned(), is_down(host).then(unreachable))).into()
+        })
+    }
+
+    fn locate(&self, attempt: AttemptId, site: &str) {
+        locked(&self.located).insert(attempt.uuid, site.to_owned());
+    }
+}

@@ -1,0 +1,135 @@
+//! Short scripts: one for each seeded defect, and one for each fault that the simulator has found.
+
+#![cfg(test)]
+
+use driver_sim::{Script, play};
+use serde_json::{Value, json};
+
+/// A script with one group, `web`. `group` overrides its keys, and each step is a time in seconds
+/// with an input or an action.
+fn script(group: &Value, setup: &Value, steps: &Value) -> Script {
+    let mut web =
+        json!({"name": "web", "count": 1, "provider": "strict", "kind": "service", "surge": 0});
+    web.as_object_mut().unwrap().extend(group.as_object().unwrap().clone());
+    let mut lines = vec![json!({"story": 1, "seed": 1, "groups": [web]}), json!({"setup": setup})];
+    for step in steps.as_array().unwrap() {
+        let (at, what) = (step[0].as_u64().unwrap() * 1_000, &step[1]);
+        let is_input = serde_json::from_value::<driver_sim::Input>(what.clone()).is_ok();
+        lines.push(if is_input {
+            json!({"at": at, "input": what})
+        } else {
+            json!({"action": [at, what]})
+        });
+    }
+    let lines: Vec<_> = lines.iter().map(Value::to_string).collect();
+    Script::read(&lines.join("\n")).unwrap()
+}
+
+/// Asserts that a script violates the invariant of `defect` with it, and none without it.
+#[track_caller]
+fn assert_found(defect: &str, script: Script) {
+    let outcome = play(&script);
+    assert_eq!(outcome.broken, None, "without {defect}:\n{}", outcome.trace);
+    let defect: driver_sim::Defect = serde_json::from_value(json!(defect)).unwrap();
+    let outcome = play(&Script { defect: Some(defect), ..script });
+    let law = outcome.broken.map(|broken| broken.law);
+    assert_eq!(law, Some(defect.invariant()), "with {defect:?}:\n{}", outcome.trace);
+}
+
+fn crash() -> Value {
+    json!({"crash": ["now", 1000]})
+}
+
+#[test]
+fn defects_of_placement_are_found() {
+    let (one, three) = (json!({"provider": "own"}), json!({"provider": "own", "count": 3}));
+    let hosts = json!({"host-nodes": 2});
+    let steps = json!([[10, {"scale": ["web", 7]}]]);
+    assert_found("capacity-dropped", script(&one, &hosts, &steps));
+    let east = json!({"host-nodes": 2, "east": ["web"]});
+    assert_found("labels-mixed-up", script(&three, &east, &json!([])));
+    let steps =
+        json!([[10, {"command": {"cordon": "b"}}], [15, crash()], [20, {"scale": ["web", 3]}]]);
+    assert_found("marks-forgotten", script(&one, &hosts, &steps));
+    let steps = json!([[10, {"command": {"drain": "a"}}]]);
+    assert_found("drain-is-cordon", script(&three, &hosts, &steps));
+}
+
+#[test]
+fn defects_that_duplicate_a_node_are_found() {
+    let steps = json!([[10, {"host-down": "a"}], [11, {"command": {"cordon": "a"}}], [150, {"host-up": "a"}]]);
+    let hosts = json!({"host-nodes": 2});
+    assert_found("outage-is-absence", script(&json!({"provider": "own"}), &hosts, &steps));
+    let steps = json!([[20, {"scale": ["web", 2]}]]);
+    assert_found("access-ignored", script(&json!({}), &json!({"writer": "web"}), &steps));
+}
+
+#[test]
+fn defects_of_limits_are_found() {
+    let rented = json!({"provider": "rented"});
+    let steps = json!([[20, {"scale": ["web", 2]}], [40, {"scale": ["web", 3]}]]);
+    assert_found("price-understated", script(&rented, &json!({"max-per-hour": 72}), &steps));
+    let steps = json!([[30, crash()], [120, {"scale": ["web", 0]}]]);
+    assert_found("spend-forgotten", script(&rented, &json!({"max-total": 1}), &steps));
+    assert_found("ttl-forgotten", script(&rented, &json!({"ttl": ["web", 60]}), &steps));
+    let exit = json!({"exit": ["web-0", 1]});
+    let steps = json!([[10, exit], [20, crash()], [30, exit]]);
+    let budget = json!({"restart-budget": [1, 60]});
+    assert_found("restarts-forgotten", script(&json!({}), &budget, &steps));
+}
+
+#[test]
+fn defects_of_changes_are_found() {
+    let (plain, supply) = (json!({}), json!({"supply": true}));
+    let steps = json!([[90, {"revise": ["web", 1]}], [100, crash()]]);
+    assert_found("window-misread", script(&plain, &json!({"window": [0, 1]}), &steps));
+    let steps = json!([[5, {"revoke": 1}], [10, {"revise": ["web", 1]}], [30, {"approve": 1}]]);
+    assert_found("verdict-ignored", script(&plain, &supply, &steps));
+    let steps = json!([[10, {"revise": ["web", 1]}], [30, {"revoke": 0}], [31, {"revise": ["web", 0]}], [50, {"approve": 0}]]);
+    assert_found("verdict-cached", script(&plain, &supply, &steps));
+    let steps = json!([[10, {"command": {"migrate": ["web", "rented"]}}]]);
+    assert_found("start-faked", script(&plain, &plain, &steps));
+    assert_found("destroy-faked", script(&plain, &plain, &steps));
+    assert_found("standby-behind", script(&plain, &plain, &json!([[10, {"exit": ["web-0", 1]}]])));
+}
+
+#[test]
+fn defects_of_traffic_are_found() {
+    let steps = json!([[20, {"ill": ["web-0", 9000]}], [40, {"scale": ["web", 0]}]]);
+    assert_found("probe-faked", script(&json!({"probed": true}), &json!({}), &steps));
+    let steps = json!([[15, {"scale": ["web", 2]}], [16, {"stop": "web"}]]);
+    assert_found("table-delayed", script(&json!({}), &json!({}), &steps));
+}
+
+/// The slots that waited for a permit of `rented` also counted as waiting for one of `strict`, where
+/// their old nodes were. That had permits left, so one pass followed another without a pause.
+#[test]
+fn surge_that_waits_for_another_provider_does_not_spin() {
+    let steps = json!([[20, {"command": {"migrate": ["web", "rented"]}}]]);
+    let outcome = play(&script(&json!({"count": 5, "surge": 5}), &json!({}), &steps));
+    assert_eq!(outcome.broken, None, "{}", outcome.trace);
+    assert!(outcome.trace.contains("is committed"), "{}", outcome.trace);
+}
+
+/// The migration was committed at once. Every later scale-up was refused, and so was `budget clear`
+/// if the group had expired.
+#[test]
+fn empty_group_does_not_migrate_to_a_provider_without_its_labels() {
+    let steps =
+        json!([[5, {"command": {"migrate": ["web", "rented"]}}], [10, {"scale": ["web", 1]}]]);
+    let setup = json!({"host-nodes": 1, "east": ["web"]});
+    let outcome = play(&script(&json!({"count": 0, "provider": "own"}), &setup, &steps));
+    assert_eq!(outcome.broken, None, "{}", outcome.trace);
+    assert!(outcome.trace.contains("confirmed: Scale"), "{}", outcome.trace);
+}
+
+/// The nodes went to `own`, and the migration to `rented` was reported as committed.
+#[test]
+fn migrated_group_does_not_migrate_to_a_later_provider_of_its_list() {
+    let migrate = |to| json!({"command": {"migrate": ["web", to]}});
+    let steps = json!([[10, migrate("strict")], [30, migrate("rented")], [50, migrate("own")]]);
+    let setup = json!({"host-nodes": 1, "overflow": ["web"]});
+    let outcome = play(&script(&json!({"provider": "own"}), &setup, &steps));
+    assert_eq!(outcome.broken, None, "{}", outcome.trace);
+    assert!(outcome.trace.contains("provider own is committed"), "{}", outcome.trace);
+}
