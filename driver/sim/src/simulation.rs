@@ -15,10 +15,7 @@ use reconciler_core::{
     reconcile::{WaitsFor, resource_outlook, standing},
     time::Timestamp,
 };
-use tokio::{
-    sync::{mpsc::UnboundedSender, watch},
-    time::Instant,
-};
+use tokio::{sync::mpsc::UnboundedSender, time::Instant};
 
 use super::{
     bugs::{catalog::Bug, defects::Defect},
@@ -36,6 +33,7 @@ use super::{
         attachments::Attachments,
         config::ConfigFile,
         resources::{Resource, Resources},
+        signal::Signal,
     },
 };
 
@@ -171,7 +169,7 @@ pub(crate) struct Simulation {
     /// The queue of operator requests. The first one is in progress.
     pub(crate) requests: VecDeque<Command>,
     /// Wakes the drivers when one is killed or a request is queued.
-    pub(crate) wakeups: watch::Sender<u64>,
+    pub(crate) wakeups: Signal,
     /// The latest status of the run. It is tracked only in the liveness phase.
     pub(crate) status: Option<RunStatus>,
     /// Whether the simulation ends when the run settles, and whether it has ended.
@@ -214,7 +212,7 @@ impl SharedSim {
             has_stepped: false,
             file: (0, None),
             requests: VecDeque::new(),
-            wakeups: watch::Sender::new(0),
+            wakeups: Signal::default(),
             status: None,
             settles: false,
             over: false,
@@ -308,7 +306,7 @@ impl Simulation {
     pub(crate) fn command(&mut self, command: Command) {
         if !self.requests.contains(&command) {
             self.requests.push_back(command);
-            self.wakeups.send_modify(|n| *n += 1);
+            self.wakeups.raise();
         }
     }
 
@@ -326,7 +324,7 @@ impl Simulation {
     pub(crate) fn kill(&mut self, process: usize) {
         if let Some(state) = self.processes.get_mut(process).filter(|state| !state.dead) {
             state.dead = true;
-            self.wakeups.send_modify(|n| *n += 1);
+            self.wakeups.raise();
             self.log(&format!("driver {process} dies"));
         }
     }

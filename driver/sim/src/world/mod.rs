@@ -10,4 +10,5 @@ mod observation;
 pub(crate) mod operator;
 pub(crate) mod provider;
 pub(crate) mod resources;
+pub(crate) mod signal;
 pub(crate) mod store;

@@ -11,8 +11,8 @@ use reconciler_core::{
     observed::{Endpoint, LeaseFacts, LeaseId, ProviderMetadata},
     redact::Redacted,
 };
-use tokio::sync::watch;
 
+use super::signal::Signal;
 use crate::scenario::model::{EffectFault, ListingFault};
 
 /// A probe fault of a slot's workloads.
@@ -110,7 +110,7 @@ pub(crate) struct Resources {
     /// The images that fail their supply check.
     pub(crate) revoked: BTreeSet<String>,
     /// Notifies exit watchers of every change.
-    pub(crate) changes: watch::Sender<u64>,
+    pub(crate) changes: Signal,
 }
 
 impl Default for Resources {
@@ -124,7 +124,7 @@ impl Default for Resources {
             probe_faults: BTreeMap::new(),
             down: BTreeSet::new(),
             revoked: BTreeSet::new(),
-            changes: watch::Sender::new(0),
+            changes: Signal::default(),
         }
     }
 }
@@ -158,7 +158,7 @@ impl Resources {
     }
 
     pub(crate) fn notify_changed(&self) {
-        self.changes.send_modify(|n| *n += 1);
+        self.changes.raise();
     }
 }
 
