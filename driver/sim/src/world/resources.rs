@@ -92,6 +92,7 @@ impl Resource {
 }
 
 /// The resources and pending faults of all providers.
+#[derive(Default)]
 pub(crate) struct Resources {
     /// By lease ID.
     pub(crate) leases: BTreeMap<String, Resource>,
@@ -111,22 +112,6 @@ pub(crate) struct Resources {
     pub(crate) revoked: BTreeSet<String>,
     /// Notifies exit watchers of every change.
     pub(crate) changes: Signal,
-}
-
-impl Default for Resources {
-    fn default() -> Self {
-        Self {
-            leases: BTreeMap::new(),
-            highest: BTreeMap::new(),
-            effect_faults: Vec::new(),
-            listing_faults: VecDeque::new(),
-            failing_inspections: 0,
-            probe_faults: BTreeMap::new(),
-            down: BTreeSet::new(),
-            revoked: BTreeSet::new(),
-            changes: Signal::default(),
-        }
-    }
 }
 
 impl Resources {
