@@ -68,7 +68,11 @@ fn a_leader_with_a_full_disk_hands_over_and_stands_by() {
 
     let filler = disk.fill();
     rig.until_leader(&b);
-    until_shown(&b, "cannot take over: it cannot write to its disk");
+    // Closing the journal has freed some room.
+    until_true("the old leader reports its disk", || {
+        disk.fill();
+        b.run(&["status", "FILE"]).out.contains("cannot take over: it cannot write to its disk")
+    });
     fs::remove_file(filler).unwrap();
     until_shown(&b, "; can take over\n");
     assert_eq!(instances(parent).len(), 1);

@@ -119,8 +119,9 @@ async fn supervise(
         }
         let ended = process.drive(driver).await;
         // A leader that `up -d` has left behind stands by once it has lost its lease or its disk.
-        let is_deposed =
-            ended.as_ref().is_err_and(|it| it.exit == Exit::Refused || context.lacks_room());
+        let is_deposed = ended.as_ref().is_err_and(|it| {
+            matches!(it.exit, Exit::Refused | Exit::Journal) || context.lacks_room()
+        });
         let stands_by = handed_over.is_set() || (is_deposed && !process.parent.is_waiting);
         if !stands_by || cluster.is_none() || process.stop.is_some() {
             return ended;

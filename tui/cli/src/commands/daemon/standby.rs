@@ -168,9 +168,11 @@ impl<P: Process> Duties for Roles<'_, P> {
                 Err(failure)
             }
         };
-        // A command that has just resigned may still hold this machine's lock.
+        // A command that has just resigned may still hold this machine's lock. A journal that failed
+        // on a full disk frees some room when it is closed, and the next start repairs the copy.
         let may_pass = |failure: &Failure| {
             (failure.exit == Exit::Unavailable && self.failed_starts < STARTS_TRIED)
+                || (failure.exit == Exit::Journal && self.failed_starts == 0)
                 || self.context.is_driven().unwrap_or(false)
         };
         match ended {

@@ -36,7 +36,7 @@ impl Mount {
     /// Fills the remaining space with a file, and returns its path.
     pub(crate) fn fill(&self) -> PathBuf {
         let path = self.at.join("filler");
-        let mut file = File::create(&path).unwrap();
+        let mut file = File::options().create(true).append(true).open(&path).unwrap();
         for len in [4096, 1] {
             while file.write_all(&vec![0; len]).map_err(|error| error.kind())
                 != Err(ErrorKind::StorageFull)
