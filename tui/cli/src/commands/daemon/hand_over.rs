@@ -34,15 +34,14 @@ pub(crate) async fn run(context: &Context, to: Option<&str>) -> Outcome {
         );
         return Err(refused(&text).hint("try again, or stop it so that a standby takes over"));
     };
-    let chosen = match to {
-        Some(to) => named(&standbys, to),
-        None => {
-            let checked = standbys.iter().filter_map(|peer| Some((peer, peer.obstacles()?)));
-            best(checked.filter(|(_, it)| can_replace(it, own))).ok_or_else(|| {
-                refused("no standby is known to be able to do all that the leader does")
-                    .hint("start or repair a standby, or choose one with --to HOST")
-            })
-        }
+    let chosen = if let Some(to) = to {
+        named(&standbys, to)
+    } else {
+        let checked = standbys.iter().filter_map(|peer| Some((peer, peer.obstacles()?)));
+        best(checked.filter(|(_, it)| can_replace(it, own))).ok_or_else(|| {
+            refused("no standby is known to be able to do all that the leader does")
+                .hint("start or repair a standby, or choose one with --to HOST")
+        })
     };
     let successor = chosen.map_err(|failure| {
         let line = |peer: &Peer| features::standby_line(&peer.member);
