@@ -26,7 +26,7 @@ pub struct Denials {
     pub compaction: bool,
     /// The size and the Raft index then come from the metrics.
     pub status: bool,
-    /// The metrics cannot stand in for the status.
+    /// The metrics cannot replace the status.
     pub metrics: bool,
 }
 

@@ -1,4 +1,4 @@
-//! The metrics of a member. They stand in for its status, which some versions give only to root.
+//! The metrics of a member. They replace its status, which some versions give only to root.
 
 /// Each number is `None` if the member does not report it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

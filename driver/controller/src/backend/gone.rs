@@ -94,7 +94,7 @@ pub fn is_confirmed_gone(options: &Options, provider: &ProviderName) -> bool {
     Record::read(&record_file(options, provider)).is_some_and(|record| record.is_gone)
 }
 
-/// Stands in for a provider that cannot be built because its backend is gone, as when a kubeconfig
+/// A substitute for a provider that cannot be built because its backend is gone, as when a kubeconfig
 /// has lost its context. Every call fails with `why`.
 pub fn unbuilt_provider(capabilities: Capabilities, why: &str) -> Arc<dyn Provider> {
     Arc::new(Unbuilt { capabilities, why: Redacted::new(why) })
