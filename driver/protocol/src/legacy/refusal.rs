@@ -14,6 +14,8 @@ pub(crate) fn code(refusal: &Refusal, leader: Option<Box<Member>>) -> RefusalCod
         (RefusalKind::Unavailable, message) if message.starts_with("the driver has stopped") => {
             RefusalCode::DriverStopped
         }
+        // The words of release 0.1.
+        (RefusalKind::Invalid, "there is no such call") => RefusalCode::NoRoute,
         (RefusalKind::Invalid, message) if message.starts_with("no such") => RefusalCode::NoRoute,
         _ => RefusalCode::Other,
     }

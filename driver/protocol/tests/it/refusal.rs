@@ -47,6 +47,7 @@ fn the_messages_of_old_drivers_get_codes() {
     for (kind, message, expected) in [
         ("unavailable", "the driver has stopped", RefusalCode::DriverStopped),
         ("invalid", "no such API route", RefusalCode::NoRoute),
+        ("invalid", "there is no such call", RefusalCode::NoRoute),
         ("invalid", "not the leader of anything", RefusalCode::Other),
         ("forbidden", "a guardrail forbids it", RefusalCode::Other),
     ] {
