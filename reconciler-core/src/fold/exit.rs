@@ -69,10 +69,9 @@ pub(super) fn ended_at_start(
     status: &ExitStatus,
     message: Redacted,
 ) {
-    // A restart on the lease needs a new session, or it would repeat the request that has ended.
-    if f.record.may_complete() || in_place::limit(f.record) > 0 {
-        stages::started(f, ProviderMetadata::default());
-    }
+    // The workload ran, so its session is used up. The next start counts as a restart, and one on the
+    // same lease does not repeat the request that has ended.
+    stages::started(f, ProviderMetadata::default());
     ended(f, lease, status, message);
 }
 

@@ -5,7 +5,8 @@
 use reconciler_core::{
     cost::Ledger,
     desired::{ClusterShape, RestartBudget},
-    effect::FailureClass,
+    effect::{CommandKind, ExitStatus, FailureClass, WorkloadState},
+    fold::Verdict,
     id::SessionId,
     observed::{NodeRecord, NodeStage, ProviderMetadata, Retry, StageName},
     reconcile::{ReconcilePlan, Wait, decide, reconcile},
@@ -13,7 +14,9 @@ use reconciler_core::{
     time::{Millis, Timestamp},
 };
 
-use crate::support::builders::{at, failure, group, in_stage, shape, stage, state, with};
+use crate::support::builders::{
+    ambiguity, at, failure, group, in_stage, inspected, of, present, shape, stage, state, with,
+};
 
 const WINDOW: u64 = 60_000;
 
@@ -74,6 +77,25 @@ fn first_starts_and_updates_neither_wait_nor_count() {
     let plan = reconcile(&observed, &shape, at(10));
     assert_eq!((plan.transitions.len(), plan.to_start.len()), (2, 1));
     assert_eq!(observed.spend_restarts(&plan, &shape, at(10)), 0);
+}
+
+#[test]
+fn a_workload_that_exits_before_its_start_is_confirmed_waits_for_the_budget() {
+    let shape = budgeted(1);
+    let starting = with(in_stage(&shape, "web-0", stage(StageName::EndpointKnown)), |it| {
+        it.ambiguity = Some(Box::new(ambiguity(CommandKind::StartBootstrap, at(0))));
+    });
+    let mut observed = state([starting]);
+    let exited = WorkloadState::Exited { status: ExitStatus::Code(1), tail: Redacted::default() };
+    assert_eq!(inspected(&mut observed, "web-0", present("l-1", exited), at(1)), Verdict::Applied);
+
+    let mut record = NodeRecord::clone(&of(&observed, "web-0"));
+    let NodeStage::Failed { failure, .. } = record.stage else { panic!("{record:?}") };
+    record.stage = NodeStage::Destroyed { at: at(2), failure: Some(failure) };
+    let mut observed = state([record]);
+    observed.set_restarts(vec![at(5)]);
+    let plan = reconcile(&observed, &shape, at(WINDOW));
+    assert_eq!(blocked(&plan), [("web-0".into(), at(5 + WINDOW))]);
 }
 
 #[test]

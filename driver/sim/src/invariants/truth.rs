@@ -11,7 +11,7 @@ use std::{
 use checkpoint::model::record::RecordWrite;
 use reconciler_core::{
     desired::{ClusterShape, NodeSpec},
-    effect::{CommandKind, NodeRequest},
+    effect::{CommandKind, FailureClass, NodeRequest},
     id::{Generation, GroupId, LogicalNodeId, RevisionDigest, Uuid},
     observed::{NodeRecord, NodeStage, ProbeAnswer},
     time::Timestamp,
@@ -48,8 +48,9 @@ pub(crate) struct Life {
     pub(crate) was_troubled: bool,
     /// True once a provider has lied about one of its effects.
     pub(crate) was_misreported: bool,
-    /// True once the journal had it as started, and as failed.
-    has_started: bool,
+    /// True once a driver has seen its workload, running or exited.
+    was_seen: bool,
+    /// True once the journal had it as failed.
     has_failed: bool,
     /// True once the journal had it as left behind on its host.
     pub(crate) was_left_behind: bool,
@@ -118,7 +119,7 @@ impl Truth {
             has_passed: false,
             was_troubled: false,
             was_misreported: false,
-            has_started: false,
+            was_seen: false,
             has_failed: false,
             was_left_behind: false,
             failures: (0, 0),
@@ -261,10 +262,16 @@ pub(crate) fn wrote(sim: &mut Simulation, written: &Written<'_>) {
             sim.truth.update(old.attempt.uuid, |life| life.was_left_behind = true);
         }
         for one in record.attempts().filter(|one| one.stage.has_workload()) {
-            sim.truth.update(one.attempt.uuid, |life| life.has_started = true);
+            sim.truth.update(one.attempt.uuid, |life| life.was_seen = true);
         }
-        for one in record.attempts().filter(|one| matches!(one.stage, NodeStage::Failed { .. })) {
-            sim.truth.update(one.attempt.uuid, |life| life.has_failed = true);
+        for one in record.attempts() {
+            let NodeStage::Failed { failure, .. } = &one.stage else { continue };
+            let lease = sim.resources.leases.get(&lease_id(one.attempt.uuid));
+            let has_exited = lease.is_some_and(|lease| lease.exit.is_some());
+            sim.truth.update(one.attempt.uuid, |life| {
+                life.was_seen |= has_exited && failure.class == FailureClass::Workload;
+                life.has_failed = true;
+            });
         }
         let before = written.before.get(&record.slot).and_then(Option::as_deref);
         if before.is_some_and(|before| is_restart(sim, before, record)) {
@@ -274,13 +281,13 @@ pub(crate) fn wrote(sim: &mut Simulation, written: &Written<'_>) {
 }
 
 /// Returns true if `after` is a new attempt for a workload that ran and failed, and that no operator
-/// has changed since. A workload that exits before its start is confirmed counts as never started.
+/// has changed since. A driver cannot count a workload that its provider denied, or lost unseen.
 fn is_restart(sim: &Simulation, before: &NodeRecord, after: &NodeRecord) -> bool {
     let life = sim.truth.lives.get(&before.attempt.uuid);
     let wanted = sim.disk.shape().and_then(|row| row.shape.wanted(&after.slot));
     before.of_attempt(after.attempt).is_none()
         && (before.revision, before.round) == (after.revision, after.round)
-        && life.is_some_and(|life| life.has_run && life.has_started && life.has_failed)
+        && life.is_some_and(|life| life.has_run && life.was_seen && life.has_failed)
         && wanted.is_some_and(|wanted| !wanted.power.is_off(after.slot.index))
 }
 

@@ -133,3 +133,15 @@ fn migrated_group_does_not_migrate_to_a_later_provider_of_its_list() {
     assert_eq!(outcome.broken, None, "{}", outcome.trace);
     assert!(outcome.trace.contains("provider own is committed"), "{}", outcome.trace);
 }
+
+/// The next driver found the workload exited, and restarted it as if it had never started.
+#[test]
+fn workload_that_exits_before_its_start_is_confirmed_waits_for_the_restart_budget() {
+    let exit = |slot| json!({"exit": [slot, 1]});
+    let (scale, crash) = (json!({"scale": ["web", 2]}), json!({"crash": ["after-effect", 2000]}));
+    let steps = json!([[10, exit("web-0")], [20, scale], [21, crash], [22, exit("web-1")]]);
+    let outcome = play(&script(&json!({}), &json!({"restart-budget": [1, 60]}), &steps));
+    assert_eq!(outcome.broken, None, "{}", outcome.trace);
+    let is_unconfirmed = "web-1: the outcome of starting the workload is unknown";
+    assert!(outcome.trace.contains(is_unconfirmed), "{}", outcome.trace);
+}
