@@ -206,6 +206,17 @@ impl GroupState {
         self.counters.get(Count::CutOff)
     }
 
+    /// How many of those are in a slot that should run.
+    pub(crate) fn cut_off_on(&self, wanted: &RunNodeGroupSpec) -> u32 {
+        if self.cut_off() == 0 || wanted.power.is_all_off() {
+            return 0;
+        }
+        let off = wanted.power.off_slots(wanted.count).filter_map(|index| self.record(index));
+        let others = off.chain(self.records_from(wanted.count));
+        let others = others.filter(|record| record.is_cut_off() && record.is_started()).count();
+        self.cut_off().saturating_sub(u32::try_from(others).unwrap_or(u32::MAX))
+    }
+
     /// How many slots are held.
     pub fn held(&self) -> u32 {
         self.counters.get(Count::Held)

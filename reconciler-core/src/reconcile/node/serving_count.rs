@@ -21,11 +21,12 @@ pub(crate) fn turns(
 /// unreachable or that a stalled update blocks.
 pub(crate) fn to_serve(seen: &GroupState, spec: &RunNodeGroupSpec, freeze: Option<Freeze>) -> u32 {
     if !freeze.is_some_and(Freeze::is_stalled) {
-        return spec.count_on().saturating_sub(seen.cut_off());
+        return spec.count_on().saturating_sub(seen.cut_off_on(spec));
     }
     let blocked = |record: &&Shared<NodeRecord>| {
         let on = record.slot.index < spec.count && !spec.power.is_off(record.slot.index);
-        on && record.revision == spec.revision && !record.is_ready()
+        let is_cut_off = record.is_cut_off() && record.is_started();
+        on && (is_cut_off || (record.revision == spec.revision && !record.is_ready()))
     };
     let blocked = u32::try_from(seen.records().filter(blocked).count()).unwrap_or(u32::MAX);
     spec.count_on().saturating_sub(blocked)

@@ -63,7 +63,7 @@ impl Budget {
         let (count, update) = (wanted.count, &wanted.policy.update);
         // Stopped nodes do not count as unavailable.
         let to_serve = count.saturating_sub(wanted.power.off_count(count));
-        let to_serve = to_serve.saturating_sub(excused(state, update.unavailable(count)));
+        let to_serve = to_serve.saturating_sub(excused(state, wanted, update.unavailable(count)));
         let mut budget = Self {
             mode: update.mode,
             left,
@@ -187,8 +187,8 @@ impl Budget {
 
 /// The number of unreachable nodes that do not count as unavailable. They may well run, and must
 /// not block the other hosts. They do count if taking `limit` nodes would leave no reachable one.
-pub(super) fn excused(state: &GroupState, limit: u32) -> u32 {
-    if state.ready() > limit { state.cut_off() } else { 0 }
+pub(super) fn excused(state: &GroupState, wanted: &RunNodeGroupSpec, limit: u32) -> u32 {
+    if state.ready() > limit { state.cut_off_on(wanted) } else { 0 }
 }
 
 /// True if the outdated nodes have slot data. The first one with a lease stands for all.

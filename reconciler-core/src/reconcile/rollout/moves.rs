@@ -29,7 +29,8 @@ pub(crate) fn decide(group: &mut GroupContext<'_>) -> BTreeMap<u32, Decision> {
     let Some(((placer, wanted), state)) = known.filter(|_| is_free) else { return moves };
     let (count, update) = (wanted.count, &wanted.policy.update);
     let unavailable = wanted.count_on().saturating_sub(state.ready_within(count));
-    let unavailable = unavailable.saturating_sub(excused(state, update.unavailable(count).max(1)));
+    let unavailable =
+        unavailable.saturating_sub(excused(state, wanted, update.unavailable(count).max(1)));
     let may_surge = update.surge(count) > 0;
     let mut may_add = update.surge(count).saturating_sub(state.seconds());
     let mut may_take = update.unavailable(count).max(1).saturating_sub(unavailable);

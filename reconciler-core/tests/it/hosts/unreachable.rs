@@ -1,13 +1,13 @@
 //! An unreachable host is unknown, not gone.
 
 use reconciler_core::{
-    desired::{ClusterShape, Policy, SiteMark},
+    desired::{ClusterShape, DesiredRunState, Policy, SiteMark},
     reconcile::{WaitCode, decide},
     time::Millis,
 };
 
 use super::fleet::{Fleet, on_hosts};
-use crate::support::builders::{group, node_spec, provider};
+use crate::support::builders::{group, node_spec, powered, provider};
 
 const SPREAD: [&str; 3] = ["a:web-0", "b:web-1", "c:web-2"];
 
@@ -53,6 +53,40 @@ fn update_spares_the_last_reachable_node() {
     fleet.cut(&["a", "b"]);
     fleet.reshape(fleet.shape.with_specs([(group("web"), node_spec("v2").into())]));
     assert_eq!(fleet.attempt("web-2"), 1);
+}
+
+/// `count` nodes. Host `a` is unreachable, and an operator has since stopped `web-0` on it.
+fn with_stopped_node_cut_off(count: u32) -> Fleet {
+    let mut fleet = Fleet::new(on_hosts(count, &Policy::default(), false));
+    fleet.cut(&["a"]);
+    fleet.reshape(powered(&fleet.shape, "web", |power| power.switched_slot(0, true, count)));
+    fleet
+}
+
+/// Runs towards `shape` for two minutes, and returns the fewest nodes that were ready.
+fn least_ready(fleet: &mut Fleet, shape: ClusterShape) -> Option<u32> {
+    fleet.shape = shape;
+    let ready = (0..120).map(|_| {
+        fleet.run(1);
+        fleet.state.group(&group("web")).map_or(0, |web| web.ready())
+    });
+    ready.min()
+}
+
+#[test]
+fn stopped_node_on_an_unreachable_host_does_not_block_a_restart() {
+    let mut fleet = with_stopped_node_cut_off(3);
+    let restarted = powered(&fleet.shape, "web", DesiredRunState::restarted);
+    assert_eq!(least_ready(&mut fleet, restarted), Some(1));
+    let rounds: Vec<_> = fleet.records().iter().map(|record| record.round).collect();
+    assert_eq!(rounds, [0, 1, 1]);
+}
+
+#[test]
+fn stopped_node_on_an_unreachable_host_does_not_widen_an_update() {
+    let mut fleet = with_stopped_node_cut_off(6);
+    let updated = fleet.shape.with_specs([(group("web"), node_spec("v2").into())]);
+    assert_eq!(least_ready(&mut fleet, updated), Some(3));
 }
 
 #[test]
