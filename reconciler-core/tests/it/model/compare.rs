@@ -1,41 +1,54 @@
 //! Compares a plan with the model: the reasons are equal, and the plan's lists follow from them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use reconciler_core::{
-    desired::{ClusterShape, GateCondition},
+    desired::{ClusterShape, GateCondition, NodeSpec},
     fold::Transition,
     id::{GroupId, LogicalNodeId},
-    observed::{ClusterState, DeleteReason, NodeRecord},
-    reconcile::{Lack, Parking, Reason, ReconcilePlan, Rule},
+    observed::{AttemptSide, ClusterState, DeleteReason, NodeRecord},
+    reconcile::{
+        Lack, MoneyWait, Parking, Pass, PlaceWait, Reason, ReconcilePlan, Rule, Wait, Waits,
+    },
     time::Timestamp,
 };
 
 use super::{
+    budgets,
     group::{GroupView, records},
-    node::{Answer, act},
+    hosts::Hosts,
+    node::{Answer, Cause, act, outside},
+    supply::Checks,
 };
 
-type Answers = Vec<(LogicalNodeId, Answer)>;
+pub(super) type Answers = Vec<(LogicalNodeId, Answer)>;
 
 /// The model's answers for all current attempts and all surge attempts.
-fn model_answers(state: &ClusterState, shape: &ClusterShape, now: Timestamp) -> (Answers, Answers) {
-    let (mut present, mut beside) = (Answers::new(), Answers::new());
+fn model_answers(
+    (state, shape): (&ClusterState, &ClusterShape),
+    checks: &Checks,
+    now: Timestamp,
+) -> (Answers, Answers) {
+    let (mut present, mut beside, hosts) =
+        (Answers::new(), Answers::new(), Hosts::new(state, shape));
     let declared = shape.groups().map(|spec| &spec.group);
     let names: BTreeSet<&GroupId> = declared.chain(state.groups().map(|(name, _)| name)).collect();
     for name in names {
-        let mut view = GroupView::of(state, shape, name, now);
+        let mut view = GroupView::of(&hosts, name, now);
+        let mut moves = view.moves();
         let known: Vec<&NodeRecord> = records(state, name).collect();
         let indices: BTreeSet<u32> =
             (0..view.wanted()).chain(known.iter().map(|record| record.slot.index)).collect();
         for index in indices {
             let slot = LogicalNodeId::new(name.clone(), index);
             let Some(record) = known.iter().find(|record| record.slot.index == index) else {
-                present.push((slot, act(Rule::Insert)));
+                let insert = act(Rule::Insert).at(hosts.place_first(&slot));
+                present.push((slot, insert));
                 continue;
             };
-            if let Some(back) = view.reappeared(record) {
-                present.push((slot, back));
+            let alone = checks.withholds(&mut view, record).or_else(|| view.reappeared(record));
+            if let Some(answer) = alone {
+                present.push((slot, answer));
                 continue;
             }
             let other = record.second.as_deref().map(|other| view.beside_it(record, other));
@@ -43,27 +56,101 @@ fn model_answers(state: &ClusterState, shape: &ClusterShape, now: Timestamp) -> 
                 present.push((slot, takes_over));
                 continue;
             }
-            present.push((slot.clone(), view.present(record)));
+            present.push((slot.clone(), view.present_or(moves.remove(&index), record)));
             beside.extend(other.map(|answer| (slot, answer)));
         }
     }
+    budgets::limit(&hosts, [&mut present, &mut beside], now);
     let steady = |(_, answer): &(LogicalNodeId, Answer)| answer.why.rung != Rule::Steady;
     (present.into_iter().filter(steady).collect(), beside.into_iter().filter(steady).collect())
 }
 
-/// Asserts that the model decides as `plan` does.
+/// Asserts that the model decides as `plan` does, in a run without a supply check.
 pub(crate) fn agrees(
     state: &ClusterState,
     shape: &ClusterShape,
     now: Timestamp,
     plan: &ReconcilePlan,
 ) {
-    let (present, beside) = model_answers(state, shape, now);
+    let answers = model_answers((state, shape), &Checks::default(), now);
+    check_plan(plan, answers, state, now);
+}
+
+/// Asserts that the model decides as `pass` does, and has the same waits and locations. Returns its
+/// answers.
+pub(super) fn agrees_on_pass(
+    run: (&ClusterState, &ClusterShape),
+    checks: &Checks,
+    now: Timestamp,
+    pass: &Pass,
+) -> (Answers, Answers) {
+    let answers = model_answers(run, checks, now);
+    check_plan(&pass.plan, answers.clone(), run.0, now);
+    let sides = [(&answers.0, AttemptSide::Present), (&answers.1, AttemptSide::Second)];
+    for (expected, side) in sides {
+        let specs = new_specs(&pass.plan, side);
+        for (slot, answer) in expected {
+            assert_eq!(cause(&pass.waits, slot, side), answer.cause, "the wait of {slot}");
+            // A retune places only an attempt that waits for a location.
+            let record = run.0.record(slot).and_then(|record| record.side(side));
+            if answer.why.rung != Rule::Retune || answer.place.is_some() {
+                let spec = specs.get(slot).filter(|spec| !spec.awaits_place());
+                let place = spec.and_then(|spec| spec.location());
+                assert_eq!(place, answer.place, "the location of {slot}: {record:#?}");
+            }
+        }
+    }
+    answers
+}
+
+/// The specs that `plan` gives to the attempts that it decided on `side`.
+fn new_specs(plan: &ReconcilePlan, side: AttemptSide) -> BTreeMap<&LogicalNodeId, &NodeSpec> {
+    let starts = plan.to_start.iter().map(|start| (&start.slot, &*start.group.spec));
+    let later = plan.transitions.iter().filter_map(|(slot, transition)| {
+        let (transition, of) = if let Transition::Beside(inner) = transition {
+            (&**inner, AttemptSide::Second)
+        } else {
+            (transition, AttemptSide::Present)
+        };
+        let (Transition::Restart(new) | Transition::Candidate(new) | Transition::Retune(new)) =
+            transition
+        else {
+            return None;
+        };
+        (of == side).then_some((slot, &*new.spec))
+    });
+    starts.chain(later).collect()
+}
+
+fn cause(waits: &Waits, slot: &LogicalNodeId, side: AttemptSide) -> Option<Cause> {
+    Some(match waits.of(slot, side)? {
+        Wait::Host(wait) => Cause::Host(wait.because, wait.host.clone(), wait.since),
+        Wait::Place(PlaceWait::NoFit(_)) => Cause::NoPlace,
+        Wait::Place(PlaceWait::Crowded(here)) => Cause::Crowded(here.clone()),
+        Wait::RestartBudget { .. } => Cause::RestartBudget,
+        Wait::Money(MoneyWait::TotalReached) => Cause::TotalReached,
+        Wait::Money(MoneyWait::NoPrice(_)) => Cause::NoPrice,
+        Wait::Money(MoneyWait::HourlyLimit { .. }) => Cause::HourlyLimit,
+        Wait::SupplyCheck => Cause::SupplyCheck,
+        other @ (Wait::Port { .. }
+        | Wait::Claim { .. }
+        | Wait::Resource { .. }
+        | Wait::MaintenanceWindow { .. }
+        | _) => panic!("the model has no rule for the wait of {slot}: {other}"),
+    })
+}
+
+fn check_plan(
+    plan: &ReconcilePlan,
+    (present, beside): (Answers, Answers),
+    state: &ClusterState,
+    now: Timestamp,
+) {
     let why = |expected: &Answers| -> Vec<(LogicalNodeId, Reason)> {
         expected.iter().map(|(slot, answer)| (slot.clone(), answer.why.clone())).collect()
     };
-    assert_same_reasons(&plan.reasons, &why(&present), state);
-    assert_same_reasons(&plan.second_reasons, &why(&beside), state);
+    assert_same_reasons(&without_wait_texts(&plan.reasons), &why(&present), state);
+    assert_same_reasons(&without_wait_texts(&plan.second_reasons), &why(&beside), state);
     let slots = |expected: &Answers, holds: &dyn Fn(&Answer) -> bool| -> Vec<LogicalNodeId> {
         expected.iter().filter(|(_, a)| holds(a)).map(|(slot, _)| slot.clone()).collect()
     };
@@ -85,6 +172,16 @@ pub(crate) fn agrees(
 }
 
 type Reasons = [(LogicalNodeId, Reason)];
+
+fn without_wait_texts(reasons: &Reasons) -> Vec<(LogicalNodeId, Reason)> {
+    let mut reasons = reasons.to_vec();
+    for (_, reason) in &mut reasons {
+        if matches!(reason.rung, Rule::Retry { tries: 0, .. }) {
+            reason.rung = outside();
+        }
+    }
+    reasons
+}
 
 /// Asserts that the reasons are equal, and names the first slot that differs.
 fn assert_same_reasons(decided: &Reasons, expected: &Reasons, state: &ClusterState) {
@@ -170,8 +267,11 @@ fn check_waits(plan: &ReconcilePlan, present: &Answers, beside: &Answers, now: T
     assert_eq!(plan.looks, looks(present));
     assert_eq!(plan.second_looks, looks(beside));
     let all = || present.iter().chain(beside);
-    let outside =
-        |answer: &Answer| matches!(answer.why.rung, Rule::Overshoot { .. } | Rule::ProviderPaused);
+    // The end of a supply check wakes its slots, so they need no requeue.
+    let outside = |answer: &Answer| {
+        matches!(answer.why.rung, Rule::Overshoot { .. } | Rule::ProviderPaused)
+            || answer.cause.as_ref().is_some_and(|cause| *cause != Cause::SupplyCheck)
+    };
     let mut waiting: Vec<_> =
         all().filter(|(_, a)| outside(a)).map(|(slot, _)| slot.clone()).collect();
     waiting.sort();

@@ -53,23 +53,23 @@ impl Generator {
         Self { last: seed, provider: name.parse().expect("a provider name") }
     }
 
-    fn below(&mut self, sides: u64) -> u64 {
+    pub(super) fn below(&mut self, sides: u64) -> u64 {
         self.last = self.last.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mixed = (self.last ^ (self.last >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
         (mixed ^ (mixed >> 31)) % sides
     }
 
-    fn small(&mut self, sides: u32) -> u32 {
+    pub(super) fn small(&mut self, sides: u32) -> u32 {
         u32::try_from(self.below(sides.into())).expect("a small number")
     }
 
     /// True with probability `1 / sides`.
-    fn one_in(&mut self, sides: u64) -> bool {
+    pub(super) fn one_in(&mut self, sides: u64) -> bool {
         self.below(sides) == 0
     }
 
-    fn of<T: Clone>(&mut self, all: &[T]) -> T {
+    pub(super) fn of<T: Clone>(&mut self, all: &[T]) -> T {
         let at = usize::try_from(self.below(all.len() as u64)).expect("an index");
         all[at].clone()
     }
@@ -143,7 +143,7 @@ impl Generator {
         ClusterShape::new(name, RUN, Generation::new(2), specs).expect("a shape")
     }
 
-    fn stage(&mut self) -> NodeStage {
+    pub(super) fn stage(&mut self) -> NodeStage {
         // Ready stages are more likely, because the update budget applies only to ready nodes.
         let name = match self.below(3) {
             0 => self.of(&[StageName::Dormant, StageName::HandedOff]),
@@ -233,7 +233,7 @@ impl Generator {
     }
 
     /// Sets the fields other than the stage. Most keep their defaults.
-    fn axes(&mut self, record: &mut NodeRecord) {
+    pub(super) fn axes(&mut self, record: &mut NodeRecord) {
         record.since = self.of(&[Timestamp::from_millis(0), at(0), at(NOW)]);
         if self.one_in(4) {
             let deadline = self.time();
@@ -278,7 +278,7 @@ impl Generator {
         record.said = self.one_in(4).then(|| Box::new(self.free_text()));
     }
 
-    fn hold(&mut self, sides: u64) -> Option<Hold> {
+    pub(super) fn hold(&mut self, sides: u64) -> Option<Hold> {
         let hold = Hold { code: self.of(&HoldCode::ALL), text: self.free_text(), since: at(0) };
         self.one_in(sides).then_some(hold)
     }
@@ -342,7 +342,7 @@ impl Generator {
     }
 
     /// Adds orphans at another provider, both foreign ones and ones of earlier attempts.
-    fn with_orphans(&mut self, mut state: ClusterState) -> ClusterState {
+    pub(super) fn with_orphans(&mut self, mut state: ClusterState) -> ClusterState {
         let born = |slot: &LogicalNodeId| state.record(slot).map(|record| record.born);
         let earlier = |slot: &LogicalNodeId, n| {
             let attempt = AttemptId::derive(RUN, slot, born(slot)?, AttemptOrdinal::new(n));
@@ -373,7 +373,7 @@ impl Generator {
         state
     }
 
-    fn rollout(&mut self) -> Rollout {
+    pub(super) fn rollout(&mut self) -> Rollout {
         let (before, slot) = (self.node(), slot("web-1"));
         let prior = Prior {
             revision: before.revision(),

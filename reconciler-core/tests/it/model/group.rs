@@ -11,9 +11,10 @@ use reconciler_core::{
 };
 
 use super::{
+    hosts::Hosts,
     node::{
-        Answer, has_ended_well, has_workload, is_deleting, is_in, is_live, is_untouchable, may_own,
-        may_run, serves, wait,
+        Answer, by_stage, has_ended_well, has_workload, is_deleting, is_in, is_live,
+        is_untouchable, may_own, may_run, runs_unseen, serves, wait,
     },
     update::{self, Update},
 };
@@ -22,6 +23,7 @@ use super::{
 pub(super) struct GroupView<'a> {
     pub(super) state: &'a ClusterState,
     pub(super) shape: &'a ClusterShape,
+    pub(super) hosts: &'a Hosts<'a>,
     pub(super) name: &'a GroupId,
     pub(super) spec: Option<&'a RunNodeGroupSpec>,
     pub(super) now: Timestamp,
@@ -59,21 +61,32 @@ pub(super) fn round(spec: &RunNodeGroupSpec, index: u32) -> u32 {
     own.fold(spec.power.least_round(), u32::max)
 }
 
+pub(super) fn should_run(spec: &RunNodeGroupSpec, record: &NodeRecord) -> bool {
+    record.slot.index < spec.count && !is_off(spec, record.slot.index)
+}
+
+/// Whether a restart was requested after the workload started.
+pub(super) fn is_behind(spec: &RunNodeGroupSpec, record: &NodeRecord) -> bool {
+    record.round < round(spec, record.slot.index)
+}
+
+/// The attempts of all slots.
+pub(super) fn attempts(state: &ClusterState) -> impl Iterator<Item = &NodeRecord> {
+    state.groups().flat_map(|(name, _)| records(state, name)).flat_map(NodeRecord::attempts)
+}
+
 /// The number of nodes in the group that should run a workload.
 pub(super) fn to_run(spec: &RunNodeGroupSpec) -> u32 {
     (0..spec.count).map(|index| u32::from(!is_off(spec, index))).sum()
 }
 
 impl<'a> GroupView<'a> {
-    pub(super) fn of(
-        state: &'a ClusterState,
-        shape: &'a ClusterShape,
-        name: &'a GroupId,
-        now: Timestamp,
-    ) -> Self {
+    pub(super) fn of(hosts: &'a Hosts<'a>, name: &'a GroupId, now: Timestamp) -> Self {
+        let Hosts { state, shape, .. } = *hosts;
         let spec = shape.group(name).map(AsRef::as_ref);
         let (room, spare, turns) = (0, 0, 0);
-        let mut view = Self { state, shape, name, spec, now, update: None, room, spare, turns };
+        let mut view =
+            Self { state, shape, hosts, name, spec, now, update: None, room, spare, turns };
         view.update = Update::of(&view);
         let (wanted, surge) = (view.wanted(), view.surge());
         let (owning, beside) = (view.owning(), view.beside());
@@ -198,11 +211,19 @@ impl<'a> GroupView<'a> {
 
     pub(super) fn to_serve(&self, spec: &RunNodeGroupSpec) -> u32 {
         let kept_away = |r: &NodeRecord| {
-            let on = r.slot.index < spec.count && !is_off(spec, r.slot.index);
-            on && r.revision == spec.revision && !serves(r)
+            let stalls = self.stalled().is_some() && r.revision == spec.revision && !serves(r);
+            should_run(spec, r) && (stalls || runs_unseen(r))
         };
-        let kept = if self.stalled().is_some() { count(self.records(), kept_away) } else { 0 };
-        to_run(spec).saturating_sub(kept)
+        to_run(spec) - count(self.records(), kept_away)
+    }
+
+    /// The number of nodes that count towards `max_unavailable`. Unreachable ones do not, unless
+    /// stopping `limit` nodes could stop all reachable ones.
+    pub(super) fn unavailable(&self, spec: &RunNodeGroupSpec, limit: u32) -> u32 {
+        let excuses = count(self.records(), serves) > limit;
+        let excused = |r: &NodeRecord| excuses && should_run(spec, r) && runs_unseen(r);
+        let available = |r: &NodeRecord| r.slot.index < spec.count && (serves(r) || excused(r));
+        to_run(spec).saturating_sub(count(self.records(), available))
     }
 
     /// The closed gates, counting either only desired revisions or any revision.
@@ -222,8 +243,7 @@ impl<'a> GroupView<'a> {
             };
             visited.push(name);
             open.extend(&spec.policy.after);
-            let (other, all) =
-                (Self::of(self.state, self.shape, name, self.now), || records(self.state, name));
+            let (other, all) = (Self::of(self.hosts, name, self.now), || records(self.state, name));
             let is_stuck = other.hold().is_some()
                 || other.frozen().is_some()
                 || all().flat_map(NodeRecord::attempts).any(|one| one.hold.is_some());
@@ -332,9 +352,13 @@ impl<'a> GroupView<'a> {
             let free = hold.is_none_or(|hold| hold.code.is_of_update());
             let stops = |r: &NodeRecord| {
                 let off = self.shape.group(name).is_some_and(|spec| is_off(spec, r.slot.index));
-                off && free && r.hold.is_none() && is_live(r) && may_run(r)
+                off && free && r.hold.is_none() && r.outage().is_none() && is_live(r) && may_run(r)
             };
-            records(self.state, name).any(|r| beyond(r) || stops(r))
+            // Holds do not delay an expiry.
+            let mut all = records(self.state, name).flat_map(NodeRecord::attempts);
+            let is_passed = self.shape.budget().expiry.groups.contains_key(self.name)
+                && (hold.is_some() || all.any(|one| one.hold.is_some()));
+            !is_passed && records(self.state, name).any(|r| beyond(r) || stops(r))
         };
         let first = |name: &GroupId| {
             let waits = self.waits(&[name], self.name, &|between| !ends(between));
@@ -360,8 +384,14 @@ impl<'a> GroupView<'a> {
         }
     }
 
+    /// The next step of an attempt that no rule holds back.
+    pub(super) fn next_step(&mut self, record: &NodeRecord, beside: bool) -> Answer {
+        let elsewhere = self.hosts.before_create(record);
+        elsewhere.unwrap_or_else(|| self.admits(by_stage(record, self.now), record, beside))
+    }
+
     /// Admits a step unless a stalled update, a gate or a lack of room blocks it.
-    pub(super) fn admits(&mut self, step: Answer, record: &NodeRecord, beside: bool) -> Answer {
+    fn admits(&mut self, step: Answer, record: &NodeRecord, beside: bool) -> Answer {
         let is = |kind: CommandKind| step.why.rung == Rule::Step(kind.into());
         let creates = is(CommandKind::CreateLease);
         if creates

@@ -2,15 +2,25 @@
 //!
 //! It keeps no counters, indexes or worklists, and reads only the fields of records and shapes.
 
+mod budgets;
 mod compare;
+mod expiry;
 mod fleets;
 mod generator;
 mod group;
-mod limits;
+mod hosted;
+mod hosts;
+mod maintenance;
+mod migration;
 mod missing_nodes;
+mod moves;
 mod node;
+mod outages;
 mod reappeared;
 mod rules;
+mod runs;
+mod supply;
+mod traffic;
 mod update;
 
 pub(crate) use compare::agrees;

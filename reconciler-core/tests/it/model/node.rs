@@ -3,7 +3,7 @@
 //! They read the record's fields directly and use none of the reconciler's own predicates.
 
 use reconciler_core::{
-    desired::{HookPoint, JoinMode, ProbeKind},
+    desired::{HookPoint, JoinMode, Location, ProbeKind},
     effect::{ActionKind, CommandKind},
     hold::HoldCode,
     id::SessionId,
@@ -11,7 +11,7 @@ use reconciler_core::{
         DeleteReason, HookMark, NodeRecord, NodeStage, ProbeStatus, ProbeVerdict, Remains,
         SessionStage, StageName,
     },
-    reconcile::{Reason, Rule},
+    reconcile::{HostNeed, Reason, Rule},
     redact::Redacted,
     time::Timestamp,
 };
@@ -22,10 +22,43 @@ pub(super) struct Answer {
     pub(super) why: Reason,
     /// False if the attempt waits or is steady.
     pub(super) acts: bool,
+    /// The thing outside the node that it waits for.
+    pub(super) cause: Option<Cause>,
+    /// The location that a new attempt gets.
+    pub(super) place: Option<Location>,
+}
+
+/// A wait for something outside a node, without its text.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Cause {
+    /// An unreachable host, with the start of its outage.
+    Host(HostNeed, String, Timestamp),
+    NoPlace,
+    Crowded(Location),
+    RestartBudget,
+    TotalReached,
+    NoPrice,
+    HourlyLimit,
+    SupplyCheck,
+}
+
+impl Answer {
+    pub(super) fn at(self, place: Option<Location>) -> Self {
+        Self { place, ..self }
+    }
+}
+
+/// The rule of every [`Cause`].
+pub(super) fn outside() -> Rule {
+    Rule::Retry { tries: 0, message: Redacted::default() }
+}
+
+pub(super) fn awaits(cause: Cause, until: Option<Timestamp>) -> Answer {
+    Answer { cause: Some(cause), ..wait(outside(), until) }
 }
 
 pub(super) fn act(rule: Rule) -> Answer {
-    Answer { why: Reason { rung: rule, until: None }, acts: true }
+    Answer { why: Reason { rung: rule, until: None }, acts: true, cause: None, place: None }
 }
 
 pub(super) fn step(kind: impl Into<ActionKind>) -> Answer {
@@ -33,7 +66,7 @@ pub(super) fn step(kind: impl Into<ActionKind>) -> Answer {
 }
 
 pub(super) fn wait(rule: Rule, until: Option<Timestamp>) -> Answer {
-    Answer { why: Reason { rung: rule, until }, acts: false }
+    Answer { why: Reason { rung: rule, until }, acts: false, cause: None, place: None }
 }
 
 pub(super) fn is_in(record: &NodeRecord, stages: &[StageName]) -> bool {
@@ -79,7 +112,7 @@ fn session(record: &NodeRecord) -> Option<SessionId> {
 }
 
 /// Whether a `kind` effect is in flight or has an unknown outcome.
-fn is_under_way(record: &NodeRecord, kind: CommandKind) -> bool {
+pub(super) fn is_under_way(record: &NodeRecord, kind: impl Into<ActionKind>) -> bool {
     let pending = record.pending.as_ref().map(|pending| pending.command);
     let open = record.ambiguity.as_ref().map(|open| open.command);
     [pending, open].contains(&Some(kind.into()))
@@ -136,7 +169,27 @@ fn is_unready(record: &NodeRecord) -> bool {
 }
 
 pub(super) fn serves(record: &NodeRecord) -> bool {
-    has_joined(record) && !is_deleting(record) && !is_unready(record)
+    has_joined(record) && !is_deleting(record) && !is_unready(record) && !is_cut_off(record)
+}
+
+/// Whether the attempt needs its host, and that is unreachable.
+pub(super) fn is_cut_off(record: &NodeRecord) -> bool {
+    record.outage().is_some() && !has_ended_well(record)
+}
+
+/// Whether the workload was running when its host became unreachable.
+pub(super) fn runs_unseen(record: &NodeRecord) -> bool {
+    is_cut_off(record) && is_live(record) && has_workload(record)
+}
+
+pub(super) fn is_open(record: &NodeRecord) -> bool {
+    record.pending.is_some() || record.ambiguity.is_some()
+}
+
+/// Whether the running workload's pre-stop hook has finished.
+pub(super) fn pre_stop_has_run(record: &NodeRecord) -> bool {
+    let passed = record.hooks.passed.filter(|mark| mark.point == HookPoint::PreStop);
+    passed.is_some_and(|mark| Some(mark.session) == session(record))
 }
 
 pub(super) fn is_on_trial(record: &NodeRecord) -> bool {
@@ -232,8 +285,8 @@ fn hook(record: &NodeRecord, point: HookPoint) -> Option<Answer> {
     };
     let mark = HookMark { session: session?, point };
     let done = record.hooks.passed.is_some_and(|passed| mark <= passed);
-    let awaits = declared.is_some() && has_lease(record) && !done;
-    (awaits && record.hooks.doubt != Some(mark)).then(|| step(ActionKind::Hook(point)))
+    let is_due = declared.is_some() && has_lease(record) && !done;
+    (is_due && record.hooks.doubt != Some(mark)).then(|| step(ActionKind::Hook(point)))
 }
 
 /// The next step in stopping a workload.

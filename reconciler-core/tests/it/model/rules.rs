@@ -1,7 +1,7 @@
 //! The model's rules for a slot's current attempt. The first rule that applies decides.
 
 use reconciler_core::{
-    desired::{GroupKind, HookPoint, ProbeKind, RunNodeGroupSpec},
+    desired::{GroupKind, ProbeKind, RunNodeGroupSpec},
     hold::HoldCode,
     limits,
     observed::{DeleteReason, NodeRecord, StageName},
@@ -11,18 +11,12 @@ use reconciler_core::{
 use super::{
     group::{GroupView, count, is_off, round, second},
     node::{
-        Answer, act, backs_off, by_stage, failing, forbidden, gives_up, has_ended_well,
-        has_workload, holds_cleanup, is_deleting, is_destroyed, is_held, is_in, is_live, may_run,
-        open, post_stop, serves, stop, wait,
+        Answer, act, backs_off, failing, forbidden, gives_up, has_ended_well, has_workload,
+        holds_cleanup, is_deleting, is_destroyed, is_held, is_in, is_live, may_run, open,
+        post_stop, pre_stop_has_run, serves, stop, wait,
     },
     update::{Turn, Update},
 };
-
-/// Whether the running workload's pre-stop hook has finished.
-fn pre_stop_has_run(record: &NodeRecord) -> bool {
-    let passed = record.hooks.passed.filter(|mark| mark.point == HookPoint::PreStop);
-    passed.is_some_and(|mark| Some(mark.session) == record.stage.session())
-}
 
 impl GroupView<'_> {
     /// Decides the current attempt of one slot.
@@ -33,15 +27,16 @@ impl GroupView<'_> {
             return wait(Rule::Steady, None);
         }
         let answer = forbidden(record)
+            .or_else(|| self.old_copy(record, wanted.is_some()))
             .or_else(|| self.gone(record, wanted))
+            .or_else(|| self.unreachable(record, wanted))
             .or_else(|| self.held_group(record, wanted.is_some()))
             .or_else(|| self.to_go(record, wanted))
             .or_else(|| open(record, self.now))
             .or_else(|| self.held_back(record))
             .or_else(|| self.power(record, wanted))
             .or_else(|| self.gives_up(record));
-        let answer =
-            answer.unwrap_or_else(|| self.admits(by_stage(record, self.now), record, false));
+        let answer = answer.unwrap_or_else(|| self.next_step(record, false));
         self.in_turn(answer, record, wanted)
     }
 
@@ -76,7 +71,9 @@ impl GroupView<'_> {
             .or_else(|| stalls().map(|rule| wait(rule, None)))
             .or_else(|| if stays { is_held(record) } else { None })
             .or_else(|| if stays { backs_off(record, self.now) } else { None });
-        Some(waits.unwrap_or_else(|| act(Rule::Restart)))
+        let spec = if self.keeps() { record.spec.declared() } else { wanted.spec.clone() };
+        let place = || self.hosts.place(&record.slot, &spec.provider, Some(record));
+        Some(waits.unwrap_or_else(|| act(Rule::Restart).at(place())))
     }
 
     fn awaits_others(&self, record: &NodeRecord) -> Option<Answer> {
@@ -119,7 +116,10 @@ impl GroupView<'_> {
             let off = is_off(wanted, record.slot.index);
             match self.update.as_ref().map_or(Turn::Goes, |update| update.turn(record, off)) {
                 Turn::Goes => return go(DeleteReason::Replaced),
-                Turn::Beside => return Some(act(Rule::Candidate)),
+                Turn::Beside => {
+                    let place = self.hosts.place(&record.slot, &wanted.spec.provider, None);
+                    return Some(act(Rule::Candidate).at(place));
+                }
                 Turn::Waits => {}
             }
         }

@@ -10,11 +10,11 @@ use reconciler_core::{
 };
 
 use super::{
-    group::{GroupView, count, is_off, second, to_run},
+    group::{GroupView, count, is_off, second},
     node::{
-        Answer, act, backs_off, by_stage, forbidden, has_ended_well, is_deleting, is_destroyed,
-        is_held, is_in, is_live, is_on_trial, is_untouchable, may_own, may_run, open, ready_since,
-        serves, unproven, wait,
+        Answer, act, backs_off, forbidden, has_ended_well, is_deleting, is_destroyed, is_held,
+        is_in, is_live, is_on_trial, is_untouchable, may_own, may_run, open, ready_since, serves,
+        unproven, wait,
     },
 };
 
@@ -58,7 +58,7 @@ pub(super) fn surge(spec: &RunNodeGroupSpec) -> u32 {
 
 /// The number of nodes that may be unavailable. A percentage is rounded down. Without surge it is
 /// at least one.
-fn unavailable(spec: &RunNodeGroupSpec) -> u32 {
+pub(super) fn unavailable(spec: &RunNodeGroupSpec) -> u32 {
     let update = &spec.policy.update;
     if update.mode == UpdateMode::Recreate {
         return spec.count;
@@ -75,7 +75,7 @@ impl Update {
             return None;
         }
         let within = || view.records().filter(|r| r.slot.index < spec.count);
-        let missing = to_run(spec).saturating_sub(count(within(), serves));
+        let missing = view.unavailable(spec, unavailable(spec));
         let beside = count(view.records(), |r| second(r).is_some());
         let (surge_max, unavailable_max) = (surge(spec), unavailable(spec));
         let young = |r: &NodeRecord| {
@@ -162,10 +162,12 @@ impl GroupView<'_> {
     pub(super) fn beside_it(&mut self, present: &NodeRecord, beside: &SurgeAttempt) -> Answer {
         let record = &beside.record;
         let index = present.slot.index;
-        let wanted = self.spec.filter(|s| index < s.count && s.revision != present.revision);
+        let goes = |s: &RunNodeGroupSpec| s.revision != present.revision || self.must_move(present);
+        let wanted = self.spec.filter(|s| index < s.count && goes(s));
         let wanted = wanted.filter(|spec| !is_off(spec, index));
         let answer = forbidden(record)
             .or_else(|| self.beside_gone(present, record, wanted))
+            .or_else(|| self.unreachable_beside(record))
             .or_else(|| self.held_group(record, wanted.is_some()))
             .or_else(|| self.takes_over(present, record, wanted))
             .or_else(|| beside_to_go(record, wanted))
@@ -173,7 +175,7 @@ impl GroupView<'_> {
             .or_else(|| self.held_back(record))
             .or_else(|| self.gives_up(record))
             .or_else(|| self.promotes(beside));
-        answer.unwrap_or_else(|| self.admits(by_stage(record, self.now), record, true))
+        answer.unwrap_or_else(|| self.next_step(record, true))
     }
 
     fn beside_gone(
@@ -195,7 +197,8 @@ impl GroupView<'_> {
             .or_else(|| self.frozen().map(|rule| wait(rule, None)))
             .or_else(|| is_held(record))
             .or_else(|| backs_off(record, self.now));
-        Some(waits.unwrap_or_else(|| act(Rule::Restart)))
+        let place = || self.hosts.place(&record.slot, &wanted.spec.provider, Some(record));
+        Some(waits.unwrap_or_else(|| act(Rule::Restart).at(place())))
     }
 
     /// Promotes a candidate without further checks if the current attempt is destroyed.

@@ -31,7 +31,7 @@ pub(crate) fn decide(
     let before = records(state);
     let Pass { plan: full, waits, .. } = reconciler_core::reconcile::decide(state, shape, now);
     assert_eq!(reconcile(state, shape, now), full, "reconciling is deterministic");
-    // The model knows no supply checks. The world has an invariant of its own for them.
+    // The model is not told of these checks. The world has an invariant of its own for them.
     if waits.iter().all(|(.., wait)| *wait != Wait::SupplyCheck) {
         agrees(state, shape, now, &full);
     }
