@@ -10,6 +10,8 @@
 //! Those types are released, and cannot grow. A [`Script`] adds the rules and limits of a config file,
 //! their faults, and the seeded bugs in [`Defect`]. [`play`] runs it.
 //!
+//! [`play_handovers`] is a smaller simulation, of how the lead moves between several drivers.
+//!
 //! None of this is part of the `levelhead` program.
 //!
 //! May depend on: `checkpoint`, `driver-api`, `driver-config`, `driver-controller`,
@@ -18,6 +20,7 @@
 
 mod bugs;
 mod driver_process;
+mod handover;
 mod invariants;
 mod run;
 mod scenario;
@@ -26,6 +29,7 @@ mod supervisor;
 mod world;
 
 pub use bugs::{catalog::Bug, defects::Defect};
+pub use handover::cluster::{HandoverDefect, play_handovers};
 pub use invariants::registry::{INVARIANTS, Invariant};
 pub use run::{Outcome, play, run};
 pub use scenario::{
