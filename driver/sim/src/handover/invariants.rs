@@ -67,9 +67,9 @@ impl History {
         let term = now - self.term_began;
         let before = if term < CALM { self.in_a_row } else { 0 };
         let backoff = (0..before).fold(lease, |wait, _| WAIT_MAX.min(wait * 4));
-        let least = if self.lost_disk { lease } else { backoff };
-        if term < least {
-            let why = format!("the term after {before} handovers lasted {term} s of {least} s");
+        let shortest = if self.lost_disk { lease } else { backoff };
+        if term < shortest {
+            let why = format!("the term after {before} handovers lasted {term} s of {shortest} s");
             return broken(NO_FLAPPING, why, now);
         }
         if now - self.changed_at > NOTICED && !to.is_less_than(from) {

@@ -6,7 +6,7 @@ use reconciler_core::{
     cost::Money,
     desired::{HookPoint, RestartBudget, RunNodeGroupSpec},
     effect::{ActionKind, CommandKind},
-    observed::{ClusterState, NodeRecord, NodeStage, ProviderMetadata},
+    observed::{ClusterState, LeaseFacts, NodeRecord, NodeStage, ProviderMetadata},
     reconcile::Rule,
     time::Timestamp,
 };
@@ -105,7 +105,7 @@ pub(super) fn price(state: &ClusterState, record: &NodeRecord) -> Option<u64> {
         Some(revisions) => revisions.get(&record.revision).copied(),
         None => Some(Money::ZERO),
     };
-    record.stage.lease().and_then(|lease| lease.price()).or(highest).map(Money::micros)
+    record.stage.lease().and_then(LeaseFacts::price).or(highest).map(Money::micros)
 }
 
 /// The hourly price of all leases that are not confirmed gone, including orphans.

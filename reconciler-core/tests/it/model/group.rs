@@ -211,8 +211,8 @@ impl<'a> GroupView<'a> {
 
     pub(super) fn to_serve(&self, spec: &RunNodeGroupSpec) -> u32 {
         let kept_away = |r: &NodeRecord| {
-            let stalls = self.stalled().is_some() && r.revision == spec.revision && !serves(r);
-            should_run(spec, r) && (stalls || runs_unseen(r))
+            let is_stuck = self.stalled().is_some() && r.revision == spec.revision && !serves(r);
+            should_run(spec, r) && (is_stuck || runs_unseen(r))
         };
         to_run(spec) - count(self.records(), kept_away)
     }
@@ -220,8 +220,8 @@ impl<'a> GroupView<'a> {
     /// The number of nodes that count towards `max_unavailable`. Unreachable ones do not, unless
     /// stopping `limit` nodes could stop all reachable ones.
     pub(super) fn unavailable(&self, spec: &RunNodeGroupSpec, limit: u32) -> u32 {
-        let excuses = count(self.records(), serves) > limit;
-        let excused = |r: &NodeRecord| excuses && should_run(spec, r) && runs_unseen(r);
+        let are_enough = count(self.records(), serves) > limit;
+        let excused = |r: &NodeRecord| are_enough && should_run(spec, r) && runs_unseen(r);
         let available = |r: &NodeRecord| r.slot.index < spec.count && (serves(r) || excused(r));
         to_run(spec).saturating_sub(count(self.records(), available))
     }

@@ -213,7 +213,7 @@ impl Generator {
         (record.spec, record.begun) = (Arc::new(record.spec.at(&location)), Some(FENCE));
         match (order, self.below(8)) {
             (Order::Converged, _) | (Order::Current | Order::Updating, 2..) => {
-                self.ready(&mut record)
+                self.ready(&mut record);
             }
             (_, 0 | 2 | 3) => self.crashed(&mut record),
             (_, 4) => {}

@@ -52,8 +52,9 @@ fn compare(seed: u64) -> BTreeSet<String> {
     let mut rng = Generator::new(seed);
     let (state, shape) = rng.hosted();
     let migrating = shape.origin().migrations.keys().cloned().collect();
-    let (ledger, account, checks, seen) = Default::default();
-    let mut run = Run { rng, state, shape, now: at(NOW), ledger, account, checks, migrating, seen };
+    let (ledger, account, checks, names) = Default::default();
+    let mut run =
+        Run { rng, state, shape, now: at(NOW), ledger, account, checks, migrating, seen: names };
     for pass in 0..PASSES {
         run.now = at(NOW + pass * STEP);
         run.disturb(pass);
