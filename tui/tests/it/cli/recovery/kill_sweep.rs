@@ -153,6 +153,15 @@ fn killed_updates_and_rollbacks_lose_nothing() {
         let rollback = ["recovery", "rollback", &id, "--yes", "--file", "FILE"];
         killed += u32::from(kill_after(&world, &rollback, after));
         let shown = || world.json(&["recovery", "show", &id, "--file", "FILE"]);
+        if shown()["direction"] == "forward" && open(&world).is_some() {
+            // That kill came before the rollback began, so the next one waits for it.
+            let mut child = world.spawn("broken-off", &rollback);
+            until_true("the rollback begins or its command ends", || {
+                shown()["direction"] != "forward" || child.try_wait().unwrap().is_some()
+            });
+            child.kill().unwrap();
+            child.wait().unwrap();
+        }
         if shown()["direction"] == "forward" {
             continue;
         }
