@@ -13,12 +13,6 @@ pub mod host_port {
     pub use executor_os::ports::is_in_use;
 }
 
-/// Reports changes of the files that another machine needs to take over a run.
-#[doc(hidden)]
-pub mod mirror {
-    pub use executor_plugin::mirror::{Mirror, Registration, covers, register, written};
-}
-
 /// Finds placeholders in a text. The config reader and the providers share this parser, so that a
 /// file that validates also starts.
 #[doc(hidden)]

@@ -27,6 +27,8 @@
 
 mod compat;
 mod internal;
+#[doc(hidden)]
+pub mod mirror;
 pub mod provider;
 
 #[doc(hidden)]

@@ -17,8 +17,8 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::{error::EtcdError, gateway::wire::KeyValue};
 
-/// The version of this layout.
-pub(super) const FORMAT: u32 = 1;
+/// The version of this layout. In version 1, documents are shared files instead of journal rows.
+pub(super) const FORMAT: u32 = 2;
 
 #[derive(Debug)]
 pub(super) struct Keys {

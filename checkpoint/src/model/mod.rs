@@ -1,5 +1,7 @@
 //! The types that a journal stores.
 
+#[doc(hidden)]
+pub mod document;
 pub mod event;
 pub mod operation;
 pub mod operation_lease;

@@ -22,6 +22,7 @@ use reconciler_core::{
 use rusqlite::{Connection, config::DbConfig};
 
 use super::{
+    documents::OwnerDocuments,
     maintenance::swap,
     open,
     open::Sidecars,
@@ -74,6 +75,7 @@ pub struct Journal {
     /// The resource records at the time of opening.
     resources: Vec<ResourceRecord>,
     ledger: Ledger,
+    documents: OwnerDocuments,
     intents: ResourceIntents,
     last: Ticket,
     fence: Fence,
@@ -175,6 +177,7 @@ impl Journal {
         let thread = thread::Builder::new().name("journal".to_owned());
         let writer = thread.spawn(|| writer.run()).map_err(|error| OpenError::io(dir, error))?;
         let journal = Self {
+            documents: OwnerDocuments::new(paths, jobs.clone(), Arc::clone(&shared)),
             jobs: Some(jobs),
             unflushed: false,
             answers,
@@ -205,6 +208,12 @@ impl Journal {
     pub fn fence_reader(&self) -> Arc<dyn Fn() -> Fence + Send + Sync> {
         let shared = Arc::clone(&self.shared);
         Arc::new(move || shared.current_fence())
+    }
+
+    /// Access to the documents for any thread.
+    #[doc(hidden)]
+    pub fn documents(&self) -> OwnerDocuments {
+        self.documents.clone()
     }
 
     fn send(&self, request: Request) {
@@ -310,6 +319,7 @@ impl Drop for Journal {
         self.shared.closing.store(true, Ordering::Relaxed);
         self.flush();
         // Closing the queue makes the writer finish its work and exit. Hold the lock until then.
+        self.documents.close();
         drop(self.jobs.take());
         if let Some(writer) = self.writer.take() {
             writer.thread().unpark();

@@ -6,6 +6,8 @@
 pub(crate) mod backend;
 mod checksum;
 mod codec;
+#[doc(hidden)]
+pub mod documents;
 pub(crate) mod empty_journal;
 pub mod handoff;
 pub(crate) mod journal;

@@ -3,8 +3,9 @@
 //! The driver always serves it on an owner-only Unix socket. It can also serve it over TLS, where
 //! clients authenticate with a token or a certificate.
 //!
-//! May depend on: `checkpoint`, `driver-config`, `driver-controller`, `driver-protocol`,
-//! `executor-agent`, `executor-dispatch`, `executor-kit`, `executor-plugin`, `reconciler-core`.
+//! May depend on: `checkpoint`, `driver-config`, `driver-controller`, `driver-documents`,
+//! `driver-protocol`, `executor-agent`, `executor-dispatch`, `executor-kit`, `executor-plugin`,
+//! `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod agents;

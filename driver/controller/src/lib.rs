@@ -12,8 +12,8 @@
 //! | `operation::table::Operations` | Open operations and their steps |
 //! | `recorder::Recorder` | Events, history and metrics |
 //!
-//! May depend on: `checkpoint`, `driver-config`, `driver-protocol`, `executor-dispatch`,
-//! `executor-os`, `executor-plugin`, `executor-proxy`, `reconciler-core`.
+//! May depend on: `checkpoint`, `driver-config`, `driver-documents`, `driver-protocol`,
+//! `executor-dispatch`, `executor-os`, `executor-plugin`, `executor-proxy`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 pub mod backend;

@@ -10,7 +10,7 @@ use driver_config::{
 };
 use executor_plugin::{
     BuildError, Capabilities, OptionProblem, Provider, ProviderEnv, ProviderFactory,
-    ProviderOptions, secret::Secrets,
+    ProviderOptions, documents::Documents, secret::Secrets,
 };
 use reconciler_core::{
     desired::ClusterShape,
@@ -235,6 +235,20 @@ impl ProviderFactory for Instances {
 }
 
 impl Options {
+    /// The run's documents.
+    #[doc(hidden)]
+    pub fn documents(&self) -> Documents {
+        driver_documents::of(&self.paths)
+    }
+
+    /// The environment of the provider `name`, through which it reaches its documents too.
+    #[doc(hidden)]
+    pub fn provider_env(&self, name: &ProviderName) -> ProviderEnv {
+        drop(self.documents());
+        let (state_dir, base_dir) = (self.paths.provider(name), self.base_dir.clone());
+        ProviderEnv { state_dir, base_dir, secrets: self.secrets.clone() }
+    }
+
     /// The built-in provider for containers, if the run does not declare it. A driver keeps it ready
     /// for nodes in the journal and for groups that a later file adds, and otherwise never calls it.
     #[doc(hidden)]
@@ -247,9 +261,7 @@ impl Options {
     #[doc(hidden)]
     pub fn machine_local(&self) -> Vec<ProviderName> {
         let is_local = |(name, decl): &(ProviderName, ProviderDecl)| {
-            let (state_dir, base_dir) = (self.paths.provider(name), self.base_dir.clone());
-            let env =
-                executor_plugin::ProviderEnv { state_dir, base_dir, secrets: self.secrets.clone() };
+            let env = self.provider_env(name);
             let factory = self.catalogue.get(&decl.kind);
             factory.is_some_and(|factory| factory.is_machine_local(&decl.options, &env))
         };

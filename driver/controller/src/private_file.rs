@@ -11,12 +11,6 @@ use executor_plugin::atomic_file;
 ///
 /// Fails if the directory or file cannot be written. The old file is then unchanged.
 pub fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    replace_here(path, bytes)?;
-    executor_plugin::mirror::written(path, bytes)
-}
-
-/// Like [`replace`], but does not tell the run's other machines.
-pub fn replace_here(path: &Path, bytes: &[u8]) -> io::Result<()> {
     make_dir(path.parent().unwrap_or(Path::new("."))).map_err(io::Error::other)?;
     atomic_file::replace(path, bytes, atomic_file::PRIVATE)
 }

@@ -5,8 +5,8 @@
 //! through a `context::Context`, and asks for a pass through the `fact_queue::FactQueue`.
 //!
 //! May depend on: `checkpoint`, `driver-api`, `driver-config`, `driver-controller`,
-//! `driver-protocol`, `executor-agent`, `executor-dispatch`, `executor-plugin`, `executor-proxy`,
-//! `reconciler-core`.
+//! `driver-documents`, `driver-protocol`, `executor-agent`, `executor-dispatch`, `executor-plugin`,
+//! `executor-proxy`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod agents;
@@ -45,12 +45,13 @@ pub use client::{
     offline_source::OfflineSource,
     watcher::Watcher,
 };
+pub use driver_documents::Sharing;
 pub use election::{
     candidate::{Candidate, Duties, Role},
     succession::HandedOver,
 };
 pub use event_loop::{DriveError, Ended};
-pub use shared::{applied::Applied, files::Shared, sharing::Sharing};
+pub use shared::{applied::Applied, run::Shared};
 pub use standby::driver::Standby;
 pub use start::{
     Backends, Driver, LeadError, StartError, StoreWake, start, start_leading, start_on,

@@ -31,7 +31,7 @@ use executor_dispatch::{
     Dispatcher, FenceReader, Settings,
     supply::{SupplyGate, Verifier},
 };
-use executor_plugin::{BuildError, Preflight, Provider, ProviderEnv, ResourceDirectory};
+use executor_plugin::{BuildError, Preflight, Provider, ResourceDirectory, documents::Attachment};
 use reconciler_core::{
     cost::Ledger,
     id::{Fence, ProviderName},
@@ -49,7 +49,7 @@ use crate::{
     fact_queue::FactQueue,
     journal_writer::JournalWriter,
     resources::{handlers::Handlers, runner::ResourceRunner},
-    shared::files::Shared,
+    shared::run::Shared,
     traces::tracer::Tracer,
 };
 
@@ -97,6 +97,8 @@ pub struct Driver {
     listen: Option<Listen>,
     /// Set if the journal is in etcd.
     term: Option<Term>,
+    /// Set if it is in a file. Documents are written through it until this is dropped.
+    documents: Option<Attachment>,
 }
 
 impl Driver {
@@ -174,6 +176,7 @@ impl Driver {
     /// # Cancel safety
     /// Dropping the future is like killing the driver. The next one recovers from the journal.
     pub async fn run(self) -> Result<Ended, DriveError> {
+        let _documents = self.documents;
         let driving = Box::pin(self.event_loop.run_served(self.paths, self.listen));
         match self.term {
             Some(term) => term.run(driving).await,
@@ -220,12 +223,7 @@ pub(crate) fn build_provider(
         .catalogue
         .get(&decl.kind)
         .ok_or_else(|| StartError::UnknownKind { name: name.clone(), kind: decl.kind.clone() })?;
-    let env = ProviderEnv {
-        state_dir: options.paths.provider(name),
-        base_dir: options.base_dir.clone(),
-        secrets: options.secrets.clone(),
-    };
-    let provider = factory.build(&decl.options, &env);
+    let provider = factory.build(&decl.options, &options.provider_env(name));
     match provider.map_err(|source| StartError::Provider { name: name.clone(), source }) {
         Err(error) if is_confirmed_gone(options, name) => stand_in(options, decl, error),
         built => built,
@@ -279,7 +277,10 @@ pub type StoreWake = Box<dyn Fn() + Send>;
 pub fn start(options: Options) -> Result<Driver, StartError> {
     let (mailbox, inbox) = mpsc::unbounded_channel();
     let opened = Journal::open(options.paths.dir(), &claim(&options), store_wake(&mailbox))?;
-    on_journal(options, opened, (mailbox, inbox))
+    let documents = driver_documents::own(&options.paths, &opened.0).map_err(|error| {
+        OpenError::Io { path: options.paths.journal(), source: Box::new(error) }
+    })?;
+    Ok(Driver { documents: Some(documents), ..on_journal(options, opened, (mailbox, inbox))? })
 }
 
 /// Like [`start`], for the elected leader of a run in etcd. [`Candidate`](crate::Candidate) holds
@@ -291,7 +292,7 @@ pub fn start_leading(options: Options, leadership: Leadership) -> Result<Driver,
     let (mailbox, inbox) = mpsc::unbounded_channel();
     let (journal, recovered) = leadership.open_journal(&claim(&options), store_wake(&mailbox))?;
     let fences = (recovered.fence, journal.fence_reader());
-    let sharing = Shared::new(leadership.cluster(), &options).lead(&leadership)?;
+    let sharing = Shared::new(leadership.cluster(), &options).lead(&leadership, &journal)?;
     let mut driver = on_journal(options, (journal, recovered), (mailbox, inbox))?;
     driver.event_loop.lead(leadership.cluster());
     driver.event_loop.watch_store(leadership.cluster().clone());
@@ -395,6 +396,7 @@ fn assemble(
         paths: options.paths,
         listen: None,
         term: None,
+        documents: None,
     }
 }
 

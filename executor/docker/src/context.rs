@@ -100,7 +100,7 @@ pub(crate) struct ListedContainer {
 
 impl DockerContext {
     pub(super) fn new(engine: Engine, options: Options, name: String, env: ProviderEnv) -> Self {
-        let images = Images::new(env.state_dir.clone(), &options);
+        let images = Images::new(&env.state_dir, &options);
         let (ports, exit_waiters) = (Ports::default(), ExitWaiters::default());
         let fence = Arc::default();
         let named = NamedVolumes::new(&engine, &env.state_dir, Arc::clone(&fence));

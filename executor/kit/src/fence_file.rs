@@ -16,7 +16,7 @@ use std::{
     sync::Mutex,
 };
 
-use executor_plugin::{FENCE_FILE, atomic_file::write_state, mutex::locked};
+use executor_plugin::{FENCE_FILE, atomic_file::write_private, mutex::locked};
 use reconciler_core::id::Fence;
 
 /// The width of any `u64`, so that one write replaces the whole number.
@@ -77,7 +77,7 @@ impl FenceFile {
 
     /// Replaces the file, and syncs it to disk.
     pub fn replace(&self, fence: Fence) -> Result<(), FenceError> {
-        write_state(&self.dir.join(FENCE_FILE), format!("{fence}\n").as_bytes())
+        write_private(&self.dir.join(FENCE_FILE), format!("{fence}\n").as_bytes())
             .map_err(|error| self.io_error("write", error))
     }
 

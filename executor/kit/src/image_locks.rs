@@ -1,14 +1,13 @@
 //! Locks each revision to the digest that its tag named when the revision was planned.
 
 use std::{
-    fs, io,
-    path::{Path, PathBuf},
+    io,
+    path::Path,
     sync::{Arc, Mutex},
 };
 
 use executor_plugin::{
-    BoxFuture, ImageRequest, ImageResponse, ImageWant, Images, atomic_file::write_state,
-    mutex::locked,
+    BoxFuture, ImageRequest, ImageResponse, ImageWant, Images, documents::Documents, mutex::locked,
 };
 use reconciler_core::{
     effect::{Certainty, EffectFailure, FailureClass, NodeRequest},
@@ -23,8 +22,7 @@ use crate::registry::reference::Reference;
 
 /// The provider option that turns locks off.
 pub const OPTION: &str = "lock_images";
-/// The file in the provider's state directory.
-const FILE: &str = "digests.json";
+const DOCUMENT: &str = "digests.json";
 /// The number of locks to keep. Beyond it, the oldest is dropped.
 const LOCKS_MAX: usize = 512;
 
@@ -49,9 +47,9 @@ struct Lock {
 /// The image locks of a provider.
 #[derive(Debug)]
 pub struct Locks {
-    dir: PathBuf,
+    documents: Documents,
     is_on: bool,
-    /// Held while the file is changed.
+    /// Held while the document is changed.
     writing: Mutex<()>,
     /// Held while a node resolves a tag, so that its siblings use the same answer.
     resolving: tokio::sync::Mutex<()>,
@@ -66,7 +64,7 @@ impl Images for Locks {
 impl Locks {
     pub fn new(dir: &Path, is_on: bool) -> Self {
         let (writing, resolving) = Default::default();
-        Self { dir: dir.to_owned(), is_on, writing, resolving }
+        Self { documents: Documents::of(dir), is_on, writing, resolving }
     }
 
     /// Handles an image request of a plan.
@@ -129,7 +127,7 @@ impl Locks {
                 format!("{}@{}", Reference::parse(&lock.image).name, lock.digest?),
             ))
         };
-        let all = self.read().map_err(|error| self.file_error(&error))?;
+        let all = self.read().map_err(|error| self.store_error(&error))?;
         Ok(all.into_iter().filter_map(named).collect())
     }
 
@@ -138,7 +136,7 @@ impl Locks {
     }
 
     fn find(&self, revision: RevisionDigest, image: &str) -> Result<Option<Lock>, EffectFailure> {
-        let all = self.read().map_err(|error| self.file_error(&error))?;
+        let all = self.read().map_err(|error| self.store_error(&error))?;
         Ok(all.into_iter().find(|lock| lock.revision == revision && lock.image == image))
     }
 
@@ -149,22 +147,19 @@ impl Locks {
             all.retain(|lock| lock.revision != revision || lock.image != image);
             all.insert(0, Lock { revision, image: image.to_owned(), digest: digest.clone() });
             all.truncate(LOCKS_MAX);
-            write_state(&self.dir.join(FILE), &serde_json::to_vec(&all)?)
+            self.documents.put_json(DOCUMENT, &all)
         };
-        write().map_err(|error| self.file_error(&error))?;
+        write().map_err(|error| self.store_error(&error))?;
         Ok(digest)
     }
 
     fn read(&self) -> io::Result<Vec<Lock>> {
-        match fs::read(self.dir.join(FILE)) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
-            bytes => Ok(serde_json::from_slice(&bytes?)?),
-        }
+        Ok(self.documents.get_json(DOCUMENT)?.unwrap_or_default())
     }
 
-    fn file_error(&self, error: &io::Error) -> EffectFailure {
-        let path = self.dir.join(FILE);
-        let message = format!("cannot use the image locks in {}: {error}", path.display());
+    fn store_error(&self, error: &io::Error) -> EffectFailure {
+        let place = self.documents.describe(DOCUMENT);
+        let message = format!("cannot use the image locks in {place}: {error}");
         let (certainty, class) = (Certainty::Definite, FailureClass::Invalid);
         EffectFailure { certainty, class, message: message.into() }
     }

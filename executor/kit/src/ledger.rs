@@ -6,7 +6,7 @@
 //! candidate serves the slot. A rollback of that update gets the previous set back. No set is
 //! deleted here.
 //!
-//! The leases themselves record which set they use. The ledger file `data/<slot>.json` holds the
+//! The leases themselves record which set they use. The document `data/<slot>.json` holds the
 //! rest, and a slot with only its first set has none.
 
 use std::{
@@ -16,7 +16,7 @@ use std::{
     sync::Mutex,
 };
 
-use executor_plugin::{EffectContext, atomic_file::write_state, mutex::locked};
+use executor_plugin::{EffectContext, documents::Documents, mutex::locked};
 use reconciler_core::{
     effect::LeaseRevision,
     id::{LogicalNodeId, OperationId, RevisionDigest, Uuid},
@@ -131,31 +131,38 @@ impl Ledger {
     }
 }
 
-/// The ledger files of one provider.
+/// The ledgers of one provider.
 #[derive(Debug)]
 pub struct Ledgers {
     dir: PathBuf,
+    documents: Documents,
     writing: Mutex<()>,
 }
 
 impl Ledgers {
     pub fn new(state_dir: &Path) -> Self {
-        Self { dir: state_dir.join("data"), writing: Mutex::default() }
+        let dir = state_dir.join("data");
+        Self { documents: Documents::of(&dir), dir, writing: Mutex::default() }
     }
 
-    /// The directory of the files.
+    /// Like [`Self::new`], for data in [`Self::dir`]. Its ledgers are files beside it.
+    pub fn with_data(state_dir: &Path) -> Self {
+        let dir = state_dir.join("data");
+        Self { documents: Documents::files(&dir), dir, writing: Mutex::default() }
+    }
+
     pub fn dir(&self) -> &Path {
         &self.dir
     }
 
+    /// The slots that have a ledger.
+    pub fn slots(&self) -> io::Result<Vec<LogicalNodeId>> {
+        let all = self.documents.list()?.into_iter();
+        Ok(all.filter_map(|it| it.name.strip_suffix(".json")?.parse().ok()).collect())
+    }
+
     pub fn read(&self, slot: &LogicalNodeId) -> io::Result<Ledger> {
-        let path = self.path(slot);
-        match fs::read(&path) {
-            Ok(bytes) => serde_json::from_slice(&bytes).map_err(io::Error::from),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Ledger::default()),
-            Err(error) => Err(error),
-        }
-        .map_err(at(&path))
+        self.with(slot, |name| Ok(self.documents.get_json(name)?.unwrap_or_default()))
     }
 
     /// Applies `change`, and syncs the result to disk if it differs.
@@ -169,8 +176,7 @@ impl Ledgers {
         let mut ledger = before.clone();
         let result = change(&mut ledger);
         if ledger != before {
-            let path = self.path(slot);
-            Self::write(&path, &ledger).map_err(at(&path))?;
+            self.with(slot, |name| self.documents.put_json(name, &ledger))?;
         }
         Ok(result)
     }
@@ -189,21 +195,21 @@ impl Ledgers {
         }
     }
 
-    /// Removes the file of a slot that has no data left.
+    /// Removes the ledger of a slot that has no data left.
     pub fn remove(&self, slot: &LogicalNodeId) -> io::Result<()> {
-        let path = self.path(slot);
-        match executor_plugin::mirror::remove(&path) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(at(&path)(error)),
-            Ok(()) | Err(_) => Ok(()),
-        }
+        self.with(slot, |name| self.documents.remove(name))
     }
 
-    fn path(&self, slot: &LogicalNodeId) -> PathBuf {
-        self.dir.join(format!("{slot}.json"))
-    }
-
-    fn write(path: &Path, ledger: &Ledger) -> io::Result<()> {
-        write_state(path, &serde_json::to_vec(ledger)?)
+    /// Calls `access` with the name of a slot's document, and adds that to its error.
+    fn with<T>(
+        &self,
+        slot: &LogicalNodeId,
+        access: impl FnOnce(&str) -> io::Result<T>,
+    ) -> io::Result<T> {
+        let name = format!("{slot}.json");
+        access(&name).map_err(|error| {
+            io::Error::new(error.kind(), format!("{}: {error}", self.documents.describe(&name)))
+        })
     }
 }
 

@@ -25,20 +25,26 @@ pub fn replace(path: &Path, mut content: impl Read, mode: u32) -> io::Result<()>
     File::open(dir.unwrap_or(Path::new(".")))?.sync_all()
 }
 
-/// Writes a private file of the run's state, with its directory, and reports it to the
-/// [mirror](crate::mirror).
-pub fn write_state(path: &Path, bytes: &[u8]) -> io::Result<()> {
+/// Creates or replaces a private file, with its directory.
+pub fn write_private(path: &Path, bytes: &[u8]) -> io::Result<()> {
     if let Some(dir) = path.parent() {
         DirBuilder::new().recursive(true).mode(0o700).create(dir)?;
     }
-    replace(path, bytes, PRIVATE)?;
-    crate::mirror::written(path, bytes)
+    replace(path, bytes, PRIVATE)
 }
 
 /// Creates or replaces a private file without syncing it. This is only for the state of running
 /// processes, which a power loss ends too.
 pub fn replace_unsynced(path: &Path, bytes: &[u8]) -> io::Result<()> {
     through_temporary(path, |file| io::Write::write_all(file, bytes))
+}
+
+/// `None` if the file does not exist.
+pub fn if_found<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        other => other.map(Some),
+    }
 }
 
 fn through_temporary(
@@ -91,7 +97,7 @@ mod tests {
         let (path, target) = (dir.path().join("a"), dir.path().join("b"));
         fs::write(&target, "theirs").unwrap();
         symlink(&target, &path).unwrap();
-        write_state(&path, b"ours").unwrap();
+        write_private(&path, b"ours").unwrap();
         assert_eq!(fs::read(&path).unwrap(), b"ours");
         assert_eq!(fs::read(&target).unwrap(), b"theirs");
     }

@@ -1,7 +1,7 @@
 //! Internal: the traits that a provider implements, and the types that they use.
 //!
 //! The traits are at the root of the crate. Beside them are secrets, the output and logs of nodes,
-//! volume archives, placeholders and the agent's protocol.
+//! volume archives, documents, placeholders and the agent's protocol.
 //!
 //! May depend on: `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
@@ -10,8 +10,8 @@ pub mod agent_api;
 pub mod atomic_file;
 pub mod boot_files;
 mod compat;
+pub mod documents;
 pub mod logs;
-pub mod mirror;
 pub mod mutex;
 pub mod offer;
 pub mod output;

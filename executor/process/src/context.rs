@@ -79,7 +79,7 @@ impl ProcessContext {
         env.base_dir = std::path::absolute(&env.base_dir).unwrap_or(env.base_dir);
         let directories = Arc::new(Directories::new(&env));
         Self {
-            volumes: Volumes::new(VolumeStore::new(directories.clone(), &env.state_dir)),
+            volumes: Volumes::new(VolumeStore::within(directories.clone(), &env.state_dir)),
             directories,
             fence: FenceFile::open(&env.state_dir),
             ports: Ports::default(),

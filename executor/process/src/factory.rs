@@ -100,7 +100,7 @@ impl ProviderFactory for ProcessFactory {
         _options: &ProviderOptions,
         env: &ProviderEnv,
     ) -> Result<Option<VolumeStore>, BuildError> {
-        Ok(Some(VolumeStore::new(Arc::new(Directories::new(env)), &env.state_dir)))
+        Ok(Some(VolumeStore::within(Arc::new(Directories::new(env)), &env.state_dir)))
     }
 
     fn data_store(

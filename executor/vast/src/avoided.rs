@@ -1,39 +1,38 @@
 //! Remembers the machines that failed to boot, so that they are not rented again for a day.
 //!
-//! Each has a file that is named after its id and holds the reason.
+//! Each has a document that is named after its id and holds the reason.
 
-use std::{
-    collections::BTreeMap,
-    fs,
-    path::{Path, PathBuf},
-    time::Duration,
-};
+use std::{collections::BTreeMap, path::Path, time::Duration};
 
-use executor_plugin::atomic_file::write_state;
+use executor_plugin::documents::{Document, Documents};
 
 const AVOID_FOR: Duration = Duration::from_hours(24);
 
 #[derive(Debug)]
-pub(super) struct Avoided(PathBuf);
+pub(super) struct Avoided(Documents);
 
 impl Avoided {
     pub(super) fn new(state_dir: &Path) -> Self {
-        Self(state_dir.join("avoided"))
+        Self(Documents::of(state_dir).folder("avoided"))
     }
 
     pub(super) fn add(&self, machine: u64, why: &str) {
-        if let Err(error) = write_state(&self.0.join(machine.to_string()), why.as_bytes()) {
+        let old = self.0.list().into_iter().flatten().filter(|it| !is_recent(it));
+        let pruned = self.0.write(old.map(|it| (it.name, None)));
+        if let Err(error) = pruned.and_then(|()| self.0.put(&machine.to_string(), why.as_bytes())) {
             tracing::warn!(machine, %error, "cannot record a machine that failed to boot");
         }
     }
 
     /// The machines to avoid at present, with the reasons.
     pub(super) fn read(&self) -> BTreeMap<u64, String> {
-        let recent = |entry: fs::DirEntry| {
-            let age = entry.metadata().ok()?.modified().ok()?.elapsed().unwrap_or_default();
-            let machine = entry.file_name().to_str()?.parse().ok().filter(|_| age < AVOID_FOR)?;
-            Some((machine, fs::read_to_string(entry.path()).ok()?))
-        };
-        fs::read_dir(&self.0).into_iter().flatten().flatten().filter_map(recent).collect()
+        let recent = self.0.list().into_iter().flatten().filter(is_recent);
+        let entry =
+            |it: Document| Some((it.name.parse().ok()?, String::from_utf8(it.content).ok()?));
+        recent.filter_map(entry).collect()
     }
+}
+
+fn is_recent(document: &Document) -> bool {
+    document.modified.elapsed().unwrap_or_default() < AVOID_FOR
 }

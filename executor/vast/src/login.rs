@@ -12,24 +12,25 @@ use std::{
 };
 
 use executor_kit::unique::unique_name;
-use executor_plugin::atomic_file::write_state;
+use executor_plugin::documents::Documents;
 use serde_json::json;
 use tokio::{process::Command, sync::OnceCell};
 
 use super::api::{Api, ApiError, Call, Kind};
 
+const KEY: &str = "id_ed25519";
+
 #[derive(Debug)]
 pub(super) struct Login {
     identity: PathBuf,
-    /// The directory with a file for each instance, which holds the key that was attached to it.
-    attached: PathBuf,
+    documents: Documents,
     public_key: OnceCell<String>,
 }
 
 impl Login {
     pub(super) fn new(state_dir: &Path) -> Self {
-        let (identity, attached) = (state_dir.join("id_ed25519"), state_dir.join("attached"));
-        Self { identity, attached, public_key: OnceCell::new() }
+        let (identity, documents) = (state_dir.join(KEY), Documents::of(state_dir));
+        Self { identity, documents, public_key: OnceCell::new() }
     }
 
     pub(super) fn identity(&self) -> &Path {
@@ -47,21 +48,31 @@ impl Login {
     }
 
     async fn load(&self) -> io::Result<String> {
-        DirBuilder::new().recursive(true).mode(0o700).create(&self.attached)?;
         if !self.identity.exists() {
+            DirBuilder::new()
+                .recursive(true)
+                .mode(0o700)
+                .create(self.identity.with_file_name(""))?;
             let new = self.identity.with_file_name(unique_name());
             keygen(&["-q", "-t", "ed25519", "-N", "", "-C", "levelhead"], &new).await?;
-            fs::File::open(&new)?.sync_all()?;
+            let key = fs::read(&new)?;
             fs::remove_file(new.with_extension("pub"))?;
-            fs::rename(new, &self.identity)?;
-            executor_plugin::mirror::written(&self.identity, &fs::read(&self.identity)?)?;
+            fs::remove_file(new)?;
+            self.documents.write_key(KEY, &key)?;
         }
         keygen(&["-y"], &self.identity).await
     }
 
-    pub(super) async fn is_attached(&self, instance: u64) -> bool {
-        let Ok(attached) = fs::read_to_string(self.marker(instance)) else { return false };
-        self.public_key().await.is_ok_and(|key| key == attached)
+    /// True if the instance accepts the key. One that got an earlier key, which was lost with the
+    /// driver's machine, gets the new one.
+    pub(super) async fn renew(&self, api: &Api, instance: u64) -> bool {
+        let had_key = matches!(self.documents.get(&marker(instance)), Ok(Some(_)));
+        had_key && self.attach(api, instance).await.is_ok()
+    }
+
+    async fn is_attached(&self, instance: u64) -> bool {
+        let Ok(Some(attached)) = self.documents.get(&marker(instance)) else { return false };
+        self.public_key().await.is_ok_and(|key| key.as_bytes() == attached)
     }
 
     /// Attaches the key, unless that was done before.
@@ -77,19 +88,20 @@ impl Login {
             }
             Ok(_) | Err(_) => {}
         }
-        write_state(&self.attached.join(instance.to_string()), key.as_bytes()).map_err(|error| {
-            let dir = self.attached.display();
-            ApiError::new(Kind::Unsent, format!("cannot write to {dir}: {error}"))
+        self.documents.put(&marker(instance), key.as_bytes()).map_err(|error| {
+            ApiError::new(Kind::Unsent, format!("cannot record that the key is attached: {error}"))
         })
     }
 
     pub(super) fn forget(&self, instance: u64) {
-        let _never_attached = executor_plugin::mirror::remove(&self.marker(instance));
+        // Ids are not used again, so a marker that stays does no harm.
+        drop(self.documents.remove(&marker(instance)));
     }
+}
 
-    fn marker(&self, instance: u64) -> PathBuf {
-        self.attached.join(instance.to_string())
-    }
+/// The document with the public key that was attached to an instance.
+fn marker(instance: u64) -> String {
+    format!("attached/{instance}")
 }
 
 async fn keygen(words: &[&str], file: &Path) -> io::Result<String> {

@@ -39,7 +39,7 @@ impl Machines {
             let (status, tail) = (ExitStatus::Unknown, Redacted::default());
             return (instance.lease(Some(&why)), None, WorkloadState::Exited { status, tail });
         }
-        let is_attached = self.login.is_attached(instance.id).await;
+        let is_attached = self.login.renew(&self.api, instance.id).await;
         (instance.lease(None), instance.endpoint().filter(|_| is_attached), WorkloadState::Unknown)
     }
 

@@ -110,6 +110,14 @@ pub enum JournalVerb {
         #[command(flatten)]
         at: JournalFlags,
     },
+    /// Remove one document, such as the pinned key of a rented machine.
+    Forget {
+        /// Its name, as a message or `levelhead journal inspect documents` shows it.
+        #[arg(value_name = "DOCUMENT")]
+        name: String,
+        #[command(flatten)]
+        at: JournalFlags,
+    },
     /// Dump the journal as JSON lines, with secrets redacted.
     Export {
         /// Write to this new file instead of stdout.
@@ -120,7 +128,7 @@ pub enum JournalVerb {
     },
     /// Show the journal's rows as tables.
     Inspect {
-        /// `operations`, `steps`, `events`, `passes`, `records`, or a node such as `web-0`.
+        /// `operations`, `steps`, `events`, `passes`, `records`, `documents`, or a node such as `web-0`.
         #[arg(value_name = "WHAT", default_value = "records")]
         what: String,
         /// Maximum number of rows of each kind.

@@ -37,7 +37,11 @@ pub(crate) fn export(journal: &JournalLocation, target: Option<&Path>) -> Outcom
 }
 
 pub(crate) fn run(journal: &JournalLocation, what: &str, limit: u32) -> Outcome {
-    let rows = inspect::rows(journal.paths.dir(), &which(what, limit)?).map_err(read_failure)?;
+    let rows = match what {
+        "documents" => inspect::document_rows(journal.paths.dir(), limit),
+        _ => inspect::rows(journal.paths.dir(), &which(what, limit)?),
+    };
+    let rows = rows.map_err(read_failure)?;
     let mut table = "";
     for row in &rows {
         if journal.global.json {
@@ -70,7 +74,7 @@ fn which(what: &str, limit: u32) -> Result<Which, Failure> {
             let slot = slot.map_err(|error| {
                 let message = format!("`{what}` is neither a table nor a node: {error}");
                 Failure::new(Exit::Invalid, message)
-                    .hint("use operations, steps, events, passes, records, or a node such as web-0")
+                    .hint("use operations, steps, events, passes, records, documents, or a node such as web-0")
             })?;
             return Ok(Which::Slot(slot.to_string(), limit));
         }
@@ -97,7 +101,15 @@ enum Format {
 
 use Format::{Plain, Short, Time};
 
-const TABLES: [Columns; 5] = [
+const TABLES: [Columns; 6] = [
+    Columns {
+        table: "document",
+        columns: &[
+            ("MODIFIED", "/modified", 24, Time),
+            ("BYTES", "/bytes", 6, Plain),
+            ("DOCUMENT", "/name", 0, Plain),
+        ],
+    },
     Columns {
         table: "operation",
         columns: &[

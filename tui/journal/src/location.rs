@@ -12,7 +12,10 @@ use tui_session::{
     absolute_path::absolute,
     args::global::Global,
     config_file::{ConfigFile, Purpose},
-    output::exit::{Exit, Failure, chain},
+    output::{
+        exit::{Exit, Failure, chain},
+        print,
+    },
 };
 use tui_text::command_hint::quoted;
 
@@ -70,6 +73,12 @@ impl JournalLocation {
         let overlays: String =
             overlays.flat_map(|it| [" --overlay ".to_owned(), quoted(it)]).collect();
         format!("levelhead journal {words}{file}{overlays}{dir}")
+    }
+
+    /// Prints the next step after the journal was changed as a whole.
+    pub(crate) fn suggest_driver(&self) {
+        print::note("a driver inspects every provider before it changes anything");
+        print::note(format!("next: {}", self.global.hints(self.file()).command("driver -d")));
     }
 
     /// Completes a command for etcd that `failure` suggests without the flags of this journal.

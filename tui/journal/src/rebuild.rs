@@ -68,7 +68,7 @@ pub(crate) fn run(
         show(&done.preview, &restore);
         print::line(format!("the backup is {}", done.backup.display()));
         print::line(format!("the journal is {}", done.integrity.as_str()));
-        print::note("next: start a driver; it inspects every provider before changing anything");
+        journal.suggest_driver();
     }
     Ok(if done.integrity == Integrity::Healthy { Exit::Done } else { Exit::NotConverged })
 }

@@ -3,9 +3,11 @@
 use std::path::Path;
 
 use checkpoint::sqlite::maintenance::{
+    backup::BackupError,
     manifest::Manifest,
     restore::{Preview, ReplaceError, Replacement, Source},
 };
+use driver_config::ProviderRegistry;
 use tui_session::{
     absolute_path::absolute,
     args::hash::HashPrefix,
@@ -17,6 +19,7 @@ use tui_session::{
 use tui_text::command_hint::quoted;
 
 use super::{
+    documents::{restore_keys, token_names},
     etcd::{
         access::EtcdRun,
         rewrite::{Change, Rewrite},
@@ -26,12 +29,25 @@ use super::{
 
 pub(crate) fn restore(
     journal: &JournalLocation,
+    catalogue: &ProviderRegistry,
     etcd: Option<&EtcdRun>,
     file: &Path,
     confirm: Option<HashPrefix>,
 ) -> Outcome {
     let words = format!("restore {}", quoted(file));
-    replace(journal, etcd, Source::Backup(absolute(file)?), &words, confirm)
+    let tokens = token_names(journal);
+    let exit = replace(journal, etcd, Source::Backup(absolute(file)?), &words, confirm)?;
+    if confirm.is_some() {
+        restore_keys(journal, catalogue, file)?;
+        let revived: Vec<_> = token_names(journal).difference(&tokens).cloned().collect();
+        if !revived.is_empty() {
+            print::note(format!(
+                "warning: these tokens of the backup work again, even if they were revoked since: {}",
+                revived.join(", ")
+            ));
+        }
+    }
+    Ok(exit)
 }
 
 pub(crate) fn quarantine(
@@ -86,7 +102,7 @@ fn replace(
         print::line(format!("the old journal was moved to {}", aside.display()));
     }
     print::line(format!("the journal now has fence {}", replaced.preview.fence));
-    print::note("next: start a driver; it inspects every provider before changing anything");
+    journal.suggest_driver();
     Ok(Exit::Done)
 }
 
@@ -104,6 +120,9 @@ fn show(preview: &Preview, journal: &JournalLocation) {
         }
         None => print::line("becomes   empty; existing nodes keep running as orphans"),
     }
+    if preview.present_is.is_some() {
+        print::line("keeps     the current tokens, image locks and other documents");
+    }
     if preview.present.is_some() {
         print::line(format!("moved to  {}", journal.paths.quarantine().display()));
     }
@@ -118,6 +137,14 @@ fn described(is: &Manifest) -> String {
 fn failure(error: ReplaceError, journal: &JournalLocation, again: &str) -> Failure {
     match error {
         ReplaceError::Journal(error) => lock_failure(error, journal),
+        ReplaceError::Backup(error @ BackupError::OtherRun { found, .. })
+            if !journal.paths.journal().exists() =>
+        {
+            Failure::from(error).hint(format!(
+                "to continue that run on this machine, put `uuid = \"{found}\"` at the top of {}",
+                journal.file().display()
+            ))
+        }
         ReplaceError::Backup(error) => error.into(),
         ReplaceError::File(error) => error.into(),
         ReplaceError::Stale { .. } => {

@@ -8,7 +8,7 @@ use tui_session::{
 
 use super::{
     args::{JournalFlags, JournalVerb},
-    backup, compact,
+    backup, compact, documents,
     etcd::{
         accept,
         access::{EtcdRun, refresh},
@@ -33,9 +33,9 @@ pub fn run(verb: JournalVerb, global: &Global, catalogue: &ProviderRegistry) -> 
     match verb {
         JournalVerb::Verify { backup: Some(file), at: _ } => verify::backup(&file, global.json),
         JournalVerb::Verify { backup: None, at } => on(at, &|it| verify::journal(it, catalogue)),
-        JournalVerb::Backup { target, at } => read(at, &|it| backup::run(it, &target)),
+        JournalVerb::Backup { target, at } => read(at, &|it| backup::run(it, catalogue, &target)),
         JournalVerb::Restore { backup, how, at } => {
-            write(at, &|it, etcd| replace::restore(it, etcd, &backup, how.confirm))
+            write(at, &|it, etcd| replace::restore(it, catalogue, etcd, &backup, how.confirm))
         }
         JournalVerb::Quarantine { how, at } => {
             write(at, &|it, etcd| replace::quarantine(it, etcd, how.confirm))
@@ -53,6 +53,9 @@ pub fn run(verb: JournalVerb, global: &Global, catalogue: &ProviderRegistry) -> 
         }
         JournalVerb::Resync { at } => {
             on(at, &|it| resync::run(it, &EtcdRun::required(it, catalogue)?))
+        }
+        JournalVerb::Forget { name, at } => {
+            write(at, &|it, etcd| documents::forget(it, etcd, &name))
         }
         JournalVerb::Export { target, at } => {
             read(at, &|it| inspect::export(it, target.as_deref()))

@@ -161,6 +161,8 @@ impl Context {
     ) -> Result<Self, Failure> {
         config.notes(global).iter().for_each(print::note);
         let paths = state_paths(global, &loaded.shape)?;
+        // Providers that a verb builds find their documents through this.
+        drop(driver_documents::of(&paths));
         let mut context = Self {
             global: global.clone(),
             catalogue: catalogue.clone(),

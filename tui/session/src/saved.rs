@@ -42,7 +42,7 @@ impl Saved {
         if Self::read(dir).as_ref() == Some(self) {
             return Ok(());
         }
-        private_file::replace_here(&dir.join(NAME), &serde_json::to_vec(self)?)
+        private_file::replace(&dir.join(NAME), &serde_json::to_vec(self)?)
     }
 }
 

@@ -1,4 +1,4 @@
-//! The files that the machines of a run in etcd share, as a verb uses them.
+//! The documents that the machines of a run in etcd share, as a verb uses them.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -12,12 +12,12 @@ use super::context::Context;
 use crate::output::exit::Failure;
 
 impl Context {
-    /// The shared files of the run in `cluster`.
+    /// The documents of the run in `cluster`.
     pub fn shared(&self, cluster: &Cluster) -> Shared {
         Shared::new(cluster, &self.options(StartMode::Waiting, Duration::ZERO))
     }
 
-    /// Lets a verb change shared files, such as the tokens, for as long as it keeps the result.
+    /// Lets a verb change documents, such as the tokens, for as long as it keeps the result.
     pub fn edit_shared(&self) -> Result<Option<Sharing>, Failure> {
         let cluster = if self.remote.is_none() { self.cluster()? } else { None };
         if let Some(failure) = &self.config.stale {
@@ -26,7 +26,7 @@ impl Context {
         Ok(cluster.map(|cluster| self.shared(&cluster).edit()).transpose()?)
     }
 
-    /// Keeps the shared files current while a driver stands by, and notes whenever this machine's
+    /// Keeps the documents current while a driver stands by, and notes whenever this machine's
     /// copy of the config file has the applied content.
     pub fn follow_shared(&self, cluster: &Cluster) -> Result<Sharing, Failure> {
         let (file, dir) = (self.file.clone(), self.paths.dir().to_owned());
@@ -47,7 +47,7 @@ impl Context {
         Ok(self.shared(cluster).follow(compare)?)
     }
 
-    /// Updates the shared files for a verb that works without a driver.
+    /// Updates the documents for a verb that works without a driver.
     pub(super) fn refresh_shared(&self) -> Result<(), Failure> {
         if !self.is_in_etcd() || self.config.stale.is_some() || self.is_driven()? {
             return Ok(());

@@ -129,6 +129,9 @@ pub(super) async fn finish(service: &mut Service<'_>, limit: Duration) -> Outcom
                 (made.map(|file| switch.backup = file), Step::Rewind, Step::RestoreBinary)
             }
             Step::Rewind => {
+                if switch.is_rollback {
+                    export_documents(service);
+                }
                 let restored = restore(service, NEW, switch.start_from.as_deref()).await;
                 (restored, Step::Start, Step::RestoreJournal)
             }
@@ -141,6 +144,7 @@ pub(super) async fn finish(service: &mut Service<'_>, limit: Duration) -> Outcom
                 }
             }
             Step::RestoreJournal => {
+                export_documents(service);
                 let restored = restore(service, OLD, switch.backup.as_deref()).await;
                 restored.map_err(|failure| failure.hint(again))?;
                 (Ok(()), Step::RestoreBinary, Step::RestoreBinary)
@@ -205,6 +209,14 @@ async fn back_up(service: &Service<'_>, verb: &str) -> Result<Option<PathBuf>, F
     }
     print::note(format!("backed up the journal to {}", file.display()));
     Ok(Some(file))
+}
+
+/// Puts the journal's documents where every release finds them. A driver imports them again.
+fn export_documents(service: &Service<'_>) {
+    // The journal may be one that only its backup can replace.
+    if let Err(error) = driver_documents::to_files(service.context.paths.dir()) {
+        print::note(format!("warning: cannot keep the tokens and image locks: {error}"));
+    }
 }
 
 /// Has `binary` restore `backup`, so that the journal gets the schema of that binary.

@@ -14,7 +14,8 @@ use super::{
 };
 use crate::{
     local::paths::StatePaths,
-    sqlite::{open_read_only::open_reading, replica::position, schema},
+    model::document::DocumentWrite,
+    sqlite::{open_read_only::open_reading, replica::position, rows::document, schema},
     store::OpenError,
 };
 
@@ -60,12 +61,27 @@ pub enum BackupError {
 ///
 /// Refuses an unrecoverable journal and an existing `target`. Fails on I/O errors.
 pub fn make(dir: &Path, target: &Path, now: Timestamp) -> Result<Manifest, BackupError> {
+    make_with(dir, target, now, &[])
+}
+
+/// Like [`make`], and writes `documents` to the copy, unless it has the schema of release 0.1.
+///
+/// # Errors
+///
+/// The same as [`make`].
+#[doc(hidden)]
+pub fn make_with(
+    dir: &Path,
+    target: &Path,
+    now: Timestamp,
+    documents: &[DocumentWrite],
+) -> Result<Manifest, BackupError> {
     let paths = StatePaths::new(dir);
     let source = open_reading(&paths)?;
     let journal = paths.current_journal().unwrap_or_else(|| paths.journal());
     schema::check(&source).map_err(|error| OpenError::schema(&journal, error))?;
     let temp = TempFile::create(target)?;
-    let manifest = match fill(&source, &journal, &temp, now) {
+    let manifest = match fill(&source, &journal, &temp, now, documents) {
         Err(OpenError::Io { path, source }) if path == temp.path() => {
             return Err(BackupError::Unwritten { path: target.to_owned(), source });
         }
@@ -84,6 +100,7 @@ fn fill(
     journal: &Path,
     temp: &TempFile,
     now: Timestamp,
+    documents: &[DocumentWrite],
 ) -> Result<Manifest, OpenError> {
     let temp_error = |error| OpenError::sql(temp.path(), error);
     let mut copy = open_temp(temp.path()).map_err(temp_error)?;
@@ -94,6 +111,9 @@ fn fill(
         let tx = copy.transaction()?;
         // A backup can be restored to either store.
         position::unmark(&tx)?;
+        if tx.table_exists(None, "ledger")? {
+            document::write(&tx, documents)?;
+        }
         let manifest = Manifest::of(&tx, now)?;
         if let Some(manifest) = &manifest {
             manifest.write(&tx)?;

@@ -10,7 +10,7 @@ use reconciler_core::{
     redact::{MARK, Redacted, arguments, is_secret_key},
 };
 use rusqlite::{Connection, Row, types::ValueRef};
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
 use super::{
     backup::BackupError,
@@ -19,7 +19,8 @@ use super::{
 };
 use crate::{
     local::paths::StatePaths,
-    sqlite::{open_read_only::open_reading, schema},
+    model::document::{Document, ORIGIN},
+    sqlite::{documents::has_documents, open_read_only::open_reading, rows::document, schema},
     store::OpenError,
 };
 
@@ -88,6 +89,24 @@ pub fn rows(dir: &Path, which: &Which) -> Result<Vec<Value>, OpenError> {
         }
     })?;
     Ok(all)
+}
+
+/// The names, sizes and times of the first `limit` documents, as objects like those of [`rows`].
+///
+/// # Errors
+///
+/// Fails if there is no journal or it cannot be read.
+#[doc(hidden)]
+pub fn document_rows(dir: &Path, limit: u32) -> Result<Vec<Value>, OpenError> {
+    let mut all = Vec::new();
+    with_snapshot(dir, |conn| {
+        if has_documents(conn)? {
+            all = document::scan(conn, "")?.0;
+        }
+        Ok(())
+    })?;
+    let row = |Document { name, content, modified }| json!({"table": "document", "name": name, "bytes": content.len(), "modified": modified});
+    Ok(all.into_iter().filter(|it| it.name != ORIGIN).take(limit as usize).map(row).collect())
 }
 
 /// Passes every row of a snapshot of the journal in `dir` to `take`, until that returns false.

@@ -4,6 +4,7 @@
 //! change is atomic: a process that is killed leaves either the old journal or the new one.
 
 pub mod backup;
+mod carry_over;
 pub mod compact;
 pub(crate) mod digest;
 pub mod finding;

@@ -17,6 +17,7 @@ use serde::Serialize;
 use super::{
     backup,
     backup::BackupError,
+    carry_over,
     finding::Integrity,
     manifest::Manifest,
     manifest_check, swap,
@@ -243,6 +244,7 @@ impl Replacement<'_> {
             Manifest::remove(&tx).map_err(sql)?;
         }
         schema::migrate(&tx).map_err(|error| OpenError::schema(temp.path(), error))?;
+        carry_over::documents(&StatePaths::new(self.dir), &tx).map_err(sql)?;
         self.claim(&tx, preview).map_err(sql)?;
         tx.commit().map_err(sql)?;
         conn.close().map_err(|(_conn, error)| sql(error))?;

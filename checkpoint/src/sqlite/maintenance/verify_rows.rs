@@ -14,7 +14,10 @@ use crate::{
     },
     sqlite::{
         codec::{decode_error, is_row_error, why},
-        rows::{event_data, ledger, operation_lease, ownership, recovered, resource, unreadable},
+        rows::{
+            document, event_data, ledger, operation_lease, ownership, recovered, resource,
+            unreadable,
+        },
     },
 };
 
@@ -27,6 +30,11 @@ struct Table {
     bad: (Integrity, &'static str),
 }
 
+const DOCUMENT: (Integrity, &str) = (
+    Integrity::Degraded,
+    "work that needs this document fails; `levelhead journal restore` takes it from a backup, and \
+     `levelhead journal forget` removes it",
+);
 const HISTORY: (Integrity, &str) = (Integrity::Degraded, "only history is affected");
 
 const TABLES: [Table; 13] = [
@@ -138,6 +146,8 @@ pub(crate) fn check(conn: &Connection, findings: &mut Vec<Finding>) -> rusqlite:
                 (Integrity::Unrecoverable, "a driver cannot start without the current shape")
             } else if key.starts_with(event_data::PREFIX) {
                 HISTORY
+            } else if key.starts_with(document::PREFIX) {
+                DOCUMENT
             } else {
                 table.bad
             };

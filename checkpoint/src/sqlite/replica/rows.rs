@@ -9,7 +9,10 @@ use rusqlite::{
     types::{ToSqlOutput, Type, ValueRef},
 };
 
-use crate::sqlite::{codec::decode_error, maintenance::digest::TABLES, schema};
+use crate::{
+    model::document::DocumentWrite,
+    sqlite::{codec::decode_error, maintenance::digest::TABLES, rows::document, schema},
+};
 
 /// The replicated tables with their key columns. Each copy applies the migrations itself.
 pub(super) fn tables() -> impl Iterator<Item = (&'static str, &'static str)> {
@@ -75,6 +78,23 @@ pub(crate) fn all(conn: &Connection) -> rusqlite::Result<Vec<u8>> {
         }
     }
     Ok(changes.into_bytes())
+}
+
+/// Encodes the rows that `writes` change.
+pub(crate) fn of_documents(writes: &[DocumentWrite]) -> Vec<u8> {
+    let mut changes = Changes::new();
+    for write in writes {
+        let key = document::key(&write.name);
+        let Some((json, sum)) = document::encode(write) else {
+            changes.delete("ledger", &[key.as_str().into()]);
+            continue;
+        };
+        let row = [key.as_str().into(), ValueRef::Blob(&json), ValueRef::Integer(sum)];
+        for value in ["ledger".into(), ValueRef::Integer(3)].into_iter().chain(row) {
+            changes.push(value);
+        }
+    }
+    changes.into_bytes()
 }
 
 /// Deletes every row.

@@ -6,7 +6,8 @@ use rusqlite::{Connection, OptionalExtension as _, Row};
 use super::recovered::checked_json;
 use crate::sqlite::codec::{is_row_error, why};
 
-/// The key of the row. The others have [the data of events](super::event_data).
+/// The key of the row. The others have [the data of events](super::event_data) and
+/// [documents](super::document).
 pub(crate) const ID: &str = "spend";
 
 /// The ledger. It is empty if the row is missing, as in release 0.1, or unreadable.

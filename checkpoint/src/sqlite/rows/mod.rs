@@ -1,5 +1,6 @@
 //! Converts the types of [`crate::model`] to and from table rows.
 
+pub(crate) mod document;
 pub(crate) mod event;
 pub(crate) mod event_data;
 pub(crate) mod ledger;

@@ -21,6 +21,7 @@ use rusqlite::ErrorCode;
 use super::transaction::{Database, Written};
 use crate::{
     local::operation_lock::OperationLocks,
+    model::document::DocumentWrite,
     store::{Commit, Committed, ResourceWrite, StoreError, Ticket, seal::seal},
 };
 
@@ -49,6 +50,14 @@ pub(crate) enum Request {
     Apply(Box<Job>),
     /// Makes the earlier commits durable, and sends their results.
     Sync,
+    /// The same, and then commits documents.
+    Documents(DocumentJob),
+}
+
+/// Changes to documents, whose sender waits for the result.
+pub(crate) struct DocumentJob {
+    pub(crate) writes: Arc<Vec<DocumentWrite>>,
+    pub(crate) result: Sender<Result<(), StoreError>>,
 }
 
 /// The commits of one transaction.
@@ -57,11 +66,13 @@ struct Batch {
     /// The next commit to apply. `None` once the batch is complete.
     next: Option<Job>,
     sync_requested: bool,
+    /// The request that ended the batch.
+    documents: Option<DocumentJob>,
 }
 
 impl Batch {
     fn new(first: Job) -> Self {
-        Self { done: Vec::new(), next: Some(first), sync_requested: false }
+        Self { done: Vec::new(), next: Some(first), sync_requested: false, documents: None }
     }
 
     /// The commits that were not rejected.
@@ -83,6 +94,10 @@ impl Batch {
             match request {
                 Some(Request::Apply(job)) => self.next = Some(*job),
                 Some(Request::Sync) => self.sync_requested = true,
+                Some(Request::Documents(job)) => {
+                    self.documents = Some(job);
+                    return;
+                }
                 None => return,
             }
         }
@@ -189,7 +204,9 @@ impl Writer {
     /// Runs until the handle is dropped and the queue is empty.
     pub(crate) fn run(mut self) {
         while let Some(first) = self.next_job() {
-            let mut batch = self.write_batch(first);
+            let mut batch = Batch::new(first);
+            self.write_batch(&mut batch);
+            let Batch { done: mut batch, documents, .. } = batch;
             for ((ticket, commit, _), result) in &mut batch {
                 let result = result.clone().map(|()| seal(std::mem::take(&mut commit.intents)));
                 if self.answers.send(Committed { ticket: *ticket, result }).is_err() {
@@ -199,6 +216,9 @@ impl Writer {
             (self.wake.0)();
             // Free the batch after waking the driver, so that no effect waits for it.
             drop(batch);
+            if let Some(job) = documents {
+                self.write_documents(&job);
+            }
             self.checkpoint_log(BUSY_PAGES);
         }
         if self.failed.is_none() {
@@ -222,20 +242,48 @@ impl Writer {
                     Err(RecvTimeoutError::Disconnected) => return None,
                 }
             };
-            // Ignore a sync request here: its commits were part of an earlier batch.
-            if let Request::Apply(job) = request {
-                return Some(*job);
+            match request {
+                Request::Apply(job) => return Some(*job),
+                Request::Documents(job) => self.write_documents(&job),
+                // Its commits were part of an earlier batch.
+                Request::Sync => {}
             }
         }
     }
 
-    /// Writes a batch that starts with `first`. A failure fails the whole batch and every later
-    /// commit.
-    fn write_batch(&mut self, first: Job) -> Vec<(Job, Result<(), StoreError>)> {
-        let mut batch = Batch::new(first);
+    /// Commits documents in a transaction of their own, which is not repeated. A failure ends all
+    /// writing only if this driver is fenced, or if the log may have the transaction.
+    fn write_documents(&mut self, job: &DocumentJob) {
+        let result = self.failed.clone().map_or_else(|| self.commit_documents(&job.writes), Err);
+        // The sender may have stopped waiting.
+        job.result.send(result).unwrap_or_default();
+    }
+
+    fn commit_documents(&mut self, writes: &[DocumentWrite]) -> Result<(), StoreError> {
+        let closing = &self.shared.closing;
+        let written = self.begin().and_then(|()| self.database.commit_documents(writes, closing));
+        written.inspect_err(|error| {
+            self.abandon_transaction(error);
+            if matches!(error, StoreError::Fenced { .. }) || self.database.is_behind_log() {
+                self.failed = Some(error.clone());
+            }
+        })
+    }
+
+    fn abandon_transaction(&mut self, error: &StoreError) {
+        if let StoreError::Fenced { present, .. } = error {
+            self.shared.fence.store(present.get(), Ordering::SeqCst);
+        }
+        // Report the first error. If the rollback fails too, closing the connection discards the
+        // transaction.
+        self.database.roll_back().unwrap_or_default();
+    }
+
+    /// Writes a new batch. A failure fails the whole batch and every later commit.
+    fn write_batch(&mut self, batch: &mut Batch) {
         let written = match self.failed.clone() {
             Some(error) => Err(error),
-            None => self.write_with_retries(&mut batch),
+            None => self.write_with_retries(batch),
         };
         match written {
             Ok(()) => {
@@ -243,13 +291,12 @@ impl Writer {
                     self.shared.commits.fetch_add(1, Ordering::Relaxed);
                     commit.used_plan.iter().for_each(|plan| self.shared.use_plan(plan.hash));
                 }
-                batch.done
             }
             Err(error) => {
                 self.failed = Some(error.clone());
                 self.shared.is_in_doubt.store(self.database.is_behind_log(), Ordering::SeqCst);
-                let begun = batch.done.into_iter().map(|(job, _)| job).chain(batch.next);
-                begun.map(|job| (job, Err(error.clone()))).collect()
+                let begun = batch.done.drain(..).map(|(job, _)| job).chain(batch.next.take());
+                batch.done = begun.map(|job| (job, Err(error.clone()))).collect();
             }
         }
     }
@@ -259,6 +306,9 @@ impl Writer {
         let mut written = self.write(batch, false);
         while let Some(error) = written.as_ref().err().filter(|error| self.may_retry(error)) {
             self.shared.set_outage(Some(error.clone()));
+            if let Some(job) = batch.documents.take() {
+                job.result.send(Err(error.clone())).unwrap_or_default();
+            }
             (self.wake.0)();
             std::thread::park_timeout(RETRY_PAUSE);
             // A log that was checkpointed is written from its start, and needs no new space.
@@ -291,14 +341,9 @@ impl Writer {
     }
 
     fn write(&mut self, batch: &mut Batch, is_retry: bool) -> Result<(), StoreError> {
-        let Written { rows, ended } = self.transact(batch, is_retry).inspect_err(|error| {
-            if let StoreError::Fenced { present, .. } = error {
-                self.shared.fence.store(present.get(), Ordering::SeqCst);
-            }
-            // Report the first error. If the rollback fails too, closing the connection discards
-            // the transaction.
-            self.database.roll_back().unwrap_or_default();
-        })?;
+        let written = self.transact(batch, is_retry);
+        let Written { rows, ended } =
+            written.inspect_err(|error| self.abandon_transaction(error))?;
         self.shared.syncs.fetch_add(u64::from(rows > 0), Ordering::Relaxed);
         self.shared.rows.fetch_add(rows, Ordering::Relaxed);
         // The batch is on disk, so it succeeds even if unlocking fails.

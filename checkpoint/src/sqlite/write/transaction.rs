@@ -20,10 +20,10 @@ use super::{
     thread::Job,
 };
 use crate::{
-    model::{operation::OpenOperation, record::ShapeRow},
+    model::{document::DocumentWrite, operation::OpenOperation, record::ShapeRow},
     sqlite::{
         replica::{capture, capture::Log},
-        rows::{operation_lease, operation_lease::Holder, owner},
+        rows::{document, operation_lease, operation_lease::Holder, owner},
         scan_operations::open_operations,
     },
     store::{Commit, ResourceWrite, StoreError},
@@ -167,6 +167,16 @@ impl Database {
         }
         self.finish(closing)?;
         Ok(std::mem::take(&mut self.written))
+    }
+
+    /// Commits and syncs a transaction that consists of `writes`.
+    pub(crate) fn commit_documents(
+        &mut self,
+        writes: &[DocumentWrite],
+        closing: &AtomicBool,
+    ) -> Result<(), StoreError> {
+        document::write(&self.conn, writes).map_err(failure)?;
+        self.finish(closing)
     }
 
     /// Commits the transaction, once the log has it.

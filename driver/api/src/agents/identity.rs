@@ -6,8 +6,8 @@
 
 use std::{io, net::SocketAddr, path::Path};
 
-use driver_controller::private_file;
 use executor_agent::protocol::DRIVER_NAME;
+use executor_plugin::documents::Documents;
 use rcgen::{CertificateParams, KeyPair};
 use serde::{Deserialize, Serialize};
 use tokio_rustls::rustls::crypto::SecureRandom;
@@ -79,6 +79,7 @@ impl Identity {
     }
 
     fn save(&self, path: &Path) -> io::Result<()> {
-        private_file::replace(path, &serde_json::to_vec(self)?)
+        let (dir, name) = path.parent().zip(path.file_name()).ok_or(io::ErrorKind::InvalidInput)?;
+        Documents::of(dir).write_key(&name.to_string_lossy(), &serde_json::to_vec(self)?)
     }
 }

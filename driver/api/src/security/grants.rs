@@ -1,16 +1,10 @@
 //! The grants that network clients need for logs and exec.
 //!
-//! They have their own file, because release 0.1 rejects a token file with unknown fields. A grant
+//! They have their own document, because release 0.1 rejects tokens with unknown fields. A grant
 //! is tied to the hash of its credential, so a new token with an old name inherits nothing.
 
-use std::{
-    collections::BTreeSet,
-    fmt, fs, io,
-    path::{Path, PathBuf},
-    str::FromStr,
-};
+use std::{collections::BTreeSet, fmt, path::Path, str::FromStr};
 
-use driver_controller::private_file;
 use reconciler_core::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
@@ -19,6 +13,8 @@ use super::{
     certificates::certificates,
     tokens::{TokenError, Tokens, check_name},
 };
+
+const DOCUMENT: &str = "grants.json";
 
 /// An ability that no network client has unless it is granted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -81,22 +77,17 @@ impl Tokens {
     /// Returns every credential that has grants.
     ///
     /// # Errors
-    /// Fails if the file exists but cannot be read.
+    /// Fails if the grants cannot be read.
     pub fn grantees(&self) -> Result<Vec<Grantee>, TokenError> {
-        match fs::read(self.grants_path()) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
-            read => read
-                .and_then(|bytes| Ok(serde_json::from_slice(&bytes)?))
-                .map_err(|source| TokenError::File { path: self.grants_path(), source }),
-        }
+        self.read(DOCUMENT)
     }
 
     /// Replaces the grants of the token `name`, or of the client certificate in the PEM file
     /// `certificate`, which is then known as `name`.
     ///
     /// # Errors
-    /// Fails if there is no such credential, if a read-only token would get `exec`, or if the file
-    /// cannot be updated.
+    /// Fails if there is no such credential, if a read-only token would get `exec`, or if the grants
+    /// cannot be stored.
     pub fn grant(
         &self,
         name: &str,
@@ -132,7 +123,7 @@ impl Tokens {
         if !allow.is_empty() {
             all.push(Grantee { name, hash, certificate, allow, created_at: now });
         }
-        self.write_grants(&all)
+        self.write(DOCUMENT, &all)
     }
 
     /// Removes the grants of `name`. Returns true if it had any.
@@ -141,24 +132,13 @@ impl Tokens {
         if all.extract_if(.., |it| it.name == name).count() == 0 {
             return Ok(false);
         }
-        self.write_grants(&all).map(|()| true)
+        self.write(DOCUMENT, &all).map(|()| true)
     }
 
-    /// The credential with `hash`, if it has `grant`. The file is read each time.
+    /// The credential with `hash`, if it has `grant`. The grants are read each time.
     pub(super) fn holder(&self, hash: &str, grant: Grant) -> Option<Grantee> {
         let all =
             self.grantees().inspect_err(|error| tracing::error!(%error, "ignoring all grants"));
         all.ok()?.into_iter().find(|it| it.hash == hash && it.allow.contains(&grant))
-    }
-
-    fn write_grants(&self, all: &[Grantee]) -> Result<(), TokenError> {
-        let path = self.grants_path();
-        let bytes = serde_json::to_vec(all).map_err(io::Error::from);
-        let written = bytes.and_then(|bytes| private_file::replace(&path, &bytes));
-        written.map_err(|source| TokenError::File { path, source })
-    }
-
-    fn grants_path(&self) -> PathBuf {
-        self.path.with_file_name("grants.json")
     }
 }

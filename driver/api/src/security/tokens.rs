@@ -1,13 +1,13 @@
 //! API tokens for network clients. Only their hashes are stored.
 
-use std::{fs, io, path::PathBuf};
+use std::{io, path::PathBuf};
 
 use checkpoint::local::paths::StatePaths;
-use driver_controller::private_file;
 use reconciler_core::time::Timestamp;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use sha2::{Digest as _, Sha256};
 
+const DOCUMENT: &str = "tokens.json";
 /// The maximum number of tokens per run.
 const TOKENS_MAX: usize = 64;
 /// The maximum length of a token name, in bytes.
@@ -30,10 +30,10 @@ pub struct Token {
 /// An error from reading or changing the tokens.
 #[derive(Debug, thiserror::Error)]
 pub enum TokenError {
-    /// The token file cannot be read or written.
+    /// The stored tokens cannot be read or written.
     #[error("cannot use {}", path.display())]
     File {
-        /// The path of the file.
+        /// The journal, or their file before the first driver has run.
         path: PathBuf,
         /// The underlying error.
         #[source]
@@ -47,34 +47,30 @@ pub enum TokenError {
 /// The token store of a run.
 #[derive(Clone, Debug)]
 pub struct Tokens {
-    pub(super) path: PathBuf,
+    paths: StatePaths,
 }
 
 impl Tokens {
     /// Returns the token store of the run in `paths`.
     pub fn of(paths: &StatePaths) -> Self {
-        Self { path: paths.dir().join("tokens.json") }
+        Self { paths: paths.clone() }
     }
 
     /// Returns all tokens, oldest first.
     ///
     /// # Errors
     ///
-    /// Fails if the file exists but cannot be read.
+    /// Fails if they cannot be read.
     pub fn all(&self) -> Result<Vec<Token>, TokenError> {
-        match fs::read(&self.path) {
-            Ok(bytes) => serde_json::from_slice(&bytes).map_err(|error| self.failed(error.into())),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
-            Err(error) => Err(self.failed(error)),
-        }
+        self.read(DOCUMENT)
     }
 
     /// Adds a token. Only the hash of `secret` is stored.
     ///
     /// # Errors
     ///
-    /// Fails if the name is invalid or taken, the token limit is reached, or the file cannot be
-    /// updated.
+    /// Fails if the name is invalid or taken, the token limit is reached, or the tokens cannot be
+    /// stored.
     pub fn add(
         &self,
         name: &str,
@@ -97,20 +93,20 @@ impl Tokens {
         }
         let (name, hash) = (name.to_owned(), hash(secret));
         all.push(Token { name, hash, read_only, created_at: now });
-        self.write(&all)
+        self.write(DOCUMENT, &all)
     }
 
     /// Revokes a token, or the grants of a certificate, effective from the next request.
     ///
     /// # Errors
     ///
-    /// Fails if no token has that name, or the file cannot be updated.
+    /// Fails if no token has that name, or the tokens cannot be stored.
     pub fn revoke(&self, name: &str) -> Result<(), TokenError> {
         let mut all = self.all()?;
         let before = all.len();
         all.retain(|token| token.name != name);
         if all.len() < before {
-            self.write(&all)?;
+            self.write(DOCUMENT, &all)?;
             // Grants without their token have no effect, so this may fail.
             drop(self.revoke_grants(name));
         } else if !self.revoke_grants(name)? {
@@ -119,7 +115,7 @@ impl Tokens {
         Ok(())
     }
 
-    /// Looks up the token for `secret`. It reads the file each time, so a revocation applies
+    /// Looks up the token for `secret`. It reads them each time, so a revocation applies
     /// immediately.
     pub(crate) fn find(&self, secret: &str) -> Option<Token> {
         let all = self.all().inspect_err(|error| tracing::error!(%error, "rejecting all tokens"));
@@ -127,13 +123,21 @@ impl Tokens {
         all.ok()?.into_iter().find(|token| token.hash == hash)
     }
 
-    fn write(&self, all: &[Token]) -> Result<(), TokenError> {
-        let bytes = serde_json::to_vec(all).map_err(|error| self.failed(error.into()))?;
-        private_file::replace(&self.path, &bytes).map_err(|error| self.failed(error))
+    /// Reads the list in a document.
+    pub(super) fn read<T: DeserializeOwned>(&self, name: &str) -> Result<Vec<T>, TokenError> {
+        let found = driver_documents::of(&self.paths).get_json(name);
+        Ok(found.map_err(|error| self.failed(name, error))?.unwrap_or_default())
     }
 
-    fn failed(&self, source: io::Error) -> TokenError {
-        TokenError::File { path: self.path.clone(), source }
+    pub(super) fn write(&self, name: &str, all: &impl Serialize) -> Result<(), TokenError> {
+        let written = driver_documents::of(&self.paths).put_json(name, all);
+        written.map_err(|error| self.failed(name, error))
+    }
+
+    fn failed(&self, name: &str, source: io::Error) -> TokenError {
+        let is_journal = driver_documents::of(&self.paths).is_journal();
+        let path = if is_journal { self.paths.journal() } else { self.paths.dir().join(name) };
+        TokenError::File { path, source }
     }
 }
 

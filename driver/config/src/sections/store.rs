@@ -51,7 +51,7 @@ pub struct StoreConfig {
     pub login: Option<(String, SecretRef)>,
     /// Whether to compact etcd's history.
     pub compact: bool,
-    /// The key that encrypts the secrets which drivers share.
+    /// The key that encrypts the private keys in etcd and in backups.
     pub encryption_key: Option<SecretRef>,
     /// The directory that relative secret references start at.
     pub base_dir: PathBuf,
@@ -71,14 +71,18 @@ impl StoreConfig {
                 secrets.credential(&password).map_err(unreadable)
             })
         });
-        settings.encryption_key = self.encryption_key.clone().map(|key| {
-            let secrets = Secrets::new(self.base_dir.clone());
-            EncryptionKey::new(move || {
-                let unreadable = |why| format!("cannot read store.encryption_key ({key}): {why}");
-                secrets.credential(&key).map_err(unreadable)
-            })
-        });
+        settings.encryption_key = self.key();
         (!self.endpoints.is_empty()).then_some(settings)
+    }
+
+    /// Reads `encryption_key` when it is needed.
+    #[doc(hidden)]
+    pub fn key(&self) -> Option<EncryptionKey> {
+        let (key, secrets) = (self.encryption_key.clone()?, Secrets::new(self.base_dir.clone()));
+        Some(EncryptionKey::new(move || {
+            let unreadable = |why| format!("cannot read store.encryption_key ({key}): {why}");
+            secrets.credential(&key).map_err(unreadable)
+        }))
     }
 
     /// Describes the difference, if the journal is at `location` and the table names another place.
@@ -149,7 +153,10 @@ pub(crate) fn require_key(root: &Section<'_>, has_private_key: bool, out: &mut R
 }
 
 fn kind(section: &Section<'_>, out: &mut Report) -> StoreKind {
-    section.require("kind", "add `kind = \"etcd\"` or `kind = \"sqlite\"`", out);
+    // A key for backups needs no other setting.
+    if section.raw("encryption_key").is_none() || section.raw("endpoints").is_some() {
+        section.require("kind", "add `kind = \"etcd\"` or `kind = \"sqlite\"`", out);
+    }
     match section.text("kind", out) {
         Some(At { value: "etcd", .. }) => StoreKind::Etcd,
         Some(At { value: "sqlite", .. }) | None => StoreKind::Sqlite,

@@ -20,7 +20,7 @@ use reconciler_core::{
     redact::Redacted,
 };
 
-use super::{checks::paused, guard::Guard, record::Record, set::record_file};
+use super::{checks::paused, guard::Guard, record::Record};
 use crate::options::Options;
 
 /// The time for which a backend that did not answer is not asked again.
@@ -38,7 +38,8 @@ impl Guard {
     pub(super) fn reread_gone(&self) {
         if self.provider.backend().is_some()
             && !self.was_gone()
-            && let Some(record) = Record::read(&self.file).filter(|record| record.is_gone)
+            && let Some(record) =
+                Record::read(&self.documents, &self.name).filter(|record| record.is_gone)
         {
             self.binding().record = Some(record);
         }
@@ -61,7 +62,7 @@ impl Guard {
             let mut binding = self.binding();
             let is_same = binding.check().is_ok();
             let record = if is_same { binding.wanted_record() } else { binding.confirmed_record() };
-            if !self.may_write || record.write(&self.file).is_ok() {
+            if !self.may_write || record.write(&self.documents, &self.name).is_ok() {
                 binding.record = Some(record);
                 return false;
             }
@@ -75,7 +76,7 @@ impl Guard {
         let binding = self.binding();
         let record = binding.record.clone().unwrap_or_else(|| binding.wanted_record());
         let record = Record { is_gone: true, ..record };
-        record.write(&self.file).map(|()| record.generation)
+        record.write(&self.documents, &self.name).map(|()| record.generation)
     }
 
     pub(super) fn gone_reason(&self) -> Redacted {
@@ -91,7 +92,7 @@ impl Guard {
 
 /// True if an operator has confirmed that the backend of `provider` is gone.
 pub fn is_confirmed_gone(options: &Options, provider: &ProviderName) -> bool {
-    Record::read(&record_file(options, provider)).is_some_and(|record| record.is_gone)
+    Record::read(&options.documents(), provider).is_some_and(|record| record.is_gone)
 }
 
 /// A substitute for a provider that cannot be built because its backend is gone, as when a kubeconfig

@@ -4,7 +4,6 @@
 use std::{
     collections::BTreeSet,
     io,
-    path::PathBuf,
     sync::{
         Arc, Mutex, MutexGuard, PoisonError,
         atomic::{AtomicBool, Ordering},
@@ -13,7 +12,7 @@ use std::{
 };
 
 use driver_protocol::{Refusal, RefusalCode, RefusalKind, refusal::refuse};
-use executor_plugin::Provider;
+use executor_plugin::{Provider, documents::Documents};
 use reconciler_core::{
     effect::{Inspection, Listing},
     id::{ProviderName, Uuid},
@@ -40,7 +39,7 @@ pub(super) struct Guard {
     /// True if the last check found them there.
     is_elsewhere: AtomicBool,
     pub(super) run: Uuid,
-    pub(super) file: PathBuf,
+    pub(super) documents: Documents,
     /// False for a command that only plans.
     pub(super) may_write: bool,
     binding: Mutex<Binding>,
@@ -55,11 +54,12 @@ impl Guard {
     pub(super) fn new(
         (name, provider): (ProviderName, Arc<dyn Provider>),
         run: Uuid,
-        file: PathBuf,
+        documents: Documents,
         (held, resources): (Vec<Held>, &[&ResourceRecord]),
         may_write: bool,
     ) -> Self {
-        let mut binding = Binding::new(Identity::declared(provider.as_ref()), Record::read(&file));
+        let record = Record::read(&documents, &name);
+        let mut binding = Binding::new(Identity::declared(provider.as_ref()), record);
         if provider.backend().is_none() {
             let mut leases = held.iter().filter_map(|one| one.lease.as_ref());
             binding.has_leases = Some(leases.all(|lease| provider.recognizes(lease)));
@@ -72,7 +72,7 @@ impl Guard {
             tie: None,
             is_elsewhere: AtomicBool::new(false),
             run,
-            file,
+            documents,
             may_write,
             binding,
             last_query,
@@ -91,7 +91,7 @@ impl Guard {
         place.map_or(Ok(()), |place| Err(Mismatch::Elsewhere(place)))
     }
 
-    /// The result of the last such check. It reads no file.
+    /// The result of the last such check. It reads no document.
     pub(super) fn is_elsewhere(&self) -> bool {
         self.is_elsewhere.load(Ordering::Relaxed)
     }
@@ -104,9 +104,11 @@ impl Guard {
         }
         let mut binding = self.binding();
         binding.check().or_else(|mismatch| {
-            // `levelhead provider confirm` may have replaced the file.
+            // `levelhead provider confirm` may have replaced the document.
             let newer = |record: &Record| record.backend.is_same(&binding.current);
-            let Some(record) = Record::read(&self.file).filter(newer) else { return Err(mismatch) };
+            let Some(record) = Record::read(&self.documents, &self.name).filter(newer) else {
+                return Err(mismatch);
+            };
             binding.record = Some(record);
             binding.check()
         })
@@ -219,7 +221,7 @@ impl Guard {
         let wanted = binding.wanted_record();
         if binding.record.as_ref() != Some(&wanted) {
             if self.may_write {
-                wanted.write(&self.file)?;
+                wanted.write(&self.documents, &self.name)?;
             }
             binding.record = Some(wanted.clone());
         }
@@ -231,7 +233,7 @@ impl Guard {
     pub(super) fn confirm(&self) -> io::Result<u64> {
         self.tie.as_ref().map_or(Ok(()), Tie::claim)?;
         let record = self.binding().confirmed_record();
-        record.write(&self.file).map(|()| record.generation)
+        record.write(&self.documents, &self.name).map(|()| record.generation)
     }
 
     /// Checks that `lease` was made on the present backend, if it says where.

@@ -3,47 +3,36 @@
 //! On any other machine, the provider would report those nodes as gone. The tie is made when a
 //! driver starts to lead, and can move only while the provider holds nothing.
 
-use std::{
-    fs, io,
-    path::{Path, PathBuf},
-};
+use std::{io, path::PathBuf};
 
-use executor_plugin::FENCE_FILE;
+use driver_documents::machine::{self, Machine};
+use executor_plugin::{FENCE_FILE, documents::Documents};
 use reconciler_core::id::ProviderName;
-use ring::rand::{SecureRandom as _, SystemRandom};
-use serde::{Deserialize, Serialize};
 
-use crate::{options::Options, private_file};
-
-/// A state directory, which stands for its machine.
-#[derive(Serialize, Deserialize)]
-struct Machine {
-    id: String,
-    /// Text for messages; not compared.
-    place: String,
-}
+use crate::options::Options;
 
 /// The tie of one provider.
 pub(super) struct Tie {
     dir: PathBuf,
-    file: PathBuf,
+    documents: Documents,
+    provider: ProviderName,
 }
 
 impl Tie {
     /// `None` unless the provider is local, and its run is or was shared.
     fn of(options: &Options, name: &ProviderName) -> Option<Self> {
-        let dir = options.paths.dir();
-        let file = dir.join("backends").join(format!("{name}.machine"));
-        let is_shared = file.exists() || executor_plugin::mirror::covers(dir);
-        (is_shared && options.machine_local().contains(name))
-            .then(|| Self { dir: dir.to_owned(), file })
+        let (dir, documents) = (options.paths.dir().to_owned(), options.documents());
+        let tie = Self { dir, documents, provider: name.clone() };
+        let is_shared = tie.documents.is_shared() || tie.read().is_some();
+        (is_shared && options.machine_local().contains(name)).then_some(tie)
     }
 
     /// The tie of a provider whose nodes or resources are on another machine.
     pub(super) fn foreign(options: &Options, name: &ProviderName, is_in_use: bool) -> Option<Self> {
         let tie = Self::of(options, name)?;
         // Before the run was shared, only the provider's own files show where it has worked.
-        let was_here = !tie.file.exists() && options.paths.provider(name).join(FENCE_FILE).exists();
+        let was_here =
+            tie.read().is_none() && options.paths.provider(name).join(FENCE_FILE).exists();
         (is_in_use && !was_here && !tie.is_here()).then_some(tie)
     }
 
@@ -58,40 +47,24 @@ impl Tie {
 
     /// Describes the other machine. `None` once the provider is tied to this one.
     pub(super) fn elsewhere(&self) -> Option<String> {
-        let place = || self.read().map_or_else(|| "another machine".to_owned(), |it| it.place);
-        (!self.is_here()).then(place)
+        match self.read() {
+            Some(machine) => (!machine.is_here(&self.dir)).then_some(machine.place),
+            None => Some("another machine".to_owned()),
+        }
     }
 
     /// Ties the provider to this machine.
     pub(super) fn claim(&self) -> io::Result<()> {
-        let id = match fs::read_to_string(id_file(&self.dir)) {
-            Ok(id) => id,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => new_id(&self.dir)?,
-            Err(error) => return Err(error),
-        };
         let host = rustix::system::uname().nodename().to_string_lossy().into_owned();
         let place = format!("{host}:{}", self.dir.display());
-        private_file::replace(&self.file, &serde_json::to_vec(&Machine { id, place })?)
+        machine::claim(&self.documents, &self.dir, self.provider.as_str(), place)
     }
 
     fn is_here(&self) -> bool {
-        let id = fs::read_to_string(id_file(&self.dir)).ok();
-        self.read().is_some_and(|machine| Some(machine.id) == id)
+        self.elsewhere().is_none()
     }
 
     fn read(&self) -> Option<Machine> {
-        serde_json::from_slice(&fs::read(&self.file).ok()?).ok()
+        Machine::of(&self.documents, self.provider.as_str())
     }
-}
-
-fn id_file(dir: &Path) -> PathBuf {
-    dir.join("machine-id")
-}
-
-fn new_id(dir: &Path) -> io::Result<String> {
-    let mut bytes = [0; 16];
-    let filled = SystemRandom::new().fill(&mut bytes);
-    filled.map_err(|_none| io::Error::other("cannot generate random bytes"))?;
-    let id = hex::encode(bytes);
-    private_file::replace(&id_file(dir), id.as_bytes()).map(|()| id)
 }

@@ -1,18 +1,15 @@
-//! The stored form of a backend: in a file for each provider, and in the handle of each lease.
+//! The stored form of a backend: in a document for each provider, and in the handle of each lease.
 //!
-//! The file also covers a creation whose outcome is unknown, which has no lease yet. The handle is
-//! in the journal, so it is part of a backup.
+//! The document also covers a creation whose outcome is unknown, which has no lease yet.
 
-use std::{fmt, fs, io, path::Path};
+use std::{fmt, io};
 
-use executor_plugin::{Backend, Provider};
+use executor_plugin::{Backend, Provider, documents::Documents};
 use reconciler_core::{
-    id::PlanHash,
+    id::{PlanHash, ProviderName},
     observed::{LeaseFacts, ProviderMetadata},
 };
 use serde::{Deserialize, Serialize};
-
-use crate::private_file;
 
 /// The handle facts that hold a lease's backend and provider generation. The provider itself never
 /// sees them.
@@ -91,13 +88,14 @@ pub(super) struct Record {
 }
 
 impl Record {
-    /// Reads a record. A damaged file counts as missing: the leases still name their backend.
-    pub(super) fn read(path: &Path) -> Option<Self> {
-        serde_json::from_slice(&fs::read(path).ok()?).ok()
+    /// Reads a provider's record from the run's `documents`. A damaged one counts as missing: the
+    /// leases still name their backend.
+    pub(super) fn read(documents: &Documents, provider: &ProviderName) -> Option<Self> {
+        documents.get_json(&format!("backends/{provider}.json")).ok()?
     }
 
-    pub(super) fn write(&self, path: &Path) -> io::Result<()> {
-        private_file::replace(path, &serde_json::to_vec_pretty(self)?)
+    pub(super) fn write(&self, documents: &Documents, provider: &ProviderName) -> io::Result<()> {
+        documents.put_json(&format!("backends/{provider}.json"), self)
     }
 
     /// Stores this backend and generation in `lease`.

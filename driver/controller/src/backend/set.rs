@@ -56,7 +56,7 @@ pub struct ProviderGuards {
 }
 
 impl ProviderGuards {
-    /// Wraps each of `providers` that needs a guard. Unless `may_write`, no file is changed.
+    /// Wraps each of `providers` that needs a guard. Unless `may_write`, nothing is stored.
     pub fn guard(
         options: &Options,
         providers: &mut BTreeMap<ProviderName, Arc<dyn Provider>>,
@@ -183,21 +183,17 @@ impl ProviderGuards {
     }
 }
 
-pub(super) fn record_file(options: &Options, provider: &ProviderName) -> std::path::PathBuf {
-    options.paths.dir().join("backends").join(format!("{provider}.json"))
-}
-
 pub(super) fn guard_of(
     options: &Options,
     provider: (ProviderName, Arc<dyn Provider>),
     records: Holdings<'_>,
     may_write: bool,
 ) -> Guard {
-    let file = record_file(options, &provider.0);
+    let documents = options.documents();
     let held = held(&provider.0, records.nodes.iter());
     let resources = resources_at(&provider.0, records.resources.iter());
     let tie = Tie::foreign(options, &provider.0, records.uses(&provider.0));
-    let mut guard = Guard::new(provider, options.uuid, file, (held, &resources), may_write);
+    let mut guard = Guard::new(provider, options.uuid, documents, (held, &resources), may_write);
     guard.tie = tie;
     guard
 }

@@ -13,7 +13,7 @@ use driver_api::{
 use driver_controller::{backend::ProviderGuards, options::Options, snapshot::published::Snapshot};
 use driver_protocol::released;
 use executor_plugin::{
-    AccessError, BoxFuture, LogRequest, LogSender, Provider, ProviderEnv,
+    AccessError, BoxFuture, LogRequest, LogSender, Provider,
     logs::{LogQuery, LogSlot, LogSource, from_factory, from_tail},
     secret::Secrets,
 };
@@ -124,8 +124,7 @@ async fn fall_back(
     if let Some(decl) = options.providers.get(name)
         && let Some(factory) = options.catalogue.get(&decl.kind)
     {
-        let (state_dir, base_dir) = (options.paths.provider(name), options.base_dir.clone());
-        let env = ProviderEnv { state_dir, base_dir, secrets: options.secrets.clone() };
+        let env = options.provider_env(name);
         let result = from_factory((factory.as_ref(), &decl.options, &env), request, sink).await;
         if result != Err(AccessError::Unsupported) {
             return result;

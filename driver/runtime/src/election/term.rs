@@ -18,8 +18,8 @@ const CHECK_PERIOD: Duration = Duration::from_millis(50);
 
 /// The leadership under which a driver runs.
 pub(crate) struct Term {
-    /// Stores the files that a successor needs.
-    pub(crate) _sharing: crate::shared::sharing::Sharing,
+    /// Stores the documents that a successor needs.
+    pub(crate) _sharing: driver_documents::Sharing,
     pub(crate) leadership: Leadership,
     /// The driver's own fence, and the one in force.
     pub(crate) fences: (Fence, FenceReader),

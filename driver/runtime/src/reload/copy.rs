@@ -38,7 +38,7 @@ pub(super) struct FileCopy {
 impl FileCopy {
     /// `None` unless the state directory `dir` is shared.
     pub(super) fn of(dir: &Path) -> Option<Self> {
-        executor_plugin::mirror::covers(dir).then(|| Self {
+        executor_plugin::documents::Documents::of(dir).is_shared().then(|| Self {
             dir: dir.to_owned(),
             published: Applied::read(dir).map(|it| it.digest().to_owned()),
             retry_at: None,

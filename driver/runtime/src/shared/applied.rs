@@ -1,23 +1,23 @@
 //! The providers that are in effect, and whether this machine's config file is up to date.
 //!
-//! Each machine has its own copy of the file, and the journal does not hold the providers' options.
+//! Each machine has its own copy of the file, and the desired state lacks the providers' options.
 //! A copy that differs from the applied file is an edit only if it had that content before.
 //! Otherwise it may be older.
 
 use std::{collections::BTreeMap, fs, io, path::Path};
 
+use checkpoint::local::paths::StatePaths;
 use driver_config::ProviderDecl;
 use driver_controller::private_file;
 use executor_plugin::ProviderOptions;
 use reconciler_core::{id::ProviderName, ownership::Capacity};
 use serde::{Deserialize, Serialize};
 
-use super::names::APPLIED;
-
+const DOCUMENT: &str = "applied.json";
 /// Holds the digest that this machine's copy had when it last matched the applied file.
 const MATCHED: &str = "applied.here";
 
-/// The config file that was last applied to a run on etcd, as far as the journal lacks it.
+/// The config file that was last applied to a run on etcd, as far as the desired state lacks it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Applied {
     digest: String,
@@ -37,7 +37,7 @@ impl Applied {
 
     /// Reads it from the state directory `dir`.
     pub fn read(dir: &Path) -> Option<Self> {
-        serde_json::from_slice(&fs::read(dir.join(APPLIED)).ok()?).ok()
+        driver_documents::of(&StatePaths::new(dir)).get_json(DOCUMENT).ok()?
     }
 
     /// The digest of the file.
@@ -64,7 +64,7 @@ impl Applied {
 
     /// Stores it. `is_here` says that it came from this machine's copy.
     pub(crate) fn write(&self, dir: &Path, is_here: bool) -> io::Result<()> {
-        private_file::replace(&dir.join(APPLIED), &serde_json::to_vec(self)?)?;
+        driver_documents::of(&StatePaths::new(dir)).put_json(DOCUMENT, self)?;
         if is_here { note_match(dir, &self.digest) } else { Ok(()) }
     }
 }

@@ -126,10 +126,10 @@ fn token_authenticates_and_limits_access() {
 
     tokens.revoke("ada").unwrap();
     assert_eq!(refused(run.block(full.snapshot(None))).kind, RefusalKind::Forbidden);
-    let stored = fs::read_to_string(env.paths().dir().join("tokens.json")).unwrap();
-    assert!(!stored.contains("secret-of"), "{stored}");
-    let mode = fs::metadata(env.paths().dir().join("tokens.json")).unwrap().permissions();
-    assert_eq!(mode.mode() & 0o777, 0o600);
+    let journal = ["journal.db", "journal.db-wal"].map(|it| env.paths().dir().join(it));
+    let stored = journal.map(|file| fs::read(file).unwrap()).concat();
+    let stored = String::from_utf8_lossy(&stored);
+    assert!(stored.contains("read_only") && !stored.contains("secret-of"));
     run.stop();
     env.world.assert_invariants();
 }

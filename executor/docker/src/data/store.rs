@@ -6,7 +6,7 @@ use std::{
 };
 
 use bollard::{Docker, query_parameters::ListVolumesOptions};
-use executor_kit::ledger::{DataSet, names_in};
+use executor_kit::ledger::DataSet;
 use executor_plugin::{BoxFuture, DataStore, SlotData};
 use reconciler_core::id::{LogicalNodeId, Uuid};
 
@@ -77,9 +77,7 @@ impl Store {
     async fn adopted(&self) -> io::Result<Found> {
         let ledgers = &self.provider.data.ledgers;
         let mut found = Found::new();
-        for file in names_in(ledgers.dir())? {
-            let slot = file.strip_suffix(".json").and_then(|slot| slot.parse().ok());
-            let Some(slot) = slot else { continue };
+        for slot in ledgers.slots()? {
             for (set, volumes) in ledgers.read(&slot)?.adopted {
                 for name in volumes.into_values() {
                     if self.exists(&name).await.map_err(io::Error::other)? {

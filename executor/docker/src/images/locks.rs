@@ -6,16 +6,14 @@
 
 use std::{
     collections::BTreeMap,
-    fs, io,
-    path::{Path, PathBuf},
+    io,
+    path::Path,
     sync::{Arc, Mutex},
     time::{Duration, Instant},
 };
 
 use bollard::models::ImageInspect;
-use executor_plugin::{
-    ImageRequest, ImageWant, PullProgress, atomic_file::write_state, mutex::locked,
-};
+use executor_plugin::{ImageRequest, ImageWant, PullProgress, documents::Documents, mutex::locked};
 use reconciler_core::effect::NodeRequest;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Mutex as Turn;
@@ -36,8 +34,7 @@ use crate::{
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(10);
 /// A pull for a plan may take this long, as long as it makes progress.
 const PULL_TIMEOUT: Duration = Duration::from_hours(24);
-/// The lock file in the provider's state directory.
-const FILE: &str = "images.json";
+const DOCUMENT: &str = "images.json";
 /// The number of locks to keep. Beyond it, the oldest is dropped.
 const LOCKS_MAX: usize = 512;
 
@@ -79,7 +76,7 @@ type Locks = BTreeMap<String, Lock>;
 /// The image locks of a provider.
 #[derive(Debug)]
 pub(crate) struct Images {
-    dir: PathBuf,
+    documents: Documents,
     pull: Pull,
     /// The option `platform`.
     platform: Option<String>,
@@ -93,12 +90,12 @@ pub(crate) struct Images {
 }
 
 impl Images {
-    pub(crate) fn new(dir: PathBuf, options: &Options) -> Self {
+    pub(crate) fn new(dir: &Path, options: &Options) -> Self {
         let (pull, platform) = (options.pull, options.platform.clone());
         Self {
-            pulled: Pulled::new(dir.clone()),
+            pulled: Pulled::new(Documents::of(dir)),
             pruning: Turn::default(),
-            dir,
+            documents: Documents::of(dir),
             pull,
             platform,
             locks: Mutex::default(),
@@ -186,7 +183,7 @@ impl Images {
         let mut locks = locked(&self.locks);
         let known = self.all(&mut locks)?;
         if known.remove(revision).is_some() {
-            write(&self.dir, known).map_err(|error| self.file_error(&error))?;
+            write(&self.documents, known).map_err(|error| self.store_error(&error))?;
         }
         Ok(())
     }
@@ -248,7 +245,7 @@ impl Images {
         while known.len() > LOCKS_MAX {
             known.retain(|_, lock| lock.nth > nth.saturating_sub(LOCKS_MAX as u64));
         }
-        write(&self.dir, known).map_err(|error| self.file_error(&error))?;
+        write(&self.documents, known).map_err(|error| self.store_error(&error))?;
         Ok(id)
     }
 
@@ -256,7 +253,9 @@ impl Images {
     fn all<'a>(&self, locks: &'a mut Option<Locks>) -> Result<&'a mut Locks, Problem> {
         match locks {
             Some(known) => Ok(known),
-            None => Ok(locks.insert(read(&self.dir).map_err(|error| self.file_error(&error))?)),
+            None => {
+                Ok(locks.insert(read(&self.documents).map_err(|error| self.store_error(&error))?))
+            }
         }
     }
 
@@ -325,12 +324,9 @@ impl Images {
         )))
     }
 
-    fn file_error(&self, error: &io::Error) -> Problem {
-        let path = self.dir.join(FILE);
-        Problem::Invalid(format!(
-            "cannot read or write the image locks in {}: {error}",
-            path.display()
-        ))
+    fn store_error(&self, error: &io::Error) -> Problem {
+        let place = self.documents.describe(DOCUMENT);
+        Problem::Invalid(format!("cannot read or write the image locks in {place}: {error}"))
     }
 }
 
@@ -349,21 +345,17 @@ pub(crate) async fn inspect(
     engine.call(limit, |client| async move { client.inspect_image(image).await }).await
 }
 
-fn read(dir: &Path) -> io::Result<Locks> {
-    match fs::read(dir.join(FILE)) {
-        Ok(bytes) => serde_json::from_slice(&bytes).map_err(io::Error::from),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Locks::new()),
-        Err(error) => Err(error),
-    }
+fn read(documents: &Documents) -> io::Result<Locks> {
+    Ok(documents.get_json(DOCUMENT)?.unwrap_or_default())
 }
 
-fn write(dir: &Path, locks: &Locks) -> io::Result<()> {
-    write_state(&dir.join(FILE), &serde_json::to_vec(locks)?)
+fn write(documents: &Documents, locks: &Locks) -> io::Result<()> {
+    documents.put_json(DOCUMENT, locks)
 }
 
 #[cfg(test)]
 mod tests {
-    use std::os::unix::fs::PermissionsExt as _;
+    use std::{fs, os::unix::fs::PermissionsExt as _};
 
     use super::*;
 
@@ -371,13 +363,14 @@ mod tests {
     fn locks_survive_the_driver() {
         let home = tempfile::tempdir().unwrap();
         let dir = home.path().join("state");
-        assert_eq!(read(&dir).unwrap(), Locks::new());
+        let documents = Documents::of(&dir);
+        assert_eq!(read(&documents).unwrap(), Locks::new());
         let lock = Lock { image: "web:1".into(), id: "sha256:ab".into(), nth: 0 };
         let locks = Locks::from([("r1".to_owned(), lock)]);
-        write(&dir, &locks).unwrap();
-        assert_eq!(read(&dir).unwrap(), locks);
-        assert_eq!(fs::metadata(dir.join(FILE)).unwrap().permissions().mode() & 0o777, 0o600);
-        fs::write(dir.join(FILE), "{").unwrap();
-        assert!(read(&dir).is_err());
+        write(&documents, &locks).unwrap();
+        assert_eq!(read(&documents).unwrap(), locks);
+        assert_eq!(fs::metadata(dir.join(DOCUMENT)).unwrap().permissions().mode() & 0o777, 0o600);
+        fs::write(dir.join(DOCUMENT), "{").unwrap();
+        assert!(read(&documents).is_err());
     }
 }

@@ -1,9 +1,9 @@
 //! Records the images that this run brought to an engine. Only those may be pruned.
 
-use std::{collections::BTreeSet, fs, io, path::PathBuf, sync::Mutex, time::Instant};
+use std::{collections::BTreeSet, io, sync::Mutex, time::Instant};
 
 use bollard::{Docker, models::ImageSummary, query_parameters::ListImagesOptions};
-use executor_plugin::{atomic_file::write_state, mutex::locked};
+use executor_plugin::{documents::Documents, mutex::locked};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -11,8 +11,7 @@ use crate::{
     error::{EngineError, Problem},
 };
 
-/// The file in the provider's state directory.
-const FILE: &str = "pulled.json";
+const DOCUMENT: &str = "pulled.json";
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Record {
@@ -52,22 +51,19 @@ impl Stock {
 /// The records of a provider.
 #[derive(Debug)]
 pub(super) struct Pulled {
-    dir: PathBuf,
-    /// Held while the file is changed.
+    documents: Documents,
+    /// Held while the document is changed.
     writing: Mutex<()>,
 }
 
 impl Pulled {
-    pub(super) fn new(dir: PathBuf) -> Self {
-        Self { dir, writing: Mutex::default() }
+    pub(super) fn new(documents: Documents) -> Self {
+        Self { documents, writing: Mutex::default() }
     }
 
     pub(super) fn read(&self) -> Result<Vec<Record>, Problem> {
-        let read = || match fs::read(self.dir.join(FILE)) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
-            bytes => Ok(serde_json::from_slice(&bytes?)?),
-        };
-        read().map_err(|error| self.file_error(&error))
+        let read = self.documents.get_json(DOCUMENT);
+        Ok(read.map_err(|error| self.store_error(&error))?.unwrap_or_default())
     }
 
     /// Records that `image` is about to be pulled, and forgets the images that are gone.
@@ -111,16 +107,11 @@ impl Pulled {
         let _turn = locked(&self.writing);
         let mut all = self.read()?;
         edit(&mut all);
-        let bytes = serde_json::to_vec(&all).map_err(io::Error::from);
-        let written = bytes.and_then(|bytes| write_state(&self.dir.join(FILE), &bytes));
-        written.map_err(|error| self.file_error(&error))
+        self.documents.put_json(DOCUMENT, &all).map_err(|error| self.store_error(&error))
     }
 
-    fn file_error(&self, error: &io::Error) -> Problem {
-        let path = self.dir.join(FILE);
-        Problem::Invalid(format!(
-            "cannot use the list of pulled images in {}: {error}",
-            path.display()
-        ))
+    fn store_error(&self, error: &io::Error) -> Problem {
+        let place = self.documents.describe(DOCUMENT);
+        Problem::Invalid(format!("cannot use the list of pulled images in {place}: {error}"))
     }
 }

@@ -3,7 +3,7 @@
 use std::{path::Path, sync::Mutex};
 
 use executor_kit::fence_file::FenceFile;
-use executor_plugin::{FENCE_FILE, atomic_file::write_state, mutex::locked};
+use executor_plugin::{FENCE_FILE, atomic_file::write_private, mutex::locked};
 use reconciler_core::id::Fence;
 
 use crate::error::Problem;
@@ -32,7 +32,7 @@ impl RecordedFence {
         let file = FenceFile::new(dir);
         if !file.read().is_ok_and(|seen| seen >= fence) {
             if !dir.join(FENCE_FILE).exists() {
-                write_state(&dir.join(CONTEXTS_MARKER), b"").map_err(|error| {
+                write_private(&dir.join(CONTEXTS_MARKER), b"").map_err(|error| {
                     Problem::Unavailable(format!("cannot write to {}: {error}", dir.display()))
                 })?;
             }

@@ -4,6 +4,8 @@ use std::{io, path::Path};
 
 use reconciler_core::effect::FailureClass;
 
+pub use crate::atomic_file::if_found;
+
 /// The reason why an operation on a volume failed.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
@@ -35,14 +37,6 @@ pub enum VolumeError {
 pub fn cannot<'a>(action: &'a str, path: &'a Path) -> impl Fn(io::Error) -> io::Error + 'a {
     move |error| {
         io::Error::new(error.kind(), format!("cannot {action} {}: {error}", path.display()))
-    }
-}
-
-/// `None` if the file does not exist.
-pub fn if_found<T>(result: io::Result<T>) -> io::Result<Option<T>> {
-    match result {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        other => other.map(Some),
     }
 }
 

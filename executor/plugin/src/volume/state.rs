@@ -1,7 +1,7 @@
-//! The locks and markers of one volume, which are files in the provider's directory.
+//! The markers of one volume, which are documents, and its locks in the provider's directory.
 
 use std::{
-    fs::{self, DirBuilder, File, TryLockError},
+    fs::{DirBuilder, File, TryLockError},
     io,
     os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _},
     path::{Path, PathBuf},
@@ -12,8 +12,9 @@ use reconciler_core::id::LogicalNodeId;
 
 use super::{
     backend::{Part, Volume},
-    error::{VolumeError, cannot, if_found},
+    error::{VolumeError, cannot},
 };
+use crate::documents::Documents;
 
 /// How long a command waits for nodes that are being started.
 const COMMAND_WAIT: Duration = Duration::from_secs(10);
@@ -59,56 +60,68 @@ impl Drop for Lock {
 }
 
 /// The locks and markers of one volume.
-pub(super) struct State(PathBuf);
+pub(super) struct State {
+    dir: PathBuf,
+    markers: Documents,
+}
 
 impl State {
-    pub(super) fn new(provider_dir: &Path, volume: &Volume) -> Self {
-        Self(provider_dir.join("volume-state").join(volume.name.as_str()))
+    pub(super) fn new(provider_dir: &Path, documents: &Documents, volume: &Volume) -> Self {
+        let folder = format!("volume-state/{}", volume.name);
+        Self { dir: provider_dir.join(&folder), markers: documents.folder(&folder) }
     }
 
-    pub(super) fn path(&self, marker: Marker, part: Part<'_>) -> PathBuf {
-        self.file(marker.as_str(), part)
+    /// Tells an operator how to remove a marker.
+    pub(super) fn how_to_clear(&self, marker: Marker, part: Part<'_>) -> String {
+        self.markers.how_to_remove(&name_for(marker.as_str(), part))
     }
 
     /// The file that says how to undo the restore in progress.
     pub(super) fn undo_file(&self) -> PathBuf {
-        self.0.join("undo.json")
+        self.dir.join("undo.json")
     }
 
     fn file(&self, name: &str, part: Part<'_>) -> PathBuf {
-        self.0.join(part.slot.map_or_else(|| name.to_owned(), |slot| format!("{name}.{slot}")))
+        self.dir.join(name_for(name, part))
     }
 
     pub(super) fn has(&self, marker: Marker, part: Part<'_>) -> io::Result<bool> {
-        let path = self.path(marker, part);
-        path.try_exists().map_err(cannot("read", &path))
+        self.with(marker, part, "read", |name| Ok(self.markers.get(name)?.is_some()))
     }
 
     pub(super) fn set(&self, marker: Marker, part: Part<'_>) -> io::Result<()> {
         if self.has(marker, part)? {
             return Ok(());
         }
-        self.open(&self.path(marker, part))?.sync_all()?;
-        self.sync()?;
-        crate::mirror::written(&self.path(marker, part), &[])
+        self.with(marker, part, "write", |name| self.markers.put(name, b""))
     }
 
     pub(super) fn clear(&self, marker: Marker, part: Part<'_>) -> io::Result<()> {
-        let path = self.path(marker, part);
-        let removed = if_found(crate::mirror::remove(&path)).map_err(cannot("remove", &path))?;
-        removed.map_or(Ok(()), |()| self.sync())
+        self.with(marker, part, "remove", |name| self.markers.remove(name))
+    }
+
+    /// Calls `access` with the name of a marker, and adds that to its error.
+    fn with<T>(
+        &self,
+        marker: Marker,
+        part: Part<'_>,
+        verb: &str,
+        access: impl FnOnce(&str) -> io::Result<T>,
+    ) -> io::Result<T> {
+        let name = name_for(marker.as_str(), part);
+        access(&name).map_err(|error| {
+            let place = self.markers.describe(&name);
+            io::Error::new(error.kind(), format!("cannot {verb} {place}: {error}"))
+        })
     }
 
     /// The slots whose parts have `marker`.
     pub(super) fn slots_with(&self, marker: Marker) -> io::Result<Vec<LogicalNodeId>> {
-        let mut slots = Vec::new();
-        for entry in if_found(fs::read_dir(&self.0))?.into_iter().flatten() {
-            let name = entry?.file_name();
-            let found = name.to_str().and_then(|name| name.split_once('.'));
-            let found = found.filter(|(name, _)| *name == marker.as_str());
-            slots.extend(found.and_then(|(_, slot)| slot.parse::<LogicalNodeId>().ok()));
-        }
-        Ok(slots)
+        let slots = self.markers.list()?.into_iter().filter_map(|document| {
+            let (name, slot) = document.name.split_once('.')?;
+            slot.parse().ok().filter(|_| name == marker.as_str())
+        });
+        Ok(slots.collect())
     }
 
     /// Excludes other snapshots, backups, restores and deletions.
@@ -161,15 +174,15 @@ impl State {
     }
 
     fn open(&self, path: &Path) -> io::Result<File> {
-        create_private_dir(&self.0)?;
+        create_private_dir(&self.dir)?;
         let opened =
             File::options().write(true).create(true).truncate(false).mode(0o600).open(path);
         opened.map_err(cannot("open", path))
     }
+}
 
-    fn sync(&self) -> io::Result<()> {
-        File::open(&self.0).and_then(|dir| dir.sync_all()).map_err(cannot("sync", &self.0))
-    }
+fn name_for(name: &str, part: Part<'_>) -> String {
+    part.slot.map_or_else(|| name.to_owned(), |slot| format!("{name}.{slot}"))
 }
 
 /// Creates a directory and its parents with mode 0700.

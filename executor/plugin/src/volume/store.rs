@@ -19,6 +19,7 @@ use super::{
     snapshots::Snapshots,
     state::{Gate, Lock, Marker, State},
 };
+use crate::documents::Documents;
 
 /// The default of `min_free`. It only catches a file system that is all but full.
 const MIN_FREE_MIB: u32 = 64;
@@ -31,6 +32,7 @@ pub struct VolumeStore {
     /// Takes the place of the backend for volumes on another machine.
     pub(super) remote: Option<Arc<dyn RemoteVolumes>>,
     dir: PathBuf,
+    documents: Documents,
     pub(super) cancelled: Arc<AtomicBool>,
 }
 
@@ -61,7 +63,14 @@ impl VolumeStore {
     /// `dir` is the provider's directory.
     #[doc(hidden)]
     pub fn new(backend: Arc<dyn VolumeBackend>, dir: &Path) -> Self {
-        Self { backend, remote: None, dir: dir.to_owned(), cancelled: Arc::default() }
+        let (documents, cancelled) = (Documents::of(dir), Arc::default());
+        Self { backend, remote: None, dir: dir.to_owned(), documents, cancelled }
+    }
+
+    /// Like [`Self::new`], for volumes that are in `dir` themselves. Their markers stay with them.
+    #[doc(hidden)]
+    pub fn within(backend: Arc<dyn VolumeBackend>, dir: &Path) -> Self {
+        Self { documents: Documents::files(dir), ..Self::new(backend, dir) }
     }
 
     /// A store that passes its commands to another machine.
@@ -140,7 +149,7 @@ impl VolumeStore {
     }
 
     pub(super) fn state(&self, volume: &Volume) -> State {
-        State::new(&self.dir, volume)
+        State::new(&self.dir, &self.documents, volume)
     }
 
     pub(super) fn snapshots(&self) -> Snapshots {
@@ -225,9 +234,8 @@ impl VolumeStore {
         }
         if self.backend.find(part)? != Found::Present {
             let (location, name) = (self.backend.location(part), &part.volume.name);
-            let forget = part.slot.map(|_| state.path(Marker::Created, part));
-            let forget =
-                forget.map(|path| format!(", or remove {} to start empty", path.display()));
+            let forget = part.slot.map(|_| state.how_to_clear(Marker::Created, part));
+            let forget = forget.map(|how| format!(", or {how} to start empty"));
             return Err(VolumeError::Missing(format!(
                 "{part} is lost: {location} is gone; restore it with `levelhead volume restore {name} SNAPSHOT`{}",
                 forget.unwrap_or_default()

@@ -35,7 +35,7 @@ pub(crate) struct Claims {
 
 impl Claims {
     pub(crate) fn new(state_dir: &Path) -> Self {
-        Self { ledgers: Ledgers::new(state_dir), leases: Mutex::default() }
+        Self { ledgers: Ledgers::with_data(state_dir), leases: Mutex::default() }
     }
 
     /// Makes the data of `attempt` the slot's data.

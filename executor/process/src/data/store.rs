@@ -31,7 +31,7 @@ impl DataStore for Store {
 }
 
 fn list(state_dir: &Path) -> io::Result<Vec<SlotData>> {
-    let ledgers = Ledgers::new(state_dir);
+    let ledgers = Ledgers::with_data(state_dir);
     let path = |slot: &LogicalNodeId, set: DataSet| ledgers.dir().join(set.name(slot));
     let mut found = BTreeMap::new();
     for (slot, set) in names_in(ledgers.dir())?.iter().filter_map(|name| DataSet::parse(name)) {
@@ -65,7 +65,7 @@ fn list(state_dir: &Path) -> io::Result<Vec<SlotData>> {
 }
 
 fn delete(state_dir: &Path, ids: &BTreeSet<String>) -> io::Result<()> {
-    let ledgers = Ledgers::new(state_dir);
+    let ledgers = Ledgers::with_data(state_dir);
     let (doomed, staying): (Vec<_>, Vec<_>) =
         list(state_dir)?.into_iter().partition(|data| ids.contains(&data.id));
     if let Some(used) = doomed.iter().find(|data| data.in_use) {

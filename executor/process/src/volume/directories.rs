@@ -19,7 +19,7 @@ use executor_kit::{
 };
 use executor_plugin::{
     ProviderEnv,
-    atomic_file::write_state,
+    atomic_file::write_private,
     mutex::locked,
     volume::{
         Volume, VolumeUser,
@@ -180,7 +180,7 @@ impl VolumeBackend for Directories {
             return Ok(());
         };
         let claim = claim_of(name, &self.path(part))?;
-        write_state(&volumes.join(format!("{}.name", volume.name)), claim.as_bytes())
+        write_private(&volumes.join(format!("{}.name", volume.name)), claim.as_bytes())
     }
 
     /// Of a link that the user made, only the link is deleted.

@@ -26,7 +26,7 @@ use tokio::sync::{RwLock, watch};
 
 use super::{
     connector::Connector,
-    record::{Record, RecordFile},
+    record::{Record, StoredRecord},
     session::{CallError, Session, finish},
 };
 use crate::{
@@ -66,7 +66,7 @@ pub(super) struct Host {
     pub(super) env: ProviderEnv,
     pub(super) capabilities: Capabilities,
     pub(super) connector: Connector,
-    pub(super) record: RecordFile,
+    pub(super) record: StoredRecord,
     pub(super) resources: OnceLock<ResourceDirectory>,
     /// Creates share this. The record is removed only while there is none, and was none since the
     /// listing began.
@@ -87,7 +87,8 @@ impl RemoteProvider {
     pub fn new(link: Link, name: &str, env: &ProviderEnv, options: RemoteOptions) -> Self {
         let capabilities = Self::capabilities_of("ssh", options.docker.is_some());
         let leaf = leaf(&provider_name(env), name);
-        let record = RecordFile { dir: env.state_dir.join("hosts"), name: format!("{leaf}.json") };
+        let documents = link.documents().folder("hosts");
+        let record = StoredRecord { documents, name: format!("{leaf}.json") };
         let hello = Hello {
             run: Uuid::from_bytes([0; 16]),
             host: name.to_owned(),

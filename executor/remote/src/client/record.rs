@@ -3,9 +3,9 @@
 //! A host that was reinstalled, wiped or swapped for another machine has none of the leases, yet
 //! they may still run somewhere. Its responses count only after an operator has confirmed it.
 
-use std::{fs, io, path::PathBuf};
+use std::io;
 
-use executor_plugin::{atomic_file::write_state, volume::error::if_found};
+use executor_plugin::documents::Documents;
 use serde::{Deserialize, Serialize};
 
 /// It exists from before the first create until the host is seen to have no leases.
@@ -17,20 +17,19 @@ pub(super) struct Record {
     pub(super) confirmed: bool,
 }
 
-pub(super) struct RecordFile {
-    pub(super) dir: PathBuf,
+pub(super) struct StoredRecord {
+    pub(super) documents: Documents,
     pub(super) name: String,
 }
 
-impl RecordFile {
-    /// Reads the file every time, because `provider confirm` runs in another process.
+impl StoredRecord {
+    /// Reads it every time, because `provider confirm` runs in another process.
     pub(super) fn read(&self) -> io::Result<Option<Record>> {
-        let bytes = if_found(fs::read(self.dir.join(&self.name)))?;
-        Ok(bytes.map(|bytes| serde_json::from_slice(&bytes)).transpose()?)
+        self.documents.get_json(&self.name)
     }
 
     pub(super) fn write(&self, record: &Record) -> io::Result<()> {
-        write_state(&self.dir.join(&self.name), &serde_json::to_vec(record)?)
+        self.documents.put_json(&self.name, record)
     }
 
     /// Records `identity`, unless that is done.
@@ -44,6 +43,6 @@ impl RecordFile {
 
     pub(super) fn remove(&self) {
         // A record that stays only makes a later change of the host need a confirmation.
-        drop(executor_plugin::mirror::remove(&self.dir.join(&self.name)));
+        drop(self.documents.remove(&self.name));
     }
 }

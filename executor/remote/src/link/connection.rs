@@ -4,7 +4,7 @@
 //! outlives the program that opened it, so the next command or driver needs no new login.
 
 use std::{
-    fs::{self, File},
+    fs::File,
     io,
     os::fd::AsRawFd as _,
     path::{Path, PathBuf},
@@ -13,7 +13,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use executor_plugin::ProviderEnv;
+use executor_plugin::{ProviderEnv, documents::Documents};
 use tokio::{
     io::AsyncReadExt as _,
     net::UnixStream,
@@ -26,6 +26,7 @@ use super::{
     error::{LinkError, reason},
     files::{create_private, short_name},
     options::{SshOptions, resolve},
+    pin::{FirstContact, Pin},
     quote::command_line,
     target::Target,
 };
@@ -59,8 +60,9 @@ pub(super) struct Shared {
     pub(super) base_dir: PathBuf,
     /// The working directory of `ssh`. Sockets have relative paths, which are always short enough.
     pub(super) dir: PathBuf,
-    /// The file in `dir` with the key of a rented machine.
-    pin: Option<String>,
+    documents: Documents,
+    /// Set for a rented machine.
+    pin: Option<Pin>,
     pub(super) commands: Master,
     pub(super) root: OnceLock<String>,
     pub(super) installing: Mutex<()>,
@@ -101,13 +103,15 @@ impl Link {
     ) -> Self {
         // Changed options need a new login.
         let name = short_name(&format!("{target} {pin:?} {options:?}"));
+        let (dir, documents) = (env.state_dir.join("ssh"), Documents::of(&env.state_dir));
         Self(Arc::new(Shared {
             commands: Master::new(format!("{name}.commands"), "15"),
             target,
             options: options.clone(),
             base_dir: env.base_dir.clone(),
-            dir: env.state_dir.join("ssh"),
-            pin,
+            pin: pin.map(|name| Pin::new(name, &dir, documents.folder("ssh"))),
+            dir,
+            documents,
             root: OnceLock::new(),
             installing: Mutex::default(),
         }))
@@ -120,6 +124,11 @@ impl Link {
     /// The local directory for everything about the provider's hosts.
     pub(crate) fn dir(&self) -> &Path {
         &self.0.dir
+    }
+
+    /// The documents of the provider.
+    pub(crate) fn documents(&self) -> &Documents {
+        &self.0.documents
     }
 
     /// True if nodes are reached at the host's address, without tunnels.
@@ -161,7 +170,7 @@ impl Link {
     pub async fn discard(&self) {
         self.disconnect(&self.0.commands).await;
         if let Some(pin) = &self.0.pin {
-            drop(executor_plugin::mirror::remove(&self.0.dir.join(pin)));
+            pin.forget();
         }
     }
 
@@ -197,6 +206,10 @@ impl Link {
         let (dir, target) = (&self.0.dir, self.target());
         let made = create_private(dir);
         made.map_err(|e| LinkError::unusable(format!("cannot create {}: {e}", dir.display())))?;
+        let first_contact = match &self.0.pin {
+            Some(pin) => pin.prepare().await.map_err(|error| self.unpinned("read", &error))?,
+            None => None,
+        };
         let turn = LOGINS.acquire().await;
         let mut ssh = self.login_command(master, "auto");
         let mut child = ssh.arg("exit").stdout(Stdio::null()).spawn().map_err(cannot_run)?;
@@ -208,24 +221,21 @@ impl Link {
             return Err(LinkError::unreachable(format!("the login to {target} hangs; {advice}")));
         };
         if status.map_err(cannot_run)?.code().is_some_and(|code| code != 255) {
-            return self.share_pin(master).await;
+            let Some(Err(error)) = first_contact.map(FirstContact::record) else { return Ok(()) };
+            self.disconnect(master).await;
+            return Err(self.unpinned("record", &error));
         }
         let mut text = Vec::new();
         if let Some(stderr) = &mut stderr {
             // A proxy command may keep the pipe open.
             drop(timeout(Duration::from_millis(200), stderr.read_to_end(&mut text)).await);
         }
-        let pin = self.0.pin.as_ref().map(|pin| dir.join(pin).display().to_string());
-        Err(LinkError::of_login(target, &String::from_utf8_lossy(&text), pin.as_deref()))
+        let fix = self.0.pin.as_ref().map(Pin::how_to_forget);
+        Err(LinkError::of_login(target, &String::from_utf8_lossy(&text), fix.as_deref()))
     }
 
-    /// Gives other drivers the key that `ssh` has pinned, before the connection is used.
-    async fn share_pin(&self, master: &Master) -> Result<(), LinkError> {
-        let Some(path) = self.0.pin.as_ref().map(|pin| self.0.dir.join(pin)) else { return Ok(()) };
-        let Ok(key) = fs::read(&path) else { return Ok(()) };
-        let Err(error) = executor_plugin::mirror::written(&path, &key) else { return Ok(()) };
-        self.disconnect(master).await;
-        Err(LinkError::unreachable(format!("cannot record the key of {}: {error}", self.target())))
+    fn unpinned(&self, verb: &str, error: &io::Error) -> LinkError {
+        LinkError::unreachable(format!("cannot {verb} the key of {}: {error}", self.target()))
     }
 
     pub(super) async fn disconnect(&self, master: &Master) {
@@ -277,7 +287,7 @@ impl Link {
         let mut settings = vec![format!("StrictHostKeyChecking={checking}")];
         if let Some(pin) = pin {
             // The key belongs to the lease: its address may change, and others had it before.
-            settings.push(format!("UserKnownHostsFile={pin}"));
+            settings.push(format!("UserKnownHostsFile={}", pin.file_name()));
             let alone =
                 ["HostKeyAlias=machine", "GlobalKnownHostsFile=/dev/null", "CheckHostIP=no"];
             settings.extend(alone.map(str::to_owned));

@@ -52,7 +52,8 @@ impl LinkError {
         EffectFailure { certainty: Certainty::Definite, class, message: self.why() }
     }
 
-    /// Classifies a failed login by what `ssh` wrote. `pin` is the file of a rented machine's key.
+    /// Classifies a failed login by what `ssh` wrote. `pin` says how to forget the key of a rented
+    /// machine.
     pub(super) fn of_login(target: &Target, stderr: &str, pin: Option<&str>) -> Self {
         let has = |text: &str| stderr.contains(text);
         let (kind, message) = if has("IDENTIFICATION HAS CHANGED") || has("REVOKED HOST KEY") {
@@ -86,7 +87,7 @@ fn changed_key(target: &Target, stderr: &str, pin: Option<&str>) -> String {
     let place = stderr.lines().find_map(|line| line.strip_prefix("Offending ")?.split_once(" in "));
     let place = place.and_then(|(_, place)| place.trim().rsplit_once(':'));
     let fix = match (pin, place) {
-        (Some(pin), _) => format!("delete {pin}"),
+        (Some(pin), _) => pin.to_owned(),
         (None, Some((file, line))) => format!("replace line {line} of {file}"),
         (None, None) => "replace it in your known_hosts file".to_owned(),
     };
@@ -113,7 +114,7 @@ mod tests {
         let changed = "REMOTE HOST IDENTIFICATION HAS CHANGED!\nOffending ED25519 key in /etc/hosts.known:3\r\nHost key verification failed.";
         for (stderr, pin, class, ending) in [
             (changed, None, FailureClass::Auth, "replace line 3 of /etc/hosts.known"),
-            (changed, Some("pins/7"), FailureClass::Auth, "delete pins/7"),
+            (changed, Some("remove pins/7"), FailureClass::Auth, "that, remove pins/7"),
             (
                 "Host key verification failed.",
                 None,

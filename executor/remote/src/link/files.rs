@@ -1,9 +1,7 @@
-//! Names and writes the files that a provider keeps about its hosts.
+//! Names the files and documents that a provider keeps about its hosts.
 
 use std::{fs::DirBuilder, io, os::unix::fs::DirBuilderExt as _, path::Path};
 
-use executor_plugin::atomic_file::write_state;
-use serde::Serialize;
 use sha2::{Digest as _, Sha256};
 
 /// A file name that stands for `text`.
@@ -14,9 +12,4 @@ pub(crate) fn short_name(text: &str) -> String {
 /// Creates a directory that only this user can enter. Its sockets give access to hosts.
 pub(super) fn create_private(dir: &Path) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(dir)
-}
-
-/// Replaces a file atomically, and creates its directory.
-pub(crate) fn write_json(path: &Path, value: &impl Serialize) -> io::Result<()> {
-    write_state(path, &serde_json::to_vec(value)?)
 }

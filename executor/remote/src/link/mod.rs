@@ -8,12 +8,13 @@ mod files;
 mod forwarder;
 mod install;
 mod options;
+mod pin;
 mod quote;
 mod target;
 
 pub use connection::Link;
 pub(crate) use error::{LinkError, LinkErrorKind};
-pub(crate) use files::{short_name, write_json};
+pub(crate) use files::short_name;
 pub(crate) use forwarder::{Forwarder, Forwarding};
 pub(crate) use install::complaint;
 pub use options::SshOptions;

@@ -2,12 +2,13 @@
 
 use std::{fs, path::PathBuf};
 
-use executor_plugin::{AccessError, LogChunk, LogRequest, LogSender, Provider as _};
+use executor_plugin::{
+    AccessError, LogChunk, LogRequest, LogSender, Provider as _, atomic_file::write_private,
+};
 use reconciler_core::id::LogicalNodeId;
 use tokio::sync::mpsc;
 
 use super::{machine::Machine, machines::Machines};
-use crate::link::write_json;
 
 /// The number of lines that are kept of each stream.
 const LINES: usize = 1_000;
@@ -29,7 +30,8 @@ pub(super) async fn save(machines: &Machines, machine: &Machine) {
     };
     drop(tokio::join!(connection.provider.logs(&request, sink), collect));
     if chunks.iter().any(|chunk| !chunk.bytes.is_empty()) {
-        drop(write_json(&path(machines, &record.slot), &chunks));
+        let json = serde_json::to_vec(&chunks).unwrap_or_default();
+        drop(write_private(&path(machines, &record.slot), &json));
     }
 }
 

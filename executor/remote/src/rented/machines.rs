@@ -1,16 +1,19 @@
-//! The rented machines of a provider, with their files in its directory.
+//! The rented machines of a provider, with their documents.
 //!
-//! An attempt has a request file from its create until its node exists, and a record file from the
-//! moment that its SSH address is known.
+//! An attempt has a request from its create until its node exists, and a record from the moment
+//! that its SSH address is known.
 
 use std::{
     collections::BTreeMap,
-    fs, io,
-    path::PathBuf,
+    io,
     sync::{Arc, Mutex, MutexGuard, Once, OnceLock},
 };
 
-use executor_plugin::{Provider as _, ProviderEnv, ResourceDirectory, mutex::locked};
+use executor_plugin::{
+    Provider as _, ProviderEnv, ResourceDirectory,
+    documents::{Document, Documents},
+    mutex::locked,
+};
 use reconciler_core::{
     effect::NodeRequest,
     id::Uuid,
@@ -18,11 +21,12 @@ use reconciler_core::{
 };
 
 use super::machine::{Connection, Machine, Record, metadata};
-use crate::link::{LinkError, SshOptions, write_json};
+use crate::link::{LinkError, SshOptions};
 
 pub(super) struct Machines {
     options: SshOptions,
     pub(super) env: ProviderEnv,
+    documents: Documents,
     by_attempt: Mutex<BTreeMap<Uuid, Machine>>,
     loaded: Once,
     pub(super) resources: OnceLock<ResourceDirectory>,
@@ -31,23 +35,22 @@ pub(super) struct Machines {
 impl Machines {
     pub(super) fn new(options: SshOptions, env: &ProviderEnv) -> Self {
         let (loaded, resources) = (Once::new(), OnceLock::new());
-        Self { options, env: env.clone(), by_attempt: Mutex::default(), loaded, resources }
-    }
-
-    fn dir(&self) -> PathBuf {
-        self.env.state_dir.join("ssh/machines")
-    }
-
-    fn path(&self, attempt: Uuid, kind: &str) -> PathBuf {
-        self.dir().join(format!("{attempt}.{kind}"))
+        let documents = Documents::of(&env.state_dir).folder("ssh/machines");
+        Self {
+            options,
+            env: env.clone(),
+            documents,
+            by_attempt: Mutex::default(),
+            loaded,
+            resources,
+        }
     }
 
     fn known(&self) -> MutexGuard<'_, BTreeMap<Uuid, Machine>> {
         self.loaded.call_once(|| {
-            let paths =
-                fs::read_dir(self.dir()).into_iter().flatten().flatten().map(|it| it.path());
-            let records = paths.filter(|path| path.extension().is_some_and(|it| it == "record"));
-            let read = |path| serde_json::from_slice::<Record>(&fs::read(path).ok()?).ok();
+            let all = self.documents.list().into_iter().flatten();
+            let records = all.filter(|it| matches!(it.name.split_once('.'), Some((_, "record"))));
+            let read = |it: Document| serde_json::from_slice::<Record>(&it.content).ok();
             let machines = records.filter_map(read).map(|it| (it.attempt.uuid, self.machine(it)));
             locked(&self.by_attempt).extend(machines);
         });
@@ -77,7 +80,7 @@ impl Machines {
         self.known().get(&attempt).cloned()
     }
 
-    /// The machine of a lease. If its file is missing, the record in `workload` replaces it.
+    /// The machine of a lease. If its document is missing, the record in `workload` replaces it.
     pub(super) fn of_lease(
         &self,
         lease: &LeaseId,
@@ -94,8 +97,9 @@ impl Machines {
         if let Some(same) = before.as_ref().filter(|it| *it.record == record) {
             return Ok(same.clone());
         }
-        write_json(&self.path(attempt, "record"), &record)
-            .map_err(|error| self.unwritable(&error))?;
+        self.documents
+            .put_json(&name(attempt, "record"), &record)
+            .map_err(|error| unwritable(&error))?;
         let machine = match before {
             Some(before) if before.record.target == record.target => {
                 Machine { record: Arc::new(record), ..before }
@@ -117,7 +121,7 @@ impl Machines {
         node: LeaseFacts,
     ) -> Result<Machine, LinkError> {
         let saved = self.save(Record { node: Some(node), ..Record::clone(&machine.record) })?;
-        drop(executor_plugin::mirror::remove(&self.path(saved.record.attempt.uuid, "request")));
+        drop(self.documents.remove(&name(saved.record.attempt.uuid, "request")));
         Ok(saved)
     }
 
@@ -125,16 +129,17 @@ impl Machines {
         if self.get(request.attempt.uuid).is_some_and(|it| it.record.node.is_some()) {
             return Ok(());
         }
-        let path = self.path(request.attempt.uuid, "request");
-        write_json(&path, request).map_err(|error| self.unwritable(&error))
+        self.documents
+            .put_json(&name(request.attempt.uuid, "request"), request)
+            .map_err(|error| unwritable(&error))
     }
 
     /// The request of an attempt whose node does not exist yet.
     pub(super) fn request(&self, attempt: Uuid) -> Option<NodeRequest> {
-        serde_json::from_slice(&fs::read(self.path(attempt, "request")).ok()?).ok()
+        self.documents.get_json(&name(attempt, "request")).ok()?
     }
 
-    /// Closes the connections of an attempt whose machine is gone, and deletes its files.
+    /// Closes the connections of an attempt whose machine is gone, and removes its documents.
     pub(super) async fn remove(&self, attempt: Uuid) {
         if let Some(machine) = self.get(attempt) {
             machine.connection.remote.discard();
@@ -142,12 +147,14 @@ impl Machines {
             machine.connection.link.discard().await;
         }
         self.known().remove(&attempt);
-        for kind in ["request", "record"] {
-            drop(executor_plugin::mirror::remove(&self.path(attempt, kind)));
-        }
+        drop(self.documents.write(["request", "record"].map(|kind| (name(attempt, kind), None))));
     }
+}
 
-    fn unwritable(&self, error: &io::Error) -> LinkError {
-        LinkError::unreachable(format!("cannot write to {}: {error}", self.dir().display()))
-    }
+fn name(attempt: Uuid, kind: &str) -> String {
+    format!("{attempt}.{kind}")
+}
+
+fn unwritable(error: &io::Error) -> LinkError {
+    LinkError::unreachable(format!("cannot record the machine: {error}"))
 }

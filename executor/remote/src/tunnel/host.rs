@@ -42,7 +42,7 @@ pub(super) struct HostTunnels {
 
 impl HostTunnels {
     pub(super) fn new(link: Link, name: &str, secrets: Secrets) -> Self {
-        let store = Store::new(link.dir().join(format!("{}.nodes", short_name(name))));
+        let store = Store::new(link.documents().folder(&format!("ssh/{}.nodes", short_name(name))));
         Self {
             forwarder: Forwarder::new(link, name),
             name: name.to_owned(),
@@ -148,7 +148,7 @@ impl HostTunnels {
 
     /// Points a tunnel that another machine's driver has recorded to this driver's listener.
     fn retarget(&self, tunnel: &mut FromNode) -> Result<(), LinkError> {
-        if tunnel.is_for_agents && executor_plugin::mirror::covers(self.forwarder.link.dir()) {
+        if tunnel.is_for_agents && self.forwarder.link.documents().is_shared() {
             let early = || LinkError::unusable("the listener for agents is not open".to_owned());
             self.secrets.grants().ok_or_else(early)?;
             tunnel.target = self.agent_listener().unwrap_or(tunnel.target);

@@ -1,15 +1,20 @@
-//! Keeps the records of a host's tunnels, one file per attempt.
+//! Keeps the records of a host's tunnels, one document per attempt.
 //!
 //! A tunnel is recorded before it is opened, so the next driver can always close it. The journal has
-//! a copy in each lease, which replaces a missing file.
+//! a copy in each lease, which replaces a missing document.
 
-use std::{collections::BTreeMap, fs, io, os::fd::OwnedFd, path::PathBuf, time::Instant};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io,
+    os::fd::OwnedFd,
+    time::Instant,
+};
 
 use executor_os::ports::hold_for_node;
+use executor_plugin::documents::{Document, Documents};
 use reconciler_core::id::Uuid;
 
 use super::record::Record;
-use crate::link::write_json;
 
 #[derive(Debug)]
 pub(super) struct Node {
@@ -35,24 +40,23 @@ fn reserve(record: &Record) -> Vec<OwnedFd> {
 
 #[derive(Debug)]
 pub(super) struct Store {
-    dir: PathBuf,
+    documents: Documents,
     /// Read at first use.
     nodes: Option<BTreeMap<Uuid, Node>>,
 }
 
 impl Store {
-    pub(super) const fn new(dir: PathBuf) -> Self {
-        Self { dir, nodes: None }
+    pub(super) const fn new(documents: Documents) -> Self {
+        Self { documents, nodes: None }
     }
 
     pub(super) fn nodes(&mut self) -> &mut BTreeMap<Uuid, Node> {
-        let read = |entry: fs::DirEntry| {
-            let attempt = entry.file_name().to_str()?.parse().ok()?;
-            Some((attempt, Node::new(serde_json::from_slice(&fs::read(entry.path()).ok()?).ok()?)))
+        let read = |it: Document| {
+            Some((it.name.parse().ok()?, Node::new(serde_json::from_slice(&it.content).ok()?)))
         };
-        let dir = &self.dir;
+        let documents = &self.documents;
         self.nodes.get_or_insert_with(|| {
-            fs::read_dir(dir).into_iter().flatten().flatten().filter_map(read).collect()
+            documents.list().into_iter().flatten().filter_map(read).collect()
         })
     }
 
@@ -64,7 +68,7 @@ impl Store {
         if self.nodes().get(&attempt).is_some_and(|node| node.record == record) {
             return Ok(());
         }
-        write_json(&self.dir.join(attempt.to_string()), &record)?;
+        self.documents.put_json(&attempt.to_string(), &record)?;
         let mut node = Node::new(record);
         node.reserved.extend(self.nodes().remove(&attempt).into_iter().flat_map(|it| it.reserved));
         self.nodes().insert(attempt, node);
@@ -72,15 +76,17 @@ impl Store {
     }
 
     pub(super) fn remove(&mut self, attempt: Uuid) {
-        drop(executor_plugin::mirror::remove(&self.dir.join(attempt.to_string())));
+        drop(self.documents.remove(&attempt.to_string()));
         self.nodes().remove(&attempt);
-        // Fails unless that was the last one.
-        drop(fs::remove_dir(&self.dir));
     }
 
     /// Forgets the records that another process has removed, so that they are not opened again.
     pub(super) fn refresh(&mut self) {
-        let dir = self.dir.clone();
-        self.nodes().retain(|attempt, _| dir.join(attempt.to_string()).exists());
+        if self.nodes().is_empty() {
+            return;
+        }
+        let Ok(stored) = self.documents.list() else { return };
+        let stored: BTreeSet<Uuid> = stored.iter().filter_map(|it| it.name.parse().ok()).collect();
+        self.nodes().retain(|attempt, _| stored.contains(attempt));
     }
 }

@@ -88,7 +88,7 @@ impl EtcdRun {
         format!("etcd:{}", self.cluster.settings().prefix)
     }
 
-    /// The files of the state directory that the drivers share.
+    /// The documents and keys that the drivers share.
     pub(super) fn files(&self) -> Shared {
         self.context.shared(&self.cluster)
     }

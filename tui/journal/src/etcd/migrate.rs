@@ -78,7 +78,7 @@ fn to_etcd(run: &EtcdRun, here: &Location, journal: &JournalLocation) -> Result<
                 "choose another `store.prefix`, or use the journal in etcd with `{resync}`"
             )));
         }
-        // The files go first, so that the first driver finds them.
+        // This goes first, so that the first driver finds all that it needs.
         run.files().upload(&leadership)?;
     }
     Ok(leadership.move_to_etcd()?)

@@ -42,6 +42,19 @@ pub enum Exit {
 }
 
 impl Exit {
+    /// The exit code for a document that could not be changed. The change may have been made if
+    /// etcd failed or the wait for the leader ended.
+    pub fn of_document(error: &std::io::Error) -> Self {
+        let is_etcd = error
+            .get_ref()
+            .is_some_and(<dyn std::error::Error + Send + Sync>::is::<checkpoint::etcd::EtcdError>);
+        if is_etcd || error.kind() == std::io::ErrorKind::TimedOut {
+            Self::Unavailable
+        } else {
+            Self::Journal
+        }
+    }
+
     /// The hint for a failure that has none of its own.
     const fn help(self) -> Option<&'static str> {
         match self {

@@ -196,7 +196,7 @@ impl Restart {
         let earlier = Handover::inherited().and_then(|_| UnitRenewal::read(dir));
         let in_unit = earlier.map_or_else(|| (search_path(), old.to_owned()), |it| it.in_unit);
         let renewal = UnitRenewal { in_unit, renewed: (path, file.clone()) };
-        private_file::replace_here(&dir.join(UNIT_FILE), &serde_json::to_vec(&renewal)?)
+        private_file::replace(&dir.join(UNIT_FILE), &serde_json::to_vec(&renewal)?)
     }
 
     pub(super) fn closing(self, client: UnixStream) -> Self {

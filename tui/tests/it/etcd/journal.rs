@@ -80,7 +80,12 @@ fn a_killed_move_leaves_at_most_one_store_in_use_and_can_be_repeated() {
     let rig = rig();
     let machine = rig.machine(&servers("web", 1));
     up(&machine);
-    let (before, rows) = (nodes(&rig), journal(&machine, 0, "export").out);
+    // A move to etcd stores the providers of its own file.
+    let export = || {
+        let rows = journal(&machine, 0, "export").out;
+        rows.lines().filter(|row| !row.contains("/applied.json")).collect::<String>()
+    };
+    let (before, rows) = (nodes(&rig), export());
     let settings = Settings::new(rig.etcd.endpoints(), PREFIX);
     let cluster = Cluster::new(settings, rig.uuid.parse().unwrap(), machine.state()).unwrap();
     let is_here = || location(machine.state()).unwrap() == Location::Sqlite;
@@ -105,7 +110,7 @@ fn a_killed_move_leaves_at_most_one_store_in_use_and_can_be_repeated() {
         assert_eq!((is_here(), cluster.holds_journal().unwrap()), (to == "sqlite", to == "etcd"));
     }
     assert!(killed > 0, "every move finished before it was killed");
-    assert_eq!(journal(&machine, 0, "export").out, rows);
+    assert_eq!(export(), rows);
     up(&machine);
     assert_eq!(nodes(&rig), before);
 }
@@ -224,12 +229,11 @@ fn add_token(machine: &Machine, name: &str) {
 }
 
 fn has_token(machine: &Machine, name: &str) -> bool {
-    let tokens = fs::read_to_string(machine.state().join("tokens.json"));
-    tokens.is_ok_and(|text| text.contains(&format!("\"{name}\"")))
+    machine.tokens().all().unwrap().iter().any(|token| token.name == name)
 }
 
 #[test]
-fn drivers_keep_their_files_when_etcd_is_emptied_under_them() {
+fn drivers_keep_their_documents_when_etcd_is_emptied_under_them() {
     let rig = rig();
     let [mut first, mut second, fresh] = [(); 3].map(|()| rig.machine(&servers("web", 0)));
     first.start(&[]);
@@ -242,7 +246,7 @@ fn drivers_keep_their_files_when_etcd_is_emptied_under_them() {
     rig.etcd.ctl(&["del", "--prefix", PREFIX]);
     for machine in [&mut first, &mut second] {
         assert_eq!(machine.exited(), 71);
-        assert!(has_token(machine, "ada") && machine.state().join("applied.json").exists());
+        assert!(has_token(machine, "ada") && driver::Applied::read(machine.state()).is_some());
     }
     confirm(&first, "accept-restore");
     fresh.status();
@@ -250,7 +254,7 @@ fn drivers_keep_their_files_when_etcd_is_emptied_under_them() {
 }
 
 #[test]
-fn a_restored_etcd_does_not_roll_back_a_file_that_changed_without_a_commit() {
+fn a_restored_etcd_does_not_roll_back_a_token_that_was_added_without_a_driver() {
     let mut rig = rig();
     let [first, fresh] = [(); 2].map(|()| rig.machine(&servers("web", 0)));
     up(&first);

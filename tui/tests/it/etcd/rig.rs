@@ -113,6 +113,11 @@ impl Machine {
         self.world.run_under(prefix);
     }
 
+    /// The tokens in this machine's copy of the journal.
+    pub(crate) fn tokens(&self) -> driver::api::Tokens {
+        driver::api::Tokens::of(&checkpoint::local::paths::StatePaths::new(self.state()))
+    }
+
     pub(crate) fn pid(&self) -> u32 {
         self.driver.as_ref().unwrap().id()
     }

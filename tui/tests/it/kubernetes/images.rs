@@ -14,7 +14,7 @@ impl Drop for Server {
 }
 
 #[test]
-fn the_pods_of_a_revision_run_one_digest_although_the_tag_moves() {
+fn the_pods_of_a_revision_run_one_digest_although_the_tag_moves_and_the_machine_is_lost() {
     if !registry::is_installed() {
         return;
     }
@@ -35,7 +35,10 @@ fn the_pods_of_a_revision_run_one_digest_although_the_tag_moves() {
         let first = run(format!("push {port} one"));
         assert!(world.expect(0, &["up", "--yes"]).err.contains(&first));
         let second = run(format!("push {port} two"));
+        let pod = cluster.pod("web-0")["metadata"]["uid"].clone();
+        world.restore_on_empty_machine();
         world.expect(0, &["scale", "web=2", "--yes"]);
+        assert_eq!(cluster.pod("web-0")["metadata"]["uid"], pod);
         assert_eq!(
             world.expect(0, &["exec", "web-1", "--", "/busybox", "cat", "/index.html"]).out,
             "one"

@@ -7,14 +7,14 @@ use crate::support::{registry, world::until_true};
 
 const DOCKERD: &str = "/usr/sbin/dockerd";
 
-/// Starts an engine on host 1, which ends with the rig, and returns its address.
-fn start_engine(rig: &Rig) -> String {
+/// Starts an engine on host 1, which ends with the rig, with further `flags`. Returns its address.
+pub(crate) fn start_engine(rig: &Rig, flags: &str) -> String {
     let dir = rig.dir().display();
     rig.on_host(1, &format!(
         "cd {dir}; echo '{{}}' >daemon.json
          unshare --mount --pid --fork --kill-child --mount-proc sh -c 'mount -t tmpfs none /run &&
            exec {DOCKERD} --config-file {dir}/daemon.json --data-root /run/data -H unix://{dir}/d.sock \
-           --storage-driver vfs --iptables=false --bip 10.88.0.1/24' >dockerd.log 2>&1 &"
+           --storage-driver vfs --iptables=false --bip 10.88.0.1/24 {flags}' >dockerd.log 2>&1 &"
     ));
     let log = || fs::read_to_string(rig.dir().join("dockerd.log")).unwrap_or_default();
     until_true("the engine listens", || log().contains("API listen on"));
@@ -50,7 +50,7 @@ policy.probes.readiness = {{ http = "/", interval = "200ms" }}
 listen = "127.0.0.1:8080"
 "#,
         rig.provider("own"),
-        start_engine(&rig)
+        start_engine(&rig, "")
     );
     write_v2(&world, &body);
     assert!(world.expect(0, &["up", "--yes"]).err.contains(&digest));

@@ -1,7 +1,7 @@
 //! Nodes on real sshd hosts, each in a network namespace of its own.
 
 #[cfg(feature = "docker")]
-mod containers;
+pub(crate) mod containers;
 mod hosts;
 mod login;
 mod provider;

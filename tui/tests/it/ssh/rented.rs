@@ -82,3 +82,24 @@ fn a_machine_is_awaited_its_key_is_pinned_and_it_is_destroyed_without_a_login() 
     assert_eq!(world.alive()["web-0"], second, "nothing was sent to the machine");
     crate::support::processes::kill_all(world.uuid());
 }
+
+#[test]
+fn a_backup_continues_the_run_with_its_tunnels_and_pinned_key() {
+    let Some(rig) = Rig::start(1) else { return };
+    let mut world = prepare(&rig, 1, "list_interval = \"500ms\"\n");
+    world.expect(0, &["up", "--yes"]);
+    let pids = world.pids();
+    world.restore_on_empty_machine();
+    rig.change_key(1);
+
+    world.drive();
+    let status = until("the changed key is shown", || {
+        Some(world.run(&["status"]).out).filter(|it| it.contains("has changed"))
+    });
+    let fix = status.split('`').find(|it| it.starts_with("levelhead journal forget")).unwrap();
+    assert_eq!(world.paste(fix).code, 0);
+    until_true("the service answers", || rig.get(None, "127.0.0.1:8080/").starts_with("web-0"));
+    assert_eq!((world.pids(), rented(&world)), (pids, 1));
+    world.expect(0, &["down", "--yes"]);
+    assert_eq!((rented(&world), rig.tunnel_ports()), (0, 0));
+}

@@ -34,7 +34,7 @@ fn back_up_and_restore(world: &World) {
 }
 
 #[test]
-fn a_volume_ties_its_group_to_its_host_and_can_be_restored() {
+fn a_volume_ties_its_group_to_its_host_and_can_be_restored_from_another_machine() {
     let Some(rig) = Rig::start(2) else { return };
     let world = rig.world("");
     let body = rig.provider("own")
@@ -43,7 +43,13 @@ fn a_volume_ties_its_group_to_its_host_and_can_be_restored() {
            volumes = [\"db\"]\nenv.DIR = \"{volume:db}\"\nsettle = \"50ms\"\n";
     write_v2(&world, &body);
     world.expect(0, &["up", "--yes"]);
-    assert_eq!(rig.host_of(world.pids()["db-0"]), Some(2));
+    let pids = world.pids();
+    assert_eq!(rig.host_of(pids["db-0"]), Some(2));
+    world.restore_on_empty_machine();
+    let documents = world.expect(0, &["journal", "inspect", "documents"]).out;
+    assert!(documents.contains("providers/own/hosts/"), "{documents}");
+    world.expect(0, &["up", "--yes"]);
+    assert_eq!(world.pids(), pids);
     back_up_and_restore(&world);
     until_logged(&world, &["logs", "db"], "2 /");
 

@@ -1,6 +1,7 @@
 //! Helpers shared by the tests that run the binary.
 
 pub(crate) mod driver_kills;
+mod lost_machine;
 pub(crate) mod processes;
 pub(crate) mod registry;
 pub(crate) mod sweep;

@@ -6,4 +6,5 @@ mod guide;
 mod images;
 mod moves;
 mod private_images;
+mod restore;
 mod support;

@@ -163,17 +163,24 @@ fn secret() -> String {
 
 fn failure(error: &TokenError) -> Failure {
     let message = format!("{}; nothing was changed", chain(error));
-    let TokenError::File { source, .. } = error else {
-        return Failure::new(Exit::Invalid, message);
+    let TokenError::File { source, path } = error else {
+        return Failure::new(Exit::Invalid, message)
+            .hint("`levelhead token list` shows the tokens");
     };
-    if matches!(source.get_ref(), Some(cause) if cause.is::<checkpoint::etcd::EtcdError>()) {
+    if Exit::of_document(source) == Exit::Unavailable {
         let hint = "check the result with `levelhead token list`, and try again";
         return Failure::new(Exit::Unavailable, chain(error)).hint(hint);
     }
     let hint = match source.get_ref().and_then(|cause| cause.downcast_ref()) {
         Some(of_directory) => open_error_hint(of_directory),
         None if matches!(source.kind(), ErrorKind::InvalidData | ErrorKind::UnexpectedEof) => {
-            "remove that file, which revokes all tokens, and add them again".to_owned()
+            let is_file = path.extension().is_some_and(|it| it == "json");
+            let how = if is_file {
+                "remove that file"
+            } else {
+                "run `levelhead journal forget tokens.json`"
+            };
+            format!("{how}, which revokes all tokens, and add them again")
         }
         None => DISK_HINT.to_owned(),
     };

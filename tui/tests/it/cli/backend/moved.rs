@@ -66,11 +66,14 @@ fn provider_with_leases_keeps_its_name_and_kind() {
     assert_eq!(first.machines().len(), 2);
 }
 
-/// This is the situation after a backup was restored into an empty state directory.
+/// This is the situation after a backup of release 0c5449bb was restored on an empty machine.
 #[test]
-fn journal_alone_knows_the_backend_of_each_lease() {
+fn each_lease_knows_its_backend() {
     let (world, _first) = two_nodes();
-    fs::remove_dir_all(world.state().join("backends")).unwrap();
+    let documents = world.expect(0, &["journal", "inspect", "documents", "--file", "FILE"]).out;
+    let record = documents.split_whitespace().find(|it| it.starts_with("backends/")).unwrap();
+    world.expect(0, &["journal", "forget", record, "--file", "FILE"]);
+    world.expect(65, &["journal", "forget", record, "--file", "FILE"]);
     let _second = Account::new(&world, "second");
     world.write(&file("second", "web"));
     assert!(world.expect(71, &DOWN).err.contains("now points to"));

@@ -1,9 +1,9 @@
-//! Encrypts a shared file with `store.encryption_key`.
+//! Encrypts a private key with `store.encryption_key`.
 //!
 //! The stored form is a random salt, and then the content under ChaCha20-Poly1305. The key is
 //! derived from the salt and the file's name, so it is used only once.
 
-use checkpoint::etcd::EtcdError;
+use checkpoint::etcd::{EncryptionKey, EtcdError};
 use ring::{
     aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey},
     hkdf::{HKDF_SHA256, Salt},
@@ -14,7 +14,11 @@ const SALT_LEN: usize = 32;
 /// The derivation is fast, so a short secret could be guessed.
 const SECRET_MIN: usize = 16;
 
-pub(super) fn seal(secret: Option<&str>, name: &str, plain: &[u8]) -> Result<Vec<u8>, EtcdError> {
+pub(crate) fn secret(key: Option<&EncryptionKey>) -> Result<Option<String>, EtcdError> {
+    key.map(EncryptionKey::read).transpose().map_err(EtcdError::Settings)
+}
+
+pub(crate) fn seal(secret: Option<&str>, name: &str, plain: &[u8]) -> Result<Vec<u8>, EtcdError> {
     let (secret, mut salt) = (required(secret, name)?, [0; SALT_LEN]);
     if secret.len() < SECRET_MIN {
         return Err(EtcdError::Settings(format!(
@@ -30,7 +34,7 @@ pub(super) fn seal(secret: Option<&str>, name: &str, plain: &[u8]) -> Result<Vec
     Ok([&salt[..], &text].concat())
 }
 
-pub(super) fn open(secret: Option<&str>, name: &str, stored: &[u8]) -> Result<Vec<u8>, EtcdError> {
+pub(crate) fn open(secret: Option<&str>, name: &str, stored: &[u8]) -> Result<Vec<u8>, EtcdError> {
     let secret = required(secret, name)?;
     let opened = stored.split_at_checked(SALT_LEN).and_then(|(salt, text)| {
         let (key, mut text) = (key(secret, salt, name)?, text.to_vec());
@@ -46,7 +50,7 @@ pub(super) fn open(secret: Option<&str>, name: &str, stored: &[u8]) -> Result<Ve
 fn required<'a>(secret: Option<&'a str>, name: &str) -> Result<&'a str, EtcdError> {
     secret.ok_or_else(|| {
         EtcdError::Settings(format!(
-            "{name} holds a private key, so sharing it needs `encryption_key` in [store]"
+            "{name} holds a private key, so its copy in the journal needs `encryption_key` in [store]"
         ))
     })
 }

@@ -1,0 +1,36 @@
+//! Keeps the documents of a journal that is being replaced.
+//!
+//! They describe the world as it is now: a revoked token stays revoked, and a slot keeps the data
+//! that it has been writing. A backup's documents count only where the journal's are lost.
+
+use rusqlite::Connection;
+
+use crate::{
+    local::paths::StatePaths,
+    model::document::{Document, DocumentWrite, ORIGIN},
+    sqlite::{
+        documents::has_documents, open::Sidecars, open_read_only::open_reading, rows::document,
+    },
+};
+
+/// Writes the readable documents of the journal in `paths` to `new`. The caller holds the run lock.
+pub(super) fn documents(paths: &StatePaths, new: &Connection) -> rusqlite::Result<()> {
+    let sidecars = Sidecars::note(&paths.current_journal().unwrap_or_else(|| paths.journal()));
+    let read = |conn: Connection| {
+        has_documents(&conn).ok().filter(|has| *has)?;
+        document::scan(&conn, "").ok()
+    };
+    let found = open_reading(paths).ok().and_then(read);
+    sidecars.remove_new();
+    let Some((current, damaged)) = found else { return Ok(()) };
+    let (earlier, _) = document::scan(new, "")?;
+    let origin = |all: &[Document]| all.iter().find(|it| it.name == ORIGIN).cloned();
+    let mut writes = Vec::new();
+    // A journal that was started afresh has not removed what it lacks.
+    if origin(&current) == origin(&earlier) {
+        let removed = earlier.into_iter().filter(|it| !damaged.contains(&it.name));
+        writes.extend(removed.map(|it| DocumentWrite { content: None, ..it.into() }));
+    }
+    writes.extend(current.into_iter().map(DocumentWrite::from));
+    document::write(new, &writes)
+}

@@ -1,0 +1,6 @@
+//! The stores behind a state directory's documents.
+
+mod access;
+pub(crate) mod command;
+pub(crate) mod editor;
+pub(crate) mod owner;

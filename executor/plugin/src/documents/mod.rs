@@ -1,0 +1,14 @@
+//! Small named values that a driver on another machine needs, such as image locks.
+//!
+//! In a run's state directory they are in the journal. Anywhere else, as on an SSH host, they are
+//! files. A write is durable when it returns, so make it before the effect that depends on it.
+
+mod attached;
+mod files;
+mod folder;
+mod store;
+
+pub use attached::{Attachment, attach, attach_default};
+pub use files::Files;
+pub use folder::Documents;
+pub use store::{Change, Document, DocumentStore};
