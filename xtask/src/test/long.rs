@@ -40,7 +40,8 @@ pub(crate) fn repeat(shell: &Shell, filter: &str, variable: &str, count: u32) ->
 /// Runs the fault sweep of the etcd store, and shows its counts.
 pub(crate) fn failovers(shell: &Shell, faults: u32, seed: Option<u64>) -> Result<()> {
     let seed = seed.unwrap_or(SystemTime::UNIX_EPOCH.elapsed()?.as_secs());
-    let test = Cmd::new("cargo test -p tui --test it etcd::sweep -- --nocapture");
+    let test = Cmd::new("cargo test -p tui --test it etcd::sweep -- --nocapture")
+        .args(["--test-threads=1"]);
     shell.run(&test.env("LEVELHEAD_FAULTS", faults).env("LEVELHEAD_FAULT_SEED", seed))
 }
 

@@ -3,6 +3,7 @@
 mod client;
 mod cloud;
 mod members;
+mod real_fleet;
 mod relay;
 mod run;
 mod site;

@@ -10,6 +10,7 @@ use serde_json::Value;
 
 use super::{
     client::{Acknowledged, Client, call},
+    real_fleet::RealFleet,
     site::{Kind, LEASE, Site, Target},
 };
 use crate::support::world::{until, until_true};
@@ -24,6 +25,7 @@ fn setting(name: &str, default: usize) -> usize {
 struct Sweep {
     client: Client,
     site: Site,
+    real: Option<RealFleet>,
     random: u64,
     injected: BTreeMap<(&'static str, Kind), usize>,
 }
@@ -59,6 +61,9 @@ impl Sweep {
             until_true("an effect is delayed", || {
                 delayed.exists() || self.client.last().machine != leader
             });
+        }
+        if let Some(real) = &self.real {
+            real.disturb(&self.site.run);
         }
         let fence = self.site.cloud.fence();
         for (kind, target) in faults.clone() {
@@ -117,21 +122,35 @@ fn converged(site: &Site, generation: u64) -> (usize, Value) {
 
 #[test]
 fn failovers_lose_no_change_and_leave_no_duplicate_or_leak() {
+    sweep(None);
+}
+
+#[test]
+fn failovers_keep_containers_a_volume_and_ssh_hosts() {
+    if let Some(real) = RealFleet::enter() {
+        sweep(Some(real));
+    }
+}
+
+fn sweep(mut real: Option<RealFleet>) {
     let (faults, seed) = (setting("LEVELHEAD_FAULTS", 6), setting("LEVELHEAD_FAULT_SEED", 1));
-    let mut site = Site::start();
+    let mut site = Site::start(&real.as_ref().map(RealFleet::tables).unwrap_or_default());
     until_true("the fleet is up", || {
         site.check_running(&[]);
         site.cloud.slots().len() == 3
     });
+    if let Some(real) = &mut real {
+        real.settle(&site.run);
+    }
     let (client, began) = (Client::start(site.sockets()), Instant::now());
-    let mut sweep = Sweep { client, site, random: seed as u64, injected: BTreeMap::new() };
+    let mut sweep = Sweep { client, site, real, random: seed as u64, injected: BTreeMap::new() };
     (0..faults.div_ceil(3)).for_each(|round| sweep.round(round));
     sweep.until_change(&[]);
-    let Sweep { client, site, injected, .. } = sweep;
+    let Sweep { client, site, real, injected, .. } = sweep;
     let last = client.finish();
 
     let (leader, view) = converged(&site, last.generation);
-    let busy = view["want"].as_u64().unwrap() - 2;
+    let busy = view["want"].as_u64().unwrap() - 2 - real.as_ref().map_or(0, |_| RealFleet::NODES);
     assert!(last.counts.contains(&busy), "lost {last:?}: {view}");
     let wanted = (0..busy).map(|n| format!("busy-{n}"));
     let wanted: Vec<_> = wanted.chain((0..2).map(|n| format!("steady-{n}"))).collect();
@@ -145,7 +164,10 @@ fn failovers_lose_no_change_and_leave_no_duplicate_or_leak() {
     for machine in &site.machines {
         machine.world.expect(0, &["journal", "verify", "--file", "FILE"]);
     }
-    site.machines[leader].world.expect(0, &["down", "--yes", "FILE"]);
+    let world = &site.machines[leader].world;
+    real.iter().for_each(|real| real.check(&site.run, world));
+    world.expect(0, &["down", "--yes", "FILE"]);
+    real.iter().for_each(|real| real.check_down(&site.run));
     assert_eq!(site.cloud.slots(), [""; 0], "instances have leaked");
 
     let failovers = site.cloud.check(&site.pids) - 1;

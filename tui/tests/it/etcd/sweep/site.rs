@@ -55,6 +55,8 @@ impl Drop for Machine {
 }
 
 pub(super) struct Site {
+    /// The UUID of the run.
+    pub(super) run: String,
     pub(super) machines: Vec<Machine>,
     /// Every driver that has been started.
     pub(super) pids: Vec<u32>,
@@ -63,8 +65,9 @@ pub(super) struct Site {
 }
 
 impl Site {
-    /// Starts the run with two nodes of `steady`, which nothing changes, and one of `busy`.
-    pub(super) fn start() -> Self {
+    /// Starts the run with two nodes of `steady`, which nothing changes, one of `busy`, and the
+    /// tables in `more`.
+    pub(super) fn start(more: &str) -> Self {
         let (members, cloud) = (members::start(), Cloud::new());
         let group = |name, count| {
             format!(
@@ -73,7 +76,8 @@ impl Site {
                  policy.restart = {{ initial = \"100ms\", cap = \"1s\" }}\n"
             )
         };
-        let fleet = [cloud.provider(), group("steady", 2), group("busy", 1)].concat();
+        let fleet =
+            [cloud.provider(), group("steady", 2), group("busy", 1), more.to_owned()].concat();
         let uuid = uuid::Uuid::new_v4();
         let machine = |number| {
             let (world, cut) = (World::new(""), Cut::default());
@@ -93,7 +97,7 @@ impl Site {
         };
         let machines: Vec<_> = (0..3).map(machine).collect();
         let pids = machines.iter().map(|it| it.driver.id()).collect();
-        Self { machines, pids, members, cloud }
+        Self { run: uuid.to_string(), machines, pids, members, cloud }
     }
 
     pub(super) fn sockets(&self) -> Vec<PathBuf> {
