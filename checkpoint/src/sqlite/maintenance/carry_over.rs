@@ -26,7 +26,7 @@ pub(super) fn documents(paths: &StatePaths, new: &Connection) -> rusqlite::Resul
     let (earlier, _) = document::scan(new, "")?;
     let origin = |all: &[Document]| all.iter().find(|it| it.name == ORIGIN).cloned();
     let mut writes = Vec::new();
-    // A journal that was started afresh has not removed what it lacks.
+    // A journal that began empty has not removed the documents that it lacks.
     if origin(&current) == origin(&earlier) {
         let removed = earlier.into_iter().filter(|it| !damaged.contains(&it.name));
         writes.extend(removed.map(|it| DocumentWrite { content: None, ..it.into() }));

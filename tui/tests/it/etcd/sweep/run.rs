@@ -165,9 +165,13 @@ fn sweep(mut real: Option<RealFleet>) {
         machine.world.expect(0, &["journal", "verify", "--file", "FILE"]);
     }
     let world = &site.machines[leader].world;
-    real.iter().for_each(|real| real.check(&site.run, world));
+    if let Some(real) = &real {
+        real.check(&site.run, world);
+    }
     world.expect(0, &["down", "--yes", "FILE"]);
-    real.iter().for_each(|real| real.check_down(&site.run));
+    if let Some(real) = &real {
+        real.check_down(&site.run);
+    }
     assert_eq!(site.cloud.slots(), [""; 0], "instances have leaked");
 
     let failovers = site.cloud.check(&site.pids) - 1;
