@@ -49,6 +49,13 @@ impl Need<'_> {
     }
 }
 
+/// A node of a group that a pass has placed at a location, or has taken from it.
+#[derive(Clone, Copy)]
+pub(super) enum Shift {
+    Arrives(Account),
+    Leaves(Account),
+}
+
 /// The locations of one revision of a group, with the number of its nodes at each.
 pub(super) struct Candidates<'a> {
     shape: &'a ClusterShape,
@@ -58,6 +65,10 @@ pub(super) struct Candidates<'a> {
     domains: Vec<u64>,
     /// The locations of the volumes that the nodes mount.
     volumes: Vec<Location>,
+    /// How many of the group's shifts are counted here.
+    counted: usize,
+    /// The shifts that were made here and are not published yet.
+    made: Vec<Shift>,
 }
 
 impl<'a> Candidates<'a> {
@@ -95,7 +106,8 @@ impl<'a> Candidates<'a> {
         }
         let (spec, domains) = (Arc::clone(spec), alloc::vec![0; values.len()]);
         let volumes = data::of_volumes(shape, &spec);
-        let mut candidates = Self { shape, spec, all, domains, volumes };
+        let mut candidates =
+            Self { shape, spec, all, domains, volumes, counted: 0, made: Vec::new() };
         if let Some(state) = observed.group(group) {
             let home = Location::new(candidates.spec.provider.clone(), None);
             let mut nodes: BTreeMap<_, _> =
@@ -115,6 +127,27 @@ impl<'a> Candidates<'a> {
         candidate.nodes = change(candidate.nodes);
         for domain in candidate.domains.iter().flatten() {
             self.domains.get_mut(*domain).into_iter().for_each(|nodes| *nodes = change(*nodes));
+        }
+    }
+
+    /// Counts the shifts that other revisions of the group have published since the last call.
+    pub(super) fn catch_up(&mut self, shifts: &[Shift]) {
+        shifts.get(self.counted..).into_iter().flatten().for_each(|shift| self.apply(*shift));
+        self.counted = shifts.len();
+    }
+
+    /// Appends the shifts that were made here since [`Self::catch_up`].
+    pub(super) fn publish(&mut self, shifts: &mut Vec<Shift>) {
+        shifts.append(&mut self.made);
+        self.counted = shifts.len();
+    }
+
+    fn apply(&mut self, shift: Shift) {
+        let (Shift::Arrives(account) | Shift::Leaves(account)) = shift;
+        let Some(n) = self.all.iter().position(|it| it.account == account) else { return };
+        match shift {
+            Shift::Arrives(_) => self.count(n, |nodes| nodes.saturating_add(1)),
+            Shift::Leaves(_) => self.count(n, |nodes| nodes.saturating_sub(1)),
         }
     }
 
@@ -213,12 +246,12 @@ impl<'a> Candidates<'a> {
     ) -> Option<Arc<NodeSpec>> {
         if let Some((account, demand)) = need.freed {
             usage.take(account, demand);
-            if let Some(left) = self.all.iter().position(|it| it.account == account) {
-                self.count(left, |nodes| nodes.saturating_sub(1));
-            }
+            self.apply(Shift::Leaves(account));
+            self.made.push(Shift::Leaves(account));
         }
         self.count(n, |nodes| nodes.saturating_add(1));
         let Candidate { location, account, spec, .. } = self.all.get_mut(n)?;
+        self.made.push(Shift::Arrives(*account));
         usage.add(*account, Demand::of(&self.spec.shape));
         Some(Arc::clone(spec.get_or_insert_with(|| Arc::new(self.spec.at(location)))))
     }

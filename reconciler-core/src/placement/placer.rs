@@ -4,7 +4,7 @@ use alloc::{collections::BTreeMap, sync::Arc, vec::Vec};
 use core::{cell::RefCell, cmp::Reverse};
 
 use super::{
-    candidates::Candidates,
+    candidates::{Candidates, Shift},
     eligibility::barred,
     report::{NoPlace, no_place},
     usage::Usage,
@@ -38,8 +38,15 @@ pub(crate) struct Placer<'a> {
 
 struct Books<'a> {
     usage: Usage<'a>,
+    groups: BTreeMap<GroupId, GroupBooks<'a>>,
+}
+
+#[derive(Default)]
+struct GroupBooks<'a> {
     /// The candidates of each revision, and the answer for any new slot once they are all full.
-    groups: BTreeMap<(GroupId, RevisionDigest), (Candidates<'a>, Option<NoPlace>)>,
+    revisions: BTreeMap<RevisionDigest, (Candidates<'a>, Option<NoPlace>)>,
+    /// The placements of all revisions in this pass, since nodes are spread as one group.
+    shifts: Vec<Shift>,
 }
 
 impl<'a> Placer<'a> {
@@ -67,8 +74,12 @@ impl<'a> Placer<'a> {
     ) -> T {
         self.with_books(|Books { usage, groups }| {
             let new = || (Candidates::new(self.observed, self.shape, group, spec, usage), None);
-            let (candidates, full) = groups.entry((group.clone(), revision)).or_insert_with(new);
-            read(candidates, full, usage)
+            let GroupBooks { revisions, shifts } = groups.entry(group.clone()).or_default();
+            let (candidates, full) = revisions.entry(revision).or_insert_with(new);
+            candidates.catch_up(shifts);
+            let result = read(candidates, full, usage);
+            candidates.publish(shifts);
+            result
         })
     }
 

@@ -223,6 +223,14 @@ impl ReconcilePlan {
             Decision::Move(transition) => {
                 self.add_reason(&slot, || reason::rule_of(&transition));
                 append(&mut self.transitions, &self.reasons, || (slot, transition));
+                // Once the other attempt is reaped, one that was left behind may return as the
+                // current attempt, which could then not be restarted.
+                if let [.., other, current] = &mut *self.transitions
+                    && other.0 == current.0
+                    && matches!(current.1, Transition::Restart(_))
+                {
+                    core::mem::swap(other, current);
+                }
             }
         }
     }

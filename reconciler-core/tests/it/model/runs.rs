@@ -288,3 +288,12 @@ fn model_agrees_on_runs_that_reach_every_rule() {
     assert!(missing.is_empty(), "no run reaches {missing:?}");
     assert_eq!(seen.len(), RULES.len(), "{seen:?}");
 }
+
+/// These seeds once differed: a placement that missed the new nodes of another revision, and a
+/// restart that was decided in the pass in which the slot's other attempt changed.
+#[test]
+fn model_agrees_on_rare_runs() {
+    for seed in [2316, 4011, 4107, 4925, 5267, 8172] {
+        compare(seed);
+    }
+}
