@@ -10,7 +10,8 @@ use reconciler_core::{
         Action, CommandKind, EffectOutcome, EffectReport, HookSight, Inspection, Listing,
         OwnedLease, WorkloadState,
     },
-    fold::{Fact, Verdict},
+    fold::{Fact, RolloutChange, Verdict},
+    hold::HoldCode,
     id::{LogicalNodeId, Uuid},
     observed::{AttemptSide, ClusterState, Endpoint, NodeRecord, ProviderMetadata, Slots},
     reconcile::{outlook, reconcile_some, standing},
@@ -44,14 +45,24 @@ pub(super) struct Fleet {
     cut: BTreeSet<String>,
     /// The host that loses its link after it has created the next lease.
     pub(super) breaks: Option<&'static str>,
+    /// The hold that the group is expected to have.
+    hold: Option<HoldCode>,
     steps: u64,
 }
 
 impl Fleet {
     pub(super) fn new(shape: ClusterShape) -> Self {
         let (leases, cut) = (BTreeMap::new(), BTreeSet::new());
-        let mut fleet =
-            Self { shape, state: state([]), now: T0, leases, cut, breaks: None, steps: 0 };
+        let mut fleet = Self {
+            shape,
+            state: state([]),
+            now: T0,
+            leases,
+            cut,
+            breaks: None,
+            hold: None,
+            steps: 0,
+        };
         fleet.cut(&[]);
         assert!(fleet.is_converged());
         fleet
@@ -80,6 +91,14 @@ impl Fleet {
         self.run(60);
     }
 
+    /// Holds the update in progress.
+    pub(super) fn fail_update(&mut self) {
+        let code = *self.hold.insert(HoldCode::UpdateStalled);
+        let change = RolloutChange::Fail { code, text: Redacted::new("no progress") };
+        let fact = Fact::Rollout { group: group("web"), change };
+        assert_eq!(self.state.fold(fact, self.now), Verdict::Applied);
+    }
+
     pub(super) fn scale(&mut self, count: u32) {
         self.reshape(self.shape.with_counts(&[(group("web"), count)].into()).unwrap());
     }
@@ -90,7 +109,8 @@ impl Fleet {
             self.list();
             self.pass();
             let web = self.state.group(&group("web")).unwrap();
-            assert_eq!((web.held(), web.hold(), web.strays()), (0, None, 0));
+            let hold = web.hold().map(|hold| hold.code);
+            assert_eq!((web.held(), hold, web.strays()), (0, self.hold, 0));
             invariants::counts_agree(web);
         }
     }

@@ -90,6 +90,17 @@ fn stopped_node_on_an_unreachable_host_does_not_widen_an_update() {
 }
 
 #[test]
+fn outdated_node_on_an_unreachable_host_does_not_block_a_restart_in_a_held_update() {
+    let mut fleet = Fleet::new(stateless());
+    fleet.cut(&["a"]);
+    fleet.reshape(fleet.shape.with_specs([(group("web"), node_spec("v2").into())]));
+    fleet.fail_update();
+    fleet.reshape(powered(&fleet.shape, "web", DesiredRunState::restarted));
+    let rounds: Vec<_> = fleet.records().iter().map(|record| record.round).collect();
+    assert_eq!(rounds, [0, 1, 1]);
+}
+
+#[test]
 fn replace_after_counts_across_drivers_and_old_copies_are_stopped() {
     let mut fleet = Fleet::new(replacing(stateless()));
     fleet.cut(&["a"]);
