@@ -131,6 +131,11 @@ impl OwnerDocuments {
         drop(self.link().take());
     }
 
+    /// True once the owner has closed the journal. It stays closed.
+    pub fn is_closed(&self) -> bool {
+        self.link().is_none()
+    }
+
     fn link(&self) -> MutexGuard<'_, Option<Link>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -45,7 +45,7 @@ impl OwnerStore {
     /// The store for work that outlives the driver, as a command of `exec` may. `None` while the
     /// journal is open.
     fn after_close(&self) -> Option<&CommandStore> {
-        self.journal.read(|_| Ok(())).is_err().then_some(&*self.command)
+        self.journal.is_closed().then_some(&*self.command)
     }
 }
 
