@@ -87,6 +87,8 @@ pub mod placement;
 pub mod plan;
 pub mod reconcile;
 pub mod redact;
+#[doc(hidden)]
+pub mod release;
 pub mod resource;
 pub mod run;
 pub mod saga;

@@ -22,6 +22,8 @@ pub(crate) struct PlanCall {
     pub(super) fleet: Option<FleetEdit>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) override_maintenance: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) release: Option<released::EarlierRelease>,
 }
 
 /// `POST /v1/apply`.
@@ -35,6 +37,8 @@ pub(crate) struct ApplyCall {
     pub(super) fleet: Option<FleetEdit>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) override_maintenance: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) release: Option<released::EarlierRelease>,
     pub(super) hash: PlanHash,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) since: Option<Generation>,
@@ -43,9 +47,9 @@ pub(crate) struct ApplyCall {
 
 impl From<Change> for PlanCall {
     fn from(change: Change) -> Self {
-        let released::Change { edit, delete_volumes, fleet, override_maintenance, .. } =
+        let released::Change { edit, delete_volumes, fleet, override_maintenance, release, .. } =
             change.into();
-        Self { edit, delete_volumes, fleet, override_maintenance }
+        Self { edit, delete_volumes, fleet, override_maintenance, release }
     }
 }
 
@@ -53,21 +57,32 @@ impl TryFrom<PlanCall> for Change {
     type Error = Refusal;
 
     fn try_from(call: PlanCall) -> Result<Self, Refusal> {
-        let PlanCall { edit, delete_volumes, fleet, override_maintenance } = call;
-        released::Change { delete_volumes, fleet, override_maintenance, ..edit.into() }.try_into()
+        let PlanCall { edit, delete_volumes, fleet, override_maintenance, release } = call;
+        released::Change { delete_volumes, fleet, override_maintenance, release, ..edit.into() }
+            .try_into()
     }
 }
 
 impl ApplyCall {
     pub(crate) fn new(change: Change, consent: Consent, source: Requester) -> Self {
-        let PlanCall { edit, delete_volumes, fleet, override_maintenance } = change.into();
+        let PlanCall { edit, delete_volumes, fleet, override_maintenance, release } = change.into();
         let Consent { hash, since } = consent;
-        Self { edit, delete_volumes, fleet, override_maintenance, hash, since, source }
+        Self { edit, delete_volumes, fleet, override_maintenance, release, hash, since, source }
     }
 
     pub(crate) fn into_parts(self) -> Result<(Change, Consent, Requester), Refusal> {
-        let Self { edit, delete_volumes, fleet, override_maintenance, hash, since, source } = self;
-        let change = PlanCall { edit, delete_volumes, fleet, override_maintenance }.try_into()?;
+        let Self {
+            edit,
+            delete_volumes,
+            fleet,
+            override_maintenance,
+            release,
+            hash,
+            since,
+            source,
+        } = self;
+        let change =
+            PlanCall { edit, delete_volumes, fleet, override_maintenance, release }.try_into()?;
         Ok((change, Consent { hash, since }, source))
     }
 }

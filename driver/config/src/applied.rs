@@ -35,6 +35,13 @@ pub fn absolute_path(path: &Path) -> PathBuf {
     result
 }
 
+/// The shape of a file for a change that is no deploy: its groups keep the code that they have.
+pub fn keeping_release(file: &ClusterShape) -> ClusterShape {
+    let mut origin = file.origin().clone();
+    origin.options.keeps_release = true;
+    file.with_origin(origin)
+}
+
 impl Inputs {
     /// The inputs with which a run was last applied.
     pub fn of_applied(applied: &AppliedInputs) -> Self {

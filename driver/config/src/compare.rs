@@ -27,7 +27,7 @@ pub fn revisions(shape: &ClusterShape) -> BTreeMap<GroupId, String> {
 /// Like [`revisions`], for a file as it would be applied over `live`. A migration that overrides
 /// the file's provider remains a difference.
 pub fn file_revisions(file: &ClusterShape, live: &ClusterShape) -> BTreeMap<GroupId, String> {
-    let mut all = revisions(&file.with_live_edits_of(live));
+    let mut all = revisions(&crate::applied::keeping_release(file).with_live_edits_of(live));
     let migrations = live.migrations_under(file);
     let is_overridden =
         |group: &GroupId| migrations.get(group).is_some_and(|it| it.overridden.is_some());

@@ -1,6 +1,6 @@
 //! The defaults that depend on the kind of a provider.
 
-use std::{collections::BTreeMap, slice};
+use std::{collections::BTreeMap, slice, time::Duration};
 
 use reconciler_core::{
     desired::{DefaultsByProvider, ProviderDefaults, ResourceSpec},
@@ -20,13 +20,18 @@ use super::{
     },
 };
 
-/// Starts the processes of a version 2 file in its directory, unless they set `workdir`.
+/// The time that `boot.setup` gets unless the group sets `policy.timeouts.create`.
+const SETUP_TIME: Duration = Duration::from_mins(15);
+
+/// Starts the processes of a version 2 file in its directory, and those with `source` in their
+/// snapshot, unless they set `workdir`.
 pub(super) fn workdirs(
     version: FileVersion,
     providers: &Providers,
     groups: &mut [ParsedGroup<'_>],
 ) {
-    for parsed in groups.iter_mut().filter(|_| version == FileVersion::V2) {
+    let has_source = |parsed: &ParsedGroup<'_>| parsed.table(&["boot"]).raw("source").is_some();
+    for parsed in groups.iter_mut().filter(|it| version == FileVersion::V2 || has_source(it)) {
         let spec = &parsed.group.spec;
         let is_local = providers.valid.get(&spec.provider).is_some_and(|it| it.kind == BUILT_IN);
         if (is_local || providers.is_remote_process(&spec.provider, spec.shape.image.is_some()))
@@ -40,16 +45,23 @@ pub(super) fn workdirs(
     }
 }
 
-/// Adds the longest boot time of its providers' machines to the time limits that a group does not set.
+/// Adds the time of a setup, and the longest boot time of its providers' machines, to the time limits
+/// that a group does not set.
 pub(super) fn boot_times(
     providers: &Providers,
     registry: &ProviderRegistry,
     groups: &mut [ParsedGroup<'_>],
 ) {
     for parsed in groups {
+        let setup = parsed.table(&["boot"]).raw("setup").map(|_| SETUP_TIME);
+        if setup.is_some() && parsed.table(&["policy", "timeouts"]).raw("create").is_none() {
+            parsed.policy_mut().timeouts.create = Millis::from_secs(SETUP_TIME.as_secs());
+        }
         let decls = parsed.rules.providers.iter().filter_map(|name| providers.valid.get(name));
         let boot =
             decls.filter_map(|decl| registry.get(&decl.kind)?.boot_time(&decl.options)).max();
+        // A rented machine runs the setup while its node waits for an address.
+        let boot = boot.map(|boot| boot + setup.unwrap_or_default());
         let Some(boot) = boot.and_then(|boot| u64::try_from(boot.as_millis()).ok()) else {
             continue;
         };

@@ -4,7 +4,7 @@
 //! module that parses the user's TOML. `reconciler-core` decides what a shape means, and the event
 //! loop decides when to apply it.
 //!
-//! May depend on: `checkpoint`, `executor-plugin`, `reconciler-core`.
+//! May depend on: `checkpoint`, `executor-plugin`, `executor-source`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod applied;
@@ -19,6 +19,7 @@ pub mod inputs;
 mod load;
 mod orphans;
 pub mod parse;
+mod private_files;
 mod registry;
 mod replace_after;
 mod run_settings;
@@ -30,7 +31,7 @@ pub mod validate;
 pub mod watch_file;
 mod writeback;
 
-pub use applied::absolute_path;
+pub use applied::{absolute_path, keeping_release};
 pub use compare::{differs, file_revisions, revised, revisions};
 pub use convert::{
     render::render,
@@ -53,6 +54,7 @@ pub use registry::ProviderRegistry;
 pub use salvage::providers_for;
 pub use sections::{
     agent::AgentListenConfig,
+    build::Build,
     provider::ProviderDecl,
     store::{StoreConfig, StoreKind},
 };

@@ -8,7 +8,7 @@ use std::{
 
 use reconciler_core::{
     desired::{ClusterShape, JoinMode},
-    id::{Generation, ProviderName, RunName, Uuid},
+    id::{Generation, GroupId, ProviderName, RunName, Uuid},
     limits,
 };
 use serde::{Deserialize, Serialize};
@@ -29,7 +29,9 @@ use super::{
     },
     registry::ProviderRegistry,
     sections::{
-        agent, capacity, group, guardrail, placement,
+        agent,
+        build::{self, Build},
+        capacity, group, guardrail, placement,
         provider::{self, ProviderDecl},
         resources::read::{self as resources, Declarations},
         store::{self, StoreConfig},
@@ -99,6 +101,12 @@ pub struct Resolved {
     pub store: StoreConfig,
     /// The problems that leave the file valid, such as a literal credential.
     pub warnings: Vec<ProblemView>,
+    /// The `shape.build` of each group that has one.
+    #[doc(hidden)]
+    pub builds: BTreeMap<GroupId, Build>,
+    /// The files of secrets and keys.
+    #[doc(hidden)]
+    pub private_files: Vec<PathBuf>,
 }
 
 /// Reads and validates a config file, with the variables of this process.
@@ -146,17 +154,19 @@ pub(super) fn validate<'d>(
     let ((loaded, on_edit, store), tree, out) = document.read(|tree, out| {
         let root = Section::root(tree, out);
         let loaded = root_settings(&root, version, source, inputs, registry, out);
-        let has_key = loaded.as_ref().is_some_and(|loaded| has_private_key(loaded, registry));
+        let has_key = loaded.as_ref().is_some_and(|(loaded, _)| has_private_key(loaded, registry));
         store::require_key(&root, has_key, out);
         (loaded, on_edit(&root, version, out), store::read(&root, &source.path, out))
     });
     let files = texts.files.clone();
     match loaded {
-        Some(loaded) if out.is_empty() && document.syntax.is_empty() => Ok((
+        Some((loaded, builds)) if out.is_empty() && document.syntax.is_empty() => Ok((
             Resolved {
                 loaded: Loaded { digest: document.digest(), ..loaded },
                 variables: document.variables(),
                 files: document.files(),
+                builds,
+                private_files: super::private_files::of(&tree, base_dir(source)),
                 on_edit,
                 store,
                 warnings: Problems::new(files, out.into_warnings(), Vec::new()).views(),
@@ -195,7 +205,7 @@ fn root_settings(
     inputs: &Inputs,
     registry: &ProviderRegistry,
     out: &mut Report,
-) -> Option<Loaded> {
+) -> Option<(Loaded, BTreeMap<GroupId, Build>)> {
     let run = run(root, out);
     let supplied = inputs.uuid.filter(|_| version == FileVersion::V2 && root.raw("uuid").is_none());
     // A caller cannot supply a UUID without the run's name, which is then the one problem.
@@ -210,12 +220,13 @@ fn root_settings(
     if supplied.is_some() {
         defaults::require_uuid(root, &providers, registry, out);
     }
+    let builds = build::read(&mut parsed, &providers, out);
+    super::sections::boot::source::apply(&mut parsed, &providers, out);
     defaults::workdirs(version, &providers, &mut parsed);
     defaults::boot_times(&providers, registry, &mut parsed);
     let file = Declarations { root, version, providers: &providers };
     let resources = resources::read(&file, &mut parsed, out);
-    let base_dir = source.path.parent().unwrap_or(Path::new(""));
-    super::sections::boot::files::apply(base_dir, &mut parsed, out);
+    super::sections::boot::files::apply(base_dir(source), &mut parsed, out);
     let mut origin = super::declared::origin(root, version, &parsed, out);
     origin.defaults = defaults::by_provider(&file, registry, &parsed, &resources, out);
     let placement = placement::pools::read(root, &parsed, &providers, registry, out);
@@ -240,15 +251,18 @@ fn root_settings(
         provider_errors::report(root, support.overflow_problems(shape, agents.is_loopback()), out);
     }
     match shape.map(|shape| settings.into_iter().fold(shape.guarded(guardrails), set)) {
-        Ok(shape) => Some(Loaded {
-            path: source.path.clone(),
-            digest: source.digest.clone(),
-            providers: providers.into_used(&shape),
-            shape,
-            agents,
-            confirm,
-            parallelism: parallelism.unwrap_or(limits::PARALLELISM_DEFAULT),
-        }),
+        Ok(shape) => Some((
+            Loaded {
+                path: source.path.clone(),
+                digest: source.digest.clone(),
+                providers: providers.into_used(&shape),
+                shape,
+                agents,
+                confirm,
+                parallelism: parallelism.unwrap_or(limits::PARALLELISM_DEFAULT),
+            },
+            builds,
+        )),
         Err(error) => {
             // Every known cause has already been reported at its own location. This is a fallback
             // for new ones.
@@ -259,6 +273,10 @@ fn root_settings(
             None
         }
     }
+}
+
+fn base_dir(source: &Source) -> &Path {
+    source.path.parent().unwrap_or(Path::new(""))
 }
 
 /// True if the run has a key for its agents, or a provider that creates one.

@@ -59,6 +59,8 @@ impl Startup {
                 confirm: Confirm::Manual,
                 parallelism,
             },
+            builds: BTreeMap::new(),
+            private_files: Vec::new(),
             variables: BTreeMap::new(),
             files: Vec::new(),
             on_edit: OnEdit::Merge,

@@ -16,6 +16,7 @@ use reconciler_core::{
     desired::{ClusterShape, DeferredFile, Origin},
     id::{Generation, GroupId, PlanHash, RevisionDigest, RunName, Uuid},
     redact::Redacted,
+    release::{Releases, after_file},
     time::Timestamp,
 };
 
@@ -31,7 +32,8 @@ pub enum FileChange {
 
 /// A digest of everything that `shape` declares for the run `uuid`.
 fn declared(shape: &ClusterShape, uuid: Uuid) -> Option<String> {
-    let mut plain = shape.at_generation(Generation::new(1)).with_origin(Origin::default());
+    let mut plain =
+        shape.as_written().at_generation(Generation::new(1)).with_origin(Origin::default());
     plain.uuid = uuid;
     Some(RevisionDigest::of(&serde_json::to_vec(&plain).ok()?).to_string())
 }
@@ -172,6 +174,16 @@ impl Desired {
         }
     }
 
+    /// Replaces the releases of the live shape, and those of its row in `commit`.
+    pub(crate) fn set_releases(&mut self, releases: Releases, commit: &mut Commit) {
+        let mut origin = self.shape.origin().clone();
+        origin.releases = releases;
+        self.shape = Arc::new(self.shape.with_origin(origin));
+        if let Some(row) = &mut commit.shape {
+            row.shape = Arc::clone(&self.shape);
+        }
+    }
+
     /// The origin of the live shape once `edit` is applied.
     fn origin_after(&self, edit: &Edit, target: &ClusterShape) -> Origin {
         let mut origin = self.shape.origin().clone();
@@ -185,6 +197,7 @@ impl Desired {
             origin.groups.clone_from(&file.groups);
             origin.defaults.clone_from(&file.defaults);
             origin.migrations = self.shape.migrations_under(shape);
+            origin.releases = after_file(origin.releases, shape);
         } else if edit.keeps_workloads() {
             origin.migrations.extend(target.origin().migrations.clone());
         }

@@ -58,6 +58,9 @@ pub enum Edit {
     Run { groups: Vec<GroupId> },
     /// Rolls back the updates in progress to the previous revision.
     Rollback { groups: Vec<GroupId> },
+    /// Takes groups, or without names all, back to release `to`. Without a number, it undoes the
+    /// last deploy.
+    Restore { groups: Vec<GroupId>, to: Option<u64> },
     /// Pauses updates.
     Pause { groups: Vec<GroupId> },
     /// Resumes paused updates.
@@ -105,6 +108,7 @@ impl Edit {
             | Self::RollingRestart { .. }
             | Self::Run { .. }
             | Self::Rollback { .. }
+            | Self::Restore { .. }
             | Self::Pause { .. }
             | Self::Resume { .. }
             | Self::Recover { .. }

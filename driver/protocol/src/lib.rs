@@ -12,6 +12,7 @@ pub mod difference;
 mod drift;
 mod explain;
 pub mod health;
+pub mod history;
 pub mod hosts;
 pub mod images;
 mod journal;

@@ -130,6 +130,16 @@ impl Query for Supply {
     const FIELD: Option<&'static str> = Some("images");
 }
 
+/// The releases, oldest first.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct History;
+
+impl Query for History {
+    type Answer = Vec<crate::history::HistoryEntry>;
+    const PATH: &'static str = "/v1/query/history";
+    const FIELD: Option<&'static str> = Some("releases");
+}
+
 /// The support bundles that still exist, oldest first.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct Bundles;

@@ -38,6 +38,9 @@ pub struct Status {
     /// Without a driver, the slots that could not be inspected.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub stale: BTreeSet<LogicalNodeId>,
+    /// The groups whose working copy differs from their release. Only a command line knows them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub undeployed: Vec<crate::history::Undeployed>,
 }
 
 impl Status {
@@ -57,6 +60,7 @@ impl Status {
             drivers_problem: None,
             etcd_denies: Denials::default(),
             stale: BTreeSet::new(),
+            undeployed: Vec::new(),
         }
     }
 

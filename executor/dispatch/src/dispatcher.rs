@@ -102,6 +102,7 @@ impl Dispatcher {
             ),
             providers,
             watched: Mutex::default(),
+            preparing: Mutex::default(),
             parallelism,
             permits,
             ledger: Mutex::default(),

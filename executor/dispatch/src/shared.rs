@@ -34,6 +34,7 @@ pub(crate) struct Shared {
     pub(super) preflights: Mutex<Arc<[Arc<dyn Preflight>]>>,
     pub(super) providers: BTreeMap<ProviderName, Arc<ThrottledProvider>>,
     pub(super) watched: Mutex<HashSet<WatchKey>>,
+    pub(super) preparing: Mutex<Vec<std::sync::Weak<Mutex<executor_plugin::Preparing>>>>,
     pub(super) parallelism: usize,
     pub(super) permits: Arc<Permits>,
     pub(super) ledger: Mutex<Ledger>,

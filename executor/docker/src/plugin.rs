@@ -79,6 +79,7 @@ impl ProviderPlugin for DockerPlugin {
             warnings: Some(self),
             images: Some(self),
             image_store: Some(self.provider.as_ref()),
+            image_loader: Some(self.provider.as_ref()),
             volumes: Some(&self.provider.volumes),
             networks: Some(self.provider.as_ref()),
             names: Some(self.provider.as_ref()),

@@ -24,6 +24,11 @@ pub(super) async fn perform(
     effect: Effect,
     sender: Sender,
 ) -> Result<Value, Refusal> {
+    if let Some(request) = effect.request()
+        && let Err(error) = host.unpack_files(&request.spec).await
+    {
+        return reply(Err::<(), _>(unavailable(error)));
+    }
     let slot = ctx.slot.to_string();
     let keys = if effect.lease().is_some() { vec![&*slot] } else { vec![&*slot, CREATES] };
     let _turns = match host.directory.enter(&keys, ctx.fence, ctx.deadline).await {
@@ -32,6 +37,9 @@ pub(super) async fn perform(
     };
     match effect {
         Effect::Create(mut request) => {
+            if host.lacks_code(&request.spec).await {
+                return Err(Refusal::NeedsFiles);
+            }
             host.localize(&mut request)?;
             reply(create(host, ctx, &request).await)
         }
@@ -59,7 +67,7 @@ pub(super) async fn perform(
         }
         Effect::Destroy(mut lease) => {
             let destroyed = host.unstamp(&mut lease)?.provider()?.destroy_lease(ctx, &lease).await;
-            reply(destroyed.inspect(|()| host.bundles.release(ctx.attempt.uuid)))
+            reply(destroyed.inspect(|()| host.files.release(ctx.attempt.uuid)))
         }
     }
 }
@@ -72,7 +80,7 @@ async fn create(
     let runner = host.runner_of(&request.spec).map_err(unavailable)?;
     host.begin_to_use(runner).await.map_err(unavailable)?;
     if let Some(id) = boot_files::bundle_id(&request.spec) {
-        host.bundles.hold(ctx.attempt.uuid, &id).map_err(unavailable)?;
+        host.files.hold(ctx.attempt.uuid, &id).map_err(unavailable)?;
     }
     let mut leased = runner.provider().map_err(unavailable)?.create_lease(ctx, request).await?;
     host.stamp_lease(&mut leased.lease, &ctx.slot, runner);

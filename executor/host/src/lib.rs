@@ -4,10 +4,10 @@
 //! their factories.
 //!
 //! May depend on: `executor-docker`, `executor-plugin`, `executor-process`, `executor-remote`,
-//! `reconciler-core`.
+//! `executor-source`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
-mod bundles;
+mod code;
 mod directory;
 mod effects;
 mod providers;

@@ -19,6 +19,7 @@ use executor_remote::wire::{
     },
     frame::Refusal,
 };
+use executor_source::{Store, Trees};
 use reconciler_core::{
     desired::{DesiredNodeShape, NodeSpec},
     effect::{Listing, NodeRequest},
@@ -26,7 +27,7 @@ use reconciler_core::{
     observed::{LeaseFacts, ProviderMetadata},
 };
 
-use super::{bundles::Bundles, directory::Directory};
+use super::directory::Directory;
 
 /// The factory of the provider that runs containers on a host, if this build has one.
 pub fn containers() -> Option<&'static dyn ProviderFactory> {
@@ -41,7 +42,10 @@ pub fn containers() -> Option<&'static dyn ProviderFactory> {
 pub(super) struct Host {
     pub(super) hello: Hello,
     pub(super) directory: Directory,
-    pub(super) bundles: Bundles,
+    pub(super) snapshots: Store,
+    /// The directories of `boot.files`, and those of `boot.source`.
+    pub(super) files: Trees,
+    pub(super) sources: Trees,
     processes: Runner,
     containers: Option<Runner>,
     secrets: Secrets,
@@ -94,7 +98,9 @@ impl Host {
         Ok(Self {
             processes: runner(&ProcessFactory, &hello.process, root.join("process")),
             containers: docker.map(|(factory, options)| runner(factory, options, for_containers)),
-            bundles: Bundles::new(root.join("files")),
+            snapshots: Store::of(&root.join("process")),
+            files: Trees::new(root.join("files")),
+            sources: Trees::of_sources(&root.join("process")),
             directory: Directory::open(root, hello.connection.clone())?,
             hello,
             secrets,
@@ -179,8 +185,10 @@ impl Host {
             tracing::warn!(%error, "cannot let `boot.user` reach Levelhead's directory");
         }
         if let Some(id) = executor_plugin::boot_files::bundle_id(&spec) {
-            let dir = self.bundles.find(&id).ok_or(Refusal::NeedsFiles)?;
-            spec = spec.with_base_dir(dir.to_string_lossy().into_owned());
+            if !self.files.is_ready(&id) {
+                return Err(Refusal::NeedsFiles);
+            }
+            spec = spec.with_base_dir(self.files.path(&id).to_string_lossy().into_owned());
         }
         request.spec = Arc::new(spec);
         Ok(())

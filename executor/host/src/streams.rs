@@ -7,12 +7,11 @@ use executor_remote::wire::{
     calls::{STOP_COMMAND, Stream},
     frame::Refusal,
     peer::{Incoming, Receiver, Sender, parse},
-    transfer,
 };
 use serde_json::Value;
 use tokio::sync::mpsc;
 
-use super::{effects::reply, providers::Host, volumes};
+use super::{code, effects::reply, providers::Host, volumes};
 
 const STOP_RETRY: Duration = Duration::from_millis(100);
 
@@ -24,15 +23,9 @@ pub(super) async fn serve(
     match stream {
         Stream::Logs(request) => logs(host, request, sender).await,
         Stream::Exec(call) => exec(host, *call, sender, receiver).await,
-        Stream::Files(id) => {
-            if host.bundles.find(&id).is_none() {
-                sender.note(&())?;
-                let (bundles, mut archive) = (host.bundles.clone(), Vec::new());
-                transfer::receive(receiver, &mut archive).await?;
-                tokio::task::spawn_blocking(move || bundles.install(&id, &archive)).await??;
-            }
-            reply(())
-        }
+        Stream::Snapshot(id) => reply(code::receive_snapshot(host, id, (sender, receiver)).await),
+        Stream::Image(image) => reply(code::receive_image(host, &image, (sender, receiver)).await),
+        Stream::Prepare(request) => reply(code::prepare(host, &request, sender).await),
         Stream::Volume(volume, slot, call) => {
             volumes::serve(host, *volume, slot, call, sender, receiver).await
         }

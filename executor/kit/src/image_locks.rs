@@ -12,6 +12,7 @@ use executor_plugin::{
 use reconciler_core::{
     effect::{Certainty, EffectFailure, FailureClass, NodeRequest},
     id::RevisionDigest,
+    release::BUILT_REGISTRY,
 };
 use serde::{Deserialize, Serialize};
 
@@ -132,7 +133,7 @@ impl Locks {
     }
 
     fn applies_to(&self, image: &str) -> bool {
-        self.is_on && Reference::parse(image).digest.is_none()
+        self.is_on && !image.starts_with(BUILT_REGISTRY) && Reference::parse(image).digest.is_none()
     }
 
     fn find(&self, revision: RevisionDigest, image: &str) -> Result<Option<Lock>, EffectFailure> {

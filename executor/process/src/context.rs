@@ -18,6 +18,7 @@ use executor_kit::{
 };
 use executor_os::fd_limit;
 use executor_plugin::{EffectContext, ProviderEnv, mutex::locked, volume::VolumeStore};
+use executor_source::{Store, Trees};
 use reconciler_core::{
     id::{AttemptId, Fence, LogicalNodeId, Uuid},
     observed::ProviderMetadata,
@@ -59,6 +60,8 @@ pub(crate) struct ProcessContext {
     pub(super) data: Claims,
     pub(super) directories: Arc<Directories>,
     pub(super) volumes: Volumes,
+    pub(super) snapshots: Store,
+    pub(super) sources: Trees,
     /// Reads the exit statuses of watched workloads.
     pub(super) exit_pool: BlockingPool,
     pub(super) shim: Arc<Shim>,
@@ -74,6 +77,7 @@ pub(crate) struct ProcessContext {
 
 impl ProcessContext {
     pub(super) fn new(mut env: ProviderEnv, log_max_bytes: u64) -> Self {
+        let snapshots = Store::of(&env.state_dir);
         env.state_dir = resolved(&env.state_dir);
         // Nodes do not start in the driver's working directory.
         env.base_dir = std::path::absolute(&env.base_dir).unwrap_or(env.base_dir);
@@ -81,6 +85,8 @@ impl ProcessContext {
         Self {
             volumes: Volumes::new(VolumeStore::within(directories.clone(), &env.state_dir)),
             directories,
+            snapshots,
+            sources: Trees::of_sources(&env.state_dir),
             fence: FenceFile::open(&env.state_dir),
             ports: Ports::default(),
             inherited: Inherited::read(),

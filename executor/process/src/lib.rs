@@ -6,10 +6,12 @@
 //!   statuses.
 //! - `tree`: finds and stops all descendants of a workload.
 //! - `data`: the slot directories that outlive leases.
+//! - `source`: the directories of `boot.source`, and `boot.setup`.
 //! - `volume`: the directories of declared volumes.
 //! - `os`: the identity, exit status and user of a workload.
 //!
-//! May depend on: `executor-kit`, `executor-os`, `executor-plugin`, `reconciler-core`.
+//! May depend on: `executor-kit`, `executor-os`, `executor-plugin`, `executor-source`,
+//! `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod bootstrap;
@@ -24,6 +26,7 @@ mod os;
 mod plugin;
 mod provider;
 mod shim;
+mod source;
 mod tree;
 mod volume;
 

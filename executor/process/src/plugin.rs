@@ -8,11 +8,12 @@ use std::{sync::Arc, time::Duration};
 use executor_os::identity::Process;
 use executor_plugin::{
     Abilities, AccessError, BoxFuture, Capabilities, EffectContext, Exec, ExecCall, ExecIo, Exit,
-    Fencing, Leased, LogRequest, LogSender, Logs, NodeRef, ProbeCall, ProviderEnv, ProviderPlugin,
-    ProvisionPlugin, ResourceDirectory, SessionSink, StartRequest, Stopped, Usage, UsageSample,
+    Fencing, Leased, LogRequest, LogSender, Logs, NodeRef, Preparation, Prepare, ProbeCall,
+    ProviderEnv, ProviderPlugin, ProvisionPlugin, ResourceDirectory, SessionSink, StageSink,
+    StartRequest, Stopped, Usage, UsageSample,
 };
 use reconciler_core::{
-    effect::{EffectFailure, ExitStatus, HookRun, Inspection, Listing, NodeRequest},
+    effect::{EffectFailure, ExitStatus, FailureClass, HookRun, Inspection, Listing, NodeRequest},
     id::{AttemptId, Fence, LogicalNodeId, Uuid},
     observed::{Endpoint, LeaseFacts, ProbeAnswer, ProviderMetadata},
     redact::Redacted,
@@ -25,6 +26,7 @@ use super::{
     error::Problem,
     lease::{inspect, lifecycle},
     logs::{archive, files},
+    source,
 };
 
 /// Exits are watched, so a listing only finds changes that nothing reported.
@@ -101,7 +103,11 @@ fn on_blocking_thread<T: Send + 'static>(
 
 impl ProviderPlugin for ProcessPlugin {
     fn abilities(&self) -> Abilities<'_> {
-        Abilities { volumes: Some(&self.provider.volumes), ..Abilities::default() }
+        Abilities {
+            volumes: Some(&self.provider.volumes),
+            prepare: Some(self),
+            ..Abilities::default()
+        }
     }
 
     fn is_cheap_to_inspect(&self) -> bool {
@@ -125,8 +131,10 @@ impl ProviderPlugin for ProcessPlugin {
         ctx: &'a EffectContext,
         request: &'a NodeRequest,
     ) -> BoxFuture<'a, Result<Leased, EffectFailure>> {
+        let sets_up = source::key_of(&request.spec).is_some();
         let (ctx, request) = (ctx.clone(), request.clone());
-        self.quick_effect(move |provider| lifecycle::create(provider, &ctx, &request))
+        let job = move |provider: &ProcessContext| lifecycle::create(provider, &ctx, &request);
+        if sets_up { self.effect(job) } else { self.quick_effect(job) }
     }
 
     fn lookup_endpoint<'a>(
@@ -265,6 +273,21 @@ impl ProvisionPlugin for ProcessPlugin {
 
 fn crashed() -> Redacted {
     Problem::Crashed.message()
+}
+
+impl Prepare for ProcessPlugin {
+    fn prepare<'a>(
+        &'a self,
+        request: &'a Preparation,
+        report: &'a StageSink,
+    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
+        let (request, report) = (request.clone(), Arc::clone(report));
+        self.effect(move |provider| {
+            let prepared = source::prepare(provider, &request, &report);
+            // This machine is always reached, whatever its disk reports.
+            prepared.map_err(|it| EffectFailure { class: FailureClass::Workload, ..it.definite() })
+        })
+    }
 }
 
 impl Logs for ProcessPlugin {

@@ -15,9 +15,9 @@ use executor_kit::{
 };
 use executor_plugin::{
     Abilities, AccessError, BoxFuture, Capabilities, EffectContext, Exec, ExecCall, ExecIo, Exit,
-    ImageStore, Leased, LogRequest, LogSender, Logs, NodeRef, ProbeCall, Provider, ProviderEnv,
-    ResourceDirectory, SessionSink, Sites, StartRequest, Stopped, Usage, UsageSample, Warning,
-    Warnings, volume::create_private_dir,
+    ImageStore, Leased, LogRequest, LogSender, Logs, NodeRef, Preparation, Prepare, ProbeCall,
+    Provider, ProviderEnv, ResourceDirectory, SessionSink, Sites, StageSink, StartRequest, Stopped,
+    Usage, UsageSample, Warning, Warnings, volume::create_private_dir,
 };
 use executor_remote::host_of;
 use reconciler_core::{
@@ -141,6 +141,14 @@ impl ImageStore for SshProvider {
     }
 }
 
+impl Prepare for SshProvider {
+    fn prepare<'a>(&'a self, request: &'a Preparation, report: &'a StageSink) -> Effected<'a, ()> {
+        Box::pin(
+            async move { self.hosts.of_spec(&request.spec)?.remote.prepare(request, report).await },
+        )
+    }
+}
+
 impl Provider for SshProvider {
     fn abilities(&self) -> Abilities<'_> {
         Abilities {
@@ -152,6 +160,7 @@ impl Provider for SshProvider {
             image_store: Some(self),
             volumes: Some(&self.storage),
             hosts: Some(self),
+            prepare: Some(self),
             tunnels: Some(&self.hosts),
             ..Abilities::default()
         }

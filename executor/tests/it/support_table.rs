@@ -38,6 +38,8 @@ fn features(factory: &dyn ProviderFactory, options: &ProviderOptions, dir: &Path
         hosts,
         tunnels,
         names,
+        prepare: _,
+        image_loader: _,
         non_exhaustive: (),
     } = provider.abilities();
     assert_eq!(factory.has_volumes(), volumes.is_some(), "{}", factory.kind());

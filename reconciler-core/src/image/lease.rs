@@ -24,6 +24,8 @@ pub enum LeaseReason {
     Operation,
     /// It still has a node.
     Nodes,
+    /// It belongs to one of the last releases.
+    Release,
 }
 
 /// The need of one revision for its image.
@@ -46,7 +48,7 @@ impl ImageLease {
     /// Describes a lease that exists only so that its group can go back. `None` for any other.
     pub fn remark(&self) -> Option<String> {
         let purpose = match self.reason {
-            LeaseReason::Wanted | LeaseReason::Nodes => return None,
+            LeaseReason::Wanted | LeaseReason::Nodes | LeaseReason::Release => return None,
             LeaseReason::Rollback => "a rollback",
             LeaseReason::Operation => "an open operation",
         };
@@ -61,6 +63,7 @@ impl fmt::Display for ImageLease {
             LeaseReason::Rollback => "rollback target",
             LeaseReason::Operation => "open operation",
             LeaseReason::Nodes => "nodes",
+            LeaseReason::Release => "earlier release",
         };
         write!(f, "{} ({reason})", self.group)
     }
@@ -94,6 +97,9 @@ pub fn leases(
     let records = observed.groups().flat_map(|(_, group)| group.records());
     for node in records.flat_map(|record| record.attempts()) {
         add(&node.slot.group, node.revision, &node.spec, LeaseReason::Nodes);
+    }
+    for kept in live.origin().releases.kept.iter().filter(|_| !live.origin().down) {
+        add(&kept.group, kept.revision, &kept.spec, LeaseReason::Release);
     }
     all
 }

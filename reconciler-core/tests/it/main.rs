@@ -16,6 +16,7 @@ mod placement;
 mod plan;
 mod probes;
 mod properties;
+mod releases;
 mod resources;
 mod restart_budget;
 mod retries;

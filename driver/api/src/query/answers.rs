@@ -37,6 +37,7 @@ pub(crate) fn routes() -> Router<Api> {
         .merge(route::<query::Explain>())
         .merge(route::<query::ExplainPast>())
         .merge(route::<query::Features>())
+        .merge(route::<query::History>())
         .merge(route::<query::Hosts>())
         .merge(route::<query::ImageLeases>())
         .merge(route::<query::Images>())
@@ -133,6 +134,12 @@ impl Answer for query::Maintenance {
 impl Answer for query::Supply {
     async fn answer<S: Source>(self, source: &S) -> Answered<Self, S> {
         from_snapshot(source, Inspect::Nothing, |snapshot, _| snapshot.supply()).await
+    }
+}
+
+impl Answer for query::History {
+    async fn answer<S: Source>(self, source: &S) -> Answered<Self, S> {
+        from_snapshot(source, Inspect::Nothing, |snapshot, _| snapshot.releases()).await
     }
 }
 

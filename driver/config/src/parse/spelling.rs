@@ -18,16 +18,18 @@ use crate::diagnostics::diagnostic::{Diagnostic, Report};
 type Value<'d> = Spanned<DeValue<'d>>;
 
 /// The places of commands below a group. `*` is every member of a table or an array.
-const COMMANDS: [&[&str]; 5] = [
+const COMMANDS: [&[&str]; 6] = [
     &["boot", "command"],
     &["boot", "entrypoint"],
+    &["boot", "setup"],
     &["boot", "verify", "*", "command"],
     &["policy", "hooks", "*", "command"],
     &["policy", "probes", "*", "exec"],
 ];
 
 /// The tables below a group whose values are text, and whose keys often contain dots.
-const TEXTS: [&[&str]; 3] = [&["boot", "env"], &["boot", "sysctls"], &["shape", "labels"]];
+const TEXTS: [&[&str]; 4] =
+    [&["boot", "env"], &["boot", "sysctls"], &["shape", "labels"], &["shape", "build", "args"]];
 
 /// The longest command that a hint repeats, in bytes.
 const QUOTED_MAX: usize = 200;

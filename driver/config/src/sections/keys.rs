@@ -95,7 +95,22 @@ pub(crate) const GROUP: TableSchema = TableSchema {
 pub(crate) const SHAPE: TableSchema = TableSchema {
     what: "`shape`",
     header: "[group.NAME.shape]",
-    keys: &["image", "platform", "cpus", "memory", "disk", "gpus", "labels", "on_new_image"],
+    keys: &[
+        "image",
+        "build",
+        "platform",
+        "cpus",
+        "memory",
+        "disk",
+        "gpus",
+        "labels",
+        "on_new_image",
+    ],
+};
+pub(crate) const BUILD: TableSchema = TableSchema {
+    what: "`build`",
+    header: "[group.NAME.shape.build]",
+    keys: &["context", "dockerfile", "target", "args", "secrets", "push"],
 };
 pub(crate) const BOOT: TableSchema = TableSchema {
     what: "`boot`",
@@ -106,6 +121,8 @@ pub(crate) const BOOT: TableSchema = TableSchema {
         "env_file",
         "secret_env",
         "files",
+        "source",
+        "setup",
         "workdir",
         "ports",
         "verify",

@@ -3,6 +3,7 @@
 pub mod agent;
 pub(crate) mod boot;
 pub(crate) mod budget;
+pub mod build;
 pub(crate) mod capacity;
 pub(crate) mod container;
 pub(crate) mod dependencies;

@@ -357,7 +357,9 @@ pub(crate) fn of_group(
     providers: &Providers,
     out: &mut Report,
 ) -> Option<ProviderName> {
-    let has_image = group.raw("shape").is_some_and(|shape| shape.get_ref().get("image").is_some());
+    let has_image = group.raw("shape").is_some_and(|shape| {
+        ["image", "build"].iter().any(|key| shape.get_ref().get(*key).is_some())
+    });
     let is_open = version == FileVersion::V2 && has_image && group.raw("provider").is_none();
     if is_open && providers.names.iter().any(|name| name == CONTAINERS) {
         return CONTAINERS.parse().ok();

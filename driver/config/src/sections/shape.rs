@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use executor_plugin::Capabilities;
-use reconciler_core::desired::DesiredNodeShape;
+use reconciler_core::{desired::DesiredNodeShape, release::UNBUILT};
 
 use super::keys;
 use crate::{
@@ -48,6 +48,7 @@ fn check_capabilities(shape: &Section<'_>, capabilities: &Capabilities, out: &mu
     };
     if !capabilities.images {
         reject("image", "images", "remove `image`, or choose a provider that supports it");
+        reject("build", "images", "use `boot.source`, or choose a provider that runs containers");
     }
     if !capabilities.resources {
         for key in ["cpus", "memory", "disk", "gpus"] {
@@ -58,6 +59,9 @@ fn check_capabilities(shape: &Section<'_>, capabilities: &Capabilities, out: &mu
 }
 
 fn image(shape: &Section<'_>, out: &mut Report) -> Option<String> {
+    if shape.raw("build").is_some() {
+        return Some(UNBUILT.to_owned());
+    }
     let image = shape.text("image", out)?;
     if image.value.is_empty() || image.value.contains(char::is_whitespace) {
         let message = "an image name must not be empty or contain spaces";

@@ -139,6 +139,7 @@ impl Controller {
             self.mode = Mode::Driving;
         }
         let old = self.desired.replace(edit, &target, plan.hash, source, &mut commit);
+        self.record_release((edit, source), &old, &mut commit);
         let (from, to) = (old.generation, target.generation);
         let changes = !plan.is_empty() || resources.facts().next().is_some();
         if from != to || changes || matches!(edit, Edit::Recover { .. }) {

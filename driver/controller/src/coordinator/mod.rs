@@ -8,6 +8,7 @@ mod maintenance;
 mod moves;
 mod pass;
 mod recover;
+mod releases;
 mod resources;
 mod run;
 mod state;

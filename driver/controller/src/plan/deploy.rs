@@ -7,7 +7,7 @@ use reconciler_core::{
         ClusterShape, GroupKind, GuardedAction, Guardrail, NodeSpec, Origin, RunNodeGroupSpec,
     },
     effect::FailureClass,
-    id::{GroupId, LogicalNodeId},
+    id::{GroupId, LogicalNodeId, RevisionDigest},
     redact::Redacted,
 };
 
@@ -29,6 +29,7 @@ impl StateRef<'_> {
         refuse_lost_inputs(live.origin(), file.origin())?;
         // A client of another version may compute digests differently, so recompute them.
         let shape = file.redigested().with_live_edits_of(live);
+        self.refuse_missing_code(&shape)?;
         let mut shape = shape.at_generation(live.generation.next());
         shape.uuid = live.uuid;
         shape.check().map_err(|error| invalid(&error))?;
@@ -83,8 +84,8 @@ fn refuse_lost_inputs(live: &Origin, file: &Origin) -> Result<(), Refusal> {
     Err(Refusal { hint: Some(hint), ..refuse(RefusalKind::Invalid, message) })
 }
 
-/// True if `target` begins a rolling restart of a service that neither surges nor has an image, so
-/// that a rollback would run the new code too.
+/// True if `target` begins a rolling restart of a service that neither surges nor has an image or a
+/// snapshot, so that a rollback would run the new code too.
 pub(super) fn restarts_unprotected(target: &ClusterShape, name: &GroupId) -> bool {
     let mark = target.generation.to_string();
     target.group(name).is_some_and(|group| {
@@ -92,11 +93,13 @@ pub(super) fn restarts_unprotected(target: &ClusterShape, name: &GroupId) -> boo
             && group.policy.kind == GroupKind::Service
             && group.policy.update.surge(group.count) == 0
             && group.spec.shape.image.is_none()
+            && group.spec.source().is_none()
     })
 }
 
-/// The groups of a file that keep their revision, unless their image tag has moved.
-pub struct FollowedTags(Vec<RunNodeGroupSpec>);
+/// The groups of a file that keep their revision, unless their image tag has moved. Each has the
+/// revision that a person has just rolled it back from, if any.
+pub struct FollowedTags(Vec<(RunNodeGroupSpec, Option<RevisionDigest>)>);
 
 impl FollowedTags {
     /// Finds the groups. There are none unless `edit` applies a file.
@@ -109,25 +112,36 @@ impl FollowedTags {
             file.origin().follows_image(&group.group)
                 && file.group(&group.group).is_some_and(|new| keeps_nodes(new))
         });
-        Self(followed.map(|group| RunNodeGroupSpec::clone(group)).collect())
+        let undone =
+            |group: &RunNodeGroupSpec| live.origin().releases.rolled_back_from(&group.group);
+        Self(followed.map(|group| (RunNodeGroupSpec::clone(group), undone(group))).collect())
     }
 
-    /// Two lookups for each group: the image that it runs, and the one that its tag names.
+    /// For each group, looks up the image that it runs, the one that its tag names, and the one that
+    /// it was rolled back from.
     pub fn lookups(&self) -> Vec<ImageRequest> {
-        let both =
-            |group| [ImageWant::Locked, ImageWant::Present].map(|it| images::request(group, it));
-        self.0.iter().flat_map(both).collect()
+        let all = self.0.iter().flat_map(|(group, undone)| {
+            let both = [ImageWant::Locked, ImageWant::Present].map(|it| images::request(group, it));
+            let locked =
+                |revision| ImageRequest { revision, ..images::request(group, ImageWant::Locked) };
+            both.into_iter().chain(undone.map(locked))
+        });
+        all.collect()
     }
 
     /// Notes in `edit` which tags have moved, given the responses to [`Self::lookups`].
     pub fn note_moved(&self, found: &[ImageResponse], edit: &mut Edit) {
         let Edit::File { shape, .. } = edit else { return };
         let mut origin = shape.origin().clone();
-        for (group, pair) in self.0.iter().zip(found.chunks(2)) {
-            let ids = match pair {
-                [Ok(Some(old)), Ok(Some(new))] if old != new => (old.clone(), new.clone()),
+        let mut found = found.iter();
+        for (group, undone) in &self.0 {
+            let answers: Vec<_> = found.by_ref().take(2 + usize::from(undone.is_some())).collect();
+            let ids = match answers[..] {
+                // The tag has not moved since the rollback.
+                [_, Ok(Some(new)), Ok(Some(undone))] if new == undone => continue,
+                [Ok(Some(old)), Ok(Some(new)), ..] if old != new => (old.clone(), new.clone()),
                 // The old image has been deleted.
-                [Err(gone), Ok(Some(new))] if gone.class == FailureClass::Invalid => {
+                [Err(gone), Ok(Some(new)), ..] if gone.class == FailureClass::Invalid => {
                     (String::new(), new.clone())
                 }
                 _ => continue,

@@ -46,6 +46,7 @@ impl StateRef<'_> {
             Edit::Pause { groups } => return self.may_pause(groups, true),
             Edit::Resume { groups } => return self.may_pause(groups, false),
             Edit::Rollback { groups } => self.rolled_back(groups)?,
+            Edit::Restore { groups, to } => self.restored(groups, *to)?,
             Edit::Recover { operation, verb } => match self.recovered(*operation, *verb)? {
                 Some(target) => target,
                 None => return Ok(Arc::clone(live)),
@@ -104,6 +105,7 @@ impl StateRef<'_> {
         let mut attempts = records.flat_map(|record| record.attempts());
         [declared, prior.map(|prior| prior.revision), before.map(|before| before.revision)]
             .contains(&Some(revision))
+            || self.shape.origin().releases.kept_of(group, revision).is_some()
             || attempts.any(|attempt| attempt.revision == revision)
     }
 

@@ -22,6 +22,7 @@ pub(crate) const fn is_judged(edit: &Edit) -> bool {
         | Edit::Restart { .. }
         | Edit::Run { .. }
         | Edit::Remove { .. }
+        | Edit::Restore { .. }
         | Edit::RollingRestart { .. }
         | Edit::Orphans { .. }
         | Edit::Migrate { .. } => true,

@@ -37,6 +37,7 @@ impl StateRef<'_> {
             // Forgetting a host replaces nodes that are lost.
             Edit::Hosts { action: HostAction::Forget, .. }
             | Edit::Rollback { .. }
+            | Edit::Restore { .. }
             | Edit::Recover { .. }
             | Edit::Pause { .. } => Disruptions::new(),
             Edit::Resume { .. } => [Disruption::Update].into(),

@@ -12,6 +12,7 @@ pub(crate) mod planner;
 pub mod prerequisites;
 pub mod recent_plans;
 pub(crate) mod recovery;
+pub mod releases;
 pub(crate) mod resources;
 mod review;
 mod run_notes;

@@ -36,6 +36,7 @@ use super::{
     prerequisites::{Checks, MissingPrerequisite},
     recent_plans::RecentPlans,
     recovery::RecoveryBinding,
+    releases,
     resources::ResourcePlan,
     run_notes,
     secrets::SecretNeeds,
@@ -81,6 +82,8 @@ pub struct PlanJob {
     forgotten: Vec<LogicalNodeId>,
     /// True for a rollback.
     goes_back: bool,
+    /// The notes of a rollback to an earlier release.
+    restores: Vec<(GroupId, String)>,
     /// The groups whose nodes may have slot data.
     with_data: BTreeSet<GroupId>,
     /// The providers at which slot data is destroyed with the lease.
@@ -128,14 +131,19 @@ impl PlanJob {
     ) -> Approval {
         let is_deferred = self.face == Frontend::File && self.outside_window.is_some();
         let (secrets, backs_up) = (self.needs(&plan), self.loses_history() && !is_deferred);
-        let is_ready = secrets.is_empty() && checked.images.locks().is_empty() && !backs_up;
+        let mut machines = releases::preparations([&self.base, &self.target], self.placed.get());
+        machines.retain(|_| !is_deferred);
+        let is_ready = secrets.is_empty()
+            && checked.images.locks().is_empty()
+            && !backs_up
+            && machines.is_empty();
         if checked.is_complete || is_ready {
             let resources = self.resources.clone();
             let verdicts = self.images.supply.verdicts().to_vec();
             return Approval::Approved { verdicts, plan: Box::new(plan), resources, instead };
         }
         let images = checked.images;
-        Approval::Needs(MissingPrerequisite::LockAndSecrets { images, secrets, backs_up })
+        Approval::Needs(MissingPrerequisite::LockAndSecrets { images, secrets, backs_up, machines })
     }
 
     /// True if the run has a history, and the plan lowers `[retention]` for it.
@@ -241,6 +249,9 @@ impl PlanJob {
         self.claims.add_notes(&mut view.notes);
         migrate::add_notes(&mut view.notes, &self.base, &self.target);
         run_notes::add(&mut view, self.decisions.get().map_or(&[], Vec::as_slice));
+        for (group, note) in &self.restores {
+            run_notes::add_note(&mut view, group, note.clone());
+        }
         run_notes::add_callers(&mut view, &self.base, &self.target);
         hosts::note_forgotten(&mut view.notes, &self.forgotten);
         view.empty &= self.forgotten.is_empty();
@@ -333,9 +344,9 @@ impl Planner {
         let forgotten = hosts::forget(&mut cluster, &target, change, now);
         let claims = state.claim_orphans(change, &mut cluster, now)?;
         let mut needs = image_needs(&cluster, state.shape, &target);
-        // A recovery returns to a revision that has run before, even if none of its nodes is left.
+        // These return to a revision that has run before, even if none of its nodes is left.
         for need in &mut needs {
-            need.is_in_use |= matches!(edit, Edit::Recover { .. });
+            need.is_in_use |= matches!(edit, Edit::Recover { .. } | Edit::Restore { .. });
         }
         let with_data = target.groups().filter(|group| {
             // Such a group surges only if its nodes have no data.
@@ -355,6 +366,10 @@ impl Planner {
                 edit,
                 Edit::Rollback { .. } | Edit::Recover { verb: RecoveryVerb::Rollback, .. }
             ),
+            restores: match edit {
+                Edit::Restore { groups, to } => releases::rollback_notes(state.shape, groups, *to),
+                _ => Vec::new(),
+            },
             claims,
             forgotten,
             images: Images::new(needs, SupplyCheck::new(state.shape, &target)),

@@ -18,6 +18,12 @@ pub enum MissingPrerequisite {
     /// Resolve these images. The plan's hash depends on them.
     Images(Images),
     /// The plan is approved. Lock these images, and check that these secrets are readable.
-    /// If `backs_up`, also back up the journal, because the plan lowers its retention.
-    LockAndSecrets { images: Images, secrets: SecretNeeds, backs_up: bool },
+    /// If `backs_up`, also back up the journal, because the plan lowers its retention. Then
+    /// prepare these machines.
+    LockAndSecrets {
+        images: Images,
+        secrets: SecretNeeds,
+        backs_up: bool,
+        machines: Vec<executor_plugin::Preparation>,
+    },
 }

@@ -52,7 +52,7 @@ pub(super) fn add_callers(plan: &mut Plan, base: &ClusterShape, target: &Cluster
     }
 }
 
-fn add_note(plan: &mut Plan, name: &GroupId, note: String) {
+pub(super) fn add_note(plan: &mut Plan, name: &GroupId, note: String) {
     plan.notes.entry(name.clone()).or_default().push(note);
     // Notes are shown with their group, and that of an orphan may not be declared.
     if let Err(at) = plan.groups.binary_search_by(|known| known.group.cmp(name)) {

@@ -26,6 +26,7 @@ pub(crate) fn pauses(edit: &Edit) -> impl Iterator<Item = Fact> + '_ {
         | Edit::Start { .. }
         | Edit::Restart { .. }
         | Edit::Run { .. }
+        | Edit::Restore { .. }
         | Edit::Recover { .. }
         | Edit::Remove { .. }
         | Edit::RollingRestart { .. }
@@ -84,8 +85,7 @@ impl StateRef<'_> {
             let (rollout, live) = (self.cluster.rollout(group), self.shape.group(group));
             let Some((rollout, live)) = rollout.zip(live) else {
                 let message = format!("`{group}` has no update in progress to roll back");
-                let hint = "to undo a finished update, restore the old config file and apply it"
-                    .to_owned();
+                let hint = format!("to undo a finished update, run `levelhead rollback {group}`");
                 return Err(Refusal { hint: Some(hint), ..refuse(RefusalKind::Invalid, message) });
             };
             let prior = rollout.rollback_target(live.revision).map_err(|none| {

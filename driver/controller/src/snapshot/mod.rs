@@ -9,6 +9,7 @@ pub mod maintenance;
 pub(crate) mod node_view;
 pub mod orphans;
 pub mod published;
+mod releases;
 pub(crate) mod resources;
 pub(crate) mod run_view;
 mod supply;

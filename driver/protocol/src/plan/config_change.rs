@@ -27,7 +27,7 @@ impl ConfigChange {
     }
 
     /// The group's name and the key within it, or `None` for a key outside the groups.
-    fn in_group(&self) -> Option<(&str, &str)> {
+    pub fn in_group(&self) -> Option<(&str, &str)> {
         self.key.strip_prefix("group.")?.split_once('.')
     }
 

@@ -108,8 +108,19 @@ pub struct Change {
     pub fleet: Option<FleetEdit>,
     /// The reason to apply it although no maintenance window allows that. It is journaled.
     pub override_maintenance: Option<String>,
+    /// Makes [`Edit::Rollback`] go back to an earlier release, also after an update has finished.
+    #[doc(hidden)]
+    pub release: Option<EarlierRelease>,
     #[doc(hidden)]
     pub non_exhaustive: (),
+}
+
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct EarlierRelease {
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub number: Option<u64>,
 }
 
 impl Change {
@@ -127,6 +138,7 @@ impl From<Edit> for Change {
             delete_volumes: DeleteVolumes::None,
             fleet: None,
             override_maintenance: None,
+            release: None,
             non_exhaustive: (),
         }
     }
@@ -223,11 +235,17 @@ impl TryFrom<Change> for crate::Change {
     type Error = crate::Refusal;
 
     fn try_from(change: Change) -> Result<Self, Self::Error> {
-        let Change { edit, delete_volumes, fleet, override_maintenance, .. } = change;
-        let edit = match (edit, fleet) {
-            (edit, None) => edit.into(),
-            (Edit::None, Some(fleet)) => fleet.into(),
-            (_, Some(_)) => {
+        let Change { edit, delete_volumes, fleet, override_maintenance, release, .. } = change;
+        let edit = match (edit, fleet, release) {
+            (edit, None, None) => edit.into(),
+            (Edit::None, Some(fleet), None) => fleet.into(),
+            (Edit::Rollback { groups }, None, Some(release)) => {
+                crate::Edit::Restore { groups, to: release.number }
+            }
+            (_, None, Some(_)) => {
+                return Err(refuse(RefusalKind::Invalid, "`release` needs the edit `rollback`"));
+            }
+            (_, Some(_), _) => {
                 return Err(refuse(RefusalKind::Invalid, "`fleet` needs the edit `none`"));
             }
         };
@@ -258,6 +276,10 @@ impl Change {
             }
             Internal::Run { groups } => Edit::Run { groups }.into(),
             Internal::Rollback { groups } => Edit::Rollback { groups }.into(),
+            Internal::Restore { groups, to } => Self {
+                release: Some(EarlierRelease { number: to }),
+                ..Edit::Rollback { groups }.into()
+            },
             Internal::Pause { groups } => Edit::Pause { groups }.into(),
             Internal::Resume { groups } => Edit::Resume { groups }.into(),
             Internal::Recover { operation, verb } => Edit::Recover { operation, verb }.into(),

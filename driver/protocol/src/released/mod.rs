@@ -9,7 +9,7 @@ mod plan;
 mod refusal;
 mod run;
 
-pub use change::{Change, Edit, FleetEdit};
+pub use change::{Change, EarlierRelease, Edit, FleetEdit};
 pub use plan::{AcceptedView, PlanView};
 pub use refusal::Refusal;
 pub use run::{

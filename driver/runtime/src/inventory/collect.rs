@@ -117,8 +117,10 @@ impl Inventory {
             return;
         }
         let undo = controller.operations().undo().filter(|it| it.count > 0).map(|it| it.revision);
-        let in_use =
-            revisions_in_use(controller.cluster(), controller.shape()).chain(undo).collect();
+        let origin = controller.shape().origin();
+        let kept = origin.releases.kept.iter().filter(|_| !origin.down).map(|it| it.revision);
+        let in_use = revisions_in_use(controller.cluster(), controller.shape());
+        let in_use = in_use.chain(undo).chain(kept).collect();
         if self.retained.as_ref() != Some(&in_use) {
             cx.dispatcher.retain_images(self.retained.insert(in_use));
         }

@@ -31,7 +31,7 @@ impl Loader {
                 "{mismatch}; undo that, or stop the driver and use `levelhead journal move --to {to}`"
             ));
         }
-        let shape = resolved.shape_to_apply(inputs);
+        let shape = driver_config::keeping_release(&resolved.shape_to_apply(inputs));
         let others = resolved.files.into_iter().filter(|file| file != path).collect();
         let Loaded { providers, digest, confirm, .. } = resolved.loaded;
         Ok((Content { shape, providers, digest, auto: confirm == Confirm::Auto }, others))

@@ -10,6 +10,7 @@ use driver_controller::{
     plan::{
         deploy::FollowedTags,
         prerequisites::{Checks, MissingPrerequisite},
+        releases::check_prepared,
     },
 };
 use driver_protocol::{
@@ -136,14 +137,21 @@ pub(crate) fn check_prerequisite(cx: &Context, missing: MissingPrerequisite, the
                 );
             });
         }
-        MissingPrerequisite::LockAndSecrets { images, secrets: needs, backs_up } => {
+        MissingPrerequisite::LockAndSecrets { images, secrets: needs, backs_up, machines } => {
             let backup = backs_up.then(|| (cx.paths.clone(), cx.now()));
+            let preparer = cx.dispatcher.preparer();
             cx.dispatcher.images(images.locks(), move |locked| {
                 let reads_files = backs_up || !needs.is_empty();
                 let finish = move || {
                     let result = images.locked(&locked).and_then(|()| needs.check(&secrets));
-                    let result = result.and_then(|()| backup.map_or(Ok(()), back_up));
-                    send(result.map(|()| Checks { images, is_complete: true }));
+                    if let Err(refusal) = result.and_then(|()| backup.map_or(Ok(()), back_up)) {
+                        return send(Err(refusal));
+                    }
+                    preparer.prepare(machines, move |failures| {
+                        send(
+                            check_prepared(failures).map(|()| Checks { images, is_complete: true }),
+                        );
+                    });
                 };
                 // The simulator needs a fixed order of tasks, which another thread would change.
                 if reads_files { drop(tokio::task::spawn_blocking(finish)) } else { finish() }

@@ -5,7 +5,7 @@ use std::{
     sync::{Arc, Weak},
 };
 
-use executor_plugin::{ImageRequest, ImageResponse, PullProgress};
+use executor_plugin::{ImageRequest, ImageResponse, PullProgress, mutex::locked};
 use reconciler_core::id::RevisionDigest;
 
 use crate::{dispatcher::Dispatcher, shared::Shared};
@@ -15,10 +15,21 @@ use crate::{dispatcher::Dispatcher, shared::Shared};
 pub struct Pulls(Weak<Shared>);
 
 impl Pulls {
-    /// The pulls in progress.
+    /// The pulls and the preparations of machines that are in progress.
     pub fn progress(&self) -> Vec<PullProgress> {
         let Some(shared) = self.0.upgrade() else { return Vec::new() };
-        shared.providers.values().flat_map(|throttled| throttled.provider.pulls()).collect()
+        let preparing = locked(&shared.preparing);
+        let preparing = preparing.iter().filter_map(Weak::upgrade).map(|state| PullProgress {
+            image: String::new(),
+            layers: 0,
+            layers_done: 0,
+            bytes: 0,
+            bytes_done: 0,
+            preparing: Some(locked(&state).clone()),
+            non_exhaustive: (),
+        });
+        let pulls = shared.providers.values().flat_map(|throttled| throttled.provider.pulls());
+        pulls.chain(preparing).collect()
     }
 }
 

@@ -2,4 +2,5 @@
 
 pub(super) mod access;
 pub(super) mod images;
+pub(crate) mod prepare;
 mod warnings;

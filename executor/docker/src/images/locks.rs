@@ -14,7 +14,7 @@ use std::{
 
 use bollard::models::ImageInspect;
 use executor_plugin::{ImageRequest, ImageWant, PullProgress, documents::Documents, mutex::locked};
-use reconciler_core::effect::NodeRequest;
+use reconciler_core::{effect::NodeRequest, release::BUILT_REGISTRY};
 use serde::{Deserialize, Serialize};
 use tokio::sync::Mutex as Turn;
 
@@ -160,6 +160,7 @@ impl Images {
                 (Some(id), _) => Err(Problem::Invalid(format!(
                     "{image} is locked to {id}, which is no longer on the engine. Load it again, or change the group (a label is enough) to use the current {image}"
                 ))),
+                (None, _) if image.starts_with(BUILT_REGISTRY) => Err(missing(image)),
                 (None, Pull::Never) => Err(missing(image)),
                 (None, Pull::Missing) => Ok(None),
             },
@@ -331,6 +332,10 @@ impl Images {
 }
 
 fn missing(image: &str) -> Problem {
+    if image.starts_with(BUILT_REGISTRY) {
+        let next = "run `levelhead up` with `docker` connected to the same engine, or set `push`";
+        return Problem::Invalid(format!("the built image is not on the engine: {next}"));
+    }
     Problem::Invalid(format!(
         "image {image} is not on the engine: load or pull it, or set pull = \"missing\""
     ))

@@ -35,6 +35,7 @@ impl Pulls {
             layers_done: layers.values().filter(|layer| layer.is_done).count(),
             bytes: layers.values().map(|layer| layer.size).fold(0, u64::saturating_add),
             bytes_done: layers.values().map(|it| it.downloaded).fold(0, u64::saturating_add),
+            preparing: None,
             non_exhaustive: (),
         };
         locked(&self.0).iter().map(sum).collect()

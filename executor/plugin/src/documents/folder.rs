@@ -78,6 +78,11 @@ impl Documents {
         self.store.write_key(&self.full_name(name), content)
     }
 
+    /// The run's state directory or, outside of one, the directory of these documents.
+    pub fn root(&self) -> &Path {
+        self.store.dir()
+    }
+
     pub fn is_journal(&self) -> bool {
         self.store.is_journal()
     }

@@ -16,6 +16,9 @@ const ATTEMPTS: usize = 3;
 /// The start of the name of a slot's archive.
 pub(super) const PREFIX: &str = ".last.";
 
+/// The name of the file with the output of `boot.setup`.
+pub const SETUP_LOG: &str = "setup.log";
+
 /// The archived output of one slot.
 #[derive(Debug)]
 pub struct Archive {

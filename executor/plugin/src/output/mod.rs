@@ -8,7 +8,7 @@ pub mod rotate;
 pub(crate) mod times;
 mod writer;
 
-pub use archive::Archive;
+pub use archive::{Archive, SETUP_LOG};
 pub use reader::{More, OutputReader};
 pub use retention::{OF_MACHINES, prune_archives, prune_daily_logs};
 pub use rotate::{begins_within_a_line, older, turn_file};

@@ -21,6 +21,7 @@ use super::{
         UsageSample,
     },
     image::{ImageRequest, ImageResponse, PullProgress},
+    prepare::{ImageLoader, Prepare},
     provider::BoxFuture,
     resource::ResourceHandler,
     warning::Warning,
@@ -81,6 +82,10 @@ pub struct Abilities<'a> {
     /// Limits the name of a group on its networks to the nodes that are ready.
     pub names: Option<&'a dyn Names>,
     #[doc(hidden)]
+    pub prepare: Option<&'a dyn Prepare>,
+    #[doc(hidden)]
+    pub image_loader: Option<&'a dyn ImageLoader>,
+    #[doc(hidden)]
     pub non_exhaustive: (),
 }
 
@@ -101,6 +106,8 @@ impl<'a> Abilities<'a> {
             hosts: self.hosts.or(other.hosts),
             tunnels: self.tunnels.or(other.tunnels),
             names: self.names.or(other.names),
+            prepare: self.prepare.or(other.prepare),
+            image_loader: self.image_loader.or(other.image_loader),
             non_exhaustive: (),
         }
     }

@@ -5,9 +5,11 @@ use std::time::Duration;
 use reconciler_core::{
     desired::NodeSpec,
     effect::{Certainty, EffectFailure, FailureClass},
-    id::{ProviderName, RevisionDigest},
+    id::{GroupId, ProviderName, RevisionDigest},
 };
 use serde::{Deserialize, Serialize};
+
+use super::prepare::Stage;
 
 /// The content id of the image, if it is known.
 ///
@@ -67,9 +69,22 @@ pub struct PullProgress {
     pub bytes: u64,
     /// The number of bytes downloaded.
     pub bytes_done: u64,
+    /// Set if this is the preparation of a machine instead of a pull. `image` is then empty.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub preparing: Option<Preparing>,
     #[doc(hidden)]
     #[serde(skip)]
     pub non_exhaustive: (),
+}
+
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Preparing {
+    pub group: GroupId,
+    pub host: Option<String>,
+    #[serde(flatten)]
+    pub stage: Stage,
 }
 
 /// The action of an [`ImageRequest`].

@@ -19,6 +19,7 @@ mod fence_file;
 mod image;
 mod lease;
 mod preflight;
+mod prepare;
 mod probe;
 mod provider;
 mod resource;
@@ -41,9 +42,10 @@ pub use factory::{
     ProviderOptions,
 };
 pub use fence_file::{FENCE_FILE, highest_fence};
-pub use image::{ImageRequest, ImageResponse, ImageWant, PullProgress};
+pub use image::{ImageRequest, ImageResponse, ImageWant, Preparing, PullProgress};
 pub use lease::ProviderPlugin;
 pub use preflight::Preflight;
+pub use prepare::{ImageLoader, Preparation, Prepare, Stage, StageSink};
 pub use probe::{INDIRECT_PORTS, ProbeCall};
 pub use provider::EffectContext;
 pub use provider::{BoxFuture, Exit, Leased, Provider, Stopped};

@@ -68,6 +68,10 @@ impl Inherited {
         );
         Self(env)
     }
+
+    pub(crate) fn variables(&self) -> impl Iterator<Item = (&str, &OsStr)> {
+        self.0.iter().map(|(name, value)| (name.as_str(), OsStr::from_bytes(value)))
+    }
 }
 
 /// Builds the launches of one attempt. The environment holds secrets, so this is never printed.
@@ -129,6 +133,9 @@ impl<'a> Preparation<'a> {
         env.extend(identity.map(|(name, value)| (name.to_owned(), value.into_bytes())));
         env.insert(DATA_VAR.to_owned(), data.as_os_str().as_bytes().to_vec());
         let base_dir = spec.base_dir().map_or(provider_env.base_dir.as_path(), Path::new);
+        let source = executor_source::tree_of(spec).filter(|_| spec.source().is_some());
+        let source = source.map(|key| provider.sources.path(&key));
+        let base_dir = source.as_deref().unwrap_or(base_dir);
         let (workdir, program_dirs) = directories(base_dir, &data, boot, &values)?;
         let user = user.and_then(|user| user.credentials);
         for dir in volumes.owned.iter().chain([&data]) {

@@ -26,7 +26,8 @@ use crate::{
     data,
     error::Problem,
     logs::archive,
-    os::exit_status::deadline_in,
+    os::exit_status::{KILL_TIMEOUT, deadline_in},
+    source,
     tree::Tree,
     volume,
 };
@@ -91,6 +92,13 @@ fn make(
         &values.with_data(Some("")).with_volumes(template::mount_paths(&request.spec)),
     )?;
     volume::attach(provider, ctx.run, &ctx.slot, &request.spec, None)?;
+    if let Some(key) = source::key_of(&request.spec) {
+        provider.sources.hold(ctx.attempt.uuid, &key).map_err(Problem::io("create", dir.path()))?;
+    }
+    // The setup must end in time for its own error to be reported.
+    let deadline = ctx.deadline.checked_sub(KILL_TIMEOUT).unwrap_or(ctx.deadline);
+    source::ensure(provider, &request.spec, &ctx.slot, deadline, &|_| ())
+        .inspect_err(|_| provider.sources.release(ctx.attempt.uuid))?;
     let ports = provider.ports.reserve(&names, &request.spec, &provider.env.state_dir)?;
     let mut owner = Owner {
         form: Owner::FORM,
@@ -171,6 +179,7 @@ fn destroy_or_finish(provider: &ProcessContext, ctx: &EffectContext) -> Result<(
         fs::rename(dir.path(), &gone).map_err(Problem::io("remove", dir.path()))?;
     }
     provider.release(owner.attempt);
+    provider.sources.release(owner.attempt);
     provider.ports.free(&owner.ports);
     provider.sweeper.enqueue(gone);
     Ok(())

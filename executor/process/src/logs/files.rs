@@ -10,7 +10,7 @@ use std::{
 };
 
 use executor_plugin::{
-    output::{Archive, begins_within_a_line, older},
+    output::{Archive, SETUP_LOG, begins_within_a_line, older},
     secret::{
         Needles, Secrets,
         redact::log_tail::{clean, lines},
@@ -39,8 +39,15 @@ pub(crate) fn log_paths(state_dir: &Path, slot: &LogicalNodeId) -> Vec<PathBuf> 
     let names = log_names();
     let logs = leases.iter().flat_map(|(_, dir)| names.iter().map(|name| dir.join(name)));
     let mut paths = Archive::new(state_dir, slot).paths();
-    paths.extend(logs.flat_map(|log| [older(&log), log]).filter(|path| path.is_file()));
+    let setup = setup_log_dir(state_dir, slot).join(SETUP_LOG);
+    let logs = [setup].into_iter().chain(logs.flat_map(|log| [older(&log), log]));
+    paths.extend(logs.filter(|path| path.is_file()));
     paths
+}
+
+/// The directory with the output of the last `boot.setup` that ran for `slot`.
+pub(crate) fn setup_log_dir(state_dir: &Path, slot: &LogicalNodeId) -> PathBuf {
+    state_dir.join("source/logs").join(slot.to_string())
 }
 
 /// The names of a lease's output files, without their rotated parts.

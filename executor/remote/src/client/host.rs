@@ -10,10 +10,10 @@ use std::{
 use executor_kit::unique::unique_name;
 use executor_plugin::{
     Capabilities, EffectContext, Fencing, ProviderEnv, ProviderOptions, ResourceDirectory,
-    SessionSink, boot_files, mutex::locked,
+    SessionSink, StageSink, mutex::locked,
 };
 use reconciler_core::{
-    desired::{JoinMode, NodeSpec},
+    desired::JoinMode,
     effect::{Certainty, EffectFailure, FailureClass, NodeRequest},
     id::{AttemptId, GroupId, LogicalNodeId, ResourceId, Uuid},
     observed::{LeaseFacts, ProviderMetadata},
@@ -33,11 +33,9 @@ use crate::{
     link::Link,
     wire::{
         calls::{
-            Call, Context, Effect, Hello, IDENTITY_FACT, Query, RUN_FACT, Stream, Supplies,
-            not_begun,
+            Call, Context, Effect, Hello, IDENTITY_FACT, Query, RUN_FACT, Supplies, not_begun,
         },
-        peer::{Incoming, parse},
-        transfer,
+        peer::parse,
     },
 };
 
@@ -77,7 +75,7 @@ pub(super) struct Host {
     pub(super) agent_addresses: Mutex<BTreeMap<Uuid, String>>,
     /// Ends the watches, which would keep the session open.
     pub(super) is_closed: watch::Sender<bool>,
-    uploading: tokio::sync::Mutex<()>,
+    pub(super) uploading: tokio::sync::Mutex<()>,
     /// The age to which archived output was last pruned, and when.
     pruned: Mutex<Option<(Millis, Instant)>>,
 }
@@ -265,28 +263,6 @@ impl Host {
         })
     }
 
-    /// Sends the `boot.files` of `spec`, unless the host has them by now.
-    pub(super) async fn upload(
-        &self,
-        session: &Session,
-        spec: &Arc<NodeSpec>,
-    ) -> Result<(), EffectFailure> {
-        let _one_at_a_time = self.uploading.lock().await;
-        let Some(id) = boot_files::bundle_id(spec) else { return Ok(()) };
-        let begun = session.begin(Call::Stream(Stream::Files(id)), Supplies::default());
-        let mut ends = begun.map_err(|error| self.failure(error))?;
-        let unsent = |error: io::Error| self.unsent(&error);
-        if let Incoming::End(_) = ends.receiver.next().await.map_err(unsent)? {
-            return Ok(());
-        }
-        let (spec, env) = (Arc::clone(spec), self.env.clone());
-        let pack = move || boot_files::archive(&spec, &env.base_dir, &env.state_dir.join("files"));
-        let archive = tokio::task::spawn_blocking(pack).await.map_err(|it| unsent(it.into()))?;
-        let archive = archive.map_err(|error| not_begun(FailureClass::Invalid, error))?;
-        transfer::send(archive.as_slice(), &ends.sender).await.map_err(unsent)?;
-        finish(&mut ends.receiver, |_, _| ()).await.map_err(|error| unsent(error.into()))
-    }
-
     /// Performs an effect. `sink` receives the reports of a bootstrap session.
     pub(super) async fn effect<T: DeserializeOwned>(
         &self,
@@ -312,7 +288,7 @@ impl Host {
         };
         let result = match (send().await, effect.request()) {
             (Err(CallError::NeedsFiles), Some(request)) => {
-                self.upload(&session, &request.spec).await?;
+                self.upload(&session, &request.spec, &(Arc::new(|_| ()) as StageSink)).await?;
                 send().await
             }
             (result, _) => result,

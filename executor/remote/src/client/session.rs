@@ -71,7 +71,7 @@ impl From<CallError> for io::Error {
     fn from(error: CallError) -> Self {
         match error {
             CallError::NotSent(error) | CallError::Failed(error) => error,
-            CallError::NeedsFiles => Self::other("the node's boot.files are missing there"),
+            CallError::NeedsFiles => Self::other("the node's code is missing there"),
         }
     }
 }

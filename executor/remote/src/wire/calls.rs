@@ -120,7 +120,7 @@ pub enum Effect {
 }
 
 impl Effect {
-    pub(crate) const fn request(&self) -> Option<&NodeRequest> {
+    pub const fn request(&self) -> Option<&NodeRequest> {
         match self {
             Self::Create(request)
             | Self::Start(StartRequest { request, .. })
@@ -166,8 +166,13 @@ pub enum Query {
 pub enum Stream {
     Logs(LogRequest),
     Exec(Box<ExecCall>),
-    /// Installs the `boot.files` with this id. The host sends one item if it wants them.
-    Files(String),
+    /// Stores the snapshot with this id. If the host lacks it, it sends one item and gets the list.
+    /// It then sends the positions of the files that it lacks, and gets those.
+    Snapshot(String),
+    /// Loads this image. If the host lacks it, it sends the layers that it has, and gets an archive.
+    Image(String),
+    /// The host sends each stage.
+    Prepare(Box<executor_plugin::Preparation>),
     Volume(Box<Volume>, Option<LogicalNodeId>, VolumeCall),
 }
 

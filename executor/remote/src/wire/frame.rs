@@ -21,7 +21,7 @@ const FRAME_MAX: usize = 32 << 20;
 /// The reason why a call has no result.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Refusal {
-    /// The host lacks the node's `boot.files`. Nothing was done.
+    /// The host lacks the node's snapshot or built image. Nothing was done.
     NeedsFiles,
     /// The call failed outside the provider, and may have had an effect.
     Failed(String),

@@ -84,11 +84,13 @@ impl ClusterShape {
         })
     }
 
-    /// The shape of a file with everything of `live` that applying it keeps: migrations, restarts,
-    /// redeploys and, if the file merges, the counts and stops whose declared values have not changed.
+    /// The shape of a file with everything of `live` that applying it keeps: code, migrations,
+    /// restarts, redeploys and, if the file merges, the counts and stops whose declared values have not
+    /// changed.
     #[must_use]
     pub fn with_live_edits_of(&self, live: &Self) -> Self {
-        let shape = self.with_migrations_of(live).with_rounds_of(live).with_redeploys_of(live);
+        let shape = self.with_release_of(live);
+        let shape = shape.with_migrations_of(live).with_rounds_of(live).with_redeploys_of(live);
         let shape = shape.with_migration_surge_of(live);
         let declared = &live.origin().groups;
         let merged = declared.keys().filter(|_| self.origin().options.merge);

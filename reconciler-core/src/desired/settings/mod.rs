@@ -1,6 +1,7 @@
 //! Settings of nodes, groups and the cluster that are stored outside the specification's types.
 
 pub(crate) mod attachments;
+pub(crate) mod code;
 pub(crate) mod container;
 pub(crate) mod failed_updates;
 mod files;
@@ -13,6 +14,7 @@ pub(crate) mod origin;
 pub(crate) mod ports;
 mod provider;
 pub(crate) mod provider_defaults;
+pub(crate) mod releases;
 pub(crate) mod run;
 pub(crate) mod shape;
 pub(crate) mod signal;

@@ -5,6 +5,7 @@ use alloc::{collections::BTreeMap, string::String, vec::Vec};
 
 use serde::{Deserialize, Serialize};
 
+use super::releases::{ReleaseNote, Releases};
 use crate::{
     desired::{
         ClusterShape, DefaultsByProvider, DeferredFile, Migrations, RunNodeGroupSpec, compact_serde,
@@ -46,6 +47,9 @@ pub struct Origin {
     /// The values of each group that would change with its provider.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub defaults: BTreeMap<GroupId, DefaultsByProvider>,
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "compact_serde::is_default")]
+    pub releases: Releases,
     /// How to apply a file. It travels with the file's shape, and is not journaled.
     #[serde(skip_serializing_if = "compact_serde::is_default")]
     pub options: ApplyOptions,
@@ -91,6 +95,13 @@ pub struct ApplyOptions {
     /// The old and the new image id of each group whose tag has moved. The driver fills this in.
     #[serde(skip)]
     pub moved_images: BTreeMap<GroupId, (String, String)>,
+    /// True if no person asked for a deploy, so that the groups keep the code that they have.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "compact_serde::is_default")]
+    pub keeps_release: bool,
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "compact_serde::is_default")]
+    pub release: ReleaseNote,
 }
 
 impl Origin {
@@ -108,7 +119,14 @@ impl Origin {
         migrations: BTreeMap::new(),
         deferred: None,
         defaults: BTreeMap::new(),
-        options: ApplyOptions { merge: false, reset_inputs: false, moved_images: BTreeMap::new() },
+        releases: Releases::NONE,
+        options: ApplyOptions {
+            merge: false,
+            reset_inputs: false,
+            moved_images: BTreeMap::new(),
+            keeps_release: false,
+            release: ReleaseNote::NONE,
+        },
     };
 
     /// True if the file allows a rolling restart of `group` to add a surge.

@@ -203,7 +203,15 @@ async fn apply_and_wait(
     }
     let kills = Kills::new();
     let accepted = apply(request, session, &edit, shown);
-    let accepted = deadline.wait(&context.waiting_for("the driver's acceptance"), accepted).await;
+    let awaited = match &edit {
+        Edit::File { shape, .. }
+            if shape.groups().any(|it| it.spec.source().is_some() || it.spec.is_built()) =>
+        {
+            "the setup of the machines".to_owned()
+        }
+        _ => context.waiting_for("the driver's acceptance"),
+    };
+    let accepted = deadline.wait(&awaited, accepted).await;
     let generation = renewed.finish(request, &session.link, accepted.flatten()).await?;
     if matches!(edit, Edit::Recover { verb: RecoveryVerb::Release, .. }) {
         print::note("operation closed; the driver will plan any remaining work");

@@ -1,9 +1,9 @@
-//! Reports the progress of the image pulls that a change waits for.
+//! Reports the progress of the image pulls, uploads and setups that a change waits for.
 
 use std::{collections::BTreeMap, convert::Infallible, time::Duration};
 
 use driver_runtime::DriverClient;
-use executor_plugin::PullProgress;
+use executor_plugin::{Preparing, PullProgress, Stage};
 use reconciler_core::redact::shows;
 use tokio::time::{Instant, sleep};
 use tui_session::output::print;
@@ -22,21 +22,38 @@ pub(super) async fn report(link: &DriverClient) -> Infallible {
             let text = describe(&pull);
             let is_due =
                 |(last, at): &(String, Instant)| *last != text && at.elapsed() >= REPORT_EVERY;
-            if printed.get(&pull.image).is_none_or(is_due) {
+            let key = pull.preparing.as_ref().map_or(pull.image, subject);
+            if printed.get(&key).is_none_or(is_due) {
                 print::note(&text);
-                printed.insert(pull.image, (text, Instant::now()));
+                printed.insert(key, (text, Instant::now()));
             }
         }
     }
 }
 
+fn subject(Preparing { group, host, .. }: &Preparing) -> String {
+    host.as_ref().map_or_else(|| group.to_string(), |host| format!("{group} on {host}"))
+}
+
+fn megabytes(bytes: u64) -> String {
+    format!("{}.{}", bytes / MEGABYTE, bytes % MEGABYTE * 10 / MEGABYTE)
+}
+
 fn describe(pull: &PullProgress) -> String {
+    if let Some(preparing) = &pull.preparing {
+        let subject = subject(preparing);
+        return match preparing.stage {
+            Stage::Sending { done, total } => {
+                format!("{subject}: sent {} of {} MB", megabytes(done), megabytes(total))
+            }
+            Stage::Unpacking => format!("{subject}: preparing the code"),
+            Stage::Setup => format!("{subject}: running boot.setup"),
+        };
+    }
     let image: String = pull.image.chars().filter(|c| shows(*c)).collect();
     if pull.layers == 0 {
         return format!("pulling {image}");
     }
-    let megabytes =
-        |bytes: u64| format!("{}.{}", bytes / MEGABYTE, bytes % MEGABYTE * 10 / MEGABYTE);
     let (done, all) = (megabytes(pull.bytes_done), megabytes(pull.bytes));
     format!("pulling {image}: {} of {} layers, {done} of {all} MB", pull.layers_done, pull.layers)
 }

@@ -99,7 +99,8 @@ fn load(context: &Context, copy: &FileCopy, text: &str) -> Result<Option<Edit>, 
     let digest = config.load(&context.file, &context.catalogue)?.loaded.digest.clone();
     let noted = copy.note_planned(&digest, text);
     noted.map_err(|error| Failure::internal("cannot write to the state directory", &error))?;
-    Ok(config.shape_to_apply().map(|shape| Edit::File { shape: Box::new(shape), digest }))
+    let shape = config.shape_to_apply().map(|shape| driver_config::keeping_release(&shape));
+    Ok(shape.map(|shape| Edit::File { shape: Box::new(shape), digest }))
 }
 
 fn invalid(failure: Failure, copy: &FileCopy) -> Finished {

@@ -57,6 +57,9 @@ pub(crate) enum ChangeVerb {
         file: FileArg,
         #[command(flatten)]
         supervision: up::Supervision,
+        /// Describe the release in `levelhead history`.
+        #[arg(short, long, value_name = "TEXT")]
+        message: Option<String>,
         #[command(flatten)]
         how: ConfirmFlags,
         #[command(flatten)]
@@ -124,8 +127,8 @@ pub(crate) enum ChangeVerb {
     },
     /// Resume a paused rolling update.
     Resume(UpdateArgs),
-    /// Roll back an update to the previous revision.
-    Rollback(UpdateArgs),
+    /// Go back to an earlier release.
+    Rollback(update::Rollback),
     /// Move a group to another provider.
     Migrate(migrate::Migrate),
 }
@@ -143,9 +146,9 @@ impl ChangeVerb {
                 let confirm = apply::Confirm { hash: confirm, plan };
                 apply::run(&target.applying(reset)?, confirm, &flags).await
             }
-            Self::Up { supervision, how, flags, reset, .. } => {
+            Self::Up { supervision, message, how, flags, reset, .. } => {
                 let context = target.local_if(supervision.background, "up -d")?.applying(reset)?;
-                up::run(context, supervision, &how, &flags).await
+                up::run(context, (supervision, message.as_deref()), &how, &flags).await
             }
             Self::Down(args) => down::run(&target.for_down()?, &args).await,
             Self::Scale { counts, data, change } => {
@@ -158,7 +161,7 @@ impl ChangeVerb {
             Self::Rm { groups, data, change } => act(Action::Remove(groups, data), change).await,
             Self::Update { what, args } => update(what, args).await,
             Self::Resume(args) => update(UpdateAction::RESUME, args).await,
-            Self::Rollback(args) => update(UpdateAction::ROLLBACK, args).await,
+            Self::Rollback(args) => update::roll_back(&target.open()?, args).await,
             Self::Migrate(args) => migrate::run(&target.open()?, args).await,
         }
     }

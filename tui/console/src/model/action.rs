@@ -58,6 +58,7 @@ pub(crate) fn describe(edit: &Edit) -> Option<String> {
         | Edit::CancelDeferred
         | Edit::Hosts { .. }
         | Edit::Orphans { .. }
+        | Edit::Restore { .. }
         | Edit::Migrate { .. } => None,
         Edit::File { .. } => Some("the file".to_owned()),
         Edit::Down => Some("down".to_owned()),

@@ -13,3 +13,4 @@ pub mod progress;
 pub mod resource_text;
 pub(crate) mod setbacks;
 pub mod style;
+pub mod table;

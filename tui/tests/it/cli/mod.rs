@@ -18,6 +18,7 @@ pub(crate) mod output;
 pub(crate) mod policy;
 pub(crate) mod probes;
 pub(crate) mod recovery;
+pub(crate) mod releases;
 pub(crate) mod restarts;
 pub(crate) mod secrets;
 pub(crate) mod services;

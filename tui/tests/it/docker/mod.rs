@@ -2,6 +2,7 @@
 
 mod agent;
 mod backups;
+pub(crate) mod builds;
 mod containers;
 pub(crate) mod daemon;
 pub(crate) mod drift;

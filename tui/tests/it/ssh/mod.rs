@@ -5,6 +5,7 @@ pub(crate) mod containers;
 mod hosts;
 mod login;
 mod provider;
+mod releases;
 mod rented;
 mod storage;
 pub(crate) mod support;

@@ -157,7 +157,7 @@ fn driver_kills_leave_no_node_duplicated_or_leaked() {
 fn mistakes_in_the_file_are_explained() {
     let world = World::new("");
     put(&world, "conf/key", 0o600, SECRET);
-    fs::File::create(world.dir().join("big")).unwrap().set_len(65 << 20).unwrap();
+    fs::File::create(world.dir().join("big")).unwrap().set_len(3 << 30).unwrap();
     let two = r#"hosts = ["a.invalid", "b.invalid"]"#;
     let rows = [
         ("", "", "`hosts` is missing"),
@@ -168,7 +168,7 @@ fn mistakes_in_the_file_are_explained() {
         (two, r#"boot.files = ["nothing"]"#, "cannot read nothing"),
         (two, r#"boot.files = ["../x"]"#, "not within the directory"),
         (two, r#"boot.files = ["."]"#, "the whole directory"),
-        (two, r#"boot.files = ["big"]"#, "larger than 64 MiB"),
+        (two, r#"boot.files = ["big"]"#, "the limit is 2 GiB"),
         (two, "boot.files = [\"conf\"]\nboot.secret_env.K = \"file:conf/key\"", "copy the secret"),
         (two, "boot.init = true", "this group has no image"),
         (two, "boot.volumes = [\"v\"]\n[volume.v]", "add `host`"),

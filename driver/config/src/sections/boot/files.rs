@@ -64,7 +64,7 @@ fn entry(written: Option<&str>, spec: &NodeSpec) -> Result<String, Problem> {
     let path = normalized(written);
     if path.as_os_str().is_empty() {
         let message = "`files` cannot be the whole directory, which may hold secrets".to_owned();
-        return Err((message, example));
+        return Err((message, "use `source = \".\"`, which leaves out secrets and ignored files"));
     }
     if !path.components().all(|part| matches!(part, Component::Normal(_))) {
         let message = format!("`{written}` is not within the directory of this file");
@@ -84,16 +84,22 @@ fn entry(written: Option<&str>, spec: &NodeSpec) -> Result<String, Problem> {
 
 /// Returns the digest of `path`, and adds its size to `total`.
 fn measure(base: &Path, path: &str, total: &mut u64) -> Result<String, Problem> {
-    let too_large = || {
-        let message = format!("with `{path}`, `files` is larger than {} MiB", BYTES_MAX >> 20);
+    let too_large = |detail: &dyn std::fmt::Display| {
+        let message = format!("with `{path}`, `files` is too large: {detail}");
         (message, "put large files in an image, or download them in a `pre_start` hook")
     };
-    let (digest, size) = digest(base, path).map_err(|error| {
+    // The listing refuses a large entry without reading it.
+    let measured = executor_source::scan::listed(base, [path]).and_then(|_| digest(base, path));
+    let (digest, size) = measured.map_err(|error| {
         if error.kind() == io::ErrorKind::FileTooLarge {
-            return too_large();
+            return too_large(&error);
         }
         (error.to_string(), "paths start in the directory of this file, and have no wildcards")
     })?;
     *total += size;
-    if *total > BYTES_MAX { Err(too_large()) } else { Ok(digest) }
+    if *total > BYTES_MAX {
+        Err(too_large(&format_args!("the limit is {} GiB", BYTES_MAX >> 30)))
+    } else {
+        Ok(digest)
+    }
 }

@@ -7,3 +7,4 @@ mod ports;
 mod table;
 
 pub(crate) use table::{Boot, command, command_at, owned, read};
+pub(crate) mod source;

@@ -15,7 +15,7 @@ use reconciler_core::{
 /// room in the budget.
 pub(crate) const fn is_budgeted(edit: &Edit, face: Frontend) -> bool {
     !matches!(face, Frontend::Driver)
-        && !matches!(edit, Edit::Rollback { .. } | Edit::Recover { .. })
+        && !matches!(edit, Edit::Rollback { .. } | Edit::Restore { .. } | Edit::Recover { .. })
 }
 
 pub(crate) fn refusal(over: &OverBudget) -> Refusal {

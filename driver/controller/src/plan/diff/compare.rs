@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use driver_protocol::plan::config_change::ConfigChange;
 use reconciler_core::{
-    desired::{ClusterShape, Guardrail, RunNodeGroupSpec, RunSettings},
+    desired::{ClusterShape, Guardrail, Origin, RunNodeGroupSpec, RunSettings},
     id::GroupId,
     observed::ClusterState,
     plan::{ChangeKind, LifecyclePlan},
@@ -58,6 +58,19 @@ pub(crate) fn config_changes(
     changes.extend(run_settings(base, target));
     changes.extend(deploy::input_changes(base.origin(), target.origin()));
     changes
+}
+
+/// The first keys that differ between two revisions of a group, for the history.
+pub(crate) fn changed_keys(
+    old: &RunNodeGroupSpec,
+    new: &RunNodeGroupSpec,
+    file: &Origin,
+) -> Vec<String> {
+    const LISTED: usize = 8;
+    let (mut before, mut after) = (Keys::of_spec(&old.spec), Keys::of_spec(&new.spec));
+    deploy::describe_redeploy(&mut before, &mut after, file, &new.group);
+    let changes = compare(&new.group, true, &before, &after).into_iter();
+    changes.filter_map(|change| Some(change.in_group()?.1.to_owned())).take(LISTED).collect()
 }
 
 fn compare(group: &GroupId, replaces: bool, old: &Keys, new: &Keys) -> Vec<ConfigChange> {

@@ -9,7 +9,7 @@ use reconciler_core::{
 };
 
 use super::{
-    keys::{Entry, Keys},
+    keys::{Entry, Keys, SNAPSHOT},
     value::{Value, format_pair},
 };
 
@@ -28,6 +28,11 @@ pub(super) fn describe_redeploy(old: &mut Keys, new: &mut Keys, file: &Origin, g
         let entry = Entry { value: Value::Literal(text.to_owned()), is_default: false };
         keys.0.insert(key.to_owned(), entry);
     };
+    if let Some((files, entry)) = file.options.release.files.get(group).zip(new.0.get_mut(SNAPSHOT))
+        && let Value::Literal(id) = &entry.value
+    {
+        entry.value = Value::Literal(format!("{id} ({files})"));
+    }
     if let Some((from, to)) = file.options.moved_images.get(group) {
         for (keys, id) in [(old, from), (new, to)] {
             let short: String = id.trim_start_matches("sha256:").chars().take(SHORT_ID).collect();

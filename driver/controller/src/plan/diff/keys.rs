@@ -17,6 +17,9 @@ use reconciler_core::{
 
 use super::value::{Value, quoted};
 
+/// The name under which the id of `boot.source` is shown.
+pub(super) const SNAPSHOT: &str = "snapshot";
+
 /// The value of one key.
 pub(super) struct Entry {
     pub(super) value: Value,
@@ -45,7 +48,8 @@ impl Keys {
         keys.shape(shape);
         keys.table("shape.labels", spec.declared_labels());
         keys.boot(boot);
-        for (key, value) in spec.stored_settings() {
+        keys.code(spec);
+        for (key, value) in spec.stored_settings().filter(|it| !NodeSpec::is_code_setting(it.0)) {
             if let Some(key) = key.strip_prefix("for.") {
                 keys.set(key, Value::Literal(value.to_owned()));
                 continue;
@@ -142,6 +146,18 @@ impl Keys {
         self.set("shape.memory", memory_mib.map(memory));
         self.set("shape.disk", disk_gib.map(|gib| text(&format!("{gib} GiB"))));
         self.set("shape.gpus", gpus.map(number));
+    }
+
+    fn code(&mut self, spec: &NodeSpec) {
+        if let Some(source) = spec.source() {
+            self.set("boot.source", text(&source.dir));
+            self.set(SNAPSHOT, source.snapshot.map(|id| Value::Literal(format!("{id:.12}"))));
+            self.set("boot.setup", (!source.setup.is_empty()).then_some(Value::List(source.setup)));
+        }
+        if let Some((_, id)) = spec.unpushed_image().and_then(|image| image.rsplit_once(':')) {
+            self.0.remove("shape.image");
+            self.set("image id", Value::Literal(format!("{id:.12}")));
+        }
     }
 
     fn boot(&mut self, boot: &BootSpec) {

@@ -9,7 +9,7 @@ use std::{
 
 use super::cursor::{Cursor, unrotated};
 use crate::{
-    output::{Archive, next_check},
+    output::{Archive, SETUP_LOG, next_check},
     traits::{AccessError, LogChunk, LogRequest, LogSender},
 };
 
@@ -50,7 +50,9 @@ pub async fn send_files(
         (saved, current)
     };
     let (mut files, (saved, current)) = (SlotFiles::default(), find());
-    let mut skipped = files.add_saved(&saved, !current.is_empty(), request);
+    // The output of `boot.setup` belongs to no attempt.
+    let has_attempt = current.iter().any(|path| !path.ends_with(SETUP_LOG));
+    let mut skipped = files.add_saved(&saved, has_attempt, request);
     if !request.previous {
         files.add(&current, !request.follow, request.tail, request.since);
     }

@@ -7,6 +7,7 @@ use std::{
 };
 
 use driver_protocol::{Plan, VIEW_SCHEMA};
+use tui_release::Intent;
 use tui_session::{
     args::{
         flags::{ApplyFlags, ConfirmFlags},
@@ -28,13 +29,14 @@ pub(crate) struct Confirm {
 }
 
 pub(crate) async fn run(context: &Context, confirm: Confirm, flags: &ApplyFlags) -> Outcome {
+    let file_edit = || tui_release::file_edit(context, Intent::Deploy { message: None });
     let request = ChangeRequest::new(context, flags);
     let Some(path) = confirm.plan else {
         let how = ConfirmFlags { dry_run: false, confirm: confirm.hash };
-        return entry::run_request(request, context.file_edit()?, "apply", &how).await;
+        return entry::run_request(request, file_edit()?, "apply", &how).await;
     };
     let saved = read_saved(&path)?;
-    let (hash, edit) = (saved.hash, context.file_edit()?);
+    let (hash, edit) = (saved.hash, file_edit()?);
     context.migrate_journal()?;
     let present = request.planned(&edit).await?;
     if present.hash == hash && !saved.is_shown_as(&present) {

@@ -20,7 +20,7 @@ use tui_session::{
 
 /// Shows the plan for the file. With `offline`, no provider is contacted.
 pub(crate) async fn run(context: &Context, offline: bool, detailed: bool) -> Outcome {
-    let edit = context.file_edit()?;
+    let edit = tui_release::file_edit(context, tui_release::Intent::Plan)?;
     let plan = if offline {
         plan_offline(context, &edit.into())?
     } else {

@@ -1,9 +1,12 @@
 //! `levelhead up`: applies the file and waits until the run matches it.
 
+use std::path::Path;
+
 use clap::Args;
 use driver_api::Update;
 use driver_protocol::{Edit, RunState};
 use driver_runtime::DriverClient;
+use tui_release::Intent;
 use tui_session::{
     args::flags::{ApplyFlags, ConfirmFlags},
     background::{claim, launcher::Launcher},
@@ -16,6 +19,7 @@ use tui_session::{
     renewal,
     signals::{StopSignals, exit_of},
 };
+use tui_text::command_hint::quoted;
 
 use crate::{
     change::{deadline::Deadline, entry, wait},
@@ -38,7 +42,7 @@ pub(crate) struct Supervision {
 
 pub(crate) async fn run(
     mut context: Context,
-    supervision: Supervision,
+    (supervision, message): (Supervision, Option<&str>),
     how: &ConfirmFlags,
     flags: &ApplyFlags,
 ) -> Outcome {
@@ -59,7 +63,7 @@ pub(crate) async fn run(
     if (background || logs) && context.remote.is_none() {
         context.launcher = Some(Box::new(Launcher::new(!background)));
     }
-    let outcome = Box::pin(apply(&context, supervision, how, flags)).await;
+    let outcome = Box::pin(apply(&context, (supervision, message), how, flags)).await;
     if let Some(launcher) = &context.launcher {
         launcher.release().await;
     }
@@ -75,14 +79,18 @@ pub(crate) async fn run(
 
 async fn apply(
     context: &Context,
-    Supervision { background, logs }: Supervision,
+    (Supervision { background, logs }, message): (Supervision, Option<&str>),
     how: &ConfirmFlags,
     flags: &ApplyFlags,
 ) -> Outcome {
-    let words = ["up", if background { " -d" } else { "" }, if logs { " --logs" } else { "" }];
+    let noted =
+        message.map(|it| format!(" --message={}", quoted(Path::new(it)))).unwrap_or_default();
+    let words =
+        ["up", if background { " -d" } else { "" }, if logs { " --logs" } else { "" }, &noted];
     // The logs matter most while nodes start, so they are shown in place of the progress.
     let flags = &ApplyFlags { detach: flags.detach || logs, ..flags.clone() };
-    let edit = context.file_edit()?;
+    let intent = if how.dry_run { Intent::Plan } else { Intent::Deploy { message } };
+    let edit = tui_release::file_edit(context, intent)?;
     let applied = entry::run(context, edit.clone(), &words.concat(), how, flags).await?;
     if !(background || logs) || how.dry_run || !matches!(applied, Exit::Done | Exit::Partial) {
         return Ok(applied);

@@ -1,9 +1,13 @@
-//! `levelhead update`, `resume` and `rollback`: control a rolling update.
+//! `levelhead update`, `resume` and `rollback`: control a rolling update, or undo a release.
 
-use driver_protocol::Edit;
+use clap::Args;
+use driver_protocol::{Edit, query};
 use reconciler_core::id::GroupId;
 use tui_session::{
-    args::{flags::UpdateArgs, values::UpdateAction},
+    args::{
+        flags::{ChangeFlags, UpdateArgs},
+        values::UpdateAction,
+    },
     context::Context,
     output::exit::Outcome,
 };
@@ -25,5 +29,35 @@ pub(crate) async fn run(
         (Edit::Resume { groups }, "--resume")
     };
     let words = format!("update {names} {flag}");
+    entry::run(context, edit, &words, &change.how, &change.flags).await
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Rollback {
+    /// The groups to take back; by default, those of the last release.
+    #[arg(value_name = "GROUP")]
+    groups: Vec<GroupId>,
+    /// The number of the release, from `levelhead history`.
+    #[arg(long, value_name = "N")]
+    to: Option<u64>,
+    #[command(flatten)]
+    change: ChangeFlags,
+}
+
+pub(crate) async fn roll_back(context: &Context, args: Rollback) -> Outcome {
+    let Rollback { groups, to, change } = args;
+    // An update in progress is reversed as an operation, which also checks the restored nodes.
+    if to.is_none() && !groups.is_empty() {
+        context.migrate_journal()?;
+        let view = context.query(query::Run).await?;
+        let is_updating =
+            |name: &GroupId| view.groups.iter().any(|it| it.group == *name && it.update.is_some());
+        if groups.iter().all(is_updating) {
+            return run(context, UpdateAction::ROLLBACK, UpdateArgs { groups, change }).await;
+        }
+    }
+    let names = groups.iter().map(|group| format!(" {group}"));
+    let words: String = names.chain(to.map(|number| format!(" --to {number}"))).collect();
+    let (edit, words) = (Edit::Restore { groups, to }, format!("rollback{words}"));
     entry::run(context, edit, &words, &change.how, &change.flags).await
 }

@@ -156,6 +156,7 @@ fn removes(edit: &Edit, slot: &LogicalNodeId) -> bool {
         | Edit::Pause { .. }
         | Edit::Resume { .. }
         | Edit::Rollback { .. }
+        | Edit::Restore { .. }
         | Edit::Recover { .. }
         | Edit::Stop { .. }
         | Edit::Start { .. }
@@ -181,6 +182,7 @@ async fn report_kept(context: &Context, edit: &Edit) {
         Edit::File { .. }
             | Edit::Resume { .. }
             | Edit::Rollback { .. }
+            | Edit::Restore { .. }
             | Edit::RollingRestart { .. }
     );
     if !updates && !matches!(edit, Edit::Down | Edit::Remove { .. } | Edit::Counts { .. }) {

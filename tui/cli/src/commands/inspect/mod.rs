@@ -35,6 +35,8 @@ pub(crate) enum InspectVerb {
     /// Show the status of groups and nodes.
     #[command(visible_alias = "ps")]
     Status(status::StatusArgs),
+    /// List the releases that were deployed.
+    History(tui_release::history::History),
     /// Show the run's event history.
     Events(events::Events),
     /// Print node status changes as they happen.
@@ -115,6 +117,7 @@ impl InspectVerb {
                 let target = target.local_if(args.fixture, "status --fixture")?;
                 status::run(&target.lenient()?, &args).await
             }
+            Self::History(_) => tui_release::history::run(&target.lenient()?).await,
             Self::Events(args) => events::run(&target.lenient()?, &args).await,
             Self::Watch { .. } => watch::run(&target.lenient()?).await,
             Self::Wait { what, timeout, .. } => wait::run(&target.lenient()?, &what, timeout).await,

@@ -73,7 +73,9 @@ pub(crate) async fn read(context: &Context) -> Result<Status, Failure> {
 fn completed(context: &Context, status: Status) -> Status {
     let cost = status.cost.map(|cost| context.hints.cost(cost));
     let resources = context.hints.resources(status.resources);
-    Status { view: with_local_context(context, status.view), resources, cost, ..status }
+    let (view, undeployed) =
+        (with_local_context(context, status.view), tui_release::undeployed(context));
+    Status { view, resources, cost, undeployed, ..status }
 }
 
 /// Fails if `selection` has a name that neither the run nor its file knows.
@@ -95,6 +97,7 @@ fn show(context: &Context, args: &StatusArgs, mut status: Status) -> Result<(), 
         selection.is_all() || groups.any(|group| selection.touches(group))
     });
     status.locations.retain(|slot, _| selection.has(slot));
+    status.undeployed.retain(|it| selection.is_all() || selection.touches(&it.group));
     status.stale.retain(|slot| selection.has(&slot.to_string()));
     if context.global.json {
         return print::json(&status);

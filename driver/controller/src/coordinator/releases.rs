@@ -1,0 +1,43 @@
+//! Records a confirmed change as a release.
+
+use checkpoint::store::Commit;
+use driver_protocol::{
+    Edit, RecoveryVerb,
+    requester::{Frontend, Requester},
+};
+use reconciler_core::{
+    desired::{ClusterShape, Origin},
+    release::{Deploy, Kind, after_deploy},
+};
+
+use super::state::Controller;
+use crate::plan::diff::compare::changed_keys;
+
+impl Controller {
+    /// Adds a release to `commit` if `edit` has given a group of `old` another revision.
+    pub(super) fn record_release(
+        &mut self,
+        (edit, source): (&Edit, &Requester),
+        old: &ClusterShape,
+        commit: &mut Commit,
+    ) {
+        let goes_back = matches!(
+            edit,
+            Edit::Rollback { .. }
+                | Edit::Restore { .. }
+                | Edit::Recover { verb: RecoveryVerb::Rollback, .. }
+        );
+        let (kind, author) = match (goes_back, source.face == Frontend::Driver) {
+            (true, true) => (Kind::AutomaticRollback, "the driver"),
+            (true, false) => (Kind::Rollback, source.who.as_str()),
+            (false, _) => (Kind::Deploy, source.who.as_str()),
+        };
+        let none = Origin::default();
+        let file = if let Edit::File { shape, .. } = edit { shape.origin() } else { &none };
+        let keys = &|old: &_, new: &_| changed_keys(old, new, file);
+        let deploy = Deploy { kind, at: commit.at, author, note: &file.options.release, keys };
+        if let Some(releases) = after_deploy(&self.cluster, [old, self.shape()], &deploy) {
+            self.desired.set_releases(releases, commit);
+        }
+    }
+}

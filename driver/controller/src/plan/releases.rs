@@ -1,0 +1,130 @@
+//! The parts of a plan that concern releases: a rollback to an earlier one, and the machines that
+//! get the code of a new one.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use driver_protocol::{Refusal, RefusalKind, refusal::refuse};
+use executor_plugin::Preparation;
+use reconciler_core::{
+    desired::{ClusterShape, NodeSpec, RunNodeGroupSpec},
+    effect::{EffectFailure, FailureClass},
+    id::GroupId,
+    placement::Forecast,
+    release::{NoRollback, restore},
+};
+
+use crate::state::StateRef;
+
+impl StateRef<'_> {
+    /// The live shape with `groups` as an earlier release had them.
+    pub(super) fn restored(
+        &self,
+        groups: &[GroupId],
+        to: Option<u64>,
+    ) -> Result<ClusterShape, Refusal> {
+        self.all_known(groups)?;
+        let found = restore(self.shape, groups, to).map_err(|why| {
+            let hint = match &why {
+                NoRollback::NoRelease | NoRollback::Unknown(_) | NoRollback::NoEarlier(_) => {
+                    "`levelhead history` lists the releases".to_owned()
+                }
+                NoRollback::RolledBack(_) => {
+                    "to go back further, pass --to with a number from `levelhead history`"
+                        .to_owned()
+                }
+                NoRollback::OtherProvider(group, provider) => {
+                    format!("to move it back, run `levelhead migrate {group} --to {provider}`")
+                }
+                NoRollback::NotKept(_) | NoRollback::OnlyJob(_) | NoRollback::Undeclared(..) => {
+                    "check out that version, and run `levelhead up`".to_owned()
+                }
+            };
+            Refusal { hint: Some(hint), ..refuse(RefusalKind::Invalid, why.to_string()) }
+        })?;
+        Ok(found.applied_to(self.shape))
+    }
+
+    /// Refuses a file that needs code which no person has deployed.
+    pub(super) fn refuse_missing_code(&self, file: &ClusterShape) -> Result<(), Refusal> {
+        let Some(group) = file.group_without_code(self.shape) else { return Ok(()) };
+        let message = format!(
+            "no release has the code of `{}` yet; run `levelhead up` to ship it",
+            group.group
+        );
+        Err(refuse(RefusalKind::Invalid, message))
+    }
+}
+
+/// Says what a rollback does to each group that the undone releases changed.
+pub(super) fn rollback_notes(
+    live: &ClusterShape,
+    groups: &[GroupId],
+    to: Option<u64>,
+) -> Vec<(GroupId, String)> {
+    let Ok(found) = restore(live, groups, to) else { return Vec::new() };
+    let returns = found.groups.iter().map(|kept| {
+        let number =
+            live.origin().releases.number_of(&kept.group, kept.revision, to.unwrap_or(u64::MAX));
+        let name =
+            to.or(number).map_or("its previous release".to_owned(), |it| format!("release {it}"));
+        (kept.group.clone(), format!("It goes back to {name}."))
+    });
+    // A job that the named groups wait for is left alone too.
+    let gates = found.groups.iter().filter_map(|kept| live.group(&kept.group));
+    let awaited = gates.flat_map(|group| group.policy.after.keys());
+    let awaited = awaited.filter(|name| reconciler_core::release::runs_at_deploy(live, name));
+    let job = "This job does not run again, and what it changed, such as a schema, is not undone.";
+    let jobs = found.jobs.iter().chain(awaited).map(|name| (name.clone(), job.to_owned()));
+    let newer = "It stays, although that release did not have it.";
+    let newer = found.newer.iter().map(|name| (name.clone(), newer.to_owned()));
+    returns.chain(jobs).chain(newer).collect::<BTreeMap<_, _>>().into_iter().collect()
+}
+
+/// One request for each machine that will run new code of a group.
+pub(super) fn preparations(
+    [base, target]: [&ClusterShape; 2],
+    placed: Option<&Forecast>,
+) -> Vec<Preparation> {
+    let kept = base.origin().releases.kept.iter().map(|kept| &kept.spec);
+    let specs = base.groups().chain(target.groups()).map(|group| &group.spec).chain(kept);
+    let images: Vec<_> = specs.filter_map(|it| it.unpushed_image()).map(str::to_owned).collect();
+    let is_shipped = |group: &&Arc<RunNodeGroupSpec>| {
+        let spec = &group.spec;
+        let before = base.group(&group.group);
+        (spec.source().is_some()
+            || spec.unpushed_image().is_some()
+            || spec.files().next().is_some())
+            && group.count > 0
+            && before.is_none_or(|before| before.revision != group.revision || before.count == 0)
+    };
+    let mut all = Vec::new();
+    for group in target.groups().filter(is_shipped) {
+        let specs: Vec<Arc<NodeSpec>> = match placed.and_then(|it| it.nodes.get(&group.group)) {
+            Some(places) => places.keys().map(|at| Arc::new(group.spec.at(at))).collect(),
+            None if target.placement().places(&group.group, &group.spec) => Vec::new(),
+            None => vec![Arc::clone(&group.spec)],
+        };
+        all.extend(specs.into_iter().map(|spec| Preparation {
+            run: target.uuid,
+            group: group.group.clone(),
+            spec,
+            timeout: Duration::from_millis(group.policy.timeouts.create.get()),
+            images: images.clone(),
+        }));
+    }
+    all
+}
+
+/// Refuses a plan if a machine could not be prepared. One that was not reached is prepared when
+/// its first new node is created.
+pub fn check_prepared(failures: Vec<(Preparation, EffectFailure)>) -> Result<(), Refusal> {
+    let mut failures = failures.into_iter().filter(|(_, it)| it.class != FailureClass::Unavailable);
+    let Some((request, failure)) = failures.next() else { return Ok(()) };
+    let (group, site) = (&request.group, request.spec.location().and_then(|at| at.site));
+    let place = site.map(|host| format!(" on host {host}")).unwrap_or_default();
+    let message =
+        format!("cannot deploy {group}{place}, so no node was changed: {}", failure.message);
+    let has_setup = request.spec.source().is_some_and(|source| !source.setup.is_empty());
+    let hint = has_setup.then(|| format!("`levelhead logs {group}` shows the output of the setup"));
+    Err(Refusal { hint, ..refuse(RefusalKind::Forbidden, message) })
+}

@@ -1,0 +1,150 @@
+//! Receives snapshots and built images, and gets them ready for nodes.
+
+use std::{
+    io,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use executor_plugin::{
+    ImageLoader, ImageRequest, ImageWant, Preparation, StageSink, boot_files::bundle_id,
+};
+use executor_remote::wire::{
+    calls::not_begun,
+    peer::{Receiver, Sender},
+    transfer,
+};
+use executor_source::{id_of, pack, tree_of};
+use reconciler_core::{
+    desired::NodeSpec,
+    effect::{EffectFailure, FailureClass},
+};
+use tokio::{sync::mpsc, task::spawn_blocking};
+
+use super::providers::Host;
+
+/// How long to wait for another server that unpacks the same files.
+const UNPACK_WAIT: Duration = Duration::from_mins(10);
+
+type Outcome<T = ()> = Result<T, EffectFailure>;
+
+/// The host was reached, so this must not look like an outage.
+fn failed(why: impl std::fmt::Display) -> EffectFailure {
+    not_begun(FailureClass::Workload, why)
+}
+
+impl Host {
+    /// True if a node with `spec` cannot be created before its code is sent.
+    pub(super) async fn lacks_code(&self, spec: &NodeSpec) -> bool {
+        let is_unpacked = tree_of(spec).is_some_and(|key| self.sources.is_ready(&key));
+        if spec.source().is_some() && !is_unpacked {
+            return id_of(spec).is_some_and(|id| !self.snapshots.has(&id));
+        }
+        let Some((image, loader)) = spec.unpushed_image().zip(self.loader().ok()) else {
+            return false;
+        };
+        loader.has(image).await.is_ok_and(|has| !has)
+    }
+
+    /// Unpacks the `boot.files` of `spec` if their snapshot is here.
+    pub(super) async fn unpack_files(&self, spec: &NodeSpec) -> io::Result<()> {
+        let Some(id) = bundle_id(spec).filter(|id| !self.files.is_ready(id)) else { return Ok(()) };
+        let (files, store) = (self.files.clone(), self.snapshots.clone());
+        let unpack = move || {
+            if !store.has(&id) {
+                return Ok(());
+            }
+            files.ensure(
+                &id,
+                Instant::now() + UNPACK_WAIT,
+                |_| (),
+                |dir, _| store.check_out(&id, dir),
+            )
+        };
+        spawn_blocking(unpack).await?
+    }
+
+    fn loader(&self) -> Outcome<&dyn ImageLoader> {
+        let provider = self.runner(true).and_then(|runner| runner.provider()).map_err(failed)?;
+        provider.abilities().image_loader.ok_or_else(|| failed("its engine cannot load images"))
+    }
+}
+
+pub(super) async fn receive_snapshot(
+    host: &Host,
+    id: String,
+    (sender, receiver): (&Sender, &mut Receiver),
+) -> Outcome {
+    if host.files.is_ready(&id) || host.snapshots.has(&id) {
+        return Ok(());
+    }
+    let (store, mut list) = (host.snapshots.clone(), Vec::new());
+    let receive = async {
+        sender.note(&())?;
+        transfer::receive(receiver, &mut list).await?;
+        let (_writing, snapshot) = (store.begin_writing()?, pack::read_list(&list)?);
+        let missing = store.missing(&snapshot);
+        transfer::send(serde_json::to_vec(&missing)?.as_slice(), sender).await?;
+        let read = move |from: &mut dyn io::Read| {
+            pack::read_files(&store, &id, (&snapshot, &missing), from)
+        };
+        transfer::receive_into(receiver, read).await
+    };
+    receive.await.map_err(|error| failed(format_args!("cannot store the snapshot: {error}")))
+}
+
+pub(super) async fn receive_image(
+    host: &Host,
+    image: &str,
+    (sender, receiver): (&Sender, &mut Receiver),
+) -> Outcome {
+    let (loader, refused) = (host.loader()?, |it: EffectFailure| failed(it.message));
+    if loader.has(image).await.map_err(refused)? {
+        return Ok(());
+    }
+    let layers = serde_json::to_vec(&loader.layers().await.map_err(refused)?).map_err(failed)?;
+    sender.note(&()).map_err(failed)?;
+    transfer::send(layers.as_slice(), sender).await.map_err(failed)?;
+    let (chunks, archive) = mpsc::channel(transfer::QUEUED);
+    let (received, loaded) =
+        tokio::join!(transfer::receive_chunks(receiver, chunks), loader.load(archive));
+    received.map_err(failed)?;
+    loaded.map_err(refused)?;
+    let is_there = loader.has(image).await.map_err(refused)?;
+    if is_there { Ok(()) } else { Err(failed("the engine did not load the image")) }
+}
+
+pub(super) async fn prepare(host: &Host, request: &Preparation, sender: &Sender) -> Outcome {
+    let spec = &request.spec;
+    if let Some(id) = bundle_id(spec) {
+        host.files.note_release(&request.group, &id).map_err(failed)?;
+        host.unpack_files(spec).await.map_err(failed)?;
+    }
+    let runner = host.runner_of(spec).map_err(failed)?;
+    if let Some(image) = spec.unpushed_image() {
+        // The lookup refuses an image that this machine cannot run.
+        let lookup = ImageRequest {
+            provider: spec.provider.clone(),
+            revision: spec.revision(),
+            image: ImageRequest::image_of(spec),
+            want: ImageWant::Present,
+            timeout: request.timeout,
+        };
+        let found = runner.provider().map_err(failed)?.image(&lookup).await;
+        found.map_err(|it| failed(it.message))?;
+        let repository = image.rsplit_once(':').map_or(image, |(repository, _)| repository);
+        drop(host.loader()?.untag_others(repository, &request.images).await);
+    } else if spec.source().is_some()
+        && let Some(able) = runner.provider().map_err(failed)?.abilities().prepare
+    {
+        let sender = sender.clone();
+        let report: StageSink = Arc::new(move |stage| drop(sender.note(&stage)));
+        able.prepare(request, &report).await?;
+    }
+    let (store, trees) = (host.snapshots.clone(), [host.files.clone(), host.sources.clone()]);
+    let prune = move || store.prune(|id| trees.iter().any(|trees| trees.has_snapshot(id)));
+    if let Ok(Err(error)) = spawn_blocking(prune).await {
+        tracing::warn!(%error, "cannot remove old snapshots");
+    }
+    Ok(())
+}

@@ -1,0 +1,68 @@
+//! Small file operations that the other modules share.
+
+use std::{
+    fs::{self, File, OpenOptions},
+    io::{self, Read, Write},
+    os::unix::fs::PermissionsExt as _,
+    path::Path,
+};
+
+use executor_plugin::volume::error::if_found;
+use sha2::{Digest as _, Sha256};
+
+/// Copies `from` to `to`, and returns the SHA-256 and the size of what it copied.
+pub(crate) fn copy_hashing(mut from: impl Read, mut to: impl Write) -> io::Result<(String, u64)> {
+    let (mut hasher, mut size, mut buffer) = (Sha256::new(), 0, vec![0; 1 << 16]);
+    loop {
+        let length = from.read(&mut buffer)?;
+        if length == 0 {
+            return Ok((hex::encode(hasher.finalize()), size));
+        }
+        hasher.update(&buffer[..length]);
+        to.write_all(&buffer[..length])?;
+        size += length as u64;
+    }
+}
+
+/// The first 16 digits of the SHA-256 of `content`.
+pub(crate) fn short_hash(content: impl AsRef<[u8]>) -> String {
+    hex::encode(&Sha256::digest(content)[..8])
+}
+
+/// Opens a file that exists only to be locked.
+pub(crate) fn lock_file(path: &Path) -> io::Result<File> {
+    OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path)
+}
+
+/// The names in `dir`, which may be missing.
+pub(crate) fn names_in(dir: &Path) -> io::Result<Vec<String>> {
+    let entries = if_found(fs::read_dir(dir))?.into_iter().flatten();
+    entries.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect()
+}
+
+/// Writes everything on the file system of `path` to disk. One call costs less than one per file.
+pub(crate) fn sync_all(path: &Path) -> io::Result<()> {
+    Ok(rustix::fs::syncfs(File::open(path)?)?)
+}
+
+/// Removes a directory, if it exists. Some package managers make theirs read-only.
+pub(crate) fn remove_tree(dir: &Path) -> io::Result<()> {
+    fn allow_writes(dir: &Path) -> io::Result<()> {
+        fs::set_permissions(dir, fs::Permissions::from_mode(0o700))?;
+        fs::read_dir(dir)?.try_for_each(|entry| {
+            let entry = entry?;
+            if entry.file_type()?.is_dir() { allow_writes(&entry.path()) } else { Ok(()) }
+        })
+    }
+    match if_found(fs::remove_dir_all(dir)) {
+        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
+            allow_writes(dir).and_then(|()| fs::remove_dir_all(dir))
+        }
+        removed => removed.map(drop),
+    }
+}
+
+/// Adds the path to an error.
+pub(crate) fn unreadable(path: &Path) -> impl Fn(io::Error) -> io::Error {
+    move |error| io::Error::new(error.kind(), format!("cannot read {}: {error}", path.display()))
+}

@@ -1,0 +1,26 @@
+//! Internal: snapshots of source code, and their way to the directory that a node runs from.
+//!
+//! - `scan` lists a folder, or the entries of `boot.files`.
+//! - `snapshot` is the result with the hash of each file. Its id names the content.
+//! - `store` keeps snapshots and each distinct file once, beside the journal and on every host.
+//! - `pack` moves the files that another store lacks, and `image` does so for an image's layers.
+//! - `trees` are the directories that are made from snapshots.
+//!
+//! May depend on: `executor-plugin`, `reconciler-core`.
+#![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
+
+mod capture;
+mod files;
+pub mod image;
+pub mod pack;
+pub mod scan;
+mod snapshot;
+mod store;
+#[cfg(test)]
+mod tests;
+mod trees;
+
+pub use capture::Mode;
+pub use snapshot::{Snapshot, id_of};
+pub use store::Store;
+pub use trees::{Trees, tree_of};

@@ -1,0 +1,184 @@
+//! Lists the files of a snapshot, without reading them.
+
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+    fs::{self, Metadata},
+    io,
+    path::{Path, PathBuf},
+};
+
+use executor_plugin::boot_files::{BYTES_MAX, SKIPPED};
+use ignore::{WalkBuilder, gitignore::GitignoreBuilder};
+
+use crate::files::unreadable;
+
+/// The most files in a snapshot.
+pub const FILES_MAX: usize = 200_000;
+/// Has the syntax of `.gitignore`, and wins over it.
+pub const IGNORE_FILE: &str = ".levelheadignore";
+/// The number of folders that the refusal of a large snapshot names.
+const NAMED: usize = 3;
+
+/// The entries of a future snapshot.
+#[derive(Debug)]
+pub struct Listing {
+    pub(crate) root: PathBuf,
+    /// By path below the root.
+    pub(crate) entries: BTreeMap<PathBuf, Metadata>,
+    /// False if only the executable bit counts, so that checkouts with another umask are equal.
+    pub(crate) keeps_modes: bool,
+}
+
+/// Lists the folder of `boot.source`, without `excluded` and what its ignore files name.
+///
+/// # Errors
+/// Fails with the kind `FileTooLarge` above a limit.
+pub fn folder(dir: &Path, excluded: &[PathBuf]) -> io::Result<Listing> {
+    let root = open(dir)?;
+    // Outside a repository, the folders above belong to something else.
+    let is_in_repository = root.ancestors().any(|dir| dir.join(".git").exists());
+    let mut walk = WalkBuilder::new(&root);
+    walk.hidden(false).ignore(false).require_git(is_in_repository).parents(is_in_repository);
+    walk.current_dir(&root).add_custom_ignore_filename(IGNORE_FILE);
+    Listing::walk(root, walk, excluded, |_| true)
+}
+
+/// Lists a build context by its `.dockerignore`. Only Docker knows which of the files it uses.
+pub fn context(dir: &Path, excluded: &[PathBuf]) -> io::Result<Listing> {
+    let root = open(dir)?;
+    let mut rules = GitignoreBuilder::new(&root);
+    let text = fs::read_to_string(root.join(".dockerignore")).unwrap_or_default();
+    for line in text.lines().map(str::trim).filter(|it| !it.is_empty() && !it.starts_with('#')) {
+        // Docker's patterns start at the top of the context.
+        let (not, pattern) = line.strip_prefix('!').map_or(("", line), |rest| ("!", rest));
+        let pattern = pattern.trim_start_matches("./").trim_matches('/');
+        rules.add_line(None, &format!("{not}/{pattern}")).map_err(io::Error::other)?;
+    }
+    let rules = rules.build().map_err(io::Error::other)?;
+    let has_exceptions = rules.num_whitelists() > 0;
+    let mut walk = WalkBuilder::new(&root);
+    walk.standard_filters(false);
+    Listing::walk(root, walk, excluded, move |entry| {
+        let is_dir = entry.file_type().is_some_and(|kind| kind.is_dir());
+        (is_dir && has_exceptions)
+            || !rules.matched_path_or_any_parents(entry.path(), is_dir).is_ignore()
+    })
+}
+
+/// Lists the entries of `boot.files`. Only a link that is itself listed is followed.
+pub fn listed<'a>(base: &Path, paths: impl IntoIterator<Item = &'a str>) -> io::Result<Listing> {
+    let mut listing =
+        Listing { root: base.to_owned(), entries: BTreeMap::new(), keeps_modes: true };
+    let mut open: Vec<_> = paths.into_iter().map(|path| (PathBuf::from(path), true)).collect();
+    while let Some((path, is_listed)) = open.pop() {
+        let (full, at) = (base.join(&path), unreadable(&path));
+        let metadata = if is_listed { full.metadata() } else { full.symlink_metadata() };
+        let metadata = metadata.map_err(&at)?;
+        if metadata.is_dir() {
+            for entry in fs::read_dir(&full).map_err(&at)? {
+                let name = entry.map_err(&at)?.file_name();
+                open.extend(
+                    (!SKIPPED.iter().any(|it| name == *it)).then(|| (path.join(name), false)),
+                );
+            }
+        }
+        listing.add(path.clone(), metadata)?;
+    }
+    listing.within_limit()
+}
+
+fn open(dir: &Path) -> io::Result<PathBuf> {
+    fs::read_dir(dir).and_then(|_| dir.canonicalize()).map_err(unreadable(dir))
+}
+
+impl Listing {
+    /// Like git, this leaves out empty directories and special files.
+    fn walk(
+        root: PathBuf,
+        mut walk: WalkBuilder,
+        excluded: &[PathBuf],
+        is_wanted: impl Fn(&ignore::DirEntry) -> bool + Send + Sync + 'static,
+    ) -> io::Result<Self> {
+        let excluded: BTreeSet<_> = excluded.iter().flat_map(|path| spellings(path)).collect();
+        walk.filter_entry(move |entry| {
+            !SKIPPED.iter().any(|skipped| entry.file_name() == *skipped)
+                && !excluded.contains(entry.path())
+                && is_wanted(entry)
+        });
+        let mut listing = Self { root, entries: BTreeMap::new(), keeps_modes: false };
+        for entry in walk.build() {
+            let entry = entry.map_err(io::Error::other)?;
+            // A rule that cannot be read might have kept a secret out.
+            if let Some(error) = entry.error() {
+                return Err(io::Error::other(error.to_string()));
+            }
+            if entry.file_type().is_some_and(|kind| kind.is_file() || kind.is_symlink()) {
+                let metadata = entry.path().symlink_metadata().map_err(unreadable(entry.path()))?;
+                let path = entry.path().strip_prefix(&listing.root).map_err(io::Error::other)?;
+                listing.add(path.to_owned(), metadata)?;
+            }
+        }
+        listing.within_limit()
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.entries.is_empty()
+    }
+
+    fn add(&mut self, path: PathBuf, metadata: Metadata) -> io::Result<()> {
+        self.entries.insert(path, metadata);
+        if self.entries.len() <= FILES_MAX {
+            return Ok(());
+        }
+        let largest = self.largest(|_| 1, |count| format!("{count} files"));
+        Err(too_large(format!("it has more than {FILES_MAX} files; the most are in {largest}")))
+    }
+
+    fn within_limit(self) -> io::Result<Self> {
+        let total = self.entries.values().map(Metadata::len).fold(0, u64::saturating_add);
+        if total <= BYTES_MAX {
+            return Ok(self);
+        }
+        let mib = |bytes: u64| format!("{} MiB", bytes.div_ceil(1 << 20));
+        let (limit, largest) = (BYTES_MAX >> 30, self.largest(Metadata::len, mib));
+        let text = format!("it has {}, and the limit is {limit} GiB", mib(total));
+        Err(too_large(format!("{text}; the largest parts are {largest}")))
+    }
+
+    /// Names the largest entries of the root. A folder is named by its deepest part that has nearly
+    /// all of its weight.
+    fn largest(&self, weigh: fn(&Metadata) -> u64, show: impl Fn(u64) -> String) -> String {
+        let mut weights: BTreeMap<&Path, u64> = BTreeMap::new();
+        for (path, metadata) in &self.entries {
+            for part in path.ancestors().filter(|part| part.parent().is_some()) {
+                let weight = weights.entry(part).or_default();
+                *weight = weight.saturating_add(weigh(metadata));
+            }
+        }
+        let mut tops: Vec<_> = weights.iter().filter(|(it, _)| it.iter().count() == 1).collect();
+        tops.sort_by_key(|(_, weight)| Reverse(**weight));
+        let named = tops.into_iter().take(NAMED).map(|top| {
+            let is_folder = |path: &Path| self.entries.get(path).is_none_or(Metadata::is_dir);
+            let mut inside =
+                weights.iter().filter(|(it, _)| it.starts_with(top.0) && is_folder(it));
+            let (path, weight) = inside.rfind(|(_, it)| **it > top.1 / 10 * 9).unwrap_or(top);
+            let slash = if is_folder(path) { "/" } else { "" };
+            format!("{}{slash} ({})", path.display(), show(*weight))
+        });
+        named.collect::<Vec<_>>().join(", ")
+    }
+}
+
+fn too_large(text: String) -> io::Error {
+    io::Error::new(io::ErrorKind::FileTooLarge, text)
+}
+
+/// The paths under which a walk may meet `path`: as itself, and as the target of its link.
+fn spellings(path: &Path) -> impl Iterator<Item = PathBuf> + use<> {
+    let itself = || {
+        let path = std::path::absolute(path).ok()?;
+        Some(path.parent()?.canonicalize().ok()?.join(path.file_name()?))
+    };
+    itself().into_iter().chain(path.canonicalize())
+}

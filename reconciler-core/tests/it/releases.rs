@@ -1,0 +1,177 @@
+//! The history of releases, the targets of rollbacks, and the code that a reload keeps.
+
+use std::sync::Arc;
+
+use reconciler_core::{
+    desired::{ClusterShape, GateCondition, GroupKind, NodeSpec},
+    observed::{ClusterState, StageName},
+    release::{
+        Deploy, Kind, NoRollback, ReleaseNote, Source, UNBUILT, after_deploy, after_file, outcome,
+        restore,
+    },
+};
+
+use crate::support::builders::{T0, gated, group, in_stage, node_spec, stage, state};
+
+/// The groups `migrate`, `web` and `worker`. The image of each is its version.
+struct Run(ClusterShape);
+
+fn declared(image: &str) -> ClusterShape {
+    let after = [("migrate", GateCondition::Completed)];
+    let groups = [
+        ("migrate", 1, GroupKind::Job, &[][..]),
+        ("web", 1, GroupKind::Service, &after),
+        ("worker", 1, GroupKind::Service, &[]),
+    ];
+    gated(1, image, &groups).unwrap()
+}
+
+impl Run {
+    fn new() -> Self {
+        let first = declared("1");
+        let mut run = Self(ClusterShape::empty(first.run.clone(), first.uuid));
+        run.commit(Kind::Deploy, &first);
+        run
+    }
+
+    fn ready(&self) -> ClusterState {
+        let slots = self.0.groups().map(|group| format!("{}-0", group.group));
+        state(slots.map(|slot| in_stage(&self.0, &slot, stage(StageName::Dormant))))
+    }
+
+    fn commit(&mut self, kind: Kind, target: &ClusterShape) {
+        self.commit_in(&self.ready(), kind, target);
+    }
+
+    fn commit_in(&mut self, observed: &ClusterState, kind: Kind, target: &ClusterShape) {
+        let note = &ReleaseNote::default();
+        let deploy = Deploy { kind, at: T0, author: "op", note, keys: &|_, _| Vec::new() };
+        let mut origin = self.0.origin().clone();
+        let target = target.with_origin(origin.clone());
+        origin.releases = after_deploy(observed, [&self.0, &target], &deploy).unwrap();
+        self.0 = target.with_origin(origin);
+    }
+
+    fn at(&self, names: &str, version: &str) -> ClusterShape {
+        self.0.with_specs(names.split(' ').map(|name| (group(name), node_spec(version).into())))
+    }
+
+    fn deploy(&mut self, names: &str, version: &str) {
+        self.commit(Kind::Deploy, &self.at(names, version));
+    }
+
+    /// Returns the versions of all groups afterwards.
+    fn roll_back(&mut self, names: &str, to: Option<u64>) -> Result<String, NoRollback> {
+        let groups: Vec<_> = names.split_whitespace().map(group).collect();
+        let target = restore(&self.0, &groups, to)?.applied_to(&self.0);
+        self.commit(Kind::Rollback, &target);
+        Ok(self.0.groups().filter_map(|group| group.spec.shape.image.clone()).collect())
+    }
+
+    fn results(&self) -> String {
+        let all = self.0.origin().releases.list.iter();
+        all.map(|it| outcome(it, &self.ready(), &self.0).to_string()).collect::<Vec<_>>().join(", ")
+    }
+}
+
+#[test]
+fn each_rollback_undoes_one_more_deploy_and_runs_no_job() {
+    let mut run = Run::new();
+    run.deploy("migrate web worker", "2");
+    run.deploy("migrate web", "3");
+    assert_eq!(restore(&run.0, &[], None).unwrap().jobs, [group("migrate")]);
+    assert_eq!(run.roll_back("", None).unwrap(), "322");
+    assert_eq!(run.results(), "deployed, deployed, rolled back, deployed");
+    assert_eq!(run.roll_back("", None).unwrap(), "311");
+    assert_eq!(run.roll_back("", None), Err(NoRollback::NoRelease));
+    assert_eq!(run.roll_back("", Some(3)).unwrap(), "332");
+}
+
+#[test]
+fn named_groups_go_back_alone() {
+    let mut run = Run::new();
+    run.deploy("web", "2");
+    run.deploy("worker", "3");
+    assert_eq!(run.roll_back("web", None).unwrap(), "113");
+    assert_eq!(run.roll_back("web", None), Err(NoRollback::NoEarlier(group("web"))));
+    assert_eq!(run.roll_back("web", Some(2)).unwrap(), "123");
+    assert_eq!(run.roll_back("", Some(9)), Err(NoRollback::Unknown(9)));
+    run.deploy("migrate", "4");
+    assert_eq!(run.roll_back("", None), Err(NoRollback::OnlyJob(group("migrate"))));
+}
+
+#[test]
+fn a_release_that_failed_or_never_finished_is_not_restored() {
+    let mut run = Run::new();
+    run.deploy("web", "2");
+    run.deploy("web", "3");
+    run.commit(Kind::AutomaticRollback, &run.at("web", "2"));
+    assert_eq!(run.roll_back("", None), Err(NoRollback::RolledBack(3)));
+    assert_eq!(run.roll_back("web", None), Err(NoRollback::RolledBack(3)));
+    let before = run.ready();
+    run.deploy("web", "5");
+    run.commit_in(&before, Kind::Deploy, &run.at("web", "6"));
+    assert_eq!(run.results(), "deployed, deployed, failed, deployed, superseded, deployed");
+    assert_eq!(run.roll_back("", None).unwrap(), "121");
+}
+
+#[test]
+fn five_deploys_can_be_undone_and_fifty_releases_are_listed() {
+    let mut run = Run::new();
+    (2..=60).for_each(|version| run.deploy("web", &version.to_string()));
+    let releases = &run.0.origin().releases;
+    assert_eq!((releases.list.len(), releases.kept.len()), (50, 5));
+    assert_eq!(run.roll_back("", Some(54)), Err(NoRollback::NotKept(group("web"))));
+    assert_eq!(run.roll_back("", Some(55)).unwrap(), "1551");
+}
+
+/// `file` as a driver reloads it.
+fn reloaded(file: &ClusterShape) -> ClusterShape {
+    let mut origin = file.origin().clone();
+    origin.options.keeps_release = true;
+    file.with_origin(origin)
+}
+
+fn web_of(shape: &ClusterShape) -> &Arc<NodeSpec> {
+    &shape.group(&group("web")).unwrap().spec
+}
+
+#[test]
+fn a_reload_leaves_a_rollback_alone_until_the_group_is_edited() {
+    let mut run = Run::new();
+    run.deploy("web", "2");
+    run.roll_back("", None).unwrap();
+    let web = |run: &Run, file: &ClusterShape| web_of(&file.with_live_edits_of(&run.0)).clone();
+    let [same, edited] = ["2", "3"].map(|version| reloaded(&declared(version)));
+    assert_eq!(*web(&run, &same), node_spec("1"));
+    assert_eq!(*web(&run, &edited), node_spec("3"));
+    assert_eq!(*web(&run, &declared("2")), node_spec("2"));
+    let undone = |file| after_file(run.0.origin().releases.clone(), file).undone.len();
+    assert_eq!([undone(&same), undone(&edited), undone(&declared("2"))], [1, 0, 0]);
+}
+
+#[test]
+fn a_reload_takes_its_code_from_the_release_or_is_refused() {
+    let source = |dir: &str, id: Option<&str>| {
+        let source = Source { dir: dir.into(), snapshot: id.map(Into::into), setup: Vec::new() };
+        node_spec("x").with_source(source)
+    };
+    let files =
+        |path: &str, digest: &str| node_spec("x").with_files([(path.into(), digest.into())]);
+    let built = |image| node_spec("x").with_built_image(image);
+    let with = |name, spec: NodeSpec| declared("x").with_specs([(group(name), spec.into())]);
+    for (owner, live, file, has_code) in [
+        ("web", source(".", Some("a")), source(".", None), true),
+        ("worker", source(".", Some("a")), source(".", None), true),
+        ("web", source(".", Some("a")), source("app", None), false),
+        ("web", files("app", "a"), files("app", "b"), true),
+        ("web", files("app", "a"), files("lib", "a"), false),
+        ("web", built("built:1"), built(UNBUILT), true),
+        ("web", node_spec("pulled:1"), built(UNBUILT), false),
+    ] {
+        let live_shape = with(owner, live.clone());
+        let target = reloaded(&with("web", file)).with_live_edits_of(&live_shape);
+        assert_eq!(target.group_without_code(&live_shape).is_none(), has_code, "{live:?}");
+        assert_eq!(**web_of(&target) == live, has_code, "{live:?}");
+    }
+}

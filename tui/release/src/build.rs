@@ -1,0 +1,204 @@
+//! Runs the user's `docker` to build, name and push images.
+//!
+//! An image is tagged with its own id, so a cached build gives the same name and changes nothing.
+
+use std::{
+    fs, io,
+    process::{Command, Stdio},
+};
+
+use driver_config::Build;
+use executor_plugin::secret::Secrets;
+use executor_source::Mode;
+use reconciler_core::{
+    desired::{BootSpec, NodeSpec, RunNodeGroupSpec},
+    release::{BUILT_REGISTRY, ReleaseNote},
+};
+use tui_session::{
+    context::Context,
+    output::{
+        exit::{Exit, Failure},
+        print,
+    },
+};
+
+use crate::working_copy::WorkingCopy;
+
+/// The number of digits of an image's id that its tag has.
+const TAG_LEN: usize = 32;
+/// The platform of the machines of the `vast` provider.
+const RENTED_PLATFORM: &str = "linux/amd64";
+
+/// Everything that decides the result of a build.
+#[derive(Clone, PartialEq, Eq)]
+struct Job {
+    build: Build,
+    platform: Option<String>,
+    /// The options of `docker` that select the engine of a `docker` provider.
+    engine: Vec<String>,
+}
+
+pub(crate) struct Builder<'a> {
+    context: &'a Context,
+    copy: &'a WorkingCopy,
+    mode: Mode,
+    /// Groups with the same settings share one build.
+    done: Vec<(Job, String)>,
+}
+
+impl<'a> Builder<'a> {
+    pub(crate) fn new(context: &'a Context, copy: &'a WorkingCopy, mode: Mode) -> Self {
+        let mode = if mode == Mode::Keep { Mode::Index } else { mode };
+        Self { context, copy, mode, done: Vec::new() }
+    }
+
+    /// Builds the image of `group`, and returns its name.
+    pub(crate) fn image(
+        &mut self,
+        group: &RunNodeGroupSpec,
+        build: &Build,
+        note: &mut ReleaseNote,
+    ) -> Result<String, Failure> {
+        let job = self.job(&group.spec, build);
+        if let Some((_, image)) = self.done.iter().find(|(done, _)| *done == job) {
+            return Ok(image.clone());
+        }
+        let name = &group.group;
+        let failed = |doing: &'static str, exit| {
+            move |error: io::Error| {
+                let message = format!("cannot {doing} the image of `{name}`: {error}");
+                Failure::new(exit, message + "; nothing was changed")
+            }
+        };
+        // An edit during the build must count as a difference afterwards.
+        let content = self.copy.context_id(&build.context, self.mode).ok();
+        print::note(format!("building the image of {name}"));
+        let id = self.build(&job).map_err(failed("build", Exit::Invalid)).map_err(|failure| {
+            failure.hint("fix the Dockerfile or `shape.build`, and run the command again")
+        })?;
+        let repository = build.push.clone().unwrap_or_else(|| self.repository());
+        let image = format!("{repository}:{:.TAG_LEN$}", id.trim_start_matches("sha256:"));
+        output(job.docker().args(["tag", &id, &image]))
+            .map_err(failed("tag", Exit::Unavailable))?;
+        if let Some(wanted) = &job.platform {
+            check_platform(&job, &image, wanted).map_err(failed("use", Exit::Refused))?;
+        }
+        if build.push.is_some() {
+            let pushed = show(job.docker().args(["push", &image]));
+            pushed.map_err(failed("push", Exit::Unavailable)).map_err(|failure| {
+                failure.hint("check `shape.build.push`, and log in with `docker login`")
+            })?;
+        }
+        note.contexts.extend(content.map(|content| (image.clone(), content)));
+        self.done.push((job, image.clone()));
+        Ok(image)
+    }
+
+    /// Removes the run's tags from the images that none of the `needed` specs has.
+    pub(crate) fn remove_others(&self, needed: &[&NodeSpec]) {
+        let Some((job, _)) = self.done.iter().find(|(job, _)| job.build.push.is_none()) else {
+            return;
+        };
+        let list = ["images", "--format", "{{.Repository}}:{{.Tag}}", &self.repository()];
+        let names = output(job.docker().args(list)).unwrap_or_default();
+        let is_needed = |name: &str| needed.iter().any(|it| it.unpushed_image() == Some(name));
+        let others: Vec<_> = names.lines().filter(|name| !is_needed(name)).collect();
+        if !others.is_empty() {
+            // The engine refuses an image that has a container.
+            drop(output(job.docker().arg("rmi").args(others)));
+        }
+    }
+
+    fn repository(&self) -> String {
+        format!("{BUILT_REGISTRY}{}", self.context.loaded.shape.uuid)
+    }
+
+    fn job(&self, spec: &NodeSpec, build: &Build) -> Job {
+        let provider = self.context.loaded.providers.get(&spec.provider);
+        let rented = provider.filter(|it| it.kind == "vast").map(|_| RENTED_PLATFORM.to_owned());
+        let mut engine = Vec::new();
+        if let Some(options) = provider.filter(|it| it.kind == "docker").map(|it| &it.options) {
+            engine.extend(
+                options.get("host").and_then(|it| it.as_str()).map(|it| format!("--host={it}")),
+            );
+            for (key, flag) in [("ca", "tlscacert"), ("cert", "tlscert"), ("key", "tlskey")] {
+                let path = options.get("tls").and_then(|tls| tls.get(key)?.as_str());
+                let path = path.map(|path| self.copy.base.join(path));
+                engine.extend(path.map(|path| format!("--{flag}={}", path.display())));
+            }
+            engine.extend(options.contains_key("tls").then(|| "--tlsverify".to_owned()));
+        }
+        Job { build: build.clone(), platform: spec.container().platform.or(rented), engine }
+    }
+
+    /// Returns the id of the image.
+    fn build(&self, job: &Job) -> io::Result<String> {
+        let (build, dir) = (&job.build, tempfile::tempdir()?);
+        let (context, id_file) = (self.copy.base.join(&build.context), dir.path().join("id"));
+        let context = fs::read_dir(&context).and_then(|_| std::path::absolute(&context)).map_err(
+            |error| {
+                io::Error::other(format!("cannot read the context `{}`: {error}", build.context))
+            },
+        )?;
+        let mut docker = job.docker();
+        docker.args(["build", "--iidfile"]).arg(&id_file);
+        if let Some(file) = &build.dockerfile {
+            docker.arg("--file").arg(context.join(file));
+        }
+        docker.args(build.target.iter().map(|target| format!("--target={target}")));
+        docker.args(job.platform.iter().map(|platform| format!("--platform={platform}")));
+        docker.args(build.args.iter().map(|(name, value)| format!("--build-arg={name}={value}")));
+        let references = BootSpec { secret_env: build.secrets.clone(), ..BootSpec::default() };
+        let secrets = Secrets::new(self.copy.base.clone()).resolve(&references);
+        let secrets = secrets
+            .map_err(|it| io::Error::other(executor_plugin::secret::Missing::summary(&it)))?;
+        for (nth, (id, value)) in secrets.iter().enumerate() {
+            let variable = format!("LEVELHEAD_BUILD_SECRET_{nth}");
+            docker.arg(format!("--secret=id={id},env={variable}")).env(variable, value.expose());
+        }
+        // An attestation has the time of the build, and would give every build another id.
+        show(docker.env("BUILDX_NO_DEFAULT_ATTESTATIONS", "1").arg(context))?;
+        Ok(fs::read_to_string(id_file)?.trim().to_owned())
+    }
+}
+
+impl Job {
+    fn docker(&self) -> Command {
+        let mut docker = Command::new("docker");
+        docker.args(&self.engine).stdin(Stdio::null());
+        docker
+    }
+}
+
+/// Some builders accept `--platform`, and build for their own machine all the same.
+fn check_platform(job: &Job, image: &str, wanted: &str) -> io::Result<()> {
+    let inspect = ["image", "inspect", "--format", "{{.Os}}/{{.Architecture}}", image];
+    let built = output(job.docker().args(inspect))?;
+    if wanted.split('/').take(2).eq(built.trim().split('/')) {
+        return Ok(());
+    }
+    Err(io::Error::other(format!("it was built for {}, and its nodes need {wanted}", built.trim())))
+}
+
+/// Runs `docker` with all its output on standard error.
+fn show(docker: &mut Command) -> io::Result<()> {
+    let status = docker.stdout(io::stderr()).status().map_err(not_started)?;
+    if status.success() {
+        Ok(())
+    } else {
+        Err(io::Error::other(format!("`docker` failed ({status})")))
+    }
+}
+
+fn output(docker: &mut Command) -> io::Result<String> {
+    let output = docker.output().map_err(not_started)?;
+    if !output.status.success() {
+        return Err(io::Error::other(String::from_utf8_lossy(&output.stderr).trim().to_owned()));
+    }
+    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "it is passed to `map_err`")]
+fn not_started(error: io::Error) -> io::Error {
+    io::Error::other(format!("cannot run `docker`, which `shape.build` needs: {error}"))
+}

@@ -1,0 +1,18 @@
+//! Internal: the part of a deploy that reads the working copy, and `levelhead history`.
+//!
+//! Only a person's command calls [`file_edit`]. It takes the snapshots and builds the images, and
+//! sends the driver their ids.
+//!
+//! May depend on: `driver-config`, `driver-protocol`, `executor-plugin`, `executor-source`,
+//! `reconciler-core`, `tui-session`.
+#![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
+
+mod build;
+mod git;
+pub mod history;
+mod ship;
+mod undeployed;
+mod working_copy;
+
+pub use ship::{Intent, file_edit};
+pub use undeployed::{undeployed, undeployed_lines};

@@ -1,0 +1,114 @@
+//! Gives the shape of a file the ids of its code.
+
+use std::{collections::BTreeMap, io, sync::Arc};
+
+use driver_protocol::Edit;
+use executor_source::{Mode, Snapshot, id_of, scan::IGNORE_FILE};
+use reconciler_core::{
+    desired::{ClusterShape, NodeSpec, RunNodeGroupSpec},
+    id::GroupId,
+    release::{ReleaseNote, Source},
+};
+use tui_session::{
+    context::Context,
+    output::exit::{Exit, Failure},
+};
+
+use crate::{build::Builder, git, working_copy::WorkingCopy};
+
+/// The purpose of an edit.
+#[derive(Clone, Copy, Debug)]
+pub enum Intent<'a> {
+    /// Keeps no snapshot. Images are built, since their ids are part of the plan.
+    Plan,
+    Deploy {
+        message: Option<&'a str>,
+    },
+}
+
+/// The edit that applies the file with the code that is on disk now.
+pub fn file_edit(context: &Context, intent: Intent<'_>) -> Result<Edit, Failure> {
+    let mut edit = context.file_edit()?;
+    let Edit::File { shape, .. } = &mut edit else { return Ok(edit) };
+    let (copy, mut note) = (WorkingCopy::of(context), ReleaseNote::default());
+    let mut mode = Mode::Compare;
+    if let Intent::Deploy { message } = intent {
+        (note.message, note.commit) = (message.map(str::to_owned), git::commit(&copy.base));
+        mode = Mode::Keep;
+    }
+    let mut specs = snapshots(context, &copy, (shape, mode), &mut note)?;
+    let mut builder = Builder::new(context, &copy, mode);
+    for (name, build) in context.config.resolved.iter().flat_map(|resolved| &resolved.builds) {
+        let Some(group) = shape.group(name) else { continue };
+        let image = builder.image(group, build, &mut note)?;
+        specs.insert(name.clone(), NodeSpec::clone(&group.spec).with_built_image(&image));
+    }
+    let coded = shape.with_code(|it| specs.get(&it.group).unwrap_or(&it.spec).clone());
+    if mode == Mode::Keep {
+        let live = context.config.applied();
+        let kept = live.iter().flat_map(|it| &it.origin().releases.kept).map(|it| &it.spec);
+        let groups = live.iter().flat_map(|live| live.groups()).chain(coded.groups());
+        let needed: Vec<&NodeSpec> =
+            groups.map(|it| &it.spec).chain(kept).map(Arc::as_ref).collect();
+        // Only the driver's machine knows what the run needs. A failure leaves more than is needed.
+        if live.is_some() {
+            drop(
+                copy.store.prune(|id| needed.iter().any(|it| id_of(it).is_some_and(|it| it == id))),
+            );
+            builder.remove_others(&needed);
+        }
+    }
+    let mut origin = coded.origin().clone();
+    origin.options.release = note;
+    **shape = coded.with_origin(origin);
+    Ok(edit)
+}
+
+/// The specs of the groups with `boot.source`, each with its snapshot. Also keeps `boot.files`.
+fn snapshots(
+    context: &Context,
+    copy: &WorkingCopy,
+    (file, mode): (&ClusterShape, Mode),
+    note: &mut ReleaseNote,
+) -> Result<BTreeMap<GroupId, NodeSpec>, Failure> {
+    let (mut specs, mut taken) = (BTreeMap::new(), BTreeMap::<String, Snapshot>::new());
+    for group in file.groups() {
+        let Some(source) = group.spec.source() else {
+            if mode == Mode::Keep && context.remote.is_none() {
+                let kept = copy.store.provide(&group.spec, &copy.base);
+                kept.map_err(|error| refusal(group, "`boot.files`", &error))?;
+            }
+            continue;
+        };
+        let dir = &source.dir;
+        if !taken.contains_key(dir) {
+            let snapshot = copy.source(dir, mode);
+            let snapshot = snapshot.map_err(|it| refusal(group, &format!("`{dir}`"), &it))?;
+            taken.insert(dir.clone(), snapshot);
+        }
+        let Some(snapshot) = taken.get(dir) else { continue };
+        let id = snapshot.id();
+        let live =
+            context.config.applied().and_then(|live| live.group(&group.group)?.spec.source());
+        let live = live.and_then(|live| live.snapshot).filter(|live| *live != id);
+        let changes = live.and_then(|live| copy.changes(snapshot, &live));
+        note.files.extend(changes.map(|changes| (group.group.clone(), changes)));
+        let spec =
+            NodeSpec::clone(&group.spec).with_source(Source { snapshot: Some(id), ..source });
+        specs.insert(group.group.clone(), spec);
+    }
+    Ok(specs)
+}
+
+fn refusal(group: &RunNodeGroupSpec, what: &str, error: &io::Error) -> Failure {
+    let message = format!("cannot take a snapshot of {what} for `{}`: {error}", group.group);
+    match error.kind() {
+        io::ErrorKind::FileTooLarge => Failure::new(Exit::Invalid, message)
+            .hint(format!("list what the nodes do not need in {IGNORE_FILE}")),
+        io::ErrorKind::StorageFull => Failure::new(Exit::Journal, message)
+            .hint("free some space on the disk of the state directory"),
+        _ => Failure::new(Exit::Invalid, message).hint(format!(
+            "`boot.source` starts in the folder of the cluster file; {IGNORE_FILE} leaves files out"
+        )),
+    }
+}

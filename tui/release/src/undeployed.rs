@@ -1,0 +1,69 @@
+//! Finds what `up` would deploy from the working copy, for `status`.
+
+use std::collections::BTreeMap;
+
+use driver_protocol::history::{Undeployed, UndeployedCause as Cause};
+use executor_source::Mode;
+use reconciler_core::{desired::RunNodeGroupSpec, release::FileCounts};
+use tui_session::context::Context;
+
+use crate::working_copy::WorkingCopy;
+
+/// The groups whose working copy differs from their release. A folder that cannot be read, or a
+/// driver on another machine, gives none.
+pub fn undeployed(context: &Context) -> Vec<Undeployed> {
+    let Some(live) = context.config.applied().filter(|it| !it.origin().down) else {
+        return Vec::new();
+    };
+    let (copy, releases) = (WorkingCopy::of(context), &live.origin().releases);
+    let (mut sources, mut contexts) = (BTreeMap::new(), BTreeMap::new());
+    let mut compare = |file: &RunNodeGroupSpec| -> Option<(Cause, Option<FileCounts>)> {
+        let (name, running) = (&file.group, &live.group(&file.group)?.spec);
+        if let Some((source, id)) =
+            file.spec.source().zip(running.source().and_then(|it| it.snapshot))
+        {
+            let take = |dir: &String| copy.source(dir, Mode::Compare).ok().map(|it| (it.id(), it));
+            let (now, snapshot) = sources.entry(source.dir).or_insert_with_key(take).as_ref()?;
+            if *now != id {
+                return Some((Cause::Source, copy.changes(snapshot, &id)));
+            }
+        }
+        if let Some(build) = context.config.resolved.as_ref()?.builds.get(name)
+            && let Some(built) =
+                running.shape.image.as_ref().and_then(|it| releases.contexts.get(it))
+        {
+            let take = |dir: &&str| copy.context_id(dir, Mode::Compare).ok();
+            if contexts.entry(build.context.as_str()).or_insert_with_key(take).as_ref()? != built {
+                return Some((Cause::Build, None));
+            }
+        }
+        if file.spec.files().next().is_some() && file.spec.files().ne(running.files()) {
+            return Some((Cause::Files, None));
+        }
+        let written = releases.undone.get(name).filter(|it| **it == file.spec.written_digest());
+        written.filter(|it| **it != running.written_digest()).map(|_| (Cause::Rollback, None))
+    };
+    let found = context.loaded.shape.groups().filter_map(|group| {
+        compare(group).map(|(cause, files)| Undeployed { group: group.group.clone(), cause, files })
+    });
+    found.collect()
+}
+
+/// One line for all groups with the same difference.
+pub fn undeployed_lines(context: &Context, all: &[Undeployed]) -> Vec<String> {
+    let mut groups: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+    for Undeployed { group, cause, files } in all {
+        let detail = match cause {
+            Cause::Source => files.map_or_else(|| "boot.source".to_owned(), |it| it.to_string()),
+            Cause::Files => "boot.files".to_owned(),
+            Cause::Build => "the build context".to_owned(),
+            Cause::Rollback => "the file has what was rolled back".to_owned(),
+        };
+        groups.entry(detail).or_default().push(group.as_str());
+    }
+    let line = |(detail, groups): (String, Vec<&str>)| {
+        let (groups, up) = (groups.join(", "), context.command("up"));
+        format!("{groups}: the working copy differs from the release ({detail}); `{up}` deploys it")
+    };
+    groups.into_iter().map(line).collect()
+}

@@ -1,0 +1,54 @@
+//! Reads the folders of a run's file.
+
+use std::{
+    io,
+    path::{Path, PathBuf},
+};
+
+use executor_source::{Mode, Snapshot, Store, scan};
+use reconciler_core::release::FileCounts;
+use tui_session::context::Context;
+
+pub(crate) struct WorkingCopy {
+    pub(crate) base: PathBuf,
+    pub(crate) store: Store,
+    /// The state directory, the files of secrets, and the inputs of the config file. A new `count`
+    /// is no new code.
+    excluded: Vec<PathBuf>,
+}
+
+impl WorkingCopy {
+    pub(crate) fn of(context: &Context) -> Self {
+        let state_dir = context.paths.dir();
+        let named =
+            context.config.resolved.iter().flat_map(|it| it.files.iter().chain(&it.private_files));
+        // The default state directory holds those of other runs too.
+        let all_runs = state_dir.parent().filter(|_| context.global.state_dir.is_none());
+        let excluded = named.map(PathBuf::as_path).chain([state_dir]).chain(all_runs);
+        Self {
+            base: context.base_dir(),
+            store: Store::of(state_dir),
+            excluded: excluded.map(Path::to_owned).collect(),
+        }
+    }
+
+    /// The snapshot of the folder `dir` of `boot.source`.
+    pub(crate) fn source(&self, dir: &str, mode: Mode) -> io::Result<Snapshot> {
+        let listing = scan::folder(&self.base.join(dir), &self.excluded)?;
+        if listing.is_empty() {
+            return Err(io::Error::other("it has no files that are not ignored"));
+        }
+        self.store.capture(&listing, mode)
+    }
+
+    /// An id of the content of a build context.
+    pub(crate) fn context_id(&self, dir: &str, mode: Mode) -> io::Result<String> {
+        let listing = scan::context(&self.base.join(dir), &self.excluded)?;
+        Ok(self.store.capture(&listing, mode)?.id())
+    }
+
+    /// How `snapshot` differs from the one with the id `live`, if this machine has that.
+    pub(crate) fn changes(&self, snapshot: &Snapshot, live: &str) -> Option<FileCounts> {
+        Some(snapshot.changes_since(&self.store.read(live).ok()??))
+    }
+}

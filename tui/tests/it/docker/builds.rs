@@ -1,0 +1,125 @@
+//! `shape.build`, with the `docker` command and a real engine.
+
+use std::{fs, process::Command};
+
+use serde_json::json;
+
+use super::support::fleet::Fleet;
+use crate::{cli::releases::put, support::world::World};
+
+/// Removes the images that a run has built when it is dropped.
+pub(crate) struct Builds(String);
+
+fn sh(script: &str) -> Option<String> {
+    let output = Command::new("sh").args(["-c", script]).output().ok()?;
+    output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
+}
+
+impl Builds {
+    pub(crate) fn of(world: &World) -> Option<Self> {
+        if sh("docker version && test -x /bin/busybox").is_none() {
+            crate::skip::missing("the docker command and a static busybox");
+            return None;
+        }
+        Some(Self(format!("levelhead.invalid/{}", world.uuid())))
+    }
+
+    /// Loads an image without layers for `linux/s390x`, and returns its id.
+    pub(crate) fn foreign_base(world: &World) -> String {
+        let rootfs = json!({"type": "layers", "diff_ids": []});
+        let config = json!({"architecture": "s390x", "os": "linux", "author": world.uuid(), "rootfs": rootfs});
+        put(world, "base/config.json", &config.to_string());
+        put(world, "base/manifest.json", r#"[{"Config": "config.json", "Layers": []}]"#);
+        let loaded = sh(&format!("tar -C {}/base -c . | docker load", world.dir().display()));
+        loaded.unwrap().rsplit(' ').next().unwrap().to_owned()
+    }
+
+    fn list(&self) -> String {
+        format!("docker images --format '{{{{.Repository}}}}:{{{{.Tag}}}}' {}", self.0)
+    }
+}
+
+impl Drop for Builds {
+    fn drop(&mut self) {
+        drop(sh(&format!("{} | xargs -r docker rmi", self.list())));
+    }
+}
+
+/// Writes the folder `app`, whose image has `version` in its last layer.
+pub(crate) fn write_project(world: &World, version: &str) {
+    // The label keeps the layers apart from those of other tests.
+    let dockerfile = format!(
+        "FROM scratch\nLABEL run={}\nCOPY busybox large* /\nCMD [\"/busybox\", \"sleep\", \"600\"]\n\
+         COPY version /\n",
+        world.uuid()
+    );
+    put(world, "app/Dockerfile", &dockerfile);
+    put(world, "app/.dockerignore", "notes\n");
+    put(world, "app/version", version);
+    fs::copy("/bin/busybox", world.dir().join("app/busybox")).unwrap();
+}
+
+#[test]
+fn up_builds_and_rollback_returns_to_the_earlier_image() {
+    let Some(fleet) = Fleet::new("") else { return };
+    let world = &fleet.world;
+    let Some(builds) = Builds::of(world) else { return };
+    world.write_raw(&format!(
+        "run = 'it'\nuuid = '{}'\n[group.web]\nshape.build = 'app'\nboot.settle = '50ms'\n\
+         boot.stop_grace = '100ms'\npolicy.update.observation = '0s'",
+        world.uuid()
+    ));
+    let version = || world.expect(0, &["exec", "web", "--", "/busybox", "cat", "/version"]).out;
+    let differs = || !world.status()["undeployed"].is_null();
+    write_project(world, "1");
+    world.expect(0, &["up", "--yes"]);
+    put(world, "app/notes", "ignored");
+    assert!(!differs());
+    // Only a build shows that the image does not use this file.
+    put(world, "app/unused", "");
+    assert!(differs());
+    assert!(world.expect(0, &["up", "--yes"]).err.contains("No changes"));
+    assert!(!differs());
+
+    write_project(world, "2");
+    let hash = world.json(&["plan"])["hash"].as_str().unwrap().to_owned();
+    write_project(world, "3");
+    world.expect(70, &["apply", "--confirm", &hash]);
+    let update = world.expect(0, &["up", "--yes"]);
+    assert!(update.err.contains("image id"), "{update:?}");
+    assert_eq!((version().as_str(), sh(&builds.list()).unwrap().lines().count()), ("3", 2));
+
+    put(world, "app/Dockerfile", "FROM scratch\nCOPY missing /\n");
+    assert!(world.expect(65, &["up", "--yes"]).err.contains("cannot build the image of `web`"));
+    world.expect(0, &["rollback", "--yes"]);
+    assert_eq!(version(), "1");
+    world.expect(0, &["down", "--yes"]);
+}
+
+#[test]
+fn up_does_not_follow_a_tag_to_the_image_that_was_rolled_back() {
+    let Some(fleet) = Fleet::new("") else { return };
+    let world = &fleet.world;
+    let Some(_builds) = Builds::of(world) else { return };
+    let tag = format!("levelhead-test-{}:latest", world.uuid());
+    world.write_raw(&format!(
+        "run = 'it'\nuuid = '{}'\n[group.web]\nshape.image = '{tag}'\nboot.settle = '50ms'\n\
+         boot.stop_grace = '100ms'\npolicy.update.observation = '0s'",
+        world.uuid()
+    ));
+    let version = || world.expect(0, &["exec", "web", "--", "/busybox", "cat", "/version"]).out;
+    let deploy = |version| {
+        write_project(world, version);
+        sh(&format!("docker build -t {tag} {}/app", world.dir().display())).unwrap();
+        world.expect(0, &["up", "--yes"]);
+    };
+    deploy("1");
+    deploy("2");
+    world.expect(0, &["rollback", "--yes"]);
+    world.expect(0, &["up", "--yes"]);
+    assert_eq!(version(), "1");
+    deploy("3");
+    assert_eq!(version(), "3");
+    world.expect(0, &["down", "--yes"]);
+    sh(&format!("docker rmi {tag}")).unwrap();
+}

@@ -1,0 +1,101 @@
+//! Releases on SSH hosts: snapshots, setups and built images.
+
+use std::fs;
+
+use super::{provider::write_v2, support::Rig};
+use crate::{cli::releases::put, support::world::World};
+
+/// The bytes that host 1 has received on all its links.
+fn received(rig: &Rig) -> u64 {
+    let sum = "awk 'NR > 2 && $1 != \"lo:\" { n += $2 } END { print n }' /proc/net/dev";
+    rig.on_host(1, sum).trim().parse().unwrap()
+}
+
+/// Writes 2 MB that cannot be compressed.
+fn put_large(world: &World, name: &str) {
+    let random = (0..125_000).flat_map(|_| uuid::Uuid::new_v4().into_bytes());
+    fs::write(world.dir().join(name), random.collect::<Vec<_>>()).unwrap();
+}
+
+#[test]
+fn hosts_get_only_new_content_and_keep_earlier_releases() {
+    let Some(rig) = Rig::start(2) else { return };
+    let world = rig.world("");
+    let write = |count: u32| {
+        let group = "provider = 'own'\nboot.source = 'app'\nboot.setup = 'sh setup.sh'\n\
+             boot.command = 'sleep 600'\nboot.settle = '50ms'\npolicy.update.observation = '0s'";
+        write_v2(&world, &format!("{}[group.web]\ncount = {count}\n{group}", rig.provider("own")));
+    };
+    let setup = "echo on $(hostname); echo x >> ~/setups; test $(hostname)$(cat version) != h2bad";
+    let version = |slot| world.expect(0, &["exec", slot, "--", "cat", "version"]).out;
+    let setups = || [1, 2].map(|host| fs::read_to_string(rig.home(host).join("setups")).unwrap());
+    write(1);
+    put(&world, "app/setup.sh", setup);
+    put(&world, "app/version", "1");
+    put_large(&world, "app/large");
+    world.expect(0, &["up", "--yes"]);
+    assert!(world.expect(0, &["logs", "web"]).out.contains("on h1"));
+
+    // A host that gets its first node later is sent the release, not the working copy.
+    put(&world, "app/version", "bad");
+    world.expect(0, &["scale", "web=3", "--yes"]);
+    assert_eq!((version("web-1"), setups()), ("1".into(), ["x\n".into(), "x\n".into()]));
+    let pids = world.pids();
+    let failed = world.expect(71, &["up", "--yes"]);
+    assert!(failed.err.contains("cannot deploy web on host"), "{failed:?}");
+    assert_eq!(world.pids(), pids);
+
+    put(&world, "app/version", "2");
+    let before = received(&rig);
+    world.expect(0, &["up", "--yes"]);
+    assert!(received(&rig) - before < 1_000_000);
+    assert_eq!([version("web-0"), version("web-1")], ["2", "2"]);
+    let done = setups();
+    fs::remove_dir_all(world.state().join("code")).unwrap();
+    world.expect(0, &["rollback", "--yes"]);
+    assert_eq!(
+        ([version("web-0"), version("web-1")], setups()),
+        (["1", "1"].map(Into::into), done)
+    );
+    world.expect(0, &["down", "--yes"]);
+}
+
+#[cfg(feature = "docker")]
+#[test]
+fn a_host_gets_the_new_layers_of_a_built_image_without_a_registry() {
+    use crate::docker::builds::{Builds, write_project};
+    let Some(rig) = Rig::start(1) else { return };
+    let world = rig.world("");
+    let Some(_builds) = Builds::of(&world) else { return };
+    let engine = super::containers::start_engine(&rig, "");
+    let write = |more: &str| {
+        let group = "[group.web]\nprovider = 'own'\nshape.build = 'app'\nboot.settle = '50ms'\n\
+                     boot.stop_grace = '100ms'\npolicy.update.observation = '0s'\n";
+        write_v2(
+            &world,
+            &format!("{}docker.host = '{engine}'\n{group}{more}", rig.provider("own")),
+        );
+    };
+    let version = || world.expect(0, &["exec", "web", "--", "/busybox", "cat", "/version"]).out;
+    write("");
+    write_project(&world, "1");
+    put_large(&world, "app/large");
+    world.expect(0, &["up", "--yes"]);
+    assert_eq!(version(), "1");
+
+    write_project(&world, "2");
+    let before = received(&rig);
+    world.expect(0, &["up", "--yes"]);
+    assert!(received(&rig) - before < 1_000_000);
+    assert_eq!(version(), "2");
+    world.expect(0, &["rollback", "--yes"]);
+    assert_eq!(version(), "1");
+
+    let id = Builds::foreign_base(&world);
+    put(&world, "app/Dockerfile", &format!("FROM {id}\n"));
+    let attempt = world.status()["nodes"][0]["attempt"].clone();
+    let refused = world.expect(71, &["up", "--yes"]);
+    assert!(refused.err.contains("built for linux/s390x"), "{refused:?}");
+    assert_eq!(world.status()["nodes"][0]["attempt"], attempt);
+    world.expect(0, &["down", "--yes"]);
+}
