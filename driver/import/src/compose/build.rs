@@ -1,4 +1,4 @@
-//! The keys `image` and `build`. Levelhead builds nothing, so `build` becomes a shell command.
+//! The keys `image` and `build`. A build that `shape.build` cannot express becomes a shell command.
 
 use super::project::{Project, Service, rebased};
 use crate::{
@@ -21,7 +21,7 @@ const LISTS: [(&str, &str); 5] = [
 ];
 const MAPS: [(&str, &str); 2] = [("args", "--build-arg"), ("labels", "--label")];
 
-/// Writes `shape.image`, and returns the command that builds it.
+/// Writes `shape.build`, or else `shape.image` and returns the command that builds that.
 pub(super) fn image(
     project: &Project<'_>,
     service: &Service<'_>,
@@ -36,6 +36,12 @@ pub(super) fn image(
             return Err(node.error(format!("the service `{}` needs `image` or `build`", node.key)));
         }
     };
+    if let Some(build) = build.filter(|build| is_plain(project, node, build))
+        && let Some(value) = settings(project, build)?
+    {
+        table.set("shape.build", value);
+        return Ok(None);
+    }
     let image = image.unwrap_or_else(|| {
         let name = format!("{}-{}", project.name, service.group).to_lowercase();
         let words: Vec<&str> = name
@@ -54,6 +60,58 @@ pub(super) fn image(
     options(build, variables, &mut words)?;
     locate(project, build, &mut words)?;
     Ok(Some(words.join(" ")))
+}
+
+/// True if `shape.build` has every key of `build`, and no other service runs the image by its name.
+fn is_plain(project: &Project<'_>, service: &Node, build: &Node) -> bool {
+    fn name(service: &Node) -> Option<&str> {
+        service.peek("image")?.text().ok()
+    }
+    let borrows = |other: &Service<'_>| {
+        other.node.peek("build").is_none() && name(other.node) == name(service)
+    };
+    let keys = ["context", "dockerfile", "target", "args"];
+    build.children().iter().all(|it| keys.contains(&it.key.as_str()) || it.key.starts_with("x-"))
+        && !project.services.iter().any(borrows)
+}
+
+/// The value of `shape.build`. `None` for a remote context, or an argument that only a shell can pass.
+fn settings(project: &Project<'_>, build: &Node) -> Result<Option<Value>> {
+    let variables = project.variables;
+    let context =
+        variables.setting(build.get("context"))?.unwrap_or_else(|| Template::literal("."));
+    if is_remote(&context.value()) || context.value().starts_with('~') {
+        return Ok(None);
+    }
+    let context = Value::text(rebased(&context, build.peek("context").unwrap_or(build)).written());
+    let mut args = Vec::new();
+    for entry in build.entries_of("args")? {
+        let Ok(text) = entry.text() else { return Ok(None) };
+        let value = variables.parse(text, entry)?;
+        if value.variables().iter().any(|it| is_credential(&it.name)) || entry.key.contains('$') {
+            return Ok(None);
+        }
+        entry.accept();
+        args.push((entry.key.clone(), Value::text(value.written())));
+    }
+    let text =
+        |key| Result::Ok(variables.setting(build.get(key))?.map(|it| Value::text(it.written())));
+    let (dockerfile, target) = (text("dockerfile")?, text("target")?);
+    let args = (!args.is_empty()).then_some(Value::Table(args));
+    if dockerfile.is_none() && target.is_none() && args.is_none() {
+        return Ok(Some(context));
+    }
+    let context = ("context", Some(context));
+    Ok(Some(Value::fields([
+        context,
+        ("dockerfile", dockerfile),
+        ("target", target),
+        ("args", args),
+    ])))
+}
+
+fn is_remote(context: &str) -> bool {
+    context.contains("://") || context.starts_with("git@") || context.starts_with("github.com/")
 }
 
 fn options(build: &Node, variables: &Variables, words: &mut Vec<String>) -> Result<()> {
@@ -108,8 +166,7 @@ fn locate(project: &Project<'_>, build: &Node, words: &mut Vec<String>) -> Resul
     let context =
         variables.setting(build.get("context"))?.unwrap_or_else(|| Template::literal("."));
     let value = context.value();
-    let is_remote =
-        value.contains("://") || value.starts_with("git@") || value.starts_with("github.com/");
+    let is_remote = is_remote(&value);
     let directory = project.directory.to_string_lossy();
     let context = if is_remote || value.starts_with(['/', '~']) {
         context
