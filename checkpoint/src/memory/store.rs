@@ -159,7 +159,7 @@ impl MemoryStore {
                 }
                 ResourceWrite::Remove(id) => drop(next.resources.remove(id)),
                 ResourceWrite::Ledger(ledger) => next.ledger = Arc::clone(ledger),
-                ResourceWrite::EventData(_) => {}
+                ResourceWrite::EventData(_) | ResourceWrite::Documents(_) => {}
             }
         }
         self.state = next;

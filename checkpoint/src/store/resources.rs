@@ -7,7 +7,7 @@ use reconciler_core::{cost::Ledger, durable::Durable, id::ResourceId, resource::
 use super::{commit::Commit, write::Ticket};
 use crate::model::event::EventData;
 
-/// A change to the record of one resource or to the spend, or the data of events.
+/// A change to the record of one resource or to the spend, or the data or documents of a commit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ResourceWrite {
@@ -22,6 +22,9 @@ pub enum ResourceWrite {
     /// Stores data with the commit's events, each given by its index in [`Commit::events`]. An event
     /// that is counted as a repeat keeps the data that it has.
     EventData(Vec<(usize, EventData)>),
+    /// Changes documents in the commit's transaction. A store without documents ignores it.
+    #[doc(hidden)]
+    Documents(Vec<crate::model::document::DocumentWrite>),
 }
 
 /// The event data among `writes`.

@@ -21,6 +21,7 @@ pub(super) fn read(
     settings.budget = budget::read(root, out);
     settings.supply = super::sections::supply::read(root, out);
     settings.maintenance = super::sections::maintenance::read(root, out);
+    settings.notify = super::sections::notify::read(root, out);
     settings.restart_budget = budget::restarts::read(root, out);
     settings.retention = super::sections::retention::read(root, out);
     settings.replace_after = super::replace_after::read(root, providers, out);

@@ -1,7 +1,7 @@
 //! Writes live node counts back into a config file.
 //!
 //! Only the digits of each count are replaced, so comments, spacing and line ends are preserved.
-//! A group of a version 2 file gets a `count` if it needs one.
+//! A group of a version 2 file gets a `count` if it needs one. Templates are never edited.
 
 use std::{collections::BTreeMap, ops::Range};
 
@@ -48,6 +48,15 @@ pub enum WriteBackError {
 /// Fails if the text is not valid TOML, a group or its count is missing, or a count exceeds the
 /// limit.
 pub fn with_counts(text: &str, counts: &BTreeMap<GroupId, u32>) -> Result<String, WriteBackError> {
+    write(text, counts, false)
+}
+
+/// `all_differ` is true if no group has its count yet, wherever that comes from.
+fn write(
+    text: &str,
+    counts: &BTreeMap<GroupId, u32>,
+    all_differ: bool,
+) -> Result<String, WriteBackError> {
     let tree = DeTable::parse(text).map_err(WriteBackError::Syntax)?;
     let mut edits: Vec<(Range<usize>, u32)> = Vec::new();
     let version = tree.get_ref().get("version").map(|version| plain(version.get_ref()));
@@ -61,8 +70,9 @@ pub fn with_counts(text: &str, counts: &BTreeMap<GroupId, u32>) -> Result<String
             .and_then(|groups| groups.get(group.as_str()))
             .and_then(|table| table.get_ref().as_table())
             .ok_or_else(|| WriteBackError::NoGroup(group.clone()))?;
-        if !table.contains_key("count") && version != Some(1.into()) {
-            missing.extend((*count != 1).then_some((group, count)));
+        let extends = table.contains_key("extends");
+        if !table.contains_key("count") && (extends || version != Some(1.into())) {
+            missing.extend((*count != 1 || extends || all_differ).then_some((group, count)));
             continue;
         }
         let value = table.get("count").ok_or_else(|| WriteBackError::NoCount(group.clone()))?;
@@ -119,5 +129,5 @@ pub fn with_counts_for(
         }
         changed.insert(group.clone(), *count);
     }
-    with_counts(&source.text, &changed)
+    write(&source.text, &changed, true)
 }

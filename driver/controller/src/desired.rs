@@ -265,6 +265,12 @@ impl Desired {
         commit.shape = Some(self.row(commit.at));
     }
 
+    /// Makes `shape` live for a change that no plan made. The last requester stays.
+    pub(crate) fn set_aside(&mut self, shape: ClusterShape, commit: &mut Commit) {
+        self.shape = Arc::new(shape);
+        commit.shape = Some(self.row(commit.at));
+    }
+
     /// The content of the config file that waits for a maintenance window, or was cancelled.
     pub fn deferred(&self) -> Option<&DeferredFile> {
         self.shape.origin().deferred.as_ref()

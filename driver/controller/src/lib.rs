@@ -28,6 +28,7 @@ pub mod hosts;
 pub mod log_event;
 pub mod metrics;
 mod moves;
+pub mod notifications;
 pub mod operation;
 pub mod options;
 pub mod past;

@@ -29,6 +29,7 @@ use super::{
     history::History,
     log_event::{LogEvent, event_text},
     metrics::Totals,
+    notifications::Notifications,
 };
 
 /// The statistics of one pass.
@@ -43,6 +44,7 @@ pub(crate) struct PassStats {
 /// Records what the controller did, and tracks what the next commit must still include.
 #[derive(Default)]
 pub struct Recorder {
+    pub notifications: Notifications,
     history: History,
     totals: Totals,
     last_pass: PassNumber,
@@ -162,6 +164,7 @@ impl Recorder {
         for notice in std::mem::take(&mut self.notices) {
             self.record(Subject::Slot(notice.slot), notice.kind, &notice.text, now, commit);
         }
+        self.notifications.add_events(&events, cluster, now);
         let failures = events.iter().filter(|event| event.what.is_failure()).count();
         commit.events.reserve(events.len());
         let pass = self.last_pass.next();

@@ -1,7 +1,10 @@
 //! Requests to a driver, their responses, and the kinds of refusal.
 
 use executor_plugin::TerminalSize;
-use reconciler_core::id::{AttemptOrdinal, LogicalNodeId, PlanHash};
+use reconciler_core::{
+    id::{AttemptOrdinal, LogicalNodeId, PlanHash},
+    time::Millis,
+};
 use serde::{Deserialize, Serialize};
 
 /// A recovery action for an open operation.
@@ -92,11 +95,15 @@ pub struct ExecRequest {
     pub term: Option<String>,
     /// The user's name, for the event.
     pub who: String,
+    /// Runs it in a new node of the group `subject`, which has this long to start.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub new_node_within: Option<Millis>,
 }
 
 impl ExecRequest {
     /// A command without a terminal.
     pub const fn new(subject: String, command: Vec<String>, who: String) -> Self {
-        Self { subject, command, terminal: None, term: None, who }
+        Self { subject, command, terminal: None, term: None, who, new_node_within: None }
     }
 }

@@ -451,6 +451,9 @@ pub struct RunView {
     pub driver: Option<DriverView>,
     /// The generation of the live shape.
     pub generation: Generation,
+    /// The generation of the last change, if only one-off commands made those after it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub requested: Option<Generation>,
     /// The source of the last change to the shape: `file`, `console`, `cli` or `driver`.
     #[serde(default)]
     pub changed_by: Option<String>,

@@ -18,7 +18,7 @@ use reconciler_core::{
 };
 use tokio::sync::mpsc;
 
-use super::{fact_queue::FactQueue, journal_writer::JournalWriter};
+use super::{fact_queue::FactQueue, journal_writer::JournalWriter, notifications::Notifications};
 
 /// Passed to a component that needs to read the state, start I/O, journal or report a fact.
 pub(crate) struct Context {
@@ -27,6 +27,7 @@ pub(crate) struct Context {
     pub(crate) verifier: Verifier,
     pub(crate) journal: JournalWriter,
     pub(crate) facts: FactQueue,
+    pub(crate) notifications: Notifications,
     /// The resource records as of the last commit, shared with the providers.
     pub(crate) directory: ResourceDirectory,
     pub(crate) secrets: executor_plugin::secret::Secrets,
@@ -57,7 +58,14 @@ impl Context {
         }
         resources.extend(self.controller.take_ledger_write(self.now()));
         resources.extend(self.controller.take_event_data(&commit));
-        self.journal.submit(commit, resources, self.controller.take_log_events())
+        let outbox = self.notifications.take_write(&mut self.controller, commit.at);
+        let notifies = outbox.is_some();
+        resources.extend(outbox);
+        let ticket = self.journal.submit(commit, resources, self.controller.take_log_events());
+        if notifies {
+            self.notifications.note_submitted(ticket);
+        }
+        ticket
     }
 
     /// Fails the effects among `writes`, which can never become durable.

@@ -5,8 +5,8 @@
 //! through a `context::Context`, and asks for a pass through the `fact_queue::FactQueue`.
 //!
 //! May depend on: `checkpoint`, `driver-api`, `driver-config`, `driver-controller`,
-//! `driver-documents`, `driver-protocol`, `executor-agent`, `executor-dispatch`, `executor-plugin`,
-//! `executor-proxy`, `reconciler-core`.
+//! `driver-documents`, `driver-notify`, `driver-protocol`, `executor-agent`, `executor-dispatch`,
+//! `executor-plugin`, `executor-proxy`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod agents;
@@ -21,6 +21,8 @@ mod inventory;
 mod journal_pause;
 mod journal_writer;
 mod log_sweep;
+mod notifications;
+mod one_offs;
 mod pacer;
 mod probes;
 mod publisher;

@@ -387,6 +387,7 @@ fn assemble(
         verifier,
         journal: JournalWriter::new(store),
         facts: FactQueue::default(),
+        notifications: crate::notifications::Notifications::default(),
         mailbox,
         clock: Arc::clone(&options.clock),
         paths: options.paths.clone(),

@@ -110,7 +110,7 @@ impl Preflight for SecretsReadable {
 /// Reads the secrets on a blocking thread. A missing one needs an operator, so it is reported as an
 /// `Auth` failure.
 async fn check_secrets(secrets: Secrets, boot: BootSpec) -> Result<(), EffectFailure> {
-    let reading = tokio::task::spawn_blocking(move || secrets.resolve(&boot).map(drop));
+    let reading = tokio::task::spawn_blocking(move || secrets.refresh(&boot).map(drop));
     match within(INSPECT_TIMEOUT, reading).await {
         Finish::Done(Ok(Ok(()))) => Ok(()),
         Finish::Done(Ok(Err(missing))) => {

@@ -114,7 +114,7 @@ impl Locks {
     pub async fn pin(&self, request: &NodeRequest) -> Result<NodeRequest, EffectFailure> {
         let mut pinned = request.clone();
         if let Some(image) = &request.spec.shape.image {
-            let name = self.name(request.revision, image).await?;
+            let name = self.name(request.spec.image_revision(request.revision), image).await?;
             Arc::make_mut(&mut pinned.spec).shape.image = Some(name);
         }
         Ok(pinned)

@@ -87,8 +87,13 @@ impl ProviderPlugin for Machines {
         request: &'a NodeRequest,
     ) -> BoxFuture<'a, Result<Leased, EffectFailure>> {
         Box::pin(async move {
-            let image =
-                self.images.name(request.revision, &Wanted::of(&request.spec)?.image).await?;
+            let image = self
+                .images
+                .name(
+                    request.spec.image_revision(request.revision),
+                    &Wanted::of(&request.spec)?.image,
+                )
+                .await?;
             Ok(Leased { lease: self.rent(ctx, request, image).await?.lease(None), endpoint: None })
         })
     }

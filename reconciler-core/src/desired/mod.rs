@@ -49,6 +49,8 @@ pub use resources::{
 };
 pub use run_state::DesiredRunState;
 pub use secret::{SecretRef, SecretRefError, is_variable_name};
+#[doc(hidden)]
+pub use settings::notify::{Notify, NotifyEvent, Webhook};
 pub use settings::{
     attachments::{NetworkAttachment, VolumeMount},
     container::{

@@ -14,12 +14,16 @@ use crate::limits;
 
 const ENV: &str = "env:";
 const FILE: &str = "file:";
+const COMMAND: &str = "cmd:";
 
 /// A reference to a secret.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum SecretRef {
     /// `env:NAME`: a variable in the environment of the program that starts the node.
     /// `NAME@FILES` falls back to env files, and `NAME#FILES` reads only them.
+    ///
+    /// It also holds the whole text of a [`cmd:` reference](Self::command), which is never a valid
+    /// name, because this enum cannot gain a variant.
     Env(String),
     /// `file:PATH`: the content of a file. A relative path starts at the config file's directory.
     File(String),
@@ -30,8 +34,8 @@ pub enum SecretRef {
 /// The error never quotes the text, which may be the secret itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SecretRefError {
-    /// The text starts with neither `env:` nor `file:`.
-    #[error("expected a secret reference, `env:NAME` or `file:PATH`")]
+    /// The text starts with neither `env:` nor `file:`, and is no command on one line after `cmd:`.
+    #[error("expected a secret reference, `env:NAME`, `file:PATH` or `cmd:PROGRAM ARGS`")]
     NoScheme,
     /// The variable name is invalid.
     #[error("`env:` must be followed by a valid environment variable name")]
@@ -52,10 +56,23 @@ fn is_path(path: &str) -> bool {
     !path.is_empty() && path.len() <= limits::PATH_LEN_MAX && !path.contains(char::is_control)
 }
 
+impl SecretRef {
+    /// The command line of `cmd:PROGRAM ARGS`, whose output is the secret.
+    pub fn command(&self) -> Option<&str> {
+        match self {
+            Self::Env(text) => text.strip_prefix(COMMAND),
+            Self::File(_) => None,
+        }
+    }
+}
+
 impl FromStr for SecretRef {
     type Err = SecretRefError;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
+        if text.strip_prefix(COMMAND).is_some_and(|line| is_path(line) && !line.trim().is_empty()) {
+            return Ok(Self::Env(text.to_owned()));
+        }
         if let Some(name) = text.strip_prefix(ENV) {
             let name = Some(name).filter(|name| match name.split_once(['@', '#']) {
                 Some((name, files)) => {
@@ -76,6 +93,7 @@ impl FromStr for SecretRef {
 impl fmt::Display for SecretRef {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Self::Env(text) if self.command().is_some() => f.write_str(text),
             Self::Env(name) => write!(f, "{ENV}{name}"),
             Self::File(path) => write!(f, "{FILE}{path}"),
         }

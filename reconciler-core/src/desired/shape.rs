@@ -158,15 +158,20 @@ impl ClusterShape {
         self.groups.get(&slot.group).filter(|group| slot.index < group.count)
     }
 
+    /// The groups that a file can declare, which are all but those of one-off commands.
+    fn declared(&self) -> impl Iterator<Item = &Arc<RunNodeGroupSpec>> {
+        self.groups.values().filter(|group| !group.spec.is_one_off())
+    }
+
     /// The desired count of each group.
     pub fn counts(&self) -> BTreeMap<GroupId, u32> {
-        self.groups.values().map(|group| (group.group.clone(), group.count)).collect()
+        self.declared().map(|group| (group.group.clone(), group.count)).collect()
     }
 
     /// The number of stopped slots in each group.
     pub fn offs(&self) -> BTreeMap<GroupId, u32> {
         let off = |group: &Arc<RunNodeGroupSpec>| group.power.off_count(group.count);
-        self.groups.values().map(|group| (group.group.clone(), off(group))).collect()
+        self.declared().map(|group| (group.group.clone(), off(group))).collect()
     }
 
     /// The next generation with other counts. Groups that are not named keep theirs.

@@ -33,7 +33,7 @@ use super::{
         exec,
         setup::{completions, config, file, import, man, version},
     },
-    verbs::target::Target,
+    verbs::{change::ChangeVerb, target::Target},
 };
 
 /// Serves a driver on an SSH host. The caller supplies it, so that this crate links no provider.
@@ -173,6 +173,13 @@ fn on_run(verb: RunVerb, target: &Target<'_>) -> Result<ExitCode, Failure> {
         RunVerb::Exec(_) => false,
     };
     let outcome = match verb {
+        RunVerb::Change(ChangeVerb::Run { groups, change, one_off }) if one_off.is_given() => {
+            runtime
+                .block_on(async {
+                    one_off.run(&target.for_console()?, &groups, &change.flags).await
+                })
+                .map(ExitCode::from)
+        }
         RunVerb::Change(verb) => runtime.block_on(verb.run(target)).map(print::code),
         RunVerb::Inspect(verb) => runtime.block_on(verb.run(target)).map(print::code),
         // It exits with its command's status.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use checkpoint::store::StoreError;
 use driver_api::{Handle, StopReason};
 use driver_controller::StartMode;
-use driver_protocol::{Refusal, RefusalKind};
+use driver_protocol::{DriftView, Refusal, RefusalKind};
 use driver_runtime::{DriveError, DriverClient, Ended};
 use tokio::task::{JoinError, JoinHandle};
 
@@ -64,6 +64,12 @@ impl Session {
         let ended = own.task.await.map_err(|error| crashed(&error))?;
         if let Some(problem) = own.handle.trace_export().and_then(|view| view.problem) {
             print::note(format!("warning: cannot export traces: {problem}"));
+        }
+        let undelivered = own.handle.published().borrow().notify_warnings.clone();
+        for DriftView { subject, found, .. } in undelivered {
+            print::note(format!(
+                "warning: cannot deliver to {subject} ({found}); the next driver tries again"
+            ));
         }
         ended.map(Some).map_err(|error| stopped(error, own.is_in_etcd))
     }

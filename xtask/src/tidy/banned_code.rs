@@ -57,10 +57,10 @@ const BANS: [Ban; 10] = [
     },
     Ban {
         within: &["driver/"],
-        except: &["driver/api/", "driver/runtime/", "driver/sim/"],
+        except: &["driver/api/", "driver/notify/", "driver/runtime/", "driver/sim/"],
         tests_too: false,
         patterns: &["tokio::spawn", "task::spawn", "select!"],
-        reason: "tasks belong to the event loop or the API server",
+        reason: "tasks belong to the event loop, the API server or the notifier",
     },
     Ban {
         within: &["driver/controller/"],

@@ -23,7 +23,7 @@ use crate::{
     sqlite::{
         checksum::sum,
         codec::{num, time},
-        rows::{event_data, ledger, operation_lease::Holder, ownership, recovered},
+        rows::{document, event_data, ledger, operation_lease::Holder, ownership, recovered},
     },
     store::{
         Commit, ResourceWrite, StoreError, event_data, rules,
@@ -133,6 +133,7 @@ impl<'a> Apply<'a> {
             ResourceWrite::Remove(id) => {
                 return self.run("DELETE FROM resource WHERE id = ?1", [id.to_string()]).map(drop);
             }
+            ResourceWrite::Documents(writes) => return Ok(document::write(self.conn, writes)?),
             // Written with its commit.
             ResourceWrite::EventData(_) => return Ok(()),
         };

@@ -17,7 +17,7 @@ use super::{handle::Handle, message::Request};
 /// The command that opens the best shell that a node has.
 const SHELL: [&str; 3] = ["sh", "-c", "command -v bash >/dev/null && exec bash; exec sh"];
 /// The most characters of a requester's name. A longer one could push the command out of the event.
-const WHO_MAX: usize = 160;
+pub(super) const WHO_MAX: usize = 160;
 
 /// A command that starts when it is first polled.
 pub(crate) type Running = BoxFuture<'static, Result<ExitStatus, Refusal>>;
@@ -26,6 +26,17 @@ impl Handle {
     /// Journals `request`, and returns its slot and the command. The command outlives the driver.
     #[doc(hidden)]
     pub async fn exec(
+        &self,
+        request: ExecRequest,
+        io: ExecIo,
+    ) -> Result<(LogicalNodeId, Running), Refusal> {
+        if let Some(limit) = request.new_node_within {
+            return self.exec_in_new_node(request, limit, io).await;
+        }
+        self.exec_in_node(request, io).await
+    }
+
+    pub(super) async fn exec_in_node(
         &self,
         request: ExecRequest,
         io: ExecIo,

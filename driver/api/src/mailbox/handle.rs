@@ -22,7 +22,7 @@ use crate::{query::Reading, usage::sampler::UsageSampler};
 /// does not stop the driver.
 #[derive(Clone, Debug)]
 pub struct Handle {
-    inbox: mpsc::UnboundedSender<Message>,
+    pub(super) inbox: mpsc::UnboundedSender<Message>,
     published: watch::Receiver<Arc<Snapshot>>,
     /// It is only read, and a handle has been unwind safe since release 0.1.
     reach: Arc<AssertUnwindSafe<Reach>>,

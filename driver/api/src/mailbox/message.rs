@@ -1,5 +1,7 @@
 //! The messages that the event loop receives.
 
+use std::sync::Weak;
+
 use checkpoint::model::event::Subject;
 use driver_controller::plan::prerequisites::Checks;
 use driver_protocol::{
@@ -9,7 +11,7 @@ use driver_protocol::{
 use executor_dispatch::Report;
 use executor_plugin::Warning;
 use reconciler_core::{
-    id::{LogicalNodeId, PlanHash, ProviderName, ResourceId},
+    id::{GroupId, LogicalNodeId, PlanHash, ProviderName, ResourceId},
     resource::ResourceFact,
     supply::ImageVerdict,
 };
@@ -52,6 +54,10 @@ pub enum Message {
     Warnings(ProviderName, Vec<Warning>),
     /// The space in etcd, if it could be read.
     Space(Option<checkpoint::etcd::Space>),
+    /// The client of a one-off command is gone.
+    Unattended,
+    /// The deliveries of `[notify]` have begun or ceased to fail.
+    Deliveries,
     Stop(StopReason),
     /// The machine shuts down: its nodes must stop, and then the driver.
     Shutdown,
@@ -109,6 +115,8 @@ pub enum Request {
     Output(LogicalNodeId, Responder<OutputView>),
     /// Journals an event about work outside the event loop.
     Record { subject: Subject, kind: &'static str, text: String, answer: Responder<()> },
+    /// Adds a one-off group that is made from `of`, for as long as `client` exists.
+    OneOff { of: GroupId, who: String, client: Weak<()>, answer: Responder<GroupId> },
     /// Checks that the event loop is responsive and not blocked on the journal.
     Ping(Responder<()>),
     /// Inspects a slot or group, and ends its holds if `confirm` is their hash.
@@ -120,7 +128,11 @@ impl Request {
     pub const fn edit(&self) -> Option<&Edit> {
         match self {
             Self::Plan(change, _) | Self::Apply { change, .. } => Some(&change.edit),
-            Self::Output(..) | Self::Record { .. } | Self::Ping(_) | Self::Release { .. } => None,
+            Self::Output(..)
+            | Self::OneOff { .. }
+            | Self::Record { .. }
+            | Self::Ping(_)
+            | Self::Release { .. } => None,
         }
     }
 
@@ -128,7 +140,10 @@ impl Request {
     pub const fn writes(&self) -> bool {
         matches!(
             self,
-            Self::Apply { .. } | Self::Record { .. } | Self::Release { confirm: Some(_), .. }
+            Self::Apply { .. }
+                | Self::OneOff { .. }
+                | Self::Record { .. }
+                | Self::Release { confirm: Some(_), .. }
         )
     }
 
@@ -138,6 +153,7 @@ impl Request {
         match self {
             Self::Plan(_, answer) => drop(answer.send(Err(refusal.clone()))),
             Self::Output(_, answer) => drop(answer.send(Err(refusal.clone()))),
+            Self::OneOff { answer, .. } => drop(answer.send(Err(refusal.clone()))),
             Self::Ping(answer) | Self::Record { answer, .. } => {
                 drop(answer.send(Err(refusal.clone())));
             }

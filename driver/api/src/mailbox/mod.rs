@@ -7,6 +7,7 @@ pub mod handle;
 mod images;
 pub mod logs;
 pub mod message;
+mod one_off;
 mod released;
 pub mod traces;
 mod usage;

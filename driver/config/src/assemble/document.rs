@@ -1,4 +1,4 @@
-//! Parses a config file, merges its overlays, and fills its variables.
+//! Parses a config file, merges its overlays and templates, and fills its variables.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -10,7 +10,9 @@ use executor_plugin::variables::Variables;
 use sha2::{Digest as _, Sha256};
 use toml::de::{DeTable, DeValue};
 
-use super::{env_files::EnvFile, fill::Filler, node_env::NodeEnv, overlay, scope::Scope, tree};
+use super::{
+    env_files::EnvFile, fill::Filler, node_env::NodeEnv, overlay, scope::Scope, templates, tree,
+};
 use crate::{
     applied::absolute_path,
     diagnostics::{
@@ -76,13 +78,15 @@ fn relative(path: &Path, file: &Path) -> String {
     below.unwrap_or(&path).to_string_lossy().into_owned()
 }
 
-/// A config file with its overlays merged and its variables filled.
+/// A config file with its overlays and templates merged and its variables filled.
 pub(crate) struct Document<'d> {
     pub(crate) root: DeTable<'d>,
     pub(crate) version: FileVersion,
     pub(crate) syntax: Vec<Diagnostic>,
     /// The problems so far.
     pub(crate) report: Report,
+    /// False if an `extends` failed, so that a group may only seem to lack a key.
+    is_complete: bool,
     filler: Filler,
     texts: &'d Texts<'d>,
 }
@@ -96,7 +100,6 @@ impl<'d> Document<'d> {
             syntax.extend(overlay::apply(&mut root, text, span.start, &mut report));
         }
         let version = FileVersion::read(&Section::root(&root, &mut Report::default()), &mut report);
-        spelling::normalize(&mut root, version, &mut report);
         let filler = Filler {
             scope: Scope::new(Variables::new(texts.inputs.variables.clone())),
             version,
@@ -107,8 +110,11 @@ impl<'d> Document<'d> {
             node: NodeEnv::default(),
             bytes: 0,
         };
-        let mut document = Self { root, version, syntax, report, filler, texts };
+        let mut document = Self { root, version, syntax, report, is_complete: true, filler, texts };
         document.read_env_files();
+        let Self { root, filler, report, is_complete, .. } = &mut document;
+        *is_complete = templates::apply(root, filler, report);
+        spelling::normalize(root, version, report);
         document.fill();
         document.check_identity();
         document
@@ -198,6 +204,7 @@ impl<'d> Document<'d> {
         let mut all = self.report.clone();
         all.absorb(found, |problem| match filled.get(&problem.span.end) {
             _ if failed.contains(&problem.span.end) => None,
+            _ if problem.doubtful && !self.is_complete => None,
             Some(text) if problem.label.is_none() => {
                 Some(problem.label(format!("this is {text:?}")))
             }

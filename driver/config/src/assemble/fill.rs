@@ -16,6 +16,7 @@ use toml::de::DeValue;
 use super::{
     braces::{self, Mixed},
     node_env::NodeEnv,
+    references::COMMAND,
     scope::{Scope, Use},
     tree::Value,
 };
@@ -107,6 +108,11 @@ impl Filler {
                 self.string(item, Place::of(path, &before), out);
                 next[next.ceil_char_boundary(next.len().saturating_sub(CONTEXT))..]
                     .clone_into(&mut before);
+            }
+        } else if let Some(text) = value.get_ref().as_str().filter(|it| is_reference(path, it)) {
+            match self.secret_reference(text, &value.span(), out) {
+                Ok(text) => *value.get_mut() = DeValue::String(text.into()),
+                Err(problem) => self.fail(value.span(), problem, out),
             }
         } else {
             self.string(value, Place::of(path, ""), out);
@@ -269,6 +275,15 @@ impl Filler {
                 out.warn(Diagnostic::new(span.clone(), message).hint(hint));
             }
         }
+    }
+}
+
+/// True if `text` is filled like a member of `secret_env`, although `path` is outside the groups.
+fn is_reference(path: &[&str], text: &str) -> bool {
+    match path {
+        ["store", "password" | "encryption_key"] => text.starts_with(COMMAND),
+        ["notify", "url"] => true,
+        _ => false,
     }
 }
 

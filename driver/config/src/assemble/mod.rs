@@ -1,4 +1,4 @@
-//! Turns a config file, its overlays and its variables into the one tree that the readers see.
+//! Turns a config file, its overlays, templates and variables into the tree that the readers see.
 
 mod braces;
 pub(crate) mod document;
@@ -6,5 +6,7 @@ mod env_files;
 mod fill;
 mod node_env;
 mod overlay;
+mod references;
 mod scope;
+mod templates;
 pub(crate) mod tree;

@@ -9,7 +9,6 @@ use executor_plugin::{
     placeholder,
     variables::{EnvFormat, EnvReference, Piece},
 };
-use reconciler_core::desired::is_variable_name;
 use toml::{
     Spanned,
     de::{DeTable, DeValue},
@@ -94,22 +93,9 @@ impl Filler {
         }
     }
 
-    /// Makes a secret reference name the env files that have its variable.
     fn secret(&mut self, _: &str, value: &Value<'_>, out: &mut Report) -> Result<Filled, Problem> {
         let Some(text) = value.get_ref().as_str() else { return Ok(Filled::Unchanged) };
-        let pieces = self.pieces(text)?;
-        if let [Piece::Variable(name)] = *pieces {
-            self.scope.used_as_credentials.insert(name.to_owned());
-            return Ok(Filled::Text(self.reference(name)));
-        }
-        let text = self.join(&pieces, Place::Other, &value.span(), out)?;
-        let Some(name) = text.strip_prefix("env:").filter(|name| is_variable_name(name)) else {
-            return Ok(Filled::Text(text));
-        };
-        if self.scope.variables.get(name).is_some_and(|variable| !variable.is_empty()) {
-            self.scope.used_as_credentials.insert(name.to_owned());
-        }
-        Ok(Filled::Text(EnvReference::to(&self.scope.variables, name).to_string()))
+        self.secret_reference(text, &value.span(), out).map(Filled::Text)
     }
 
     /// Fills a value of `env`. One that is only a credential moves to `secret_env`.

@@ -6,7 +6,12 @@ use toml_edit::{DocumentMut, Formatted, Item, Table, Value, visit_mut::VisitMut}
 
 use super::edit::{add, edited, escape_dollars};
 use crate::{
-    ConfigError, Inputs, Loaded, ProviderRegistry, Resolved, Source, resolve,
+    ConfigError, Inputs, Loaded, ProviderRegistry, Resolved, Source,
+    assemble::{
+        document::{Document, Texts},
+        tree::plain_table,
+    },
+    resolve,
     sections::provider::BUILT_IN,
 };
 
@@ -36,10 +41,12 @@ pub fn upgrade(
     registry: &ProviderRegistry,
 ) -> Result<Option<String>, UpgradeError> {
     let old = resolve(source, inputs, registry)?;
+    let alone = Inputs::default();
+    let written = plain_table(&Document::new(&Texts::read(source, &alone)?).root).into();
     let mut is_old = false;
     let text = edited(&source.text, |document| {
         is_old = document.get("version").and_then(Item::as_integer) == Some(1);
-        convert(document, &old.loaded, registry);
+        convert(document, &written, &old.loaded, registry);
     });
     let Some(text) = text.filter(|_| is_old) else { return Ok(None) };
     let load = |text: &str| {
@@ -56,7 +63,7 @@ pub fn upgrade(
     let text = edited(&text, |document| {
         for group in surging {
             let path = ["group", group.group.as_str(), "policy", "update", "max_surge"];
-            add(document.as_item_mut(), &path, 0);
+            add_default(document.as_item_mut(), &written, &path, 0.into());
         }
     })
     .unwrap_or(text);
@@ -66,7 +73,19 @@ pub fn upgrade(
     }
 }
 
-fn convert(document: &mut DocumentMut, old: &Loaded, registry: &ProviderRegistry) {
+/// Adds a key to a group, unless it has one in `written`, where its templates are merged.
+fn add_default(root: &mut Item, written: &toml::Value, path: &[&str], value: Value) {
+    if path.iter().try_fold(written, |table, key| table.get(key)).is_none() {
+        add(root, path, value);
+    }
+}
+
+fn convert(
+    document: &mut DocumentMut,
+    written: &toml::Value,
+    old: &Loaded,
+    registry: &ProviderRegistry,
+) {
     let mut strings = Strings::default();
     strings.visit_document_mut(document);
     if let Some(version) = document.get_mut("version").and_then(Item::as_value_mut) {
@@ -95,7 +114,7 @@ fn convert(document: &mut DocumentMut, old: &Loaded, registry: &ProviderRegistry
     }
     for group in old.shape.groups() {
         for (table, key, value) in group_keys(group, old, registry) {
-            add(root, &["group", group.group.as_str(), table, key], value);
+            add_default(root, written, &["group", group.group.as_str(), table, key], value);
         }
     }
 }

@@ -160,7 +160,14 @@ impl Report {
         all.extend(self.list.into_iter().filter(|d| !follows(d)));
         // The sort is stable, so problems at one position stay in the order of the file format.
         all.sort_by_key(|d| (d.span.start, d.span.end));
-        all.dedup();
-        all
+        // A problem in a template is found once for each group that extends it.
+        let mut unique: Vec<Diagnostic> = Vec::new();
+        for problem in all {
+            let mut here = unique.iter().rev().take_while(|it| it.span == problem.span);
+            if !here.any(|it| *it == problem) {
+                unique.push(problem);
+            }
+        }
+        unique
     }
 }

@@ -39,6 +39,9 @@ pub(crate) fn normalize(root: &mut DeTable<'_>, version: FileVersion, out: &mut 
     if let Some(providers) = root.get_mut("provider") {
         visit(providers, &["*", "program"], &mut |value| command(value, version, out));
     }
+    if let Some(notify) = root.get_mut("notify") {
+        visit(notify, &["command"], &mut |value| command(value, version, out));
+    }
     let Some(groups) = root.get_mut("group") else { return };
     visit(groups, &["*"], &mut |group| {
         for path in COMMANDS {

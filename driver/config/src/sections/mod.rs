@@ -13,6 +13,7 @@ pub(crate) mod hooks;
 pub(crate) mod keys;
 pub(crate) mod limits;
 pub(crate) mod maintenance;
+pub(crate) mod notify;
 pub(crate) mod parsed_group;
 pub(crate) mod placement;
 pub(crate) mod policy;

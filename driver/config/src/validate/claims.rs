@@ -18,7 +18,8 @@ pub fn conflicts<'s>(
 ) -> Vec<(&'s RunNodeGroupSpec, OptionProblem)> {
     let mut holders: BTreeMap<String, Vec<(&GroupId, &str, Claim)>> = BTreeMap::new();
     let mut found = Vec::new();
-    for group in shape.groups().filter(|group| group.count > 0) {
+    // A one-off node only borrows a volume, and the reconciler makes its owner wait.
+    for group in shape.groups().filter(|group| group.count > 0 && !group.spec.is_one_off()) {
         let host = providers.remote_host(&group.spec.provider).unwrap_or_default();
         let mut first = None;
         for claim in shape.claims_of(&group.spec) {

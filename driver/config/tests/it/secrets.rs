@@ -110,3 +110,24 @@ fn variables_that_only_configure_credentials_are_accepted() {
         assert_eq!(found.is_empty(), is_accepted, "{name}: {found:?}");
     }
 }
+
+#[test]
+fn a_command_is_split_before_its_variables_are_filled() {
+    let file = |reference: &str| {
+        web(&format!("secret_env = {{ DB = \"{reference}\" }}"))
+            .replace("version = 1", "version = 2")
+    };
+    let loaded = checked(&file("cmd:  pass show ${NO_SUCH_VARIABLE:-my shop}/db")).unwrap();
+    let reference = &loaded.shape.groups().next().unwrap().spec.boot.secret_env["DB"];
+    assert_eq!(reference.command(), Some("pass show 'my shop/db'"));
+    assert_eq!(reference.to_string().parse().as_ref(), Ok(reference));
+    let rows = [
+        ("cmd: ", "`cmd:` must be followed by a command"),
+        ("cmd:pass show db | head -1", "the command uses `|`, which needs a shell"),
+        ("cmd:pass 'db", "the command has an unclosed quote"),
+    ];
+    for (reference, message) in rows {
+        let found: Vec<_> = problems(&file(reference)).into_iter().map(|it| it.message).collect();
+        assert_eq!(found, [message]);
+    }
+}

@@ -150,6 +150,7 @@ impl Controller {
                 format!("generation {from} -> {to} by {}, plan {}", source.who, plan.hash.short());
             self.recorder.record(Subject::Run, "shape", &text, now, &mut commit);
         }
+        self.recorder.notifications.add_edit(edit, &source.who, now);
         for fact in self.state().recovery_facts(edit) {
             self.fold(fact, now);
         }

@@ -6,6 +6,7 @@ mod construct;
 mod hosts;
 mod maintenance;
 mod moves;
+mod one_off;
 mod pass;
 mod recover;
 mod releases;

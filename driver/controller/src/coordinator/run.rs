@@ -9,7 +9,7 @@ use driver_protocol::{
 };
 use executor_dispatch::supply::Subject as Image;
 use reconciler_core::{
-    desired::ExpiryCause,
+    desired::{ExpiryCause, NotifyEvent},
     id::PlanHash,
     orphan::OrphanAction,
     run::{Expiration, ImageCheck, RunDecision, RunReconciler, RunRule},
@@ -133,6 +133,7 @@ impl Controller {
         if let Some((spent, limit)) = expiration.spent.zip(budget.max_total) {
             let text = format!("spent {spent}, and max_total is {limit}; nothing more is rented");
             self.recorder.record(Subject::Run, "budget", &text, now, commit);
+            self.recorder.notifications.add(NotifyEvent::Expired, None, &text, now);
         }
         for (name, expired) in expiration.groups.iter().filter(|(_, expired)| expired.count > 0) {
             let ttl = budget.ttl.get(name).filter(|_| expired.cause == ExpiryCause::Ttl);
@@ -140,6 +141,7 @@ impl Controller {
                 ttl.map_or_else(|| "max_total".to_owned(), |ttl| format!("its ttl of {ttl}"));
             let text = format!("expired: reached {limit}; destroying its nodes");
             self.recorder.record(Subject::Group(name.clone()), "budget", &text, now, commit);
+            self.recorder.notifications.add(NotifyEvent::Expired, Some(name), &text, now);
         }
     }
 }

@@ -17,7 +17,7 @@ use reconciler_core::{
     plan::{LifecyclePlan, PlanStep},
 };
 
-const HINT: &str = "make the referenced file or variable available to the driver, then plan \
+const HINT: &str = "make the referenced file, variable or command available to the driver, then plan \
     again; `up` passes on the variables of its environment";
 
 /// Registers every secret that a node may have received. Call it before reading any node's output,
@@ -76,14 +76,13 @@ impl SecretNeeds {
         self.0.is_empty()
     }
 
-    /// Fails with a line for each secret that cannot be read. Reads files, so do not call it on the
-    /// event loop.
+    /// Fails with a line for each secret that cannot be read. Reads files and runs commands, so
+    /// do not call it on the event loop.
     pub fn check(&self, secrets: &Secrets) -> Result<(), Refusal> {
         let mut lines = Vec::new();
-        for Need { group, boot, slots } in &self.0 {
-            if let Err(missing) = secrets.resolve(boot) {
-                lines.extend(missing.iter().map(|one| line(group, slots, one)));
-            }
+        let missing = secrets.verify(self.0.iter().map(|need| &need.boot));
+        for (Need { group, slots, .. }, missing) in self.0.iter().zip(missing) {
+            lines.extend(missing.iter().map(|one| line(group, slots, one)));
         }
         let message = match lines.len() {
             0 => return Ok(()),

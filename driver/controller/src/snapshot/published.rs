@@ -63,6 +63,9 @@ pub struct Snapshot {
     /// A problem of the etcd cluster that has the journal.
     #[doc(hidden)]
     pub store_warning: Option<Arc<DriftView>>,
+    /// The receivers of `[notify]` to which deliveries fail.
+    #[doc(hidden)]
+    pub notify_warnings: Vec<DriftView>,
     /// True while an inspection, a queued fact or a next step may still change the state.
     #[doc(hidden)]
     pub in_progress: bool,
@@ -109,6 +112,7 @@ impl Snapshot {
             elsewhere: controller.providers().backends().elsewhere(),
             warnings: Arc::default(),
             store_warning: None,
+            notify_warnings: Vec::new(),
             in_progress: false,
             verifying: false,
             observed: false,
@@ -250,6 +254,7 @@ impl Snapshot {
         let mut drift =
             as_drift(self.warnings.values().flatten(), &self.cluster, &self.shape, &self.shape);
         drift.extend(self.supply_drift());
+        drift.extend(self.notify_warnings.iter().cloned());
         drift
     }
 }

@@ -81,6 +81,7 @@ fn run_view(snapshot: &Snapshot) -> RunView {
         uuid: shape.uuid,
         driver: snapshot.driver.clone(),
         generation: shape.generation,
+        requested: Some(shape.requested_generation()).filter(|it| *it != shape.generation),
         changed_by: snapshot.source.map(|source| source.as_str().to_owned()),
         changed_who: snapshot.who.as_deref().map(str::to_owned),
         pass: snapshot.pass,

@@ -193,6 +193,7 @@ impl From<released::RunView> for crate::RunView {
             uuid: view.uuid,
             driver: view.driver,
             generation: view.generation,
+            requested: None,
             changed_by: view.changed_by,
             changed_who: view.changed_who,
             pass: view.pass,

@@ -51,6 +51,11 @@ impl EventLoop {
                 self.store.handle_space(&mut self.cx, space);
                 self.publisher.mark_stale();
             }
+            Message::Unattended => self.one_offs.note_departure(),
+            Message::Deliveries => {
+                crate::notifications::record_problems(&mut self.cx);
+                self.publisher.mark_stale();
+            }
             Message::Stop(reason) => self.stop = Some(reason),
             Message::Shutdown => self.shutdown.begin(&mut self.cx),
         }
@@ -78,6 +83,8 @@ impl EventLoop {
             | Message::FileChanged
             | Message::Warnings(..)
             | Message::Space(_)
+            | Message::Unattended
+            | Message::Deliveries
             | Message::Shutdown
             | Message::Stop(_) => {}
         }
@@ -199,6 +206,11 @@ impl EventLoop {
                 let ticket = self.cx.submit(commit);
                 self.cx.journal.defer(ticket, (), answer);
                 self.publisher.mark_stale();
+            }
+            Request::OneOff { of, who, client, answer } => {
+                self.catch_up();
+                self.one_offs.begin(&mut self.cx, (&of, &who), client, answer);
+                self.publish();
             }
             // A hanging journal must look like a hanging driver to the watchdog. A restart does not
             // help with etcd, or with a journal that reports errors.

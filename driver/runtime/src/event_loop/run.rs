@@ -65,7 +65,16 @@ impl EventLoop {
             }
         });
         let mut watchers = self.spawn_watchers();
+        let deliveries = self.start_deliveries();
         let ended = self.run().await;
+        if ended.is_ok() {
+            self.cx.notifications.notifier.close(deliveries).await;
+            crate::notifications::record_problems(&mut self.cx);
+            self.cx.journal.flush();
+            self.publish();
+        } else {
+            drop(deliveries);
+        }
         watchers.shutdown().await;
         self.refuse_all(ended.as_ref().err());
         let Self { inbox, publisher, cx, .. } = self;
@@ -85,6 +94,19 @@ impl EventLoop {
         // point.
         cx.journal.close().await;
         ended
+    }
+
+    fn start_deliveries(&self) -> JoinSet<driver_notify::Channel> {
+        let (shape, mailbox) = (self.cx.controller.shape(), self.cx.mailbox.clone());
+        let sender = driver_notify::Sender {
+            run: shape.run.clone(),
+            uuid: shape.uuid,
+            base_dir: self.base_dir.clone(),
+            secrets: self.cx.secrets.clone(),
+        };
+        let changed: Arc<dyn Fn() + Send + Sync> =
+            Arc::new(move || drop(mailbox.send(Message::Deliveries)));
+        self.cx.notifications.notifier.start(&sender, self.cx.paths.dir(), &changed)
     }
 
     /// Starts the tasks that report provider warnings and changes of the config file.

@@ -16,6 +16,7 @@ use crate::{
     inventory::collect::Inventory,
     journal_pause::{JournalPause, Outage},
     log_sweep::LogSweep,
+    one_offs::OneOffs,
     pacer::Pacer,
     probes::run::Probes,
     publisher::Publisher,
@@ -37,6 +38,7 @@ pub struct EventLoop {
     pub(super) agents: Agents,
     pub(super) reload: Reload,
     pub(super) requests: RequestQueue,
+    pub(super) one_offs: OneOffs,
     pub(super) publisher: Publisher,
     pub(super) pacer: Pacer,
     pub(super) log_sweep: LogSweep,
@@ -47,6 +49,8 @@ pub struct EventLoop {
     /// True once the workloads from the journal are being watched.
     pub(super) adopted: bool,
     pub(super) stop: Option<StopReason>,
+    /// The directory of the config file.
+    pub(super) base_dir: std::path::PathBuf,
     secrets: executor_plugin::secret::Secrets,
     cluster: Option<checkpoint::etcd::Cluster>,
     usage: std::sync::Arc<driver_api::usage::sampler::UsageSampler>,
@@ -67,6 +71,7 @@ impl EventLoop {
             agents: Agents::new(options.agents.clone(), options.paths.agents()),
             reload: Reload::new(options),
             requests: RequestQueue::default(),
+            one_offs: OneOffs::default(),
             publisher: Publisher::new(&cx.controller, now),
             log_sweep: LogSweep::new(options.paths.clone()),
             shutdown: MachineShutdown::new(options.machine_local()),
@@ -76,6 +81,7 @@ impl EventLoop {
             last_run: LastRun::new(now),
             adopted: false,
             stop: None,
+            base_dir: options.base_dir.clone(),
             secrets: options.secrets.clone(),
             usage: std::sync::Arc::default(),
             cluster: None,
@@ -167,6 +173,9 @@ impl EventLoop {
         snapshot.warnings = Arc::clone(self.inventory.warnings());
         let outage = self.pause.outage().map(Outage::warning);
         snapshot.store_warning = outage.or_else(|| self.store.warning()).map(Arc::new);
+        snapshot.notify_warnings = self.cx.notifications.warnings();
+        let settings = controller.shape().run_settings().notify.as_ref();
+        self.cx.notifications.notifier.follow(settings, controller.is_driving());
         snapshot.totals.store = self.cx.journal.stats();
         snapshot.in_progress = self.is_in_progress();
         snapshot.verifying |= self.reload.is_pending();

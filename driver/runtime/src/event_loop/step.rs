@@ -87,6 +87,7 @@ impl EventLoop {
 
     pub(super) fn poll_journal(&mut self) -> Result<(), DriveError> {
         while let Some(committed) = self.cx.journal.poll() {
+            self.cx.notifications.note_committed(committed.ticket);
             self.agents.note_commit_result(
                 &mut self.cx,
                 committed.ticket,
@@ -147,6 +148,9 @@ impl EventLoop {
         }
         for request in self.requests.take_postponed() {
             self.handle_request(request);
+        }
+        if self.one_offs.poll(&mut self.cx) {
+            self.publisher.mark_stale();
         }
         let is_driving = self.cx.controller.is_driving();
         if is_driving && !std::mem::replace(&mut self.adopted, true) {

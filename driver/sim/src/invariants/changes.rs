@@ -35,7 +35,9 @@ pub(crate) fn disrupts_in_window(sim: &Simulation, event: &Event<'_>) -> CheckRe
     let is_exempt = row.source == ShapeSource::Driver
         || (row.source == ShapeSource::Cli && (is_rollback || sim.overrides_maintenance()));
     let lives = sim.disk.records().filter_map(|record| healthy(sim, record.attempt.uuid));
-    let hit = lives.filter(|_| !is_open && !is_exempt).find(|life| disrupts(life, old, &row.shape));
+    // The node of a one-off command goes when that has ended, at any time.
+    let mut protected = lives.filter(|life| !is_open && !is_exempt && !life.spec.is_one_off());
+    let hit = protected.find(|life| disrupts(life, old, &row.shape));
     hit.map_or(Ok(()), |life| Err(format!("a change disrupts {} outside the window", life.slot)))
 }
 

@@ -11,7 +11,7 @@ use crate::{
     simulation::Simulation,
     world::{
         hosts::{HOSTS, OWN},
-        resources::{Resource, lease_id},
+        resources::{Origin, Resource, lease_id},
     },
 };
 
@@ -20,8 +20,22 @@ fn new_lease<'a>(sim: &'a Simulation, event: &Event<'_>) -> Option<&'a Resource>
     sim.resources.leases.get(&lease_id(created(sim, event)?.attempt.uuid))
 }
 
+/// The group that `group` was made from, if it is a one-off group.
+fn original(group: &GroupId) -> Option<&str> {
+    // No declared group of a scenario has this ending.
+    group.as_str().trim_end_matches(char::is_numeric).strip_suffix("-run")
+}
+
 fn is_writer(sim: &Simulation, group: &GroupId) -> bool {
-    sim.setup().is_some_and(|setup| setup.writer.as_deref() == Some(group.as_str()))
+    let name = original(group).unwrap_or(group.as_str());
+    sim.setup().is_some_and(|setup| setup.writer.as_deref() == Some(name))
+}
+
+pub(crate) fn one_off_removed(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Settled { .. } = event else { return Ok(()) };
+    let mut leases = sim.resources.leases.values();
+    let left = leases.find(|it| it.origin == Origin::Ours && original(&it.slot.group).is_some());
+    left.map_or(Ok(()), |left| Err(format!("{} outlasts its command", left.slot)))
 }
 
 pub(crate) fn host_capacity(sim: &Simulation, event: &Event<'_>) -> CheckResult {
@@ -35,7 +49,8 @@ pub(crate) fn host_capacity(sim: &Simulation, event: &Event<'_>) -> CheckResult 
 pub(crate) fn placed_by_rules(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Some((lease, setup)) = new_lease(sim, event).zip(sim.setup()) else { return Ok(()) };
     let (group, host) = (&lease.slot.group, HOSTS.iter().find(|it| Some(it.0) == lease.host()));
-    let needs_east = setup.east.iter().any(|name| name == group.as_str());
+    let needs_east =
+        setup.east.iter().any(|name| name == original(group).unwrap_or(group.as_str()));
     let fits = host.map_or(lease.provider != OWN, |(host, zone)| {
         (!needs_east || *zone == "east") && (!is_writer(sim, group) || *host == "a")
     });

@@ -245,7 +245,7 @@ const OF_TRAFFIC: [Invariant; 2] = [
 ];
 
 /// The invariants of a script with a setup.
-const OF_SETUP: [Invariant; 16] = [
+const OF_SETUP: [Invariant; 17] = [
     invariant(
         "host-capacity",
         "placement",
@@ -281,6 +281,12 @@ const OF_SETUP: [Invariant; 16] = [
         "ownership",
         "a single-writer volume never has two writers",
         placement::single_writer,
+    ),
+    invariant(
+        "one-off-removed",
+        "ownership",
+        "a settled run has no node of a one-off command that has ended",
+        placement::one_off_removed,
     ),
     invariant(
         "hourly-limit",

@@ -28,6 +28,7 @@ impl Script {
             script.actions.extend(actions(at, &setup, groups, rng));
             inputs.extend(around(at, &setup, groups, rng));
         }
+        one_off(&setup, groups, &mut script.actions, &mut Rng::new(seed, "one-off"));
         inputs.sort_by_key(|timed| timed.at);
         script.actions.sort_by_key(|(at, _)| *at);
         Self { setup: Some(setup), ..script }
@@ -114,6 +115,24 @@ fn actions(at: u64, setup: &Setup, groups: &[Group], rng: &mut Rng) -> Vec<(u64,
             let to = *rng.pick(&["strict", "rented", if has_hosts { "own" } else { "strict" }]);
             command(Command::Migrate(group, to.to_owned()))
         }
+    }
+}
+
+/// Adds a one-off command to some scripts. A writer is stopped for it, and started before it ends.
+fn one_off(setup: &Setup, groups: &[Group], actions: &mut Vec<(u64, Action)>, rng: &mut Rng) {
+    if !rng.one_in(3) {
+        return;
+    }
+    let group = setup.writer.clone().unwrap_or_else(|| rng.pick(groups).name.clone());
+    let mut commands = vec![Command::OneOff(group.clone()), Command::Interrupt];
+    if setup.writer.is_some() {
+        commands.insert(0, Command::Plain(Input::Stop(group.clone())));
+        commands.insert(2, Command::Plain(Input::Start(group)));
+    }
+    let mut at = rng.below(LENGTH_MS / 2);
+    for command in commands {
+        actions.push((at, Action::Command(command)));
+        at += rng.between(1, 10_000);
     }
 }
 

@@ -71,6 +71,9 @@ pub enum Command {
     Override(Input),
     /// Applies the config file.
     Up,
+    /// Begins a one-off command in a group. It runs until [`Self::Interrupt`] or its driver's end.
+    OneOff(String),
+    Interrupt,
     Cordon(String),
     Drain(String),
     Uncordon(String),

@@ -1,7 +1,7 @@
 //! A simulated operator. It requests changes as a front end does, and retries when its plan is
 //! stale.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use driver_api::mailbox::message::{Message, Request};
 use driver_controller::Controller;
@@ -10,7 +10,10 @@ use driver_protocol::{
     ReleaseView, Requester,
 };
 use driver_runtime::event_loop::EventLoop;
-use reconciler_core::{id::PlanHash, plan::DeleteVolumes};
+use reconciler_core::{
+    id::{GroupId, PlanHash},
+    plan::DeleteVolumes,
+};
 use tokio::sync::{mpsc::UnboundedSender, oneshot};
 
 use crate::{
@@ -32,6 +35,7 @@ type Reply<T> = oneshot::Receiver<Result<T, Refusal>>;
 /// A request that is waiting for its response.
 enum Pending {
     Change(Reply<Accepted>),
+    OneOff(Reply<GroupId>),
     Preview(Reply<ReleaseView>),
     Release(Reply<ReleaseView>),
 }
@@ -42,11 +46,13 @@ pub(crate) struct Operator {
     inbox: UnboundedSender<Message>,
     pending: Option<Pending>,
     tries: u32,
+    /// Exists while the one-off commands do.
+    client: Option<Arc<()>>,
 }
 
 impl Operator {
     pub(crate) fn new(shared: SharedSim, inbox: UnboundedSender<Message>) -> Self {
-        Self { shared, inbox, pending: None, tries: 0 }
+        Self { shared, inbox, pending: None, tries: 0, client: None }
     }
 
     /// Polls the pending request, and sends the next one when it is done.
@@ -60,9 +66,16 @@ impl Operator {
         if self.pending.is_some() || !driver.first_round_over() {
             return;
         }
-        let Some(command) = self.shared.with(|sim| sim.requests.front().cloned()) else { return };
+        let (command, settles) =
+            self.shared.with(|sim| (sim.requests.front().cloned(), sim.settles));
+        if (settles || command == Some(Command::Interrupt)) && self.client.take().is_some() {
+            drop(self.inbox.send(Message::Unattended));
+        }
+        let Some(command) = command else { return };
         self.pending = if let Command::Plain(Input::Release(subject)) = &command {
             Some(Pending::Preview(self.release(subject, None)))
+        } else if let Command::OneOff(group) = &command {
+            self.one_off(group).map(Pending::OneOff)
         } else {
             self.change(&command, driver)
         };
@@ -80,6 +93,12 @@ impl Operator {
                     });
                     self.done("confirmed");
                 }
+                Ok(Err(refusal)) => self.refused(&refusal),
+            },
+            Pending::OneOff(mut reply) => match reply.try_recv() {
+                Err(oneshot::error::TryRecvError::Empty) => return Some(Pending::OneOff(reply)),
+                Err(oneshot::error::TryRecvError::Closed) => {}
+                Ok(Ok(_)) => self.done("begun"),
                 Ok(Err(refusal)) => self.refused(&refusal),
             },
             Pending::Preview(mut reply) => match reply.try_recv() {
@@ -118,6 +137,14 @@ impl Operator {
             return;
         }
         self.done(&format!("refused ({})", refusal.message));
+    }
+
+    fn one_off(&mut self, group: &str) -> Option<Reply<GroupId>> {
+        let ((answer, reply), of) = (oneshot::channel(), group.parse().ok()?);
+        let (who, client) =
+            ("somebody".to_owned(), Arc::downgrade(self.client.get_or_insert_default()));
+        drop(self.inbox.send(Message::Request(Request::OneOff { of, who, client, answer })));
+        Some(reply)
     }
 
     fn release(&self, subject: &str, confirm: Option<PlanHash>) -> Reply<ReleaseView> {
@@ -166,6 +193,7 @@ fn change(sim: &mut Simulation, command: &Command, state: &Controller) -> Option
     };
     let mut change = Change::from(match command {
         Command::Plain(input) | Command::Override(input) => edit(input, state)?,
+        Command::OneOff(_) | Command::Interrupt => return None,
         Command::Up => {
             let shape = Box::new(sim.file.1.as_deref()?.clone());
             Edit::File { shape, digest: fleet::digest(sim.file.0) }

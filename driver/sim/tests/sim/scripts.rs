@@ -145,3 +145,15 @@ fn workload_that_exits_before_its_start_is_confirmed_waits_for_the_restart_budge
     let is_unconfirmed = "web-1: the outcome of starting the workload is unknown";
     assert!(outcome.trace.contains(is_unconfirmed), "{}", outcome.trace);
 }
+
+#[test]
+fn a_one_off_node_borrows_a_volume_and_does_not_outlast_its_client_or_driver() {
+    for end in [json!({"command": "interrupt"}), crash()] {
+        let steps = json!([
+            [10, {"stop": "web"}], [20, {"command": {"one-off": "web"}}], [30, {"start": "web"}], [60, end]
+        ]);
+        let outcome = play(&script(&json!({}), &json!({"writer": "web"}), &steps));
+        assert_eq!(outcome.broken, None, "{}", outcome.trace);
+        assert!(outcome.trace.contains("web-run-0: handed-off -> dormant"), "{}", outcome.trace);
+    }
+}

@@ -40,6 +40,7 @@ impl Subject {
     }
 
     pub(super) fn of_node(group: &GroupId, revision: RevisionDigest, spec: &NodeSpec) -> Vec<Self> {
+        let revision = spec.image_revision(revision);
         let subject = |image, needs_digest| {
             let (provider, want) = (spec.provider.clone(), ImageWant::Locked);
             let request = ImageRequest { provider, revision, image, want, timeout: PULL_STALL };

@@ -198,7 +198,8 @@ impl Images {
     ) -> Result<String, Problem> {
         let image = ImageRequest::image_of(&request.spec);
         let time = (limit, limit.saturating_duration_since(Instant::now()));
-        self.fetch(engine, request.revision.to_string(), Wanted::parse(&image), time).await
+        let revision = request.spec.image_revision(request.revision);
+        self.fetch(engine, revision.to_string(), Wanted::parse(&image), time).await
     }
 
     /// Ends at `limit`, or when the engine has been silent for `stall`.

@@ -1,5 +1,6 @@
 //! Reads the secrets of nodes, and redacts their values from all text that is stored or shown.
 
+mod commands;
 #[doc(hidden)]
 pub mod credential;
 pub mod redact;

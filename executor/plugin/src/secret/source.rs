@@ -67,12 +67,21 @@ pub(super) enum SourceError {
     Io(#[from] io::Error),
 }
 
-/// Reads the value of `reference`. Relative paths are resolved against `base_dir`.
+/// Reads a variable or a file. Relative paths are resolved against `base_dir`.
 pub(super) fn read(reference: &SecretRef, base_dir: &Path) -> Result<Secret, SourceError> {
     let text = match reference {
         SecretRef::Env(name) => variable(name, base_dir)?,
         SecretRef::File(path) => content(&base_dir.join(path))?,
     };
+    checked(text)
+}
+
+/// The value in the output of a command.
+pub(super) fn of_output(output: &str) -> Result<Secret, SourceError> {
+    checked(without_line_ending(output))
+}
+
+fn checked(text: String) -> Result<Secret, SourceError> {
     if text.len() as u64 > BYTES_MAX {
         return Err(SourceError::TooLarge);
     }
@@ -95,8 +104,11 @@ fn variable(name: &str, base_dir: &Path) -> Result<String, SourceError> {
 
 /// Reads a file, without the one trailing newline that editors and `echo` add.
 fn content(path: &Path) -> Result<String, SourceError> {
-    let text = whole_content(path)?;
-    Ok(text.strip_suffix("\r\n").or_else(|| text.strip_suffix('\n')).unwrap_or(&text).to_owned())
+    Ok(without_line_ending(&whole_content(path)?))
+}
+
+fn without_line_ending(text: &str) -> String {
+    text.strip_suffix("\r\n").or_else(|| text.strip_suffix('\n')).unwrap_or(text).to_owned()
 }
 
 pub(super) fn whole_content(path: &Path) -> Result<String, SourceError> {

@@ -6,6 +6,7 @@ use std::{
     fmt,
     path::PathBuf,
     sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard},
+    time::Instant,
 };
 
 use reconciler_core::{
@@ -15,6 +16,7 @@ use reconciler_core::{
 use serde::{Deserialize, Serialize};
 
 use super::{
+    commands::{Commands, Rerun},
     credential,
     redact::{lines::Lines, matcher::Needles, stream::Cleaner},
     source::{self, Secret},
@@ -66,6 +68,7 @@ pub struct Secrets(Arc<Shared>);
 struct Shared {
     base_dir: PathBuf,
     known: RwLock<Known>,
+    commands: Commands,
     /// On a host: the secrets that the driver has sent, which are the only ones.
     shipped: Option<RwLock<BTreeMap<SecretRef, Shipped>>>,
     /// The issuer of join tokens, once the driver is listening for agents.
@@ -107,13 +110,31 @@ impl Secrets {
     ///
     /// Lists every secret that could not be read.
     pub fn resolve(&self, boot: &BootSpec) -> Result<SecretEnv, Vec<Missing>> {
+        self.resolve_with(boot, Rerun::WithoutValue)
+    }
+
+    /// Like [`Self::resolve`], before a node starts. It runs the commands of `cmd:` references again
+    /// unless they have just run, so call it on a thread that may block.
+    #[doc(hidden)]
+    pub fn refresh(&self, boot: &BootSpec) -> Result<SecretEnv, Vec<Missing>> {
+        self.resolve_with(boot, Rerun::IfOld)
+    }
+
+    /// Like [`Self::refresh`] for the secrets of a plan. Each command runs once, and must succeed.
+    #[doc(hidden)]
+    pub fn verify<'a>(&self, all: impl Iterator<Item = &'a BootSpec>) -> Vec<Vec<Missing>> {
+        let rerun = Rerun::IfBefore(Instant::now());
+        all.map(|boot| self.resolve_with(boot, rerun).err().unwrap_or_default()).collect()
+    }
+
+    fn resolve_with(&self, boot: &BootSpec, rerun: Rerun) -> Result<SecretEnv, Vec<Missing>> {
         for literal in credential::literals(boot) {
             self.remember(&Secret::new(literal.to_owned()));
         }
         let mut env = SecretEnv::new();
         let mut missing = Vec::new();
         for (variable, reference) in &boot.secret_env {
-            match self.value(reference) {
+            match self.value(reference, rerun) {
                 Ok(secret) => {
                     self.write().resolved.insert(reference.clone());
                     self.remember(&secret);
@@ -135,7 +156,7 @@ impl Secrets {
     ///
     /// Says why it cannot be read.
     pub fn credential(&self, reference: &SecretRef) -> Result<String, String> {
-        let secret = self.value(reference)?;
+        let secret = self.value(reference, Rerun::IfOld)?;
         self.remember(&secret);
         Ok(secret.expose().to_owned())
     }
@@ -170,7 +191,8 @@ impl Secrets {
     pub fn ship(&self, spec: &NodeSpec) -> Vec<Shipped> {
         let files = spec.container().secret_files;
         let ship = |reference: &SecretRef| {
-            let value = self.value(reference).inspect(|secret| self.remember(secret));
+            let value =
+                self.value(reference, Rerun::WithoutValue).inspect(|secret| self.remember(secret));
             let is_file = value.is_ok() && files.values().any(|other| other == reference);
             let value = value.map(|secret| secret.expose().to_owned());
             let whole = is_file.then(|| self.whole(reference)).flatten();
@@ -197,21 +219,33 @@ impl Secrets {
         all.get(reference).cloned()
     }
 
-    fn value(&self, reference: &SecretRef) -> Result<Secret, String> {
-        if self.0.shipped.is_none() {
-            return source::read(reference, &self.0.base_dir).map_err(|error| error.to_string());
+    fn value(&self, reference: &SecretRef, rerun: Rerun) -> Result<Secret, String> {
+        if self.0.shipped.is_some() {
+            let received = self.received(reference).ok_or("the driver did not send it")?;
+            return received.value.map(Secret::new);
         }
-        self.received(reference).ok_or("the driver did not send it")?.value.map(Secret::new)
+        let value = match reference.command() {
+            Some(line) => source::of_output(&self.output(line, rerun)?),
+            None => source::read(reference, &self.0.base_dir),
+        };
+        value.map_err(|error| error.to_string())
     }
 
-    /// The content of a secret's file with its last line ending.
+    fn output(&self, line: &str, rerun: Rerun) -> Result<String, String> {
+        let check = |output: &str| source::of_output(output).map(drop).map_err(|it| it.to_string());
+        self.0.commands.output((line, &self.0.base_dir), rerun, |it| self.cleaned(it), check)
+    }
+
+    /// The content of a secret's file, or the output of its command, with its last line ending.
     fn whole(&self, reference: &SecretRef) -> Option<String> {
         match (reference, &self.0.shipped) {
             (_, Some(_)) => self.received(reference)?.whole,
             (SecretRef::File(path), None) => {
                 source::whole_content(&self.0.base_dir.join(path)).ok()
             }
-            (SecretRef::Env(_), None) => None,
+            (SecretRef::Env(_), None) => {
+                self.output(reference.command()?, Rerun::WithoutValue).ok()
+            }
         }
     }
 

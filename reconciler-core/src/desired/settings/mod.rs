@@ -10,6 +10,8 @@ pub(super) mod limits;
 mod live_edits;
 pub(super) mod migration;
 pub(crate) mod node;
+pub(crate) mod notify;
+mod one_off;
 pub(crate) mod origin;
 pub(crate) mod ports;
 mod provider;

@@ -10,7 +10,7 @@ use crate::{
     desired::{
         ClusterShape, DefaultsByProvider, DeferredFile, Migrations, RunNodeGroupSpec, compact_serde,
     },
-    id::GroupId,
+    id::{Generation, GroupId},
 };
 
 /// Where a run's shape was last applied from. It is journaled with the shape, and is not part of
@@ -50,6 +50,9 @@ pub struct Origin {
     #[doc(hidden)]
     #[serde(skip_serializing_if = "compact_serde::is_default")]
     pub releases: Releases,
+    /// The last requested generation, and the last of those after it that do not supersede it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) aside: Option<(Generation, Generation)>,
     /// How to apply a file. It travels with the file's shape, and is not journaled.
     #[serde(skip_serializing_if = "compact_serde::is_default")]
     pub options: ApplyOptions,
@@ -118,6 +121,7 @@ impl Origin {
         groups: BTreeMap::new(),
         migrations: BTreeMap::new(),
         deferred: None,
+        aside: None,
         defaults: BTreeMap::new(),
         releases: Releases::NONE,
         options: ApplyOptions {

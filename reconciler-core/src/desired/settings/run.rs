@@ -9,7 +9,7 @@ use alloc::{
 
 use serde::{Deserialize, Serialize};
 
-use super::supply::Supply;
+use super::{notify::Notify, supply::Supply};
 use crate::{
     desired::{
         Budget, ClusterShape, Maintenance, Placement, RestartBudget, Retention,
@@ -56,6 +56,10 @@ pub struct RunSettings {
     /// The limits on history and logs.
     #[serde(skip_serializing_if = "is_default")]
     pub retention: Retention,
+    /// The receivers of notifications.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "is_default")]
+    pub notify: Option<Notify>,
 }
 
 /// Limits on concurrent effects for providers that do not draw from the run's shared pool.
@@ -77,6 +81,7 @@ impl RunSettings {
             supply,
             restart_budget,
             retention,
+            notify,
             maintenance,
             limits,
             budget,
@@ -100,6 +105,7 @@ impl RunSettings {
         keys.extend(restart_budget.iter().flat_map(RestartBudget::keys));
         keys.extend(retention.keys().into_iter().map(|(key, it)| (format!("retention.{key}"), it)));
         keys.extend(supply.keys());
+        keys.extend(notify.iter().flat_map(Notify::keys));
         keys.extend(maintenance.iter().flat_map(Maintenance::keys));
         let grace = destroy_orphans_after.map(|grace| format!("\"{}ms\"", grace.get()));
         keys.extend(grace.map(|grace| ("orphans.destroy_after".to_string(), grace)));
@@ -114,6 +120,7 @@ const DEFAULT: &RunSettings = &RunSettings {
     supply: Supply::NONE,
     placement: Placement::NONE,
     maintenance: None,
+    notify: None,
     restart_budget: None,
     retention: Retention::DEFAULT,
     replace_after: BTreeMap::new(),

@@ -29,21 +29,23 @@ pub(crate) fn obstacle(
                 .or_else(|| occupied(record, group))
                 .or_else(|| exclusive::taken(record, group).map(Obstacle::from))
                 .or_else(|| take_room(side, group).map(Obstacle::from)),
-            CommandKind::StartBootstrap => group.unmet_dependencies(record),
+            CommandKind::StartBootstrap => before_start(record, group),
             CommandKind::LookupEndpoint
             | CommandKind::BootstrapConvergenceObserved
             | CommandKind::CancelBootstrap
             | CommandKind::DestroyLease => None,
         },
-        Decision::Hook(hook) if hook.point == HookPoint::PreStart => {
-            group.unmet_dependencies(record)
-        }
+        Decision::Hook(hook) if hook.point == HookPoint::PreStart => before_start(record, group),
         Decision::Hook(_)
         | Decision::Steady
         | Decision::Wait(..)
         | Decision::Start(_)
         | Decision::Move(_) => None,
     }
+}
+
+fn before_start(record: &NodeRecord, group: &mut GroupContext<'_>) -> Option<Obstacle> {
+    group.unmet_dependencies(record).or_else(|| exclusive::lent(record, group).map(Obstacle::from))
 }
 
 /// Reserves room for a lease, or returns the reason that there is none. Leases are limited to the

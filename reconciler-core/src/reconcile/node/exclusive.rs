@@ -3,10 +3,13 @@
 //!
 //! The reservation is the node's record: it names the claim, and is journaled with the request for
 //! the lease. It ends when the lease is proven absent.
+//!
+//! The node of a one-off command may borrow the volume of a stopped or completed node, which then
+//! cannot start until the borrower is gone.
 
 use alloc::sync::Arc;
 
-use super::decision::GroupContext;
+use super::{decision::GroupContext, run_state::is_behind};
 use crate::{
     desired::{Claim, ServiceSpec},
     id::ResourceId,
@@ -39,6 +42,9 @@ fn find_holder(record: &NodeRecord, group: &GroupContext<'_>) -> Option<Wait> {
         if is_known || other.attempt == record.attempt || !is_ahead(other, record) {
             return None;
         }
+        if record.spec.is_one_off() && lends(other, group) {
+            return None;
+        }
         let theirs = group.shape.claims_of(&other.spec);
         unrelated = theirs.is_empty().then_some(&other.spec);
         let clashes = |claim: &&Claim| {
@@ -49,6 +55,35 @@ fn find_holder(record: &NodeRecord, group: &GroupContext<'_>) -> Option<Wait> {
         let claim = ours.iter().find(clashes)?;
         Some(Wait::for_claim(claim.clone(), other.slot.clone()))
     })
+}
+
+/// Blocks the start of `record` while a one-off node has one of its volumes.
+#[inline]
+pub(super) fn lent(record: &NodeRecord, group: &GroupContext<'_>) -> Option<Wait> {
+    if record.spec.shape.labels.is_empty() { None } else { find_borrower(record, group) }
+}
+
+#[cold]
+fn find_borrower(record: &NodeRecord, group: &GroupContext<'_>) -> Option<Wait> {
+    let mut ours = group.shape.claims_of(&record.spec);
+    ours.retain(|claim| matches!(claim, Claim::Volume(_)));
+    if ours.is_empty() || record.spec.is_one_off() {
+        return None;
+    }
+    let everyone = group.observed.groups().flat_map(|(_, it)| it.records());
+    let mut borrowers = everyone.filter(|other| other.spec.is_one_off() && holds(other));
+    borrowers.find_map(|other| {
+        let claim = group.shape.claims_of(&other.spec).into_iter().find(|it| ours.contains(it))?;
+        Some(Wait::for_claim(claim, other.slot.clone()))
+    })
+}
+
+/// True if nothing of `holder` runs, and nothing is about to.
+fn lends(holder: &NodeRecord, group: &GroupContext<'_>) -> bool {
+    let Some(wanted) = group.shape.wanted(&holder.slot) else { return false };
+    let is_stopped = wanted.power.is_off(holder.slot.index) && !holder.may_run();
+    let is_done = holder.is_completed() && !is_behind(holder, wanted);
+    (is_stopped || is_done) && !holder.is_open() && !holder.spec.is_one_off()
 }
 
 /// A service that still listens on one of the ports in `claims`, and is about to give it up.

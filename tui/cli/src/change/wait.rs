@@ -77,13 +77,14 @@ pub(crate) async fn run(
             progress.show(&view);
         }
         problems = timeout_details(context, &view);
-        if view.generation > generation && is_rolled_back(&view) {
+        let latest = view.requested.unwrap_or(view.generation);
+        if latest > generation && is_rolled_back(&view) {
             note_takeover(&view);
             progress.keep_screen();
-            (generation, rolled_back) = (view.generation, true);
+            (generation, rolled_back) = (latest, true);
         }
-        if view.generation > generation {
-            let text = format!("generation {generation} was superseded by {}", view.generation);
+        if latest > generation {
+            let text = format!("generation {generation} was superseded by {latest}");
             return Err(Failure::new(Exit::NotConverged, text).hint("levelhead status"));
         }
         match view.state {

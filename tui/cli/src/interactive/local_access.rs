@@ -48,10 +48,17 @@ impl LocalAccess {
 
     /// Writes `counts` into the cluster file, keeping its comments. Returns the file's path.
     pub(crate) fn write_back(&self, counts: &BTreeMap<GroupId, u32>) -> Result<String, Refusal> {
-        let (file, _) = self.here()?;
+        let (file, paths) = self.here()?;
+        let mut counts = counts.clone();
+        // The group of a one-off command is in no file.
+        for record in Offline::open(paths).iter().flat_map(Offline::records) {
+            if record.spec.is_one_off() {
+                counts.remove(&record.slot.group);
+            }
+        }
         let invalid = |message: String| refuse(RefusalKind::Invalid, message);
         let source = driver_config::read(file).map_err(|error| invalid(chain(&error)))?;
-        let text = driver_config::with_counts_for(&source, &self.inputs, counts)
+        let text = driver_config::with_counts_for(&source, &self.inputs, &counts)
             .map_err(|error| invalid(chain(&error)))?;
         let shown = file.display().to_string();
         export::replace(file, &text)

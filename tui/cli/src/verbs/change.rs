@@ -100,13 +100,15 @@ pub(crate) enum ChangeVerb {
         #[command(flatten)]
         change: ChangeFlags,
     },
-    /// Run a job again.
+    /// Run a job again, or a command in a new node.
     Run {
-        /// Groups declared with `kind = "job"`.
+        /// Groups declared with `kind = "job"`, or any one group for a command.
         #[arg(value_name = "GROUP", required = true)]
         groups: Vec<GroupId>,
         #[command(flatten)]
         change: ChangeFlags,
+        #[command(flatten)]
+        one_off: crate::commands::exec::one_off::OneOff,
     },
     /// Remove groups and all their nodes.
     Rm {
@@ -157,7 +159,7 @@ impl ChangeVerb {
             Self::Stop { subjects, change } => act(Action::Stop(subjects), change).await,
             Self::Start { subjects, change } => act(Action::Start(subjects), change).await,
             Self::Restart { what, change } => act(Action::Restart(what), change).await,
-            Self::Run { groups, change } => act(Action::Run(groups), change).await,
+            Self::Run { groups, change, .. } => act(Action::Run(groups), change).await,
             Self::Rm { groups, data, change } => act(Action::Remove(groups, data), change).await,
             Self::Update { what, args } => update(what, args).await,
             Self::Resume(args) => update(UpdateAction::RESUME, args).await,

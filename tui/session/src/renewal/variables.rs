@@ -6,7 +6,10 @@ use std::{
 };
 
 use driver_config::{Inputs, Resolved};
-use reconciler_core::{desired::SecretRef, redact::MARK};
+use reconciler_core::{
+    desired::{SecretRef, Webhook},
+    redact::MARK,
+};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -32,6 +35,10 @@ impl Variables {
         for group in file.loaded.shape.groups() {
             group.spec.all_secrets().secret_env.values().for_each(|it| found.add_secret(it));
         }
+        let notify = file.loaded.shape.run_settings().notify.as_ref();
+        if let Some(Webhook::Secret(url)) = notify.and_then(|it| it.url.as_ref()) {
+            found.add_secret(url);
+        }
         let password = file.store.login.iter().map(|(_, password)| password);
         password.chain(&file.store.encryption_key).for_each(|it| found.add_secret(it));
         for (key, value) in file.loaded.providers.values().flat_map(|decl| &decl.options) {
@@ -46,6 +53,9 @@ impl Variables {
 
     fn add_secret(&mut self, reference: &SecretRef) {
         let SecretRef::Env(text) = reference else { return };
+        if reference.command().is_some() {
+            return;
+        }
         match text.split_once('@') {
             Some((name, _files)) if env::var_os(name).is_none() => {
                 self.unset.insert(name.to_owned());

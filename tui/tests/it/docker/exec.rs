@@ -10,6 +10,8 @@ fn commands_run_in_containers() {
     fleet.world.expect(0, &["up", "--yes"]);
     checks::interrupt(&fleet.world);
     checks::clean_up(&fleet.world);
+    checks::one_off(&fleet.world);
+    assert_eq!(fleet.nodes().len(), 2);
     fleet.world.drive();
     checks::streams(&fleet.world);
     checks::terminal(&fleet.world);

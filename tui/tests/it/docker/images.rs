@@ -180,3 +180,20 @@ fn image_of_another_architecture_is_refused_at_the_plan() {
     assert_eq!(fleet.world.json(&["plan", "FILE"])["create"], 1);
     fleet.untag(&image);
 }
+
+#[test]
+fn a_one_off_command_runs_the_locked_image_after_its_tag_has_moved() {
+    let Some(fleet) = Fleet::new("") else { return };
+    let version = |number: u32| {
+        let (env, entrypoint) = (Some(vec![format!("VERSION={number}")]), Some(words(&["false"])));
+        build(&fleet, ContainerConfig { env, entrypoint, ..Default::default() })
+    };
+    let (image, _) = version(1);
+    fleet.world.write(&sleepers(1).replace(IMAGE, &image));
+    fleet.world.expect(0, &UP);
+    version(2);
+    let done = fleet.world.expect(0, &["run", "web", "--", "sh", "-c", "echo $VERSION"]);
+    assert_eq!(done.out, "1\n");
+    fleet.world.expect(0, &DOWN);
+    fleet.untag(&image);
+}

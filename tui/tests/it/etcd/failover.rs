@@ -227,3 +227,24 @@ fn mistakes_in_the_store_table_are_reported() {
     world.write_raw(&format!("run = \"it\"\n[store]\n{etcd}\n{}", servers("web", 1)));
     assert!(world.expect(65, &["validate"]).err.contains("needs a `uuid`"));
 }
+
+#[test]
+fn a_successor_delivers_the_notifications_of_a_dead_leader() {
+    let rig = Rig::new(1);
+    let body = "[notify]\ncommand = ['sh', '-c', 'test -e open && cat >> got']\n\
+                [group.idle]\ncount = 1\nprovider = 'cloud'\nboot.command = ['serve']\n\
+                ttl = '1s'\n";
+    let cloud = Cloud::new();
+    let provider = cloud.body().split("[group.vm]").next().unwrap().to_owned();
+    let body = provider + body;
+    let (mut a, mut b) = (rig.machine(&body), rig.machine(&body));
+    a.start(&[]);
+    rig.until_leader(&a);
+    until_true("a delivery fails", || !a.events_of("notify", "run").is_empty());
+    fs::write(b.dir().join("open"), "").unwrap();
+    b.start(&[]);
+    rig.until_standby(&b);
+    a.signal(Signal::KILL);
+    let got = || fs::read_to_string(b.dir().join("got")).unwrap_or_default();
+    until_true("the successor delivers it", || got().contains("idle expired"));
+}

@@ -85,6 +85,9 @@ fn a_group_with_an_image_runs_as_containers_beside_processes() {
     assert!(fleet.node("db-0").runs && rig.host_of(world.alive()["job-0"][0]).is_some());
     until_logged(world, &["logs", "db"], "from the driver");
     back_up_and_restore(world);
+    world.expect(0, &["stop", "db", "--yes"]);
+    let done = world.expect(0, &["run", "db", "--", "sh", "-c", "cat /motd; ls $DIR"]);
+    assert!(done.out.contains("from the driver") && done.out.contains("blob"), "{done:?}");
     world.expect(0, &["down", "--volumes", "--yes"]);
     fleet.assert_cleaned_up();
 }
@@ -107,6 +110,8 @@ fn an_interruption_reaches_a_command_and_a_restore_on_the_host() {
     world.expect(0, &["volume", "snapshot", "db", "many"]);
     sh("find $DIR -type f -delete; touch $DIR/present");
     world.expect(0, &["stop", "web", "--yes"]);
+    checks::one_off(&world);
+    assert_eq!(world.expect(0, &["run", "web", "--", "sh", "-c", "ls $DIR"]).out, "present\n");
     let mut restore = world.spawn("restore", &["volume", "restore", "db", "many"]);
     let staged = format!("ls -a {dir}/..");
     until_true("the host unpacks the archive", || {

@@ -21,6 +21,8 @@ fn a_machine_is_rented_with_the_digest_of_the_tag() {
     world.write_raw(&text.replace("cuda:12", "127.0.0.1:5000/app:1"));
     world.expect(0, &["up", "--yes"]);
     assert_eq!(vast.live()[0]["order"]["image"], format!("127.0.0.1:5000/app@{digest}"));
+    assert_eq!(world.expect(0, &["run", "gpu", "--", "echo", "rented"]).out, "rented\n");
+    assert_eq!((vast.instances().len(), vast.live().len()), (2, 1));
     world.expect(0, &["down", "--yes"]);
 }
 

@@ -77,6 +77,7 @@ mod tests {
             generation: Generation::new(1),
             changed_by: None,
             changed_who: None,
+            requested: None,
             pass: PassNumber::new(pass),
             at: Timestamp::from_millis(pass),
             state: RunState::Converging,

@@ -46,7 +46,7 @@ pub(crate) struct Exec {
 /// Returns the exit code of the command.
 pub(crate) async fn run(context: &Context, args: &Exec) -> Result<u8, Failure> {
     let mut request = ExecRequest::new(args.subject.clone(), args.command.clone(), who());
-    let turn = take_turn(context)?;
+    let turn = take_turn(context).await?;
     let session = Session::open(context, StartMode::Waiting, Duration::ZERO).await?;
     let turn = turn.filter(|_| session.is_own());
     let link = session.link.clone();
@@ -70,12 +70,15 @@ pub(crate) async fn run(context: &Context, args: &Exec) -> Result<u8, Failure> {
 
 /// Makes commands start one at a time, so that none in a pipeline uses the embedded driver of
 /// another, which is about to stop.
-fn take_turn(context: &Context) -> Result<Option<File>, Failure> {
+pub(super) async fn take_turn(context: &Context) -> Result<Option<File>, Failure> {
     if context.remote.is_some() {
         return Ok(None);
     }
     let path = context.paths.dir().join("exec.lock");
-    match File::create(&path).and_then(|file| file.lock().map(|()| file)) {
+    // The holder may wait for the embedded driver of this process, which must keep running.
+    let opened = File::create(&path);
+    let locking = tokio::task::spawn_blocking(|| opened.and_then(|it| it.lock().map(|()| it)));
+    match locking.await.unwrap_or_else(|crash| Err(crash.into())) {
         Ok(file) => Ok(Some(file)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             Err(Failure::new(Exit::Unavailable, "the run has not been started")

@@ -1,8 +1,10 @@
 //! `levelhead exec`: runs a command in a node, or in every node of a group.
+//! `levelhead run GROUP -- COMMAND` does so in a new node.
 
 mod all;
 mod command;
 mod one;
+pub(crate) mod one_off;
 mod terminal;
 
 pub(crate) use command::{Exec, run};

@@ -208,7 +208,12 @@ fn differs(
     if context.loaded.digest.is_empty() {
         return Vec::new();
     }
-    let live = view.groups.iter().map(|group| (group.group.clone(), live(group))).collect();
+    let applied = context.config.applied();
+    let is_one_off = |group: &GroupView| {
+        applied.and_then(|it| it.group(&group.group)).is_some_and(|it| it.spec.is_one_off())
+    };
+    let groups = view.groups.iter().filter(|group| !is_one_off(group));
+    let live = groups.map(|group| (group.group.clone(), live(group))).collect();
     driver_config::differs(&in_file(&context.loaded.shape), &live)
 }
 

@@ -90,7 +90,11 @@ fn read(path: &Path) -> Option<String> {
 impl Search {
     /// Notes a reference to a secret, or a literal credential.
     fn credential(&mut self, name: &str, value: &str) {
-        if let Ok(reference) = value.parse() {
+        if let Ok(reference) = value.parse::<SecretRef>() {
+            // Any text may start with `cmd:`, so only the commands of the applied shape are run.
+            if reference.command().is_some() {
+                return self.literal(name, value);
+            }
             self.references.insert(reference);
         } else {
             self.literal(name, value);

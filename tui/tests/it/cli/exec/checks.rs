@@ -97,3 +97,14 @@ pub(crate) fn terminal(world: &World) {
     assert_eq!(code(ended(&mut child)), 5);
     assert_eq!(tcgetattr(&peer).unwrap().local_modes, before);
 }
+
+/// A one-off command has a node of its own, with its input, a terminal and its exit status.
+pub(crate) fn one_off(world: &World) {
+    let script = "echo $LEVELHEAD_SLOT '{port}'; cat; [ -t 1 ] || exit 7";
+    let done = world.expect(7, &["run", "web", "--", "sh", "-c", script]);
+    assert_eq!(done.out, "web-run-0 {port}\n");
+    world.expect(0, &["run", "web", "--tty", "--", "test", "-t", "1"]);
+    let status = world.status();
+    let groups = status["groups"].as_array().unwrap();
+    assert!(groups.iter().all(|group| group["group"] != "web-run"), "{status}");
+}

@@ -1,6 +1,7 @@
 //! Secret delivery, redaction and file permissions.
 
 pub(crate) mod clients;
-pub(crate) mod delivery;
+pub(crate) mod commands;
+mod delivery;
 pub(crate) mod file_modes;
 pub(crate) mod logs;

@@ -1,0 +1,79 @@
+//! The `[notify]` table.
+
+use std::collections::BTreeSet;
+
+use reconciler_core::desired::{Notify, NotifyEvent, SecretRefError, Webhook};
+
+use super::keys::TableSchema;
+use crate::{
+    diagnostics::{
+        diagnostic::{Diagnostic, Report},
+        suggest::listed,
+    },
+    parse::reader::Section,
+    validate::credential,
+};
+
+const NOTIFY: TableSchema =
+    TableSchema { what: "[notify]", header: "[notify]", keys: &["command", "url", "on"] };
+
+pub(crate) fn read(root: &Section<'_>, out: &mut Report) -> Option<Notify> {
+    let before = out.len();
+    let table = Section::open(root.raw("notify")?, &NOTIFY, out);
+    let mut notify = Notify::default();
+    (notify.command, notify.url, notify.on) =
+        (command(&table, out), url(&table, out), events(&table, out));
+    if notify.command.is_none() && notify.url.is_none() && out.len() == before {
+        let missing = Diagnostic::new(table.span, "[notify] needs a `command` or a `url`");
+        out.push(missing.hint("add one, or remove the table").doubtful());
+    }
+    Some(notify)
+}
+
+fn command(table: &Section<'_>, out: &mut Report) -> Option<Vec<String>> {
+    let words = table.texts("command", out)?;
+    if words.value.first().is_none_or(|program| program.value.is_empty()) {
+        let hint = "name a program, as in `command = \"./notify.sh\"`";
+        out.push(Diagnostic::new(words.span, "the command is empty").hint(hint));
+    }
+    credential::check(&words.value, out);
+    Some(words.value.iter().map(|word| word.value.to_owned()).collect())
+}
+
+fn url(table: &Section<'_>, out: &mut Report) -> Option<Webhook> {
+    let text = table.text("url", out)?;
+    let message = match text.value.parse() {
+        Ok(reference) => return Some(Webhook::Secret(reference)),
+        Err(SecretRefError::NoScheme) if is_url(text.value) => {
+            credential::check(std::slice::from_ref(&text), out);
+            return Some(Webhook::Url(text.value.to_owned()));
+        }
+        Err(SecretRefError::NoScheme) => "`url` is not an HTTP or HTTPS URL".to_owned(),
+        Err(error) => error.to_string(),
+    };
+    let hint = "write \"https://HOST/PATH\", or a secret reference such as \"env:NAME\"";
+    out.push(Diagnostic::new(text.span, message).label("value hidden").hint(hint).secret());
+    None
+}
+
+fn is_url(text: &str) -> bool {
+    text.split_once("://").is_some_and(|(scheme, rest)| {
+        ["http", "https"].iter().any(|known| scheme.eq_ignore_ascii_case(known))
+            && rest.starts_with(|first| !matches!(first, '/' | '?' | '#' | ':'))
+            && !rest.contains(|c: char| c.is_whitespace() || c.is_control())
+    })
+}
+
+fn events(table: &Section<'_>, out: &mut Report) -> BTreeSet<NotifyEvent> {
+    let Some(words) = table.texts("on", out) else { return NotifyEvent::ALL.into() };
+    let known = words.value.into_iter().filter_map(|word| {
+        let found = NotifyEvent::ALL.into_iter().find(|event| event.as_str() == word.value);
+        if found.is_none() {
+            let hint = format!("use {}", listed(NotifyEvent::ALL.map(NotifyEvent::as_str)));
+            let message = format!("unknown event `{}`", word.value);
+            out.push(Diagnostic::new(word.span, message).hint(hint));
+        }
+        found
+    });
+    known.collect()
+}

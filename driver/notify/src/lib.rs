@@ -1,0 +1,20 @@
+//! Internal: delivers the notifications of `[notify]`.
+//!
+//! A notification is journaled as a document, in the commit of the event that it reports
+//! ([`Outbox`]). A task for each [`Channel`] sends those documents, and deletes them afterwards
+//! ([`Notifier`]). Whichever driver leads therefore sends each at least once.
+//!
+//! May depend on: `driver-controller`, `executor-plugin`, `reconciler-core`.
+#![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
+
+mod channel;
+mod notifier;
+mod outbox;
+mod pace;
+mod sender;
+mod worker;
+
+pub use channel::Channel;
+pub use notifier::Notifier;
+pub use outbox::Outbox;
+pub use sender::Sender;
