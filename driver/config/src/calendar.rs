@@ -10,6 +10,8 @@ use reconciler_core::{
     time::Timestamp,
 };
 
+use crate::parse::quantity::BadQuantity;
+
 /// The days around today on which windows are looked for. A window lasts at most a week. Two weeks
 /// ahead include one without a change of the clocks.
 const DAYS: std::ops::RangeInclusive<i32> = -8..=15;
@@ -71,7 +73,18 @@ impl<'a> Calendar<'a> {
     }
 }
 
-fn instant(at: Timestamp) -> Option<jiff::Timestamp> {
+/// Reads the name of a time zone, and returns its usual spelling.
+pub(crate) fn timezone(name: &str) -> Result<String, BadQuantity> {
+    let zone = Calendar::zone(name).ok_or_else(|| BadQuantity {
+        message: format!("unknown time zone `{name}`"),
+        hint: "use an IANA name such as \"Europe/Berlin\" or \"UTC\"; all but \"UTC\" need the \
+               `tzdata` package"
+            .to_owned(),
+    })?;
+    Ok(zone.iana_name().unwrap_or(name).to_owned())
+}
+
+pub(crate) fn instant(at: Timestamp) -> Option<jiff::Timestamp> {
     jiff::Timestamp::from_millisecond(at.as_millis().try_into().ok()?).ok()
 }
 

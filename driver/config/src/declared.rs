@@ -1,6 +1,6 @@
 //! Records what a file declares for each group, for the edits that come after it.
 
-use reconciler_core::desired::{DeclaredGroup, GroupKind, Origin};
+use reconciler_core::desired::{DeclaredGroup, GroupKind, Origin, UpdateWatch};
 
 use super::{
     diagnostics::diagnostic::{Diagnostic, Report},
@@ -22,12 +22,25 @@ pub(super) fn origin(
         declared.follows_image =
             follows_image(parsed, version, out) && group.spec.shape.image.is_some();
         declared.may_surge = parsed.may_surge && group.policy.kind == GroupKind::Service;
+        declared.watch = watch(parsed, version);
         origin.groups.insert(group.group.clone(), declared);
     }
     let is_needed = version == FileVersion::V2
         || root.raw("on_edit").is_some()
         || origin.groups.values().any(|declared| declared.follows_image);
     if is_needed { origin } else { Origin::default() }
+}
+
+/// In version 2, a service that has neither a probe nor `observation` gets a trial of its first node.
+fn watch(parsed: &ParsedGroup<'_>, version: FileVersion) -> UpdateWatch {
+    let policy = &parsed.group.policy;
+    let is_judged = policy.probes.declared().any(|(_, probe)| !probe.is_engine_health())
+        || parsed.table(&["policy", "update"]).raw("observation").is_some();
+    match (version, policy.kind) {
+        (FileVersion::V1, _) | (_, GroupKind::Job) => UpdateWatch::Ready,
+        (FileVersion::V2, GroupKind::Service) if is_judged => UpdateWatch::Stable,
+        (FileVersion::V2, GroupKind::Service) => UpdateWatch::FirstNode,
+    }
 }
 
 /// Reads `shape.on_new_image`.

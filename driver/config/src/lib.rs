@@ -12,6 +12,7 @@ mod assemble;
 pub mod calendar;
 mod compare;
 mod convert;
+pub mod cron;
 mod declared;
 mod defaults;
 mod diagnostics;

@@ -18,6 +18,7 @@ pub(super) fn read(
 ) -> RunSettings {
     let mut settings = RunSettings::default();
     settings.limits = limits::read(root, parallelism, providers, out);
+    settings.backups = super::sections::resources::volumes::backup::read(root, out);
     settings.budget = budget::read(root, out);
     settings.supply = super::sections::supply::read(root, out);
     settings.maintenance = super::sections::maintenance::read(root, out);

@@ -13,7 +13,7 @@ use checkpoint::{
 };
 use driver_protocol::{Edit, requester::Requester};
 use reconciler_core::{
-    desired::{ClusterShape, DeferredFile, Origin},
+    desired::{ClusterShape, DeferredFile, Firings, Origin, Scheduled},
     id::{Generation, GroupId, PlanHash, RevisionDigest, RunName, Uuid},
     redact::Redacted,
     release::{Releases, after_file},
@@ -268,6 +268,12 @@ impl Desired {
     /// Makes `shape` live for a change that no plan made. The last requester stays.
     pub(crate) fn set_aside(&mut self, shape: ClusterShape, commit: &mut Commit) {
         self.shape = Arc::new(shape);
+        commit.shape = Some(self.row(commit.at));
+    }
+
+    /// Replaces the firings of a schedule, and adds that to `commit`. The shape keeps its generation.
+    pub(crate) fn set_firings(&mut self, of: &Scheduled, to: Option<Firings>, commit: &mut Commit) {
+        self.shape = Arc::new(ClusterShape::clone(&self.shape).with_firings(of, to));
         commit.shape = Some(self.row(commit.at));
     }
 

@@ -3,7 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use checkpoint::etcd::Denials;
-use reconciler_core::{id::LogicalNodeId, image::ImageLease, supply::ImageVerdict};
+use reconciler_core::{
+    desired::{RunOutcome, Scheduled, ScheduledRun},
+    id::LogicalNodeId,
+    image::ImageLease,
+    supply::ImageVerdict,
+    time::Timestamp,
+};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -87,6 +93,8 @@ pub struct Features {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub maintenance: Option<MaintenanceView>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub schedules: Vec<ScheduleView>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub supply: Vec<ImageVerdict>,
     /// True if the run has a `[supply]` policy, but no driver that could have verdicts.
     #[serde(skip)]
@@ -107,5 +115,68 @@ impl Features {
     /// The description of the file's deferred change, if there is one.
     pub fn deferral(&self) -> Option<&str> {
         Some(&self.maintenance.as_ref()?.deferred.as_ref()?.summary)
+    }
+}
+
+/// A schedule with its next and its last runs.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ScheduleView {
+    /// Written as `"job": NAME` or `"backup": VOLUME`.
+    #[serde(flatten)]
+    pub of: Scheduled,
+    /// A cron pattern, or `manual`.
+    pub schedule: String,
+    pub timezone: Option<String>,
+    /// `None` for a manual or stopped job. A time in the past waits for a driver.
+    pub next_at: Option<Timestamp>,
+    /// The same time for display, in the schedule's time zone.
+    pub next: Option<String>,
+    /// False during a run, and until its nodes are gone.
+    pub idle: bool,
+    /// The latest runs, newest first.
+    pub runs: Vec<ScheduledRunView>,
+}
+
+/// One run of a job, or one backup.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ScheduledRunView {
+    pub number: u32,
+    /// `None` if an operator asked for it.
+    pub due_at: Option<Timestamp>,
+    pub started_at: Option<Timestamp>,
+    pub ended_at: Option<Timestamp>,
+    /// `None` while it is running.
+    pub outcome: Option<RunOutcome>,
+    /// The cause of a failure, or the archive of a backup.
+    pub detail: Option<String>,
+    /// The number of firings that were skipped because it was still running.
+    pub skipped: u32,
+}
+
+impl From<&ScheduledRun> for ScheduledRunView {
+    fn from(run: &ScheduledRun) -> Self {
+        let end = run.end.as_ref();
+        Self {
+            number: run.number,
+            due_at: run.due,
+            started_at: run.started,
+            ended_at: end.map(|end| end.at),
+            outcome: end.map(|end| end.outcome),
+            detail: end.and_then(|end| end.detail.as_ref()).map(ToString::to_string),
+            skipped: run.skipped,
+        }
+    }
+}
+
+impl ScheduledRunView {
+    /// Its state, such as `run 3 failed after 2s: the workload exited with status 1`.
+    pub fn summary(&self) -> String {
+        let (number, detail) = (self.number, self.detail.as_ref().map(|it| format!(": {it}")));
+        let Some(outcome) = self.outcome else { return format!("run {number} is in progress") };
+        let length = self.ended_at.zip(self.started_at).map(|(end, start)| end.since(start));
+        let length = length.map(|length| format!(" after {length}")).unwrap_or_default();
+        let was =
+            if matches!(outcome, RunOutcome::Replaced | RunOutcome::Stopped) { "was " } else { "" };
+        format!("run {number} {was}{}{length}{}", outcome.as_str(), detail.unwrap_or_default())
     }
 }

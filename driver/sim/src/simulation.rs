@@ -316,6 +316,16 @@ impl Simulation {
         is_asked && self.config.is_some()
     }
 
+    /// Returns true if the current driver has just taken a step, and has journaled all that was due.
+    pub(crate) fn has_had_turn(&self, process: usize, driver: &EventLoop) -> bool {
+        self.has_stepped
+            && process + 1 == self.processes.len()
+            && driver.first_round_over()
+            && !driver.is_paused()
+            && !driver.has_open_commits()
+            && !self.is_dead(process)
+    }
+
     pub(crate) fn is_dead(&self, process: usize) -> bool {
         self.processes.get(process).is_none_or(|state| state.dead)
     }

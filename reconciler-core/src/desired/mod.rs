@@ -14,6 +14,7 @@ mod probe;
 mod resources;
 pub mod revision;
 mod run_state;
+mod schedule;
 mod secret;
 pub(crate) mod settings;
 mod shape;
@@ -48,6 +49,10 @@ pub use resources::{
     volume::{Reclaim, VolumeAccess, VolumeSpec},
 };
 pub use run_state::DesiredRunState;
+pub use schedule::{
+    Backup, BackupFile, Cron, Firings, JobSchedule, Overlap, RunEnd, RunOutcome, Scheduled,
+    ScheduledRun,
+};
 pub use secret::{SecretRef, SecretRefError, is_variable_name};
 #[doc(hidden)]
 pub use settings::notify::{Notify, NotifyEvent, Webhook};
@@ -66,7 +71,7 @@ pub use settings::{
     },
     migration::{Migration, Migrations},
     node::{NodeSettings, StopTarget},
-    origin::{AppliedInputs, ApplyOptions, DeclaredGroup, Origin},
+    origin::{AppliedInputs, ApplyOptions, DeclaredGroup, Origin, UpdateWatch},
     ports::{PortSpec, PortSpecError},
     provider_defaults::{DefaultsByProvider, ProviderDefaults},
     run::{EffectLimits, RunSettings},

@@ -122,6 +122,11 @@ impl DesiredRunState {
         next
     }
 
+    /// A state in which every workload runs, in `round`.
+    pub(crate) fn in_round(round: u32) -> Self {
+        Self { round, ..Self::default() }
+    }
+
     fn search(&self, index: u32) -> Result<usize, usize> {
         self.rounds.binary_search_by_key(&index, |(index, _)| *index)
     }

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::{
     DesiredRunState, GroupSummary, Guardrail, Hooks, LogicalNodeSpec, NodeSpec, Origin, Probes,
     Resources, RunNodeGroupSpec, ShapeError, compact_serde, dependency, expand_node_group,
-    groups::Groups, settings::group::SettingsTable,
+    groups::Groups, schedule::Timetable, settings::group::SettingsTable,
 };
 use crate::{
     id::{AttemptOrdinal, Generation, GroupId, LogicalNodeId, RunName, Uuid},
@@ -34,7 +34,7 @@ pub struct ClusterShape {
     #[serde(default, skip_serializing_if = "compact_serde::is_default")]
     origin: Origin,
     #[serde(default, skip_serializing_if = "compact_serde::is_default")]
-    pub(super) settings: SettingsTable,
+    pub(crate) settings: SettingsTable,
     /// Why the driver rolled each of these groups back. Not part of the shape's content.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) failed_updates: BTreeMap<GroupId, Redacted>,
@@ -42,6 +42,9 @@ pub struct ClusterShape {
     pub(super) resources: Resources,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) run_settings: Option<Arc<super::RunSettings>>,
+    /// The firings of its schedules. Not part of the shape's content.
+    #[serde(default, skip_serializing_if = "compact_serde::is_default")]
+    pub(crate) timetable: Timetable,
 }
 
 impl ClusterShape {
@@ -108,7 +111,8 @@ impl ClusterShape {
         let next = Self::new(self.run.clone(), self.uuid, self.generation.next(), groups)?;
         let settings = self.settings.edited(&self.groups, &next.groups);
         let (resources, run_settings) = (self.resources.clone(), self.run_settings.clone());
-        Ok(Self { settings, resources, run_settings, ..next.guarded(self.guardrails.clone()) })
+        let next = next.guarded(self.guardrails.clone()).with_firings_of(self);
+        Ok(Self { settings, resources, run_settings, ..next })
     }
 
     /// Validates a deserialised shape.
@@ -135,6 +139,7 @@ impl ClusterShape {
             failed_updates: BTreeMap::new(),
             resources: Resources::new(),
             run_settings: None,
+            timetable: Timetable::NONE,
         }
     }
 

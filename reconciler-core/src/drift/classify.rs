@@ -37,7 +37,9 @@ pub fn classify(
     for name in names {
         let spec = desired.group(name).map(AsRef::as_ref);
         let state = observed.group(name).map(AsRef::as_ref);
-        group(name, spec, state, &mut out);
+        if !observed.is_on_schedule(desired, name) {
+            group(name, spec, state, &mut out);
+        }
         if let Some(state) = state {
             out.extend(state.records().filter_map(|record| mounts(observed, record)));
             unaccounted(state, Some(desired), fence, &mut out);

@@ -18,6 +18,7 @@ mod probe;
 mod rollout;
 mod saga;
 mod stages;
+mod time_limit;
 mod transition;
 
 pub use fact::{Fact, Returned, Transition, Verdict};

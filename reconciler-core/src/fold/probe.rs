@@ -199,7 +199,7 @@ fn end(f: &mut NodeUpdate<'_>, kind: ProbeKind) -> Verdict {
 }
 
 /// The resources of an attempt whose workload is still running.
-fn remains(stage: &NodeStage) -> Option<Remains> {
+pub(super) fn remains(stage: &NodeStage) -> Option<Remains> {
     let (lease, session) = match stage {
         NodeStage::BootstrapRunning { lease, session, .. }
         | NodeStage::SwactorJoined { lease, session, .. } => (lease, session.clone()),

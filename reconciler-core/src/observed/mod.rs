@@ -14,6 +14,7 @@ mod resources;
 mod retries;
 mod rollout;
 mod rollouts;
+mod scheduled;
 mod sighting;
 
 pub use cluster::{ClusterState, ProviderState};

@@ -119,7 +119,9 @@ pub(crate) fn is_misplaced(
     if !counts || spec.awaits_place() || record.revision != group.revision {
         return false;
     }
-    let eviction = spec.location().and_then(|at| eviction(shape, group, &at));
+    // The run of a scheduled job ends where it began, and the next one is placed again.
+    let moves = shape.schedule(&group.group).is_none();
+    let eviction = spec.location().filter(|_| moves).and_then(|at| eviction(shape, group, &at));
     eviction.is_some_and(|it| it == Eviction::All || !has_data(shape, record))
 }
 

@@ -69,6 +69,9 @@ pub(super) fn of_slot(
     let ready = record.is_some_and(NodeRecord::is_ready);
     let (kind, why) = match (record, target.wanted(slot)) {
         (None, None) => return None,
+        (record, Some(_)) if target.schedule(&slot.group).is_some() => {
+            scheduled(slot, record, target)?
+        }
         (None, Some(wanted)) => unrecorded(slot, wanted, observed, target),
         (Some(record), None) if !record.attempts().any(NodeRecord::may_own) => {
             (ChangeKind::Destroy, "has no resources; only its record is removed")
@@ -102,6 +105,25 @@ pub(super) fn of_slot(
         }
     };
     Some(Change { slot: slot.clone(), kind, ready, why })
+}
+
+/// The change for a desired slot of a scheduled job.
+fn scheduled(
+    slot: &LogicalNodeId,
+    record: Option<&NodeRecord>,
+    target: &ClusterShape,
+) -> Option<(ChangeKind, &'static str)> {
+    let live = record.filter(|record| record.is_live());
+    match (target.open_run(&slot.group, slot.index), live) {
+        (Some(run), None) => run.started.is_none().then_some((ChangeKind::Create, "runs now")),
+        (Some(run), Some(record)) => (run.number != record.round)
+            .then_some((ChangeKind::Restart, "its run is stopped, and a new one starts")),
+        (None, Some(_)) if target.wanted(slot)?.power.is_off(slot.index) => {
+            Some((ChangeKind::Stop, "its run is stopped"))
+        }
+        (None, Some(_)) => Some((ChangeKind::Destroy, "it has a node only during its runs")),
+        (None, None) => None,
+    }
 }
 
 /// The reason that the group of `slot` has a count of zero.

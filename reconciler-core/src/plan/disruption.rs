@@ -45,6 +45,12 @@ fn add_node(
     if old.power.is_off(index) || record.is_completed() {
         return;
     }
+    if base.schedule(&old.group).and(target.schedule(&new.group)).is_some() {
+        // A new revision waits for the next run.
+        let stops = new.power.is_off(index) && record.may_run();
+        kinds.extend(stops.then_some(Disruption::Stop));
+        return;
+    }
     let is_revised = new.revision != old.revision && new.revision != record.revision;
     let moves = is_misplaced(target, new, record) && !is_misplaced(base, old, record);
     if is_revised || moves || new.policy.kind != old.policy.kind {

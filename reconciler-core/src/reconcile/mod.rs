@@ -36,6 +36,7 @@ pub use resources::{
     outlook::{OutstandingResource, resource_outlook},
     routing::{connection_wait, serving},
 };
+pub use rollout::caution::{completes_canary, is_unproven};
 pub use rollout::migration::{MigrationObstacle, check_migration, is_migrated};
 pub(crate) use rollout::progress::next_update_change;
 pub use shutdown::Shutdown;

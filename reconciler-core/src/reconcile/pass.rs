@@ -10,7 +10,7 @@ use super::{
         decision::{self, Decision, GroupContext},
         rules, withheld,
     },
-    rollout::{deadline, moves, progress, surge},
+    rollout::{caution, deadline, moves, progress, surge},
     wait::{Obstacle, Wait, Waits},
 };
 use crate::{
@@ -133,6 +133,12 @@ impl ReconcilePlan {
     fn add_rollout(&mut self, group: &GroupContext<'_>, now: Timestamp) {
         if group.withheld == Some(Withheld::All) {
             return;
+        }
+        if let Some(ends) = group.caution.trial_ends()
+            && let Some((state, wanted)) = group.observed.group(&group.name).zip(group.desired)
+        {
+            self.requeue(Some(ends), now);
+            self.waiting.extend(caution::on_trial(state, wanted));
         }
         let change = progress::decide(group, now);
         let clock = deadline::decide(group, change.as_ref(), now);
@@ -346,11 +352,13 @@ pub fn decide(observed: &ClusterState, desired: &ClusterShape, now: Timestamp) -
         let Some(group) = name else { continue };
         let summary = spec.and_then(|(_, wanted)| wanted.as_ref());
         let same = summary.is_some() && summary == seen.and_then(|(_, known)| known.as_ref());
-        if same && observed.rollout(group).is_none() && !with_rules.contains_key(group) {
+        // The nodes of a scheduled job are removed when its run ends, however settled they are.
+        let stays = desired.schedule(group).is_none();
+        if same && stays && observed.rollout(group).is_none() && !with_rules.contains_key(group) {
             continue;
         }
         let (spec, state) = (desired.group(group), observed.group(group));
-        let whole = spec.zip(state).is_some_and(|(spec, state)| {
+        let whole = spec.zip(state).filter(|_| stays).is_some_and(|(spec, state)| {
             state.is_settled_as(spec) && misplaced(desired, spec, state).next().is_none()
         });
         // Skip a group that is fully converged and has no update.
@@ -426,7 +434,7 @@ fn whole_group(
     context: &mut GroupContext<'_>,
     now: Timestamp,
 ) {
-    let extra_slots = context.extra_slots(false);
+    let (extra_slots, stays) = (context.extra_slots(false), !context.is_scheduled);
     let is_extra = |index: u32| extra_slots.binary_search(&index).is_ok();
     let mut decide = |index: u32, record: Option<&NodeRecord>| {
         pass.decide(group, index, record, context, now);
@@ -437,7 +445,7 @@ fn whole_group(
         (next..first.min(count)).for_each(|index| decide(index, None));
         let end = first.saturating_add(Fleet::BLOCK_LEN);
         next = next.max(end);
-        let settled = spec.map_or(0, |spec| block.settled_as(spec));
+        let settled = spec.filter(|_| stays).map_or(0, |spec| block.settled_as(spec));
         let quiet = extra_slots.is_empty() || !(first..end).any(is_extra);
         if settled == u64::MAX && end <= count && quiet {
             continue;

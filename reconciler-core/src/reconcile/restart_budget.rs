@@ -74,7 +74,9 @@ impl ReconcilePlan {
         let mut restarts = BTreeSet::new();
         for (slot, transition) in &self.transitions {
             if let (Transition::Restart(next), side) = unwrapped(transition)
-                && failed(slot, side).is_some_and(|record| record.revision == next.revision)
+                && failed(slot, side).is_some_and(|record| {
+                    record.revision == next.revision && record.round >= next.round
+                })
             {
                 restarts.insert((slot.clone(), side));
             }
@@ -134,7 +136,9 @@ fn blocked(
     };
     let mut queue: Vec<_> = restarts.iter().map(|attempt| turn(attempt.clone(), true)).collect();
     // A node that is still being cleaned up or backing off keeps its place before lower priorities.
-    for name in budget.priorities.keys().filter(|_| !restarts.is_empty()) {
+    for name in
+        budget.priorities.keys().filter(|it| !restarts.is_empty() && desired.schedule(it).is_none())
+    {
         let state = observed.group(name).filter(|state| state.hold().is_none());
         let Some((state, wanted)) = state.zip(desired.group(name)) else { continue };
         for record in state.unsettled_as(wanted) {

@@ -2,14 +2,14 @@
 
 use alloc::{boxed::Box, vec::Vec};
 
-use super::{expiry::Expiration, orphans::Spared};
+use super::{expiry::Expiration, orphans::Spared, schedule::ScheduleChange};
 use crate::{
     effect::OwnedLease,
     fold::{Fact, RolloutChange},
-    id::{GroupId, LogicalNodeId, ProviderName, RevisionDigest},
+    id::{AttemptId, GroupId, LogicalNodeId, ProviderName, RevisionDigest},
     observed::{ClusterState, image_checks::ImageCheck},
     redact::Redacted,
-    time::Timestamp,
+    time::{Millis, Timestamp},
 };
 
 /// A rule that decides about a whole run.
@@ -19,6 +19,12 @@ pub enum RunRule {
     /// Empties the groups that have reached their `ttl` or the run's `max_total`. Apply it before a
     /// pass.
     Expiry,
+    /// Fails the jobs that have reached their `time_limit`. Apply it between folding the facts of a
+    /// pass and deciding its slots.
+    TimeLimit,
+    /// Begins and ends the runs of scheduled jobs, and begins backups. Apply it after
+    /// [`Self::TimeLimit`], and persist its decisions together with the records of that pass.
+    Schedule,
     /// Has images checked against `[supply]` before an update or a restart stops a node. Apply it
     /// between folding the facts of a pass and deciding its slots.
     SupplyCheck,
@@ -31,13 +37,21 @@ pub enum RunRule {
 
 impl RunRule {
     /// Every rule, in the order in which a pass applies them.
-    pub const ALL: &[Self] =
-        &[Self::Expiry, Self::SupplyCheck, Self::Migration, Self::OrphanCleanup];
+    pub const ALL: &[Self] = &[
+        Self::Expiry,
+        Self::TimeLimit,
+        Self::Schedule,
+        Self::SupplyCheck,
+        Self::Migration,
+        Self::OrphanCleanup,
+    ];
 
     /// The stable name of the rule, as it appears among the facts of an explanation.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Expiry => "expiry",
+            Self::TimeLimit => "time limit",
+            Self::Schedule => "schedule",
             Self::SupplyCheck => "supply check",
             Self::Migration => "migration",
             Self::OrphanCleanup => "orphan cleanup",
@@ -54,6 +68,21 @@ pub enum RunDecision {
     Expire(Box<Expiration>),
     /// The provider refused to destroy this slot of an expired group, and is asked again.
     RetryCleanup(LogicalNodeId),
+    /// This attempt of a job has run for too long, and fails.
+    TimeOutJob {
+        /// Its slot.
+        slot: LogicalNodeId,
+        /// The attempt.
+        attempt: AttemptId,
+        /// The group's `time_limit`.
+        limit: Millis,
+    },
+    /// A schedule has advanced. Make the result of
+    /// [`ClusterShape::with_firings`](crate::desired::ClusterShape::with_firings) the live shape,
+    /// and decide the slots of a job again. Make a backup once its beginning is durable.
+    Schedule(Box<ScheduleChange>),
+    /// The run that failed in this slot has ended, so its hold is released.
+    ForgetFailure(LogicalNodeId),
     /// The slots that the check protects wait from now on. Check the images of its group, and pass
     /// the verdicts to [`ClusterState::fold_verdicts`].
     CheckImages(ImageCheck),
@@ -100,8 +129,13 @@ impl ClusterState {
     /// Applies the effect of `decision` on the observed state.
     pub fn fold_run(&mut self, decision: &RunDecision, now: Timestamp) {
         match decision {
-            RunDecision::Expire(_) | RunDecision::CommitMigration { .. } => {}
-            RunDecision::RetryCleanup(slot) => {
+            RunDecision::Expire(_)
+            | RunDecision::Schedule(_)
+            | RunDecision::CommitMigration { .. } => {}
+            RunDecision::TimeOutJob { slot, attempt, limit } => {
+                let _applied = self.fold_time_limit(slot, *attempt, *limit, now);
+            }
+            RunDecision::RetryCleanup(slot) | RunDecision::ForgetFailure(slot) => {
                 let _unchanged_at_times = self.fold(Fact::ReleasedSlot(slot.clone()), now);
             }
             RunDecision::CheckImages(check) => self.begin_check(check),

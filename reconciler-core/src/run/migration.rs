@@ -8,12 +8,15 @@ use crate::{
     fold::{Fact, RolloutChange},
     id::LogicalNodeId,
     observed::ClusterState,
-    reconcile::{is_migrated, next_update_change},
+    reconcile::{is_migrated, is_unproven, next_update_change},
     time::Timestamp,
 };
 
 pub(super) fn decide(observed: &ClusterState, desired: &ClusterShape) -> Vec<RunDecision> {
-    let finished = desired.open_migrations().filter(|(group, _)| is_migrated(observed, group));
+    let finished = desired.open_migrations().filter(|(group, _)| {
+        (is_migrated(observed, group) && !is_unproven(observed, desired, &group.group))
+            || observed.is_between_runs(desired, &group.group)
+    });
     finished
         .map(|(group, generation)| RunDecision::CommitMigration {
             group: group.group.clone(),

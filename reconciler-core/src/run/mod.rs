@@ -1,9 +1,10 @@
 //! The decisions about a whole run, which change more than one slot's record.
 //!
-//! [`reconcile`](crate::reconcile) decides each slot. A [`RunReconciler`] decides the rest, by four
-//! [rules](RunRule): it expires groups, checks images before nodes are stopped, commits migrations
-//! and cleans up orphans. It is pure and level-triggered too, and a call takes time proportional to
-//! the number of groups, orphans and held nodes of expired groups.
+//! [`reconcile`](crate::reconcile) decides each slot. A [`RunReconciler`] decides the rest, by its
+//! [rules](RunRule): it expires groups, ends jobs at their time limit, fires schedules, checks images
+//! before nodes are stopped, commits migrations and cleans up orphans. It is pure and
+//! level-triggered too, and a call takes time proportional to the number of groups, orphans, held
+//! nodes of expired groups, and nodes of jobs with a schedule or a time limit.
 //!
 //! Pass each [`RunDecision`] to [`fold_run`](crate::observed::ClusterState::fold_run), which applies its effect on the observed
 //! state. Then do the rest that its variant describes, such as making a new shape live.
@@ -28,10 +29,13 @@ mod images;
 mod migration;
 pub(crate) mod orphans;
 mod reconciler;
+mod schedule;
+mod time_limit;
 
 pub use decision::{RunDecision, RunRule};
 pub use expiry::Expiration;
 pub use orphans::Spared;
 pub use reconciler::RunReconciler;
+pub use schedule::{Calendar, ScheduleChange};
 
 pub use crate::observed::image_checks::ImageCheck;

@@ -2,7 +2,9 @@
 
 use alloc::vec::Vec;
 
-use super::{RunDecision, RunRule, expiry, images, migration, orphans};
+use super::{
+    Calendar, RunDecision, RunRule, expiry, images, migration, orphans, schedule, time_limit,
+};
 use crate::{
     cost::Ledger,
     desired::ClusterShape,
@@ -19,6 +21,7 @@ pub struct RunReconciler<'a> {
     desired: &'a ClusterShape,
     ledger: &'a Ledger,
     fence: Fence,
+    calendar: Calendar,
 }
 
 impl<'a> RunReconciler<'a> {
@@ -30,15 +33,23 @@ impl<'a> RunReconciler<'a> {
         ledger: &'a Ledger,
         fence: Fence,
     ) -> Self {
-        Self { observed, desired, ledger, fence }
+        Self { observed, desired, ledger, fence, calendar: |_, _| None }
+    }
+
+    /// Supplies the times of schedules. Without them, none fires by itself.
+    #[must_use]
+    pub const fn with_calendar(self, calendar: Calendar) -> Self {
+        Self { calendar, ..self }
     }
 
     /// The decisions of one rule. Carry them out before you ask another rule, because some of them
     /// change the desired state.
     pub fn decide_by(&self, rule: RunRule, now: Timestamp) -> Vec<RunDecision> {
-        let Self { observed, desired, ledger, fence } = *self;
+        let Self { observed, desired, ledger, fence, calendar } = *self;
         match rule {
             RunRule::Expiry => expiry::decide(observed, desired, ledger, now),
+            RunRule::TimeLimit => time_limit::decide(observed, desired, now),
+            RunRule::Schedule => schedule::decide(observed, desired, calendar, now),
             RunRule::SupplyCheck => images::decide(observed, desired, now),
             RunRule::Migration => migration::decide(observed, desired),
             RunRule::OrphanCleanup => orphans::decide(observed, desired, fence),
@@ -48,7 +59,10 @@ impl<'a> RunReconciler<'a> {
     /// The next time at which a rule decides something although no input has changed.
     pub fn next_due(&self) -> Option<Timestamp> {
         let expiry = expiry::next_due(self.observed, self.desired, self.ledger);
-        expiry.into_iter().chain(self.observed.image_checks.next_due()).min()
+        let limit = time_limit::next_due(self.observed, self.desired);
+        let times =
+            [expiry, limit, self.desired.timetable.next(), self.observed.image_checks.next_due()];
+        times.into_iter().flatten().min()
     }
 
     /// The rules that act on `slot` or its orphans, as facts for its
@@ -59,6 +73,8 @@ impl<'a> RunReconciler<'a> {
         let fact = |rule: RunRule| {
             let text = match rule {
                 RunRule::Expiry => expiry::explain(desired, slot),
+                RunRule::TimeLimit => time_limit::explain(desired, slot),
+                RunRule::Schedule => schedule::explain(desired, slot),
                 RunRule::SupplyCheck => images::explain(observed, desired, slot),
                 RunRule::Migration => migration::explain(desired, slot),
                 RunRule::OrphanCleanup => orphans::explain(observed, desired, fence, slot),

@@ -26,7 +26,7 @@ pub fn replacing_groups<'a>(
     observed: &'a ClusterState,
     shape: &'a ClusterShape,
 ) -> impl Iterator<Item = &'a Arc<RunNodeGroupSpec>> {
-    checked_groups(shape).filter(move |wanted| {
+    stopping_groups(shape).filter(move |wanted| {
         let is_frozen = observed.freeze(&wanted.group, wanted.revision).is_some();
         let state = observed.group(&wanted.group).filter(|it| !is_frozen && it.hold().is_none());
         state.is_some_and(|it| it.present_revisions().any(|revision| revision != wanted.revision))
@@ -39,7 +39,7 @@ pub fn restarting_groups<'a>(
     observed: &'a ClusterState,
     shape: &'a ClusterShape,
 ) -> impl Iterator<Item = &'a Arc<RunNodeGroupSpec>> {
-    checked_groups(shape).filter(move |wanted| {
+    stopping_groups(shape).filter(move |wanted| {
         observed.group(&wanted.group).is_some_and(|state| state.is_behind(&wanted.power))
     })
 }
@@ -56,6 +56,11 @@ pub fn awaits_restart(observed: &ClusterState, shape: &ClusterShape, slot: &Logi
 fn checked_groups(shape: &ClusterShape) -> impl Iterator<Item = &Arc<RunNodeGroupSpec>> {
     let groups = shape.supply().is_on().then(|| shape.groups()).into_iter().flatten();
     groups.filter(|group| group.count > 0 && !group.power.is_all_off())
+}
+
+/// No update or restart stops the node of a scheduled job.
+fn stopping_groups(shape: &ClusterShape) -> impl Iterator<Item = &Arc<RunNodeGroupSpec>> {
+    checked_groups(shape).filter(|group| shape.schedule(&group.group).is_none())
 }
 
 fn starts_workload(old: &RunNodeGroupSpec, new: &RunNodeGroupSpec) -> bool {

@@ -94,6 +94,12 @@ impl NodeStatus {
             StageName::Failed | StageName::Destroyed if is_blocked(node) => Self::Held,
             StageName::Failed => Self::Backoff,
             StageName::Destroyed if node.failures > 0 => Self::Backoff,
+            // The last run of a scheduled job has failed, and nothing is retried.
+            StageName::Destroyed
+                if node.last_error.is_some() && node.due.is_none() && !node.off =>
+            {
+                Self::Failed
+            }
             StageName::New
             | StageName::LeaseRequested
             | StageName::LeaseCreated

@@ -51,6 +51,7 @@ async fn features(client: &Client) -> Result<Features, RequestError> {
         limits: client.query(query::Limits).await?,
         image_leases: Features::kept_images(client.query(query::ImageLeases).await?),
         maintenance: client.query(query::Maintenance).await?,
+        schedules: Vec::new(),
         supply: client.query(query::Supply).await?,
         is_supply_unchecked: false,
         support_bundles: client.query(query::Bundles).await?,

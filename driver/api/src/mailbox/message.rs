@@ -50,6 +50,7 @@ pub enum Message {
     Checked(Box<Checked>),
     /// Images were checked against the supply policy.
     Verified(Occasion, Vec<ImageVerdict>),
+    BackedUp(Box<BackedUp>),
     /// The warnings of a provider changed.
     Warnings(ProviderName, Vec<Warning>),
     /// The space in etcd, if it could be read.
@@ -61,6 +62,18 @@ pub enum Message {
     Stop(StopReason),
     /// The machine shuts down: its nodes must stop, and then the driver.
     Shutdown,
+}
+
+/// The result of a scheduled backup.
+#[derive(Debug)]
+pub struct BackedUp {
+    pub volume: reconciler_core::id::ResourceName,
+    /// The number of its run.
+    pub number: u32,
+    /// The path of the archive, or the reason for the failure.
+    pub result: Result<String, String>,
+    /// The archives that the schedule has now.
+    pub archives: Vec<reconciler_core::desired::BackupFile>,
 }
 
 /// The reason for a supply-chain check that is not part of a confirmed plan.

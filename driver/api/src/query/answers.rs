@@ -93,6 +93,7 @@ fn features_of(
         limits: snapshot.limits(now),
         image_leases: Features::kept_images(snapshot.image_leases()),
         maintenance: snapshot.maintenance(now),
+        schedules: snapshot.schedules(),
         supply: snapshot.supply(),
         is_supply_unchecked: !has_driver && snapshot.shape().supply().is_on(),
         support_bundles: BundleView::all(&paths),

@@ -42,6 +42,9 @@ pub(crate) fn normalize(root: &mut DeTable<'_>, version: FileVersion, out: &mut 
     if let Some(notify) = root.get_mut("notify") {
         visit(notify, &["command"], &mut |value| command(value, version, out));
     }
+    if let Some(volumes) = root.get_mut("volume") {
+        visit(volumes, &["*", "backup", "after"], &mut |value| command(value, version, out));
+    }
     let Some(groups) = root.get_mut("group") else { return };
     visit(groups, &["*"], &mut |group| {
         for path in COMMANDS {

@@ -21,6 +21,7 @@ pub(crate) struct Declared {
     name: String,
     span: Range<usize>,
     kind: GroupKind,
+    is_scheduled: bool,
     after: Vec<Gate>,
     /// The error and the names, if `after` is a list. The advice depends on those groups.
     listed: Option<(Diagnostic, Vec<String>)>,
@@ -48,6 +49,7 @@ impl Declared {
             span: name.span.clone(),
             after: after.collect(),
             kind: kind(group, out),
+            is_scheduled: group.raw("schedule").is_some(),
             listed,
         }
     }
@@ -147,6 +149,12 @@ fn check_gate(
         out.push(Diagnostic::new(gate.span.clone(), message).hint(hint).doubtful());
         return;
     };
+    if on.is_scheduled {
+        let message = format!("`{}` has a schedule, so no group can wait for it", gate.on);
+        let hint = format!("remove this entry, or `schedule` from [group.{}]", gate.on);
+        let diagnostic = Diagnostic::new(gate.span.clone(), message).hint(hint);
+        out.push(diagnostic.related(on.span.clone(), "declared here").doubtful());
+    }
     if let Some((GateCondition::Completed, span)) = &gate.condition
         && on.kind != GroupKind::Job
     {

@@ -18,7 +18,7 @@ use super::{
     placement, policy,
     probes::table,
     provider::Providers,
-    shape,
+    schedule, shape, update,
 };
 use crate::{
     diagnostics::diagnostic::{Diagnostic, Report},
@@ -113,10 +113,12 @@ fn read_group<'d>(
     }
     // An agent runs exec probes itself, even if the provider cannot.
     let probing = capabilities.map(|c| Capabilities { probes: c.probes || by_agent, ..c.clone() });
-    let (policy, settings) = policy::read(&section, &boot, probing.as_ref(), out);
+    let (policy, mut settings) = policy::read(&section, &boot, probing.as_ref(), out);
     table::check_join(join_span, join, &policy.probes, out);
     let policy = Policy { kind: declared.kind(), after: declared.gates(), ..policy };
     gates.push(declared);
+    schedule::read(&section, policy.kind, &mut settings, out);
+    settings.canary = update::canary(&section, &policy, out);
     if out.len() == before {
         rules.providers.iter().skip(1).for_each(|it| check_support(&section, it, providers, out));
     }

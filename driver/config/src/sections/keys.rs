@@ -87,6 +87,10 @@ pub(crate) const GROUP: TableSchema = TableSchema {
         "power",
         "ttl",
         "priority",
+        "schedule",
+        "timezone",
+        "overlap",
+        "time_limit",
         "shape",
         "boot",
         "join",
@@ -199,6 +203,7 @@ pub(crate) const UPDATE: TableSchema = TableSchema {
         "progress_deadline",
         "observation",
         "on_failure",
+        "canary",
     ],
 };
 

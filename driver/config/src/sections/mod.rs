@@ -22,6 +22,7 @@ pub mod provider;
 mod provider_settings;
 pub(crate) mod resources;
 pub(crate) mod retention;
+pub(crate) mod schedule;
 pub(crate) mod shape;
 pub(crate) mod store;
 pub(crate) mod supply;

@@ -29,7 +29,7 @@ pub(crate) fn read(
 ) -> (Policy, GroupSettings) {
     let policy = group.sub("policy", &keys::POLICY, out);
     let mut settings = GroupSettings::default();
-    let restart = restart(&policy, &mut settings, out);
+    let restart = restart(&policy, group.raw("schedule").is_some(), &mut settings, out);
     let default = Policy::default();
     let settle = Setting::new("settle", boot.settle.as_ref(), default.settle);
     let stable = Setting::new("stable", policy.duration("stable", out).as_ref(), default.stable);
@@ -81,7 +81,12 @@ pub(crate) fn completes(group: &Section<'_>, kind: GroupKind, out: &mut Report) 
     false
 }
 
-fn restart(policy: &Section<'_>, settings: &mut GroupSettings, out: &mut Report) -> RestartPolicy {
+fn restart(
+    policy: &Section<'_>,
+    is_scheduled: bool,
+    settings: &mut GroupSettings,
+    out: &mut Report,
+) -> RestartPolicy {
     let restart = policy.sub("restart", &keys::RESTART, out);
     let default = RestartPolicy::default();
     let initial = restart.duration("initial", out);
@@ -106,6 +111,8 @@ fn restart(policy: &Section<'_>, settings: &mut GroupSettings, out: &mut Report)
         let message = "`attempts` has no effect with `when = \"never\"`";
         out.push(Diagnostic::new(given.span.clone(), message).hint("remove one of the two keys"));
     }
+    // A scheduled job is retried only if the file asks for that.
+    let is_once = is_once || (is_scheduled && restart.raw("when").is_none());
     let jitter = restart.whole("jitter", 0..=JITTER_MAX, out);
     RestartPolicy {
         attempts: attempts

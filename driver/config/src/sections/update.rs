@@ -1,7 +1,7 @@
 //! The `policy.update` table of a group, and the checks that an update could complete.
 
 use reconciler_core::{
-    desired::{Amount, OnFailure, UpdateMode, UpdatePolicy},
+    desired::{Amount, GroupKind, OnFailure, Policy, UpdateMode, UpdatePolicy},
     limits,
 };
 use toml::{Spanned, de::DeValue};
@@ -76,6 +76,23 @@ pub(crate) fn read(
         on_failure: on_failure(&section, out),
     };
     (update, deadline)
+}
+
+/// Reads `policy.update.canary` of a group whose `policy` has been read.
+pub(crate) fn canary(group: &Section<'_>, policy: &Policy, out: &mut Report) -> Option<u32> {
+    let quiet = &mut Report::default();
+    let update = group.sub_free("policy", "", quiet).sub_free("update", "", quiet);
+    let nodes =
+        update.whole("canary", 0..=limits::GROUP_COUNT_MAX, out).filter(|it| it.value > 0)?;
+    let (message, hint) = match (policy.kind, policy.update.mode) {
+        (GroupKind::Service, UpdateMode::Rolling) => return Some(nodes.value),
+        (GroupKind::Service, UpdateMode::Recreate) => {
+            ("`canary` has no effect in `recreate` mode", "remove it, or use `mode = \"rolling\"`")
+        }
+        (GroupKind::Job, _) => ("`canary` is only for services", "remove it"),
+    };
+    out.push(Diagnostic::new(nodes.span, message).hint(hint));
+    None
 }
 
 fn mode(section: &Section<'_>, out: &mut Report) -> UpdateMode {

@@ -10,6 +10,7 @@ mod notify;
 mod placement;
 mod policy;
 mod render;
+mod schedules;
 mod secrets;
 mod services;
 mod spellings;

@@ -12,6 +12,7 @@ mod recover;
 mod releases;
 mod resources;
 mod run;
+mod schedules;
 mod state;
 mod supply;
 

@@ -6,7 +6,10 @@
 use std::{collections::BTreeSet, time::Instant};
 
 use checkpoint::{
-    model::record::{GroupWrite, RecordWrite, RolloutWrite},
+    model::{
+        event::Subject as About,
+        record::{GroupWrite, RecordWrite, RolloutWrite},
+    },
     store::Commit,
 };
 use executor_dispatch::{AvailablePermits, supply::Subject};
@@ -14,7 +17,7 @@ use reconciler_core::{
     fold::Fact,
     id::{AttemptId, GroupId, LogicalNodeId, ResourceId},
     observed::{AttemptSide, ClusterState, Shared},
-    reconcile::{ReconcilePlan, RolloutChange},
+    reconcile::{ReconcilePlan, RolloutChange, completes_canary},
     redact::Redacted,
     run::ImageCheck,
     time::Timestamp,
@@ -99,6 +102,8 @@ impl Controller {
         if !self.is_driving() {
             return;
         }
+        self.follow_schedules(&mut pass.commit);
+        self.worklist.collect_dirty(&mut self.cluster, &mut pass.output.changed);
         pass.output.image_checks = self.begin_image_checks(pass.commit.at);
         // Resources come before nodes, so that no node is created with one that this pass removes.
         if self.shutdown().is_none() {
@@ -184,7 +189,13 @@ impl Controller {
             if let RolloutChange::Revert { text, .. } = &change {
                 output.failed_updates.push((group.clone(), text.clone()));
             }
-            self.fold(Fact::Rollout { group, change }, now);
+            let pauses = completes_canary(&self.cluster, self.desired.shape(), &group, &change);
+            self.fold(Fact::Rollout { group: group.clone(), change }, now);
+            if pauses {
+                let text = format!("the canary is ready; `levelhead resume {group}` continues");
+                self.recorder.record(About::Group(group.clone()), "update", &text, now, commit);
+                self.fold(Fact::Paused(group, true), now);
+            }
         }
         for (slot, transition) in plan.take_transitions() {
             stats.transitions += usize::from(self.fold(Fact::Decided { slot, transition }, now));
@@ -257,7 +268,9 @@ impl Controller {
         let failures = cx.recorder.record_all(cx.cluster, commit);
         let firsts = changed.chunk_by(|a, b| a.group == b.group).filter_map(<[_]>::first);
         let groups = firsts.map(|slot| &slot.group).chain(operations.rolling_back());
-        let groups: BTreeSet<GroupId> = groups.cloned().collect();
+        // An update can end without a change of any record.
+        let ended = commit.rollouts.iter().filter(|it| it.rollout.is_none()).map(|it| &it.group);
+        let groups: BTreeSet<GroupId> = groups.chain(ended).cloned().collect();
         operations.close_operations(&mut cx, &groups, now, commit);
         failures
     }

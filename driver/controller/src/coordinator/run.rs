@@ -81,11 +81,12 @@ impl Controller {
 
     fn run_reconciler(&self) -> RunReconciler<'_> {
         RunReconciler::new(&self.cluster, self.shape(), self.ledger(), self.fence())
+            .with_calendar(driver_config::cron::next)
     }
 
     /// Folds the decisions of `rule` into the observed state, and returns them. There are none while
     /// the driver only observes, or the machine shuts down.
-    fn follow(&mut self, rule: RunRule, now: Timestamp) -> Vec<RunDecision> {
+    pub(super) fn follow(&mut self, rule: RunRule, now: Timestamp) -> Vec<RunDecision> {
         if !self.is_driving() || self.shutdown().is_some() {
             return Vec::new();
         }

@@ -18,7 +18,7 @@ use reconciler_core::{
     observed::{AttemptSide, Pending},
     ownership::Admission,
     plan::LifecyclePlan,
-    reconcile::group_converged,
+    reconcile::{group_converged, is_unproven},
     saga::{Compensation, Cover, Touched},
     time::{Millis, Timestamp},
 };
@@ -180,8 +180,8 @@ impl Operations {
             }
             let (observed, wanted) = (cx.cluster.group(group), cx.shape.group(group));
             let converged = group_converged(observed.map(AsRef::as_ref), wanted.map(AsRef::as_ref))
-                && !cx.cluster.is_on_trial(group);
-            if converged {
+                && !is_unproven(cx.cluster, cx.shape, group);
+            if converged || cx.cluster.is_between_runs(cx.shape, group) {
                 self.close(group);
                 let outcome = Outcome::Succeeded;
                 commit.operations.push(OperationWrite::Close { id, outcome, superseded_by: None });

@@ -8,7 +8,7 @@ use std::{
 use driver_config::validate::claims;
 use driver_protocol::{Change, Edit, Refusal, RefusalCode, RefusalKind, refusal::refuse};
 use reconciler_core::{
-    desired::{ClusterShape, DesiredRunState, GroupKind, RunNodeGroupSpec, ShapeError},
+    desired::{ClusterShape, DesiredRunState, RunNodeGroupSpec, ShapeError},
     id::{GroupId, LogicalNodeId, RevisionDigest},
     redact::excerpt,
 };
@@ -183,6 +183,9 @@ impl StateRef<'_> {
             let Some(spec) = self.shape.group(group) else {
                 return Err(self.unknown("group", group.as_str()));
             };
+            if matches!(change, RunStateChange::Restart) {
+                self.refuse_scheduled_restart(group)?;
+            }
             let power = powers.entry(group.clone()).or_insert_with(|| spec.power.clone());
             *power = match (&subject, change) {
                 (Subject::Group(_), RunStateChange::Stop) => power.switched(true),
@@ -212,35 +215,6 @@ impl StateRef<'_> {
             Ok(_) | Err(_) => Err(self.unknown("declared slot or group", name)),
         }
     }
-
-    /// The live shape with each of the named jobs set to run again.
-    fn run_again(&self, groups: &[GroupId]) -> Result<ClusterShape, Refusal> {
-        self.all_known(groups)?;
-        let mut powers = BTreeMap::new();
-        for name in groups {
-            let Some(spec) = self.shape.group(name).map(AsRef::as_ref) else { continue };
-            powers.insert(name.clone(), job(spec)?.power.restarted());
-        }
-        Ok(self.shape.with_power(powers))
-    }
-}
-
-/// Returns `spec` if it is a job that is not stopped.
-fn job(spec: &RunNodeGroupSpec) -> Result<&RunNodeGroupSpec, Refusal> {
-    let name = &spec.group;
-    if spec.power.is_all_off() {
-        return Err(Refusal {
-            hint: Some(format!("run `levelhead start {name}` first")),
-            ..refuse(RefusalKind::Invalid, format!("group `{name}` is stopped"))
-        });
-    }
-    if spec.policy.kind == GroupKind::Job {
-        return Ok(spec);
-    }
-    Err(Refusal {
-        hint: Some(format!("to restart a service, run `levelhead restart {name}`")),
-        ..refuse(RefusalKind::Invalid, format!("group `{name}` is not a job"))
-    })
 }
 
 /// The refusal to remove a group that another one depends on.

@@ -7,6 +7,7 @@ pub(crate) mod edit;
 mod fixed_ports;
 mod guardrails;
 pub(crate) mod images;
+mod jobs;
 mod maintenance;
 pub(crate) mod planner;
 pub mod prerequisites;

@@ -252,6 +252,7 @@ impl PlanJob {
         for (group, note) in &self.restores {
             run_notes::add_note(&mut view, group, note.clone());
         }
+        run_notes::add_timing(&mut view, &self.base, &self.target, self.now);
         run_notes::add_callers(&mut view, &self.base, &self.target);
         hosts::note_forgotten(&mut view.notes, &self.forgotten);
         view.empty &= self.forgotten.is_empty();
@@ -341,6 +342,7 @@ impl Planner {
         for fact in pauses(edit).chain(state.recovery_facts(edit)) {
             let _as_it_would_be = cluster.fold(fact, now);
         }
+        cluster.leave_out_runs(state.shape, &target);
         let forgotten = hosts::forget(&mut cluster, &target, change, now);
         let claims = state.claim_orphans(change, &mut cluster, now)?;
         let mut needs = image_needs(&cluster, state.shape, &target);

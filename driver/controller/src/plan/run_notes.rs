@@ -1,10 +1,12 @@
 //! Words the decisions about the whole run that follow from a plan.
 
+use driver_config::cron;
 use driver_protocol::{Plan, PlanGroupView};
 use reconciler_core::{
     desired::{ClusterShape, ExpiryCause},
     id::GroupId,
     run::RunDecision,
+    time::Timestamp,
 };
 
 /// Adds a sentence to each group that one of `decisions` changes.
@@ -34,6 +36,32 @@ pub(super) fn add(plan: &mut Plan, decisions: &[RunDecision]) {
                 );
                 add(&orphan.slot.group, note);
             }
+        }
+    }
+}
+
+/// Says when a new or changed scheduled job runs, and where an update pauses.
+pub(super) fn add_timing(
+    plan: &mut Plan,
+    base: &ClusterShape,
+    target: &ClusterShape,
+    now: Timestamp,
+) {
+    for group in target.groups().filter(|group| group.count_on() > 0) {
+        let name = &group.group;
+        let old = base.group(name).filter(|old| old.count > 0);
+        let is_revised = old.is_some_and(|old| old.revision != group.revision);
+        let canary = target.settings(name).and_then(|settings| settings.canary);
+        if let Some(nodes) = canary.filter(|nodes| is_revised && *nodes < group.count_on()) {
+            let count = group.count;
+            add_note(plan, name, format!("An update pauses after {nodes} of {count} nodes."));
+        }
+        let Some(schedule) = target.schedule(name) else { continue };
+        if old.is_none() || is_revised || base.schedule(name) != Some(schedule) {
+            let next =
+                schedule.cron.as_ref().and_then(|it| Some(cron::local(it, cron::next(it, now)?)));
+            let when = next.map_or_else(|| "on request".to_owned(), |at| format!("on {at}"));
+            add_note(plan, name, format!("This change does not run the job. It next runs {when}."));
         }
     }
 }

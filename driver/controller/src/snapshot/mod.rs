@@ -12,4 +12,5 @@ pub mod published;
 mod releases;
 pub(crate) mod resources;
 pub(crate) mod run_view;
+mod schedules;
 mod supply;

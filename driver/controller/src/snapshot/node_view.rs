@@ -28,7 +28,7 @@ pub(crate) fn nodes(snapshot: &Snapshot, pass: &Pass, ribbons: &Ribbons) -> Vec<
             let second = second.map(|one| second_view(one, beside.get(&record.slot).copied()));
             let ribbon = ribbons.of(&record.slot, letter(Some(record)));
             let wait = waits.of(&record.slot, AttemptSide::Present);
-            let node = node(snapshot, record, reason, wait, ribbon);
+            let node = snapshot.between_runs(record, node(snapshot, record, reason, wait, ribbon));
             let wait =
                 node.wait.or_else(|| waits.of(&record.slot, AttemptSide::Second).map(Wait::code));
             NodeView { second, wait, ..node }

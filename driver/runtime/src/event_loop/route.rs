@@ -43,6 +43,10 @@ impl EventLoop {
                 crate::supply::handle_verdicts(&mut self.cx, occasion, &verdicts);
                 self.publisher.mark_stale();
             }
+            Message::BackedUp(done) => {
+                self.backups.handle_result(&mut self.cx, *done);
+                self.publisher.mark_stale();
+            }
             Message::Warnings(provider, warnings) => {
                 self.inventory.set_warnings(provider, warnings);
                 self.publisher.mark_stale();
@@ -75,7 +79,7 @@ impl EventLoop {
                     self.requests.postpone(Request::Apply { change, consent, source, answer });
                 }
             }
-            Message::Verified(..) => self.handle_message(message),
+            Message::Verified(..) | Message::BackedUp(_) => self.handle_message(message),
             // An agent repeats to the next driver whatever this one did not journal.
             Message::Agent(_)
             | Message::ResourceSuspect(_)

@@ -11,6 +11,7 @@ use tokio::sync::mpsc;
 
 use crate::{
     agents::registry::Agents,
+    backups::runner::Backups,
     context::Context,
     election::health::StoreHealth,
     inventory::collect::Inventory,
@@ -34,6 +35,7 @@ pub struct EventLoop {
     pub(super) inbox: mpsc::UnboundedReceiver<Message>,
     pub(super) inventory: Inventory,
     pub(super) resources: ResourceRunner,
+    pub(super) backups: Backups,
     pub(super) probes: Probes,
     pub(super) agents: Agents,
     pub(super) reload: Reload,
@@ -67,6 +69,7 @@ impl EventLoop {
         Self {
             inventory: Inventory::new(&cx.controller),
             resources,
+            backups: Backups::new(options, now),
             probes: Probes::new(),
             agents: Agents::new(options.agents.clone(), options.paths.agents()),
             reload: Reload::new(options),

@@ -170,6 +170,7 @@ impl EventLoop {
         // Nodes whose dependencies stop with the machine must not be judged for that.
         if is_driving && !self.shutdown.has_begun() {
             self.probes.run_due(&mut self.cx, &self.agents);
+            self.backups.poll(&self.cx);
         }
         while self.may_pass() && self.has_work() {
             self.run_pass();

@@ -5,10 +5,16 @@
 use std::sync::Arc;
 
 use checkpoint::model::recovered::Recovered;
-use reconciler_core::cost::Ledger;
+use reconciler_core::{
+    cost::Ledger,
+    desired::{ClusterShape, Scheduled},
+};
 use serde::{Deserialize, Serialize};
 
-use crate::world::hosts::{HOSTS, OWN};
+use crate::world::{
+    config::CRON,
+    hosts::{HOSTS, OWN},
+};
 
 /// A seeded bug.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -50,6 +56,16 @@ pub enum Defect {
     TableDelayed,
     /// A standby takes over with a copy of the journal that lacks the last record.
     StandbyBehind,
+    /// A new driver does not know that the last firing was handled.
+    FiringForgotten,
+    /// A new driver starts a schedule from its own time.
+    MissedFiringDropped,
+    /// A new driver loses the run that an attempt belongs to.
+    RunForgotten,
+    /// A group without probes is read as if it had `observation = "0s"`.
+    TrialSkipped,
+    /// `canary` is not read.
+    CanaryIgnored,
 }
 
 impl Defect {
@@ -74,6 +90,10 @@ impl Defect {
             Self::ProbeFaked => "only-ready-get-traffic",
             Self::TableDelayed => "unrouted-before-stop",
             Self::StandbyBehind => "failover-is-quiet",
+            Self::FiringForgotten | Self::RunForgotten => "firing-runs-once",
+            Self::MissedFiringDropped => "firing-not-missed",
+            Self::TrialSkipped => "first-node-survives",
+            Self::CanaryIgnored => "canary-pauses",
         }
     }
 }
@@ -82,6 +102,20 @@ impl Defect {
 pub(crate) fn corrupt(defect: Option<Defect>, recovered: &mut Recovered) {
     if defect == Some(Defect::StandbyBehind) {
         recovered.records.pop();
+    }
+    for record in recovered.records.iter_mut().filter(|_| defect == Some(Defect::RunForgotten)) {
+        record.round = 0;
+    }
+    let job = Scheduled::Job(CRON.parse().expect("a valid group name"));
+    if let Some(row) = &mut recovered.shape
+        && let Some(mut firings) = row.shape.firings(&job).cloned()
+    {
+        if defect == Some(Defect::FiringForgotten) {
+            firings.next = firings.runs.last().and_then(|run| run.due).or(firings.next);
+        } else if defect == Some(Defect::MissedFiringDropped) {
+            firings.cron = None;
+        }
+        row.shape = Arc::new(ClusterShape::clone(&row.shape).with_firings(&job, Some(firings)));
     }
     if let Some(row) = recovered.shape.as_mut().filter(|_| defect == Some(Defect::MarksForgotten)) {
         let own = OWN.parse().expect("a valid provider name");

@@ -16,7 +16,7 @@ use crate::{
     scenario::{event::Event, model::Input, script::Command},
     simulation::Simulation,
     world::{
-        config::{FIRST_MINUTE, RENTED},
+        config::{CRON, FIRST_MINUTE, RENTED},
         hosts::OWN,
         resources::Origin,
     },
@@ -47,6 +47,10 @@ fn disrupts(life: &Life, old: &ClusterShape, new: &ClusterShape) -> bool {
     let location = Location::new(life.spec.provider.clone(), life.spec.site().map(Into::into));
     let stays = |shape: &ClusterShape| {
         let group = shape.wanted(&life.slot)?;
+        if group.group.as_str() == CRON {
+            // A run keeps its revision.
+            return (!group.power.is_off(index)).then_some(0);
+        }
         let moves = group.policy.kind == GroupKind::Service
             && life.spec.volume_mounts().is_empty()
             && shape.placement().mark(&location) == Some(SiteMark::Draining);
@@ -76,7 +80,9 @@ fn each_replaced(
 ) -> CheckResult {
     each(event, |slot, before, after| {
         let wanted = sim.disk.shape().and_then(|row| row.shape.wanted(slot));
-        let Some((old, wanted)) = before.zip(wanted) else { return Ok(()) };
+        let Some((old, wanted)) = before.zip(wanted.filter(|it| it.group.as_str() != CRON)) else {
+            return Ok(());
+        };
         let is_going = |one: &NodeRecord| one.deletion.is_some();
         let goes = after.and_then(|record| record.of_attempt(old.attempt)).is_some_and(is_going);
         let is_replaced =
@@ -95,6 +101,57 @@ pub(crate) fn update_verified_first(sim: &Simulation, event: &Event<'_>) -> Chec
         let passed = sim.truth.verified.get(&(written.process, image)).map(|(_, at)| at);
         unless(passed < sim.truth.revised_at.get(&wanted.group), || {
             format!("{} is removed before the image of its successor has passed", old.slot)
+        })
+    })
+}
+
+/// How long the first new node of a group without probes must survive, in milliseconds.
+const TRIAL_MS: u64 = 5_000;
+
+/// The nodes of the revision `wanted` that have run, if a service is being updated to it. Empty if
+/// one of them was in trouble, and during a rollback.
+fn new_nodes<'a>(sim: &'a Simulation, wanted: &RunNodeGroupSpec) -> Vec<&'a Life> {
+    let mut updates = sim.disk.rollouts().filter(|(name, _)| **name == wanted.group);
+    let is_update =
+        updates.any(|(_, it)| it.target == wanted.revision && !it.reverts && it.prior.is_some());
+    let lives = sim.truth.lives.iter().filter(|(_, life)| {
+        life.slot.group == wanted.group && life.revision == wanted.revision && life.has_run
+    });
+    let counts =
+        |life: &&Life| life.slot.index < wanted.count && !wanted.power.is_off(life.slot.index);
+    let all: Option<Vec<_>> =
+        lives.map(|(attempt, _)| healthy(sim, *attempt).filter(counts)).collect();
+    all.filter(|_| is_update && wanted.policy.kind == GroupKind::Service).unwrap_or_default()
+}
+
+pub(crate) fn first_node_survives(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    each_replaced(sim, event, |old, wanted| {
+        // After `down`, the driver no longer knows the version of the file.
+        let is_declared = sim
+            .disk
+            .shape()
+            .is_some_and(|row| row.shape.origin().groups.contains_key(&wanted.group));
+        let applies = is_declared && wanted.policy.probes.is_empty() && !sim.history.jumped;
+        let first = new_nodes(sim, wanted).iter().filter_map(|life| life.started_at).min();
+        unless(applies && first.is_some_and(|at| sim.now() < at + TRIAL_MS), || {
+            format!("{} is removed, although no new node has run for five seconds", old.slot)
+        })
+    })
+}
+
+pub(crate) fn canary_pauses(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let canary = sim.setup().and_then(|setup| setup.canary.as_ref());
+    let Some((name, nodes)) = canary.filter(|(name, _)| !sim.truth.resumed.contains(name)) else {
+        return Ok(());
+    };
+    each_replaced(sim, event, |old, wanted| {
+        let (new, changed_at) = (new_nodes(sim, wanted), sim.truth.changed_at.get(&wanted.group));
+        // Nodes from before the last edit may have been there when the update began.
+        let applies = wanted.group.as_str() == name
+            && new.iter().all(|it| Some(&it.requested_at) >= changed_at);
+        let is_candidate = new.iter().any(|life| life.slot == old.slot);
+        unless(applies && !is_candidate && new.len() >= *nodes as usize, || {
+            format!("{} is removed, although the canary of {nodes} is complete", old.slot)
         })
     })
 }
@@ -145,5 +202,9 @@ pub(crate) fn failover_is_quiet(sim: &Simulation, event: &Event<'_>) -> CheckRes
     let Event::Entered(call) = event else { return Ok(()) };
     let is_settled =
         sim.disk.shape().is_some_and(|row| Some(row.shape.generation) == sim.truth.settled_at);
-    unless(is_settled, || format!("the new driver sends {} of {}", call.kind.as_str(), call.slot))
+    // After a clock jump, the scheduled job may still be due.
+    let is_due = sim.history.jumped && call.slot.group.as_str() == CRON;
+    unless(is_settled && !is_due, || {
+        format!("the new driver sends {} of {}", call.kind.as_str(), call.slot)
+    })
 }

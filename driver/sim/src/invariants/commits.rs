@@ -9,6 +9,7 @@ use reconciler_core::{
 };
 
 use super::registry::{CheckResult, unless};
+use super::schedules::is_over_its_time_limit;
 use crate::{
     scenario::event::{Event, Written},
     simulation::Simulation,
@@ -67,6 +68,7 @@ pub(crate) fn loss_proven(sim: &Simulation, event: &Event<'_>) -> CheckResult {
             failed(one)
                 && !was.is_some_and(failed)
                 && !sim.history.causes.contains(&one.attempt.uuid)
+                && !is_over_its_time_limit(sim, one)
                 && !one.spec.shape.image.as_ref().is_some_and(|it| sim.truth.refused.contains(it))
         });
         new.map_or(Ok(()), |one| Err(format!("{slot} failed without a cause: {:?}", one.stage)))

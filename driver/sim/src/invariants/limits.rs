@@ -64,13 +64,7 @@ fn given_up(
     let left = if sim.now() < end + STEP_MS {
         None
     } else if let Event::Stepped { process, driver } = event {
-        let had_turn = sim.has_stepped
-            && process + 1 == sim.processes.len()
-            && driver.first_round_over()
-            && !driver.is_paused()
-            && !driver.has_open_commits()
-            && !sim.is_dead(*process);
-        let shape = sim.disk.shape().filter(|_| had_turn);
+        let shape = sim.disk.shape().filter(|_| sim.has_had_turn(*process, driver));
         shape.and_then(|row| leases.find(|lease| row.shape.wanted(&lease.slot).is_some()))
     } else {
         leases.find(|_| matches!(event, Event::Waits))

@@ -10,5 +10,6 @@ pub(crate) mod liveness;
 pub(crate) mod placement;
 pub(crate) mod quiescence;
 pub(crate) mod registry;
+pub(crate) mod schedules;
 pub(crate) mod traffic;
 pub(crate) mod truth;

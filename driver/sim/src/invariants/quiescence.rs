@@ -56,7 +56,9 @@ pub(crate) fn disk_is_memory(sim: &Simulation, event: &Event<'_>) -> CheckResult
     let Event::Stepped { process, driver } = event else { return Ok(()) };
     let state = driver.controller();
     let over = process + 1 < sim.processes.len() || sim.is_dead(*process);
-    if over || sim.history.jumped || driver.has_open_commits() || state.cluster().has_dirty() {
+    // A paused driver extends the deadlines of updates, and journals them afterwards.
+    let is_behind = driver.is_paused() || driver.has_open_commits();
+    if over || sim.history.jumped || is_behind || state.cluster().has_dirty() {
         return Ok(());
     }
     agree(sim, driver, |record| record)

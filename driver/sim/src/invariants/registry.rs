@@ -5,7 +5,9 @@
 
 use std::fmt;
 
-use super::{attachments, changes, commits, effects, limits, placement, quiescence, traffic};
+use super::{
+    attachments, changes, commits, effects, limits, placement, quiescence, schedules, traffic,
+};
 use crate::{scenario::event::Event, simulation::Simulation};
 
 /// Checks one event, and describes the violation if there is one.
@@ -350,6 +352,34 @@ const OF_SETUP: [Invariant; 17] = [
     ),
 ];
 
+/// The invariants of schedules and of cautious updates, which need a setup too.
+const OF_TIMING: [Invariant; 4] = [
+    invariant(
+        "firing-runs-once",
+        "schedules",
+        "a firing is handled once, and starts at most one workload",
+        schedules::firing_runs_once,
+    ),
+    invariant(
+        "firing-not-missed",
+        "schedules",
+        "the first step after a firing handles it, also after downtime",
+        schedules::firing_not_missed,
+    ),
+    invariant(
+        "first-node-survives",
+        "ordering",
+        "without probes, no further node is removed before a new one has run for five seconds",
+        changes::first_node_survives,
+    ),
+    invariant(
+        "canary-pauses",
+        "ordering",
+        "no node beyond the canary is removed before the update is resumed",
+        changes::canary_pauses,
+    ),
+];
+
 /// Checks every invariant against an event, and records the first violation.
 pub(crate) fn check(sim: &mut Simulation, event: &Event<'_>) {
     if sim.broken.is_some() {
@@ -358,12 +388,13 @@ pub(crate) fn check(sim: &mut Simulation, event: &Event<'_>) {
     let broken =
         |invariant: &Invariant| Some((invariant.name, (invariant.check)(sim, event).err()?));
     let of_setup = if sim.config.is_some() { &OF_SETUP[..] } else { &[] };
+    let of_timing = if sim.config.is_some() { &OF_TIMING[..] } else { &[] };
     let lists = [&INVARIANTS[..], &OF_NODES, &OF_RESOURCES, &OF_JOURNAL, &OF_TRAFFIC, of_setup];
     let find = |list: &[Invariant]| match sim.defect {
         None => list.iter().find_map(broken),
         Some(defect) => list.iter().find(|it| it.name == defect.invariant()).and_then(broken),
     };
-    if let Some((invariant, why)) = lists.into_iter().find_map(find) {
+    if let Some((invariant, why)) = lists.into_iter().chain([of_timing]).find_map(find) {
         sim.fail(invariant, why);
     }
 }

@@ -10,7 +10,7 @@ use std::{
 
 use checkpoint::model::record::RecordWrite;
 use reconciler_core::{
-    desired::{ClusterShape, NodeSpec},
+    desired::{ClusterShape, NodeSpec, Scheduled},
     effect::{CommandKind, FailureClass, NodeRequest},
     id::{Generation, GroupId, LogicalNodeId, RevisionDigest, Uuid},
     observed::{NodeRecord, NodeStage, ProbeAnswer},
@@ -20,10 +20,10 @@ use reconciler_core::{
 use super::history::Call;
 use crate::{
     bugs::defects::Defect,
-    scenario::{event::Written, script::Command},
+    scenario::{event::Written, model::Input, script::Command},
     simulation::Simulation,
     world::{
-        config::RENTED,
+        config::{CRON, RENTED},
         resources::{Origin, Resource, lease_id},
     },
 };
@@ -42,6 +42,8 @@ pub(crate) struct Life {
     pub(crate) requested_at: u64,
     /// True once a workload was really started.
     pub(crate) has_run: bool,
+    /// When that first happened.
+    pub(crate) started_at: Option<u64>,
     /// True once a readiness probe has really passed.
     pub(crate) has_passed: bool,
     /// True once a readiness probe did not pass, or its host was down.
@@ -86,6 +88,14 @@ pub(crate) struct Truth {
     pub(crate) revised_at: BTreeMap<GroupId, Timestamp>,
     /// When each restart was decided.
     pub(crate) restarts: Vec<Timestamp>,
+    /// The wall clock times at which a firing began a run or was skipped.
+    pub(crate) firings: Vec<u64>,
+    /// The number of runs of the scheduled job, including those on request.
+    pub(crate) runs: usize,
+    /// True if that job has not been stopped or emptied since its last firing.
+    pub(crate) is_firing: bool,
+    /// The groups whose update an operator has ever asked to resume.
+    pub(crate) resumed: BTreeSet<String>,
     /// The hosts that an operator has closed, and whether each is drained.
     pub(crate) closed: BTreeMap<String, bool>,
     /// The hosts that an operator has ever asked to drain.
@@ -116,6 +126,7 @@ impl Truth {
             revision: request.revision,
             requested_at: now,
             has_run: false,
+            started_at: None,
             has_passed: false,
             was_troubled: false,
             was_misreported: false,
@@ -179,7 +190,9 @@ pub(crate) fn healthy(sim: &Simulation, attempt: Uuid) -> Option<&Life> {
 pub(crate) fn applied(sim: &mut Simulation, call: &Call, is_new: bool) {
     let is_faked = sim.defect == Some(Defect::StartFaked) && call.provider == RENTED;
     if call.kind == CommandKind::StartBootstrap && !is_faked {
+        let now = sim.now();
         sim.truth.update(call.attempt.uuid, |life| {
+            life.started_at.get_or_insert(now);
             (life.has_run, life.failures, life.unready) = (true, (call.process, 0), None);
         });
     }
@@ -234,6 +247,10 @@ pub(crate) fn cut_off(sim: &mut Simulation, host: &str) {
 pub(crate) fn sent(sim: &mut Simulation, command: &Command) {
     if let Command::Drain(host) = command {
         sim.truth.ever_drained.insert(host.clone());
+    } else if let Command::Plain(Input::Resume(group)) | Command::Override(Input::Resume(group)) =
+        command
+    {
+        sim.truth.resumed.insert(group.clone());
     } else if let Command::Uncordon(host) = command {
         sim.truth.closed.remove(host);
     } else if let Command::Cordon(host) = command {
@@ -255,6 +272,7 @@ pub(crate) fn wrote(sim: &mut Simulation, written: &Written<'_>) {
     }
     if let Some(row) = &written.commit.shape {
         reshaped(sim, written, &row.shape);
+        fired(sim, written, &row.shape);
     }
     for write in &written.commit.records {
         let RecordWrite::Put(record) = write else { continue };
@@ -289,6 +307,22 @@ fn is_restart(sim: &Simulation, before: &NodeRecord, after: &NodeRecord) -> bool
         && (before.revision, before.round) == (after.revision, after.round)
         && life.is_some_and(|life| life.has_run && life.was_seen && life.has_failed)
         && wanted.is_some_and(|wanted| !wanted.power.is_off(after.slot.index))
+}
+
+/// Records the run or the skipped firing that a commit has for the scheduled job.
+fn fired(sim: &mut Simulation, written: &Written<'_>, shape: &ClusterShape) {
+    let Some(group) = shape.groups().find(|group| group.group.as_str() == CRON) else { return };
+    let job = Scheduled::Job(group.group.clone());
+    let last = |shape: &ClusterShape| shape.firings(&job)?.runs.last().cloned();
+    let old = written.shape.and_then(last).unwrap_or_default();
+    let new = last(shape).unwrap_or_default();
+    let is_begun = new.number != old.number;
+    sim.truth.runs += usize::from(is_begun);
+    if (is_begun && new.due.is_some()) || (!is_begun && new.skipped > old.skipped) {
+        sim.truth.firings.push(written.commit.at.as_millis());
+        sim.truth.is_firing = true;
+    }
+    sim.truth.is_firing &= group.count_on() > 0;
 }
 
 fn reshaped(sim: &mut Simulation, written: &Written<'_>, shape: &ClusterShape) {

@@ -6,9 +6,12 @@ use super::{
     generate::{LENGTH_MS, generate, small},
     model::{CrashPoint, Group, Input, Timed},
     rng::Rng,
-    script::{Action, Command, Script, Setup},
+    script::{Action, Command, Schedule, Script, Setup},
 };
-use crate::world::{config::HOURLY_DOLLARS, hosts::HOSTS};
+use crate::world::{
+    config::{CRON, HOURLY_DOLLARS},
+    hosts::HOSTS,
+};
 
 impl Script {
     /// Generates the script for a seed. That of an odd seed is just its scenario.
@@ -29,6 +32,12 @@ impl Script {
             inputs.extend(around(at, &setup, groups, rng));
         }
         one_off(&setup, groups, &mut script.actions, &mut Rng::new(seed, "one-off"));
+        let rng = &mut Rng::new(seed, "timing");
+        if rng.one_in(3) {
+            schedule(&mut setup, inputs, &mut script.actions, rng);
+        }
+        let watched = Some(rng.pick(groups)).filter(|it| it.kind == GroupKind::Service);
+        setup.canary = watched.filter(|_| rng.one_in(3)).map(|it| (it.name.clone(), 1));
         inputs.sort_by_key(|timed| timed.at);
         script.actions.sort_by_key(|(at, _)| *at);
         Self { setup: Some(setup), ..script }
@@ -73,6 +82,31 @@ fn limit(setup: &mut Setup, groups: &[Group], rng: &mut Rng) {
     setup.ttl = rng.one_in(5).then(|| (rng.pick(groups).name.clone(), rng.between(30, 240)));
     setup.restart_budget = rng.one_in(3).then(|| (small(rng.between(1, 2)), rng.between(20, 90)));
     setup.window = rng.one_in(4).then(|| (rng.between(1, 3), rng.between(1, 2)));
+}
+
+/// Adds the scheduled job, with exits, deploys and requests of it, and crashes around its firings.
+fn schedule(
+    setup: &mut Setup,
+    inputs: &mut Vec<Timed>,
+    actions: &mut Vec<(u64, Action)>,
+    rng: &mut Rng,
+) {
+    let (every, time_limit) = (*rng.pick(&[10, 20]), rng.one_in(2).then(|| rng.between(3, 30)));
+    setup.schedule = Some(Schedule { every, replaces: rng.one_in(3), time_limit });
+    for _ in 0..16 {
+        let (at, firing) = (rng.below(LENGTH_MS), rng.below(LENGTH_MS / 20_000) * 20_000);
+        let moment = *rng.pick(&[CrashPoint::BeforeCommit, CrashPoint::AfterCommit]);
+        let (at, input) = match rng.below(8) {
+            0 => (firing.saturating_sub(1), Input::Crash(moment, rng.between(1, 45_000))),
+            1 => (at, Input::Revise(CRON.to_owned(), small(rng.below(3)))),
+            2 => {
+                actions.push((at, Action::Command(Command::Run(CRON.to_owned()))));
+                continue;
+            }
+            _ => (at, Input::Exit(format!("{CRON}-0"), rng.one_in(3).into())),
+        };
+        inputs.push(Timed { at, input });
+    }
 }
 
 /// Fits the inputs of a plain scenario to a setup.

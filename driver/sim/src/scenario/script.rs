@@ -45,6 +45,23 @@ pub struct Setup {
     pub window: Option<(u64, u64)>,
     /// True if images must pass a supply check.
     pub supply: bool,
+    /// Adds the scheduled job `cron` on `strict`.
+    pub schedule: Option<Schedule>,
+    /// A service, and the number of new nodes after which its updates pause.
+    pub canary: Option<(String, u32)>,
+}
+
+/// The schedule of the job `cron`. It ends after the scenario's first minutes, so that the run can
+/// come to rest.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "kebab-case", deny_unknown_fields)]
+pub struct Schedule {
+    /// The seconds between two firings. It must divide 60.
+    pub every: u64,
+    /// True for `overlap = "replace"`.
+    pub replaces: bool,
+    /// In seconds.
+    pub time_limit: Option<u64>,
 }
 
 /// An operator action or a fault that needs a [`Setup`].
@@ -81,6 +98,8 @@ pub enum Command {
     Migrate(String, String),
     /// `budget clear --reset`.
     ClearExpiry,
+    /// Asks a job for a run.
+    Run(String),
 }
 
 #[derive(Serialize, Deserialize)]

@@ -24,7 +24,7 @@ use crate::{
     scenario::{
         fleet::{PARALLELISM, RUN, START_TIME_MS},
         model::Group,
-        script::Setup,
+        script::{Schedule, Setup},
     },
 };
 
@@ -34,6 +34,11 @@ pub(crate) const RENTED: &str = "rented";
 pub(crate) const HOURLY_DOLLARS: u64 = 36;
 /// The minute of the wall clock in which a scenario begins.
 pub(crate) const FIRST_MINUTE: u64 = START_TIME_MS / 60_000;
+
+/// The name of the scheduled job.
+pub(crate) const CRON: &str = "cron";
+/// The last minute in which it fires, counted from [`FIRST_MINUTE`].
+pub(crate) const LAST_CRON_MINUTE: u64 = 4;
 
 /// The content of the file, as an operator edits it.
 pub(crate) struct ConfigFile {
@@ -50,9 +55,18 @@ impl ConfigFile {
     pub(crate) fn new(setup: &Setup, groups: &[Group], defect: Option<Defect>) -> Self {
         let nodes = setup.host_nodes.filter(|_| defect != Some(Defect::CapacityDropped));
         let factory = |kind| Arc::new(Factory { kind, nodes, defect }) as Arc<dyn ProviderFactory>;
+        let cron = setup.schedule.map(|_| Group {
+            name: CRON.to_owned(),
+            count: 1,
+            provider: "strict".to_owned(),
+            kind: GroupKind::Job,
+            surge: 0,
+            after: None,
+            probed: false,
+        });
         Self {
             setup: setup.clone(),
-            groups: groups.iter().map(|group| (group.clone(), 0)).collect(),
+            groups: groups.iter().chain(&cron).map(|group| (group.clone(), 0)).collect(),
             registry: ProviderRegistry::new(["strict", RENTED, OWN].map(factory)),
             providers: BTreeMap::new(),
             defect,
@@ -107,9 +121,20 @@ impl ConfigFile {
         let mut text = format!(
             "[group.{name}]\ncount = {count}\nkind = '{kind}'\n\
              boot.command = ['serve', '--revision={revision}']\n\
-             policy.stable = '5s'\npolicy.restart.attempts = 4\npolicy.update.max_surge = {surge}\n"
+             policy.stable = '5s'\npolicy.update.max_surge = {surge}\n"
         );
         let mut add = |line: &str| writeln!(text, "{line}").unwrap_or_default();
+        match setup.schedule.filter(|_| name == CRON) {
+            Some(schedule) => add(&schedule_text(schedule)),
+            None => add("policy.restart.attempts = 4"),
+        }
+        let canary = setup.canary.as_ref().filter(|_| self.defect != Some(Defect::CanaryIgnored));
+        if let Some((_, nodes)) = canary.filter(|(of, _)| of == name) {
+            add(&format!("policy.update.canary = {nodes}"));
+        }
+        if self.defect == Some(Defect::TrialSkipped) {
+            add("policy.update.observation = '0s'");
+        }
         if setup.overflow.contains(name) {
             add("providers = ['own', 'rented']");
         } else {
@@ -140,6 +165,15 @@ impl ConfigFile {
         }
         text
     }
+}
+
+fn schedule_text(Schedule { every, replaces, time_limit }: Schedule) -> String {
+    let (hour, first) = (FIRST_MINUTE / 60 % 24, FIRST_MINUTE % 60);
+    let (day, last) = (FIRST_MINUTE / 1_440 + 1, first + LAST_CRON_MINUTE);
+    let overlap = if replaces { "replace" } else { "skip" };
+    let limit =
+        time_limit.map(|seconds| format!("\ntime_limit = '{seconds}s'")).unwrap_or_default();
+    format!("schedule = '*/{every} {first}-{last} {hour} {day} 1 *'\noverlap = '{overlap}'{limit}")
 }
 
 /// Describes a simulated provider to the parser and the planner.

@@ -207,6 +207,7 @@ fn change(sim: &mut Simulation, command: &Command, state: &Controller) -> Option
             Edit::Migrate { group: group.parse().ok()?, to: to.parse().ok()? }
         }
         Command::ClearExpiry => Edit::ClearExpiry { groups: Vec::new(), reset: true },
+        Command::Run(job) => Edit::Run { groups: vec![job.parse().ok()?] },
     });
     if matches!(command, Command::Plain(Input::Stop(subject)) if subject == fleet::VOLUMES_SUBJECT)
     {

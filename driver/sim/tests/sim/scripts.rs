@@ -157,3 +157,35 @@ fn a_one_off_node_borrows_a_volume_and_does_not_outlast_its_client_or_driver() {
         assert!(outcome.trace.contains("web-run-0: handed-off -> dormant"), "{}", outcome.trace);
     }
 }
+
+#[test]
+fn defects_of_schedules_are_found() {
+    let (plain, setup) = (json!({}), json!({"schedule": {"every": 20}}));
+    let steps = json!([[25, {"exit": ["cron-0", 0]}], [30, crash()]]);
+    assert_found("firing-forgotten", script(&plain, &setup, &steps));
+    assert_found("run-forgotten", script(&plain, &setup, &json!([[30, crash()]])));
+    let steps = json!([[25, {"exit": ["cron-0", 1]}], [30, {"crash": ["now", 55_000]}]]);
+    assert_found("missed-firing-dropped", script(&plain, &setup, &steps));
+}
+
+#[test]
+fn clock_that_goes_back_repeats_no_firing() {
+    let exit = json!({"exit": ["cron-0", 0]});
+    let steps = json!([[25, exit], [45, exit], [50, {"clock": -45_000}], [60, crash()]]);
+    let outcome = play(&script(&json!({}), &json!({"schedule": {"every": 20}}), &steps));
+    assert_eq!(outcome.broken, None, "{}", outcome.trace);
+    assert_eq!(
+        outcome.trace.matches("starts for 1970-01-12T13:47:00").count(),
+        1,
+        "{}",
+        outcome.trace
+    );
+}
+
+#[test]
+fn defects_of_cautious_updates_are_found() {
+    let (three, steps) = (json!({"count": 3}), json!([[20, {"revise": ["web", 1]}]]));
+    assert_found("trial-skipped", script(&three, &json!({}), &steps));
+    assert_found("trial-skipped", script(&json!({"surge": 1}), &json!({}), &steps));
+    assert_found("canary-ignored", script(&three, &json!({"canary": ["web", 1]}), &steps));
+}

@@ -10,8 +10,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     canonical::Canon,
-    desired::{ProbeKind, RunNodeGroupSpec, compact_serde::is_default},
+    desired::{JobSchedule, ProbeKind, RunNodeGroupSpec, compact_serde::is_default},
     id::{GroupId, RevisionDigest},
+    time::Millis,
 };
 
 /// Settings of one group in addition to its policy. The defaults change no digest and no plan hash.
@@ -32,6 +33,15 @@ pub struct GroupSettings {
     /// Options of the group's network probes. Like the probes, they stay with their revision on a rollback.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub probes: BTreeMap<ProbeKind, Arc<ProbeOptions>>,
+    /// The schedule of a job that does not run at a deploy.
+    #[serde(skip_serializing_if = "is_default")]
+    pub schedule: Option<JobSchedule>,
+    /// How long the workload of a job may run before its attempt fails.
+    #[serde(skip_serializing_if = "is_default")]
+    pub time_limit: Option<Millis>,
+    /// The number of new nodes after which an update pauses.
+    #[serde(skip_serializing_if = "is_default")]
+    pub canary: Option<u32>,
 }
 
 /// Options of an HTTP or TCP probe. A TCP probe uses only `host`.
@@ -84,7 +94,12 @@ impl GroupSettings {
         let limit = self.limit_attempts.then(|| ("limit-attempts", Canon::num(1)));
         let probes = self.probes.iter().map(|(kind, options)| (kind.as_str(), options.canon()));
         let surge = self.surge_unless_data.then(|| ("surge-unless-data", Canon::num(1)));
-        Canon::object(probes.chain(limit).chain(surge))
+        let optional = [
+            self.schedule.as_ref().map(|schedule| ("schedule", schedule.canon())),
+            self.time_limit.map(|limit| ("time-limit-ms", Canon::num(limit.get()))),
+            self.canary.map(|nodes| ("canary", Canon::num(nodes.into()))),
+        ];
+        Canon::object(probes.chain(limit).chain(surge).chain(optional.into_iter().flatten()))
     }
 }
 

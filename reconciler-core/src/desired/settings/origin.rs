@@ -84,6 +84,25 @@ pub struct DeclaredGroup {
     pub follows_image: bool,
     /// True if the group has no surge, but a rolling restart may give it one.
     pub may_surge: bool,
+    /// How closely an update watches the group's new nodes.
+    #[serde(skip_serializing_if = "compact_serde::is_default")]
+    pub watch: UpdateWatch,
+}
+
+/// How closely an update watches its new nodes, besides their probes and `observation`.
+///
+/// It follows from the version of the file, so it is in no digest and no plan hash.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum UpdateWatch {
+    /// A node that was ready once no longer fails the update.
+    #[default]
+    Ready,
+    /// A node that crashes before it is stable fails the update.
+    Stable,
+    /// The same, and the first new node must survive five seconds before another one is stopped.
+    FirstNode,
 }
 
 /// Choices that affect one application of a file.

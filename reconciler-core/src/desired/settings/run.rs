@@ -12,10 +12,10 @@ use serde::{Deserialize, Serialize};
 use super::{notify::Notify, supply::Supply};
 use crate::{
     desired::{
-        Budget, ClusterShape, Maintenance, Placement, RestartBudget, Retention,
+        Backup, Budget, ClusterShape, Maintenance, Placement, RestartBudget, Retention,
         compact_serde::is_default,
     },
-    id::ProviderName,
+    id::{ProviderName, ResourceName},
     time::Millis,
 };
 
@@ -27,6 +27,9 @@ pub struct RunSettings {
     /// The limits on concurrent effects.
     #[serde(skip_serializing_if = "is_default")]
     pub limits: EffectLimits,
+    /// The scheduled backups of each volume that has them.
+    #[serde(skip_serializing_if = "is_default")]
+    pub backups: BTreeMap<ResourceName, Backup>,
     /// The limits on cost and lifetime.
     #[serde(skip_serializing_if = "is_default")]
     pub budget: Budget,
@@ -84,6 +87,7 @@ impl RunSettings {
             notify,
             maintenance,
             limits,
+            backups,
             budget,
             placement,
             replace_after,
@@ -102,6 +106,7 @@ impl RunSettings {
         }
         keys.extend(limits.total.map(|total| ("parallelism".to_string(), total.to_string())));
         keys.extend(placement.keys());
+        keys.extend(backups.iter().flat_map(|(volume, backup)| backup.keys(volume)));
         keys.extend(restart_budget.iter().flat_map(RestartBudget::keys));
         keys.extend(retention.keys().into_iter().map(|(key, it)| (format!("retention.{key}"), it)));
         keys.extend(supply.keys());
@@ -116,6 +121,7 @@ impl RunSettings {
 const DEFAULT: &RunSettings = &RunSettings {
     destroy_orphans_after: None,
     limits: EffectLimits { providers: BTreeMap::new(), total: None },
+    backups: BTreeMap::new(),
     budget: Budget::NONE,
     supply: Supply::NONE,
     placement: Placement::NONE,

@@ -8,10 +8,10 @@ use super::{
     stage::NodeStage,
 };
 use crate::{
-    desired::{Probe, ProbeKind},
+    desired::{JoinMode, Probe, ProbeKind},
     limits,
     observed::ProviderMetadata,
-    time::Timestamp,
+    time::{Millis, Timestamp},
 };
 
 impl ProviderMetadata {
@@ -148,6 +148,14 @@ impl NodeRecord {
             | NodeStage::Failed { .. }
             | NodeStage::Destroyed { .. } => None,
         }
+    }
+
+    /// When the running workload was started, at the latest. `None` if it is being stopped.
+    pub(crate) fn running_since(&self) -> Option<Timestamp> {
+        // After the join only its time is stored, and the settle time came before that.
+        let has_settled = self.stage.is_ready() && self.spec.join != JoinMode::Probe;
+        let settle = if has_settled { self.policy.settle } else { Millis::ZERO };
+        Some(Timestamp::from_millis(self.started_at()?.as_millis().saturating_sub(settle.get())))
     }
 
     /// The number of liveness restarts of the slot within the budget's window.

@@ -23,7 +23,10 @@ use crate::{
         dependencies::lacks,
         node::probes,
         pass::{Pass, ReconcilePlan, decide},
-        rollout::budget::unproven,
+        rollout::{
+            budget::unproven,
+            caution::{Caution, is_unproven},
+        },
         wait::{Wait, Waits},
     },
     time::Timestamp,
@@ -136,7 +139,7 @@ fn outlook_with(
     let declared = desired.groups().map(|spec| &spec.group);
     let gone = observed.groups().map(|(name, _)| name);
     let gone = gone.filter(|name| desired.group(name).is_none());
-    for name in declared.chain(gone) {
+    for name in declared.chain(gone).filter(|name| !observed.is_on_schedule(desired, name)) {
         let seen = observed.group(name).map(AsRef::as_ref);
         let wanted = desired.group(name).map(AsRef::as_ref);
         let group = Group { name, seen, wanted, observed, desired, waits, now };
@@ -160,7 +163,7 @@ struct Group<'a> {
 impl Group<'_> {
     fn outstanding(&self, plan: &ReconcilePlan) -> Vec<Outstanding> {
         let mut rows: Vec<Outstanding> = self.unobserved().into_iter().collect();
-        let on_trial = self.wanted.is_some() && self.observed.is_on_trial(self.name);
+        let on_trial = self.wanted.is_some() && is_unproven(self.observed, self.desired, self.name);
         let both = self.wanted.zip(self.seen);
         let moves =
             both.is_some_and(|(it, seen)| misplaced(self.desired, it, seen).next().is_some());
@@ -189,7 +192,9 @@ impl Group<'_> {
         }
         if on_trial {
             self.add_awaited_probes(&mut rows);
-            if rows.is_empty() {
+            let caution = Caution::of(self.observed, self.desired, self.name, self.now);
+            let is_stuck = rows.iter().all(|row| row.waits_for != WaitsFor::Itself);
+            if rows.is_empty() || (is_stuck && hold.is_none() && caution.trial_ends().is_some()) {
                 rows.push(self.about(Why::Rung(Rule::Observing), WaitsFor::Itself, 1));
             }
         }

@@ -5,7 +5,9 @@ use crate::{
     id::ProviderName,
     observed::{ClusterState, GroupState, NodeRecord, NodeStage, ProviderState, StageName},
     placement::misplaced,
-    reconcile::{dependencies::held_back, resources::demand::resource_steps},
+    reconcile::{
+        dependencies::held_back, resources::demand::resource_steps, rollout::caution::is_unproven,
+    },
     time::Timestamp,
 };
 
@@ -109,12 +111,17 @@ pub fn standing(observed: &ClusterState, desired: &ClusterShape) -> ConvergenceS
     let mut status = ConvergenceStatus { converged: true, ..ConvergenceStatus::default() };
     for spec in desired.groups() {
         status.want = status.want.saturating_add(spec.count_on());
+        if observed.is_on_schedule(desired, &spec.group) {
+            status.ready = status.ready.saturating_add(spec.count_on());
+            continue;
+        }
         let seen = observed.group(&spec.group).map(AsRef::as_ref);
         let gated = !held_back(observed, desired, spec).is_empty();
         status.gated = status.gated.saturating_add(u32::from(gated));
         let ready = seen.map_or(0, |seen| ready_on(seen, spec));
         status.ready = status.ready.saturating_add(ready);
-        status.converged &= group_converged(seen, Some(spec)) && !observed.is_on_trial(&spec.group);
+        status.converged &=
+            group_converged(seen, Some(spec)) && !is_unproven(observed, desired, &spec.group);
         // Convergence is not claimed for nodes whose provider cannot be listed.
         status.converged &= spec.count == 0 || blind_provider(observed, spec, seen).is_none();
         status.converged &= seen.is_none_or(|seen| misplaced(desired, spec, seen).next().is_none());

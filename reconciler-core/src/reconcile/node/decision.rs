@@ -15,7 +15,7 @@ use crate::{
         dependencies::{self, DependencyStatus, Lack},
         explain::reason::{Reason, Rule, rule_of},
         resources::gate::ResourceGate,
-        rollout::{budget::Budget, moves},
+        rollout::{budget::Budget, caution::Caution, moves},
         wait::{Obstacle, Wait},
     },
     time::Timestamp,
@@ -53,6 +53,10 @@ pub(crate) struct GroupContext<'a> {
     pub(crate) withheld: Option<Withheld>,
     /// True if no hold, rate limit, or stop or restart request affects the group.
     pub(crate) calm: bool,
+    /// True for a job that has nodes only during its scheduled runs. It has no updates.
+    pub(crate) is_scheduled: bool,
+    /// The limits on the first steps of the group's update.
+    pub(crate) caution: Caution,
     pub(crate) owning: u32,
     pub(crate) orphans: u32,
     /// True if orphans use up the room that a successor would need.
@@ -124,6 +128,8 @@ impl<'a> GroupContext<'a> {
             freeze,
             withheld: observed.image_checks.withheld(desired, group),
             calm: spec.is_some_and(|spec| is_calm(observed, spec, now)),
+            is_scheduled: desired.schedule(group).is_some(),
+            caution: Caution::of(observed, desired, group, now),
             owning,
             orphans,
             crowded: spec.is_some() && state.is_some_and(|state| state.excess_orphans(count) > 0),
@@ -149,11 +155,12 @@ impl<'a> GroupContext<'a> {
             moves: BTreeMap::new(),
         };
         let updating = state.zip(spec).filter(|(state, spec)| state.outdated(spec.revision).0 > 0);
-        if let Some((state, spec)) = updating {
+        if let Some((state, spec)) = updating.filter(|_| !context.is_scheduled) {
             let successor_blocked = context.successor_blocked().is_some();
-            let (settings, status) = (desired.settings(group), context.dependency_status);
+            let limits = (desired.settings(group), context.caution);
+            let status = context.dependency_status;
             context.budget =
-                Some(Budget::of(state, spec, settings, freeze, status, successor_blocked, now));
+                Some(Budget::of(state, spec, limits, freeze, status, successor_blocked, now));
         }
         // An update and a restart would each use the one node that may be unavailable.
         if context.budget.as_ref().is_some_and(Budget::moves) {

@@ -10,6 +10,7 @@ pub(crate) mod probes;
 pub(crate) mod reappeared;
 pub(crate) mod rules;
 pub(crate) mod run_state;
+mod scheduled;
 pub(crate) mod serving_count;
 pub(crate) mod unreachable;
 pub(crate) mod withheld;

@@ -12,6 +12,7 @@ use super::{
     next_step::by_stage,
     place, probes,
     run_state::{finishes_stop, is_behind, powered, runs_again},
+    scheduled::{self, Need},
     unreachable,
 };
 use crate::{
@@ -55,6 +56,9 @@ pub(crate) fn decide(
     now: Timestamp,
 ) -> Decision {
     let wanted = group.wanted(index);
+    if let Some(wanted) = wanted.filter(|_| group.is_scheduled) {
+        return decide_scheduled(index, record, wanted, group, now);
+    }
     let Some(record) = record else {
         return wanted.map_or(Decision::Steady, |wanted| {
             Decision::Start(place::first(index, wanted, group))
@@ -78,6 +82,25 @@ pub(crate) fn decide(
     let decision = matching_rule(record, wanted, group, now)
         .unwrap_or_else(|| next_step((record, AttemptSide::Present), group, now));
     replace::awaited(&decision, record, wanted, group).unwrap_or(decision)
+}
+
+#[cold]
+fn decide_scheduled(
+    index: u32,
+    record: Option<&NodeRecord>,
+    wanted: &Arc<RunNodeGroupSpec>,
+    group: &mut GroupContext<'_>,
+    now: Timestamp,
+) -> Decision {
+    if let Some(held) = record.and_then(forbidden) {
+        return held;
+    }
+    match (scheduled::need(index, record, wanted, group), record) {
+        (Need::Decided(decision), _) => decision,
+        (Need::Rules(_), None) => Decision::Steady,
+        (Need::Rules(wanted), Some(record)) => matching_rule(record, Some(&wanted), group, now)
+            .unwrap_or_else(|| next_step((record, AttemptSide::Present), group, now)),
+    }
 }
 
 /// True for an attempt that is starting without any trouble. In a calm group no rule matches it.

@@ -64,7 +64,10 @@ pub fn resource_demand<'a>(
     }
     let served = record.spec.as_service().filter(|_| desired.origin().down);
     let served = served.and_then(|service| observed.group(&service.group));
-    let count = |name: &GroupId| desired.group(name).map_or(0, |group| group.count);
+    // The next run of a scheduled job has the desired revision, whatever its record says.
+    let count = |name: &GroupId| {
+        desired.group(name).filter(|_| desired.schedule(name).is_none()).map_or(0, |it| it.count)
+    };
     let in_use = in_use
         || served.is_some_and(|group| group.owning() > 0)
         || observed.groups().any(|(name, group)| has_user(group, count(name), &lists));

@@ -6,6 +6,7 @@
 
 use alloc::vec::Vec;
 
+use super::caution::Caution;
 use crate::{
     desired::{GroupSettings, RunNodeGroupSpec, UpdateMode},
     hold::forbids_everything,
@@ -53,7 +54,7 @@ impl Budget {
     pub(crate) fn of(
         state: &GroupState,
         wanted: &RunNodeGroupSpec,
-        settings: Option<&GroupSettings>,
+        (settings, caution): (Option<&GroupSettings>, Caution),
         freeze: Option<Freeze>,
         dependency_status: DependencyStatus,
         successor_blocked: bool,
@@ -83,7 +84,7 @@ impl Budget {
         if freeze.is_none() && state.hold().is_none() {
             match update.mode {
                 UpdateMode::Rolling if !dependency_status.is_behind() => {
-                    budget.grant(state, wanted, now);
+                    budget.grant(state, wanted, caution, now);
                 }
                 UpdateMode::Recreate if left == 0 => budget.recreate_all(state, wanted),
                 UpdateMode::Rolling | UpdateMode::Recreate => {}
@@ -93,7 +94,13 @@ impl Budget {
     }
 
     /// Picks the next nodes to replace, lowest index first.
-    fn grant(&mut self, state: &GroupState, wanted: &RunNodeGroupSpec, now: Timestamp) {
+    fn grant(
+        &mut self,
+        state: &GroupState,
+        wanted: &RunNodeGroupSpec,
+        caution: Caution,
+        now: Timestamp,
+    ) {
         let mut may_add = self.surge_max.saturating_sub(self.surge);
         let mut may_take = self.unavailable_max.saturating_sub(self.unavailable);
         if may_add == 0 && may_take == 0 {
@@ -103,6 +110,7 @@ impl Budget {
         if self.successor_blocked {
             may_take = 0;
         }
+        (may_add, may_take) = caution.narrow((may_add, may_take), state, wanted);
         let records = state.others(wanted.revision);
         for record in records.take_while(|record| record.slot.index < wanted.count) {
             if may_add == 0 && may_take == 0 {

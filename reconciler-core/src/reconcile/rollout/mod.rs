@@ -1,6 +1,7 @@
 //! Rolling updates.
 
 pub(crate) mod budget;
+pub(crate) mod caution;
 pub(crate) mod deadline;
 pub(crate) mod migration;
 pub(crate) mod moves;

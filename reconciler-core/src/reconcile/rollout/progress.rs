@@ -2,7 +2,7 @@
 
 use alloc::{boxed::Box, format, string::String};
 
-use super::budget::unproven;
+use super::{budget::unproven, caution::early_crash};
 use crate::{
     desired::{ClusterShape, GroupKind, OnFailure, RunNodeGroupSpec},
     fold::RolloutChange,
@@ -31,7 +31,8 @@ pub(crate) fn decide(group: &GroupContext<'_>, now: Timestamp) -> Option<Rollout
     let known = group.observed.rollout(&group.name);
     let (state, wanted) = (group.observed.group(&group.name), group.desired);
     let end = known.map(|_| RolloutChange::End);
-    let Some((state, wanted)) = state.zip(wanted.filter(|wanted| wanted.count > 0)) else {
+    let Some((state, wanted)) = state.zip(wanted.filter(|it| it.count > 0 && !group.is_scheduled))
+    else {
         return end;
     };
     let (target, patience) = (wanted.revision, wanted.policy.update.progress_deadline);
@@ -55,13 +56,17 @@ pub(crate) fn decide(group: &GroupContext<'_>, now: Timestamp) -> Option<Rollout
     let reached = ready.saturating_add(state.occupied());
     // The update marks the revision as new, so it must last while dependencies block that revision.
     let through = reached >= serving(wanted) && !group.dependency_status.blocks_new_revision();
-    if outdated == 0 && state.seconds() == 0 && through && is_proven(known, state, wanted, now) {
+    let is_proven = || !group.caution.is_in_trial() && is_proven(known, state, wanted, now);
+    if outdated == 0 && state.seconds() == 0 && through && is_proven() {
         return Some(RolloutChange::End);
     }
     if ready > known.done {
         return Some(RolloutChange::Progress { done: ready, patience });
     }
-    failed(known, state, wanted, now)
+    // A canary is paused so that it can be watched.
+    let has_canary = group.shape.settings(&group.name).is_some_and(|it| it.canary.is_some());
+    let crash = early_crash(group.observed, group.shape, &group.name, group.caution);
+    failed(known, state, wanted, crash.filter(|_| !known.paused || has_canary), now)
 }
 
 /// The revision that served before `known`. For a rollback, that is its own target.
@@ -109,9 +114,10 @@ fn failed(
     known: &Rollout,
     state: &GroupState,
     wanted: &RunNodeGroupSpec,
+    crash: Option<String>,
     now: Timestamp,
 ) -> Option<RolloutChange> {
-    let judged = known.deadline.is_some() || known.respite.left.is_some();
+    let judged = known.deadline.is_some() || known.respite.left.is_some() || crash.is_some();
     // A job only follows its retry policy: a rollback would rerun the old job unasked.
     let retried = wanted.policy.kind == GroupKind::Job && !known.reverts;
     if !judged || retried || state.hold().is_some() {
@@ -121,6 +127,8 @@ fn failed(
     let failing = known.failing.as_ref().filter(|_| late || should_roll_back(known, state));
     let why = if let Some(Failing { slot, why }) = failing {
         format!("{slot}: {why}")
+    } else if let Some(crash) = crash.filter(|_| should_roll_back(known, state)) {
+        crash
     } else if state.stuck(known.target) > 0 {
         String::from("a node of the new revision is held")
     } else if late && state.liveness_pending_at(known.target) > 0 {

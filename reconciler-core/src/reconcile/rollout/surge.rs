@@ -48,7 +48,7 @@ fn candidate_of<'a>(
     group: &GroupContext<'a>,
 ) -> Option<&'a RunNodeGroupSpec> {
     let wanted = group.wanted(present.slot.index).map(AsRef::as_ref);
-    wanted.filter(|wanted| {
+    wanted.filter(|_| !group.is_scheduled).filter(|wanted| {
         let goes =
             present.revision != wanted.revision || is_misplaced(group.shape, wanted, present);
         goes && !wanted.power.is_off(present.slot.index)
@@ -148,8 +148,8 @@ fn promotes(
     if let Some(closed) = group.unmet_dependencies(record) {
         return Some(wait(closed, None));
     }
-    if proven > now {
-        return Some(wait(Rule::Observing, Some(proven)));
+    if let Some(until) = group.caution.trial_ends().max(Some(proven)).filter(|at| *at > now) {
+        return Some(wait(Rule::Observing, Some(until)));
     }
     let fresh = |at: &Timestamp| *at >= proven && now.since(*at) <= limits::FRESH_LOOK;
     if second.seen.as_ref().is_some_and(fresh) {

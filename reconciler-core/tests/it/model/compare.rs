@@ -73,7 +73,7 @@ pub(crate) fn agrees(
     plan: &ReconcilePlan,
 ) {
     let answers = model_answers((state, shape), &Checks::default(), now);
-    check_plan(plan, answers, state, now);
+    check_plan(plan, answers, (state, shape), now);
 }
 
 /// Asserts that the model decides as `pass` does, and has the same waits and locations. Returns its
@@ -85,7 +85,7 @@ pub(super) fn agrees_on_pass(
     pass: &Pass,
 ) -> (Answers, Answers) {
     let answers = model_answers(run, checks, now);
-    check_plan(&pass.plan, answers.clone(), run.0, now);
+    check_plan(&pass.plan, answers.clone(), run, now);
     let sides = [(&answers.0, AttemptSide::Present), (&answers.1, AttemptSide::Second)];
     for (expected, side) in sides {
         let specs = new_specs(&pass.plan, side);
@@ -143,7 +143,7 @@ fn cause(waits: &Waits, slot: &LogicalNodeId, side: AttemptSide) -> Option<Cause
 fn check_plan(
     plan: &ReconcilePlan,
     (present, beside): (Answers, Answers),
-    state: &ClusterState,
+    (state, shape): (&ClusterState, &ClusterShape),
     now: Timestamp,
 ) {
     let why = |expected: &Answers| -> Vec<(LogicalNodeId, Reason)> {
@@ -168,7 +168,9 @@ fn check_plan(
         assert_eq!(found, steps, "the plan has the model's commands");
     }
     check_transitions(plan, &present, &beside);
-    check_waits(plan, &present, &beside, now);
+    let hosts = Hosts::new(state, shape);
+    let trials = shape.groups().filter_map(|it| GroupView::of(&hosts, &it.group, now).trial());
+    check_waits(plan, (&present, &beside), trials.flatten().collect(), now);
 }
 
 type Reasons = [(LogicalNodeId, Reason)];
@@ -252,9 +254,19 @@ fn rule_name(transition: &Transition) -> &'static str {
 }
 
 /// Checks the requeue time, the inspections, and the slots that wait for something external.
-fn check_waits(plan: &ReconcilePlan, present: &Answers, beside: &Answers, now: Timestamp) {
+fn check_waits(
+    plan: &ReconcilePlan,
+    (present, beside): (&Answers, &Answers),
+    on_trial: Vec<(LogicalNodeId, Timestamp)>,
+    now: Timestamp,
+) {
     let ahead = |(_, answer): &(LogicalNodeId, Answer)| answer.why.until.filter(|at| now < *at);
-    let due = present.iter().chain(beside).filter_map(ahead).min();
+    let due = present
+        .iter()
+        .chain(beside)
+        .filter_map(ahead)
+        .chain(on_trial.iter().map(|(_, at)| *at))
+        .min();
     assert_eq!(plan.requeue_at, due, "the requeue time is the earliest due time");
     let looks = |expected: &Answers| -> Vec<LogicalNodeId> {
         let due = |answer: &Answer| {
@@ -274,6 +286,7 @@ fn check_waits(plan: &ReconcilePlan, present: &Answers, beside: &Answers, now: T
     };
     let mut waiting: Vec<_> =
         all().filter(|(_, a)| outside(a)).map(|(slot, _)| slot.clone()).collect();
+    waiting.extend(on_trial.into_iter().map(|(slot, _)| slot));
     waiting.sort();
     let mut found = plan.waiting.clone();
     found.sort();

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use proptest::prelude::*;
 use reconciler_core::{
-    desired::{ClusterShape, DesiredRunState},
+    desired::{ClusterShape, DesiredRunState, Hooks, Probes},
     observed::ClusterState,
     reconcile::{Reason, reconcile},
     time::Timestamp,
@@ -16,8 +16,9 @@ use super::{
     generator::{Generator, NOW},
 };
 use crate::{
+    rollout::caution::cautious,
     rules::table::rows,
-    support::builders::{at, powered, state},
+    support::builders::{at, group, powered, state},
 };
 
 fn reasons(state: &ClusterState, shape: &ClusterShape, now: Timestamp) -> Vec<Reason> {
@@ -34,6 +35,28 @@ fn check_random_fleet(seed: u64) {
         let state = rng.state(&shape);
         reasons(&state, &shape, at(NOW));
     }
+}
+
+/// The fleets have mostly groups without probes, because only those have a trial.
+#[test]
+fn model_agrees_on_cautious_updates() {
+    let (mut trials, mut narrowed) = (0, 0);
+    for seed in 0..500 {
+        let mut rng = Generator::new(seed);
+        let mut plain = rng.shape();
+        for name in ["db", "web"].map(group).iter().filter(|_| seed % 4 != 0) {
+            plain = plain.with_own(name, &Probes::default(), &Hooks::default());
+        }
+        let (state, canary) = (rng.state(&plain), (seed % 3 == 0).then_some(1 + seed % 2));
+        let canary = canary.map(|nodes| nodes.try_into().expect("a small number"));
+        let shape =
+            ["db", "web"].iter().fold(plain.clone(), |it, name| cautious(&it, name, canary));
+        reasons(&state, &shape, at(NOW));
+        let [with, without] = [&shape, &plain].map(|shape| reconcile(&state, shape, at(NOW)));
+        trials += usize::from(with.waiting != without.waiting);
+        narrowed += usize::from(with.transitions != without.transitions);
+    }
+    assert!(trials > 0 && narrowed > 0, "{trials} trials, {narrowed} narrowed updates");
 }
 
 /// A regression case that random seeds rarely produce.

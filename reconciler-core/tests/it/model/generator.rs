@@ -165,6 +165,7 @@ impl Generator {
                 *stable_at = self.time();
                 (*endpoint, member.workload) = (self.endpoint(), self.handle());
                 member.ready_at = self.time();
+                member.joined_at = member.ready_at;
             }
             NodeStage::Dormant { completed, .. } => {
                 *completed = self.one_in(4).then(|| at(0));

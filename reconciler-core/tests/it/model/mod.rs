@@ -3,6 +3,7 @@
 //! It keeps no counters, indexes or worklists, and reads only the fields of records and shapes.
 
 mod budgets;
+mod caution;
 mod compare;
 mod expiry;
 mod fleets;

@@ -87,7 +87,7 @@ impl Update {
         let on_trial = count(view.records(), |r| !other(r) && is_on_trial(r));
         let taken = missing + on_trial + count(within(), |r| young(r) && !is_on_trial(r));
         let free = if view.successor_blocker().is_some() { 0 } else { unavailable_max };
-        let may_take = free.saturating_sub(taken) as usize;
+        let (may_add, may_take) = view.cautious(may_add, free.saturating_sub(taken) as usize);
         let is_replaced =
             |r: &&NodeRecord| serves(r) && other(r) && second(r).is_none() && !is_untouchable(r);
         let named = |r: &&NodeRecord| view.occupied(r).is_none();
@@ -233,8 +233,9 @@ impl GroupView<'_> {
         if let Some(closed) = self.closed_to(record) {
             return Some(closed);
         }
-        if self.now < proven {
-            return Some(wait(Rule::Observing, Some(proven)));
+        let until = self.trial_ends().map_or(proven, |ends| ends.max(proven));
+        if self.now < until {
+            return Some(wait(Rule::Observing, Some(until)));
         }
         let fresh = beside.seen.filter(|at| proven <= *at);
         if fresh.is_some_and(|at| self.now.since(at) <= limits::FRESH_LOOK) {

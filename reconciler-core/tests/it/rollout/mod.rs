@@ -3,6 +3,7 @@
 mod blocked_successor;
 pub(crate) mod budget;
 mod candidate;
+pub(crate) mod caution;
 mod deadline;
 pub(crate) mod in_progress;
 mod in_progress_plan;

@@ -5,4 +5,5 @@ mod images;
 mod maintenance;
 mod migration;
 mod orphans;
+mod schedule;
 mod support;

@@ -5,6 +5,7 @@ use reconciler_core::{
     hold::Hold,
     id::GroupId,
     reconcile::RolloutChange,
+    reconcile::completes_canary,
 };
 
 use super::world::World;
@@ -46,7 +47,10 @@ impl World {
             self.reverts += 1;
             return self.reshape(back);
         }
-        let verdict = self.state.fold(Fact::Rollout { group, change }, self.now);
-        assert_eq!(verdict, Verdict::Applied);
+        let pauses = completes_canary(&self.state, &self.shape, &group, &change);
+        let pause = pauses.then(|| Fact::Paused(group.clone(), true));
+        for fact in [Fact::Rollout { group, change }].into_iter().chain(pause) {
+            assert_eq!(self.state.fold(fact, self.now), Verdict::Applied);
+        }
     }
 }

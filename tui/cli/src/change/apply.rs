@@ -232,6 +232,11 @@ async fn apply_and_wait(
         print::note("paused; no more nodes are replaced until the update is resumed");
         return Ok(Exit::Done);
     }
+    if let Edit::Run { groups } = &edit
+        && let Some(exit) = Box::pin(super::runs::wait(request, session, groups, stops)).await?
+    {
+        return Ok(exit);
+    }
     wait::run(request, session, &edit, generation, stops, kills).await
 }
 

@@ -8,4 +8,5 @@ pub(crate) mod prompt;
 mod pulls;
 mod renew;
 pub(crate) mod request;
+mod runs;
 pub(crate) mod wait;

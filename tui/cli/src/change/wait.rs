@@ -2,7 +2,6 @@
 
 use std::{sync::Arc, time::Duration};
 
-use driver_api::CallError;
 use driver_controller::StartMode;
 use driver_protocol::{
     Edit, FileProblemKind, OutstandingKind, OutstandingView, ResourceView, RunState, RunView,
@@ -13,7 +12,7 @@ use tui_session::{
     args::flags::ApplyFlags,
     attach::Session,
     context::Context,
-    driver_gone,
+    driver_gone::{self, DriverError},
     output::{
         exit::{Exit, Failure, Outcome},
         print,
@@ -126,11 +125,11 @@ fn poll_interval(nodes: usize) -> Duration {
 ///
 /// If no other driver has taken the lock, starts an embedded one, since the change would otherwise
 /// never finish.
-async fn reconnect(
+pub(super) async fn reconnect(
     context: &Context,
     session: &mut Session,
     flags: &ApplyFlags,
-    error: CallError,
+    error: impl DriverError + Into<Failure>,
 ) -> Result<(), Failure> {
     if session.is_own() || !driver_gone::is_gone(&error) {
         return Err(error.into());

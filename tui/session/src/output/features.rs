@@ -4,15 +4,22 @@
 use checkpoint::etcd::Denials;
 use driver_protocol::{
     BundleView, Drivers, MaintenanceView, Member, RestartBudgetView, TraceExportView,
-    status::Features,
+    status::{Features, ScheduleView},
 };
-use reconciler_core::{image::ImageLease, leadership::Obstacle, supply::ImageVerdict};
+use reconciler_core::{
+    desired::{RunOutcome, Scheduled},
+    image::ImageLease,
+    leadership::Obstacle,
+    supply::ImageVerdict,
+};
 use tui_console::model::external::Brief;
 
 use super::{escape, style};
 
 /// The most bundles that are named.
 const BUNDLES_SHOWN: usize = 3;
+/// The most runs of a schedule that are listed. As many have their logs.
+const RUNS_SHOWN: usize = 3;
 
 /// The state of one feature.
 struct Entry {
@@ -49,7 +56,30 @@ fn entries(features: &Features) -> impl Iterator<Item = Entry> + use<> {
         bundles(&features.support_bundles),
         retention,
     ];
-    entries.into_iter().flatten()
+    let schedules: Vec<_> = features.schedules.iter().map(schedule).collect();
+    schedules.into_iter().chain(entries.into_iter().flatten())
+}
+
+fn schedule(view: &ScheduleView) -> Entry {
+    let next = view.next.as_ref().map(|at| format!(", next run {at}")).unwrap_or_default();
+    let head = format!("schedule: {}: {}{next}", view.of, view.schedule);
+    let runs = view.runs.iter().take(RUNS_SHOWN).map(|run| {
+        let at = run.started_at.map(|at| format!("{}  ", style::time(at))).unwrap_or_default();
+        let skipped = (run.skipped > 0)
+            .then(|| format!(" ({} skipped)", counted(run.skipped as usize, "firing")));
+        format!("  {at}{}{}", escape::line(&run.summary()), skipped.unwrap_or_default())
+    });
+    let name = match &view.of {
+        Scheduled::Job(group) => group.to_string(),
+        Scheduled::Backup(volume) => format!("{volume} backup"),
+    };
+    let last = view.runs.first().map(|run| run.outcome);
+    let state = last.map(|last| format!(" {},", last.map_or("running", RunOutcome::as_str)));
+    let next =
+        view.next.as_ref().map_or_else(|| "on request".to_owned(), |at| format!("next {at}"));
+    let has_failed = view.runs.iter().find_map(|run| run.outcome) == Some(RunOutcome::Failed);
+    let brief = format!("{name}{} {next}", state.unwrap_or_default());
+    Entry::new([head].into_iter().chain(runs), brief, has_failed)
 }
 
 fn maintenance(view: &MaintenanceView) -> Entry {

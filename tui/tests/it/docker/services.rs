@@ -17,7 +17,8 @@ fn httpd(name: &str, image: &str, script: &str, more: &str) -> String {
     format!(
         "[group.{name}]\nshape.image = '{image}'\n{more}\n\
          boot.command = ['sh', '-c', 'mkdir /www; ({script}) > /www/index.html; exec httpd -f -p 80 -h /www']\n\
-         boot.ports = {{ http = 80 }}\nboot.init = true\nboot.settle = '1ms'\n[service.{name}]\n"
+         boot.ports = {{ http = 80 }}\nboot.init = true\nboot.settle = '1ms'\n\
+         policy.update.observation = '0s'\n[service.{name}]\n"
     )
 }
 

@@ -45,7 +45,7 @@ fn group_overflows_to_rented_machines_and_gives_them_back_first() {
 #[test]
 fn group_migrates_to_rented_machines_and_back_across_driver_kills() {
     let Some(vast) = Vast::with_hosts(1) else { return };
-    let world = mixed(&vast, "provider = \"own\"");
+    let world = mixed(&vast, "provider = \"own\"\npolicy.update.observation = \"0s\"");
     shows(&world, 0, "up --yes", "converged");
     let killed = |to: &str, has_begun: &dyn Fn() -> bool| {
         let mut command = world.spawn("migrate", &["migrate", "gpu", "--to", to, "--yes"]);

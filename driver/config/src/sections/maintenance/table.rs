@@ -7,7 +7,7 @@ use toml::{Spanned, de::DeValue};
 
 use super::spelling;
 use crate::{
-    calendar::Calendar,
+    calendar::timezone,
     diagnostics::diagnostic::{Diagnostic, Report},
     parse::{
         quantity::BadQuantity,
@@ -48,16 +48,6 @@ pub(crate) fn read(root: &Section<'_>, out: &mut Report) -> Option<Maintenance> 
     maintenance.windows = items.iter().filter_map(|item| window(item, out)).collect();
     maintenance.timezone = zone?.value;
     Some(maintenance)
-}
-
-fn timezone(name: &str) -> Result<String, BadQuantity> {
-    let zone = Calendar::zone(name).ok_or_else(|| BadQuantity {
-        message: format!("unknown time zone `{name}`"),
-        hint: "use an IANA name such as \"Europe/Berlin\" or \"UTC\"; all but \"UTC\" need the \
-               `tzdata` package"
-            .to_owned(),
-    })?;
-    Ok(zone.iana_name().unwrap_or(name).to_owned())
 }
 
 fn window(value: &Spanned<DeValue<'_>>, out: &mut Report) -> Option<Window> {

@@ -7,4 +7,4 @@ mod networks;
 pub(crate) mod read;
 mod services;
 mod shared_network;
-mod volumes;
+pub(crate) mod volumes;

@@ -200,7 +200,8 @@ fn serves(record: &NodeRecord) -> bool {
 fn is_restored(cluster: &ClusterState, shape: &ClusterShape, group: &GroupId) -> bool {
     let (observed, wanted) = (cluster.group(group), shape.group(group));
     group_hold(cluster, group).is_none_or(|code| code == HoldCode::RestoredHealthFailed)
-        && nodes_converged(observed.map(AsRef::as_ref), wanted.map(AsRef::as_ref))
+        && (nodes_converged(observed.map(AsRef::as_ref), wanted.map(AsRef::as_ref))
+            || cluster.is_between_runs(shape, group))
         && !cluster.is_on_trial(group)
 }
 

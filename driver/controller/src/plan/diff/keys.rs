@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 use driver_config::parse::quantity;
 use reconciler_core::{
     desired::{
-        Amount, BootSpec, DesiredNodeShape, GroupSettings, Hook, Hooks, JoinMode, LivenessBudget,
-        NodeSpec, OnFailure, Policy, Probe, ProbeCheck, ProbeOptions, RestartPolicy,
-        RunNodeGroupSpec, Timeouts, UpdateMode, UpdatePolicy,
+        Amount, BootSpec, Cron, DesiredNodeShape, GroupSettings, Hook, Hooks, JoinMode,
+        LivenessBudget, NodeSpec, OnFailure, Overlap, Policy, Probe, ProbeCheck, ProbeOptions,
+        RestartPolicy, RunNodeGroupSpec, Timeouts, UpdateMode, UpdatePolicy,
     },
     limits,
     time::Millis,
@@ -104,6 +104,7 @@ impl Keys {
         keys.restart(restart, settings.is_some_and(|settings| settings.limit_attempts));
         keys.timeouts(timeouts);
         keys.update(update);
+        settings.into_iter().for_each(|settings| keys.timing(settings));
         keys.hooks(hooks);
         for (kind, probe) in probes.declared().filter(|(_, probe)| !probe.is_engine_health()) {
             let table = format!("policy.probes.{}", kind.as_str());
@@ -221,6 +222,17 @@ impl Keys {
         self.set("policy.update.progress_deadline", duration(progress_deadline));
         self.set("policy.update.observation", duration(observation));
         self.set("policy.update.on_failure", text(on_failure));
+    }
+
+    fn timing(&mut self, settings: &GroupSettings) {
+        self.set("time_limit", settings.time_limit.map(duration));
+        self.set("policy.update.canary", settings.canary.map(number));
+        let Some(schedule) = &settings.schedule else { return };
+        self.set("schedule", text(schedule.pattern()));
+        let zone = schedule.cron.as_ref().map_or(Cron::UTC, |cron| &cron.timezone);
+        self.set_with_default("timezone".to_owned(), text(zone), &text(Cron::UTC));
+        let (overlap, default) = (schedule.overlap.as_str(), Overlap::default().as_str());
+        self.set_with_default("overlap".to_owned(), text(overlap), &text(default));
     }
 
     fn hooks(&mut self, hooks: &Hooks) {

@@ -10,7 +10,10 @@ use driver_api::Update;
 use driver_controller::system_clock;
 use driver_protocol::{FileView, GroupView, RunView, query, status::Status};
 use driver_runtime::Offline;
-use reconciler_core::{desired::ClusterShape, id::GroupId};
+use reconciler_core::{
+    desired::{ClusterShape, Scheduled},
+    id::GroupId,
+};
 use tui_session::{
     args::{flags::FileFlag, global::OutputFormat, selection::Selection},
     context::Context,
@@ -95,6 +98,9 @@ fn show(context: &Context, args: &StatusArgs, mut status: Status) -> Result<(), 
         let served = resource.spec.as_service().map(|service| &service.group);
         let mut groups = resource.used_by.iter().chain(served);
         selection.is_all() || groups.any(|group| selection.touches(group))
+    });
+    status.features.schedules.retain(|it| {
+        selection.is_all() || matches!(&it.of, Scheduled::Job(group) if selection.touches(group))
     });
     status.locations.retain(|slot, _| selection.has(slot));
     status.undeployed.retain(|it| selection.is_all() || selection.touches(&it.group));

@@ -3,9 +3,11 @@
 use checkpoint::etcd::EtcdError;
 use driver_protocol::{
     DriftView, GroupView, NodeView, OutstandingView, RunState, RunView, SurgeView, UpdateView,
-    status::Status,
+    status::{ScheduleView, Status},
 };
-use reconciler_core::{drift::DriftKind, hold::HoldCode, id::GroupId, observed::StageName};
+use reconciler_core::{
+    desired::Scheduled, drift::DriftKind, hold::HoldCode, id::GroupId, observed::StageName,
+};
 pub(crate) use tui_session::output::table::table;
 use tui_session::{
     context::Context,
@@ -50,7 +52,7 @@ pub(super) fn show(context: &Context, status: &Status, layout: Layout) {
         Some(Err(why)) => print::line(format!("leader and standbys: unknown; {why}")),
         None => {}
     }
-    print_groups(view, layout.wide);
+    print_groups(status, layout.wide);
     print_nodes(view, layout);
     resource_text::table(resources, layout.problems).into_iter().for_each(print::line);
     print::line("");
@@ -123,9 +125,11 @@ fn is_healthy(node: &NodeView) -> bool {
 }
 
 /// The stopped and completed counts of a group, where they apply.
-fn group_notes(group: &GroupView) -> String {
+fn group_notes(group: &GroupView, schedules: &[ScheduleView]) -> String {
     let off = (group.off > 0).then(|| format!(", {} stopped", group.off));
     let done = group.completed.map(|n| format!(", job: {n} of {} completed", group.want));
+    let is_scheduled = schedules.iter().any(|it| it.of == Scheduled::Job(group.group.clone()));
+    let done = is_scheduled.then(|| ", scheduled job".to_owned()).or(done);
     format!("{}{}", off.unwrap_or_default(), done.unwrap_or_default())
 }
 
@@ -142,12 +146,17 @@ fn providers(view: &RunView, group: &GroupView) -> String {
     if names.is_empty() { group.provider.to_string() } else { names.join("+") }
 }
 
-fn print_groups(view: &RunView, wide: bool) {
+fn print_groups(status: &Status, wide: bool) {
+    let view = &status.view;
     let row = |group: &GroupView| {
         let counts = [group.want, group.ready, group.held, group.deleting];
         let mut row = vec![group.group.to_string()];
         row.extend(counts.map(|count| count.to_string()));
-        row.push(format!("{}{}", providers(view, group), group_notes(group)));
+        row.push(format!(
+            "{}{}",
+            providers(view, group),
+            group_notes(group, &status.features.schedules)
+        ));
         if wide {
             row.extend([group.revision.clone(), escape::line(&group.command.join(" ")).into()]);
         }

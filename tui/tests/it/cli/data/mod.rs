@@ -1,5 +1,6 @@
 //! Data directories of process nodes, program lookup and placeholder expansion.
 
+mod backups;
 mod commands;
 mod retention;
 mod surge;

@@ -2,6 +2,7 @@
 
 mod budget;
 pub(crate) mod capacity;
+mod caution;
 pub(crate) mod gates;
 pub(crate) mod guardrails;
 pub(crate) mod hooks;
@@ -9,3 +10,4 @@ pub(crate) mod maintenance;
 mod parallelism;
 mod placement;
 pub(crate) mod rollout;
+mod schedules;

@@ -45,7 +45,8 @@ fn a_container_gets_the_names_of_its_project_and_its_credentials() {
 fn a_container_follows_the_network_of_its_owner_through_a_restart_and_an_update() {
     let Some(fleet) = Fleet::new("") else { return };
     let file = |version: u32| {
-        let owner = sleeper("vpn", &format!("boot.env.VERSION = '{version}'"));
+        let keys = format!("boot.env.VERSION = '{version}'\npolicy.update.observation = '0s'");
+        let owner = sleeper("vpn", &keys);
         owner + &sleeper("app", "after = { vpn = 'started' }\nboot.networks = ['group:vpn']")
     };
     let follows = || {

@@ -3,6 +3,7 @@
 //! `mounts` reads how each group uses volumes, `table` reads the volumes, and `users` checks that
 //! the two fit together.
 
+pub(crate) mod backup;
 mod mounts;
 mod site;
 mod table;

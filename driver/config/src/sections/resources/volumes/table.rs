@@ -26,7 +26,7 @@ use crate::{
 const VOLUME: TableSchema = TableSchema {
     what: "a volume",
     header: "[volume.NAME]",
-    keys: &["provider", "access", "reclaim", "min_free", "external", "name", "host"],
+    keys: &["provider", "access", "reclaim", "min_free", "external", "name", "host", "backup"],
 };
 
 /// The maximum number of volumes. Each one is inspected separately.

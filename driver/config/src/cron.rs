@@ -1,0 +1,110 @@
+//! Turns cron patterns into times, with the system's time zone database.
+
+use croner::{errors::CronError, parser::CronParser};
+use reconciler_core::{desired::Cron, time::Timestamp};
+
+use crate::{
+    calendar::{Calendar, instant},
+    parse::quantity::BadQuantity,
+};
+
+/// Every pattern that fires at all does so after this time, the start of the year 2000.
+const LONG_AGO: Timestamp = Timestamp::from_millis(946_684_800_000);
+
+fn parse(pattern: &str) -> Result<croner::Cron, CronError> {
+    let pattern = if pattern.eq_ignore_ascii_case("@midnight") { "@daily" } else { pattern };
+    CronParser::new().parse(pattern)
+}
+
+/// The first firing after `after`. `None` if this machine does not know the time zone.
+///
+/// A fixed time that the clocks skip moves to the end of the gap, and of one that they repeat the
+/// first counts.
+pub fn next(cron: &Cron, after: Timestamp) -> Option<Timestamp> {
+    let second = Timestamp::from_millis(after.as_millis() / 1_000 * 1_000);
+    let from = instant(second)?.to_zoned_datetime(Calendar::zone(&cron.timezone)?);
+    let next = parse(&cron.pattern).ok()?.find_next_occurrence(&from, false).ok()?;
+    Some(Timestamp::from_millis(next.timestamp().as_millisecond().try_into().ok()?))
+}
+
+/// `at` in the time zone of `cron`, as `Sat 2027-03-27 02:30:00 CET`.
+pub fn local(cron: &Cron, at: Timestamp) -> String {
+    let zone = Calendar::zone(&cron.timezone).unwrap_or(jiff::tz::TimeZone::UTC);
+    let local = instant(at).unwrap_or(jiff::Timestamp::MAX).to_zoned_datetime(zone);
+    local.strftime("%a %Y-%m-%d %H:%M:%S %Z").to_string()
+}
+
+/// Checks that a pattern is valid and fires. Returns it with single spaces.
+pub(crate) fn pattern(text: &str) -> Result<String, BadQuantity> {
+    let fields: Vec<_> = text.split_whitespace().collect();
+    let pattern = fields.join(" ");
+    let invalid = |why: &dyn std::fmt::Display| BadQuantity {
+        message: format!("invalid schedule `{pattern}`: {why}"),
+        hint: "write minute, hour, day, month and weekday, such as \"30 2 * * *\", with the \
+               seconds in front if you need them; or \"@hourly\", \"@daily\", \"@weekly\", \
+               \"@monthly\" or \"@yearly\""
+            .to_owned(),
+    };
+    match (fields.len(), pattern.starts_with('@')) {
+        (_, true) => parse(&pattern).map_err(|_any| invalid(&"this name is not supported"))?,
+        (5 | 6, false) => parse(&pattern).map_err(|error| invalid(&error))?,
+        (_, false) => return Err(invalid(&"it needs five or six fields")),
+    };
+    if next(&Cron::new(&pattern, Cron::UTC), LONG_AGO).is_none() {
+        return Err(BadQuantity {
+            message: format!("the schedule `{pattern}` never fires"),
+            hint: "choose a day that the month has; `L` is its last day".to_owned(),
+        });
+    }
+    Ok(pattern)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The first `N` firings in Berlin after `from`, in local time.
+    fn firings<const N: usize>(pattern: &str, from: &str) -> [String; N] {
+        let (cron, from) = (Cron::new(pattern, "Europe/Berlin"), from.parse::<jiff::Timestamp>());
+        let mut at = Timestamp::from_millis(from.unwrap().as_millisecond().try_into().unwrap());
+        std::array::from_fn(|_| {
+            at = next(&cron, at).unwrap();
+            local(&cron, at)
+        })
+    }
+
+    #[test]
+    fn a_skipped_time_fires_at_the_end_of_the_gap() {
+        let expected = ["Sun 2027-03-28 03:00:00 CEST", "Mon 2027-03-29 02:30:00 CEST"];
+        assert_eq!(firings("30 2 * * *", "2027-03-27T12:00Z"), expected);
+    }
+
+    #[test]
+    fn a_repeated_time_fires_once() {
+        let expected = ["Sun 2027-10-31 02:30:00 CEST", "Mon 2027-11-01 02:30:00 CET"];
+        assert_eq!(firings("30 2 * * *", "2027-10-30T12:00Z"), expected);
+        // A driver that made the firing up during the repeated hour must not fire it again.
+        assert_eq!(firings("30 2 * * *", "2027-10-31T02:10+01"), [expected[1]]);
+    }
+
+    #[test]
+    fn an_interval_goes_on_through_a_repeated_hour() {
+        let expected = ["02:30:00 CEST", "02:00:00 CET", "02:30:00 CET", "03:00:00 CET"];
+        let expected = expected.map(|time| format!("Sun 2027-10-31 {time}"));
+        assert_eq!(firings("*/30 * * * *", "2027-10-31T02:10+02"), expected);
+    }
+
+    #[test]
+    fn firings_are_on_whole_seconds() {
+        let expected = ["Mon 2027-01-04 01:00:02 CET", "Mon 2027-01-04 01:00:04 CET"];
+        assert_eq!(firings("*/2 * * * * *", "2027-01-04T00:00:00.750Z"), expected);
+    }
+
+    #[test]
+    fn usual_spellings_are_accepted() {
+        for text in ["@daily", "@midnight", "0 9 * * mon-fri", "0 0 29 2 *", "0 0 L * *"] {
+            assert_eq!(pattern(text).ok().as_deref(), Some(text));
+        }
+        assert_eq!(pattern(" 0  3 * * 7 ").ok().as_deref(), Some("0 3 * * 7"));
+    }
+}

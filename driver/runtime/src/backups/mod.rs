@@ -1,0 +1,4 @@
+//! Makes the scheduled backups of volumes.
+
+pub(crate) mod runner;
+mod task;

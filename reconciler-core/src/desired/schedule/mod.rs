@@ -1,0 +1,8 @@
+//! Schedules of jobs and backups: what a file declares, and the firings so far.
+
+mod settings;
+mod timetable;
+
+pub use settings::{Backup, Cron, JobSchedule, Overlap};
+pub(crate) use timetable::Timetable;
+pub use timetable::{BackupFile, Firings, RunEnd, RunOutcome, Scheduled, ScheduledRun};

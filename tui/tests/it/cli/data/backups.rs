@@ -1,0 +1,79 @@
+//! Scheduled backups of a volume.
+
+use std::fs;
+
+use rustix::process::Signal;
+
+use crate::support::world::{World, until, until_true};
+
+fn declare(world: &World, backup: &str) {
+    world.write_raw(&format!(
+        "run = 'it'\nuuid = '{}'\n[group.app]\nboot.volumes = ['data']\n\
+         boot.command = ['sh', '-c', 'echo kept > {{volume:data}}/note; exec sleep 86400']\n\
+         [volume.data.backup]\n{backup}\n",
+        world.uuid()
+    ));
+}
+
+fn files(world: &World, dir: &str) -> Vec<String> {
+    let entries = fs::read_dir(world.dir().join(dir)).into_iter().flatten();
+    let mut names: Vec<_> =
+        entries.map(|it| it.unwrap().file_name().into_string().unwrap()).collect();
+    names.retain(|name| name.starts_with("it-data-"));
+    names.sort();
+    names
+}
+
+#[test]
+fn keep_deletes_only_the_archives_of_its_schedule() {
+    let mut world = World::new("");
+    let foreign = "it-data-20200101T000000Z.tar";
+    for dir in ["my backups", "offsite"] {
+        fs::create_dir(world.dir().join(dir)).unwrap();
+    }
+    fs::write(world.dir().join("my backups").join(foreign), "mine").unwrap();
+    declare(
+        &world,
+        "schedule = '* * * * * *'\nto = 'my backups'\nkeep = 2\nafter = 'cp {archive} offsite'",
+    );
+    world.drive();
+    until_true("two archives are copied", || files(&world, "offsite").len() >= 2);
+    world.end_driver(Signal::KILL);
+    world.drive();
+    until_true("four archives are copied", || files(&world, "offsite").len() >= 4);
+    world.expect(0, &["down", "--yes"]);
+    until_true("the last backup ends", || world.status()["schedules"][0]["idle"] == true);
+    let (kept, copied) = (files(&world, "my backups"), files(&world, "offsite"));
+    assert_eq!(kept, [&[foreign.to_owned()], &copied[copied.len() - 2..]].concat());
+    let archive = world.dir().join("offsite").join(copied.last().unwrap());
+    let unpacked = world.program("tar").arg("-xOf").arg(archive).arg("data/note").output().unwrap();
+    assert_eq!(unpacked.stdout, b"kept\n");
+}
+
+#[test]
+fn failure_of_after_is_shown() {
+    let mut world = World::new("");
+    let after = "after = ['sh', '-c', 'echo no room for $LEVELHEAD_VOLUME >&2; exit 4']";
+    declare(&world, &format!("schedule = '* * * * * *'\nto = 'new/dir'\n{after}"));
+    world.drive();
+    let shown = until("a backup fails", || {
+        Some(world.expect(0, &["status"]).out).filter(|out| out.contains("no room for data"))
+    });
+    assert!(shown.contains("schedule: backup of data: * * * * * *, next run "), "{shown}");
+    assert!(!files(&world, "new/dir").is_empty());
+}
+
+#[test]
+fn invalid_backup_is_refused() {
+    let world = World::new("");
+    for (backup, message) in [
+        ("schedule = '0 0 31 4 *'\nto = 'dir'", "never fires"),
+        ("schedule = '@daily'\nto = 's3://bucket'", "`after` can copy"),
+        ("schedule = '@daily'\nto = 'dir'\nkeep = 0", "`keep` is too small"),
+        ("schedule = '@daily'", "`to`"),
+    ] {
+        declare(&world, backup);
+        let refused = world.expect(65, &["validate"]);
+        assert!(refused.err.contains(message), "{refused:?}");
+    }
+}
