@@ -251,18 +251,12 @@ fn root_settings(
         provider_errors::report(root, support.overflow_problems(shape, agents.is_loopback()), out);
     }
     match shape.map(|shape| settings.into_iter().fold(shape.guarded(guardrails), set)) {
-        Ok(shape) => Some((
-            Loaded {
-                path: source.path.clone(),
-                digest: source.digest.clone(),
-                providers: providers.into_used(&shape),
-                shape,
-                agents,
-                confirm,
-                parallelism: parallelism.unwrap_or(limits::PARALLELISM_DEFAULT),
-            },
-            builds,
-        )),
+        Ok(shape) => {
+            let (path, digest) = (source.path.clone(), source.digest.clone());
+            let providers = providers.into_used(&shape);
+            let parallelism = parallelism.unwrap_or(limits::PARALLELISM_DEFAULT);
+            Some((Loaded { path, digest, providers, shape, agents, confirm, parallelism }, builds))
+        }
         Err(error) => {
             // Every known cause has already been reported at its own location. This is a fallback
             // for new ones.

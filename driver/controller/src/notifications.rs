@@ -5,7 +5,7 @@ use reconciler_core::{
     desired::{GroupKind, NotifyEvent},
     fold::{About, Event, EventKind},
     hold::HoldCode,
-    id::GroupId,
+    id::{GroupId, ResourceName},
     observed::{ClusterState, StageName},
     redact::Redacted,
     time::Timestamp,
@@ -19,7 +19,7 @@ pub struct Notification {
     pub id: String,
     pub event: NotifyEvent,
     pub at: Timestamp,
-    /// A slot, a group or a provider, or else `run`.
+    /// A slot, a group, a provider or a backup, or else `run`.
     pub subject: String,
     pub group: Option<GroupId>,
     pub hold: Option<HoldCode>,
@@ -57,12 +57,27 @@ impl Notifications {
         });
     }
 
+    /// A scheduled backup counts as a job.
+    pub(crate) fn add_failed_backup(
+        &mut self,
+        volume: &ResourceName,
+        message: &str,
+        at: Timestamp,
+    ) {
+        self.add(NotifyEvent::JobFailed, None, message, at);
+        if let Some(added) = self.0.last_mut() {
+            added.subject = format!("backup of volume.{volume}");
+        }
+    }
+
     /// Adds the rollbacks of `edit`, which `who` has confirmed.
     pub(crate) fn add_edit(&mut self, edit: &Edit, who: &str, at: Timestamp) {
         if let Edit::Rollback { groups } = edit {
             for group in groups {
                 self.add(NotifyEvent::Rollback, Some(group), &format!("started by {who}"), at);
             }
+        } else if matches!(edit, Edit::Restore { .. }) {
+            self.add(NotifyEvent::Rollback, None, &format!("of a release, started by {who}"), at);
         } else if let Edit::Recover { operation, verb: RecoveryVerb::Rollback } = edit {
             let message = format!("of operation {operation}, started by {who}");
             self.add(NotifyEvent::Rollback, None, &message, at);

@@ -122,9 +122,10 @@ impl Worker {
     fn report(&self, problem: Option<String>) {
         let mut all = locked(&self.problems);
         let before = all.remove(&self.channel);
-        all.extend(problem.clone().map(|problem| (self.channel, problem)));
+        let has_changed = before != problem;
+        all.extend(problem.map(|problem| (self.channel, problem)));
         drop(all);
-        if before != problem {
+        if has_changed {
             (self.changed)();
         }
     }

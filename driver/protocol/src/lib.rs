@@ -22,7 +22,6 @@ pub mod maintenance;
 mod orphans;
 pub mod plan;
 pub mod query;
-mod recovery;
 pub mod refusal;
 pub mod released;
 mod request;
@@ -60,16 +59,16 @@ pub use executor_plugin::logs::{
 };
 pub use explain::{BlockerView, ExplainView, FactValue, FactView, Moment, PastView};
 pub use health::{HealthView, ReadyView};
-pub use journal::{EventsView, OperationStepView, OperationView};
+pub use journal::content::{EventsView, OperationStepView, OperationView};
+pub use journal::recovery::{
+    CheckpointView, OperationHold, OwnerView, RecoveryOperationView, RecoveryStepView,
+    RecoveryView, ShownOperationView, UnreadOperationView,
+};
 pub use plan::model::{Accepted, Plan};
 pub use plan::{
     inputs::Basis,
     model::{BoundView, ChangeKind, ChangeView, DemandView, ImpactView, PlanGroupView, StepView},
     resource_change::ResourceChangeView,
-};
-pub use recovery::{
-    CheckpointView, OperationHold, OwnerView, RecoveryOperationView, RecoveryStepView,
-    RecoveryView, ShownOperationView, UnreadOperationView,
 };
 pub use refusal::{Refusal, RefusalCode};
 pub use request::{ExecRequest, OutputView, RecoveryVerb, RefusalKind, ReleaseView};

@@ -106,10 +106,10 @@ pub(super) async fn receive_image(
     sender.note(&()).map_err(failed)?;
     transfer::send(layers.as_slice(), sender).await.map_err(failed)?;
     let (chunks, archive) = mpsc::channel(transfer::QUEUED);
-    let (received, loaded) =
+    let (transfer, import) =
         tokio::join!(transfer::receive_chunks(receiver, chunks), loader.load(archive));
-    received.map_err(failed)?;
-    loaded.map_err(refused)?;
+    transfer.map_err(failed)?;
+    import.map_err(refused)?;
     let is_there = loader.has(image).await.map_err(refused)?;
     if is_there { Ok(()) } else { Err(failed("the engine did not load the image")) }
 }

@@ -103,6 +103,7 @@ impl UserCommand<'_> {
             if begun.elapsed() >= self.timeout {
                 return Err(CommandError::TimedOut(self.timeout));
             }
+            #[expect(clippy::disallowed_methods, reason = "callers run this on a blocking thread")]
             thread::sleep(POLL_INTERVAL);
         }
     }

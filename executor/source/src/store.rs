@@ -118,7 +118,7 @@ impl Store {
         })
     }
 
-    /// Copies a file. One that is damaged is dropped, so that it is stored anew.
+    /// Copies a file. One that is damaged is dropped, so that it is stored again.
     pub(crate) fn copy_object(&self, hash: &str, to: impl io::Write) -> io::Result<()> {
         if copy_hashing(File::open(self.object(hash))?, to)?.0 == hash {
             return Ok(());

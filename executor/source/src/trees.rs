@@ -155,6 +155,7 @@ impl Trees {
         Ok(used)
     }
 
+    #[expect(clippy::disallowed_methods, reason = "callers run this on a blocking thread")]
     fn lock(&self, key: &str, deadline: Instant) -> io::Result<File> {
         let lock = lock_file(&self.0.join(format!("{key}.lock")))?;
         loop {

@@ -6,9 +6,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     desired::{
-        ClusterShape, RunNodeGroupSpec,
+        ClusterShape,
         settings::releases::{End, Release},
     },
+    id::GroupId,
     observed::ClusterState,
 };
 
@@ -47,13 +48,17 @@ pub fn outcome(release: &Release, observed: &ClusterState, live: &ClusterShape) 
         Some(End::Unfinished) => Outcome::Superseded,
         Some(End::Failed) => Outcome::Failed,
         Some(End::Undone) => Outcome::RolledBack,
-        None => live.group(name).map_or(Outcome::Deployed, |group| of_live(observed, group)),
+        None => of_live(observed, live, name),
     });
     all.max().unwrap_or(Outcome::Deployed)
 }
 
 /// How far the declared revision of `group` has come.
-pub(super) fn of_live(observed: &ClusterState, group: &RunNodeGroupSpec) -> Outcome {
+pub(super) fn of_live(observed: &ClusterState, live: &ClusterShape, group: &GroupId) -> Outcome {
+    // A deploy does not run a scheduled job.
+    let Some(group) = live.group(group).filter(|_| live.schedule(group).is_none()) else {
+        return Outcome::Deployed;
+    };
     let (Some(state), revision) = (observed.group(&group.group), group.revision) else {
         return if group.count_on() == 0 { Outcome::Deployed } else { Outcome::InProgress };
     };

@@ -48,7 +48,7 @@ pub fn after_deploy(
         };
         groups.insert(name.clone(), step);
         if let Some(before) = before {
-            releases.replace(before, end_of(of_live(observed, before), deploy.kind));
+            releases.replace(before, end_of(of_live(observed, old, name), deploy.kind));
         }
     }
     if groups.is_empty() {

@@ -109,6 +109,7 @@ impl Restore<'_> {
 /// True for a job that runs whenever it gets another revision, such as a migration.
 pub fn runs_at_deploy(live: &ClusterShape, name: &GroupId) -> bool {
     live.group(name).is_some_and(|group| group.policy.kind == GroupKind::Job && group.count > 0)
+        && live.schedule(name).is_none()
 }
 
 /// The revision that each group had in release `number`, if a later one changed it.
@@ -122,12 +123,12 @@ fn at_release<'a>(
         return Err(NoRollback::Unknown(number));
     }
     let names = live.groups().map(|group| &group.group);
-    let named = names.filter(|name| groups.is_empty() || groups.contains(name));
+    let chosen = names.filter(|name| groups.is_empty() || groups.contains(name));
     let target = |name| {
         let mut later = list.iter().filter(|release| release.number > number);
         Some((name, later.find_map(|release| release.groups.get(name))?.from))
     };
-    Ok(named.filter_map(target).collect())
+    Ok(chosen.filter_map(target).collect())
 }
 
 /// The revisions that were replaced by the last deploy that is still in effect, for `only` or for

@@ -23,7 +23,7 @@ fn declared(image: &str) -> ClusterShape {
         ("web", 1, GroupKind::Service, &after),
         ("worker", 1, GroupKind::Service, &[]),
     ];
-    gated(1, image, &groups).unwrap()
+    gated(1, image, &groups).expect("a valid shape")
 }
 
 impl Run {
@@ -48,7 +48,7 @@ impl Run {
         let deploy = Deploy { kind, at: T0, author: "op", note, keys: &|_, _| Vec::new() };
         let mut origin = self.0.origin().clone();
         let target = target.with_origin(origin.clone());
-        origin.releases = after_deploy(observed, [&self.0, &target], &deploy).unwrap();
+        origin.releases = after_deploy(observed, [&self.0, &target], &deploy).expect("a release");
         self.0 = target.with_origin(origin);
     }
 
@@ -133,7 +133,7 @@ fn reloaded(file: &ClusterShape) -> ClusterShape {
 }
 
 fn web_of(shape: &ClusterShape) -> &Arc<NodeSpec> {
-    &shape.group(&group("web")).unwrap().spec
+    &shape.group(&group("web")).expect("a group").spec
 }
 
 #[test]

@@ -102,13 +102,15 @@ fn snapshots(
 
 fn refusal(group: &RunNodeGroupSpec, what: &str, error: &io::Error) -> Failure {
     let message = format!("cannot take a snapshot of {what} for `{}`: {error}", group.group);
-    match error.kind() {
-        io::ErrorKind::FileTooLarge => Failure::new(Exit::Invalid, message)
-            .hint(format!("list what the nodes do not need in {IGNORE_FILE}")),
-        io::ErrorKind::StorageFull => Failure::new(Exit::Journal, message)
-            .hint("free some space on the disk of the state directory"),
-        _ => Failure::new(Exit::Invalid, message).hint(format!(
-            "`boot.source` starts in the folder of the cluster file; {IGNORE_FILE} leaves files out"
-        )),
+    if error.kind() == io::ErrorKind::StorageFull {
+        return Failure::new(Exit::Journal, message)
+            .hint("free some space on the disk of the state directory");
     }
+    Failure::new(Exit::Invalid, message).hint(if error.kind() == io::ErrorKind::FileTooLarge {
+        format!("list what the nodes do not need in {IGNORE_FILE}")
+    } else {
+        format!(
+            "`boot.source` starts in the folder of the cluster file; {IGNORE_FILE} leaves files out"
+        )
+    })
 }

@@ -12,7 +12,7 @@ use tui_session::context::Context;
 pub(crate) struct WorkingCopy {
     pub(crate) base: PathBuf,
     pub(crate) store: Store,
-    /// The state directory, the files of secrets, and the inputs of the config file. A new `count`
+    /// The state directory, backups, the files of secrets, and the inputs of the config file. A new `count`
     /// is no new code.
     excluded: Vec<PathBuf>,
 }
@@ -25,10 +25,12 @@ impl WorkingCopy {
         // The default state directory holds those of other runs too.
         let all_runs = state_dir.parent().filter(|_| context.global.state_dir.is_none());
         let excluded = named.map(PathBuf::as_path).chain([state_dir]).chain(all_runs);
+        let backups = context.loaded.shape.run_settings().backups.values();
+        let backups = backups.map(|backup| context.base_dir().join(&backup.to));
         Self {
             base: context.base_dir(),
             store: Store::of(state_dir),
-            excluded: excluded.map(Path::to_owned).collect(),
+            excluded: excluded.map(Path::to_owned).chain(backups).collect(),
         }
     }
 

@@ -3,7 +3,7 @@
 use checkpoint::{model::event::Subject, store::Commit};
 use driver_protocol::{status::ScheduledRunView, utc_second};
 use reconciler_core::{
-    desired::{BackupFile, RunEnd, Scheduled, ScheduledRun},
+    desired::{BackupFile, RunEnd, RunOutcome, Scheduled, ScheduledRun},
     id::ResourceName,
     run::{RunDecision, RunRule, ScheduleChange},
     time::Millis,
@@ -43,7 +43,13 @@ impl Controller {
         let mut firings = self.shape().firings(&of)?.clone();
         firings.open().filter(|run| run.number == number)?;
         let mut commit = Commit { at: end.at, ..Commit::default() };
-        self.record_end(&of, firings.end(end)?, &mut commit);
+        let has_failed = end.outcome == RunOutcome::Failed;
+        let run = firings.end(end)?;
+        self.record_end(&of, run, &mut commit);
+        if has_failed {
+            let summary = ScheduledRunView::from(run).summary();
+            self.recorder.notifications.add_failed_backup(volume, &summary, commit.at);
+        }
         firings.archives = archives;
         self.desired.set_firings(&of, Some(firings), &mut commit);
         Some(commit)

@@ -252,7 +252,8 @@ impl PlanJob {
         for (group, note) in &self.restores {
             run_notes::add_note(&mut view, group, note.clone());
         }
-        run_notes::add_timing(&mut view, &self.base, &self.target, self.now);
+        let goes_back = self.goes_back || !self.restores.is_empty();
+        run_notes::add_timing(&mut view, &self.base, &self.target, goes_back, self.now);
         run_notes::add_callers(&mut view, &self.base, &self.target);
         hosts::note_forgotten(&mut view.notes, &self.forgotten);
         view.empty &= self.forgotten.is_empty();
@@ -368,9 +369,10 @@ impl Planner {
                 edit,
                 Edit::Rollback { .. } | Edit::Recover { verb: RecoveryVerb::Rollback, .. }
             ),
-            restores: match edit {
-                Edit::Restore { groups, to } => releases::rollback_notes(state.shape, groups, *to),
-                _ => Vec::new(),
+            restores: if let Edit::Restore { groups, to } = edit {
+                releases::rollback_notes(state.shape, groups, *to)
+            } else {
+                Vec::new()
             },
             claims,
             forgotten,

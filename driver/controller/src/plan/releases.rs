@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use driver_protocol::{Refusal, RefusalKind, refusal::refuse};
 use executor_plugin::Preparation;
 use reconciler_core::{
-    desired::{ClusterShape, NodeSpec, RunNodeGroupSpec},
+    desired::{ClusterShape, GroupKind, NodeSpec, RunNodeGroupSpec},
     effect::{EffectFailure, FailureClass},
     id::GroupId,
     placement::Forecast,
@@ -97,10 +97,13 @@ pub(super) fn preparations(
             && group.count > 0
             && before.is_none_or(|before| before.revision != group.revision || before.count == 0)
     };
-    let mut all = Vec::new();
-    for group in target.groups().filter(is_shipped) {
+    // A shared setup writes to the logs of the first group, and those of a job are read least.
+    let (mut all, mut groups) =
+        (Vec::new(), target.groups().filter(is_shipped).collect::<Vec<_>>());
+    groups.sort_by_key(|group| group.policy.kind == GroupKind::Job);
+    for group in groups {
         let specs: Vec<Arc<NodeSpec>> = match placed.and_then(|it| it.nodes.get(&group.group)) {
-            Some(places) => places.keys().map(|at| Arc::new(group.spec.at(at))).collect(),
+            Some(nodes) => nodes.keys().map(|at| Arc::new(group.spec.at(at))).collect(),
             None if target.placement().places(&group.group, &group.spec) => Vec::new(),
             None => vec![Arc::clone(&group.spec)],
         };

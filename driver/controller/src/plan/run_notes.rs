@@ -45,13 +45,14 @@ pub(super) fn add_timing(
     plan: &mut Plan,
     base: &ClusterShape,
     target: &ClusterShape,
+    goes_back: bool,
     now: Timestamp,
 ) {
     for group in target.groups().filter(|group| group.count_on() > 0) {
         let name = &group.group;
         let old = base.group(name).filter(|old| old.count > 0);
         let is_revised = old.is_some_and(|old| old.revision != group.revision);
-        let canary = target.settings(name).and_then(|settings| settings.canary);
+        let canary = target.settings(name).and_then(|it| it.canary).filter(|_| !goes_back);
         if let Some(nodes) = canary.filter(|nodes| is_revised && *nodes < group.count_on()) {
             let count = group.count;
             add_note(plan, name, format!("An update pauses after {nodes} of {count} nodes."));

@@ -146,7 +146,9 @@ fn groups(snapshot: &Snapshot) -> Vec<GroupView> {
             views.insert(name.clone(), GroupView { update, ..observed(view, group, spec) });
         }
     }
-    views.values_mut().for_each(|view| snapshot.note_schedule(view));
+    for view in views.values_mut() {
+        snapshot.note_schedule(view);
+    }
     views.into_values().collect()
 }
 

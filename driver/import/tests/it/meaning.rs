@@ -17,6 +17,24 @@ fn merged(base: &str, over: &str) -> String {
 }
 
 #[test]
+fn a_build_is_carried_over_unless_it_needs_a_command() {
+    let args = r#"{ context = "app", dockerfile = "D", target = "dev", args = { A = "${B:-c}" } }"#;
+    for (services, line) in [
+        ("web: {build: ./app, image: shop}", r#"shape.build = "./app""#.to_owned()),
+        (
+            "web: {build: {context: app, dockerfile: D, target: dev, args: ['A=${B:-c}']}}",
+            format!("shape.build = {args}"),
+        ),
+        ("web: {build: ., image: shop}, worker: {image: shop}", r#"shape.image = "shop""#.into()),
+        ("web: {build: {network: host}, image: shop}", r#"shape.image = "shop""#.into()),
+    ] {
+        let (text, _) = imported(&[("compose.yaml", &format!("services: {{{services}}}"))]);
+        assert_has(&text, &[&line]);
+        assert_eq!(text.contains("shape.build"), line.contains("build"), "{text}");
+    }
+}
+
+#[test]
 fn each_key_is_merged_by_its_own_rule() {
     for (base, over, line) in [
         (

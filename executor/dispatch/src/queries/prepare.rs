@@ -52,7 +52,7 @@ impl Preparer {
 async fn prepare(shared: &Shared, request: &Preparation) -> Result<(), EffectFailure> {
     let provider = shared.providers.get(&request.spec.provider);
     let Some(able) = provider.and_then(|it| it.provider.abilities().prepare) else { return Ok(()) };
-    let host = request.spec.location().and_then(|at| at.site).map(|site| site.to_string());
+    let host = request.spec.location().and_then(|at| at.site);
     let state = Preparing { group: request.group.clone(), host, stage: Stage::Unpacking };
     let state = Arc::new(std::sync::Mutex::new(state));
     // The entry lasts as long as `report`.

@@ -91,7 +91,8 @@ impl ClusterShape {
     pub fn with_live_edits_of(&self, live: &Self) -> Self {
         let shape = self.with_release_of(live);
         let shape = shape.with_migrations_of(live).with_rounds_of(live).with_redeploys_of(live);
-        let shape = shape.with_migration_surge_of(live).with_firings_of(live).with_one_offs_of(live);
+        let shape =
+            shape.with_migration_surge_of(live).with_firings_of(live).with_one_offs_of(live);
         let declared = &live.origin().groups;
         let merged = declared.keys().filter(|_| self.origin().options.merge);
         shape.with_each(merged, |group| {

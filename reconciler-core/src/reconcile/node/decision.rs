@@ -107,8 +107,7 @@ impl<'a> GroupContext<'a> {
         group: &GroupId,
         now: Timestamp,
     ) -> Self {
-        let state = observed.group(group);
-        let spec = desired.group(group);
+        let (state, spec) = (observed.group(group), desired.group(group));
         let owning = state.map_or(0, |g| g.owning());
         let seconds = state.map_or(0, |g| g.owning_seconds());
         let freeze = spec.and_then(|spec| observed.freeze(group, spec.revision));

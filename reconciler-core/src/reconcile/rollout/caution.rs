@@ -2,7 +2,8 @@
 //!
 //! The *trial* lasts until one new node has survived five seconds, and no other node is stopped
 //! during it. A *canary* pauses the update after a number of new nodes. A plan shows the whole
-//! update, so a dry run has neither. Nor has a rollback.
+//! update, so a dry run has neither. Nor has the rollback of an open update. A rollback to an
+//! earlier release has the trial, but does not pause.
 
 use alloc::{format, string::String, vec::Vec};
 
@@ -43,7 +44,8 @@ impl Caution {
             return Self::default();
         };
         let known = observed.rollout(name).filter(|known| known.target == wanted.revision);
-        let canary = desired.settings(name).and_then(|settings| settings.canary);
+        let goes_back = || desired.origin().releases.rolled_back_from(name).is_some();
+        let canary = desired.settings(name).and_then(|it| it.canary).filter(|_| !goes_back());
         let trial = has_trial(observed, desired, wanted).then(|| trial(state, wanted, now));
         Self {
             trial: trial.flatten(),

@@ -203,13 +203,12 @@ async fn apply_and_wait(
     }
     let kills = Kills::new();
     let accepted = apply(request, session, &edit, shown);
-    let awaited = match &edit {
-        Edit::File { shape, .. }
-            if shape.groups().any(|it| it.spec.source().is_some() || it.spec.is_built()) =>
-        {
-            "the setup of the machines".to_owned()
-        }
-        _ => context.waiting_for("the driver's acceptance"),
+    let ships = matches!(&edit, Edit::File { shape, .. }
+        if shape.groups().any(|it| it.spec.source().is_some() || it.spec.is_built()));
+    let awaited = if ships {
+        "the setup of the machines".to_owned()
+    } else {
+        context.waiting_for("the driver's acceptance")
     };
     let accepted = deadline.wait(&awaited, accepted).await;
     let generation = renewed.finish(request, &session.link, accepted.flatten()).await?;

@@ -118,7 +118,7 @@ fn a_failing_setup_or_an_unreadable_folder_changes_nothing() {
     put(&world, "app/setup.sh", "echo no such package >&2; exit 3");
     let failed = world.expect(71, &["up", "--yes"]);
     assert!(failed.err.contains("`boot.setup` exited with 3: no such package"), "{failed:?}");
-    assert!(world.expect(0, &["logs", "migrate"]).out.contains("no such package"));
+    assert!(world.expect(0, &["logs", "web"]).out.contains("no such package"));
     fs::rename(world.dir().join("app"), world.dir().join("moved")).unwrap();
     assert!(world.expect(65, &["up", "--yes"]).err.contains("cannot take a snapshot of `app`"));
     assert_eq!((world.pids(), world.status()["generation"].clone()), before);

@@ -104,7 +104,9 @@ impl Keys {
         keys.restart(restart, settings.is_some_and(|settings| settings.limit_attempts));
         keys.timeouts(timeouts);
         keys.update(update);
-        settings.into_iter().for_each(|settings| keys.timing(settings));
+        if let Some(settings) = settings {
+            keys.timing(settings);
+        }
         keys.hooks(hooks);
         for (kind, probe) in probes.declared().filter(|(_, probe)| !probe.is_engine_health()) {
             let table = format!("policy.probes.{}", kind.as_str());

@@ -34,7 +34,7 @@ pub(crate) async fn run(
 
 #[derive(Debug, Args)]
 pub(crate) struct Rollback {
-    /// The groups to take back; by default, those of the last release.
+    /// The groups to roll back; by default, those of the last release.
     #[arg(value_name = "GROUP")]
     groups: Vec<GroupId>,
     /// The number of the release, from `levelhead history`.

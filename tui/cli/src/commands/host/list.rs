@@ -7,11 +7,10 @@ use tui_session::{
     output::{
         exit::{Exit, Outcome},
         print, style,
+        table::table,
     },
 };
 use tui_text::command_hint::quoted;
-
-use crate::commands::inspect::status_text::table;
 
 /// The most nodes that a line names.
 const NAMED_MAX: usize = 6;

@@ -7,10 +7,11 @@ use tui_session::{
     output::{
         exit::{Exit, Failure, Outcome},
         print,
+        table::table,
     },
 };
 
-use crate::commands::{inspect::status_text::table, volume::size};
+use crate::commands::volume::size;
 
 /// The most users in a row of the table.
 const USERS_SHOWN: usize = 3;

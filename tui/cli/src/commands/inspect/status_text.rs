@@ -8,10 +8,11 @@ use driver_protocol::{
 use reconciler_core::{
     desired::Scheduled, drift::DriftKind, hold::HoldCode, id::GroupId, observed::StageName,
 };
-pub(crate) use tui_session::output::table::table;
 use tui_session::{
     context::Context,
-    output::{cost_text, escape, exit::Failure, features, print, resource_text, style},
+    output::{
+        cost_text, escape, exit::Failure, features, print, resource_text, style, table::table,
+    },
 };
 use tui_text::node_status::NodeStatus;
 

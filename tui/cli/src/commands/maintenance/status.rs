@@ -7,10 +7,9 @@ use tui_session::{
     output::{
         exit::{Exit, Outcome},
         print,
+        table::table,
     },
 };
-
-use crate::commands::inspect::status_text::table;
 
 pub(super) async fn run(context: &Context) -> Outcome {
     let view = context.query(query::Maintenance).await?;

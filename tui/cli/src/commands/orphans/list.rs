@@ -8,10 +8,9 @@ use tui_session::{
         cost_text,
         exit::{Exit, Outcome},
         print, style,
+        table::table,
     },
 };
-
-use crate::commands::inspect::status_text::table;
 
 pub(super) async fn run(context: &Context) -> Outcome {
     let view = context.query(query::Orphans).await?;

@@ -11,6 +11,7 @@ use tui_session::{
         exit::{Exit, Failure, Outcome},
         new_file::NewFile,
         print,
+        table::table,
     },
 };
 
@@ -19,7 +20,6 @@ use super::{
     collect, receipt,
     run::Run,
 };
-use crate::commands::inspect::status_text::table;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum SupportVerb {

@@ -43,4 +43,6 @@ fn canary_waits_for_resume() {
     assert_eq!(replaced(), 1);
     world.expect(0, &["resume", "worker", "--yes"]);
     assert_eq!(replaced(), 3);
+    let back = world.expect(0, &["rollback", "--yes"]);
+    assert!(!back.out.contains("pauses"), "{back:?}");
 }

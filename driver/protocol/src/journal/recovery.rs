@@ -8,7 +8,7 @@ use reconciler_core::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::RecoveryVerb;
+use crate::RecoveryVerb;
 
 /// The open operations of a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -81,7 +81,7 @@ pub struct CheckpointView {
 
 /// One operation, as `levelhead recovery` shows it.
 ///
-/// This is separate from the API's [`OperationView`](super::OperationView) because both JSON
+/// This is separate from the API's [`OperationView`](crate::OperationView) because both JSON
 /// formats are stable and their fields differ: `checkpoint` is a string there and an object here.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecoveryOperationView {

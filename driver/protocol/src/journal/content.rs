@@ -6,7 +6,7 @@ use reconciler_core::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::run::EventView;
+use crate::run::EventView;
 
 /// A page of events, oldest first.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

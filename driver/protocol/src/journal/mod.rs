@@ -1,0 +1,4 @@
+//! Views of the journal: its content, and the operations that await recovery.
+
+pub(crate) mod content;
+pub(crate) mod recovery;
