@@ -56,6 +56,10 @@ pub enum Defect {
     TableDelayed,
     /// A standby takes over with a copy of the journal that lacks the last record.
     StandbyBehind,
+    /// A new driver loses the list of releases.
+    ReleasesForgotten,
+    /// A new driver reads the oldest kept revision in place of every other.
+    KeptMixedUp,
     /// A new driver does not know that the last firing was handled.
     FiringForgotten,
     /// A new driver starts a schedule from its own time.
@@ -91,6 +95,8 @@ impl Defect {
             Self::TableDelayed => "unrouted-before-stop",
             Self::StandbyBehind => "failover-is-quiet",
             Self::FiringForgotten | Self::RunForgotten => "firing-runs-once",
+            Self::ReleasesForgotten => "releases-recorded",
+            Self::KeptMixedUp => "rollback-restores",
             Self::MissedFiringDropped => "firing-not-missed",
             Self::TrialSkipped => "first-node-survives",
             Self::CanaryIgnored => "canary-pauses",
@@ -105,6 +111,19 @@ pub(crate) fn corrupt(defect: Option<Defect>, recovered: &mut Recovered) {
     }
     for record in recovered.records.iter_mut().filter(|_| defect == Some(Defect::RunForgotten)) {
         record.round = 0;
+    }
+    if let Some(row) = &mut recovered.shape {
+        let mut origin = row.shape.origin().clone();
+        let (releases, oldest) = (&mut origin.releases, row.shape.origin().releases.kept.first());
+        if defect == Some(Defect::ReleasesForgotten) {
+            releases.list.clear();
+        } else if let Some(oldest) = oldest.filter(|_| defect == Some(Defect::KeptMixedUp)) {
+            releases
+                .kept
+                .iter_mut()
+                .for_each(|it| Arc::make_mut(it).spec = Arc::clone(&oldest.spec));
+        }
+        row.shape = Arc::new(row.shape.with_origin(origin));
     }
     let job = Scheduled::Job(CRON.parse().expect("a valid group name"));
     if let Some(row) = &mut recovered.shape

@@ -31,7 +31,10 @@ pub(crate) fn disrupts_in_window(sim: &Simulation, event: &Event<'_>) -> CheckRe
     let Some((start, length)) = sim.setup().and_then(|setup| setup.window) else { return Ok(()) };
     let minute = written.commit.at.as_millis() / 60_000;
     let is_open = (FIRST_MINUTE + start..FIRST_MINUTE + start + length).contains(&minute);
-    let is_rollback = matches!(sim.requests.front(), Some(Command::Plain(Input::Rollback(_))));
+    let is_rollback = matches!(
+        sim.requests.front(),
+        Some(Command::Plain(Input::Rollback(_)) | Command::Restore(_))
+    );
     let is_exempt = row.source == ShapeSource::Driver
         || (row.source == ShapeSource::Cli && (is_rollback || sim.overrides_maintenance()));
     let lives = sim.disk.records().filter_map(|record| healthy(sim, record.attempt.uuid));
@@ -147,7 +150,9 @@ pub(crate) fn canary_pauses(sim: &Simulation, event: &Event<'_>) -> CheckResult 
     each_replaced(sim, event, |old, wanted| {
         let (new, changed_at) = (new_nodes(sim, wanted), sim.truth.changed_at.get(&wanted.group));
         // Nodes from before the last edit may have been there when the update began.
+        let releases = sim.disk.shape().map(|row| &row.shape.origin().releases);
         let applies = wanted.group.as_str() == name
+            && releases.is_none_or(|it| it.rolled_back_from(&wanted.group).is_none())
             && new.iter().all(|it| Some(&it.requested_at) >= changed_at);
         let is_candidate = new.iter().any(|life| life.slot == old.slot);
         unless(applies && !is_candidate && new.len() >= *nodes as usize, || {

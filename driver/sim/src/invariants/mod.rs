@@ -10,6 +10,7 @@ pub(crate) mod liveness;
 pub(crate) mod placement;
 pub(crate) mod quiescence;
 pub(crate) mod registry;
+mod releases;
 pub(crate) mod schedules;
 pub(crate) mod traffic;
 pub(crate) mod truth;

@@ -6,7 +6,8 @@
 use std::fmt;
 
 use super::{
-    attachments, changes, commits, effects, limits, placement, quiescence, schedules, traffic,
+    attachments, changes, commits, effects, limits, placement, quiescence, releases, schedules,
+    traffic,
 };
 use crate::{scenario::event::Event, simulation::Simulation};
 
@@ -352,8 +353,20 @@ const OF_SETUP: [Invariant; 17] = [
     ),
 ];
 
-/// The invariants of schedules and of cautious updates, which need a setup too.
-const OF_TIMING: [Invariant; 4] = [
+/// The invariants of releases, schedules and cautious updates, which need a setup too.
+const OF_RELEASES: [Invariant; 6] = [
+    invariant(
+        "releases-recorded",
+        "releases",
+        "each change of a revision is journaled as the next release, with exactly its groups",
+        releases::releases_recorded,
+    ),
+    invariant(
+        "rollback-restores",
+        "releases",
+        "a rollback gives groups the revisions of an earlier release, and runs no job",
+        releases::rollback_restores,
+    ),
     invariant(
         "firing-runs-once",
         "schedules",
@@ -388,13 +401,13 @@ pub(crate) fn check(sim: &mut Simulation, event: &Event<'_>) {
     let broken =
         |invariant: &Invariant| Some((invariant.name, (invariant.check)(sim, event).err()?));
     let of_setup = if sim.config.is_some() { &OF_SETUP[..] } else { &[] };
-    let of_timing = if sim.config.is_some() { &OF_TIMING[..] } else { &[] };
+    let of_releases = if sim.config.is_some() { &OF_RELEASES[..] } else { &[] };
     let lists = [&INVARIANTS[..], &OF_NODES, &OF_RESOURCES, &OF_JOURNAL, &OF_TRAFFIC, of_setup];
     let find = |list: &[Invariant]| match sim.defect {
         None => list.iter().find_map(broken),
         Some(defect) => list.iter().find(|it| it.name == defect.invariant()).and_then(broken),
     };
-    if let Some((invariant, why)) = lists.into_iter().chain([of_timing]).find_map(find) {
+    if let Some((invariant, why)) = lists.into_iter().chain([of_releases]).find_map(find) {
         sim.fail(invariant, why);
     }
 }

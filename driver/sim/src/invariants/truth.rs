@@ -88,6 +88,8 @@ pub(crate) struct Truth {
     pub(crate) revised_at: BTreeMap<GroupId, Timestamp>,
     /// When each restart was decided.
     pub(crate) restarts: Vec<Timestamp>,
+    /// The revisions of all groups after each change of one.
+    pub(crate) releases: Vec<BTreeMap<GroupId, RevisionDigest>>,
     /// The wall clock times at which a firing began a run or was skipped.
     pub(crate) firings: Vec<u64>,
     /// The number of runs of the scheduled job, including those on request.
@@ -273,6 +275,11 @@ pub(crate) fn wrote(sim: &mut Simulation, written: &Written<'_>) {
     if let Some(row) = &written.commit.shape {
         reshaped(sim, written, &row.shape);
         fired(sim, written, &row.shape);
+        if !revised(written.shape, &row.shape).is_empty() {
+            sim.truth
+                .releases
+                .push(row.shape.groups().map(|it| (it.group.clone(), it.revision)).collect());
+        }
     }
     for write in &written.commit.records {
         let RecordWrite::Put(record) = write else { continue };
@@ -307,6 +314,13 @@ fn is_restart(sim: &Simulation, before: &NodeRecord, after: &NodeRecord) -> bool
         && (before.revision, before.round) == (after.revision, after.round)
         && life.is_some_and(|life| life.has_run && life.was_seen && life.has_failed)
         && wanted.is_some_and(|wanted| !wanted.power.is_off(after.slot.index))
+}
+
+/// The groups of `new` that have another revision than in `old`.
+pub(crate) fn revised<'a>(old: Option<&ClusterShape>, new: &'a ClusterShape) -> Vec<&'a GroupId> {
+    let before = |name| Some(old?.group(name)?.revision);
+    let declared = new.groups().filter(|group| !group.spec.is_one_off());
+    declared.filter(|it| before(&it.group) != Some(it.revision)).map(|it| &it.group).collect()
 }
 
 /// Records the run or the skipped firing that a commit has for the scheduled job.

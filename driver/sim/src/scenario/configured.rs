@@ -32,6 +32,7 @@ impl Script {
             inputs.extend(around(at, &setup, groups, rng));
         }
         one_off(&setup, groups, &mut script.actions, &mut Rng::new(seed, "one-off"));
+        roll_back(groups, inputs, &mut script.actions, &mut Rng::new(seed, "releases"));
         let rng = &mut Rng::new(seed, "timing");
         if rng.one_in(3) {
             schedule(&mut setup, inputs, &mut script.actions, rng);
@@ -106,6 +107,21 @@ fn schedule(
             _ => (at, Input::Exit(format!("{CRON}-0"), rng.one_in(3).into())),
         };
         inputs.push(Timed { at, input });
+    }
+}
+
+/// Adds deploys to some scripts, each with a rollback during its update or after it.
+fn roll_back(
+    groups: &[Group],
+    inputs: &mut Vec<Timed>,
+    actions: &mut Vec<(u64, Action)>,
+    rng: &mut Rng,
+) {
+    for _ in 0..rng.below(3) {
+        let (at, group) = (rng.below(LENGTH_MS / 2), rng.pick(groups).name.clone());
+        inputs.push(Timed { at, input: Input::Revise(group, small(rng.between(1, 2))) });
+        let to = rng.one_in(2).then(|| rng.between(1, 3));
+        actions.push((at + rng.between(1, 40_000), Action::Command(Command::Restore(to))));
     }
 }
 

@@ -98,6 +98,8 @@ pub enum Command {
     Migrate(String, String),
     /// `budget clear --reset`.
     ClearExpiry,
+    /// `rollback`, with the number of `--to`.
+    Restore(Option<u64>),
     /// Asks a job for a run.
     Run(String),
 }
@@ -105,7 +107,7 @@ pub enum Command {
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 enum Line {
-    Setup(Setup),
+    Setup(Box<Setup>),
     Defect(Defect),
     Action(u64, Action),
 }
@@ -130,7 +132,7 @@ impl Script {
             match serde_json::from_str(text)
                 .map_err(|source| ScenarioError::Line { line, source })?
             {
-                Line::Setup(setup) => script.setup = Some(setup),
+                Line::Setup(setup) => script.setup = Some(*setup),
                 Line::Defect(defect) => script.defect = Some(defect),
                 Line::Action(at, action) => script.actions.push((at, action)),
             }
@@ -142,7 +144,8 @@ impl Script {
     pub fn write(&self) -> String {
         let Self { scenario, setup, defect, actions } = self.clone();
         let actions = actions.into_iter().map(|(at, action)| Line::Action(at, action));
-        let lines = setup.map(Line::Setup).into_iter().chain(defect.map(Line::Defect));
+        let lines =
+            setup.map(Box::new).map(Line::Setup).into_iter().chain(defect.map(Line::Defect));
         lines.chain(actions).fold(scenario.write(), |text, own| text + &line(&own))
     }
 }

@@ -206,6 +206,7 @@ fn change(sim: &mut Simulation, command: &Command, state: &Controller) -> Option
         Command::Migrate(group, to) => {
             Edit::Migrate { group: group.parse().ok()?, to: to.parse().ok()? }
         }
+        Command::Restore(to) => Edit::Restore { groups: Vec::new(), to: *to },
         Command::ClearExpiry => Edit::ClearExpiry { groups: Vec::new(), reset: true },
         Command::Run(job) => Edit::Run { groups: vec![job.parse().ok()?] },
     });

@@ -159,6 +159,16 @@ fn a_one_off_node_borrows_a_volume_and_does_not_outlast_its_client_or_driver() {
 }
 
 #[test]
+fn defects_of_releases_are_found() {
+    let steps = json!([
+        [20, {"revise": ["web", 1]}], [40, {"revise": ["web", 2]}], [60, crash()], [70, {"command": {"restore": 2}}]
+    ]);
+    for defect in ["releases-forgotten", "kept-mixed-up"] {
+        assert_found(defect, script(&json!({}), &json!({}), &steps));
+    }
+}
+
+#[test]
 fn defects_of_schedules_are_found() {
     let (plain, setup) = (json!({}), json!({"schedule": {"every": 20}}));
     let steps = json!([[25, {"exit": ["cron-0", 0]}], [30, crash()]]);

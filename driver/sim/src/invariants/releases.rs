@@ -1,0 +1,56 @@
+//! Invariants of releases. The simulator keeps its own list, from the shapes that were journaled.
+
+use std::collections::BTreeMap;
+
+use checkpoint::model::record::ShapeSource;
+use reconciler_core::desired::GroupKind;
+
+use super::{
+    registry::{CheckResult, unless},
+    truth::revised,
+};
+use crate::{
+    scenario::{event::Event, script::Command},
+    simulation::Simulation,
+    world::config::CRON,
+};
+
+pub(crate) fn releases_recorded(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Written(written) = event else { return Ok(()) };
+    let Some(row) = &written.commit.shape else { return Ok(()) };
+    let (last, made) = (row.shape.origin().releases.list.last(), sim.truth.releases.len());
+    let number = last.map_or(0, |release| release.number);
+    unless(number != made as u64, || format!("release {number} is the last of {made}"))?;
+    let changed = revised(written.shape, &row.shape);
+    let listed: Vec<_> = last.iter().flat_map(|release| release.groups.keys()).collect();
+    unless(!changed.is_empty() && listed != changed, || {
+        format!("release {number} lists {listed:?}, but changes {changed:?}")
+    })
+}
+
+pub(crate) fn rollback_restores(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let (Event::Written(written), Some(Command::Restore(to))) = (event, sim.requests.front())
+    else {
+        return Ok(());
+    };
+    let by_person = written.commit.shape.as_ref().filter(|row| row.source == ShapeSource::Cli);
+    let Some((row, (_, earlier))) = by_person.zip(sim.truth.releases.split_last()) else {
+        return Ok(());
+    };
+    for group in revised(written.shape, &row.shape).into_iter().filter_map(|it| row.shape.group(it))
+    {
+        let name = &group.group;
+        let runs = group.policy.kind == GroupKind::Job && group.count > 0 && name.as_str() != CRON;
+        unless(runs, || format!("the rollback runs the job {name} again"))?;
+        let has_it = |release: &BTreeMap<_, _>| release.get(name) == Some(&group.revision);
+        let mut allowed =
+            (1..).zip(earlier).filter(|(number, _)| to.is_none_or(|to| to == *number));
+        unless(!allowed.any(|(_, release)| has_it(release)), || {
+            format!(
+                "{name} goes back to {}, which that release did not have",
+                group.revision.short()
+            )
+        })?;
+    }
+    Ok(())
+}
