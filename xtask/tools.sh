@@ -2,10 +2,11 @@
 # Installs the outside programs that tests run, into a directory of their own. No service starts.
 #
 #   tools.sh install     downloads them, unless they are there
-#   tools.sh path NAME   prints the path of etcd, etcd-current, etcdctl, promtool, cosign, or a python
-#                        that has opentelemetry-proto; it waits for an installation that is in progress
+#   tools.sh path NAME   prints the path of etcd, etcd-current, etcdctl, promtool, cosign, uv, or a
+#                        python that has opentelemetry-proto; it waits for an installation that is in progress
 set -euo pipefail
 tools=${LEVELHEAD_TOOLS:-/var/tmp/levelhead-tools}
+project=$(realpath "$(dirname "$0")/..")
 
 install() {
     mkdir -p "$tools/bin"
@@ -27,7 +28,18 @@ install() {
         printf '#!/bin/sh\nPYTHONPATH="%s" exec python3 "$@"\n' "$tools/packages" >bin/python
         chmod +x bin/python
     fi
+    [ -x bin/uv ] || install_uv
     [ -x bin/etcd-current ] || install_current_etcd
+}
+
+# Also fetches what the Django example requires, so that its test needs no network.
+install_uv() {
+    local version pip=(python3 -m pip -q --disable-pip-version-check)
+    version=$(/usr/bin/python3 -c 'import sys; print("%d.%d" % sys.version_info[:2])')
+    "${pip[@]}" download --only-binary :all: --python-version "$version" --dest wheels \
+        --requirement "$project/examples/django/requirements.txt"
+    "${pip[@]}" install --target uv uv
+    ln -sf "$tools/uv/bin/uv" bin/
 }
 
 # Takes the server from Debian's unstable suite, with package lists of its own.

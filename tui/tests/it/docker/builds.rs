@@ -34,8 +34,13 @@ impl Builds {
         loaded.unwrap().rsplit(' ').next().unwrap().to_owned()
     }
 
+    /// A name for another image that is removed with them.
+    pub(crate) fn name(&self, tag: &str) -> String {
+        format!("{}-test:{tag}", self.0)
+    }
+
     fn list(&self) -> String {
-        format!("docker images --format '{{{{.Repository}}}}:{{{{.Tag}}}}' {}", self.0)
+        format!("docker images --format '{{{{.Repository}}}}:{{{{.Tag}}}}' '{}*'", self.0)
     }
 }
 

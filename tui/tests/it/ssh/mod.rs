@@ -2,6 +2,7 @@
 
 #[cfg(feature = "docker")]
 pub(crate) mod containers;
+mod django;
 mod hosts;
 mod login;
 mod provider;

@@ -1,0 +1,12 @@
+#!/bin/sh
+# Creates a database cluster in the slot's data directory on the first start, then runs PostgreSQL in the foreground.
+set -eu
+bin=$(printf '%s\n' /usr/lib/postgresql/*/bin | sort -V | tail -n 1)
+cd "$LEVELHEAD_DATA"
+if [ ! -d pgdata ]; then
+    # The rename comes last, so an interrupted initdb is simply repeated.
+    rm -rf pgdata.new
+    "$bin/initdb" --pgdata=pgdata.new --username=postgres --auth=trust --encoding=UTF8 --no-locale
+    mv pgdata.new pgdata
+fi
+exec "$bin/postgres" -D pgdata -h 127.0.0.1 -p "$PORT" -k ''
