@@ -1,18 +1,18 @@
-//! Measures `up` of 200 nodes on 20 sshd hosts, beside parallel `ssh` over shared connections.
+//! Measures `up` of 200 nodes on 20 sshd hosts, beside parallel `ssh` over shared connections, and
+//! the deploy of a one-line change to 3 hosts, beside `rsync` and `ssh`.
 //!
 //! It needs root. Everything runs in new network and process namespaces, so it reaches nothing
 //! else and leaves no process behind.
 
 use std::{
-    env,
-    fmt::Write as _,
-    fs,
+    env, fs,
     path::Path,
     process::{Command, Stdio},
     time::{Duration, Instant},
 };
 
 use anyhow::{Context, Result, ensure};
+use tempfile::TempDir;
 
 use crate::shell::Shell;
 
@@ -63,65 +63,142 @@ const PEER_DOWN: &str = r#"
     for host in $HOSTS; do ssh -F ssh_config -S "$host" -O exit "$host"; done
 "#;
 
-/// Runs the benchmark on `binary`, or on a new release build.
-pub(super) fn run(shell: &Shell, binary: Option<&Path>) -> Result<()> {
+/// Writes an application of 1,000 files and 5 MB. Its nodes note the time at which they start.
+const WRITE_APP: &str = r#"
+    for folder in $(seq 40); do
+        mkdir -p "app/$folder"
+        head -c 96000 /dev/urandom | base64 | split -n 25 - "app/$folder/"
+    done
+    echo "date +%s%N >>$PWD/started; exec sleep 3600" >app/start.sh
+    for host in $HOSTS; do ssh -F ssh_config -S "$host" -MNf "$host"; done
+"#;
+
+const CHANGE_APP: &str = ": >started; date +%s%N | tee began >>app/1/aa";
+
+/// Copies the changes to all hosts at once, and restarts the process of each.
+const PEER_DEPLOY: &str = r#"
+    for host in $HOSTS; do (
+        rsync -az --delete -e "ssh -F ssh_config -S $host" app/ "$host:$PWD/home-$host/app/"
+        ssh -n -F ssh_config -S "$host" "$host" \
+            'cd ~/app; kill $(cat ../pid); setsid sh start.sh </dev/null >/dev/null 2>&1 & echo $! >../pid'
+    ) & done; wait
+"#;
+
+/// Waits for the new nodes, and notes the nanoseconds until the first of them started.
+const TIME_DEPLOY: &str = r#"
+    until [ "$(wc -l <started)" -ge 3 ]; do [ $((tries += 1)) -lt 100 ]; sleep 0.1; done
+    echo $(($(sort -n started | head -n 1) - $(cat began))) >took
+"#;
+
+/// Runs the benchmark `name` on `binary`, or on a new release build.
+pub(super) fn run(shell: &Shell, name: &str, binary: Option<&Path>) -> Result<()> {
     let binary = shell.levelhead(binary, "release")?;
     if env::var_os(ISOLATED).is_some() {
-        return compare(&binary);
+        return if name == "deploy" { compare_deploys(&binary) } else { compare_starts(&binary) };
     }
     let mut unshare = Command::new("unshare");
     unshare.args(["--net", "--pid", "--kill-child", "--mount-proc"]).env(ISOLATED, "1");
     // The shell stays as process 1, and reaps the orphans.
     unshare.args(["sh", "-c", "\"$@\"; exit", "sh"]).arg(env::current_exe()?);
-    let status = unshare.args(["bench", "ssh", "--binary"]).arg(binary).status()?;
+    let status = unshare.args(["bench", name, "--binary"]).arg(binary).status()?;
     ensure!(status.success(), "the benchmark failed; it needs root, `ip` and /usr/sbin/sshd");
     Ok(())
 }
 
-fn compare(binary: &Path) -> Result<()> {
-    let count: u8 = env::var(HOSTS).map_or(Ok(20), |count| count.parse()).context(HOSTS)?;
-    let hosts: Vec<_> = (1..=count).map(|host| format!("127.0.1.{host}")).collect();
-    let (dir, nodes) = (tempfile::tempdir()?, hosts.len() * NODES_PER_HOST);
-    let sh = |script: &str| -> Result<Duration> {
+/// The hosts, and a folder with their files and the cluster file.
+struct Rig<'a> {
+    dir: TempDir,
+    hosts: Vec<String>,
+    binary: &'a Path,
+}
+
+impl<'a> Rig<'a> {
+    /// Starts `count` hosts, and declares a group with the keys `group` on them.
+    fn start(binary: &'a Path, count: u8, group: &str) -> Result<Self> {
+        let hosts: Vec<_> = (1..=count).map(|host| format!("127.0.1.{host}")).collect();
+        let dir = tempfile::tempdir()?;
+        let cluster = format!(
+            "run = \"bench\"\n[provider.own]\nkind = \"ssh\"\nhosts = {hosts:?}\n\
+             ssh_config = \"{}/ssh_config\"\n[group.web]\nprovider = \"own\"\n\
+             boot.settle = \"0ms\"\n{group}",
+            dir.path().display()
+        );
+        fs::write(dir.path().join("cluster.toml"), cluster)?;
+        let rig = Self { dir, hosts, binary };
+        rig.sh(START_HOSTS)?;
+        Ok(rig)
+    }
+
+    fn sh(&self, script: &str) -> Result<Duration> {
         let mut sh = Command::new("sh");
-        sh.args(["-ec", script]).current_dir(dir.path()).env("HOSTS", hosts.join(" "));
-        sh.env("NODES", NODES_PER_HOST.to_string()).env("LEVELHEAD", binary);
-        let log = dir.path().join("log");
+        sh.args(["-ec", script]).current_dir(self.dir.path()).env("HOSTS", self.hosts.join(" "));
+        sh.env("NODES", NODES_PER_HOST.to_string()).env("LEVELHEAD", self.binary);
+        let log = self.dir.path().join("log");
         sh.stdin(Stdio::null()).stdout(Stdio::null()).stderr(fs::File::create(&log)?);
         let began = Instant::now();
         ensure!(sh.status()?.success(), "{script}: {}", fs::read_to_string(log)?);
         Ok(began.elapsed())
-    };
-    sh(START_HOSTS)?;
-    let mut cluster =
-        format!("run = \"bench\"\n[provider.own]\nkind = \"ssh\"\nhosts = {hosts:?}\n");
-    write!(
-        cluster,
-        "ssh_config = \"{}/ssh_config\"\n[group.web]\ncount = {nodes}\nprovider = \"own\"\n\
-         boot.command = [\"sleep\", \"3600\"]\nboot.settle = \"0ms\"\n",
-        dir.path().display()
-    )?;
-    fs::write(dir.path().join("cluster.toml"), cluster)?;
-    let levelhead = |verb: &str| sh(&format!("\"$LEVELHEAD\" --state-dir state {verb} --yes"));
-    let first = levelhead("up")?;
+    }
+
+    fn time_deploy(&self, deploy: &str) -> Result<Duration> {
+        self.sh(&format!("{CHANGE_APP}\n{deploy}\n{TIME_DEPLOY}"))?;
+        Ok(Duration::from_nanos(fs::read_to_string(self.dir.path().join("took"))?.trim().parse()?))
+    }
+}
+
+fn levelhead(verb: &str) -> String {
+    format!("\"$LEVELHEAD\" --state-dir state {verb} --yes")
+}
+
+/// The median of `ROUNDS` times, in seconds.
+fn median(mut times: Vec<Duration>) -> f64 {
+    times.sort_unstable();
+    times[ROUNDS / 2].as_secs_f64()
+}
+
+fn compare_starts(binary: &Path) -> Result<()> {
+    let count: u8 = env::var(HOSTS).map_or(Ok(20), |count| count.parse()).context(HOSTS)?;
+    let nodes = usize::from(count) * NODES_PER_HOST;
+    let group = format!("count = {nodes}\nboot.command = ['sleep', '3600']\n");
+    let rig = Rig::start(binary, count, &group)?;
+    let first = rig.sh(&levelhead("up"))?;
     let (mut ours, mut theirs) = (Vec::new(), Vec::new());
     for _ in 0..ROUNDS {
-        levelhead("down")?;
-        sh(LOG_OUT)?;
-        theirs.push(sh(PEER_UP)?);
-        sh(PEER_DOWN)?;
-        ours.push(levelhead("up")?);
+        rig.sh(&levelhead("down"))?;
+        rig.sh(LOG_OUT)?;
+        theirs.push(rig.sh(PEER_UP)?);
+        rig.sh(PEER_DOWN)?;
+        ours.push(rig.sh(&levelhead("up"))?);
     }
-    levelhead("down")?;
-    let [ours, theirs] = [ours, theirs].map(|mut times| {
-        times.sort_unstable();
-        times[ROUNDS / 2].as_secs_f64()
-    });
+    rig.sh(&levelhead("down"))?;
+    let [ours, theirs] = [ours, theirs].map(median);
     Shell::print("| Case | Levelhead, s | Parallel `ssh` | Ratio |\n|---|---|---|---|")?;
     Shell::print(&format!(
         "| {nodes} nodes on {count} hosts up | {ours:.2} | {theirs:.2} | {:.2} |\n\
          | The first time, with the uploads | {:.2} | | |",
         ours / theirs,
         first.as_secs_f64()
+    ))
+}
+
+/// Both programs use connections that are open already.
+fn compare_deploys(binary: &Path) -> Result<()> {
+    let group = "count = 3\nboot.source = 'app'\nboot.command = ['sh', 'start.sh']\n\
+                 policy.update.observation = '0s'\n";
+    let (rig, up) = (Rig::start(binary, 3, group)?, levelhead("up -d"));
+    rig.sh(WRITE_APP)?;
+    rig.time_deploy(&up)?;
+    rig.time_deploy(PEER_DEPLOY).context("the peer needs `rsync`")?;
+    let (mut ours, mut theirs) = (Vec::new(), Vec::new());
+    for _ in 0..ROUNDS {
+        theirs.push(rig.time_deploy(PEER_DEPLOY)?);
+        ours.push(rig.time_deploy(&up)?);
+    }
+    rig.sh(&levelhead("down"))?;
+    let [ours, theirs] = [ours, theirs].map(median);
+    Shell::print("| Case | Levelhead, s | `rsync` and `ssh` | Ratio |\n|---|---|---|---|")?;
+    let ratio = ours / theirs;
+    Shell::print(&format!(
+        "| Until the first new node starts | {ours:.3} | {theirs:.3} | {ratio:.2} |"
     ))
 }

@@ -17,18 +17,17 @@ const BENCHES: [(&str, &str, &str); 6] = [
     ("loop", "driver", "loop"),
 ];
 
-/// Runs the benchmark called `name`, or all of them. `binary` is for `service`, `logs` and `ssh`.
+/// The benchmarks that measure a whole binary.
+const OF_A_BINARY: [&str; 7] = ["service", "logs", "ssh", "deploy", "rented", "kubernetes", "etcd"];
+
+/// Runs the benchmark called `name`, or all of them.
 pub(crate) fn run(shell: &Shell, name: Option<&str>, binary: Option<&Path>) -> Result<()> {
     ensure!(
-        binary.is_none()
-            || matches!(name, Some("service" | "logs" | "ssh" | "rented" | "kubernetes" | "etcd")),
-        "--binary applies only to `service`, `logs`, `ssh`, `rented`, `kubernetes` and `etcd`"
+        binary.is_none() || name.is_some_and(|name| OF_A_BINARY.contains(&name)),
+        "--binary applies only to {}",
+        OF_A_BINARY.join(", ")
     );
-    let names: Vec<_> = BENCHES
-        .iter()
-        .map(|(name, ..)| *name)
-        .chain(["service", "logs", "ssh", "rented", "kubernetes", "etcd"])
-        .collect();
+    let names: Vec<_> = BENCHES.iter().map(|(name, ..)| *name).chain(OF_A_BINARY).collect();
     if let Some(name) = name {
         ensure!(names.contains(&name), "no benchmark `{name}`; choose from {}", names.join(", "));
     }
@@ -47,8 +46,8 @@ pub(crate) fn run(shell: &Shell, name: Option<&str>, binary: Option<&Path>) -> R
     if name.is_none_or(|name| name == "etcd") {
         etcd::run(shell, binary)?;
     }
-    if name.is_none_or(|name| name == "ssh") {
-        ssh::run(shell, binary)?;
+    for case in ["ssh", "deploy"].into_iter().filter(|it| name.is_none_or(|name| name == *it)) {
+        ssh::run(shell, case, binary)?;
     }
     if name.is_none_or(|name| name == "rented") {
         let script = Cmd::new("unshare --net python3 -B tui/tests/it/vast/bench.py");
