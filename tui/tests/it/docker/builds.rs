@@ -1,11 +1,18 @@
 //! `shape.build`, with the `docker` command and a real engine.
 
-use std::{fs, process::Command};
+use std::{
+    fs,
+    path::Path,
+    process::{Child, Command},
+};
 
 use serde_json::json;
 
 use super::support::fleet::Fleet;
-use crate::{cli::releases::put, support::world::World};
+use crate::{
+    cli::releases::put,
+    support::world::{World, until_true},
+};
 
 /// Removes the images that a run has built when it is dropped.
 pub(crate) struct Builds(String);
@@ -24,12 +31,18 @@ impl Builds {
         Some(Self(format!("levelhead.invalid/{}", world.uuid())))
     }
 
-    /// Loads an image without layers for `linux/s390x`, and returns its id.
+    /// Loads a tiny image for `linux/s390x`, and returns its id.
     pub(crate) fn foreign_base(world: &World) -> String {
-        let rootfs = json!({"type": "layers", "diff_ids": []});
+        put(world, "base/file", "");
+        let pack = format!(
+            "cd {}/base; tar -cf layer.tar file; sha256sum layer.tar",
+            world.dir().display()
+        );
+        let layer = format!("sha256:{:.64}", sh(&pack).unwrap());
+        let rootfs = json!({"type": "layers", "diff_ids": [layer]});
         let config = json!({"architecture": "s390x", "os": "linux", "author": world.uuid(), "rootfs": rootfs});
         put(world, "base/config.json", &config.to_string());
-        put(world, "base/manifest.json", r#"[{"Config": "config.json", "Layers": []}]"#);
+        put(world, "base/manifest.json", r#"[{"Config": "config.json", "Layers": ["layer.tar"]}]"#);
         let loaded = sh(&format!("tar -C {}/base -c . | docker load", world.dir().display()));
         loaded.unwrap().rsplit(' ').next().unwrap().to_owned()
     }
@@ -47,6 +60,42 @@ impl Builds {
 impl Drop for Builds {
     fn drop(&mut self) {
         drop(sh(&format!("{} | xargs -r docker rmi", self.list())));
+    }
+}
+
+/// An engine that only builds and pushes. It ends with its images when it is dropped.
+pub(crate) struct Builder(Child);
+
+impl Builder {
+    /// Starts it in the private network of `world`, whose commands then use it.
+    pub(crate) fn start(world: &mut World) -> Option<Self> {
+        if !Path::new("/usr/sbin/dockerd").exists() {
+            crate::skip::missing("dockerd");
+            return None;
+        }
+        let dir = world.dir().display().to_string();
+        let script = format!(
+            "cd {dir}; echo '{{}}' >daemon.json; mount -t tmpfs none /run
+             exec /usr/sbin/dockerd --config-file daemon.json --data-root /run/data \
+               -H unix://{dir}/d.sock --storage-driver vfs --iptables=false --bridge=none \
+               --ip-forward=false >dockerd.log 2>&1"
+        );
+        let mut unshare = world.program("unshare");
+        unshare.args(["--mount", "--pid", "--kill-child", "--mount-proc", "sh", "-ec", &script]);
+        let builder = Self(unshare.spawn().unwrap());
+        let log = || fs::read_to_string(format!("{dir}/dockerd.log")).unwrap_or_default();
+        until_true("the engine listens", || log().contains("API listen on"));
+        let mut env = world.program("env");
+        env.arg(format!("DOCKER_HOST=unix://{dir}/d.sock"));
+        let words = [env.get_program()].into_iter().chain(env.get_args());
+        world.run_under(words.map(|word| word.to_str().unwrap().to_owned()).collect());
+        Some(builder)
+    }
+}
+
+impl Drop for Builder {
+    fn drop(&mut self) {
+        drop(self.0.kill().and_then(|()| self.0.wait()));
     }
 }
 

@@ -54,3 +54,36 @@ fn the_pods_of_a_revision_run_one_digest_although_the_tag_moves_and_the_machine_
         cluster.until_empty();
     });
 }
+
+#[cfg(feature = "docker")]
+#[test]
+fn a_built_image_is_pushed_and_can_be_rolled_back() {
+    use crate::docker::builds::{Builder, write_project};
+
+    if !registry::is_installed() {
+        return;
+    }
+    in_cluster(|cluster| {
+        let mut world = world("");
+        let Some(_builder) = Builder::start(&mut world) else { return };
+        let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+        let serve = format!("serve {} {port}", world.dir().display());
+        let _server = Server(registry::run(Command::new("sh"), &serve).parse().unwrap());
+        let group = "[group.web]\nprovider = 'k8s'\nboot = { init = true, settle = '50ms' }\n\
+                     policy.update.observation = '0s'\nshape.build.context = 'app'\n";
+        let version = || world.expect(0, &["exec", "web", "--", "/busybox", "cat", "/version"]).out;
+        write_project(&world, "1");
+        write(&world, group);
+        assert!(world.expect(65, &["plan"]).err.contains("push"));
+
+        write(&world, &format!("{group}shape.build.push = '127.0.0.1:{port}/app'"));
+        world.expect(0, &["up", "--yes"]);
+        write_project(&world, "2");
+        world.expect(0, &["up", "--yes"]);
+        assert_eq!(version(), "2");
+        world.expect(0, &["rollback", "--yes"]);
+        assert_eq!(version(), "1");
+        world.expect(0, &["down", "--yes"]);
+        cluster.until_empty();
+    });
+}

@@ -153,6 +153,9 @@ mod images {
     use super::{Site, fs, sh};
     use crate::{docker::builds::Builds, ssh::containers::start_engine};
 
+    /// The rig's usual storage driver would copy the whole image for each layer and container.
+    const LAYERED: &str = "--storage-driver overlay2";
+
     impl Site {
         /// Switches to the Dockerfile, with a base image that is made from this machine's files.
         fn use_dockerfile(&self) -> Option<Builds> {
@@ -186,7 +189,7 @@ mod images {
     fn the_guide_works_with_a_dockerfile_on_a_host() {
         let Some(site) = Site::new(1) else { return };
         let Some(_builds) = site.use_dockerfile() else { return };
-        site.use_hosts(&format!("docker.host = '{}'", start_engine(&site.rig, "")));
+        site.use_hosts(&format!("docker.host = '{}'", start_engine(&site.rig, LAYERED)));
         site.follow_guide();
     }
 
@@ -194,7 +197,7 @@ mod images {
     fn the_guide_works_with_a_dockerfile() {
         let Some(mut site) = Site::new(1) else { return };
         // An engine and its client must share a network, so the host stands for the user's machine.
-        site.work_on(Some(1), Some(format!("DOCKER_HOST={}", start_engine(&site.rig, ""))));
+        site.work_on(Some(1), Some(format!("DOCKER_HOST={}", start_engine(&site.rig, LAYERED))));
         let Some(_builds) = site.use_dockerfile() else { return };
         site.follow_guide();
     }

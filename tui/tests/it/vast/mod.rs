@@ -6,5 +6,6 @@ mod guide;
 mod images;
 mod moves;
 mod private_images;
+mod releases;
 mod restore;
 mod support;
