@@ -25,8 +25,14 @@ pub fn revisions(shape: &ClusterShape) -> BTreeMap<GroupId, String> {
 }
 
 /// Like [`revisions`], for a file as it would be applied over `live`. A migration that overrides
-/// the file's provider remains a difference.
+/// the file's provider remains a difference, and so does a rollback.
 pub fn file_revisions(file: &ClusterShape, live: &ClusterShape) -> BTreeMap<GroupId, String> {
+    let without_rollbacks = (!live.origin().releases.undone.is_empty()).then(|| {
+        let mut origin = live.origin().clone();
+        origin.releases.undone.clear();
+        live.with_origin(origin)
+    });
+    let live = without_rollbacks.as_ref().unwrap_or(live);
     let mut all = revisions(&crate::applied::keeping_release(file).with_live_edits_of(live));
     let migrations = live.migrations_under(file);
     let is_overridden =

@@ -34,6 +34,17 @@ pub fn local(cron: &Cron, at: Timestamp) -> String {
     local.strftime("%a %Y-%m-%d %H:%M:%S %Z").to_string()
 }
 
+/// The name and text of the first field that is invalid by itself.
+fn bad_field<'a>(fields: &[&'a str]) -> Option<(&'static str, &'a str)> {
+    const NAMES: [&str; 6] = ["second", "minute", "hour", "day", "month", "weekday"];
+    let alone = |at| {
+        let all = fields.iter().enumerate().map(|(it, field)| if it == at { *field } else { "*" });
+        all.collect::<Vec<_>>().join(" ")
+    };
+    let at = (0..fields.len()).find(|at| parse(&alone(*at)).is_err())?;
+    Some((NAMES.get(at + NAMES.len() - fields.len())?, fields.get(at)?))
+}
+
 /// Checks that a pattern is valid and fires. Returns it with single spaces.
 pub(crate) fn pattern(text: &str) -> Result<String, BadQuantity> {
     let fields: Vec<_> = text.split_whitespace().collect();
@@ -47,7 +58,10 @@ pub(crate) fn pattern(text: &str) -> Result<String, BadQuantity> {
     };
     match (fields.len(), pattern.starts_with('@')) {
         (_, true) => parse(&pattern).map_err(|_any| invalid(&"this name is not supported"))?,
-        (5 | 6, false) => parse(&pattern).map_err(|error| invalid(&error))?,
+        (5 | 6, false) => parse(&pattern).map_err(|error| match bad_field(&fields) {
+            Some((name, field)) => invalid(&format_args!("`{field}` is not a valid {name}")),
+            None => invalid(&error),
+        })?,
         (_, false) => return Err(invalid(&"it needs five or six fields")),
     };
     if next(&Cron::new(&pattern, Cron::UTC), LONG_AGO).is_none() {

@@ -255,7 +255,7 @@ fn root_settings(
             let (path, digest) = (source.path.clone(), source.digest.clone());
             let providers = providers.into_used(&shape);
             let parallelism = parallelism.unwrap_or(limits::PARALLELISM_DEFAULT);
-            Some((Loaded { path, digest, providers, shape, agents, confirm, parallelism }, builds))
+            Some((Loaded { path, digest, shape, providers, agents, confirm, parallelism }, builds))
         }
         Err(error) => {
             // Every known cause has already been reported at its own location. This is a fallback

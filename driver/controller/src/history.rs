@@ -5,8 +5,9 @@ use std::{collections::BTreeMap, sync::Arc};
 use checkpoint::model::event::{EventRow, EventWrite};
 use driver_protocol::{EventView, PassView};
 use reconciler_core::{
+    desired::GroupKind,
     id::LogicalNodeId,
-    observed::{NodeRecord, StageName},
+    observed::{NodeRecord, NodeStage, StageName},
 };
 
 use crate::ring::Ring;
@@ -151,6 +152,12 @@ pub(crate) fn letter(record: Option<&NodeRecord>) -> char {
     }
     if record.deletion.is_some() {
         return 'X';
+    }
+    // A scheduled job rests like this between its runs.
+    if record.policy.kind == GroupKind::Job
+        && matches!(record.stage, NodeStage::Destroyed { failure: None, .. })
+    {
+        return 'd';
     }
     match record.stage.name() {
         StageName::New | StageName::LeaseRequested => 'N',

@@ -76,8 +76,12 @@ impl Notifications {
             for group in groups {
                 self.add(NotifyEvent::Rollback, Some(group), &format!("started by {who}"), at);
             }
-        } else if matches!(edit, Edit::Restore { .. }) {
-            self.add(NotifyEvent::Rollback, None, &format!("of a release, started by {who}"), at);
+        } else if let Edit::Restore { groups, to } = edit {
+            let release = to.map_or("an earlier release".to_owned(), |it| format!("release {it}"));
+            let message = format!("to {release}, started by {who}");
+            for group in groups.iter().map(Some).chain(groups.is_empty().then_some(None)) {
+                self.add(NotifyEvent::Rollback, group, &message, at);
+            }
         } else if let Edit::Recover { operation, verb: RecoveryVerb::Rollback } = edit {
             let message = format!("of operation {operation}, started by {who}");
             self.add(NotifyEvent::Rollback, None, &message, at);
@@ -108,6 +112,10 @@ impl Notifications {
                 About::Provider(provider) => (provider.to_string(), None, None),
             };
             let is_job = record.is_some_and(|it| it.policy.kind == GroupKind::Job);
+            // The end of a scheduled run has released its hold already.
+            if is_job && hold.is_some() && record.is_some_and(|it| it.hold.is_none()) {
+                continue;
+            }
             // The person who runs a one-off command sees its failure.
             if is_job || (hold.is_some() && !record.is_some_and(|it| it.spec.is_one_off())) {
                 let (id, group, message) = (String::new(), group.cloned(), message.to_owned());

@@ -92,8 +92,16 @@ impl Releases {
     fn replace(&mut self, group: &RunNodeGroupSpec, end: End) {
         let name = &group.group;
         let last = self.list.iter_mut().rev().find(|release| release.groups.contains_key(name));
+        // A further rollback undoes the deploy that the last one restored, and not that rollback.
+        let goes_on = end == End::Undone && last.as_ref().is_some_and(|it| it.kind != Kind::Deploy);
         if let Some(step) = last.and_then(|release| Arc::make_mut(release).groups.get_mut(name)) {
-            step.end.get_or_insert(end);
+            step.end.get_or_insert(if goes_on { End::Replaced } else { end });
+        }
+        let number = self.number_of(name, group.revision, u64::MAX).filter(|_| goes_on);
+        let deploy = self.list.iter_mut().find(|release| Some(release.number) == number);
+        let step = deploy.and_then(|release| Arc::make_mut(release).groups.get_mut(name));
+        if let Some(step) = step.filter(|step| step.end == Some(End::Replaced)) {
+            step.end = Some(End::Undone);
         }
         if end == End::Undone {
             self.undone.entry(name.clone()).or_insert_with(|| group.spec.written_digest());

@@ -83,6 +83,7 @@ fn each_rollback_undoes_one_more_deploy_and_runs_no_job() {
     assert_eq!(run.roll_back("", None).unwrap(), "322");
     assert_eq!(run.results(), "deployed, deployed, rolled back, deployed");
     assert_eq!(run.roll_back("", None).unwrap(), "311");
+    assert_eq!(run.results(), "deployed, rolled back, rolled back, deployed, deployed");
     assert_eq!(run.roll_back("", None), Err(NoRollback::NoRelease));
     assert_eq!(run.roll_back("", Some(3)).unwrap(), "332");
 }
@@ -148,6 +149,27 @@ fn a_reload_leaves_a_rollback_alone_until_the_group_is_edited() {
     assert_eq!(*web(&run, &declared("2")), node_spec("2"));
     let undone = |file| after_file(run.0.origin().releases.clone(), file).undone.len();
     assert_eq!([undone(&same), undone(&edited), undone(&declared("2"))], [1, 0, 0]);
+}
+
+#[test]
+fn another_command_or_setup_for_shipped_code_waits_for_a_deploy() {
+    let shape = |command: &str, setup: &str, snapshot: Option<&str>| {
+        let source = Source {
+            dir: ".".into(),
+            snapshot: snapshot.map(Into::into),
+            setup: vec![setup.into()],
+        };
+        let mut spec = node_spec("x").with_source(source);
+        spec.boot.command = vec![command.into()];
+        declared("x").with_specs([(group("web"), spec.into())])
+    };
+    let live = shape("./a", "make", Some("1"));
+    let waits =
+        |file: &ClusterShape| file.with_live_edits_of(&live).group_without_code(&live).is_some();
+    assert!(!waits(&reloaded(&shape("./a", "make", None))));
+    assert!(waits(&reloaded(&shape("./b", "make", None))));
+    assert!(waits(&reloaded(&shape("./a", "ninja", None))));
+    assert!(!waits(&shape("./b", "ninja", Some("2"))));
 }
 
 #[test]

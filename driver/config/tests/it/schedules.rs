@@ -44,7 +44,7 @@ fn invalid_keys_are_refused_at_their_position() {
     let waits = format!("kind = 'job'\nschedule = 'manual'\n{other}");
     let rows = [
         ("kind = 'job'\nschedule = '0 0 30 2 *'", "never fires", 8, 12),
-        ("kind = 'job'\nschedule = '61 * * * *'", "invalid schedule `61 * * * *`", 8, 12),
+        ("kind = 'job'\nschedule = '61 * * * *'", "`61` is not a valid minute", 8, 12),
         ("kind = 'job'\nschedule = 'nightly'", "five or six fields", 8, 12),
         ("kind = 'job'\nschedule = '0 0 0 1 1 * 2020'", "five or six fields", 8, 12),
         ("kind = 'job'\nschedule = '@reboot'", "not supported", 8, 12),

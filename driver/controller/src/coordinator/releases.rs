@@ -5,10 +5,12 @@ use driver_protocol::{
     Edit, RecoveryVerb,
     requester::{Frontend, Requester},
 };
+use executor_plugin::secret::document::place_in;
 use reconciler_core::{
     desired::{ClusterShape, Origin},
-    release::{Deploy, Kind, after_deploy},
+    release::{Deploy, Kept, Kind, after_deploy},
 };
+use serde::Serialize;
 
 use super::state::Controller;
 use crate::plan::diff::compare::changed_keys;
@@ -36,8 +38,19 @@ impl Controller {
         let file = if let Edit::File { shape, .. } = edit { shape.origin() } else { &none };
         let keys = &|old: &_, new: &_| changed_keys(old, new, file);
         let deploy = Deploy { kind, at: commit.at, author, note: &file.options.release, keys };
-        if let Some(releases) = after_deploy(&self.cluster, [old, self.shape()], &deploy) {
+        if let Some(mut releases) = after_deploy(&self.cluster, [old, self.shape()], &deploy) {
+            // A credential that was taken out of the file must not stay in every later shape.
+            let has_one = |kept: &Kept| {
+                self.shape()
+                    .group(&kept.group)
+                    .is_some_and(|it| has_credential(&(&it.spec, &it.policy)))
+            };
+            releases.kept.retain(|kept| !has_credential(kept) || has_one(kept));
             self.desired.set_releases(releases, commit);
         }
     }
+}
+
+fn has_credential(value: &impl Serialize) -> bool {
+    serde_json::to_value(value).is_ok_and(|document| place_in(&document).is_some())
 }

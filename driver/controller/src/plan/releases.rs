@@ -10,7 +10,7 @@ use reconciler_core::{
     effect::{EffectFailure, FailureClass},
     id::GroupId,
     placement::Forecast,
-    release::{NoRollback, restore},
+    release::{End, NoRollback, restore},
 };
 
 use crate::state::StateRef;
@@ -23,6 +23,13 @@ impl StateRef<'_> {
         to: Option<u64>,
     ) -> Result<ClusterShape, Refusal> {
         self.all_known(groups)?;
+        if self.shape.origin().down {
+            let hint = Some("`levelhead up` starts it with the code that is on disk".to_owned());
+            return Err(Refusal {
+                hint,
+                ..refuse(RefusalKind::Invalid, "the run is down".to_owned())
+            });
+        }
         let found = restore(self.shape, groups, to).map_err(|why| {
             let hint = match &why {
                 NoRollback::NoRelease | NoRollback::Unknown(_) | NoRollback::NoEarlier(_) => {
@@ -48,7 +55,7 @@ impl StateRef<'_> {
     pub(super) fn refuse_missing_code(&self, file: &ClusterShape) -> Result<(), Refusal> {
         let Some(group) = file.group_without_code(self.shape) else { return Ok(()) };
         let message = format!(
-            "no release has the code of `{}` yet; run `levelhead up` to ship it",
+            "`{}` may need code that no release has; run `levelhead up` to ship it",
             group.group
         );
         Err(refuse(RefusalKind::Invalid, message))
@@ -67,7 +74,10 @@ pub(super) fn rollback_notes(
             live.origin().releases.number_of(&kept.group, kept.revision, to.unwrap_or(u64::MAX));
         let name =
             to.or(number).map_or("its previous release".to_owned(), |it| format!("release {it}"));
-        (kept.group.clone(), format!("It goes back to {name}."))
+        let release = live.origin().releases.list.iter().find(|it| Some(it.number) == number);
+        let end = release.and_then(|release| release.groups.get(&kept.group)?.end);
+        let warning = if end == Some(End::Failed) { ", which failed" } else { "" };
+        (kept.group.clone(), format!("It goes back to {name}{warning}."))
     });
     // A job that the named groups wait for is left alone too.
     let gates = found.groups.iter().filter_map(|kept| live.group(&kept.group));
@@ -125,8 +135,7 @@ pub fn check_prepared(failures: Vec<(Preparation, EffectFailure)>) -> Result<(),
     let Some((request, failure)) = failures.next() else { return Ok(()) };
     let (group, site) = (&request.group, request.spec.location().and_then(|at| at.site));
     let place = site.map(|host| format!(" on host {host}")).unwrap_or_default();
-    let message =
-        format!("cannot deploy {group}{place}, so no node was changed: {}", failure.message);
+    let message = format!("cannot deploy {group}{place}: {}", failure.message);
     let has_setup = request.spec.source().is_some_and(|source| !source.setup.is_empty());
     let hint = has_setup.then(|| format!("`levelhead logs {group}` shows the output of the setup"));
     Err(Refusal { hint, ..refuse(RefusalKind::Forbidden, message) })

@@ -161,7 +161,8 @@ fn a_one_off_node_borrows_a_volume_and_does_not_outlast_its_client_or_driver() {
 #[test]
 fn defects_of_releases_are_found() {
     let steps = json!([
-        [20, {"revise": ["web", 1]}], [40, {"revise": ["web", 2]}], [60, crash()], [70, {"command": {"restore": 2}}]
+        [20, {"revise": ["web", 1]}], [40, {"revise": ["web", 2]}], [60, crash()], [70, {"command": {"restore": 2}}],
+        [100, {"revise": ["web", 3]}]
     ]);
     for defect in ["releases-forgotten", "kept-mixed-up"] {
         assert_found(defect, script(&json!({}), &json!({}), &steps));

@@ -7,7 +7,7 @@ use reconciler_core::{
 
 use crate::support::{
     test_env::TestEnv,
-    world::{Fault, WorldState},
+    world::{Fault, ListingMode, WorldState},
 };
 
 /// The marks of all steps of one kind, oldest first.
@@ -36,12 +36,13 @@ fn success_without_effect_is_not_verified() {
 #[test]
 fn unconfirmed_lease_is_kept_and_verified_later() {
     let env = TestEnv::new(1);
-    env.world.with(|state| state.inspect_fails = true);
+    // A listing would confirm the lease too.
+    env.world.with(|state| (state.inspect_fails, state.listing) = (true, ListingMode::Failing));
     let run = env.drive(StartMode::Driving);
     run.edit(&env.declare(&[("web", 1)]));
     run.until("the lease is known", |view| view.nodes.iter().any(|node| node.lease.is_some()));
     assert!(!marks(&env, CommandKind::CreateLease).contains(&StepMark::Verified));
-    env.world.with(|state| state.inspect_fails = false);
+    env.world.with(|state| (state.inspect_fails, state.listing) = (false, ListingMode::Accurate));
     run.converged();
     run.stop();
     assert_eq!(marks(&env, CommandKind::CreateLease), [StepMark::Verified]);

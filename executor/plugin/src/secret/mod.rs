@@ -3,6 +3,8 @@
 mod commands;
 #[doc(hidden)]
 pub mod credential;
+#[doc(hidden)]
+pub mod document;
 pub mod redact;
 mod source;
 mod vault;

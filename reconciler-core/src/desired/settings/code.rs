@@ -171,7 +171,8 @@ impl ClusterShape {
         }
     }
 
-    /// A group whose code no release of `live` has. `self` is a file with its live edits.
+    /// A group that may need code which no release of `live` has. `self` is a file with its live
+    /// edits.
     pub fn group_without_code(&self, live: &Self) -> Option<&RunNodeGroupSpec> {
         // The start of a run's first driver is a person's command too.
         let keeps_files = self.origin().options.keeps_release && live.generation.get() > 0;
@@ -180,6 +181,19 @@ impl ClusterShape {
                 && !live.groups().any(|it| it.spec.files().eq(spec.files()))
         };
         let mut groups = self.groups().map(Arc::as_ref);
-        groups.find(|it| it.spec.lacks_code() || (keeps_files && has_new_files(&it.spec)))
+        groups.find(|it| {
+            let is_new = || has_new_files(&it.spec) || live.calls_other_code(it);
+            it.spec.lacks_code() || (keeps_files && is_new())
+        })
+    }
+
+    /// True if `group` has another command or setup for its shipped code than in this shape. Those
+    /// are usually edited together with the code.
+    fn calls_other_code(&self, group: &RunNodeGroupSpec) -> bool {
+        let setup = |spec: &NodeSpec| spec.source().map(|source| source.setup);
+        let (new, old) = (&group.spec, self.group(&group.group).map(|old| &old.spec));
+        (new.source().is_some() || new.is_built())
+            && old
+                .is_some_and(|old| old.boot.command != new.boot.command || setup(old) != setup(new))
     }
 }

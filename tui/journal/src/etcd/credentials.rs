@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use checkpoint::sqlite::maintenance::inspect;
-use executor_plugin::secret::credential;
+use executor_plugin::secret::document::place_in;
 use serde_json::Value;
 use tui_session::output::{
     exit::{Exit, Failure},
@@ -24,36 +24,4 @@ pub(super) fn check(dir: &Path) -> Result<(), Failure> {
     let message = "the journal has a plaintext credential, which must not be stored in etcd; \
                    nothing was changed";
     Err(Failure { details: places, ..Failure::new(Exit::Refused, message) })
-}
-
-/// The keys that lead to the first credential.
-fn place_in(value: &Value) -> Option<Vec<&str>> {
-    match value {
-        Value::Object(fields) => fields.iter().find_map(|(key, value)| {
-            let mut path = named(key, value).map(|name| vec![name]).or_else(|| place_in(value))?;
-            path.insert(0, key.as_str());
-            Some(path)
-        }),
-        Value::Array(items) => {
-            let mut before = ["", ""];
-            let mut words = items.iter().filter_map(Value::as_str);
-            let has_one = words.any(|word| !credential::find(word, &mut before).is_empty());
-            has_one.then(Vec::new).or_else(|| items.iter().find_map(place_in))
-        }
-        Value::String(text) => (!credential::find(text, &mut ["", ""]).is_empty()).then(Vec::new),
-        Value::Null | Value::Bool(_) | Value::Number(_) => None,
-    }
-}
-
-/// The first variable or header in `table` whose name says that it is a credential.
-fn named<'a>(key: &str, table: &'a Value) -> Option<&'a str> {
-    let is_credential = match key {
-        "env" => credential::is_credential_variable,
-        "headers" => credential::is_in_header,
-        _ => return None,
-    };
-    let is_literal = |text: &&str| executor_plugin::placeholder::find(text).next().is_none();
-    table.as_object()?.iter().find_map(|(name, value)| {
-        is_credential(name, value.as_str().filter(is_literal)?).then_some(name.as_str())
-    })
 }

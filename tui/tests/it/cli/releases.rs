@@ -108,6 +108,8 @@ fn only_up_ships_code_and_rollback_undoes_it() {
     assert!(world.expect(65, &["rollback", "--yes"]).err.contains("no earlier release"));
     world.expect(0, &["rollback", "web", "--to", "2", "--yes"]);
     until_started(&world, "web-2 2made b");
+    world.expect(0, &["down", "--yes"]);
+    assert!(world.expect(65, &["rollback", "--yes"]).err.contains("the run is down"));
 }
 
 #[test]

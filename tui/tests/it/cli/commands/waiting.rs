@@ -157,8 +157,8 @@ fn resume_and_rollback_are_subcommands() {
     assert_eq!(hash(&["rollback"]), hash(&["update", "--rollback"]));
     let shown = hash(&["resume"]);
     world.expect(0, &["resume", "web", "--confirm", shown.as_str().unwrap(), "--file", "FILE"]);
-    let over = world.expect(65, &["rollback", "web", "--yes", "--file", "FILE"]);
-    assert!(over.err.contains("restore the old config file"), "{over:?}");
+    let back = world.expect(0, &["rollback", "web", "--dry-run", "--file", "FILE"]);
+    assert!(back.out.contains("It goes back to release 1."), "{back:?}");
 }
 
 #[test]

@@ -70,6 +70,19 @@ policy.update.on_failure = "rollback"
 }
 
 #[test]
+fn a_failed_run_of_a_scheduled_job_is_no_hold() {
+    let job = "[group.job]\nkind = 'job'\ncount = 1\nschedule = 'manual'\nboot.command = ['false']";
+    let mut world = World::new(&format!("{NOTIFY}{job}"));
+    world.drive();
+    world.until_state("converged");
+    for _ in 0..2 {
+        world.expect(72, &["run", "job", "--yes"]);
+    }
+    until_true("both runs are reported", || events(&world).len() >= 2);
+    assert_eq!(events(&world), ["job-failed job-0"; 2]);
+}
+
+#[test]
 fn a_failed_delivery_is_shown_and_the_next_driver_makes_it() {
     let mut world = World::new(JOB);
     world.expect(0, &["up", "--yes"]);

@@ -155,9 +155,11 @@ fn a_rollback_target_is_protected_and_a_pruned_image_is_pulled_again() {
     world.expect(0, &["down", "--yes"]);
     rig.declare(&two, SLEEP, "");
     world.expect(0, &["up", "-d", "--yes"]);
-    assert_eq!(world.json(&PRUNE)["removed"][0]["names"], json!([one]));
-    assert!(!rig.has(&one) && rig.has(&two));
+    assert_eq!(rig.listed(&one)["leases"][0]["reason"], "release");
+    assert_eq!(world.json(&PRUNE)["removed"], json!([]));
     world.expect(0, &["down", "--yes"]);
+    world.expect(0, &PRUNE);
+    assert!(!rig.has(&one) && !rig.has(&two));
     rig.declare(&one, SLEEP, "");
     world.expect(0, &UP);
     assert_eq!(rig.listed(&one)["origin"], "pulled");
