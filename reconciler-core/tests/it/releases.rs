@@ -193,7 +193,9 @@ fn a_reload_takes_its_code_from_the_release_or_is_refused() {
     ] {
         let live_shape = with(owner, live.clone());
         let target = reloaded(&with("web", file)).with_live_edits_of(&live_shape);
-        assert_eq!(target.group_without_code(&live_shape).is_none(), has_code, "{live:?}");
+        // A group that begins to use the snapshot of another one has a new setup, and waits too.
+        let is_applied = has_code && owner == "web";
+        assert_eq!(target.group_without_code(&live_shape).is_none(), is_applied, "{live:?}");
         assert_eq!(**web_of(&target) == live, has_code, "{live:?}");
     }
 }
