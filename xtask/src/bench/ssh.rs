@@ -67,7 +67,7 @@ const PEER_DOWN: &str = r#"
 const WRITE_APP: &str = r#"
     for folder in $(seq 40); do
         mkdir -p "app/$folder"
-        head -c 96000 /dev/urandom | base64 | split -n 25 - "app/$folder/"
+        head -c 96000 /dev/urandom | base64 | split -b 5200 - "app/$folder/"
     done
     echo "date +%s%N >>$PWD/started; exec sleep 3600" >app/start.sh
     for host in $HOSTS; do ssh -F ssh_config -S "$host" -MNf "$host"; done
