@@ -98,11 +98,7 @@ pub fn leases(
     for node in records.flat_map(|record| record.attempts()) {
         add(&node.slot.group, node.revision, &node.spec, LeaseReason::Nodes);
     }
-    // A rollback does not move a group to another provider.
-    let kept = live.origin().releases.kept.iter().filter(|kept| {
-        live.group(&kept.group).is_some_and(|group| group.spec.provider == kept.spec.provider)
-    });
-    for kept in kept.filter(|_| !live.origin().down) {
+    for kept in live.restorable() {
         add(&kept.group, kept.revision, &kept.spec, LeaseReason::Release);
     }
     all

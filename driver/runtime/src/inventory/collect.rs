@@ -117,13 +117,7 @@ impl Inventory {
             return;
         }
         let undo = controller.operations().undo().filter(|it| it.count > 0).map(|it| it.revision);
-        let (shape, origin) = (controller.shape(), controller.shape().origin());
-        // A rollback does not move a group to another provider.
-        let kept = origin.releases.kept.iter().filter(|kept| {
-            !origin.down
-                && shape.group(&kept.group).is_some_and(|it| it.spec.provider == kept.spec.provider)
-        });
-        let kept = kept.map(|it| it.revision);
+        let kept = controller.shape().restorable().map(|it| it.revision);
         let in_use = revisions_in_use(controller.cluster(), controller.shape());
         let in_use = in_use.chain(undo).chain(kept).collect();
         if self.retained.as_ref() != Some(&in_use) {

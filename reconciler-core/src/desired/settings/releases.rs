@@ -7,7 +7,7 @@ use core::fmt;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    desired::{Hooks, NodeSpec, Probes, compact_serde::is_default},
+    desired::{ClusterShape, Hooks, NodeSpec, Probes, compact_serde::is_default},
     id::{GroupId, RevisionDigest},
     redact::Redacted,
     time::Timestamp,
@@ -58,6 +58,19 @@ impl Releases {
         let mut deploys = earlier.filter(|release| release.kind == Kind::Deploy);
         let found = deploys.find(|it| it.groups.get(group).is_some_and(|step| step.to == revision));
         found.map(|release| release.number)
+    }
+}
+
+#[doc(hidden)]
+impl ClusterShape {
+    /// The kept revisions that a rollback can return to. It does not move a group to another
+    /// provider, and does not start a run that is down.
+    pub fn restorable(&self) -> impl Iterator<Item = &Kept> {
+        let origin = self.origin();
+        origin.releases.kept.iter().map(Arc::as_ref).filter(|kept| {
+            let group = self.group(&kept.group).filter(|_| !origin.down);
+            group.is_some_and(|group| group.spec.provider == kept.spec.provider)
+        })
     }
 }
 
