@@ -16,6 +16,7 @@ impl Client {
     /// Plans `change` without changing anything.
     #[doc(hidden)]
     pub async fn propose(&self, change: Change) -> Result<Plan, RequestError> {
+        self.refuse_unknown_keys(&change).await?;
         self.post("/v1/plan", &PlanCall::from(change)).await
     }
 
@@ -27,6 +28,7 @@ impl Client {
         consent: Consent,
         source: Requester,
     ) -> Result<Accepted, RequestError> {
+        self.refuse_unknown_keys(&change).await?;
         self.change("/v1/apply", &ApplyCall::new(change, consent, source)).await
     }
 }

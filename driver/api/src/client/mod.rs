@@ -6,6 +6,7 @@ pub(crate) mod http;
 mod leader;
 pub(crate) mod logs;
 mod old_driver;
+mod old_keys;
 mod reads;
 mod send;
 pub(crate) mod tls;

@@ -112,3 +112,35 @@ fn query_that_an_older_driver_cannot_answer_suggests_a_restart() {
     let refused = world.expect(65, &["host", "list", "--attach", &relay.socket]);
     assert!(refused.err.contains("restart the driver"), "{refused:?}");
 }
+
+#[test]
+fn older_driver_is_not_sent_keys_that_it_would_ignore() {
+    let mut world = World::new("");
+    let head = format!("run = 'it'\nuuid = '{}'\n", world.uuid());
+    let released = "[service.web]\n[volume.data]\n[budget]\nmax_per_hour = 5\n[group.web]\ncount = 0\n\
+                    boot = { command = 'serve {port}', volumes = ['data'], stop_signal = 'INT' }\n";
+    world.write_raw(&format!("{head}{released}"));
+    world.drive();
+    world.until_state("converged");
+    let relay = Relay::start(&world, &["/v1/status", "/v1/query/"]);
+    let run = |code, text: &str, words: &[&str]| {
+        std::fs::write(world.dir().join("new.toml"), format!("{head}{text}")).unwrap();
+        world.expect(code, &[words, &["--file", "new.toml", "--attach", &relay.socket]].concat())
+    };
+    run(0, released, &["plan"]);
+    let job = "[group.tick]\nkind = 'job'\nboot.command = 'true'\n";
+    for (more, key) in [
+        (format!("{job}schedule = '@daily'"), "`schedule` of group `tick`"),
+        (format!("{job}boot.source = '.'"), "`source` of group `tick`"),
+        (format!("{job}boot.secret_env.K = 'cmd:echo 1'"), "a `cmd:` secret of group `tick`"),
+        ("[service.idle]\ngroup = 'web'\nidle_timeout = '1m'".into(), "`idle_timeout` of service"),
+        ("[notify]\ncommand = 'true'".into(), "`notify`"),
+    ] {
+        let refused = run(71, &format!("{released}{more}"), &["plan"]);
+        assert!(refused.err.contains(&format!("does not know {key}")), "{refused:?}");
+        assert!(refused.err.contains("driver --stop"), "{refused:?}");
+    }
+    let scheduled = format!("{released}{job}schedule = '@daily'");
+    run(71, &scheduled, &["up", "--confirm", &"0".repeat(64)]);
+    assert!(!relay.take().iter().any(|path| path == "/v1/apply"));
+}

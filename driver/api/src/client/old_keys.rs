@@ -1,0 +1,93 @@
+//! Keeps a file with newer keys away from a driver of release 0c5449bb or earlier.
+//!
+//! Such a driver ignores the fields that it does not know. It would, for example, run a scheduled job
+//! at once. The lists here say what it does know and never change, so a new setting of the run, of a
+//! group, of a node or of a resource is covered without an edit.
+
+use driver_protocol::{
+    Change, Edit, RefusalCode, RefusalKind,
+    query::{Features, Query as _},
+    refusal::refuse,
+};
+use reconciler_core::desired::{ClusterShape, NodeSpec};
+use serde::Serialize;
+
+use super::{error::RequestError, http::Client};
+
+const RUN: &str = "budget destroy_orphans_after limits maintenance placement rented replace_after \
+    restart_budget retention supply";
+const GROUP: &str = "limit_attempts probes surge_unless_data";
+/// The stored settings of a node, up to their first dot.
+const NODE: &str = "base_dir cap_add cap_drop devices dns entrypoint extra_hosts files for \
+    group_add healthcheck hostname init mounts networks placed platform ports privileged \
+    provider_generation read_only redeploy runtime secret_files security_opt services shm_size site \
+    stdin stop_signal stop_target sysctls tty ulimits user volumes";
+const RESOURCES: [(&str, &str); 4] = [
+    ("dns", "kind domain listen"),
+    ("network", "kind driver external gateway internal name provider subnet"),
+    ("service", "kind drain group listen port"),
+    ("volume", "kind access external for_containers min_free_mib name provider reclaim site"),
+];
+/// The fields that the file calls otherwise.
+const KEYS: [(&str, &str); 5] = [
+    ("adopt", "compose_project"),
+    ("backups", "backup"),
+    ("built", "build"),
+    ("http", "domains"),
+    ("snapshot", "source"),
+];
+
+impl Client {
+    /// Fails if `change` has a key that the driver would ignore.
+    pub(super) async fn refuse_unknown_keys(&self, change: &Change) -> Result<(), RequestError> {
+        let Edit::File { shape, .. } = &change.edit else { return Ok(()) };
+        let Some(key) = first_new_key(shape) else { return Ok(()) };
+        // Every later driver has this route.
+        match self.get(Features::PATH).await {
+            Err(error) if error.code() == Some(&RefusalCode::NoRoute) => {}
+            answer => return answer.map(drop),
+        }
+        let message = format!("the running driver is an earlier release, and does not know {key}");
+        let hint = "run `levelhead driver --stop` and `levelhead up -d` on its machine, or \
+                    `levelhead systemd upgrade` under systemd; the nodes keep running";
+        Err(refuse(RefusalKind::Forbidden, message).with_hint(hint).into())
+    }
+}
+
+/// Names a key of `file` that release 0c5449bb does not have.
+fn first_new_key(file: &ClusterShape) -> Option<String> {
+    let of_groups = file.groups().filter_map(|group| {
+        let setting = file.settings(&group.group).and_then(|it| new_field(it, GROUP));
+        let key = setting.or_else(|| new_node_key(&group.spec))?;
+        Some(format!("{key} of group `{}`", group.group))
+    });
+    let of_resources = file.resources().iter().filter_map(|(id, spec)| {
+        let kind = RESOURCES.iter().find(|(kind, _)| *kind == spec.kind().as_str());
+        Some(match kind {
+            Some((_, known)) => format!("{} of {id}", new_field(spec, known)?),
+            None => id.to_string(),
+        })
+    });
+    of_groups.chain(of_resources).next().or_else(|| new_field(file.run_settings(), RUN))
+}
+
+fn new_node_key(spec: &NodeSpec) -> Option<String> {
+    if spec.all_secrets().secret_env.values().any(|it| it.command().is_some()) {
+        return Some("a `cmd:` secret".to_owned());
+    }
+    if spec.container().network_owner().is_some() {
+        return Some("the network `group:NAME`".to_owned());
+    }
+    first_unknown(spec.stored_settings().filter_map(|(key, _)| key.split('.').next()), NODE)
+}
+
+/// Fields at their defaults are not serialised, so each of these is one that the file sets.
+fn new_field(value: &impl Serialize, known: &str) -> Option<String> {
+    first_unknown(serde_json::to_value(value).ok()?.as_object()?.keys().map(String::as_str), known)
+}
+
+fn first_unknown<'a>(mut fields: impl Iterator<Item = &'a str>, known: &str) -> Option<String> {
+    let field = fields.find(|field| known.split(' ').all(|known| known != *field))?;
+    let key = KEYS.iter().find(|(name, _)| *name == field).map_or(field, |(_, key)| key);
+    Some(format!("`{key}`"))
+}
