@@ -60,6 +60,8 @@ enum Next {
     Sign,
     /// The word after `Basic` or `Bearer`: credentials, unless the text only names the scheme.
     Credentials,
+    /// The word after `KEY:`: its value, unless that is an error about a file or program `KEY`.
+    SecretOrError,
     /// The value of a secret key.
     Secret,
     /// The rest of a quoted value, up to `mark`. `escaped` is set if the enclosing text is itself
@@ -211,7 +213,8 @@ fn push_word(out: &mut String, word: &str, mut next: Next) -> Next {
             Next::Free => push_free(out, rest),
             Next::Sign => push_sign(out, rest),
             Next::Credentials if names_scheme(rest) => push_free(out, rest),
-            Next::Credentials | Next::Secret => push_announced(out, rest),
+            Next::SecretOrError if begins_error(rest) => push_free(out, rest),
+            Next::Credentials | Next::SecretOrError | Next::Secret => push_announced(out, rest),
             Next::Quoted { mark, escaped } => match closing(rest, mark, escaped) {
                 Some(end) => (rest.get(end..).unwrap_or_default(), Next::Free),
                 None => ("", next),
@@ -256,7 +259,9 @@ fn push_free<'a>(out: &mut String, word: &'a str) -> (&'a str, Next) {
         }
         (_, Some(end)) => {
             out.push_str(word.get(..end).unwrap_or_default());
-            (word.get(end..).unwrap_or_default(), Next::Secret)
+            let is_label = end == word.len() && word.ends_with(':');
+            let next = if is_label { Next::SecretOrError } else { Next::Secret };
+            (word.get(end..).unwrap_or_default(), next)
         }
         (_, None) => {
             out.push_str(word);
@@ -321,6 +326,14 @@ fn closing(text: &str, mark: char, escaped: bool) -> Option<usize> {
 fn names_scheme(word: &str) -> bool {
     let word = word.trim_end_matches(['.', ',', ';', ':', ')', '"', '\'']);
     ["auth", "authentication", "authorization"].iter().any(|it| word.eq_ignore_ascii_case(it))
+}
+
+/// Whether a word begins a usual error message, as in `cat: token: No such file or directory`.
+fn begins_error(word: &str) -> bool {
+    const WORDS: &str = "can't cannot command connection could denied does error expired failed \
+                         invalid is locked missing no not operation permission unable unknown";
+    let word = word.trim_end_matches(['.', ',', ';', ':', ')', '"']);
+    WORDS.split(' ').any(|it| word.eq_ignore_ascii_case(it))
 }
 
 /// Whether a word such as `auth_error:` introduces a message, although it looks like a secret key.

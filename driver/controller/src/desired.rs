@@ -163,11 +163,11 @@ impl Desired {
     /// Adds `failed` to the live shape, and to the row in `commit` that journals the rollback.
     pub(crate) fn note_failed_updates(
         &mut self,
-        failed: &[(GroupId, Redacted)],
+        failed: impl IntoIterator<Item = (GroupId, Redacted)>,
         commit: &mut Commit,
     ) {
         let known = self.shape.failed_updates().map(|(group, why)| (group.clone(), why.clone()));
-        let all = known.chain(failed.iter().cloned());
+        let all = known.chain(failed);
         self.shape = Arc::new(ClusterShape::clone(&self.shape).with_failed_updates(all));
         if let Some(row) = &mut commit.shape {
             row.shape = Arc::clone(&self.shape);

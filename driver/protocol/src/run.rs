@@ -121,6 +121,24 @@ pub struct GroupView {
     pub update: Option<UpdateView>,
 }
 
+impl RunView {
+    /// False if the run is down, or all of it is stopped. Unlike `want`, this counts scheduled jobs.
+    pub fn has_work(&self) -> bool {
+        self.want > 0 || self.groups.iter().any(|group| group.want > group.off)
+    }
+
+    /// True for a job that has not completed although nothing is outstanding, as only a scheduled
+    /// one can.
+    pub fn awaits_schedule(&self, job: &GroupView) -> bool {
+        let is_about_job = |one: &OutstandingView| {
+            let is_named = one.subject == job.group.as_str();
+            !one.is_rollback() && (is_named || one.group().as_ref() == Some(&job.group))
+        };
+        job.completed.is_some_and(|completed| completed < job.want.saturating_sub(job.off))
+            && !self.outstanding.iter().any(is_about_job)
+    }
+}
+
 /// An update in progress.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpdateView {
@@ -316,6 +334,12 @@ impl OutstandingView {
     /// Returns true if the group has no nodes because it reached its `ttl` or the run's `max_total`.
     pub fn is_expiry(&self) -> bool {
         self.kind == OutstandingKind::Expired
+    }
+
+    /// The group of a subject that is a slot, or else the subject.
+    pub fn group(&self) -> Option<GroupId> {
+        let slot = self.subject.parse::<LogicalNodeId>().ok();
+        slot.map(|slot| slot.group).or_else(|| self.subject.parse().ok())
     }
 
     /// Returns the label to print before [`line`](Self::line).

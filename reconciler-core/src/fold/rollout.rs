@@ -108,9 +108,10 @@ impl ClusterState {
                 let Some(left) = rollout.respite.left.take() else { return Verdict::Unchanged };
                 rollout.deadline = Some(now.after(left));
             }
-            RolloutChange::Revert { text, .. } => {
+            RolloutChange::Revert { to, text } => {
                 // A rollback is a new shape. Nothing changes until that shape is live.
-                self.emit_update(group, text);
+                let text = format!("{text}; rolling back to {}", to.revision.short());
+                self.emit_update(group, Redacted::new(&text));
                 return Verdict::Unchanged;
             }
             RolloutChange::Fail { code, text } => self.stall(group, code, text, now),

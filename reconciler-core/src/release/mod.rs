@@ -10,7 +10,7 @@ mod restore;
 pub use self::{
     outcome::{Outcome, outcome},
     record::{Deploy, after_deploy, after_file},
-    restore::{NoRollback, Restore, restore, runs_at_deploy},
+    restore::{NoRollback, Restore, jobs_released_with, restore, runs_at_deploy},
 };
 pub use crate::desired::settings::{
     code::{BUILT_REGISTRY, Source, UNBUILT},

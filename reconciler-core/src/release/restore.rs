@@ -106,6 +106,30 @@ impl Restore<'_> {
     }
 }
 
+/// The earlier revisions of the scheduled jobs that were deployed together with the update of `group`.
+///
+/// A deploy does not run such a job, so only the failure of that update shows that its code is bad.
+/// A job that cannot go back is left out, because it must not block the rollback of `group`.
+pub fn jobs_released_with<'a>(live: &'a ClusterShape, group: &GroupId) -> Vec<&'a Kept> {
+    // The update also covers the earlier deploys that it superseded.
+    let all = live.origin().releases.list.iter().rev();
+    let steps = all.filter_map(|release| Some((release, release.groups.get(group)?.end)));
+    let deploys = steps.take_while(|(release, end)| {
+        release.kind == Kind::Deploy && matches!(end, None | Some(End::Failed | End::Unfinished))
+    });
+    let before = |job: &GroupId| {
+        let now = live.schedule(job).and(live.group(job))?.revision;
+        let steps = deploys.clone().filter_map(|(release, _)| release.groups.get(job));
+        Some(steps.fold(now, |at, step| step.from.filter(|_| step.to == at).unwrap_or(at)))
+            .filter(|revision| *revision != now)
+    };
+    let goes_back = |kept: &&Kept| {
+        before(&kept.group) == Some(kept.revision)
+            && kept.spec.resources().iter().all(|id| live.resources().contains_key(id))
+    };
+    live.restorable().filter(goes_back).collect()
+}
+
 /// True for a job that runs whenever it gets another revision, such as a migration.
 pub fn runs_at_deploy(live: &ClusterShape, name: &GroupId) -> bool {
     live.group(name).is_some_and(|group| group.policy.kind == GroupKind::Job && group.count > 0)

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use reconciler_core::{
-    desired::{ClusterShape, GateCondition, GroupKind, NodeSpec},
+    desired::{ClusterShape, GateCondition, GroupKind, GroupSettings, JobSchedule, NodeSpec},
     observed::{ClusterState, StageName},
     release::{
-        Deploy, Kind, NoRollback, ReleaseNote, Source, UNBUILT, after_deploy, after_file, outcome,
-        restore,
+        Deploy, Kind, NoRollback, ReleaseNote, Source, UNBUILT, after_deploy, after_file,
+        jobs_released_with, outcome, restore,
     },
 };
 
@@ -114,6 +114,30 @@ fn a_release_that_failed_or_never_finished_is_not_restored() {
     run.commit_in(&before, Kind::Deploy, &run.at("web", "6"));
     assert_eq!(run.results(), "deployed, deployed, failed, deployed, superseded, deployed");
     assert_eq!(run.roll_back("", None).unwrap(), "121");
+}
+
+#[test]
+fn a_scheduled_job_goes_back_with_the_update_that_it_was_deployed_with() {
+    let mut run = Run::new();
+    let back = |run: &Run| {
+        let mut settings = GroupSettings::default();
+        settings.schedule = Some(JobSchedule::default());
+        let live = run.0.clone().with_settings(&group("migrate"), settings);
+        let jobs = jobs_released_with(&live, &group("web"));
+        jobs.iter().filter_map(|kept| kept.spec.shape.image.clone()).collect::<String>()
+    };
+    run.deploy("migrate web", "2");
+    assert_eq!(back(&run), "1");
+    assert!(jobs_released_with(&run.0, &group("web")).is_empty(), "a migration stays");
+    run.deploy("web", "3");
+    assert_eq!(back(&run), "");
+
+    let before = run.ready();
+    run.deploy("migrate web", "4");
+    run.commit_in(&before, Kind::Deploy, &run.at("migrate web", "5"));
+    assert_eq!(back(&run), "2", "release 4 never finished");
+    run.deploy("migrate", "6");
+    assert_eq!(back(&run), "", "a later deploy changed the job alone");
 }
 
 #[test]

@@ -90,8 +90,11 @@ fn snapshots(
         let id = snapshot.id();
         let live =
             context.config.applied().and_then(|live| live.group(&group.group)?.spec.source());
-        let live = live.and_then(|live| live.snapshot).filter(|live| *live != id);
-        let changes = live.and_then(|live| copy.changes(snapshot, &live));
+        let changes = match live.and_then(|live| live.snapshot) {
+            Some(live) if live == id => None,
+            Some(live) => copy.changes(snapshot, &live),
+            None => Some(snapshot.changes_since(&Snapshot::default())),
+        };
         note.files.extend(changes.map(|changes| (group.group.clone(), changes)));
         let spec =
             NodeSpec::clone(&group.spec).with_source(Source { snapshot: Some(id), ..source });

@@ -1,5 +1,7 @@
 //! Rolls back failed updates and handed-off operations, and releases holds.
 
+use std::collections::BTreeMap;
+
 use checkpoint::store::Commit;
 use driver_protocol::{Edit, RecoveryVerb, Refusal, ReleaseView};
 use reconciler_core::{
@@ -11,6 +13,7 @@ use reconciler_core::{
     observed::ProbeAnswer,
     reconcile::RolloutChange,
     redact::Redacted,
+    release::jobs_released_with,
     saga,
     time::Timestamp,
 };
@@ -23,7 +26,8 @@ use crate::operation::{
 };
 
 impl Controller {
-    /// Rolls back the `failed` updates under a plan that the driver confirms itself.
+    /// Rolls back the `failed` updates, and the scheduled jobs of their releases, under a plan that
+    /// the driver confirms itself.
     ///
     /// The updates stay failed until the commit is durable, so the next driver repeats the rollback
     /// after a crash. If a rollback is impossible, returns the facts that hold the groups instead.
@@ -38,7 +42,14 @@ impl Controller {
             reasons.collect::<Vec<_>>().join("; ")
         );
         let groups = || failed.iter().map(|(group, _)| group.clone());
-        let edit = Edit::Rollback { groups: groups().collect() };
+        let mut all: BTreeMap<_, _> = failed.iter().cloned().collect();
+        for group in groups() {
+            let why = format!("it was deployed together with `{group}`, whose update has failed");
+            for job in jobs_released_with(self.shape(), &group) {
+                all.entry(job.group.clone()).or_insert_with(|| Redacted::new(&why));
+            }
+        }
+        let edit = Edit::Rollback { groups: all.keys().cloned().collect() };
         let mut commit = self.confirm_own(&edit.into(), who, now).map_err(|refusal| {
             let text = format!("the update failed and cannot be rolled back: {}", refusal.message);
             let (code, text) = (HoldCode::UpdateStalled, Redacted::new(&text));
@@ -48,7 +59,7 @@ impl Controller {
             };
             groups().map(hold).collect::<Vec<_>>()
         })?;
-        self.desired.note_failed_updates(failed, &mut commit);
+        self.desired.note_failed_updates(all, &mut commit);
         Ok(commit)
     }
 

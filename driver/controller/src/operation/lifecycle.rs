@@ -97,7 +97,9 @@ impl Operations {
         commit: &mut Commit,
     ) {
         let back: &[GroupId] = if let Edit::Rollback { groups } = edit { groups } else { &[] };
-        for group in back {
+        // A run of a scheduled job is not undone; only the next one has another revision.
+        let back: Vec<_> = back.iter().filter(|it| cx.shape.schedule(it).is_none()).collect();
+        for group in &back {
             self.begin_rollback(cx, group, plan.hash, commit);
         }
         let mut groups: Vec<GroupId> =
@@ -107,7 +109,7 @@ impl Operations {
             let (before, after) = (old.group(&group), cx.shape.group(&group));
             let touched = Touched {
                 open: self.get(&group).map(|open| open.direction),
-                taken_back: back.contains(&group),
+                taken_back: back.contains(&&group),
                 anew: before != after,
                 hold: group_hold(cx.cluster, &group),
                 goes: after.is_none_or(|after| after.count == 0),

@@ -67,6 +67,23 @@ pub(super) fn add_timing(
     }
 }
 
+/// A scheduled job has no nodes that a plan could leave unchanged.
+pub(super) fn leave_out_scheduled(plan: &mut Plan, target: &ClusterShape) {
+    for group in plan.groups.iter_mut().filter(|it| target.schedule(&it.group).is_some()) {
+        plan.unchanged = plan.unchanged.saturating_sub(std::mem::take(&mut group.unchanged));
+    }
+}
+
+/// Counts the files of each new group's source. Those of other groups are among their changed keys.
+pub(super) fn add_new_sources(plan: &mut Plan, base: &ClusterShape, target: &ClusterShape) {
+    for (name, files) in &target.origin().options.release.files {
+        let group = target.group(name).filter(|_| base.group(name).is_none());
+        let Some(source) = group.and_then(|group| group.spec.source()) else { continue };
+        let noun = if files.added == 1 { "file" } else { "files" };
+        add_note(plan, name, format!("Its source `{}` has {} {noun}.", source.dir, files.added));
+    }
+}
+
 /// Explains the restart of each group that calls an updated one.
 pub(super) fn add_callers(plan: &mut Plan, base: &ClusterShape, target: &ClusterShape) {
     for (caller, callee) in target.stale_callers(base) {

@@ -8,6 +8,7 @@ use reconciler_core::{
     fold::Fact,
     id::GroupId,
     observed::{RollbackUnavailable, Rollout},
+    release::jobs_released_with,
 };
 
 use crate::state::StateRef;
@@ -76,12 +77,20 @@ impl StateRef<'_> {
         format!("updates in progress: {}", known.join(", "))
     }
 
-    /// The live shape with `groups` at the revisions that they had before their updates.
+    /// The live shape with `groups` at the revisions that they had before their updates. A
+    /// scheduled job has no update, and can go back only with one that it was deployed with.
     pub(crate) fn rolled_back(&self, groups: &[GroupId]) -> Result<ClusterShape, Refusal> {
         self.all_known(groups)?;
         let mut specs = Vec::new();
         let mut shape = ClusterShape::clone(self.shape);
+        let updates = groups.iter().filter(|group| self.cluster.rollout(group).is_some());
+        let jobs: Vec<_> = updates.flat_map(|it| jobs_released_with(self.shape, it)).collect();
         for group in groups {
+            if let Some(job) = jobs.iter().find(|job| job.group == *group) {
+                shape = shape.with_own(group, &job.probes, &job.hooks);
+                specs.push((group.clone(), Arc::clone(&job.spec)));
+                continue;
+            }
             let (rollout, live) = (self.cluster.rollout(group), self.shape.group(group));
             let Some((rollout, live)) = rollout.zip(live) else {
                 let message = format!("`{group}` has no update in progress to roll back");

@@ -240,6 +240,15 @@ fn cause(snapshot: &Snapshot, one: &Outstanding) -> Option<String> {
     })
 }
 
+/// The reason for the pause of an update that has come as far as its canary.
+fn canary(snapshot: &Snapshot, group: &GroupId) -> Option<String> {
+    let nodes = snapshot.shape.settings(group)?.canary?;
+    snapshot.cluster.rollout(group).filter(|update| update.done == nodes && !update.reverts)?;
+    let noun = if nodes == 1 { "node" } else { "nodes" };
+    // Released clients recognise a pause by the last words.
+    Some(format!("waiting for you to check the canary of {nodes} new {noun}; the update is paused"))
+}
+
 fn outstanding(snapshot: &Snapshot, waits: &Waits, one: &Outstanding) -> OutstandingView {
     let (kind, rule) = match &one.why {
         Why::Rung(rule @ Rule::UpdatePaused) => (OutstandingKind::UpdatePaused, Some(rule)),
@@ -253,8 +262,9 @@ fn outstanding(snapshot: &Snapshot, waits: &Waits, one: &Outstanding) -> Outstan
     let elsewhere = one.slot.as_ref().and_then(|slot| snapshot.on_other_machine(slot));
     let (kind, wait) =
         if elsewhere.is_some() { (OutstandingKind::Nodes, None) } else { (kind, wait) };
-    let why =
-        elsewhere.or_else(|| host_wait(wait)).unwrap_or_else(|| format!("{}{cause}", one.why));
+    let canary = canary(snapshot, &one.group).filter(|_| kind == OutstandingKind::UpdatePaused);
+    let why = elsewhere.or_else(|| host_wait(wait)).or(canary);
+    let why = why.unwrap_or_else(|| format!("{}{cause}", one.why));
     OutstandingView {
         subject: one.slot.as_ref().map_or_else(|| one.group.to_string(), ToString::to_string),
         count: one.count,

@@ -40,12 +40,8 @@ impl Snapshot {
         }
     }
 
-    /// A job that follows its schedule lacks no node, as in the totals of the run. Between runs it has
-    /// the completions of the last one.
+    /// Between runs, a scheduled job has the completions of the last one.
     pub(super) fn note_schedule(&self, view: &mut GroupView) {
-        if self.cluster.is_on_schedule(&self.shape, &view.group) {
-            view.ready = view.want.saturating_sub(view.off);
-        }
         if self.cluster.is_between_runs(&self.shape, &view.group) {
             let records = self.cluster.group(&view.group).into_iter().flat_map(|it| it.records());
             let completed = records.filter(|record| self.has_succeeded(record)).count();

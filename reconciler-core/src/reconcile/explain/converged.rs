@@ -14,7 +14,7 @@ use crate::{
 /// A summary of how close a run is to its desired shape.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ConvergenceStatus {
-    /// The number of desired nodes, excluding stopped ones.
+    /// The number of desired nodes, excluding stopped ones and those of scheduled jobs.
     pub want: u32,
     /// The number of those that are ready. Never more than `want`.
     pub ready: u32,
@@ -110,11 +110,11 @@ pub(super) fn blind_provider<'a>(
 pub fn standing(observed: &ClusterState, desired: &ClusterShape) -> ConvergenceStatus {
     let mut status = ConvergenceStatus { converged: true, ..ConvergenceStatus::default() };
     for spec in desired.groups() {
-        status.want = status.want.saturating_add(spec.count_on());
+        // Nothing waits for the nodes of a scheduled job, so they are neither wanted nor ready.
         if observed.is_on_schedule(desired, &spec.group) {
-            status.ready = status.ready.saturating_add(spec.count_on());
             continue;
         }
+        status.want = status.want.saturating_add(spec.count_on());
         let seen = observed.group(&spec.group).map(AsRef::as_ref);
         let gated = !held_back(observed, desired, spec).is_empty();
         status.gated = status.gated.saturating_add(u32::from(gated));

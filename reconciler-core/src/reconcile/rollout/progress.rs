@@ -166,10 +166,7 @@ fn failed(
                 );
                 return fail(HoldCode::IrreversibleHook, &end);
             }
-            let text = format!(
-                "the update to {short} has failed: {progress}; rolling back to {}",
-                prior.revision.short()
-            );
+            let text = format!("the update to {short} has failed: {progress}");
             let to = Box::new(prior.clone());
             Some(RolloutChange::Revert { to, text: Redacted::new(&text) })
         }

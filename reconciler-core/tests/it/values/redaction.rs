@@ -189,3 +189,18 @@ fn error_texts_about_authentication_stay_readable() {
         assert!(!Redacted::new(text).as_str().contains("hunter2"), "{text}");
     }
 }
+
+#[test]
+fn error_about_a_file_or_program_with_a_secret_name_stays_readable() {
+    for text in [
+        "cat: db-password: No such file or directory",
+        "it said \"sh: 1: pass: not found\")",
+        "reading secret/data/token: permission denied",
+        "it said \"token: expired\"",
+    ] {
+        assert_eq!(Redacted::new(text).as_str(), text);
+    }
+    for text in ["password: nothing", "password=no", "password: \"no\"", "--password no"] {
+        assert!(Redacted::new(text).as_str().ends_with("[redacted]"), "{text}");
+    }
+}

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use driver_controller::StartMode;
 use driver_protocol::{
     Edit, FileProblemKind, OutstandingKind, OutstandingView, ResourceView, RunState, RunView,
-    WaitsForView, status::Status,
+    UpdateView, WaitsForView, status::Status,
 };
 use reconciler_core::{id::Generation, resource::ResourceStatus};
 use tui_session::{
@@ -236,7 +236,7 @@ fn summary(
     if held {
         return Ok(Exit::Partial);
     }
-    if session.is_own() && view.want > 0 {
+    if session.is_own() && view.has_work() {
         print::note(
             "the nodes are running but not supervised; run a driver to restart them on failure",
         );
@@ -266,6 +266,13 @@ pub(crate) fn problem_lines(context: &Context, view: &RunView) -> Vec<String> {
     };
     for one in view.outstanding.iter().filter(|one| !held(one)) {
         lines.push(format!("{}: {}", one.heading(), context.hints.text(&one.line())));
+        let paused = one.group().filter(|_| one.kind == OutstandingKind::UpdatePaused);
+        let group = view.groups.iter().find(|it| Some(&it.group) == paused.as_ref());
+        let can_go_back = |update: &UpdateView| update.prior.is_some() && !update.reverts;
+        if let Some(group) = group.filter(|it| it.update.as_ref().is_some_and(can_go_back)) {
+            let back = context.command(&format!("rollback {}", group.group));
+            lines.push(format!("to undo the update instead of resuming it: {back}"));
+        }
         lines.extend(one.way_out.iter().map(|out| format!("next: {}", context.command(out))));
     }
     lines

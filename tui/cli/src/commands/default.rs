@@ -72,7 +72,7 @@ fn next(context: &Context, view: &RunView) -> String {
             let fix = fix.unwrap_or_else(|| command("status"));
             format!("it is on hold; run `{fix}`")
         }
-        RunState::Unattended if view.nodes.is_empty() && view.want == 0 => {
+        RunState::Unattended if view.nodes.is_empty() && !view.has_work() => {
             format!("`{}` previews the changes", command("plan"))
         }
         RunState::Unattended => {

@@ -36,6 +36,7 @@ const fn shell(name: &'static str) -> Command {
 pub(crate) const SUBJECT: &str = "GROUP|NODE";
 pub(crate) const GROUP: &str = "GROUP";
 pub(crate) const COUNT: &str = "GROUP N";
+pub(crate) const ROLLBACK: &str = "[GROUP] [--to N]";
 pub(crate) const UPDATE: &str = "GROUP pause|resume|rollback";
 
 /// All commands, sorted by name. A verb of the command line that the console does not have is
@@ -88,7 +89,7 @@ const OWN: &[Command] = &[
     with("resume", GROUP, None),
     plain("reverse", Show(View::Reverse)),
     with("rm", GROUP, None),
-    with("rollback", GROUP, None),
+    with("rollback", ROLLBACK, None),
     with("run", GROUP, None),
     plain("save", Show(View::Save)),
     with("scale", COUNT, None),

@@ -29,7 +29,17 @@ pub(crate) fn edit(verb: &str, words: &str) -> Option<Edit> {
         "restart" => Some(Edit::Restart { subjects: subjects() }),
         "run" => Some(Edit::Run { groups: groups(&names)? }),
         "rm" => Some(Edit::Remove { groups: groups(&names)? }),
-        "resume" | "rollback" => edit("update", &format!("{} {verb}", names.join(" "))),
+        "resume" => Some(Edit::Resume { groups: groups(&names)? }),
+        "rollback" => {
+            let (names, to) = match names.as_slice() {
+                [names @ .., "--to", number] | ["--to", number, names @ ..] => {
+                    (names, Some(number.parse().ok()?))
+                }
+                names => (names, None),
+            };
+            let groups = if names.is_empty() { Vec::new() } else { groups(names)? };
+            Some(Edit::Restore { groups, to })
+        }
         "update" => {
             let (action, names) = names.split_last()?;
             let groups = groups(names)?;
@@ -58,7 +68,6 @@ pub(crate) fn describe(edit: &Edit) -> Option<String> {
         | Edit::CancelDeferred
         | Edit::Hosts { .. }
         | Edit::Orphans { .. }
-        | Edit::Restore { .. }
         | Edit::Migrate { .. } => None,
         Edit::File { .. } => Some("the file".to_owned()),
         Edit::Down => Some("down".to_owned()),
@@ -73,13 +82,19 @@ pub(crate) fn describe(edit: &Edit) -> Option<String> {
         Edit::Pause { groups } => Some(format!("update {} pause", listed(groups))),
         Edit::Resume { groups } => Some(format!("update {} resume", listed(groups))),
         Edit::Rollback { groups } => Some(format!("update {} rollback", listed(groups))),
+        Edit::Restore { groups, to } => {
+            let names = groups.iter().map(|group| format!(" {group}"));
+            let words: String = names.chain(to.map(|number| format!(" --to {number}"))).collect();
+            Some(format!("rollback{words}"))
+        }
         Edit::Recover { operation, verb } => {
             Some(format!("recovery {} {operation}", verb.as_str()))
         }
     }
 }
 
-/// The form of `edit` in the console's public messages, which cover every edit that it makes.
+/// The form of `edit` in the console's public messages. They cover every edit that it makes, except
+/// for a rollback to an earlier release, which only its tools can send.
 pub(crate) fn released(edit: &Edit) -> released::Edit {
     released::Change::from(Change::from(edit.clone())).edit
 }
@@ -99,6 +114,9 @@ mod tests {
             ("rm", "web db"),
             ("update", "web pause"),
             ("update", "web db rollback"),
+            ("rollback", "web db"),
+            ("rollback", "web --to 3"),
+            ("rollback", "--to 3"),
         ] {
             let parsed = edit(verb, words).unwrap();
             assert_eq!(describe(&parsed), Some(format!("{verb} {words}")));
@@ -108,8 +126,9 @@ mod tests {
     #[test]
     fn resume_and_rollback_are_verbs_as_well() {
         let groups = vec!["web".parse().unwrap()];
-        assert_eq!(edit("resume", "web"), Some(Edit::Resume { groups: groups.clone() }));
-        assert_eq!(edit("rollback", "web"), Some(Edit::Rollback { groups }));
+        assert_eq!(edit("resume", "web"), Some(Edit::Resume { groups }));
+        assert_eq!(edit("rollback", ""), Some(Edit::Restore { groups: Vec::new(), to: None }));
+        assert_eq!(edit("rollback", "--to last"), None);
     }
 
     #[test]

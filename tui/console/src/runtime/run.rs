@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use driver_protocol::{ResourceView, UsageView};
+use driver_protocol::{Edit, ResourceView, UsageView};
 use tokio::{sync::watch, time::sleep};
 
 use super::{
@@ -342,7 +342,10 @@ impl Console {
 
     fn execute(&mut self, cmd: Cmd) -> Result<Option<Farewell>, ConsoleError> {
         match cmd {
-            Cmd::Plan { id, edit } => self.send(Request { id, ask: Ask::Plan(edit) }),
+            Cmd::Plan { id, edit } => match &self.model.last_edit {
+                Some(whole @ Edit::Restore { .. }) => self.tools.plan(id, whole.clone()),
+                _ => self.send(Request { id, ask: Ask::Plan(edit) }),
+            },
             Cmd::Apply(confirmed) => {
                 if let Some(unsent) = self.tools.apply(confirmed) {
                     self.send(unsent.into_request());

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use driver_protocol::Edit;
 use tokio::{
     sync::{mpsc, oneshot, watch},
     time::{Instant, sleep_until},
@@ -31,6 +32,7 @@ pub struct Tools {
     next_delivery: Instant,
     launches: mpsc::UnboundedSender<Launch>,
     confirmed: mpsc::UnboundedSender<Confirmed>,
+    edits: mpsc::UnboundedSender<(u64, Edit)>,
     messages: mpsc::UnboundedReceiver<Finished>,
     /// The result of a program that runs without the terminal.
     pending: Option<oneshot::Receiver<Finished>>,
@@ -43,6 +45,8 @@ pub struct ToolServer {
     pub delivery: watch::Sender<Delivery>,
     pub launches: mpsc::UnboundedReceiver<Launch>,
     pub confirmed: mpsc::UnboundedReceiver<Confirmed>,
+    /// The edits to plan that a released request cannot carry, each with the id for its reply.
+    pub edits: mpsc::UnboundedReceiver<(u64, Edit)>,
     /// Results that no program was started for.
     pub messages: mpsc::UnboundedSender<Finished>,
 }
@@ -59,7 +63,9 @@ impl Tools {
         let (launches, queue) = mpsc::unbounded_channel();
         let (sender, messages) = mpsc::unbounded_channel();
         let (confirmed, confirmations) = mpsc::unbounded_channel();
+        let (edits, to_plan) = mpsc::unbounded_channel();
         let server = ToolServer {
+            edits: to_plan,
             confirmed: confirmations,
             request: requested,
             delivery: delivery.clone(),
@@ -76,11 +82,18 @@ impl Tools {
                 next_delivery,
                 launches,
                 confirmed,
+                edits,
                 messages,
                 pending,
             },
             server,
         )
+    }
+
+    /// Requests the plan of `edit`.
+    pub(super) fn plan(&self, id: u64, edit: Edit) {
+        // The server ends only after the console.
+        drop(self.edits.send((id, edit)));
     }
 
     /// Sends a confirmed plan to be applied. Returns it if nothing serves these tools.

@@ -1,5 +1,6 @@
 //! Runs and completes `:` commands.
 
+use driver_protocol::Edit;
 use reconciler_core::id::{GroupId, LogicalNodeId, PassNumber};
 
 use super::{
@@ -12,7 +13,7 @@ use super::{
     input::{browse, copy, logs},
 };
 use crate::{
-    keymap::{COMMANDS, COUNT, GROUP, SUBJECT, UPDATE, named},
+    keymap::{COMMANDS, COUNT, GROUP, ROLLBACK, SUBJECT, UPDATE, named},
     message::Cmd,
     model::{
         Model, RowId,
@@ -59,6 +60,7 @@ pub(super) fn run(model: &mut Model, text: &str) -> Vec<Cmd> {
     match (rest.is_empty(), command.bare, command.takes) {
         (true, Some(intent), _) if model.logs.focused => return logs::act(model, intent),
         (true, Some(intent), _) => return browse::act(model, intent),
+        (true, None, ROLLBACK) => return request(model, command.name, rest),
         (true, None, takes) => model.flash(format!("usage: {} {takes}", command.name)),
         (false, _, "") => model.flash(format!("{} takes no arguments", command.name)),
         (false, ..) => return run_with_args(model, command.name, rest),
@@ -130,6 +132,19 @@ fn request(model: &mut Model, verb: &str, rest: &str) -> Vec<Cmd> {
         model.flash(format!("usage: {verb} {takes}"));
         return Vec::new();
     };
+    let is_updating = |name| model.live_group(name).is_some_and(|group| group.update.is_some());
+    let edit = if let Edit::Restore { groups, to: None } = &edit
+        && !groups.is_empty()
+        && groups.iter().all(is_updating)
+    {
+        // As on the command line, an update in progress is reversed as an operation.
+        Edit::Rollback { groups: groups.clone() }
+    } else {
+        edit
+    };
+    if matches!(edit, Edit::Restore { .. }) && !model.options.keys.has_tools() {
+        return in_shell(model, verb, rest);
+    }
     if may_edit(model) { plan::request_for(model, edit) } else { Vec::new() }
 }
 
@@ -210,7 +225,7 @@ pub(crate) fn candidates(model: &Model, text: &str) -> Vec<String> {
     let Some(command) = named(name) else { return Vec::new() };
     let all: Vec<String> = match (command.takes, rest.rsplit_once(' ')) {
         (UPDATE, Some((group, _))) => UPDATE_ACTIONS.map(|step| format!("{group} {step}")).into(),
-        (COUNT | GROUP | UPDATE, None) => groups(model).collect(),
+        (COUNT | GROUP | ROLLBACK | UPDATE, None) => groups(model).collect(),
         (SUBJECT, None) => groups(model).chain(nodes(model)).collect(),
         (takes, None) if takes.contains('|') => takes.split('|').map(str::to_owned).collect(),
         (_, Some(_) | None) => Vec::new(),

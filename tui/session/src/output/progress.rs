@@ -94,9 +94,7 @@ fn counts(view: &RunView, group: &GroupView) -> String {
     // The other of the two good states: a job that still runs, or a service that has completed.
     let other =
         nodes.filter(|node| if is_job { node.ready && !node.completed } else { node.completed });
-    // Only a scheduled job is ready without a node.
-    if is_job && done(group) < running_target(group).min(group.ready) && other.clone().count() == 0
-    {
+    if view.awaits_schedule(group) && other.clone().count() == 0 {
         return "scheduled".to_owned();
     }
     let other = (

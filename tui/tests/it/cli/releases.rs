@@ -60,9 +60,10 @@ fn differs(world: &World) -> bool {
 #[test]
 fn only_up_ships_code_and_rollback_undoes_it() {
     let mut world = project();
-    world.expect(0, &["up", "--yes", "-m", "First \u{1b}[31mone"]);
+    let first = world.expect(0, &["up", "--yes", "-m", "First \u{1b}[31mone"]);
+    assert!(first.err.contains("Its source `app` has 3 files."), "{first:?}");
     until_started(&world, "web-0 1made a");
-    assert!(world.expect(0, &["logs"]).out.contains("setting up 1"));
+    assert!(world.expect(0, &["logs"]).out.contains("web-0 (setup) | setting up 1"));
     assert!(!differs(&world));
     assert!(world.expect(0, &["up", "--yes"]).err.contains("No changes"));
 

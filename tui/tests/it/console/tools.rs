@@ -52,6 +52,25 @@ fn logs_are_followed_and_searched_and_a_node_is_entered_and_stopped() {
     terminal.leave();
 }
 
+#[test]
+fn rollback_without_a_group_undoes_the_last_release() {
+    let declared = |seconds| group("web", 1, &format!(r#"["sleep", "{seconds}"]"#));
+    let world = World::new(&declared(86_401));
+    world.expect(0, &["up", "--yes"]);
+    world.write(&declared(86_402));
+    world.expect(0, &["up", "--yes"]);
+    let Some(terminal) = Terminal::open(&world, 120, 36) else { return };
+    terminal.console(&world, "");
+    terminal.shows(&["ready 1/1"]);
+    terminal.press(&[":"]);
+    terminal.enter("rollback");
+    terminal.shows(&["It goes back to release 1"]);
+    until_true("the first release runs", || {
+        terminal.press(&["y"]);
+        world.status()["groups"][0]["command"][1] == "86401"
+    });
+}
+
 fn say(world: &World) -> String {
     world.dir().join("say").display().to_string()
 }

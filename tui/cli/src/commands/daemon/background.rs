@@ -285,7 +285,7 @@ async fn until_unwanted(handle: &Handle, requests: &mut Option<Requests>, parent
         }
         if is_going_down {
             let latest = published.borrow_and_update().clone();
-            is_going_down = latest.standing().want == 0;
+            is_going_down = latest.shape.groups().all(|group| group.count_on() == 0);
             if is_going_down && latest.state() == RunState::Converged {
                 return;
             }
@@ -360,7 +360,7 @@ pub(crate) async fn stop_after_down(context: &Context, waits: bool) -> Result<()
     let Some(driver) = found else { return Ok(()) };
     let view = context.query_driver(async |link| link.run_view(None).await).await?;
     let Some(Ok(view)) = view else { return Ok(()) };
-    if view.want > 0 {
+    if view.has_work() {
         return Ok(());
     }
     if waits && view.state != RunState::Held {

@@ -165,7 +165,7 @@ async fn report_states(context: &Context, link: &DriverClient, edit: &Edit) -> O
             Err(_gone) if is_down => return Ok(Exit::Done),
             Err(_gone) => return Err(driver_stopped()),
         };
-        is_down = view.want == 0;
+        is_down = !view.has_work();
         let word = match view.state {
             RunState::Converged => "converged",
             RunState::Held => "held",

@@ -121,7 +121,8 @@ fn verdict(context: &Context, condition: &WaitCondition, view: &RunView) -> Opti
                 let text = format!("there is no group `{name}`");
                 return Some(Err(Failure::new(Exit::Invalid, text).hint("levelhead status")));
             };
-            group.ready >= group.want.saturating_sub(group.off)
+            group.ready.max(group.completed.unwrap_or(0)) >= group.want.saturating_sub(group.off)
+                || view.awaits_schedule(group)
         }
     };
     if done {

@@ -223,7 +223,8 @@ async fn shown(
     let mut feed =
         tokio::spawn(feed::feed(link.clone(), shown, shown_resources, Arc::clone(&reconnect_now)));
     let usage = UsageFeed::new(Some(Arc::new(link.clone())));
-    let (tools, ToolServer { request, delivery, launches, messages, confirmed }) = Tools::new();
+    let (tools, ToolServer { request, delivery, launches, messages, confirmed, edits }) =
+        Tools::new();
     let mut logs = tokio::spawn(log_feed::feed(link.clone(), request, delivery));
     let mut features = tokio::spawn(reports::feed(link.clone(), messages.clone()));
     let local = LocalAccess::of(context);
@@ -231,7 +232,7 @@ async fn shown(
         link.clone(),
         local,
         source,
-        Inbox { confirmed, requests: requests_rx },
+        Inbox { confirmed, edits, requests: requests_rx },
         answers,
         messages,
     ));
@@ -269,6 +270,7 @@ fn ended(ended: Result<(), ConsoleError>) -> Outcome {
 /// The channels on which the console asks for something.
 struct Inbox {
     confirmed: mpsc::UnboundedReceiver<Confirmed>,
+    edits: mpsc::UnboundedReceiver<(u64, Edit)>,
     requests: mpsc::UnboundedReceiver<Request>,
 }
 
@@ -290,6 +292,7 @@ async fn serve(
                 let applied = apply(&link, &local, confirmed, &source, &messages).await;
                 Reply::Applied(id, applied.map_err(Into::into))
             }
+            Some((id, edit)) = inbox.edits.recv() => planned(&link, id, edit).await,
             Some(request) = inbox.requests.recv() => answer(&link, &local, request).await,
             else => return,
         };
@@ -299,12 +302,14 @@ async fn serve(
     }
 }
 
+async fn planned(link: &DriverClient, id: u64, edit: Edit) -> Reply {
+    let plan = link.propose(edit.into()).await.map_err(refusal);
+    Reply::Plan(id, plan.map(|plan| Box::new(plan.into())).map_err(Into::into))
+}
+
 async fn answer(link: &DriverClient, local: &LocalAccess, Request { id, ask }: Request) -> Reply {
     match ask {
-        Ask::Plan(edit) => {
-            let plan = link.propose(Edit::from(edit).into()).await.map_err(refusal);
-            Reply::Plan(id, plan.map(|plan| Box::new(plan.into())).map_err(Into::into))
-        }
+        Ask::Plan(edit) => planned(link, id, edit.into()).await,
         // A console with tools sends its confirmations through those.
         Ask::Apply { .. } => Reply::Applied(
             id,

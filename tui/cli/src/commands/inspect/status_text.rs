@@ -6,7 +6,11 @@ use driver_protocol::{
     status::{ScheduleView, Status},
 };
 use reconciler_core::{
-    desired::Scheduled, drift::DriftKind, hold::HoldCode, id::GroupId, observed::StageName,
+    desired::{RunOutcome, Scheduled},
+    drift::DriftKind,
+    hold::HoldCode,
+    id::GroupId,
+    observed::StageName,
 };
 use tui_session::{
     context::Context,
@@ -94,9 +98,9 @@ pub(super) fn show(context: &Context, status: &Status, layout: Layout) {
 fn next_command(context: &Context, view: &RunView, is_expired: bool) -> String {
     // Starting a driver neither undoes `down` nor retries a rolled-back update.
     let is_down =
-        view.want == 0 && !is_expired && view.file.iter().any(|file| !file.differs.is_empty());
+        !view.has_work() && !is_expired && view.file.iter().any(|file| !file.differs.is_empty());
     let needs_up = is_down || view.outstanding.iter().any(OutstandingView::is_rollback);
-    if view.want == 0 && !view.orphans.is_empty() {
+    if !view.has_work() && !view.orphans.is_empty() {
         context.command("orphans list")
     } else if needs_up {
         context.command("up")
@@ -129,8 +133,13 @@ fn is_healthy(node: &NodeView) -> bool {
 fn group_notes(group: &GroupView, schedules: &[ScheduleView]) -> String {
     let off = (group.off > 0).then(|| format!(", {} stopped", group.off));
     let done = group.completed.map(|n| format!(", job: {n} of {} completed", group.want));
-    let is_scheduled = schedules.iter().any(|it| it.of == Scheduled::Job(group.group.clone()));
-    let done = is_scheduled.then(|| ", scheduled job".to_owned()).or(done);
+    let schedule = schedules.iter().find(|it| it.of == Scheduled::Job(group.group.clone()));
+    let scheduled = schedule.map(|schedule| {
+        let last = schedule.runs.iter().find_map(|run| run.outcome);
+        let failure = if last == Some(RunOutcome::Failed) { ", last run failed" } else { "" };
+        format!(", scheduled job{failure}")
+    });
+    let done = scheduled.or(done);
     format!("{}{}", off.unwrap_or_default(), done.unwrap_or_default())
 }
 

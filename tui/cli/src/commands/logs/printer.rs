@@ -7,7 +7,7 @@ use std::{
 };
 
 use driver_protocol::{LogBatch, LogOrigin, LogRun};
-use executor_plugin::logs::without_colours;
+use executor_plugin::{logs::without_colours, output::SETUP_LOG};
 use reconciler_core::id::LogicalNodeId;
 use tui_session::output::{exit::Failure, print, style};
 
@@ -116,7 +116,9 @@ impl Printer {
         match self.label {
             Label::Prefix => {
                 self.make_room(slot);
-                let prefix = format!("{:1$} |", slot.to_string(), self.width);
+                let is_setup = SETUP_LOG.strip_suffix(".log") == Some(&origin.stream);
+                let name = if is_setup { format!("{slot} (setup)") } else { slot.to_string() };
+                let prefix = format!("{name:0$} |", self.width);
                 let group: usize = slot.group.as_str().bytes().map(usize::from).sum();
                 let colour = COLOURS[(group + slot.index as usize) % COLOURS.len()];
                 return if self.colours {

@@ -39,8 +39,12 @@ fn canary_waits_for_resume() {
     declare(&world, 2, update);
     let paused = world.expect(72, &["up", "--yes"]);
     assert!(paused.next().contains("resume"), "{paused:?}");
-    world.expect(72, &["up", "--yes"]);
+    assert!(paused.err.contains("check the canary of 1 new node"), "{paused:?}");
+    let again = world.expect(72, &["up", "--yes"]);
     assert_eq!(replaced(), 1);
+    let undo = again.err.lines().find_map(|line| line.split_once("instead of resuming it: "));
+    let plan = world.paste(&format!("{} --dry-run", undo.unwrap().1));
+    assert!(plan.out.contains("1 to replace"), "{plan:?}");
     world.expect(0, &["resume", "worker", "--yes"]);
     assert_eq!(replaced(), 3);
     let back = world.expect(0, &["rollback", "--yes"]);

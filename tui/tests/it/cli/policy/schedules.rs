@@ -29,7 +29,10 @@ fn schedule(world: &World) -> Value {
 fn manual_job_runs_only_on_request_and_reports_its_result() {
     let world = World::new("");
     declare(&world, "schedule = 'manual'", "echo one >> ran; echo first");
-    world.expect(0, &["up", "--yes"]);
+    let first = world.expect(0, &["up", "--yes"]);
+    for part in [" 0 unchanged", "tick: scheduled", "converged: 0 of 0", "not supervised"] {
+        assert!(first.err.contains(part), "{part}: {first:?}");
+    }
     assert_eq!((lines(&world).len(), world.leases().len()), (0, 0));
     world.expect(0, &["run", "tick", "--yes"]);
     assert_eq!((lines(&world), world.leases()), (vec!["one".to_owned()], vec![]));
@@ -43,12 +46,42 @@ fn manual_job_runs_only_on_request_and_reports_its_result() {
     assert!(world.expect(0, &["logs", "tick", "--previous"]).out.contains("first"));
     let shown = world.expect(0, &["status"]).out;
     assert!(shown.contains("run 2 failed") && shown.contains("run 1 succeeded"), "{shown}");
+    assert!(shown.contains("scheduled job, last run failed"), "{shown}");
+    let status = world.status();
+    assert_eq!([&status["want"], &status["ready"], &status["groups"][0]["ready"]], [0, 0, 0]);
 
     for words in ["up", "down", "up"] {
         world.expect(0, &[words, "--yes"]);
     }
     assert_eq!(lines(&world), ["one", "two"]);
     assert!(world.expect(65, &["restart", "tick", "--yes"]).next().starts_with("levelhead run"));
+}
+
+#[test]
+fn job_goes_back_when_the_update_of_its_release_fails() {
+    let world = World::new("");
+    let deploy = |code, version: u32| {
+        let web = format!(
+            "[group.web]\nboot.command = ['sh', '-c', 'test {version} = 1 && exec sleep 86400']\n\
+             boot.settle = '300ms'\npolicy.update.observation = '1s'"
+        );
+        world.write_raw(&format!(
+            "run = 'it'\nuuid = '{}'\n[group.tick]\nkind = 'job'\nschedule = 'manual'\n\
+             boot.command = ['sh', '-c', 'echo {version} >> ran']\n{web}",
+            world.uuid()
+        ));
+        world.expect(code, &["up", "--yes"]);
+    };
+    deploy(0, 1);
+    deploy(72, 2);
+    let shown = world.expect(0, &["status"]).out;
+    let job = shown.lines().find(|line| line.starts_with("tick: runs "));
+    assert!(job.is_some_and(|line| line.contains("together with `web`")), "{shown}");
+    assert!(shown.contains("has failed") && !shown.contains("rolling back"), "{shown}");
+    world.expect(0, &["run", "tick", "--yes"]);
+    assert_eq!(lines(&world), ["1"]);
+    assert!(world.expect(65, &["rollback", "--yes"]).err.contains("rolled back already"));
+    deploy(0, 1);
 }
 
 #[test]

@@ -8,7 +8,7 @@ const FILE: &str = r#"
 [group.web]
 count = 20
 boot.command = ["sh", "-c", "echo \"has $TOKEN\"; exec sleep 86389"]
-boot.secret_env = { TOKEN = "cmd:sh -c 'echo >> runs; cat value'" }
+boot.secret_env = { TOKEN = "cmd:sh -c 'echo >> runs; cat db-password'" }
 boot.settle = "50ms"
 "#;
 
@@ -16,10 +16,10 @@ boot.settle = "50ms"
 fn a_group_shares_the_runs_of_a_command_whose_value_is_never_shown() {
     let world = World::new(FILE);
     let refused = world.expect(71, &["up", "--yes"]);
-    assert!(refused.err.contains("value: No such file"), "{refused:?}");
+    assert!(refused.err.contains("cat: db-password: No such file"), "{refused:?}");
     assert!(world.alive().is_empty());
 
-    fs::write(world.dir().join("value"), "first-canary\n").unwrap();
+    fs::write(world.dir().join("db-password"), "first-canary\n").unwrap();
     world.expect(0, &["up", "--yes"]);
     let runs = fs::read_to_string(world.dir().join("runs")).unwrap().len();
     assert!(runs < 10, "the command ran {runs} times");
@@ -30,7 +30,7 @@ fn a_group_shares_the_runs_of_a_command_whose_value_is_never_shown() {
     });
     assert!(!world.expect(0, &["journal", "export"]).out.contains("canary"));
 
-    fs::write(world.dir().join("value"), "second-canary\n").unwrap();
+    fs::write(world.dir().join("db-password"), "second-canary\n").unwrap();
     world.expect(0, &["restart", "web-0", "--yes"]);
     let environ = fs::read(format!("/proc/{}/environ", world.pids()["web-0"])).unwrap();
     assert!(String::from_utf8_lossy(&environ).contains("TOKEN=second-canary\0"));
