@@ -257,7 +257,7 @@ fn each_update_change_is_journaled_and_logged() {
         (change(begin(Some(prior()), true)), format!("rolling back to {to}")),
         (paused(true), "the update is paused".to_owned()),
         (paused(false), "the update is resumed".to_owned()),
-        (change(revert), "goes back".to_owned()),
+        (change(revert), format!("goes back; rolling back to {from}")),
         (change(RolloutChange::End), format!("the update to {to} has finished")),
     ];
     let mut state = state([]);

@@ -64,9 +64,11 @@ fn rollback_without_a_group_undoes_the_last_release() {
     terminal.shows(&["ready 1/1"]);
     terminal.press(&[":"]);
     terminal.enter("rollback");
-    terminal.shows(&["It goes back to release 1"]);
+    terminal.shows(&["It goes back to release 1", "Type web:"]);
+    terminal.type_in("web");
+    terminal.shows(&["[web_"]);
     until_true("the first release runs", || {
-        terminal.press(&["y"]);
+        terminal.press(&["Enter"]);
         world.status()["groups"][0]["command"][1] == "86401"
     });
 }
