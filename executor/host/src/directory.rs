@@ -162,23 +162,16 @@ impl Directory {
 
     /// Returns the previous fence.
     fn raise(&self, fence: Fence) -> io::Result<Fence> {
-        let seen = self.fence()?;
+        let seen = read_fence(&self.root)?;
         if fence <= seen {
             return Ok(seen);
         }
         let _writing = self.lock_records()?;
-        let seen = self.fence()?;
+        let seen = read_fence(&self.root)?;
         if fence > seen {
             self.write(FENCE, &fence.to_string())?;
         }
         Ok(seen)
-    }
-
-    fn fence(&self) -> io::Result<Fence> {
-        let number = self.read(FENCE)?.map_or(Ok(0), |text| text.parse());
-        number.map(Fence::new).map_err(|_corrupt| {
-            io::Error::other(format!("{} is not a number", self.root.join(FENCE).display()))
-        })
     }
 
     fn lock_records(&self) -> io::Result<File> {
@@ -203,6 +196,16 @@ impl Directory {
         atomic_file::replace(&path, text.as_bytes(), atomic_file::PRIVATE)
             .map_err(cannot("write", &path))
     }
+}
+
+/// The highest fence that the directory `root` has seen.
+pub(super) fn read_fence(root: &Path) -> io::Result<Fence> {
+    let path = root.join(FENCE);
+    let text = if_found(fs::read_to_string(&path)).map_err(cannot("read", &path))?;
+    let number = text.map_or(Ok(0), |text| text.trim().parse());
+    number
+        .map(Fence::new)
+        .map_err(|_corrupt| io::Error::other(format!("{} is not a number", path.display())))
 }
 
 pub(super) fn unavailable(why: impl std::fmt::Display) -> EffectFailure {

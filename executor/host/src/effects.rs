@@ -20,10 +20,14 @@ pub(super) fn reply(value: impl Serialize) -> Result<Value, Refusal> {
 
 pub(super) async fn perform(
     host: &Host,
-    ctx: &EffectContext,
+    ctx: EffectContext,
     effect: Effect,
     sender: Sender,
 ) -> Result<Value, Refusal> {
+    let ctx = &match host.hold.admit(ctx.fence) {
+        Ok(fence) => EffectContext { fence, ..ctx },
+        Err(error) => return reply(Err::<(), _>(unavailable(error))),
+    };
     if let Some(request) = effect.request()
         && let Err(error) = host.unpack_files(&request.spec).await
     {

@@ -10,6 +10,7 @@
 mod code;
 mod directory;
 mod effects;
+mod hold;
 mod providers;
 mod queries;
 mod server;

@@ -27,7 +27,7 @@ use reconciler_core::{
     observed::{LeaseFacts, ProviderMetadata},
 };
 
-use super::directory::Directory;
+use super::{directory::Directory, hold::Hold};
 
 /// The factory of the provider that runs containers on a host, if this build has one.
 pub fn containers() -> Option<&'static dyn ProviderFactory> {
@@ -42,6 +42,7 @@ pub fn containers() -> Option<&'static dyn ProviderFactory> {
 pub(super) struct Host {
     pub(super) hello: Hello,
     pub(super) directory: Directory,
+    pub(super) hold: Hold,
     pub(super) snapshots: Store,
     /// The directories of `boot.files`, and those of `boot.source`.
     pub(super) files: Trees,
@@ -76,10 +77,18 @@ impl Runner {
     }
 }
 
+fn home() -> io::Result<PathBuf> {
+    std::env::home_dir().map_or_else(std::env::current_dir, Ok)
+}
+
+/// The provider's directory.
+pub(super) fn root_of(hello: &Hello) -> io::Result<PathBuf> {
+    Ok(home()?.join(&hello.dir).join(hello.run.to_string()).join(&hello.leaf))
+}
+
 impl Host {
-    pub(super) fn new(hello: Hello) -> io::Result<Self> {
-        let home = std::env::home_dir().map_or_else(std::env::current_dir, Ok)?;
-        let root = home.join(&hello.dir).join(hello.run.to_string()).join(&hello.leaf);
+    pub(super) fn new(hello: Hello, hold: Hold) -> io::Result<Self> {
+        let (home, root) = (home()?, root_of(&hello)?);
         let (secrets, resources) = (Secrets::on_host(), ResourceDirectory::default());
         let grants = Arc::new(Grants::delegated(hello.run));
         secrets.open_to_agents(Arc::clone(&grants));
@@ -102,6 +111,7 @@ impl Host {
             files: Trees::new(root.join("files")),
             sources: Trees::of_sources(&root.join("process")),
             directory: Directory::open(root, hello.connection.clone())?,
+            hold,
             hello,
             secrets,
             grants,
@@ -159,6 +169,7 @@ impl Host {
         let mut facts = vec![(RUN_FACT, run.as_str()), (GROUP_FACT, slot.group.as_str())];
         facts.extend(by.runs_containers().then_some((CONTAINER_FACT, "true")));
         self.stamp(&mut lease.handle, &facts);
+        lease.fence = self.hold.shown(lease.fence);
     }
 
     /// Restores `lease` to what its provider returned, and finds that provider.

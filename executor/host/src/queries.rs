@@ -104,6 +104,7 @@ async fn list(host: &Host) -> io::Result<Listing> {
         gap = gap.or(why);
         for mut one in owned {
             host.stamp_lease(&mut one.lease, &one.slot, runner);
+            one.fence = host.hold.shown(one.fence);
             let place = format!("host {}, {}", host.hello.host, one.site.place);
             one.site.place = place.trim_end_matches(", ").into();
             all.push(one);

@@ -3,7 +3,7 @@
 use std::{fs, io, sync::Arc, time::Duration};
 
 use executor_remote::wire::{
-    calls::{Call, Request, Welcome},
+    calls::{Call, Hello, Request, Welcome},
     frame::{Refusal, greeting},
     peer::{CHUNK, Ends, Peer, Receiver, Sender, parse},
 };
@@ -16,7 +16,8 @@ use tokio::{
 
 use super::{
     effects::{self, reply},
-    providers::Host,
+    hold::{Hold, on_host},
+    providers::{Host, root_of},
     queries, streams, volumes,
 };
 
@@ -49,12 +50,11 @@ async fn run(bulk: &Handle) -> io::Result<()> {
     let (busy, mut idle) = mpsc::channel::<()>(1);
     let (mut host, outdated) = (None::<Arc<Host>>, Notify::new());
     let on_call = |request, ends: Ends| match &host {
-        // The directory was deleted. The driver learns that from its next connection.
-        Some(host) if host.directory.identity().is_err() => outdated.notify_one(),
+        // The driver learns the reason from its next connection.
+        Some(host) if is_outdated(host) => outdated.notify_one(),
         Some(host) => accept(host, request, ends, bulk, busy.clone()),
         None => {
-            let opened = parse(request).and_then(Host::new);
-            let result = opened.and_then(|it| welcome(host.insert(Arc::new(it))));
+            let result = parse(request).and_then(|hello| welcome(hello, &mut host));
             let result = result.map_err(Refusal::from).and_then(reply);
             tokio::spawn(async move { ends.sender.end(result).await });
         }
@@ -72,12 +72,27 @@ async fn run(bulk: &Handle) -> io::Result<()> {
     Ok(())
 }
 
-fn welcome(host: &Host) -> io::Result<Welcome> {
+/// True if the directory was deleted, or another journal has taken the run.
+fn is_outdated(host: &Host) -> bool {
+    host.directory.identity().is_err() || !matches!(host.hold.other(), Ok(None))
+}
+
+/// Sets `host`, unless another journal holds the run.
+fn welcome(hello: Hello, host: &mut Option<Arc<Host>>) -> io::Result<Welcome> {
+    let hold = Hold::new(root_of(&hello)?, hello.operator.clone());
+    if hello.frees {
+        hold.free()?;
+    }
+    if let held_by @ Some(_) = hold.other()? {
+        return Ok(Welcome { held_by, ..Welcome::default() });
+    }
+    let host = host.insert(Arc::new(Host::new(hello, hold)?));
     let boot = fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
     Ok(Welcome {
         identity: host.directory.identity()?.map(ToOwned::to_owned),
         directory: host.directory.root().to_string_lossy().into_owned(),
         boot: boot.trim().to_owned(),
+        held_by: None,
     })
 }
 
@@ -120,9 +135,10 @@ fn notify(host: &Host, call: &Call) -> io::Result<()> {
             runner.provider()?.serves(slot, *attempt);
         } else if let Call::Forget(slot, fence) = call
             && host.directory.identity()?.is_some()
-            && host.directory.admit(*fence).is_ok()
+            && let fence = on_host(*fence, host.hold.base()?)
+            && host.directory.admit(fence).is_ok()
         {
-            runner.provider()?.forget(slot, *fence);
+            runner.provider()?.forget(slot, fence);
         }
     }
     Ok(())
@@ -136,8 +152,10 @@ async fn execute(
     match call? {
         Call::Nothing | Call::Serves(..) | Call::Forget(..) => reply(()),
         Call::Claim => reply(host.directory.claim()?),
+        Call::Hold(true) => reply(host.hold.take().map(drop)?),
+        Call::Hold(false) => reply(host.hold.release()?),
         Call::Effect(ctx, effect) => {
-            effects::perform(host, &ctx.in_run(host.hello.run), *effect, ends.0.clone()).await
+            effects::perform(host, ctx.in_run(host.hello.run), *effect, ends.0.clone()).await
         }
         Call::Resource(step) => reply(volumes::step(host, *step).await),
         Call::Query(query) => queries::answer(host, query).await,
@@ -147,6 +165,7 @@ async fn execute(
         Call::Wipe => {
             let root = host.directory.root();
             executor_plugin::volume::error::if_found(fs::remove_dir_all(root))?;
+            host.hold.wipe()?;
             // Another provider of the run may still have a directory there.
             drop(root.parent().map(fs::remove_dir));
             reply(())

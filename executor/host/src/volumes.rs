@@ -83,12 +83,12 @@ pub(super) async fn step(
     step: ResourceStep,
 ) -> Result<ProviderMetadata, EffectFailure> {
     let (key, deadline) = (step.record.id.to_string(), Instant::now() + step.timeout);
-    let _turn = host.directory.enter(&[&key], step.fence, deadline).await?;
+    let fence = host.hold.admit(step.fence).map_err(unavailable)?;
+    let _turn = host.directory.enter(&[&key], fence, deadline).await?;
     let runner = holder_of(host, &step.record).await.map_err(unavailable)?;
     host.begin_to_use(runner).await.map_err(unavailable)?;
     let handler = handler(runner).map_err(unavailable)?;
-    let call =
-        ResourceCall::new((host.hello.run, step.run_name), step.record, step.fence, deadline);
+    let call = ResourceCall::new((host.hello.run, step.run_name), step.record, fence, deadline);
     if step.removes {
         return handler.remove(&call).await.map(|()| ProviderMetadata::default());
     }

@@ -18,6 +18,7 @@ pub mod output;
 pub mod placeholder;
 pub mod secret;
 mod traits;
+pub mod upload;
 pub mod user_command;
 pub mod variables;
 pub mod volume;

@@ -57,7 +57,7 @@ pub(super) fn read(options: &ProviderOptions) -> (Options, Vec<OptionProblem>) {
         lock_images: image_locks::option(&mut reader).unwrap_or(pulls),
         hosts: hosts(&mut reader),
         ssh: SshOptions::read(&mut reader),
-        remote: RemoteOptions { process, docker: Some(docker) },
+        remote: RemoteOptions { process, docker: Some(docker), is_shared: true },
         list_interval: reader.list_interval(),
     };
     let known: Vec<_> = KEYS.into_iter().chain(SshOptions::KEYS).collect();

@@ -125,6 +125,20 @@ impl Sites for SshProvider {
         self.hosts.iter().filter(|_| force).try_for_each(|host| host.remote.confirm())?;
         Ok(changed.iter().map(|host| host.name.to_string()).collect())
     }
+
+    fn held(&self) -> BTreeMap<String, Redacted> {
+        let held = |host: &Host| Some((host.name.to_string(), host.remote.held()?));
+        self.hosts.iter().filter_map(held).collect()
+    }
+
+    fn free_held(&self) -> BoxFuture<'_, Result<(), Redacted>> {
+        Box::pin(async move {
+            for host in self.hosts.iter().filter(|host| host.remote.held().is_some()) {
+                host.remote.free().await?;
+            }
+            Ok(())
+        })
+    }
 }
 
 impl ImageStore for SshProvider {

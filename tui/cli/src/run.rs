@@ -166,6 +166,11 @@ fn standalone(verb: StandaloneVerb, target: &Target<'_>, serve_host: ServeHost) 
 fn on_run(verb: RunVerb, target: &Target<'_>) -> Result<ExitCode, Failure> {
     let runtime =
         runtime(&verb).map_err(|error| Failure::internal("cannot start the runtime", &error))?;
+    let has_own_output = matches!(&verb, RunVerb::Inspect(InspectVerb::Console { .. }))
+        || matches!(&verb, RunVerb::Manage(verb) if verb.logs_json());
+    if !has_own_output {
+        executor_plugin::upload::report_to(super::change::pulls::report_upload);
+    }
     let may_leave_run = match &verb {
         RunVerb::Change(_) => true,
         RunVerb::Inspect(verb) => matches!(verb, InspectVerb::Console { .. }),

@@ -8,6 +8,7 @@ use serde::Serialize;
 
 use super::{
     guard::{Guard, force_hint},
+    held,
     set::{Holdings, Providers, guard_of},
 };
 use crate::options::Options;
@@ -38,7 +39,8 @@ async fn count_leases(guard: &Guard, options: &Options) -> Result<usize, Redacte
     Ok(count)
 }
 
-/// Accepts the hosts that have become other machines, and describes them if there are any.
+/// Accepts the hosts that another journal holds, or else those that have become other machines.
+/// Describes them if there are any.
 async fn confirm_sites(
     guard: &Guard,
     options: &Options,
@@ -48,6 +50,10 @@ async fn confirm_sites(
         return Ok(None);
     }
     guard.provider.list_owned(options.uuid).await;
+    let freed = held::free(&guard.name, guard.provider.as_ref(), force).await?;
+    if !freed.is_empty() {
+        return Ok(Some(format!("{}, which no other journal holds any more", freed.join(", "))));
+    }
     let changed = guard.provider.confirm_sites(force).map_err(|error| {
         refuse(RefusalKind::Journal, format!("cannot record the hosts: {error}"))
     })?;

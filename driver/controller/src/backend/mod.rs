@@ -10,6 +10,7 @@ mod confirm;
 mod gone;
 mod guard;
 mod guarded;
+mod held;
 mod machine;
 mod record;
 mod resources;

@@ -13,7 +13,7 @@ use driver_protocol::{Refusal, RefusalKind, refusal::refuse};
 use executor_plugin::Provider;
 use futures_util::future::join_all;
 use reconciler_core::{
-    id::ProviderName,
+    id::{ProviderName, Uuid},
     observed::{ClusterState, NodeRecord},
     resource::{ResourceRecord, ResourceState},
 };
@@ -28,6 +28,8 @@ use crate::options::Options;
 
 /// A request waits this long at most for the backends to identify themselves.
 const REFRESH_TIMEOUT: Duration = Duration::from_secs(3);
+/// A new driver waits this long at most for its hosts. A slower host still refuses it.
+const HOSTS_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The journaled records of everything that a run's providers may hold.
 #[derive(Clone, Copy)]
@@ -51,6 +53,8 @@ pub struct ProviderGuards {
     guards: BTreeMap<ProviderName, Arc<Guard>>,
     /// The generations of all other providers.
     fixed: BTreeMap<ProviderName, u64>,
+    /// The providers with hosts, which another journal may hold.
+    with_hosts: Providers,
     /// True if a reload was refused and is due again once the backends match.
     refused_reload: Arc<AtomicBool>,
 }
@@ -65,6 +69,9 @@ impl ProviderGuards {
     ) -> Self {
         let mut backends = Self::default();
         for (name, provider) in providers {
+            if provider.sites().is_some() {
+                backends.with_hosts.insert(name.clone(), Arc::clone(provider));
+            }
             let mut guard =
                 guard_of(options, (name.clone(), Arc::clone(provider)), records, may_write);
             if may_write && guard.tie.is_none() {
@@ -145,7 +152,16 @@ impl ProviderGuards {
     }
 
     pub fn refusal(&self) -> Option<Refusal> {
-        self.guards.values().find_map(|guard| guard.refusal(&guard.check().err()?))
+        let moved = self.guards.values().find_map(|guard| guard.refusal(&guard.check().err()?));
+        let mut with_hosts = self.with_hosts.iter();
+        moved.or_else(|| with_hosts.find_map(|(name, it)| super::held::refusal(name, it.as_ref())))
+    }
+
+    /// Finds out who holds the hosts of each provider that has nothing in `records`.
+    pub async fn ask_new_hosts(&self, run: Uuid, records: Holdings<'_>) {
+        let new = self.with_hosts.iter().filter(|(name, _)| !records.uses(name));
+        let all = join_all(new.map(|(_, provider)| provider.list_owned(run)));
+        let _slow = tokio::time::timeout(HOSTS_TIMEOUT, all).await;
     }
 
     /// Drops the guards whose options still select the backend of their leases.

@@ -32,6 +32,16 @@ impl Offline {
         backends.refusal().map_or(Ok(()), |refusal| Err(refusal.into()))
     }
 
+    /// Checks that no other journal holds the run on hosts that this one has not used yet.
+    #[doc(hidden)]
+    pub async fn check_hosts(&self, options: &Options) -> Result<(), released::Refusal> {
+        let Ok((_, backends)) = build_providers(options, self.holdings(), false) else {
+            return Ok(());
+        };
+        backends.ask_new_hosts(options.uuid, self.holdings()).await;
+        backends.refusal().map_or(Ok(()), |refusal| Err(refusal.into()))
+    }
+
     /// Records that the backend which `provider` now points to is the one on which its leases were
     /// made.
     ///

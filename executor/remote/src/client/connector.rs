@@ -75,6 +75,12 @@ impl Connector {
         state.ok().and_then(|state| state.clone()).unwrap_or_else(|| Err(closed()))
     }
 
+    /// Connects once more, to end the hold of another journal.
+    pub(super) async fn free(&self) -> Result<(), LinkError> {
+        let Some(run) = self.run() else { return Ok(()) };
+        Session::open(&self.link, Hello { run, frees: true, ..self.hello.clone() }).await.map(drop)
+    }
+
     /// Closes the session for good.
     pub(super) fn stop(&self) {
         if let Some((_, task)) = self.started.get() {

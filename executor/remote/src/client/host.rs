@@ -26,11 +26,12 @@ use tokio::sync::{RwLock, watch};
 
 use super::{
     connector::Connector,
+    operator,
     record::{Record, StoredRecord},
     session::{CallError, Session, finish},
 };
 use crate::{
-    link::Link,
+    link::{Link, LinkErrorKind},
     wire::{
         calls::{
             Call, Context, Effect, Hello, IDENTITY_FACT, Query, RUN_FACT, Supplies, not_begun,
@@ -50,6 +51,8 @@ pub struct RemoteOptions {
     /// The options of its `docker` provider. With `None`, every node is a process, and its shape is
     /// taken to describe the machine.
     pub docker: Option<ProviderOptions>,
+    /// True if others can log in with the same file, so that the host must admit only one journal.
+    pub is_shared: bool,
 }
 
 /// A [`Provider`](executor_plugin::Provider) on one host, which connects and reconnects by itself.
@@ -70,6 +73,9 @@ pub(super) struct Host {
     /// listing began.
     pub(super) creating: RwLock<()>,
     pub(super) creates: Mutex<u64>,
+    /// Destroys share this, so that the last of them can be told.
+    pub(super) destroying: RwLock<()>,
+    is_shared: bool,
     /// The attempt that serves each slot, which the host must know before it destroys another.
     pub(super) serving: Mutex<BTreeMap<LogicalNodeId, AttemptId>>,
     pub(super) agent_addresses: Mutex<BTreeMap<Uuid, String>>,
@@ -95,6 +101,8 @@ impl RemoteProvider {
             process: options.process,
             docker: options.docker,
             connection: (unique_name(), 0),
+            operator: options.is_shared.then(|| operator::of(link.documents())),
+            frees: false,
         };
         Self(Arc::new(Host {
             name: name.to_owned(),
@@ -105,6 +113,8 @@ impl RemoteProvider {
             resources: OnceLock::new(),
             creating: RwLock::default(),
             creates: Mutex::default(),
+            destroying: RwLock::default(),
+            is_shared: options.is_shared,
             serving: Mutex::default(),
             agent_addresses: Mutex::default(),
             is_closed: watch::Sender::new(false),
@@ -131,6 +141,17 @@ impl RemoteProvider {
             Ok(session) => self.0.check_identity(&session, None).err().map(|it| it.message),
             Err(error) => Some(error.why()),
         }
+    }
+
+    /// Says who holds the run on the host, if that is another journal.
+    pub fn held(&self) -> Option<Redacted> {
+        let error = self.0.connector.current()?.err()?;
+        (error.kind == LinkErrorKind::Held).then(|| error.why())
+    }
+
+    /// Ends the hold of another journal.
+    pub async fn free(&self) -> Result<(), Redacted> {
+        self.0.connector.free().await.map_err(|error| error.why())
     }
 
     /// False if no lease was created on the host since it was last seen to have none.
@@ -234,6 +255,24 @@ impl Host {
         Ok(session.identity.get_or_init(|| identity))
     }
 
+    /// Whether the run is to have any node. `None` unless this is a driver and the host is shared.
+    pub(super) fn is_up(&self) -> Option<bool> {
+        let shape = self.resources.get().filter(|_| self.is_shared)?.live_shape()?;
+        Some(shape.groups().any(|group| group.count > 0))
+    }
+
+    /// Holds the run on the host while it is up, and frees it once it is down and the host is empty.
+    /// A failure is left to the next listing.
+    pub(super) async fn update_hold(&self, session: &Session, is_empty: bool) {
+        let Some(is_up) = self.is_up().filter(|is_up| *is_up || is_empty) else { return };
+        if *locked(&session.holds) == Some(is_up) {
+            return;
+        }
+        let pinned = if is_up { operator::pin(&self.record.documents) } else { Ok(()) };
+        let held = session.call::<()>(Call::Hold(is_up), Supplies::default()).await;
+        *locked(&session.holds) = (pinned.is_ok() && held.is_ok()).then_some(is_up);
+    }
+
     /// The secrets, the join token and the volumes of a node.
     pub(super) fn supplies(&self, request: Option<&NodeRequest>) -> Supplies {
         let Some(NodeRequest { slot, attempt, spec, .. }) = request else {
@@ -272,6 +311,7 @@ impl Host {
     ) -> Result<T, EffectFailure> {
         let session = self.session(ctx.run, effect.lease().map(|lease| &lease.handle)).await?;
         let identity = self.claim(&session).await?;
+        self.update_hold(&session, false).await;
         if effect.lease().is_none() {
             let mut creates = locked(&self.creates);
             *creates += 1;

@@ -3,6 +3,7 @@
 mod code;
 mod connector;
 mod host;
+mod operator;
 mod provider;
 mod record;
 mod session;

@@ -40,8 +40,10 @@ impl Host {
         {
             listing = list().await.map_err(|error| self.failure(error))?;
         }
+        let is_empty = listing == Listing::Complete(Vec::new());
+        self.update_hold(&session, is_empty && quiet.is_some()).await;
         let creates = locked(&self.creates);
-        if listing == Listing::Complete(Vec::new())
+        if is_empty
             && quiet == Some(*creates)
             && self.record.read().is_ok_and(|record| record.is_some_and(|it| !it.confirmed))
         {
@@ -167,7 +169,16 @@ impl Provider for RemoteProvider {
         lease: &'a LeaseFacts,
     ) -> Effected<'a, ()> {
         locked(&self.0.agent_addresses).remove(&ctx.attempt.uuid);
-        Box::pin(self.0.effect(ctx, Effect::Destroy(lease.clone()), None))
+        Box::pin(async move {
+            let destroying = self.0.destroying.read().await;
+            self.0.effect::<()>(ctx, Effect::Destroy(lease.clone()), None).await?;
+            drop(destroying);
+            if self.0.is_up() == Some(false) && self.0.destroying.try_write().is_ok() {
+                // This frees the host before `down` returns.
+                drop(self.0.list(ctx.run).await);
+            }
+            Ok(())
+        })
     }
 
     fn start_bootstrap<'a>(

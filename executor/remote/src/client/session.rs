@@ -17,8 +17,9 @@ use tokio::{
     time::timeout,
 };
 
+use super::operator;
 use crate::{
-    link::{Link, LinkError},
+    link::{Link, LinkError, LinkErrorKind},
     wire::{
         calls::{Call, Hello, Request, Supplies, Welcome},
         frame::{Refusal, expect_greeting},
@@ -41,6 +42,8 @@ pub(super) struct Session {
     pub(super) boot: String,
     /// The groups whose secrets the host has received.
     pub(super) introduced: Mutex<BTreeSet<GroupId>>,
+    /// Whether the run is held for this journal, if that is known.
+    pub(super) holds: Mutex<Option<bool>>,
 }
 
 /// Moves the frames of a session, and returns why it ended. Dropping it closes the channel.
@@ -80,6 +83,8 @@ impl Session {
     pub(super) async fn open(link: &Link, mut hello: Hello) -> Result<(Self, Pump), LinkError> {
         let binary = link.ensure_binary().await?;
         hello.dir = format!("{}/runs", link.root().await?);
+        hello.operator = hello.operator.map(|_earlier| operator::of(link.documents()));
+        let host = hello.host.clone();
         let mut child = link.spawn(&[&binary, VERB]).await?;
         let last_error = tokio::spawn(last_line(child.stderr.take()));
         let start = async move {
@@ -93,13 +98,19 @@ impl Session {
                 pumped.run((from, to), outbox, PATIENCE, |_, _| ()).await
             });
             let pump = Pump(task, Arc::clone(&peer));
-            let Welcome { identity, directory, boot } =
+            let Welcome { identity, directory, boot, held_by } =
                 finish(&mut ends.receiver, |_, _| ()).await?;
             let identity = identity.map_or_else(OnceLock::new, OnceLock::from);
-            Ok((Self { peer, identity, directory, boot, introduced: Mutex::default() }, pump))
+            let (introduced, holds) = Default::default();
+            Ok((Self { peer, identity, directory, boot, introduced, holds }, pump, held_by))
         };
         let error: io::Error = match timeout(START_TIMEOUT, start).await {
-            Ok(Ok(opened)) => return Ok(opened),
+            Ok(Ok((session, pump, None))) => return Ok((session, pump)),
+            Ok(Ok((_, _, Some(other)))) => {
+                let message =
+                    format!("on host {host}, this run is held by another journal: {}", other.place);
+                return Err(LinkError { kind: LinkErrorKind::Held, message });
+            }
             Ok(Err(error)) => error,
             Err(_elapsed) => io::Error::other("Levelhead did not start there in time"),
         };

@@ -2,13 +2,14 @@
 
 use std::{
     fs::{self, File},
-    io::{self, Read as _},
+    io::{self, BufReader, Read as _},
     os::unix::fs::{FileExt as _, MetadataExt as _},
     path::Path,
     sync::Mutex,
 };
 
 use executor_plugin::mutex::locked;
+use flate2::{Compression, write::GzEncoder};
 use ring::digest::{Context, SHA256};
 
 use super::files::short_name;
@@ -60,6 +61,27 @@ impl Binary {
             digest
         };
         Ok(Self { file, size: facts.len(), machine, sha256 })
+    }
+
+    /// Opens its gzip archive at `path`, and writes that first if it is missing. This blocks.
+    pub(super) fn compressed(&self, path: &Path) -> io::Result<File> {
+        // Many hosts ask at once, and only the first has to compress.
+        static COMPRESSING: Mutex<()> = Mutex::new(());
+        let _compressing = locked(&COMPRESSING);
+        if let Ok(archive) = File::open(path) {
+            return Ok(archive);
+        }
+        let part = path.with_extension(format!("part{}", std::process::id()));
+        let write = || {
+            let mut encoder = GzEncoder::new(File::create(&part)?, Compression::fast());
+            io::copy(&mut BufReader::with_capacity(1 << 20, &self.file), &mut encoder)?;
+            encoder.finish()?;
+            let archive = File::open(&part)?;
+            fs::rename(&part, path).map(|()| archive)
+        };
+        let archive = write().inspect_err(|_| drop(fs::remove_file(&part)));
+        io::Seek::rewind(&mut &self.file)?;
+        archive
     }
 }
 

@@ -25,6 +25,7 @@ use tokio::{
 use super::{
     error::{LinkError, reason},
     files::{create_private, short_name},
+    install::Rejected,
     options::{SshOptions, resolve},
     pin::{FirstContact, Pin},
     quote::command_line,
@@ -65,7 +66,8 @@ pub(super) struct Shared {
     pin: Option<Pin>,
     pub(super) commands: Master,
     pub(super) root: OnceLock<String>,
-    pub(super) installing: Mutex<()>,
+    /// Held during an installation. Has the last upload that the host could not use.
+    pub(super) installing: Mutex<Option<Rejected>>,
 }
 
 /// One shared connection.

@@ -18,6 +18,8 @@ pub(crate) enum LinkErrorKind {
     HostKey,
     /// The options, this machine or the host must be changed first.
     Unusable,
+    /// A driver with another journal holds the run there.
+    Held,
 }
 
 /// A failure to reach or prepare a host. The message names the host and gives advice.
@@ -45,7 +47,7 @@ impl LinkError {
     /// The failure of an effect that was therefore not sent.
     pub(crate) fn failure(&self) -> EffectFailure {
         let class = match self.kind {
-            LinkErrorKind::Unreachable => FailureClass::Unavailable,
+            LinkErrorKind::Unreachable | LinkErrorKind::Held => FailureClass::Unavailable,
             LinkErrorKind::Denied | LinkErrorKind::HostKey => FailureClass::Auth,
             LinkErrorKind::Unusable => FailureClass::Invalid,
         };

@@ -3,14 +3,20 @@
 //! A file gets that name only after it is complete and has run once, so its presence is enough.
 
 use std::{
+    fs::{self, File, TryLockError},
+    io::Seek as _,
     path::PathBuf,
     process::{Output, Stdio},
+    time::{Duration, Instant},
 };
+
+use executor_plugin::upload::{self, Progress};
 
 use super::{
     binary::Binary,
     connection::Link,
-    error::{LinkError, reason},
+    error::{LinkError, LinkErrorKind, reason},
+    files::short_name,
     options::resolve,
 };
 
@@ -18,17 +24,25 @@ use super::{
 const ROOT_DEFAULT: &str = ".levelhead";
 /// The number of hex digits of a digest in a path.
 const DIGITS: usize = 16;
+/// The time between two reports of an upload's progress.
+const REPORT_PERIOD: Duration = Duration::from_secs(2);
+/// The delay between tries for the lock of an upload.
+const LOCK_RETRY: Duration = Duration::from_millis(100);
+/// How long a binary that a host could not store or run is not sent there again.
+const REJECTION_LASTS: Duration = Duration::from_mins(5);
 
 /// Creates the directory `$1`. Prints the platform, the directory and the installed binaries, each
 /// with a mark because the login shell may print too. A script is one line, for the sake of csh.
 const SURVEY: &str = "umask 077; cd; mkdir -p -- \"$1\" && cd -- \"$1\" || exit 1; echo; \
     echo \"levelhead-platform $(uname -sm)\"; printf 'levelhead-root %s\\n' \"$PWD\"; \
+    command -v gzip >/dev/null && echo levelhead-gzip; \
     for f in bin/*/levelhead; do test -x \"$f\" && echo \"levelhead-has $f\"; done; exit 0";
 
-/// Installs its input in the directory `$1`, if it has the size `$2` and the digest `$3`.
+/// Passes its input through the command `$4`. Installs the result in the directory `$1`, if it has
+/// the size `$2` and the digest `$3`.
 const UPLOAD: &str = "umask 022; mkdir -p \"$1\" && cd \"$1\" || exit 1; \
     find . -name 'part.*' -mmin +60 -exec rm -f {} + 2>/dev/null; \
-    t=./part.$$; trap 'rm -f $t' EXIT; cat >$t && chmod 755 $t || exit 1; \
+    t=./part.$$; trap 'rm -f $t' EXIT; $4 >$t && chmod 755 $t || exit 1; \
     test $(wc -c <$t) -eq $2 || exit 3; \
     if command -v sha256sum >/dev/null; then sha256sum <$t | grep -q $3 || exit 3; fi; \
     $t --version | grep -q '^levelhead ' || exit 4; sync $t 2>/dev/null; mv -f $t levelhead";
@@ -37,6 +51,15 @@ struct Survey {
     platform: String,
     root: String,
     binaries: Vec<String>,
+    has_gzip: bool,
+}
+
+/// An upload that failed for a reason which another try does not change.
+#[derive(Debug)]
+pub(super) struct Rejected {
+    sha256: String,
+    at: Instant,
+    error: LinkError,
 }
 
 impl Link {
@@ -60,16 +83,41 @@ impl Link {
     async fn install(&self) -> Result<String, LinkError> {
         // Before the lock, so that callers share the failure of one login.
         self.connect(&self.0.commands).await?;
-        let _installing = self.0.installing.lock().await;
-        let Survey { platform, root, binaries } = self.survey().await?;
+        let mut rejected = self.0.installing.lock().await;
+        let Survey { platform, root, binaries, has_gzip } = self.survey().await?;
         let link = self.clone();
         let chosen = tokio::task::spawn_blocking(move || link.binary_for(&platform)).await;
         let binary = chosen.map_err(|error| LinkError::unreachable(error.to_string()))??;
         let dir = format!("bin/{}", binary.sha256.get(..DIGITS).unwrap_or_default());
-        if !binaries.contains(&format!("{dir}/levelhead")) {
-            self.upload(binary, &format!("{root}/{dir}")).await?;
+        let program = format!("{dir}/levelhead");
+        let installed = Ok(format!("{root}/{program}"));
+        if binaries.contains(&program) {
+            return installed;
         }
-        Ok(format!("{root}/{dir}/levelhead"))
+        let sha256 = binary.sha256.clone();
+        let applies = |it: &&Rejected| it.sha256 == sha256 && it.at.elapsed() < REJECTION_LASTS;
+        if let Some(Rejected { error, .. }) = rejected.as_ref().filter(applies) {
+            return Err(error.clone());
+        }
+        let _turn = self.wait_for_other_uploads().await;
+        if self.survey().await?.binaries.contains(&program) {
+            return installed;
+        }
+        let uploaded = self.upload(binary, &format!("{root}/{dir}"), has_gzip).await;
+        let lasting = uploaded.clone().err().filter(|it| it.kind == LinkErrorKind::Unusable);
+        *rejected = lasting.map(|error| Rejected { sha256, at: Instant::now(), error });
+        uploaded.and(installed)
+    }
+
+    /// Locks a file, so that a command and the driver do not both send the binary to this host.
+    /// Without the lock an upload is still safe.
+    async fn wait_for_other_uploads(&self) -> Option<File> {
+        let name = format!("{}.upload", short_name(&self.target().to_string()));
+        let file = File::create(self.0.dir.join(name)).ok()?;
+        while matches!(file.try_lock(), Err(TryLockError::WouldBlock)) {
+            tokio::time::sleep(LOCK_RETRY).await;
+        }
+        Some(file)
     }
 
     async fn survey(&self) -> Result<Survey, LinkError> {
@@ -90,7 +138,8 @@ impl Link {
             )));
         };
         self.0.root.get_or_init(|| root.clone());
-        Ok(Survey { platform, root, binaries: marked("levelhead-has ").collect() })
+        let has_gzip = marked("levelhead-gzip").next().is_some();
+        Ok(Survey { platform, root, binaries: marked("levelhead-has ").collect(), has_gzip })
     }
 
     /// The first of the configured binaries that fits `platform`, or else this program.
@@ -120,12 +169,48 @@ impl Link {
         )))
     }
 
-    async fn upload(&self, binary: Binary, dir: &str) -> Result<(), LinkError> {
+    /// Runs `argv` with `input`, and reports how much of that `ssh` has read.
+    async fn send(&self, argv: &[&str], mut input: File) -> Result<Output, LinkError> {
+        let unreadable = |error| LinkError::unreachable(format!("cannot read the binary: {error}"));
+        let (host, total) =
+            (self.target().to_string(), input.metadata().map_err(unreadable)?.len());
+        tracing::info!(host, bytes = total, "uploading the Levelhead binary");
+        // Both descriptors share one position.
+        let mut sending =
+            std::pin::pin!(self.run(argv, input.try_clone().map_err(unreadable)?.into()));
+        let mut reported = None;
+        let mut report = || {
+            let sent = input.stream_position().unwrap_or_default();
+            if reported.replace(sent) != Some(sent) {
+                upload::report(Progress { host: &host, sent, total });
+            }
+        };
+        loop {
+            report();
+            if let Ok(output) = tokio::time::timeout(REPORT_PERIOD, &mut sending).await {
+                report();
+                return output;
+            }
+        }
+    }
+
+    async fn upload(&self, binary: Binary, dir: &str, has_gzip: bool) -> Result<(), LinkError> {
         // tidy: reads the output of the host's shell
-        let (target, size) = (self.target(), binary.size.to_string());
-        tracing::info!(host = %target, bytes = binary.size, "uploading the Levelhead binary");
-        let argv = ["sh", "-c", UPLOAD, "sh", dir, &size, &binary.sha256];
-        let output = self.run(&argv, binary.file.into()).await?;
+        let (target, size, sha256) =
+            (self.target(), binary.size.to_string(), binary.sha256.clone());
+        let archive = self.0.dir.join(format!("{sha256}.gz"));
+        let path = archive.clone();
+        // If this machine has no room for the archive, the binary goes as it is.
+        let chosen = tokio::task::spawn_blocking(move || {
+            let compressed = has_gzip.then(|| binary.compressed(&path).ok()).flatten();
+            compressed.map_or((binary.file, "cat"), |archive| (archive, "gzip -d"))
+        });
+        let (input, filter) = chosen.await.map_err(|it| LinkError::unreachable(it.to_string()))?;
+        let output =
+            self.send(&["sh", "-c", UPLOAD, "sh", dir, &size, &sha256, filter], input).await;
+        // The other uploads that are in progress have it open.
+        drop(fs::remove_file(archive));
+        let output = output?;
         let why = complaint(&output);
         Err(match output.status.code() {
             Some(0) => return Ok(()),
@@ -135,8 +220,8 @@ impl Link {
                  is not mounted noexec"
             )),
             Some(4) => LinkError::unusable(format!(
-                "the uploaded binary does not run as Levelhead on {target} ({why}); set the \
-                 provider's `binary` to a static build"
+                "the uploaded binary does not run as Levelhead on {target} ({why}); install a \
+                 static build as the README shows, or set the provider's `binary` to one"
             )),
             Some(_) | None => LinkError::unusable(format!(
                 "cannot write {dir} on {target} ({why}); free some space, or set `remote_dir`"

@@ -59,10 +59,25 @@ pub struct Hello {
     /// Identifies the client, and counts its connections.
     #[doc(hidden)]
     pub connection: (String, u64),
+    /// `None` on a rented machine, which only the journal that rented it knows.
+    #[serde(default)]
+    pub operator: Option<Operator>,
+    /// Ends the hold of any other journal first.
+    #[serde(default)]
+    pub frees: bool,
+}
+
+/// The journal that a client works for. A host serves one journal of a run at a time.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Operator {
+    /// The journal's id. `None` before its first driver has started.
+    pub journal: Option<String>,
+    /// The user, the machine and the state directory, for messages.
+    pub place: String,
 }
 
 /// The response to [`Hello`].
-#[derive(Serialize, Deserialize)]
+#[derive(Default, Serialize, Deserialize)]
 pub struct Welcome {
     /// The identity of the provider's directory, if that exists.
     #[doc(hidden)]
@@ -71,6 +86,9 @@ pub struct Welcome {
     pub directory: String,
     #[doc(hidden)]
     pub boot: String,
+    /// Set if another journal holds the run. The host then serves no call.
+    #[serde(default)]
+    pub held_by: Option<Operator>,
 }
 
 /// A call, with everything that the host cannot look up itself.
@@ -94,6 +112,8 @@ pub enum Call {
     Nothing,
     /// Creates the provider's directory, and returns its identity.
     Claim,
+    /// Holds the run for the client's journal, or frees it.
+    Hold(bool),
     Effect(Context, Box<Effect>),
     Resource(Box<ResourceStep>),
     Query(Query),

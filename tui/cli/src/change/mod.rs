@@ -5,7 +5,7 @@ pub(crate) mod deadline;
 pub(crate) mod entry;
 pub(crate) mod kills;
 pub(crate) mod prompt;
-mod pulls;
+pub(crate) mod pulls;
 mod renew;
 pub(crate) mod request;
 mod runs;

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, convert::Infallible, time::Duration};
 
 use driver_runtime::DriverClient;
-use executor_plugin::{Preparing, PullProgress, Stage};
+use executor_plugin::{Preparing, PullProgress, Stage, upload::Progress};
 use reconciler_core::redact::shows;
 use tokio::time::{Instant, sleep};
 use tui_session::output::print;
@@ -29,6 +29,12 @@ pub(super) async fn report(link: &DriverClient) -> Infallible {
             }
         }
     }
+}
+
+/// Prints the state of an upload of the binary that this process makes.
+pub(crate) fn report_upload(Progress { host, sent, total }: Progress<'_>) {
+    let (sent, total) = (megabytes(sent), megabytes(total));
+    print::note(format!("uploading Levelhead to {host}: {sent} of {total} MB"));
 }
 
 fn subject(Preparing { group, host, .. }: &Preparing) -> String {

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use reconciler_core::{id::AttemptId, redact::Redacted};
 
+use crate::traits::provider::BoxFuture;
+
 /// The sites of a provider, such as SSH hosts, each of which can be unreachable on its own.
 pub trait Sites: Send + Sync {
     /// Every site, with the reason if it cannot be reached. Must return at once.
@@ -22,5 +24,18 @@ pub trait Sites: Send + Sync {
     /// Fails if the confirmation cannot be recorded.
     fn confirm_replaced(&self, _force: bool) -> std::io::Result<Vec<String>> {
         Ok(Vec::new())
+    }
+
+    /// The sites on which a driver with another journal holds the run, each with a description of
+    /// that driver. Must return at once, and counts only after a listing.
+    #[doc(hidden)]
+    fn held(&self) -> BTreeMap<String, Redacted> {
+        BTreeMap::new()
+    }
+
+    /// Ends the holds that [`held`](Self::held) reports, so that the next driver can take the sites.
+    #[doc(hidden)]
+    fn free_held(&self) -> BoxFuture<'_, Result<(), Redacted>> {
+        Box::pin(std::future::ready(Ok(())))
     }
 }

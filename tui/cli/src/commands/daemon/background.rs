@@ -108,7 +108,11 @@ async fn supervise(
         return Ok(reason);
     }
     if !may_stand_by || cluster.is_none() {
-        provider::check(context).await?;
+        if flags.awaits_first_plan() {
+            provider::check(context).await?;
+        } else {
+            provider::check_before_driving(context).await?;
+        }
         let begin =
             if flags.awaits_first_plan() { StartMode::Waiting } else { Handover::start_mode() };
         let driver = restart::take(context, begin, pace).await?;

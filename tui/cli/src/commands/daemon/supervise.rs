@@ -65,7 +65,7 @@ pub(crate) async fn run(
     let reason = if let Some(cluster) = cluster {
         standby::run(context, cluster, address, pace, &mut supervisor).await?
     } else {
-        provider::check(context).await?;
+        provider::check_before_driving(context).await?;
         let driver = restart::take(context, Handover::start_mode(), pace).await?;
         supervisor.drive(context.watching(driver)).await?
     };

@@ -24,7 +24,7 @@ pub(crate) enum ProviderVerb {
         /// The provider, as in `[provider.NAME]`.
         name: ProviderName,
         /// Confirm even if the backend has none of the nodes, or no longer answers. They are
-        /// forgotten, wherever they may still run.
+        /// forgotten, wherever they may still run. Also frees hosts that another journal holds.
         #[arg(long)]
         force: bool,
         #[command(flatten)]
@@ -53,6 +53,14 @@ pub(crate) async fn run(context: &Context, verb: &ProviderVerb) -> Outcome {
 /// Fails if a provider with leases is missing from the file or points to another backend.
 pub(crate) async fn check(context: &Context) -> Result<(), Failure> {
     Ok(check_backends(context).await?)
+}
+
+/// Like [`check`], for a driver that acts without a plan. Also fails if another journal holds the
+/// run on a host.
+pub(crate) async fn check_before_driving(context: &Context) -> Result<(), Failure> {
+    check(context).await?;
+    let Ok(offline) = Offline::open(&context.paths) else { return Ok(()) };
+    Ok(offline.check_hosts(&context.options(StartMode::Waiting, Duration::ZERO)).await?)
 }
 
 async fn check_backends(context: &Context) -> Result<(), Refusal> {

@@ -3,6 +3,7 @@
 mod drain;
 mod faults;
 mod guide;
+mod operators;
 mod orphans;
 mod retention;
 mod support;
