@@ -100,6 +100,11 @@ impl Table {
         Self { lines: vec![format!("[{kind}.{}]", key(name))] }
     }
 
+    /// Starts the table `[name]`.
+    pub(super) fn single(name: &str) -> Self {
+        Self { lines: vec![format!("[{name}]")] }
+    }
+
     /// Starts a file.
     pub(super) fn root(run: &str) -> Self {
         let mut table = Self::default();

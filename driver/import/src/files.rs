@@ -8,12 +8,14 @@ use driver_config::{
 };
 
 use super::{
-    compose,
+    compose, dockerfile,
     outcome::{ImportError, Imported, Note, Rank, Result},
     procfile,
+    site::Site,
     variables::Variables,
 };
 
+const DOCKERFILE: &str = "Dockerfile";
 /// The usual names, in order of preference.
 const USUAL: [&str; 6] = [
     "compose.yaml",
@@ -64,20 +66,49 @@ fn override_of(file: &Path) -> Option<PathBuf> {
 ///
 /// Fails if a file cannot be read, is not valid, or exceeds a limit.
 pub fn import(files: &[PathBuf], profiles: &[String], inputs: &Inputs) -> Result<Imported> {
+    convert(files, profiles, inputs, None)
+}
+
+/// The file that describes the project in `directory`, if there is one.
+pub fn find_project(directory: &Path) -> Option<PathBuf> {
+    let imported = find_files(directory).ok().and_then(|files| files.into_iter().next());
+    imported.or_else(|| Some(directory.join(DOCKERFILE)).filter(|path| path.is_file()))
+}
+
+/// Writes a file that deploys the project in `directory` to `site`.
+pub fn start(directory: &Path, site: &Site, inputs: &Inputs) -> Result<Imported> {
+    if let Ok(files) = find_files(directory) {
+        return convert(&files, &[], inputs, Some(site));
+    }
+    let file = find_project(directory).ok_or_else(|| {
+        ImportError::hinted(
+            "found no Compose file, Procfile or Dockerfile to start from",
+            "add a Procfile with a line such as `web: python3 app.py $PORT`",
+        )
+    })?;
+    Ok(dockerfile::convert(&source::read(&file)?, directory, site))
+}
+
+fn convert(
+    files: &[PathBuf],
+    profiles: &[String],
+    inputs: &Inputs,
+    site: Option<&Site>,
+) -> Result<Imported> {
     let sources: Vec<Source> =
         files.iter().map(|file| Ok(source::read(file)?)).collect::<Result<_>>()?;
     let first = sources.first().ok_or_else(|| ImportError::general("no file to import"))?;
     let directory = first.path.parent().unwrap_or(Path::new(""));
     let variables = Variables::read(directory, inputs)?;
     let mut imported = match sources.iter().find(|source| is_procfile(source)) {
-        Some(source) if sources.len() == 1 => procfile::convert(source, directory)?,
+        Some(source) if sources.len() == 1 => procfile::convert(source, directory, site)?,
         Some(source) => {
             let path = source.path.display();
             return Err(ImportError::general(format!(
                 "{path} is a Procfile, which cannot be merged"
             )));
         }
-        None => compose::convert(&sources, directory, profiles, &variables)?,
+        None => compose::convert(&sources, directory, profiles, &variables, site)?,
     };
     if let Some(unread) = override_of(&first.path).filter(|_| sources.len() == 1) {
         let message = "not imported; to merge it, name it after the first file";

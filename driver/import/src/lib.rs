@@ -7,14 +7,17 @@
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod compose;
+mod dockerfile;
 mod document;
 mod files;
 mod names;
 mod outcome;
 mod procfile;
+mod site;
 mod template;
 mod variables;
 mod yaml;
 
-pub use files::{find_files, import};
+pub use files::{find_files, find_project, import, start};
 pub use outcome::{ImportError, Imported, Note, Rank};
+pub use site::Site;

@@ -122,6 +122,10 @@ impl ImportError {
         Self { message: message.into(), hint }
     }
 
+    pub(super) fn hinted(message: impl Into<String>, hint: &'static str) -> Self {
+        Self { message: message.into(), hint }
+    }
+
     /// Returns a suggested fix.
     pub const fn hint(&self) -> &'static str {
         self.hint

@@ -9,11 +9,27 @@ use super::{
     document::{self, Table, Value},
     names,
     outcome::{ImportError, Imported, Note, Result},
+    site::Site,
     template::Template,
 };
 
 const WEB: &str = "web";
 const RELEASE: &str = "release";
+const LISTEN: &str = "127.0.0.1:${PORT:-5000}";
+/// A file that lists dependencies, the command that installs them, and the folder of their programs.
+/// Of the files with one folder, the first that exists counts.
+const INSTALLERS: [(&str, &str, &str); 5] = [
+    (
+        "requirements.txt",
+        "python3 -m venv .venv && .venv/bin/pip install -r requirements.txt",
+        ".venv/bin",
+    ),
+    ("pnpm-lock.yaml", "pnpm install --frozen-lockfile && npm run build --if-present", NODE_BIN),
+    ("yarn.lock", "yarn install --frozen-lockfile && npm run build --if-present", NODE_BIN),
+    ("package-lock.json", "npm ci && npm run build --if-present", NODE_BIN),
+    ("package.json", "npm install && npm run build --if-present", NODE_BIN),
+];
+const NODE_BIN: &str = "node_modules/.bin";
 const PROCESSES_MAX: usize = 1_000;
 /// The variables that a node has without being given them.
 const PROVIDED: [&str; 10] =
@@ -25,8 +41,47 @@ struct Process<'a> {
     command: &'a str,
 }
 
-pub(super) fn convert(source: &Source, directory: &Path) -> Result<Imported> {
-    let processes = parse(source)?;
+/// A project that runs from a snapshot, with the installers that it needs.
+struct Shipped<'a> {
+    site: &'a Site,
+    installers: Vec<(&'static str, &'static str, &'static str)>,
+}
+
+impl<'a> Shipped<'a> {
+    fn new(site: &'a Site, directory: &Path) -> Self {
+        let mut installers = INSTALLERS.to_vec();
+        installers.retain(|(file, ..)| directory.join(file).is_file());
+        installers.dedup_by_key(|(.., programs)| *programs);
+        Self { site, installers }
+    }
+
+    /// Writes where the group runs, its code and its command.
+    fn write(&self, line: &str, is_spread: bool, table: &mut Table) {
+        self.site.place(table);
+        if is_spread {
+            self.site.spread(table);
+        }
+        table.set("boot.source", Value::text("."));
+        if self.installers.is_empty() {
+            return table.set("boot.command", command(line));
+        }
+        let steps: Vec<_> = self.installers.iter().map(|(_, step, _)| *step).collect();
+        table.set("boot.setup", command(&steps.join(" && ")));
+        let path: Vec<_> = self.installers.iter().map(|(.., bin)| format!("$PWD/{bin}")).collect();
+        let exec = if is_plain(line) && !line.starts_with("exec ") { "exec " } else { "" };
+        table.set(
+            "boot.command",
+            command(&format!("PATH=\"{}:$PATH\"; {exec}{line}", path.join(":"))),
+        );
+    }
+}
+
+pub(super) fn convert(source: &Source, directory: &Path, site: Option<&Site>) -> Result<Imported> {
+    let (processes, shipped) = (parse(source)?, site.map(|site| Shipped::new(site, directory)));
+    if site.is_some_and(Site::has_domains) && processes.iter().all(|it| it.name != WEB) {
+        let message = format!("{} has no `web` process to serve the domain", source.path.display());
+        return Err(ImportError::hinted(message, "name that process `web`, or leave out --domain"));
+    }
     let groups = names::assign(&processes.iter().map(|it| it.name).collect::<Vec<_>>(), &[]);
     let env_file = if directory.join(".env").is_file() {
         Value::text(".env")
@@ -34,9 +89,11 @@ pub(super) fn convert(source: &Source, directory: &Path) -> Result<Imported> {
         Value::optional_file(".env")
     };
     let env_file = Value::List(vec![env_file]);
-    let mut root = Table::root(&names::valid(&names::of_directory(directory)));
+    let run = names::valid(&names::of_directory(directory));
+    let mut root = site.map_or_else(|| Table::root(&run), |site| site.root(&run));
     root.set("env_file", env_file.clone());
     let (mut tables, mut notes) = (vec![root], Vec::new());
+    tables.extend(site.into_iter().flat_map(Site::tables));
     for process in &processes {
         let mut note =
             |message: &str| notes.push(Note::at(&source.path, process.line, process.name, message));
@@ -45,17 +102,21 @@ pub(super) fn convert(source: &Source, directory: &Path) -> Result<Imported> {
             note(&format!("renamed to `{name}`"));
         }
         let own_port = own_port(process.command).filter(|_| name == WEB);
-        tables.push(group(process, name, own_port, groups.contains_key(RELEASE), &env_file));
+        let has_release = groups.contains_key(RELEASE);
+        tables.push(group(process, name, own_port, has_release, &env_file, shipped.as_ref()));
         if name == RELEASE {
             note("runs once, and again when its group changes or on `levelhead run release`");
+        } else if let Some((site, port)) = site.filter(|it| it.has_domains()).zip(own_port) {
+            tables.push(site.service(WEB, None));
+            note(&format!("listens on port {port}; use $PORT for updates without downtime"));
         } else if let Some(port) = own_port {
             note(&format!(
                 "gets no service, because it listens on port {port}; use $PORT for updates without downtime"
             ));
         } else if name == WEB {
             let mut service = Table::new("service", WEB);
-            service.set("listen", Value::text("127.0.0.1:${PORT:-5000}"));
-            tables.push(service);
+            service.set("listen", Value::text(LISTEN));
+            tables.push(site.map_or(service, |site| site.service(WEB, Some(LISTEN))));
             if !variables(process.command).contains("PORT") {
                 note("must listen on the port in $PORT, or it never becomes ready");
             }
@@ -102,6 +163,7 @@ fn group(
     own_port: Option<u16>,
     has_release: bool,
     env_file: &Value,
+    shipped: Option<&Shipped<'_>>,
 ) -> Table {
     let mut table = Table::new("group", name);
     if name == RELEASE {
@@ -109,7 +171,10 @@ fn group(
     } else if has_release {
         table.set("after", Value::fields([(RELEASE, Some(Value::text("completed")))]));
     }
-    table.set("boot.command", command(process.command));
+    match shipped {
+        Some(it) => it.write(process.command, name == WEB && own_port.is_none(), &mut table),
+        None => table.set("boot.command", command(process.command)),
+    }
     // A worker's pool finishes its tasks only if the parent alone gets the signal.
     if name != WEB && name != RELEASE && !is_wrapped(process.command) {
         table.set("boot.stop_target", Value::text("main"));

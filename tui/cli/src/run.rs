@@ -136,7 +136,7 @@ fn run(verb: Verb, target: &Target<'_>, serve_host: ServeHost) -> Result<ExitCod
 fn standalone(verb: StandaloneVerb, target: &Target<'_>, serve_host: ServeHost) -> Outcome {
     let Target { global, catalogue, .. } = *target;
     match verb {
-        StandaloneVerb::Init { file, run, uuid } => init::run(&file.file, &run, uuid, global),
+        StandaloneVerb::Init(args) => init::run(&args, global, catalogue),
         StandaloneVerb::Import(args) => import::run(&args, global.json, catalogue),
         StandaloneVerb::Validate { file } => {
             let hints = CommandHints::new(&file.file, None)

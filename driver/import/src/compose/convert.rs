@@ -12,8 +12,30 @@ use crate::{
     document::{self, Table, Value},
     names,
     outcome::{ImportError, Imported, Note, Rank, Result},
+    site::Site,
     variables::Variables,
 };
+
+const ON_HOSTS: &str = "on hosts, containers share no network, publish no fixed port and get no local \
+    files; to reach a group, give it `boot.ports` and a `[service.NAME]`, and use `{service:NAME}` in \
+    place of its name";
+
+/// The group that gets the site's requests: of those with ports, `web` or else the first that is built.
+fn front<'a>(project: &'a Project<'_>, site: Option<&Site>) -> Result<Option<&'a String>> {
+    let Some(site) = site.filter(|site| site.has_domains() || site.has_hosts()) else {
+        return Ok(None);
+    };
+    let published = project.services.iter().filter(|it| it.node.peek("ports").is_some());
+    let web = published.min_by_key(|it| (it.group != "web", it.node.peek("build").is_none()));
+    if web.is_none() && site.has_domains() {
+        let hint = "add `ports` to the service that serves it, or leave out --domain";
+        return Err(ImportError::hinted(
+            "no Compose service publishes a port for the domain",
+            hint,
+        ));
+    }
+    Ok(web.map(|it| &it.group))
+}
 
 /// Converts the first of `sources`, with the others merged over it.
 pub(crate) fn convert(
@@ -21,6 +43,7 @@ pub(crate) fn convert(
     directory: &Path,
     profiles: &[String],
     variables: &Variables,
+    site: Option<&Site>,
 ) -> Result<Imported> {
     let (first, more) =
         sources.split_first().ok_or_else(|| ImportError::general("no file to import"))?;
@@ -29,32 +52,45 @@ pub(crate) fn convert(
     let dependencies = Dependencies::read(&project)?;
     let (mut volumes, mut networks) = (Volumes::new(&project)?, Networks::new(&project)?);
     let (mut groups, mut builds) = (Vec::new(), Vec::new());
+    let (remote, web) = (site.filter(|site| site.has_hosts()), front(&project, site)?);
     for service in &project.services {
         let mut table = Table::new("group", &service.group);
+        remote.iter().for_each(|site| site.place(&mut table));
         table.set("count", service.count.clone());
         dependencies.write_order(service, &mut table);
         let build = build::image(&project, service, &mut table)?;
         builds.extend(build.filter(|build| !builds.contains(build)));
         container::shape(variables, service.node, &mut table)?;
         command::write(variables, service.node, &mut table)?;
-        let services = ports::write(&project, service, &mut table)?;
+        let is_private = remote.is_some() || web == Some(&service.group);
+        let services = ports::write(&project, service, is_private, &mut table)?;
         environment::write(&project, service.node, &mut table)?;
         volumes.mount(service, &mut table)?;
-        networks.attach(service, &mut table)?;
+        if remote.is_none() {
+            networks.attach(service, &mut table)?;
+        }
         container::boot(variables, service.node, &mut table)?;
         container::logging(variables, service.node, &mut table)?;
         dependencies.write_policy(variables, service, &mut table)?;
         groups.push(table);
         groups.extend(services);
     }
-    let resources = volumes.tables()?.into_iter().chain(networks.tables()?);
-    let name = Some(project.name.clone()).filter(|name| !name.is_empty());
-    let mut header = Table::root(&names::valid(&project.name));
+    groups.extend(site.zip(web).map(|(site, web)| site.service(web, None)));
+    let mut resources = site.map(Site::tables).unwrap_or_default();
+    for mut volume in volumes.tables()? {
+        volume.set("host", remote.and_then(Site::first_host));
+        resources.push(volume);
+    }
+    resources.extend(networks.tables()?);
+    let name = Some(project.name.clone()).filter(|name| !name.is_empty() && remote.is_none());
+    let run = names::valid(&project.name);
+    let mut header = site.map_or_else(|| Table::root(&run), |site| site.root(&run));
     header.set("compose_project", name.clone().map(Value::Text));
     header.set("env_file", variables.env_file());
     let general = |rank, message| Note::general(&first.path, message).ranked(rank);
     let mut notes = report::notes(&root);
     notes.extend(dependencies.advice(&project).map(|message| general(Rank::Harmless, message)));
+    notes.extend(remote.map(|_| general(Rank::Action, ON_HOSTS.to_owned())));
     let unset = variables.unset().join(", ");
     if !unset.is_empty() {
         let message = format!("these variables are not set in `.env` or the environment: {unset}");

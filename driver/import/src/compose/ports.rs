@@ -27,10 +27,12 @@ struct Port {
     protocol: String,
 }
 
-/// Writes `boot.ports`, and returns the tables of the services.
+/// Writes `boot.ports`, and returns the tables of the services. With `is_private`, no port is
+/// published at a fixed address.
 pub(super) fn write(
     project: &Project<'_>,
     service: &Service<'_>,
+    is_private: bool,
     table: &mut Table,
 ) -> Result<Vec<Table>> {
     let mode =
@@ -62,6 +64,11 @@ pub(super) fn write(
     let (mut entries, mut services): (Vec<(String, Value)>, _) = (Vec::new(), Vec::new());
     for (item, mut port) in ports.iter().cloned() {
         let name = unused(&port.name(), |name| entries.iter().any(|(known, _)| known == name));
+        if is_private {
+            let protocol = if port.protocol == "udp" { "/udp" } else { "" };
+            entries.push((name, Value::scalar(format!("{}{protocol}", port.target.written()))));
+            continue;
+        }
         let is_shared = service.is_replicated && port.host != Template::default();
         if is_shared && port.protocol == "tcp" {
             let is_first = services.is_empty();

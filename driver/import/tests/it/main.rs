@@ -4,4 +4,5 @@
 mod compose;
 mod invalid;
 mod meaning;
+mod start;
 mod support;

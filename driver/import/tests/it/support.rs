@@ -3,7 +3,7 @@
 use std::{fs, sync::Arc};
 
 use driver_config::{Inputs, ProviderRegistry, Source, resolve};
-use driver_import::{ImportError, Imported, find_files, import};
+use driver_import::{ImportError, Imported, Site, find_files, import, start};
 use executor_docker::DockerFactory;
 use executor_plugin::ProviderFactory;
 use executor_process::ProcessFactory;
@@ -28,15 +28,27 @@ impl Project {
     /// The imported file, which must be valid, and its notes.
     pub(crate) fn valid(&self) -> (String, String) {
         let Imported { text, notes, .. } = self.import().unwrap();
+        self.check(&text);
+        (text, notes.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n"))
+    }
+
+    /// The file that `init` writes for these hosts and domains.
+    pub(crate) fn start(&self, hosts: &[&str], domains: &[&str]) -> Result<String, ImportError> {
+        let owned = |all: &[&str]| all.iter().map(|it| (*it).to_owned()).collect::<Vec<_>>();
+        let site = Site::new(None, Uuid::from_bytes([1; 16]), &owned(hosts), &owned(domains))?;
+        start(self.0.path(), &site, &Inputs::default()).map(|started| started.text)
+    }
+
+    /// Asserts that `text` is a valid file in this project.
+    pub(crate) fn check(&self, text: &str) {
         let providers: [Arc<dyn ProviderFactory>; 2] =
             [Arc::new(ProcessFactory), Arc::new(DockerFactory)];
         let mut inputs = Inputs::default();
         inputs.uuid = Some(Uuid::from_bytes([1; 16]));
-        let source = Source::new(self.0.path().join("cluster.toml"), &text);
+        let source = Source::new(self.0.path().join("cluster.toml"), text);
         if let Err(error) = resolve(&source, &inputs, &ProviderRegistry::new(providers)) {
             panic!("{text}{}", error.render(false));
         }
-        (text, notes.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n"))
     }
 
     pub(crate) fn refusal(&self) -> String {

@@ -49,16 +49,7 @@ pub(crate) enum Verb {
 #[derive(Debug, Subcommand)]
 pub(crate) enum StandaloneVerb {
     /// Create a starter cluster.toml.
-    Init {
-        #[command(flatten)]
-        file: FileArg,
-        /// Name of the run.
-        #[arg(long, default_value = "local")]
-        run: String,
-        /// Print a new run UUID instead of writing a file.
-        #[arg(long)]
-        uuid: bool,
-    },
+    Init(crate::commands::deploy::init::Init),
     /// Convert a Compose file or a Procfile.
     Import(Import),
     /// Check the file for errors.

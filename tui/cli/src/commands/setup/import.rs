@@ -66,7 +66,7 @@ pub(crate) fn run(args: &Import, as_json: bool, catalogue: &ProviderRegistry) ->
 }
 
 /// Prints the notes that matter, and one line for all others.
-fn print_notes(notes: &[Note]) {
+pub(crate) fn print_notes(notes: &[Note]) {
     let (harmless, others): (Vec<_>, Vec<_>) =
         notes.iter().partition(|note| note.rank == Rank::Harmless);
     for note in others {
@@ -141,6 +141,6 @@ fn print_steps(imported: &Imported, target: &Path, steps: Vec<(String, &str)>) {
     }
 }
 
-fn invalid(error: &ImportError) -> Failure {
+pub(crate) fn invalid(error: &ImportError) -> Failure {
     Failure::new(Exit::Invalid, error.to_string()).hint(error.hint())
 }

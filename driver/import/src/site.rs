@@ -1,0 +1,130 @@
+//! The hosts and domains that `init` deploys a project to.
+
+use std::net::Ipv6Addr;
+
+use reconciler_core::id::{RunName, Uuid};
+
+use super::{
+    document::{Table, Value},
+    outcome::{ImportError, Result},
+};
+
+const PROVIDER: &str = "servers";
+
+/// Where a project is to run.
+#[derive(Debug)]
+pub struct Site {
+    run: Option<RunName>,
+    uuid: Uuid,
+    /// The name and the address of each host. Without any, the project runs on this machine.
+    hosts: Vec<(String, String)>,
+    domains: Vec<String>,
+}
+
+impl Site {
+    /// Checks the addresses of the hosts, and the domains. Without `run`, the project names the run.
+    pub fn new(
+        run: Option<RunName>,
+        uuid: Uuid,
+        hosts: &[String],
+        domains: &[String],
+    ) -> Result<Self> {
+        let mut named: Vec<(String, String)> = Vec::new();
+        for (number, address) in (1..).zip(hosts) {
+            let host = host_of(address).ok_or_else(|| {
+                // The text may hold a password, so it is not repeated.
+                let message = format!("--host number {number} is not an SSH address");
+                ImportError::hinted(message, "write it as USER@HOST or USER@HOST:PORT")
+            })?;
+            if named.iter().any(|(_, known)| known == address) {
+                return Err(ImportError::hinted(
+                    format!("{address} is given twice"),
+                    "remove one --host",
+                ));
+            }
+            let is_usable =
+                is_word(host, "") && host.len() < 64 && named.iter().all(|it| it.0 != host);
+            let name = if is_usable { host.to_owned() } else { format!("host_{number}") };
+            named.push((name, address.clone()));
+        }
+        if let Some(bad) = domains.iter().find(|it| !it.split('.').all(|label| is_word(label, "")))
+        {
+            let hint = "write only the name, as in --domain shop.example.com";
+            return Err(ImportError::hinted(format!("{bad:?} is not a domain name"), hint));
+        }
+        let domains = domains.iter().map(|domain| domain.to_ascii_lowercase()).collect();
+        Ok(Self { run, uuid, hosts: named, domains })
+    }
+
+    pub(super) fn has_hosts(&self) -> bool {
+        !self.hosts.is_empty()
+    }
+
+    pub(super) fn has_domains(&self) -> bool {
+        !self.domains.is_empty()
+    }
+
+    /// Starts the file. With a `uuid`, every checkout of the project means the same run.
+    pub(super) fn root(&self, project: &str) -> Table {
+        let mut root = Table::root(self.run.as_ref().map_or(project, RunName::as_str));
+        root.set("uuid", Value::text(self.uuid.to_string()));
+        root
+    }
+
+    /// The tables of the provider, the driver and the ingress.
+    pub(super) fn tables(&self) -> Vec<Table> {
+        let Some(first) = self.first_host() else { return Vec::new() };
+        let entry = |(name, address): &(String, String)| {
+            Value::fields([
+                ("name", Some(Value::text(name))),
+                ("address", Some(Value::text(address))),
+            ])
+        };
+        let mut provider = Table::new("provider", PROVIDER);
+        provider.set("kind", Value::text("ssh"));
+        provider.set_list("hosts", self.hosts.iter().map(entry).collect());
+        let mut driver = Table::single("driver");
+        driver.set("host", first);
+        let mut ingress = Table::single("ingress");
+        ingress.set_list("hosts", self.hosts.iter().map(|(name, _)| Value::text(name)).collect());
+        [provider, driver].into_iter().chain(self.has_domains().then_some(ingress)).collect()
+    }
+
+    pub(super) fn first_host(&self) -> Option<Value> {
+        self.hosts.first().map(|(name, _)| Value::text(name))
+    }
+
+    /// Puts a group on the hosts.
+    pub(super) fn place(&self, group: &mut Table) {
+        group.set("provider", self.has_hosts().then(|| Value::text(PROVIDER)));
+    }
+
+    /// Gives a group one node for each host.
+    pub(super) fn spread(&self, group: &mut Table) {
+        let count = i64::try_from(self.hosts.len()).ok().filter(|count| *count > 1);
+        group.set("count", count.map(Value::Number));
+    }
+
+    /// The service `web` in front of `group`. It listens on `listen` if there is no domain.
+    pub(super) fn service(&self, group: &str, listen: Option<&str>) -> Table {
+        let mut service = Table::new("service", "web");
+        service.set("group", (group != "web").then(|| Value::text(group)));
+        service.set("listen", listen.filter(|_| !self.has_domains()).map(Value::text));
+        service.set_list("domains", self.domains.iter().map(Value::text).collect());
+        service
+    }
+}
+
+fn is_word(text: &str, also: &str) -> bool {
+    text.starts_with(|c: char| c.is_ascii_alphanumeric() || also.contains(c))
+        && text.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c) || also.contains(c))
+}
+
+/// The host in `[USER@]HOST[:PORT]`.
+fn host_of(address: &str) -> Option<&str> {
+    let (user, rest) = address.rsplit_once('@').unwrap_or(("user", address));
+    let is_ipv6 = |text: &str| text.trim_matches(['[', ']']).parse::<Ipv6Addr>().is_ok();
+    let (host, port) = rest.rsplit_once(':').filter(|_| !is_ipv6(rest)).unwrap_or((rest, "22"));
+    let has_port = port.parse::<u16>().is_ok_and(|port| port > 0);
+    (is_word(user, "@_") && has_port && (is_word(host, "") || is_ipv6(host))).then_some(host)
+}
