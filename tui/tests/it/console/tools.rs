@@ -65,7 +65,7 @@ fn rollback_without_a_group_undoes_the_last_release() {
     terminal.press(&[":"]);
     terminal.enter("rollback");
     terminal.shows(&["It goes back to release 1", "Type web:"]);
-    terminal.type_in("web");
+    terminal.press(&["w", "e", "b"]);
     terminal.shows(&["[web_"]);
     until_true("the first release runs", || {
         terminal.press(&["Enter"]);

@@ -133,13 +133,13 @@ fn is_healthy(node: &NodeView) -> bool {
 fn group_notes(group: &GroupView, schedules: &[ScheduleView]) -> String {
     let off = (group.off > 0).then(|| format!(", {} stopped", group.off));
     let done = group.completed.map(|n| format!(", job: {n} of {} completed", group.want));
-    let schedule = schedules.iter().find(|it| it.of == Scheduled::Job(group.group.clone()));
-    let scheduled = schedule.map(|schedule| {
+    let own = schedules.iter().find(|it| it.of == Scheduled::Job(group.group.clone()));
+    let timed = own.map(|schedule| {
         let last = schedule.runs.iter().find_map(|run| run.outcome);
         let failure = if last == Some(RunOutcome::Failed) { ", last run failed" } else { "" };
         format!(", scheduled job{failure}")
     });
-    let done = scheduled.or(done);
+    let done = timed.or(done);
     format!("{}{}", off.unwrap_or_default(), done.unwrap_or_default())
 }
 
