@@ -55,7 +55,9 @@ pub(crate) fn convert(
     let (remote, web) = (site.filter(|site| site.has_hosts()), front(&project, site)?);
     for service in &project.services {
         let mut table = Table::new("group", &service.group);
-        remote.iter().for_each(|site| site.place(&mut table));
+        if let Some(site) = remote {
+            site.place(&mut table);
+        }
         table.set("count", service.count.clone());
         dependencies.write_order(service, &mut table);
         let build = build::image(&project, service, &mut table)?;

@@ -72,11 +72,8 @@ pub(super) fn write(
         let is_shared = service.is_replicated && port.host != Template::default();
         if is_shared && port.protocol == "tcp" {
             let is_first = services.is_empty();
-            let own = if is_first {
-                service.group.clone()
-            } else {
-                names::valid(&format!("{}-{name}", service.group))
-            };
+            let further = names::valid(&format!("{}-{name}", service.group));
+            let own = if is_first { service.group.clone() } else { further };
             let own = unused(&own, |own| {
                 !is_first && project.services.iter().any(|other| other.group == own)
             });
