@@ -13,7 +13,7 @@ use executor_plugin::{atomic_file, boot_files, volume::create_private_dir};
 use reconciler_core::desired::NodeSpec;
 
 use crate::{
-    files::{copy_hashing, short_hash, sync_all, unreadable},
+    files::{copy_hashing, short_hash, unreadable},
     scan::{self, Listing},
     snapshot::{Entry, Name, Snapshot},
     store::{Store, absent},
@@ -82,7 +82,7 @@ impl Store {
         let known = fs::read(&index).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
         let (known, mut next): (Index, Index) = (known.unwrap_or_default(), Index::new());
         let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs().cast_signed();
-        let (mut snapshot, mut has_added) = (Snapshot::default(), false);
+        let (mut snapshot, mut added) = (Snapshot::default(), Vec::new());
         for (path, found) in &listing.entries {
             let (full, at) = (listing.root.join(path), unreadable(path));
             let plain = if found.mode() & 0o100 == 0 { 0o644 } else { 0o755 };
@@ -97,7 +97,7 @@ impl Store {
                 };
                 if mode == Mode::Keep && !self.has_object(&hash, size) {
                     (hash, size) = self.add_object(open()?)?;
-                    has_added = true;
+                    added.push(hash.clone());
                 }
                 if found.ctime() < now - SETTLED {
                     next.insert(stamp(found), hash.clone());
@@ -108,9 +108,7 @@ impl Store {
             };
             snapshot.entries.push((Name::of(path), entry));
         }
-        if has_added {
-            sync_all(&self.dir)?;
-        }
+        self.sync(&added)?;
         if mode != Mode::Compare && next != known {
             create_private_dir(&indexes)?;
             atomic_file::replace(

@@ -24,12 +24,14 @@ use executor_plugin::{
 use tempfile::NamedTempFile;
 
 use crate::{
-    files::{copy_hashing, lock_file, names_in},
+    files::{copy_hashing, lock_file, names_in, sync_all},
     snapshot::{Entry, Snapshot},
 };
 
 /// A new snapshot stays this long without a release, since its plan may wait for a confirmation.
 const GRACE: Duration = Duration::from_hours(1);
+/// The most new files that are synced one by one.
+const SYNCED_SINGLY: usize = 16;
 
 #[derive(Clone, Debug)]
 pub struct Store {
@@ -79,6 +81,17 @@ impl Store {
         Ok((hash, size))
     }
 
+    /// Writes the files `added` to disk. A few are synced one by one, so that a small change does not
+    /// wait for everything else that was written to the file system.
+    pub(crate) fn sync(&self, added: &[String]) -> io::Result<()> {
+        if added.len() > SYNCED_SINGLY {
+            return sync_all(&self.dir);
+        }
+        let dir = (!added.is_empty()).then(|| self.dir.join("objects"));
+        let mut paths = added.iter().map(|hash| self.object(hash)).chain(dir);
+        paths.try_for_each(|path| File::open(path)?.sync_all())
+    }
+
     /// Stores the entries of a snapshot whose files are here.
     pub(crate) fn add_list(&self, id: &str, snapshot: &Snapshot) -> io::Result<()> {
         let path = self.list_path(id);
@@ -99,15 +112,18 @@ impl Store {
         };
         create(to)?;
         let entries = || snapshot.entries.iter().map(|(name, entry)| (to.join(name.path()), entry));
+        let mut last = to.to_owned();
         for (path, entry) in entries() {
-            create(if let Entry::Dir { .. } = entry {
-                &path
-            } else {
-                path.parent().unwrap_or(to)
-            })?;
+            let dir =
+                if let Entry::Dir { .. } = entry { &path } else { path.parent().unwrap_or(to) };
+            if dir != last {
+                create(dir)?;
+                dir.clone_into(&mut last);
+            }
             if let Entry::File { mode, hash, .. } = entry {
                 let file = OpenOptions::new().write(true).create_new(true).open(&path)?;
-                self.copy_object(hash, file).and_then(|()| chmod(&path, *mode))?;
+                self.copy_object(hash, &file)?;
+                file.set_permissions(fs::Permissions::from_mode(mode & 0o777))?;
             }
         }
         // Links come last, so that nothing is written through one.

@@ -206,6 +206,12 @@ fn a_directory_is_made_once_and_stays_while_it_may_be_needed() {
     }
     let left = ["a", "held", "written", "cached", "1", "6"].map(|key| trees.is_ready(key));
     assert_eq!(left, [false, true, true, false, true, true]);
+    assert!(!trees.path("a").exists());
+    let begun = Instant::now();
+    while fs::read_dir(trees.path("trash")).unwrap().next().is_some() {
+        assert!(begun.elapsed().as_secs() < 60, "the old directories are not deleted");
+        std::thread::yield_now();
+    }
 }
 
 #[test]

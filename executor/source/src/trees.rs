@@ -5,6 +5,7 @@
 //! | `KEY/` | The files. A setup may record absolute paths, so the directory is never renamed. |
 //! | `KEY.digest` | Written last. It tells whether a node has written to the directory since. |
 //! | `KEY.lock` | Held while the directory is made or removed. |
+//! | `trash/KEY` | An old directory that is being deleted. |
 //! | `users/ATTEMPT` | The key of a node's directory. |
 //! | `recent/GROUP` | The keys of a group's last releases. |
 
@@ -138,10 +139,29 @@ impl Trees {
                 tracing::info!("keeping {}, because a node wrote to it", dir.display());
             } else if !self.used()?.contains(key) {
                 fs::remove_file(self.seal(key))?;
-                remove_tree(&dir)?;
+                let trash = self.0.join("trash");
+                fs::create_dir_all(&trash)?;
+                remove_tree(&trash.join(key))?;
+                if_found(fs::rename(&dir, trash.join(key)))?;
             }
         }
-        Ok(())
+        self.empty_trash()
+    }
+
+    /// Deletes in the background, so that a deploy does not wait for it. If this process ends first,
+    /// the next prune does the rest.
+    fn empty_trash(&self) -> io::Result<()> {
+        let trash = self.0.join("trash");
+        let names = names_in(&trash)?;
+        if names.is_empty() {
+            return Ok(());
+        }
+        let delete = move || {
+            if let Err(error) = names.iter().try_for_each(|name| remove_tree(&trash.join(name))) {
+                tracing::warn!(%error, "cannot delete the directory of an old release");
+            }
+        };
+        std::thread::Builder::new().name("trash".to_owned()).spawn(delete).map(drop)
     }
 
     fn used(&self) -> io::Result<BTreeSet<String>> {
