@@ -62,6 +62,8 @@ extern crate alloc;
 extern crate std;
 
 pub mod canonical;
+#[doc(hidden)]
+pub mod certificate;
 pub mod checkpoint;
 mod compat;
 pub mod cost;

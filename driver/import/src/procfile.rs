@@ -68,7 +68,8 @@ impl<'a> Shipped<'a> {
         let steps: Vec<_> = self.installers.iter().map(|(_, step, _)| *step).collect();
         table.set("boot.setup", command(&steps.join(" && ")));
         let path: Vec<_> = self.installers.iter().map(|(.., bin)| format!("$PWD/{bin}")).collect();
-        let exec = if is_plain(line) && line.split(' ').next() != Some("exec") { "exec " } else { "" };
+        let exec =
+            if is_plain(line) && line.split(' ').next() != Some("exec") { "exec " } else { "" };
         table.set(
             "boot.command",
             command(&format!("PATH=\"{}:$PATH\"; {exec}{line}", path.join(":"))),

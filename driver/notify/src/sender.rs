@@ -55,6 +55,7 @@ impl Sender {
                 NotifyEvent::JobFailed => "failed",
                 NotifyEvent::JobFinished => "finished",
                 NotifyEvent::Expired => "expired",
+                NotifyEvent::Certificate => "lacks a new certificate",
             };
             let code = one.hold.map(|code| format!(" ({})", code.as_str())).unwrap_or_default();
             format!("{} {what}{code}", one.subject)

@@ -35,6 +35,30 @@ pub struct ResourceView {
     /// A recent problem of a service's proxy. Only a status has it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub warning: Option<String>,
+    /// For a service, its domains. Only a status has them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub domains: Vec<DomainView>,
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub non_exhaustive: (),
+}
+
+/// The state of one domain of a service.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct DomainView {
+    /// The address at which clients reach the service.
+    pub url: String,
+    /// True until the ingress serves it, or a problem is known.
+    pub pending: bool,
+    /// The end of its certificate.
+    pub valid_until: Option<reconciler_core::time::Timestamp>,
+    /// Why it is not served, or why the last order of a certificate failed.
+    pub problem: Option<String>,
+    /// The time of the next order after a failed one.
+    pub retry_at: Option<reconciler_core::time::Timestamp>,
+    /// The certificate of the local authority, for a name under `localhost`.
+    pub authority: Option<String>,
     #[doc(hidden)]
     #[serde(skip)]
     pub non_exhaustive: (),

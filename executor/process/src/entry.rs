@@ -8,7 +8,9 @@ use std::{
     path::Path,
 };
 
-use executor_os::sys::{PROXY_MODE, SingleThread, exit_now, helper_mode, runs_on_start};
+use executor_os::sys::{
+    GATEWAY_MODE, PROXY_MODE, SingleThread, exit_now, helper_mode, runs_on_start,
+};
 use rustix::{process::Pid, stdio};
 
 use crate::shim::serve;
@@ -19,7 +21,7 @@ use crate::shim::serve;
 static CONSTRUCTOR: extern "C" fn() = before_main;
 
 extern "C" fn before_main() {
-    if let Some(mode) = helper_mode().filter(|mode| mode != PROXY_MODE) {
+    if let Some(mode) = helper_mode().filter(|mode| mode != PROXY_MODE && mode != GATEWAY_MODE) {
         run(mode == "recover")
     }
 }

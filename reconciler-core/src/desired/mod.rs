@@ -39,6 +39,8 @@ pub use placement::{
 };
 pub use policy::{GroupKind, Policy, RestartPolicy, Timeouts};
 pub use probe::{LivenessBudget, Probe, ProbeCheck, ProbeKind, Probes};
+#[doc(hidden)]
+pub use resources::ingress::{Acme, HttpRoute, Ingress, Tls};
 pub use resources::{
     claims::Claim,
     dns::DnsSpec,

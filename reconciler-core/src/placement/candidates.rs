@@ -8,7 +8,7 @@ use super::{
     usage::{Account, Usage, unplaced},
 };
 use crate::{
-    desired::{ClusterShape, Location, NodeSpec, SiteMark},
+    desired::{ClusterShape, Location, NodeSpec, PortSpec, SiteMark},
     id::{GroupId, LogicalNodeId},
     observed::{ClusterState, NodeRecord},
     ownership::Demand,
@@ -40,12 +40,16 @@ pub(super) struct Need<'r> {
     refused: &'r [Location],
     /// The candidates that the slot's own attempts are on. They do not count against spreading.
     own: Vec<usize>,
+    /// The slot, if it needs fixed ports. Those that it has itself are not in its way.
+    with_ports: Option<LogicalNodeId>,
 }
 
 impl Need<'_> {
     /// True if any new slot of the group would get the same answer.
     pub(super) const fn is_plain(&self) -> bool {
-        self.homes.is_empty() && self.freed.is_none()
+        self.homes.is_empty()
+            && self.freed.is_none()
+            && (self.with_ports.is_none() || self.own.is_empty())
     }
 }
 
@@ -65,6 +69,8 @@ pub(super) struct Candidates<'a> {
     domains: Vec<u64>,
     /// The locations of the volumes that the nodes mount.
     volumes: Vec<Location>,
+    /// The fixed ports of the nodes.
+    ports: Vec<PortSpec>,
     /// How many of the group's shifts are counted here.
     counted: usize,
     /// The shifts that were made here and are not published yet.
@@ -105,9 +111,9 @@ impl<'a> Candidates<'a> {
             });
         }
         let (spec, domains) = (Arc::clone(spec), alloc::vec![0; values.len()]);
-        let volumes = data::of_volumes(shape, &spec);
+        let (volumes, ports) = (data::of_volumes(shape, &spec), spec.fixed_ports());
         let mut candidates =
-            Self { shape, spec, all, domains, volumes, counted: 0, made: Vec::new() };
+            Self { shape, spec, all, domains, volumes, ports, counted: 0, made: Vec::new() };
         if let Some(state) = observed.group(group) {
             let home = Location::new(candidates.spec.provider.clone(), None);
             let mut nodes: BTreeMap<_, _> =
@@ -177,6 +183,7 @@ impl<'a> Candidates<'a> {
         let attempts = attempts.filter(|one| !one.spec.awaits_place());
         Need {
             homes,
+            with_ports: (!self.ports.is_empty()).then(|| slot.clone()),
             freed: follows.and_then(|record| usage.share(&record.spec)),
             refused: follows.map_or(&[], NodeRecord::refusals),
             own: attempts.filter_map(|one| self.find(&one.spec.location()?)).collect(),
@@ -201,7 +208,9 @@ impl<'a> Candidates<'a> {
         }
         let ([new, at_home], demand) = (candidate.barred, Demand::of(&self.spec.shape));
         let barred = if need.homes.is_empty() { new } else { at_home };
+        let port = || usage.taken_port(candidate.account, need.with_ports.as_ref(), &self.ports);
         barred
+            .or_else(|| port().map(Rejection::Port))
             .or_else(|| usage.shortage(candidate.account, demand, need.freed))
             .or_else(|| need.refused.contains(&candidate.location).then_some(Rejection::Refused))
     }
@@ -253,6 +262,9 @@ impl<'a> Candidates<'a> {
         let Candidate { location, account, spec, .. } = self.all.get_mut(n)?;
         self.made.push(Shift::Arrives(*account));
         usage.add(*account, Demand::of(&self.spec.shape));
+        if let Some(slot) = &need.with_ports {
+            usage.hold_ports(*account, slot, &self.ports);
+        }
         Some(Arc::clone(spec.get_or_insert_with(|| Arc::new(self.spec.at(location)))))
     }
 }

@@ -5,7 +5,7 @@ use core::fmt;
 
 use super::{data::has_data, usage::unplaced};
 use crate::{
-    desired::{ClusterShape, GroupKind, Location, Placement, RunNodeGroupSpec, SiteMark},
+    desired::{ClusterShape, GroupKind, Location, Placement, PortSpec, RunNodeGroupSpec, SiteMark},
     id::GroupId,
     observed::{ClusterState, GroupState, NodeRecord},
     ownership::Resource,
@@ -27,6 +27,8 @@ pub(super) enum Rejection<'a> {
     Data,
     /// The provider answered a create with "no capacity".
     Refused,
+    /// Another node there has this fixed port.
+    Port(PortSpec),
     /// The site, or else its provider as a whole, is short of a resource.
     Full {
         resource: Resource,
@@ -48,6 +50,7 @@ impl fmt::Display for Rejection<'_> {
             Self::Unreachable => f.write_str("is unreachable"),
             Self::Data => f.write_str("does not have the node's data"),
             Self::Refused => f.write_str("reported no capacity"),
+            Self::Port(port) => write!(f, "has another node on {}", port.describe()),
             Self::Full { resource, needed, free, total, is_shared } => {
                 let what = if is_shared { "belongs to a full provider" } else { "is full" };
                 let [needed, free, total] = [needed, free, total].map(|n| resource.text(n));

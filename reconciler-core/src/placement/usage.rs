@@ -4,8 +4,8 @@ use alloc::{collections::BTreeMap, vec::Vec};
 
 use super::eligibility::Rejection;
 use crate::{
-    desired::{ClusterShape, Location, NodeSpec, Placement},
-    id::GroupId,
+    desired::{ClusterShape, Location, NodeSpec, Placement, PortSpec},
+    id::{GroupId, LogicalNodeId},
     observed::{ClusterState, GroupState},
     ownership::{Capacity, Demand},
 };
@@ -37,6 +37,8 @@ pub(super) struct Usage<'a> {
     placement: &'a Placement,
     positions: BTreeMap<Location, usize>,
     loads: Vec<Load>,
+    /// The fixed ports of the slots that stay at each site.
+    ports: Vec<(Account, LogicalNodeId, PortSpec)>,
 }
 
 /// The number of a group's attempts that were created without placement.
@@ -49,7 +51,8 @@ impl<'a> Usage<'a> {
     /// Takes time proportional to the locations of all groups, and to the slots being removed.
     pub(super) fn of(observed: &ClusterState, shape: &'a ClusterShape) -> Self {
         let placement = shape.placement();
-        let mut usage = Self { placement, positions: BTreeMap::new(), loads: Vec::new() };
+        let mut usage =
+            Self { placement, positions: BTreeMap::new(), loads: Vec::new(), ports: Vec::new() };
         for (name, state) in observed.groups() {
             usage.count_placed(name, state, shape);
         }
@@ -74,6 +77,7 @@ impl<'a> Usage<'a> {
             let account = self.account(location);
             self.add(account, *used);
         }
+        self.count_ports(name, state, shape);
         let surplus = state.records_from(shape.group(name).map_or(0, |group| group.count));
         for one in surplus.flat_map(|it| it.attempts()).filter(|it| it.spec.is_placed()) {
             if let Some((account, demand)) = self.share(&one.spec) {
@@ -82,6 +86,42 @@ impl<'a> Usage<'a> {
                 });
             }
         }
+    }
+
+    fn count_ports(&mut self, name: &GroupId, state: &GroupState, shape: &ClusterShape) {
+        let Some(group) = shape.group(name) else { return };
+        let ports = group.spec.fixed_ports();
+        let staying =
+            state.records().take_while(|it| !ports.is_empty() && it.slot.index < group.count);
+        for one in staying.flat_map(|it| it.attempts()) {
+            if let Some((account, _)) = self.share(&one.spec) {
+                self.hold_ports(account, &one.slot, &ports);
+            }
+        }
+    }
+
+    /// Reserves `ports` for `slot`, if the location is a site.
+    pub(super) fn hold_ports(
+        &mut self,
+        account: Account,
+        slot: &LogicalNodeId,
+        ports: &[PortSpec],
+    ) {
+        let at_site = ports.iter().filter(|_| account.own != account.provider);
+        self.ports.extend(at_site.map(|port| (account, slot.clone(), *port)));
+    }
+
+    /// The first of `ports` that another slot than `slot` has at a location.
+    pub(super) fn taken_port(
+        &self,
+        account: Account,
+        slot: Option<&LogicalNodeId>,
+        ports: &[PortSpec],
+    ) -> Option<PortSpec> {
+        ports.iter().copied().find(|port| {
+            let mut held = self.ports.iter();
+            held.any(|(at, by, it)| *at == account && Some(by) != slot && it.clashes_with(port))
+        })
     }
 
     pub(super) fn account(&mut self, location: &Location) -> Account {

@@ -73,6 +73,7 @@ impl Snapshot {
             next: (status == ResourceStatus::Kept).then(delete).or(list),
             spec,
             warning: None,
+            domains: Vec::new(),
             non_exhaustive: (),
         }
     }

@@ -14,11 +14,13 @@ use rustix::stdio;
 
 use crate::sys::SingleThread;
 
-/// Set only for a helper: [`PROXY_MODE`] for a proxy, and for the shim `recover` if its predecessor
-/// was killed, otherwise `start`.
+/// Set only for a helper: [`PROXY_MODE`], [`GATEWAY_MODE`], and for the shim `recover` if its
+/// predecessor was killed, otherwise `start`.
 pub const SHIM_VAR: &str = "LEVELHEAD_SHIM";
 /// The value of that variable for a proxy.
 pub const PROXY_MODE: &str = "proxy";
+/// Its value for a gateway.
+pub const GATEWAY_MODE: &str = "gateway";
 
 static CONSTRUCTOR_RAN: AtomicBool = AtomicBool::new(false);
 

@@ -12,8 +12,8 @@ mod signals;
 pub use accounts::{Account, account, group_id, groups_of, switch_user};
 pub use fork::{SingleThread, execute, exit_now};
 pub use helper::{
-    PROXY_MODE, SHIM_VAR, close_inherited, helper_mode, prepare_runtime, runs_on_start,
-    withhold_inherited,
+    GATEWAY_MODE, PROXY_MODE, SHIM_VAR, close_inherited, helper_mode, prepare_runtime,
+    runs_on_start, withhold_inherited,
 };
 pub use reactor::watchable;
 pub use signals::{block_signals, signal_from, unblock_signals};

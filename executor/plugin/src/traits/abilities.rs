@@ -17,8 +17,8 @@ use tokio::sync::Notify;
 
 use super::{
     access::{
-        AccessError, ExecCall, ExecIo, ImageStore, LogRequest, LogSender, NodeRef, Sites, Tunnels,
-        UsageSample,
+        AccessError, ExecCall, ExecIo, Gateways, ImageStore, LogRequest, LogSender, NodeRef, Sites,
+        Tunnels, UsageSample,
     },
     image::{ImageRequest, ImageResponse, PullProgress},
     prepare::{ImageLoader, Prepare},
@@ -86,6 +86,8 @@ pub struct Abilities<'a> {
     #[doc(hidden)]
     pub image_loader: Option<&'a dyn ImageLoader>,
     #[doc(hidden)]
+    pub gateways: Option<&'a dyn Gateways>,
+    #[doc(hidden)]
     pub non_exhaustive: (),
 }
 
@@ -108,6 +110,7 @@ impl<'a> Abilities<'a> {
             names: self.names.or(other.names),
             prepare: self.prepare.or(other.prepare),
             image_loader: self.image_loader.or(other.image_loader),
+            gateways: self.gateways.or(other.gateways),
             non_exhaustive: (),
         }
     }

@@ -29,7 +29,7 @@ mod warning;
 pub use abilities::{Abilities, Exec, Images, Logs, Names, Offers, Usage, Warnings};
 pub use access::{
     AccessError, ChunkStart, ExecCall, ExecInput, ExecIo, ExecOutput, ExecStop, FailedProbe,
-    ImageStore, LogChunk, LogRequest, LogSender, NodeRef, Sites, TerminalSize, Tunnels,
+    Gateways, ImageStore, LogChunk, LogRequest, LogSender, NodeRef, Sites, TerminalSize, Tunnels,
     UsageSample,
 };
 pub use backend::Backend;

@@ -57,7 +57,22 @@ impl ResourceSpec {
             Self::Dns(DnsSpec { listen, domain }) => {
                 &[("listen", text(listen)), ("domain", text(domain))]
             }
-            Self::Service(ServiceSpec { group, port, listen, drain, idle_timeout }) => &[
+            Self::Service(ServiceSpec {
+                group,
+                port,
+                listen,
+                drain,
+                idle_timeout,
+                proxy_protocol,
+                http,
+            }) => &[
+                ("proxy_protocol", flag(proxy_protocol)),
+                ("domains", http.as_ref().map(|it| format!("{:?}", it.domains))),
+                (
+                    "path",
+                    http.as_ref().filter(|it| !it.path.is_empty()).and_then(|it| text(&it.path)),
+                ),
+                ("tls", http.as_ref().and_then(|it| it.tls.shown())),
                 ("idle_timeout", idle_timeout.and_then(|limit| text(&duration(limit.get())))),
                 ("group", text(group)),
                 ("port", text(port)),

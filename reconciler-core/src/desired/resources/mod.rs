@@ -2,6 +2,7 @@
 
 pub(crate) mod claims;
 pub(crate) mod dns;
+pub(crate) mod ingress;
 mod keys;
 pub(crate) mod network;
 pub(crate) mod service;

@@ -5,6 +5,7 @@ use core::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use serde::{Deserialize, Serialize};
 
+use super::ingress::HttpRoute;
 use crate::{desired::PortSpec, id::GroupId, time::Millis};
 
 /// The desired state of a service: a TCP address that balances over the ready nodes of a group.
@@ -22,6 +23,13 @@ pub struct ServiceSpec {
     /// How long a connection may be silent before it is closed. By default there is no limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub idle_timeout: Option<Millis>,
+    /// True if each connection to a node starts with a PROXY header that names the client.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub proxy_protocol: bool,
+    /// The requests that it gets from the ingress.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub http: Option<HttpRoute>,
 }
 
 impl ServiceSpec {
@@ -31,7 +39,15 @@ impl ServiceSpec {
     /// A service on a free loopback port.
     pub const fn new(group: GroupId, port: String) -> Self {
         let listen = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
-        Self { group, port, listen, drain: Self::DRAIN, idle_timeout: None }
+        Self {
+            group,
+            port,
+            listen,
+            drain: Self::DRAIN,
+            idle_timeout: None,
+            proxy_protocol: false,
+            http: None,
+        }
     }
 
     /// Its address, as a fixed port of the driver's machine.

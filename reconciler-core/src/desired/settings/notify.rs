@@ -48,12 +48,20 @@ pub enum NotifyEvent {
     JobFinished,
     /// A `ttl` or `max_total` was reached.
     Expired,
+    /// A certificate could not be obtained or renewed.
+    Certificate,
 }
 
 impl NotifyEvent {
     /// Every kind.
-    pub const ALL: [Self; 5] =
-        [Self::Hold, Self::Rollback, Self::JobFailed, Self::JobFinished, Self::Expired];
+    pub const ALL: [Self; 6] = [
+        Self::Hold,
+        Self::Rollback,
+        Self::JobFailed,
+        Self::JobFinished,
+        Self::Expired,
+        Self::Certificate,
+    ];
 
     /// The word in the config file and in a notification.
     pub const fn as_str(self) -> &'static str {
@@ -63,6 +71,7 @@ impl NotifyEvent {
             Self::JobFailed => "job-failed",
             Self::JobFinished => "job-finished",
             Self::Expired => "expired",
+            Self::Certificate => "certificate",
         }
     }
 }

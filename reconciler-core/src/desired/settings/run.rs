@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::{notify::Notify, supply::Supply};
 use crate::{
     desired::{
-        Backup, Budget, ClusterShape, Maintenance, Placement, RestartBudget, Retention,
+        Backup, Budget, ClusterShape, Ingress, Maintenance, Placement, RestartBudget, Retention,
         compact_serde::is_default,
     },
     id::{ProviderName, ResourceName},
@@ -63,6 +63,10 @@ pub struct RunSettings {
     #[doc(hidden)]
     #[serde(skip_serializing_if = "is_default")]
     pub notify: Option<Notify>,
+    /// The machines that listen for the domains of services, if the file has the table.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "is_default")]
+    pub ingress: Option<Ingress>,
 }
 
 /// Limits on concurrent effects for providers that do not draw from the run's shared pool.
@@ -85,6 +89,7 @@ impl RunSettings {
             restart_budget,
             retention,
             notify,
+            ingress,
             maintenance,
             limits,
             backups,
@@ -111,6 +116,7 @@ impl RunSettings {
         keys.extend(retention.keys().into_iter().map(|(key, it)| (format!("retention.{key}"), it)));
         keys.extend(supply.keys());
         keys.extend(notify.iter().flat_map(Notify::keys));
+        keys.extend(ingress.iter().flat_map(Ingress::keys));
         keys.extend(maintenance.iter().flat_map(Maintenance::keys));
         let grace = destroy_orphans_after.map(|grace| format!("\"{}ms\"", grace.get()));
         keys.extend(grace.map(|grace| ("orphans.destroy_after".to_string(), grace)));
@@ -127,6 +133,7 @@ const DEFAULT: &RunSettings = &RunSettings {
     placement: Placement::NONE,
     maintenance: None,
     notify: None,
+    ingress: None,
     restart_budget: None,
     retention: Retention::DEFAULT,
     replace_after: BTreeMap::new(),

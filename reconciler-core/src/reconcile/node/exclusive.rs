@@ -115,5 +115,8 @@ fn may_share_host(other: &NodeRecord, record: &NodeRecord, group: &GroupContext<
     let stays = group.shape.wanted(&other.slot).is_some_and(|it| it.revision == other.revision);
     let migrates = other.slot == record.slot
         && other.spec.provider_generation() != record.spec.provider_generation();
-    other.spec.provider == record.spec.provider || !(stays || migrates)
+    if other.spec.provider == record.spec.provider {
+        return other.spec.site().zip(record.spec.site()).is_none_or(|(one, two)| one == two);
+    }
+    !(stays || migrates)
 }

@@ -4,6 +4,7 @@
 //! All their data can be serialized, so that a plugin can pass a call on to another machine.
 
 mod exec;
+mod gateways;
 mod images;
 mod logs;
 mod node;
@@ -12,6 +13,7 @@ mod tunnels;
 mod usage;
 
 pub use exec::{ExecCall, ExecInput, ExecIo, ExecOutput, ExecStop, TerminalSize};
+pub use gateways::Gateways;
 pub use images::ImageStore;
 pub use logs::{ChunkStart, LogChunk, LogRequest, LogSender};
 pub use node::AccessError;

@@ -1,0 +1,94 @@
+//! Decides when a certificate is ordered.
+
+use serde::{Deserialize, Serialize};
+
+use crate::time::Timestamp;
+
+/// The pause after each failed order, in minutes. The last one repeats. Let's Encrypt allows five
+/// failed validations of a name in an hour.
+const PAUSES: [u64; 7] = [1, 4, 15, 45, 120, 240, 360];
+
+/// The time in which a certificate is valid.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Validity {
+    /// Its start.
+    pub from: Timestamp,
+    /// Its end.
+    pub until: Timestamp,
+}
+
+/// The orders for one domain since its last certificate.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Orders {
+    /// Their number. An order is counted before it is sent, so one that a crash interrupts counts.
+    pub count: u32,
+    /// The start of the latest one.
+    pub last: Option<Timestamp>,
+}
+
+impl Validity {
+    /// The time of renewal, when a third of the validity is left.
+    pub const fn renewal(self) -> Timestamp {
+        let length = self.until.as_millis().saturating_sub(self.from.as_millis());
+        Timestamp::from_millis(self.until.as_millis().saturating_sub(length / 3))
+    }
+}
+
+impl Orders {
+    /// The time of the next order, for a domain whose certificate is `current`. It is `now` or later.
+    pub fn next(self, current: Option<Validity>, now: Timestamp) -> Timestamp {
+        let nth = usize::try_from(self.count.saturating_sub(1)).unwrap_or(usize::MAX);
+        let pause = PAUSES.get(nth).or(PAUSES.last()).map_or(0, |it| it.saturating_mul(60_000));
+        // After the clock was set back, the latest order seems to lie ahead.
+        let last =
+            self.last.filter(|last| last.as_millis() <= now.as_millis().saturating_add(pause));
+        let retry = last.map(|last| Timestamp::from_millis(last.as_millis().saturating_add(pause)));
+        retry.into_iter().chain(current.map(Validity::renewal)).fold(now, Ord::max)
+    }
+
+    /// These orders and one that starts `now`.
+    #[must_use]
+    pub const fn and_one_at(self, now: Timestamp) -> Self {
+        Self { count: self.count.saturating_add(1), last: Some(now) }
+    }
+}
+
+#[cfg(test)]
+#[expect(clippy::arithmetic_side_effects, reason = "a test may panic")]
+mod tests {
+    use std::vec::Vec;
+
+    use super::{Orders, Validity};
+    use crate::time::Timestamp;
+
+    const HOUR: u64 = 3_600_000;
+
+    fn day(number: u64) -> Timestamp {
+        Timestamp::from_millis(number * 24 * HOUR)
+    }
+
+    #[test]
+    fn certificate_is_ordered_at_once_and_renewed_with_a_third_left() {
+        let current = Some(Validity { from: day(10), until: day(100) });
+        assert_eq!(Orders::default().next(None, day(10)), day(10));
+        assert_eq!(Orders::default().next(current, day(11)), day(70));
+        assert_eq!(Orders::default().next(current, day(120)), day(120));
+    }
+
+    #[test]
+    fn failing_orders_stay_below_five_in_any_hour_and_never_stop() {
+        let (mut orders, mut now, mut times) = (Orders::default(), day(1), Vec::new());
+        for _ in 0..100 {
+            now = orders.next(None, now);
+            orders = orders.and_one_at(now);
+            times.push(now.as_millis());
+        }
+        assert!(times.iter().zip(times.iter().skip(4)).all(|(first, fifth)| fifth - first > HOUR));
+        assert!(times.iter().zip(times.iter().skip(1)).all(|(one, next)| next - one <= 6 * HOUR));
+    }
+
+    #[test]
+    fn clock_that_was_set_back_does_not_postpone_an_order() {
+        assert_eq!(Orders::default().and_one_at(day(400)).next(None, day(5)), day(5));
+    }
+}
