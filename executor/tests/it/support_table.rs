@@ -40,6 +40,7 @@ fn features(factory: &dyn ProviderFactory, options: &ProviderOptions, dir: &Path
         names,
         prepare: _,
         image_loader: _,
+        gateways: _,
         non_exhaustive: (),
     } = provider.abilities();
     assert_eq!(factory.has_volumes(), volumes.is_some(), "{}", factory.kind());

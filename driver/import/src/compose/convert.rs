@@ -85,9 +85,7 @@ pub(crate) fn convert(
     }
     resources.extend(networks.tables()?);
     let name = Some(project.name.clone()).filter(|name| !name.is_empty() && remote.is_none());
-    let run = names::valid(&project.name);
-    let mut header = site.map_or_else(|| Table::root(&run), |site| site.root(&run));
-    header.set("compose_project", name.clone().map(Value::Text));
+    let mut header = header(&names::valid(&project.name), name.clone(), site);
     header.set("env_file", variables.env_file());
     let general = |rank, message| Note::general(&first.path, message).ranked(rank);
     let mut notes = report::notes(&root);
@@ -106,4 +104,11 @@ pub(crate) fn convert(
         starts_at_boot: dependencies.starts_at_boot.get(),
         ..Imported::default()
     })
+}
+
+/// The top-level table.
+fn header(run: &str, compose_project: Option<String>, site: Option<&Site>) -> Table {
+    let mut header = site.map_or_else(|| Table::root(run), |site| site.root(run));
+    header.set("compose_project", compose_project.map(Value::Text));
+    header
 }

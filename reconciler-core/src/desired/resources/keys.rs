@@ -10,8 +10,7 @@ use super::{
 impl ResourceSpec {
     /// Every setting that has a value, as TOML. Plans hash these and show how they change.
     pub fn keys(&self) -> BTreeMap<&'static str, String> {
-        let text = |value: &dyn core::fmt::Display| Some(format!("{:?}", format!("{value}")));
-        let optional = |value: &Option<String>| value.as_ref().and_then(|value| text(value));
+        let optional = |value: &Option<String>| value.as_ref().map(|value| text(value));
         let flag = |value: &bool| value.then(|| "true".into());
         let keys: &[(&str, Option<String>)] = match self {
             Self::Network(NetworkSpec {
@@ -25,7 +24,7 @@ impl ResourceSpec {
                 adopt,
             }) => &[
                 ("compose_project", flag(adopt)),
-                ("provider", text(provider)),
+                ("provider", Some(text(provider))),
                 ("external", flag(external)),
                 ("name", optional(name)),
                 ("internal", flag(internal)),
@@ -45,43 +44,42 @@ impl ResourceSpec {
                 adopt,
             }) => &[
                 ("compose_project", flag(adopt)),
-                ("provider", text(provider)),
+                ("provider", Some(text(provider))),
                 ("host", optional(site)),
                 ("for_containers", flag(for_containers)),
-                ("access", text(&access.as_str())),
-                ("reclaim", text(&reclaim.as_str())),
+                ("access", Some(text(&access.as_str()))),
+                ("reclaim", Some(text(&reclaim.as_str()))),
                 ("min_free", min_free_mib.map(|mib| format!("\"{mib} MiB\""))),
                 ("external", flag(external)),
                 ("name", optional(name)),
             ],
             Self::Dns(DnsSpec { listen, domain }) => {
-                &[("listen", text(listen)), ("domain", text(domain))]
+                &[("listen", Some(text(listen))), ("domain", Some(text(domain)))]
             }
-            Self::Service(ServiceSpec {
-                group,
-                port,
-                listen,
-                drain,
-                idle_timeout,
-                proxy_protocol,
-                http,
-            }) => &[
-                ("proxy_protocol", flag(proxy_protocol)),
-                ("domains", http.as_ref().map(|it| format!("{:?}", it.domains))),
-                (
-                    "path",
-                    http.as_ref().filter(|it| !it.path.is_empty()).and_then(|it| text(&it.path)),
-                ),
-                ("tls", http.as_ref().and_then(|it| it.tls.shown())),
-                ("idle_timeout", idle_timeout.and_then(|limit| text(&duration(limit.get())))),
-                ("group", text(group)),
-                ("port", text(port)),
-                ("listen", text(listen)),
-                ("drain", text(&duration(drain.get()))),
-            ],
+            Self::Service(service) => &service_keys(service),
         };
         keys.iter().filter_map(|(key, value)| Some((*key, value.clone()?))).collect()
     }
+}
+
+fn service_keys(service: &ServiceSpec) -> [(&'static str, Option<String>); 9] {
+    let ServiceSpec { group, port, listen, drain, idle_timeout, proxy_protocol, http } = service;
+    let http = http.as_ref();
+    [
+        ("group", Some(text(group))),
+        ("port", Some(text(port))),
+        ("listen", Some(text(listen))),
+        ("drain", Some(text(&duration(drain.get())))),
+        ("idle_timeout", idle_timeout.map(|limit| text(&duration(limit.get())))),
+        ("proxy_protocol", proxy_protocol.then(|| "true".into())),
+        ("domains", http.map(|it| format!("{:?}", it.domains))),
+        ("path", http.filter(|it| !it.path.is_empty()).map(|it| text(&it.path))),
+        ("tls", http.and_then(|it| it.tls.shown())),
+    ]
+}
+
+fn text(value: &dyn core::fmt::Display) -> String {
+    format!("{:?}", format!("{value}"))
 }
 
 fn duration(millis: u64) -> String {
