@@ -138,17 +138,18 @@ pub mod view {
     };
     pub use driver_protocol::{
         Basis, BlockerView, BoundView, BundleView, ChangeKind, ChangeView, CheckpointView,
-        CostView, DeferredView, DemandView, Dollars, DriftView, DriverView, Drivers, EventView,
-        EventsView, ExecRequest, FactValue, FactView, GroupCostView, GroupUsage, GroupView,
-        HealthView, HoldView, HostAction, HostPlacement, HostView, ImageView, ImagesView,
-        ImpactView, LimitsView, LogBatch, LogLine, LogNotice, LogNoticeKind, LogOrigin, LogQuery,
-        LogRun, MaintenanceView, Member, Moment, NodeUsage, OperationStepView, OperationView,
-        OrphanDetails, OrphanView, OrphansView, OutputView, OutsideWindow, OwnerView, PassView,
-        PastView, PlanCostView, PlanGroupView, PrunedView, ReadyView, RecoveryOperationView,
-        RecoveryStepView, RecoveryVerb, RecoveryView, RefusalKind, ReleaseView, ResourceChangeView,
-        ResourceView, RestartBudgetView, RunState, ServiceNodesView, ShownOperationView, StepView,
-        SurgeView, TraceExportView, TraceStepView, TraceView, UnreadOperationView, UpdateView,
-        UsageView, VIEW_SCHEMA, WaitsForView, WindowView,
+        CostView, DeferredView, DemandView, Dollars, DomainView, DriftView, DriverView, Drivers,
+        EventView, EventsView, ExecRequest, FactValue, FactView, GroupCostView, GroupUsage,
+        GroupView, HealthView, HoldView, HostAction, HostPlacement, HostView, ImageView,
+        ImagesView, ImpactView, LimitsView, LogBatch, LogLine, LogNotice, LogNoticeKind, LogOrigin,
+        LogQuery, LogRun, MaintenanceView, Member, Moment, NodeUsage, OperationStepView,
+        OperationView, OrphanDetails, OrphanView, OrphansView, OutputView, OutsideWindow,
+        OwnerView, PassView, PastView, PlanCostView, PlanGroupView, PrunedView, ReadyView,
+        RecoveryOperationView, RecoveryStepView, RecoveryVerb, RecoveryView, RefusalKind,
+        ReleaseView, ResourceChangeView, ResourceView, RestartBudgetView, RunState,
+        ServiceNodesView, ShownOperationView, StepView, SurgeView, TraceExportView, TraceStepView,
+        TraceView, UnreadOperationView, UpdateView, UsageView, VIEW_SCHEMA, WaitsForView,
+        WindowView,
     };
 
     #[doc(hidden)]

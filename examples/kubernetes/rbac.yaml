@@ -21,6 +21,8 @@ rules:
   # Each of the following rules is needed only for the feature that it names.
   # Secrets. Levelhead never reads one back.
   - { apiGroups: [""], resources: [secrets], verbs: [create, delete] }
+  # The `domains` of services.
+  - { apiGroups: [networking.k8s.io], resources: [ingresses], verbs: [create, get, list, patch, delete] }
   # Volumes.
   - { apiGroups: [""], resources: [persistentvolumeclaims], verbs: [create, get, list, delete] }
   # The hooks post_start and pre_stop.

@@ -4,8 +4,8 @@
 //! clients authenticate with a token or a certificate.
 //!
 //! May depend on: `checkpoint`, `driver-config`, `driver-controller`, `driver-documents`,
-//! `driver-protocol`, `executor-agent`, `executor-dispatch`, `executor-kit`, `executor-plugin`,
-//! `reconciler-core`.
+//! `driver-gateway`, `driver-protocol`, `executor-agent`, `executor-dispatch`, `executor-kit`,
+//! `executor-plugin`, `executor-proxy`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod agents;

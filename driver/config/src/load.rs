@@ -224,7 +224,7 @@ fn root_settings(
     super::sections::boot::source::apply(&mut parsed, &providers, out);
     defaults::workdirs(version, &providers, &mut parsed);
     defaults::boot_times(&providers, registry, &mut parsed);
-    let file = Declarations { root, version, providers: &providers };
+    let file = Declarations { root, version, providers: &providers, base_dir: base_dir(source) };
     let resources = resources::read(&file, &mut parsed, out);
     super::sections::boot::files::apply(base_dir(source), &mut parsed, out);
     let mut origin = super::declared::origin(root, version, &parsed, out);
@@ -239,6 +239,8 @@ fn root_settings(
     let guardrails = guardrail::read(root, &groups, out);
     let mut run_settings =
         super::run_settings::read(root, parallelism, (&providers, registry), out);
+    run_settings.ingress =
+        super::sections::resources::services::ingress::read(&file, &resources, out);
     run_settings.placement = placement;
     let shape = ClusterShape::new(run?, uuid?, Generation::new(1), groups);
     let shape = shape.map(|shape| shape.with_run_settings(run_settings));

@@ -70,6 +70,13 @@ impl Notifications {
         }
     }
 
+    pub(crate) fn add_failed_order(&mut self, domain: &str, message: &str, at: Timestamp) {
+        self.add(NotifyEvent::Certificate, None, message, at);
+        if let Some(added) = self.0.last_mut() {
+            domain.clone_into(&mut added.subject);
+        }
+    }
+
     /// Adds the rollbacks of `edit`, which `who` has confirmed.
     pub(crate) fn add_edit(&mut self, edit: &Edit, who: &str, at: Timestamp) {
         if let Edit::Rollback { groups } = edit {

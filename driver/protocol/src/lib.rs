@@ -74,7 +74,7 @@ pub use refusal::{Refusal, RefusalCode};
 pub use request::{ExecRequest, OutputView, RecoveryVerb, RefusalKind, ReleaseView};
 pub use requester::Consent;
 pub use requester::{Frontend, Requester};
-pub use resource::{ResourceView, ServiceNodesView};
+pub use resource::{DomainView, ResourceView, ServiceNodesView};
 pub use run::{
     DriverView, EventView, FileProblemKind, FileView, GroupView, HoldView, NodeView, OrphanView,
     OutstandingKind, OutstandingView, PassView, ProviderView, RunState, RunView, SurgeView,

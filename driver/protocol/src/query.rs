@@ -347,3 +347,40 @@ mod tests {
         assert_eq!(moment(r#"{"subject":"a"}"#), None);
     }
 }
+
+/// The last lines of the access log of each machine of the ingress.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct AccessLog {
+    /// The cursor of an earlier page, to get only newer lines.
+    pub cursor: Option<String>,
+    /// The time before the first line, in microseconds since 1970.
+    pub since: u64,
+    /// The most lines of each machine.
+    pub limit: usize,
+}
+
+/// The answer to [`AccessLog`], oldest first.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct AccessPage {
+    pub lines: Vec<AccessLine>,
+    pub cursor: String,
+    /// The machines that could not be read.
+    pub problems: Vec<String>,
+}
+
+/// One HTTP request.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct AccessLine {
+    /// In microseconds since 1970.
+    pub time: u64,
+    /// The host that took it. `None` for the driver's machine.
+    pub host: Option<String>,
+    pub service: String,
+    pub text: String,
+}
+
+impl Query for AccessLog {
+    type Answer = AccessPage;
+    const PATH: &'static str = "/v1/query/access";
+}

@@ -5,8 +5,8 @@
 //! through a `context::Context`, and asks for a pass through the `fact_queue::FactQueue`.
 //!
 //! May depend on: `checkpoint`, `driver-api`, `driver-config`, `driver-controller`,
-//! `driver-documents`, `driver-notify`, `driver-protocol`, `executor-agent`, `executor-dispatch`,
-//! `executor-plugin`, `executor-proxy`, `reconciler-core`.
+//! `driver-documents`, `driver-gateway`, `driver-notify`, `driver-protocol`, `executor-agent`,
+//! `executor-dispatch`, `executor-plugin`, `executor-proxy`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod agents;

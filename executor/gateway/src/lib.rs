@@ -1,1 +1,33 @@
-//! Internal: the gateway.
+//! Internal: the gateway, a process on each machine that carries traffic without a driver.
+//!
+//! All runs of a user on a machine share one. Each driver sends it an [`protocol::Entry`], which it
+//! keeps using, also after a restart. It makes no decisions.
+//!
+//! ```text
+//! client ─▶ http ────┐                       ┌─▶ a node on this machine
+//!                    ├─▶ a service's pool ───┤
+//! node ─▶ relay ─▶ outlet                    └─▶ peer ═ mutual TLS ═▶ inlet ─▶ a node there
+//! ```
+//!
+//! - `client` starts it and sends it requests, and `server` answers them.
+//! - `state` holds the entries, and `share` is what one of them becomes.
+//! - `listeners` has the ports, and passes them to a newer gateway.
+//!
+//! May depend on: `executor-os`, `executor-plugin`, `executor-proxy`, `reconciler-core`.
+#![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
+
+mod client;
+mod entry;
+mod http;
+mod inlet;
+mod listeners;
+mod outlet;
+mod peer;
+pub mod protocol;
+mod server;
+mod share;
+mod state;
+mod tls;
+
+pub use client::{local_root, send, send_encoded};
+pub use tls::certified_key;

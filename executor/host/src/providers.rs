@@ -205,15 +205,20 @@ impl Host {
         Ok(())
     }
 
+    /// Levelhead's directory on the host. Below it are `runs`, the run and the provider.
+    pub(super) fn top(&self) -> io::Result<&std::path::Path> {
+        Ok(self.directory.root().ancestors().nth(3).ok_or(io::ErrorKind::NotFound)?)
+    }
+
     /// Lets other users reach the binary and `boot.files`, without listing them. A directory that
     /// holds more than Levelhead's files stays as it is.
     fn let_users_pass(&self) -> io::Result<()> {
-        // Below it are `runs`, the run and the provider.
-        let Some(top) = self.directory.root().ancestors().nth(3) else { return Ok(()) };
+        let top = self.top()?;
         let mode = fs::metadata(top)?.permissions().mode();
         let is_ours = |entry: io::Result<fs::DirEntry>| {
-            entry
-                .is_ok_and(|it| ["bin", "runs", "tunnels"].iter().any(|own| it.file_name() == *own))
+            entry.is_ok_and(|it| {
+                ["bin", "gateway", "runs", "tunnels"].iter().any(|own| it.file_name() == *own)
+            })
         };
         if mode & 0o011 != 0o011 && fs::read_dir(top)?.all(is_ours) {
             fs::set_permissions(top, fs::Permissions::from_mode(mode | 0o011))?;

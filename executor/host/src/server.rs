@@ -162,6 +162,9 @@ async fn execute(
         Call::Stream(stream) => streams::serve(host, stream, ends).await,
         Call::DeleteData(data) => reply(queries::delete_data(host, &data).await?),
         Call::RemoveImage(image) => reply(queries::remove_image(host, *image).await),
+        Call::Gateway(request) => {
+            reply(executor_gateway::send_encoded(host.top()?, &request).await?)
+        }
         Call::Wipe => {
             let root = host.directory.root();
             executor_plugin::volume::error::if_found(fs::remove_dir_all(root))?;

@@ -114,6 +114,19 @@ impl Exchange {
     }
 }
 
+/// Follows the requests of a connection alone, to find one that can be read in two ways.
+#[derive(Debug, Default)]
+pub struct Framing(Exchange);
+
+impl Framing {
+    /// Advances over the client's `bytes`. False from the first request that is not plain HTTP/1.
+    pub fn follow(&mut self, bytes: &[u8]) -> bool {
+        self.0.client_sent(bytes);
+        self.0.unanswered.clear();
+        self.0.mode != Mode::Opaque
+    }
+}
+
 impl Message {
     /// Advances over `bytes`. An error gives the mode in which following ends.
     fn follow(

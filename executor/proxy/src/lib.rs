@@ -7,13 +7,16 @@
 //! - `pool` picks a node for a connection, and `session` relays it through two `pipe`s.
 //! - `http` finds the gaps between HTTP/1 requests, in which a connection can change nodes.
 //! - `silence` decides when a connection is given up, and `trouble` tells `status` of problems.
+//! - `upstream` is the connection to a node, and `relay` the way from an SSH host to a service.
 //! - `dns` is what the process does instead if it is the run's DNS server.
 //!
 //! May depend on: `executor-kit`, `executor-os`, `executor-plugin`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
+mod descriptors;
 mod dns;
 mod entry;
+pub mod gateway_status;
 mod http;
 mod listeners;
 mod log;
@@ -27,5 +30,20 @@ mod session;
 mod silence;
 mod spawn;
 mod trouble;
+mod upstream;
 
 pub use trouble::Trouble;
+
+/// The parts of a proxy that a gateway uses too.
+pub mod parts {
+    pub use crate::{
+        descriptors::{receive_socket, send_socket},
+        http::Framing,
+        listeners::{ACCEPT_PAUSE, bind, keep_alive},
+        log::log,
+        pool::{Hold, Node, Pool},
+        protocol::{Route, Table},
+        session::{reset_on_close, run as run_session},
+        upstream::{Stream, Upstream, Way},
+    };
+}

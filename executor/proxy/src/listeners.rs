@@ -28,7 +28,7 @@ use tokio::{
 use super::{log::log, pool::Pool, session};
 
 /// The pause after `accept` failed, which usually means that the system is out of descriptors.
-pub(super) const ACCEPT_PAUSE: Duration = Duration::from_millis(20);
+pub const ACCEPT_PAUSE: Duration = Duration::from_millis(20);
 /// How often silent connections are checked while another waits for a descriptor.
 const STARVED_PERIOD: Duration = Duration::from_millis(250);
 /// Connections that wait to be accepted. The kernel lowers this to `net.core.somaxconn`.
@@ -90,7 +90,8 @@ impl Listeners {
     }
 }
 
-fn bind(address: SocketAddr) -> io::Result<TcpListener> {
+/// Listens on `address`, with the options that accepted connections need.
+pub fn bind(address: SocketAddr) -> io::Result<TcpListener> {
     let socket = match address {
         SocketAddr::V4(_) => TcpSocket::new_v4()?,
         SocketAddr::V6(_) if address.ip() == PortSpec::EVERY_ADDRESS => {
@@ -112,7 +113,7 @@ fn bind(address: SocketAddr) -> io::Result<TcpListener> {
 }
 
 /// Makes the kernel notice within two minutes that the peer is gone.
-pub(super) fn keep_alive(socket: &impl AsFd) -> io::Result<()> {
+pub fn keep_alive(socket: &impl AsFd) -> io::Result<()> {
     sockopt::set_socket_keepalive(socket, true)?;
     sockopt::set_tcp_keepidle(socket, Duration::from_mins(1))?;
     sockopt::set_tcp_keepintvl(socket, Duration::from_secs(15))?;

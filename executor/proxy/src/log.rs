@@ -13,7 +13,7 @@ const PREVIOUS: &str = "proxy.log.1";
 const BYTES_MAX: u64 = 256 * 1024;
 
 /// Appends a line with the Unix time. Errors are ignored, because traffic matters more.
-pub(super) fn log(line: Arguments<'_>) {
+pub fn log(line: Arguments<'_>) {
     if fs::metadata(FILE).is_ok_and(|file| file.len() >= BYTES_MAX) {
         drop(fs::rename(FILE, PREVIOUS));
     }

@@ -7,10 +7,7 @@ use std::{
     task::{Context, Poll, ready},
 };
 
-use tokio::{
-    io::{AsyncRead as _, AsyncWrite as _, ReadBuf},
-    net::TcpStream,
-};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 /// The most bytes that are read at once.
 const CHUNK_LEN: usize = 16 * 1024;
@@ -50,8 +47,8 @@ impl Pipe {
     pub(super) fn poll(
         &mut self,
         cx: &mut Context<'_>,
-        from: &mut TcpStream,
-        to: &mut TcpStream,
+        from: &mut (impl AsyncRead + Unpin),
+        to: &mut (impl AsyncWrite + Unpin),
         mut observe: impl FnMut(&[u8]),
     ) -> Poll<PipeEnd> {
         if self.end.is_some() {
@@ -63,6 +60,10 @@ impl Pipe {
             let mut chunk = ReadBuf::uninit(&mut space);
             let mut bytes = stored.as_slice();
             if bytes.is_empty() {
+                // An encrypted stream may still hold a part of the last chunk.
+                if ready!(Pin::new(&mut *to).poll_flush(cx)).is_err() {
+                    return self.ended(PipeEnd::ReceiverLost);
+                }
                 if ready!(Pin::new(&mut *from).poll_read(cx, &mut chunk)).is_err() {
                     return self.ended(PipeEnd::SenderLost);
                 }

@@ -1,6 +1,7 @@
 //! Picks a node for each connection in turn, and counts the connections that a drain waits for.
 
 use std::{
+    any::Any,
     collections::BTreeMap,
     io,
     sync::{
@@ -13,6 +14,7 @@ use std::{
 use executor_kit::probe::{Target, is_loopback};
 use reconciler_core::id::Uuid;
 use tokio::{
+    io::AsyncWriteExt as _,
     net::TcpStream,
     sync::Notify,
     time::{Instant, sleep, timeout},
@@ -22,6 +24,7 @@ use super::{
     listeners::keep_alive,
     log::log,
     protocol::{Route, Table},
+    upstream::{Upstream, Way, proxy_header},
 };
 
 /// How long a node may take to accept a connection. It allows one retransmission.
@@ -34,8 +37,12 @@ const PAUSES: (Duration, Duration) = (Duration::from_millis(5), Duration::from_m
 const DRAIN_POLL: Duration = Duration::from_millis(10);
 
 /// A node that is or was in the table.
-pub(super) struct Node {
-    route: Route,
+pub struct Node {
+    pub route: Route,
+    /// The way to its host, if that is another one.
+    pub way: Option<Arc<dyn Way>>,
+    /// What a user of the pool keeps for it, such as idle connections.
+    kept: OnceLock<Box<dyn Any + Send + Sync>>,
     target: Target,
     is_local: bool,
     /// The connections that a drain waits for.
@@ -51,8 +58,8 @@ pub(super) struct Node {
 }
 
 /// A connection's claim on a node. A drain waits for it while it is active.
-pub(super) struct Hold {
-    pub(super) node: Arc<Node>,
+pub struct Hold {
+    pub node: Arc<Node>,
     is_active: bool,
 }
 
@@ -63,6 +70,7 @@ struct Nodes {
     retired: Vec<Weak<Node>>,
     next: usize,
     wait: Duration,
+    proxy_protocol: bool,
     idle_timeout: Option<Duration>,
     /// The number of accepted connections that wait for a descriptor.
     starved: usize,
@@ -70,7 +78,7 @@ struct Nodes {
 
 /// The nodes of the service.
 #[derive(Default)]
-pub(super) struct Pool(Mutex<Nodes>);
+pub struct Pool(Mutex<Nodes>);
 
 fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
@@ -79,13 +87,20 @@ fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 impl Pool {
     /// Sends new connections to the nodes of `table` only.
     pub(super) fn replace(&self, table: &Table) {
+        self.replace_with(table, |_| None);
+    }
+
+    /// Likewise, where `way_of` gives the way to another host.
+    pub fn replace_with(&self, table: &Table, way_of: impl Fn(&str) -> Option<Arc<dyn Way>>) {
         let mut nodes = locked(&self.0);
         let mut old: BTreeMap<_, _> =
             nodes.serving.drain(..).map(|it| (key(&it.route), it)).collect();
         let before = old.len();
-        let keep_or_add = |route| old.remove(&key(route)).unwrap_or_else(|| Node::new(route));
+        let new = |route: &Route| Node::new(route, route.via.as_deref().and_then(&way_of));
+        let keep_or_add = |route| old.remove(&key(route)).unwrap_or_else(|| new(route));
         nodes.serving = table.nodes.iter().map(keep_or_add).collect();
         nodes.wait = Duration::from_millis(table.wait_ms);
+        nodes.proxy_protocol = table.proxy_protocol;
         nodes.idle_timeout = table.idle_ms.map(Duration::from_millis);
         let has_changed = !old.is_empty() || before != table.nodes.len();
         nodes.retired.retain(|node| node.strong_count() > 0);
@@ -112,6 +127,13 @@ impl Pool {
         Starved(self)
     }
 
+    /// Calls [`Self::wake`] if there is an idle timeout.
+    pub fn wake_if_limited(&self) {
+        if self.limits().0.is_some() {
+            self.wake();
+        }
+    }
+
     /// Makes every connection check how long it has been silent.
     pub(super) fn wake(&self) {
         let serving = locked(&self.0).serving.clone();
@@ -120,13 +142,24 @@ impl Pool {
         }
     }
 
-    pub(super) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         locked(&self.0).serving.is_empty()
+    }
+
+    /// The nodes of the table.
+    pub fn nodes(&self) -> Vec<Arc<Node>> {
+        locked(&self.0).serving.clone()
+    }
+
+    /// True if there are nodes, and all are on hosts that do not answer.
+    pub fn is_cut_off(&self) -> bool {
+        let nodes = locked(&self.0);
+        !nodes.serving.is_empty() && nodes.serving.iter().all(|node| node.is_cut_off())
     }
 
     /// Waits until the retired nodes of `attempt`, or all of them, have no active connection or
     /// have been retired for `limit`. Returns the number of connections that are still active.
-    pub(super) async fn drained(&self, attempt: Option<Uuid>, limit: Duration) -> usize {
+    pub async fn drained(&self, attempt: Option<Uuid>, limit: Duration) -> usize {
         let mut nodes: Vec<_> = locked(&self.0).retired.iter().filter_map(Weak::upgrade).collect();
         nodes.retain(|node| attempt.is_none_or(|attempt| attempt == node.route.attempt));
         let mut left = 0;
@@ -141,22 +174,42 @@ impl Pool {
         left
     }
 
-    /// Connects to the next node that accepts. Returns `None` if none does within the table's wait.
-    pub(super) async fn connect(&self) -> Option<(TcpStream, Hold)> {
+    /// Connects `client` to the next node that accepts, within the table's wait.
+    pub(super) async fn connect(&self, client: &TcpStream) -> Option<(Upstream, Hold)> {
+        let connect = |node: Arc<Node>| async move {
+            let mut stream = node.connect().await?;
+            if locked(&self.0).proxy_protocol
+                && let (Ok(from), Ok(to)) = (client.peer_addr(), client.local_addr())
+            {
+                stream.write_all(proxy_header(from, to).as_bytes()).await?;
+            }
+            Ok(stream)
+        };
+        self.try_nodes(Duration::MAX, connect).await
+    }
+
+    /// Calls `connect` for one node after the other until it succeeds. Returns `None` if it does not
+    /// within the table's wait, or within `wait_max`.
+    pub async fn try_nodes<T, F: Future<Output = io::Result<T>>>(
+        &self,
+        wait_max: Duration,
+        connect: impl Fn(Arc<Node>) -> F,
+    ) -> Option<(T, Hold)> {
+        let wait = || locked(&self.0).wait.min(wait_max);
         let (began, mut pause) = (Instant::now(), PAUSES.0);
         loop {
             let count = locked(&self.0).serving.len();
             for _ in 0..count {
                 let Some(hold) = self.pick() else { break };
-                match hold.node.connect().await {
+                match connect(Arc::clone(&hold.node)).await {
                     Ok(stream) => return Some((stream, hold)),
                     Err(error) => hold.node.note_refusal(&error),
                 }
-                if began.elapsed() > locked(&self.0).wait.max(CONNECT_TIMEOUT * 2) {
+                if began.elapsed() > wait().max(CONNECT_TIMEOUT * 2) {
                     return None;
                 }
             }
-            if began.elapsed() >= locked(&self.0).wait {
+            if began.elapsed() >= wait() {
                 return None;
             }
             sleep(pause).await;
@@ -170,7 +223,9 @@ impl Pool {
         let count = nodes.serving.len();
         let first = nodes.next.checked_rem(count)?;
         let is_healthy = |at: &usize| {
-            locked(&nodes.serving[*at].refused_at).is_none_or(|at| at.elapsed() >= AVOID_FOR)
+            let node = &nodes.serving[*at];
+            locked(&node.refused_at).is_none_or(|at| at.elapsed() >= AVOID_FOR)
+                && !node.is_cut_off()
         };
         let at = (first..count).chain(0..first).find(is_healthy).unwrap_or(first);
         nodes.next = at + 1;
@@ -189,13 +244,15 @@ impl Drop for Starved<'_> {
     }
 }
 
-fn key(route: &Route) -> (Uuid, String, u16) {
-    (route.attempt, route.host.clone(), route.port)
+fn key(route: &Route) -> (Uuid, String, u16, Option<String>) {
+    (route.attempt, route.host.clone(), route.port, route.via.clone())
 }
 
 impl Node {
-    fn new(route: &Route) -> Arc<Self> {
+    pub fn new(route: &Route, way: Option<Arc<dyn Way>>) -> Arc<Self> {
         Arc::new(Self {
+            way,
+            kept: OnceLock::new(),
             route: route.clone(),
             target: Target::either_loopback(&route.host, route.port),
             is_local: is_loopback(&route.host),
@@ -207,8 +264,17 @@ impl Node {
         })
     }
 
-    pub(super) fn is_retired(&self) -> bool {
+    pub fn is_retired(&self) -> bool {
         self.retired_at.get().is_some()
+    }
+
+    pub fn is_cut_off(&self) -> bool {
+        self.way.as_ref().is_some_and(|way| way.is_down())
+    }
+
+    /// The value that is kept with the node. `None` if an earlier call asked for another type.
+    pub fn kept<T: Any + Default + Send + Sync>(&self) -> Option<&T> {
+        self.kept.get_or_init(|| Box::new(T::default())).downcast_ref()
     }
 
     pub(super) const fn has_relay(&self) -> bool {
@@ -216,14 +282,20 @@ impl Node {
     }
 
     /// Prefers other nodes for a while.
-    pub(super) fn note_refusal(&self, error: &io::Error) {
+    pub fn note_refusal(&self, error: &io::Error) {
         self.proven.store(false, Ordering::Relaxed);
         if locked(&self.refused_at).replace(Instant::now()).is_none() {
             log(format_args!("cannot connect to {} at {}: {error}", self.route.name, self.target));
         }
     }
 
-    async fn connect(&self) -> io::Result<TcpStream> {
+    pub async fn connect(&self) -> io::Result<Upstream> {
+        if self.route.via.is_some() {
+            let way = self.way.as_ref().ok_or(io::ErrorKind::HostUnreachable)?;
+            let stream = way.connect(&self.route).await?;
+            *locked(&self.refused_at) = None;
+            return Ok(Upstream::Passed(stream));
+        }
         let (stream, _) = timeout(CONNECT_TIMEOUT, self.target.connect()).await??;
         // A relay accepts even if nothing listens behind it, and then closes the connection. Until
         // it has had the time to do so, the client's bytes are held back, so that none is lost.
@@ -240,7 +312,7 @@ impl Node {
         if !self.is_local {
             keep_alive(&stream)?;
         }
-        Ok(stream)
+        Ok(Upstream::Tcp(stream))
     }
 }
 

@@ -18,30 +18,36 @@ pub(crate) const SOCKET: &str = "control.sock";
 
 /// The nodes that get new connections.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Table {
+pub struct Table {
     /// Orders tables, so that one which is delivered late is ignored.
-    pub(crate) version: (Fence, u64),
+    pub version: (Fence, u64),
     /// How long a connection waits while no node accepts it.
-    pub(crate) wait_ms: u64,
+    pub wait_ms: u64,
     /// How long a connection may be silent.
     #[serde(default)]
-    pub(crate) idle_ms: Option<u64>,
-    pub(crate) nodes: Vec<Route>,
+    pub idle_ms: Option<u64>,
+    /// True if each connection to a node starts with a PROXY header.
+    #[serde(default)]
+    pub proxy_protocol: bool,
+    pub nodes: Vec<Route>,
 }
 
 /// One node of a [`Table`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Route {
-    pub(crate) attempt: Uuid,
+pub struct Route {
+    pub attempt: Uuid,
     /// The slot, for the log.
-    pub(crate) name: String,
-    pub(crate) host: String,
-    pub(crate) port: u16,
+    pub name: String,
+    pub host: String,
+    pub port: u16,
     /// Set if a relay, such as Docker's, accepts connections for the node: the time that it may
     /// take to close one that nothing listens for.
-    pub(crate) relay_ms: Option<u64>,
+    pub relay_ms: Option<u64>,
     /// True if a probe has reached the node over the network.
-    pub(crate) probed: bool,
+    pub probed: bool,
+    /// For a gateway: the other host on which the address is valid.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub via: Option<String>,
 }
 
 /// The ready nodes, for the DNS server. All names are in lower case.

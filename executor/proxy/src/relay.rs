@@ -4,6 +4,8 @@
 //! It keeps their address valid across SSH connections. sshd cannot: it holds the port of a dead
 //! connection until TCP gives up, and by default listens only where containers cannot reach it.
 //!
+//! It offers each connection to the host's gateway first, which needs no driver to deliver it.
+//!
 //! Its directory has a lock, the address, a socket for each SSH connection and a link to the current
 //! one. It exits when the directory is removed.
 
@@ -18,22 +20,34 @@ use std::{
             process::CommandExt as _,
         },
     },
-    path::Path,
+    path::{Path, PathBuf},
     process::{Command, Stdio},
     time::Duration,
 };
 
 use executor_os::{fd_limit, ports::free_ports};
 use tokio::{
-    io::copy_bidirectional,
+    io::{AsyncReadExt as _, copy_bidirectional},
     net::{TcpStream, UnixStream},
     time::{interval, sleep, timeout},
 };
 
+use crate::descriptors::send_socket;
+
 const CURRENT: &str = "current";
+/// The file with the run, a space, and the address of the driver's machine that the relay leads to.
+const DESTINATION: &str = "destination";
+/// The socket in a gateway's directory on which it takes connections from relays.
+pub const GATEWAY_SOCKET: &str = "relays.sock";
 /// How long a connection waits for a tunnel that is being reopened.
 const WAIT_MAX: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_millis(100);
+
+/// The directory of this machine's gateway below Levelhead's directory `root`. Several machines may
+/// share a home directory.
+pub fn gateway_dir(root: &Path) -> PathBuf {
+    root.join("gateway").join(&*rustix::system::uname().nodename().to_string_lossy())
+}
 
 /// Points the relay in `dir` to `socket`, starts it unless it runs, and returns its address.
 ///
@@ -41,8 +55,19 @@ const PAUSE: Duration = Duration::from_millis(100);
 ///
 /// # Errors
 /// Fails if the directory cannot be written or the address is taken.
-pub fn start(dir: &Path, listen: SocketAddr, socket: &str) -> io::Result<SocketAddr> {
+pub fn start(
+    dir: &Path,
+    listen: SocketAddr,
+    socket: &str,
+    destination: Option<&str>,
+) -> io::Result<SocketAddr> {
     fs::create_dir_all(dir)?;
+    if let Some(destination) = destination {
+        executor_plugin::atomic_file::replace_unsynced(
+            &dir.join(DESTINATION),
+            destination.as_bytes(),
+        )?;
+    }
     for entry in fs::read_dir(dir)?.flatten() {
         if entry.file_type()?.is_socket() && entry.file_name() != socket {
             fs::remove_file(entry.path())?;
@@ -93,7 +118,19 @@ pub async fn serve() -> io::Result<()> {
     Ok(())
 }
 
+/// True if the gateway has taken over the connection.
+async fn hand_over(client: &TcpStream) -> io::Result<bool> {
+    let destination = fs::read_to_string(DESTINATION)?;
+    let mut gateway =
+        UnixStream::connect(gateway_dir("../..".as_ref()).join(GATEWAY_SOCKET)).await?;
+    send_socket(&gateway, client.as_fd(), &destination).await?;
+    Ok(gateway.read_u8().await? == 1)
+}
+
 async fn pass_on(mut client: TcpStream) -> io::Result<()> {
+    if matches!(hand_over(&client).await, Ok(true)) {
+        return Ok(());
+    }
     let connect = async {
         loop {
             match UnixStream::connect(CURRENT).await {

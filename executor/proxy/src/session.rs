@@ -6,7 +6,7 @@
 use std::{
     future::poll_fn,
     io,
-    pin::pin,
+    pin::{Pin, pin},
     sync::Arc,
     task::{Context, Poll},
     time::Duration,
@@ -14,6 +14,7 @@ use std::{
 
 use rustix::net::{Shutdown, shutdown, sockopt::set_socket_linger};
 use tokio::{
+    io::AsyncWrite as _,
     net::TcpStream,
     time::{Instant, timeout},
 };
@@ -23,6 +24,7 @@ use super::{
     pipe::{Pipe, PipeEnd},
     pool::{Hold, Node, Pool},
     silence::Silence,
+    upstream::Upstream,
 };
 
 /// How many other nodes are tried after one has accepted the connection and closed it.
@@ -57,6 +59,8 @@ struct Session {
     /// True if the current node has sent anything.
     has_answered: bool,
     client_spoke_last: bool,
+    /// True until the node has been told that the client has finished.
+    is_finishing: bool,
     /// The number of chunks so far, in both directions.
     chunks: u64,
     /// The number of chunks at the last check, and since when it has been known.
@@ -64,7 +68,7 @@ struct Session {
 }
 
 /// Serves `client` until its connection ends.
-pub(super) async fn run(client: TcpStream, pool: &Pool) {
+pub async fn run(client: TcpStream, pool: &Pool) {
     let mut session = Session {
         client,
         up: Pipe::default(),
@@ -74,10 +78,11 @@ pub(super) async fn run(client: TcpStream, pool: &Pool) {
         resends: 0,
         has_answered: false,
         client_spoke_last: false,
+        is_finishing: false,
         chunks: 0,
         quiet: (0, Instant::now()),
     };
-    while let Some((stream, hold)) = pool.connect().await {
+    while let Some((stream, hold)) = pool.connect(&session.client).await {
         match session.relay(stream, hold, pool).await {
             End::Closed => return,
             End::Unanswered => {
@@ -99,14 +104,14 @@ pub(super) async fn run(client: TcpStream, pool: &Pool) {
 }
 
 /// Makes the peer see an error, so that it does not take a broken stream for a complete one.
-fn reset_on_close(stream: &TcpStream) {
+pub fn reset_on_close(stream: &TcpStream) {
     set_socket_linger(stream, Some(Duration::ZERO)).unwrap_or_default();
 }
 
 impl Session {
-    async fn relay(&mut self, mut stream: TcpStream, mut hold: Hold, pool: &Pool) -> End {
+    async fn relay(&mut self, mut stream: Upstream, mut hold: Hold, pool: &Pool) -> End {
         let (node, since) = (Arc::clone(&hold.node), Instant::now());
-        self.has_answered = false;
+        (self.has_answered, self.is_finishing) = (false, false);
         self.quiet = (self.chunks, since);
         while !node.is_retired() {
             let (mut woken, was_open) = (pin!(node.woken.notified()), !self.is_half_closed());
@@ -147,7 +152,7 @@ impl Session {
     }
 
     /// Ends the connection if the client is gone, or it has been silent for too long.
-    fn give_up(&mut self, stream: &TcpStream, pool: &Pool) -> Option<End> {
+    fn give_up(&mut self, stream: &Upstream, pool: &Pool) -> Option<End> {
         if self.quiet.0 != self.chunks {
             self.quiet = (self.chunks, Instant::now());
             return None;
@@ -166,7 +171,7 @@ impl Session {
         }
         if !silence.is_between_requests && self.down.end.is_none() {
             reset_on_close(&self.client);
-            reset_on_close(stream);
+            stream.reset_on_close();
         }
         Some(End::Closed)
     }
@@ -174,7 +179,7 @@ impl Session {
     fn poll(
         &mut self,
         cx: &mut Context<'_>,
-        stream: &mut TcpStream,
+        stream: &mut Upstream,
         node: &Node,
         since: Instant,
     ) -> Poll<End> {
@@ -214,16 +219,17 @@ impl Session {
         });
         match up {
             Poll::Ready(PipeEnd::SenderLost) => {
-                reset_on_close(stream);
+                stream.reset_on_close();
                 return Poll::Ready(End::Closed);
             }
-            Poll::Ready(PipeEnd::Finished) if self.down.end.is_none() => {
-                shutdown(&*stream, Shutdown::Write).unwrap_or_default();
-            }
+            Poll::Ready(PipeEnd::Finished) => self.is_finishing = true,
             // A node that takes no more bytes may still have sent a response.
-            Poll::Ready(PipeEnd::Finished | PipeEnd::ReceiverLost) | Poll::Pending => {}
+            Poll::Ready(PipeEnd::ReceiverLost) | Poll::Pending => {}
         }
-        let is_over = self.up.end.is_some() && self.down.end.is_some();
+        if self.is_finishing {
+            self.is_finishing = Pin::new(&mut *stream).poll_shutdown(cx).is_pending();
+        }
+        let is_over = !self.is_finishing && self.up.end.is_some() && self.down.end.is_some();
         if is_over { Poll::Ready(End::Closed) } else { Poll::Pending }
     }
 

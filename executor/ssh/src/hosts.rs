@@ -6,13 +6,15 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use executor_plugin::{BoxFuture, FailedProbe, Provider, ProviderEnv, Tunnels, mutex::locked};
+use executor_plugin::{
+    BoxFuture, FailedProbe, Gateways, Provider, ProviderEnv, Tunnels, mutex::locked,
+};
 use executor_remote::{RemoteProvider, host_of, link::Link, tunnel::Tunnelled};
 use reconciler_core::{
     desired::NodeSpec,
     effect::{Certainty, EffectFailure, FailureClass, NodeRequest},
     id::Uuid,
-    observed::LeaseFacts,
+    observed::{Endpoint, LeaseFacts},
     redact::Redacted,
 };
 
@@ -25,6 +27,7 @@ pub(super) struct Host {
     /// The same host, with addresses that this machine can reach.
     pub(super) provider: Arc<dyn Provider>,
     tunnels: Arc<Tunnelled>,
+    peer_address: Option<String>,
 }
 
 /// The hosts, in the order of the file. Clones share them.
@@ -46,6 +49,7 @@ impl Hosts {
                 provider: Arc::<Tunnelled>::clone(&tunnels),
                 remote,
                 tunnels,
+                peer_address: decl.peer_address.clone(),
             }
         });
         Self { all: hosts.collect(), located: Arc::default() }
@@ -108,6 +112,45 @@ impl Hosts {
             }
         }
         results
+    }
+}
+
+impl Gateways for Hosts {
+    fn send<'a>(
+        &'a self,
+        site: &'a str,
+        run: Uuid,
+        request: String,
+    ) -> BoxFuture<'a, Result<String, Redacted>> {
+        Box::pin(async move {
+            self.named(Some(site)).map_err(|it| it.message)?.remote.ask_gateway(run, request).await
+        })
+    }
+
+    fn peer_address<'a>(&'a self, site: &'a str) -> BoxFuture<'a, Option<String>> {
+        Box::pin(async move {
+            let host = self.named(Some(site)).ok()?;
+            match &host.peer_address {
+                Some(address) => Some(address.clone()),
+                None => Some(host.tunnels.host_name().await),
+            }
+        })
+    }
+
+    fn on_host(&self, attempt: Uuid, lease: &LeaseFacts, _seen: &Endpoint) -> Option<Endpoint> {
+        self.of_lease(lease).ok()?.tunnels.behind_tunnels(attempt, lease)
+    }
+
+    fn tunnels<'a>(
+        &'a self,
+        site: &'a str,
+        run: Uuid,
+        targets: &'a [SocketAddr],
+    ) -> BoxFuture<'a, Result<Vec<SocketAddr>, Redacted>> {
+        Box::pin(async move {
+            let host = self.named(Some(site)).map_err(|it| it.message)?;
+            host.tunnels.gateway_tunnels(run, targets).await
+        })
     }
 }
 

@@ -13,7 +13,7 @@ use serde_json::{Map, Value};
 
 const KEYS: [&str; 6] =
     ["hosts", "docker", image_locks::OPTION, "list_interval", "log_max_bytes", "replace_after"];
-const HOST_KEYS: [&str; 4] = ["address", "name", "labels", "capacity"];
+const HOST_KEYS: [&str; 5] = ["address", "name", "labels", "capacity", "peer_address"];
 const HOSTS_HINT: &str =
     "for example, hosts = [\"deploy@web1\", { address = \"deploy@10.0.0.7:2222\", name = \"db\" }]";
 /// Each host costs a connection and two processes on this machine.
@@ -27,6 +27,8 @@ pub(super) const SCRATCH: &str = "\0scratch";
 pub(super) struct HostDecl {
     pub(super) site: SiteDecl,
     pub(super) target: Target,
+    /// The name or address at which the other hosts reach it, if not that of `target`.
+    pub(super) peer_address: Option<String>,
 }
 
 #[derive(Clone, Debug)]
@@ -114,7 +116,12 @@ fn host(entry: &Value) -> Result<HostDecl, String> {
         capacity: table.get("capacity").map(capacity).transpose()?,
         non_exhaustive: (),
     };
-    Ok(HostDecl { site, target })
+    let peer_address = table.get("peer_address").map(|value| {
+        let is_host =
+            |text: &&str| text.split('.').all(is_name) || text.parse::<std::net::IpAddr>().is_ok();
+        value.as_str().filter(is_host).ok_or("`peer_address` must be a host name or an IP address")
+    });
+    Ok(HostDecl { site, target, peer_address: peer_address.transpose()?.map(str::to_owned) })
 }
 
 fn is_name(name: &str) -> bool {

@@ -176,6 +176,7 @@ impl Provider for SshProvider {
             hosts: Some(self),
             prepare: Some(self),
             tunnels: Some(&self.hosts),
+            gateways: Some(&self.hosts),
             ..Abilities::default()
         }
     }

@@ -33,6 +33,7 @@ const BANS: [Ban; 10] = [
         within: &[""],
         except: &[
             "executor/os/src/sys/",
+            "executor/gateway/src/entry.rs",
             "executor/process/src/entry.rs",
             "executor/proxy/src/entry.rs",
         ],
@@ -57,7 +58,13 @@ const BANS: [Ban; 10] = [
     },
     Ban {
         within: &["driver/"],
-        except: &["driver/api/", "driver/notify/", "driver/runtime/", "driver/sim/"],
+        except: &[
+            "driver/api/",
+            "driver/gateway/",
+            "driver/notify/",
+            "driver/runtime/",
+            "driver/sim/",
+        ],
         tests_too: false,
         patterns: &["tokio::spawn", "task::spawn", "select!"],
         reason: "tasks belong to the event loop, the API server or the notifier",

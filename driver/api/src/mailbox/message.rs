@@ -59,6 +59,7 @@ pub enum Message {
     Unattended,
     /// The deliveries of `[notify]` have begun or ceased to fail.
     Deliveries,
+    Certificate(driver_gateway::CertificateEvent),
     Stop(StopReason),
     /// The machine shuts down: its nodes must stop, and then the driver.
     Shutdown,

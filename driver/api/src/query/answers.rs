@@ -30,6 +30,7 @@ use crate::{
 /// `Run` and `Metrics` are not listed, because their routes add to the answer.
 pub(crate) fn routes() -> Router<Api> {
     Router::new()
+        .merge(route::<query::AccessLog>())
         .merge(route::<query::Bundles>())
         .merge(route::<query::Cost>())
         .merge(route::<query::Drivers>())
@@ -193,7 +194,15 @@ impl Answer for query::Metrics {
     async fn answer<S: Source>(self, source: &S) -> Answered<Self, S> {
         let usage = source.usage().await?.groups;
         let (snapshot, now) = (source.read(Inspect::Nodes).await?.snapshot, source.now());
-        Ok(blocking(move || metrics::render(snapshot, usage, Arc::default(), now)).await?)
+        let http = metrics::http::render(source.paths());
+        Ok(blocking(move || metrics::render(snapshot, usage, Arc::default(), now) + &http).await?)
+    }
+}
+
+impl Answer for query::AccessLog {
+    async fn answer<S: Source>(self, source: &S) -> Answered<Self, S> {
+        let (snapshot, providers) = source.providers().await?;
+        Ok(driver_gateway::access_log(snapshot.shape(), &providers, &self).await)
     }
 }
 

@@ -167,7 +167,7 @@ async fn metrics(State(api): State<Api>) -> Result<Response, Refused> {
     let usage = usage.map(|view| view.groups).unwrap_or_default();
     let published = api.handle.published().borrow().clone();
     let (counters, now) = (Arc::clone(&api.counters), (api.clock)());
-    let traces = metrics::traces::render(&api);
+    let traces = metrics::traces::render(&api) + &metrics::http::render(&api.handle.reach().paths);
     let kind = [(header::CONTENT_TYPE, metrics::CONTENT_TYPE)];
     let text = blocking(move || metrics::render(published, usage, counters, now)).await?;
     Ok((kind, text + &etcd + &traces).into_response())

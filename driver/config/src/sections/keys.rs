@@ -40,6 +40,7 @@ pub(crate) const ROOT: TableSchema = TableSchema {
         "volume",
         "network",
         "service",
+        "ingress",
         "dns",
         "orphans",
         "supply",

@@ -64,7 +64,7 @@ pub(crate) struct Providers {
     /// The valid providers that run containers.
     with_containers: Vec<ProviderName>,
     /// The valid providers whose workloads Levelhead runs on other machines, with their sites.
-    on_hosts: BTreeMap<ProviderName, Vec<String>>,
+    pub(crate) on_hosts: BTreeMap<ProviderName, Vec<String>>,
     /// The built-in provider for containers, unless the file has a table of that name.
     implicit: Option<ProviderName>,
     /// The valid providers that can hold volumes.

@@ -1,13 +1,10 @@
 //! Refuses a shape in which two nodes, or a node and a service, need the same fixed port or
 //! single-writer volume. Config files and live edits use the same checks.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use executor_plugin::OptionProblem;
-use reconciler_core::{
-    desired::{Claim, ClusterShape, RunNodeGroupSpec},
-    id::GroupId,
-};
+use reconciler_core::desired::{Claim, ClusterShape, Location, RunNodeGroupSpec};
 
 use super::provider_support::ProviderSupport;
 
@@ -16,34 +13,78 @@ pub fn conflicts<'s>(
     shape: &'s ClusterShape,
     providers: &ProviderSupport,
 ) -> Vec<(&'s RunNodeGroupSpec, OptionProblem)> {
-    let mut holders: BTreeMap<String, Vec<(&GroupId, &str, Claim)>> = BTreeMap::new();
+    let mut holders: BTreeMap<String, Vec<(&RunNodeGroupSpec, Claim)>> = BTreeMap::new();
     let mut found = Vec::new();
     // A one-off node only borrows a volume, and the reconciler makes its owner wait.
     for group in shape.groups().filter(|group| group.count > 0 && !group.spec.is_one_off()) {
-        let host = providers.remote_host(&group.spec.provider).unwrap_or_default();
         let mut first = None;
         for claim in shape.claims_of(&group.spec) {
             let others = holders.entry(claim.describe()).or_default();
-            let other = others.iter().find(|(name, at, theirs)| {
-                let same_place = *at == host || !matches!(claim, Claim::Port(_));
-                **name != group.group && same_place && claim.clashes_with(theirs, false)
+            let other = others.iter().find(|(other, theirs)| {
+                other.group != group.group
+                    && claim.clashes_with(theirs, false)
+                    && (!matches!(claim, Claim::Port(_))
+                        || must_meet(shape, providers, group, other))
             });
             first = first
-                .or_else(|| within_group(group, &claim))
-                .or_else(|| other.map(|(name, ..)| shared(&claim, &format!("group `{name}`"))))
+                .or_else(|| within_group(shape, group, &claim))
+                .or_else(|| other.map(|(it, _)| shared(&claim, &format!("group `{}`", it.group))))
                 .or_else(|| {
                     with_service(shape, &claim).filter(|_| providers.is_local(&group.spec.provider))
                 });
-            others.push((&group.group, host, claim));
+            others.push((group, claim));
         }
         found.extend(first.map(|problem| (group.as_ref(), problem)));
     }
     found
 }
 
-fn within_group(group: &RunNodeGroupSpec, claim: &Claim) -> Option<OptionProblem> {
+/// The declared hosts that the nodes of `group` may be placed on.
+fn hosts_of(shape: &ClusterShape, group: &RunNodeGroupSpec) -> BTreeSet<Location> {
+    let placement = shape.placement();
+    let required = placement.groups.get(&group.group).map(|rules| &rules.require);
+    let fits = |at: &Location| {
+        required.into_iter().flatten().all(|(key, values)| {
+            placement.label(at, key).is_some_and(|found| values.iter().any(|it| it == found))
+        })
+    };
+    let providers = placement.providers_of(&group.group, &group.spec).iter();
+    providers
+        .flat_map(|it| placement.locations(it))
+        .filter(|at| at.site.is_some() && fits(at))
+        .collect()
+}
+
+/// True if placement cannot keep the nodes of two groups on different hosts.
+fn must_meet(
+    shape: &ClusterShape,
+    providers: &ProviderSupport,
+    one: &RunNodeGroupSpec,
+    other: &RunNodeGroupSpec,
+) -> bool {
+    let (ours, theirs) = (hosts_of(shape, one), hosts_of(shape, other));
+    if ours.is_empty() || theirs.is_empty() {
+        let [here, there] = [one, other].map(|it| providers.remote_host(&it.spec.provider));
+        return ours.is_empty() && theirs.is_empty() && here == there;
+    }
+    // Placement takes a host that two providers list for two hosts.
+    let is_listed_twice = ours.iter().any(|a| theirs.iter().any(|b| a.site == b.site && a != b));
+    is_listed_twice || ours.union(&theirs).count() < one.count as usize + other.count as usize
+}
+
+fn within_group(
+    shape: &ClusterShape,
+    group: &RunNodeGroupSpec,
+    claim: &Claim,
+) -> Option<OptionProblem> {
     let what = claim.describe();
-    if group.count > 1 && claim.clashes_with(claim, false) {
+    let hosts = if let Claim::Port(_) = claim { hosts_of(shape, group).len() } else { 0 };
+    if hosts > 1 && group.count as usize > hosts {
+        let message = format!("{} nodes on {hosts} hosts cannot each have {what}", group.count);
+        let hint = format!("keep `count` at {hosts}, add hosts, or make the port \"auto\"");
+        return Some(problem(claim, message, hint));
+    }
+    if hosts <= 1 && group.count > 1 && claim.clashes_with(claim, false) {
         let hint = if let Claim::Port(port) = claim {
             format!(
                 "keep `count` at 1, or make the port \"auto\" and give clients one address: [service.{}] with `listen = {}`",

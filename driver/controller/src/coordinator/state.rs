@@ -162,6 +162,28 @@ impl Controller {
         commit
     }
 
+    /// Returns a commit that reports a new certificate of `domain`, or why there is none.
+    pub fn record_certificate(
+        &mut self,
+        domain: &str,
+        problem: Option<&str>,
+        now: Timestamp,
+    ) -> Commit {
+        let Some(problem) = problem else {
+            return self.record_event(
+                "certificate",
+                &format!("{domain} has a new certificate"),
+                now,
+            );
+        };
+        self.recorder.notifications.add_failed_order(domain, problem, now);
+        self.record_event(
+            "certificate",
+            &format!("{domain} lacks a new certificate: {problem}"),
+            now,
+        )
+    }
+
     /// Returns a commit that holds only this event.
     pub fn record_alone(
         &mut self,

@@ -114,6 +114,11 @@ impl PlanJob {
         self.images.found(found)
     }
 
+    /// The desired state before the change, and after it.
+    pub fn shapes(&self) -> (&ClusterShape, &ClusterShape) {
+        (&self.base, &self.target)
+    }
+
     pub fn add_warnings(&mut self, warnings: Vec<Warning>) {
         self.warnings.extend(warnings);
     }

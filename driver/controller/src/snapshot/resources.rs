@@ -2,7 +2,10 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use driver_protocol::DomainView;
 use driver_protocol::{ResourceView, ServiceNodesView};
+use executor_proxy::gateway_status::{DomainStatus, GatewayStatus};
+use reconciler_core::desired::{HttpRoute, Tls};
 use reconciler_core::{
     desired::{ResourceSpec, ServiceSpec},
     id::ResourceId,
@@ -36,11 +39,36 @@ impl Snapshot {
     #[doc(hidden)]
     pub fn resources_with_warnings(&self, dir: &std::path::Path) -> Vec<ResourceView> {
         let mut views = self.resources();
-        for view in views.iter_mut().filter(|view| view.spec.as_service().is_some()) {
-            let trouble = executor_proxy::Trouble::read(&dir.join(view.id.name.as_str()));
-            view.warning = trouble.map(|trouble| trouble.to_string());
+        let gateways = GatewayStatus::read(dir);
+        for view in &mut views {
+            let (name, Some(spec)) = (view.id.name.as_str(), view.spec.as_service()) else {
+                continue;
+            };
+            let trouble = executor_proxy::Trouble::read(&dir.join(name));
+            view.warning =
+                trouble.map(|it| it.to_string()).or_else(|| gateways.warnings.get(name).cloned());
+            if let Some(http) =
+                spec.http.as_ref().filter(|_| view.declared && !self.shape.origin().down)
+            {
+                view.domains =
+                    http.domains.iter().map(|it| self.domain(it, http, &gateways)).collect();
+            }
         }
         views
+    }
+
+    fn domain(&self, name: &str, http: &HttpRoute, gateways: &GatewayStatus) -> DomainView {
+        let ingress = self.shape.run_settings().ingress.clone().unwrap_or_default();
+        let (scheme, port, usual) = match http.tls {
+            Tls::Off => ("http", ingress.http.port(), 80),
+            Tls::Automatic | Tls::Files { .. } => ("https", ingress.https.port(), 443),
+        };
+        let port = if port == usual { String::new() } else { format!(":{port}") };
+        let DomainStatus { is_served, valid_until, problem, retry_at, authority } =
+            gateways.domains.get(name).cloned().unwrap_or_default();
+        let (url, pending) =
+            (format!("{scheme}://{name}{port}{}", http.path), !is_served && problem.is_none());
+        DomainView { url, pending, valid_until, problem, retry_at, authority, non_exhaustive: () }
     }
 
     fn resource(&self, record: &ResourceRecord) -> ResourceView {

@@ -89,7 +89,9 @@ impl Offline {
         {
             job.add_warnings(provider.warnings(options.uuid).await.unwrap_or_default());
         }
-        Ok(job.view()?)
+        let (view, (base, target)) = (job.view()?, job.shapes());
+        driver_gateway::check(base, target, &providers).await?;
+        Ok(view)
     }
 
     /// Plans `change` from the journal alone. The plan is marked as offline, and cannot be

@@ -56,6 +56,11 @@ impl EventLoop {
                 self.publisher.mark_stale();
             }
             Message::Unattended => self.one_offs.note_departure(),
+            Message::Certificate(event) => {
+                let (problem, now) = (event.problem.as_deref(), self.cx.now());
+                let commit = self.cx.controller.record_certificate(&event.domain, problem, now);
+                self.cx.submit(commit);
+            }
             Message::Deliveries => {
                 crate::notifications::record_problems(&mut self.cx);
                 self.publisher.mark_stale();
@@ -79,7 +84,9 @@ impl EventLoop {
                     self.requests.postpone(Request::Apply { change, consent, source, answer });
                 }
             }
-            Message::Verified(..) | Message::BackedUp(_) => self.handle_message(message),
+            Message::Verified(..) | Message::BackedUp(_) | Message::Certificate(_) => {
+                self.handle_message(message);
+            }
             // An agent repeats to the next driver whatever this one did not journal.
             Message::Agent(_)
             | Message::ResourceSuspect(_)

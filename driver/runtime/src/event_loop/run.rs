@@ -66,7 +66,9 @@ impl EventLoop {
         });
         let mut watchers = self.spawn_watchers();
         let deliveries = self.start_deliveries();
+        let gateways = self.start_gateways();
         let ended = self.run().await;
+        drop(gateways);
         if ended.is_ok() {
             self.cx.notifications.notifier.close(deliveries).await;
             crate::notifications::record_problems(&mut self.cx);
@@ -94,6 +96,19 @@ impl EventLoop {
         // point.
         cx.journal.close().await;
         ended
+    }
+
+    fn start_gateways(&self) -> Option<driver_gateway::Gateways> {
+        let (cx, mailbox) = (&self.cx, self.cx.mailbox.clone());
+        Some(driver_gateway::Gateways::start(driver_gateway::Surroundings {
+            run: cx.controller.shape().uuid,
+            services: cx.dispatcher.services()?.clone(),
+            providers: cx.dispatcher.access().providers(),
+            state_dir: cx.paths.dir().to_owned(),
+            services_dir: cx.paths.services(),
+            clock: Arc::clone(&cx.clock),
+            report: Box::new(move |event| drop(mailbox.send(Message::Certificate(event)))),
+        }))
     }
 
     fn start_deliveries(&self) -> JoinSet<driver_notify::Channel> {

@@ -59,6 +59,7 @@ pub(crate) fn plan(cx: &Context, change: &Change, responder: Responder<Plan>) {
         Ok(job) => job,
         Err(refusal) => return drop(responder.send(Err(refusal))),
     };
+    let access = cx.dispatcher.access();
     let (recent, verify) = (controller.planner().recent().clone(), plan_verifier(cx));
     let with_warnings = providers.providers_with_warnings(controller.cluster());
     cx.dispatcher.images_and_warnings(
@@ -72,8 +73,14 @@ pub(crate) fn plan(cx: &Context, change: &Change, responder: Responder<Plan>) {
             verify(
                 job.images.to_verify(),
                 Box::new(move |verdicts| {
+                    let runtime = tokio::runtime::Handle::current();
                     drop(tokio::task::spawn_blocking(move || {
                         let view = job.images.supply.verified(verdicts).and_then(|()| job.view());
+                        let view = view.and_then(|view| {
+                            let ((base, target), providers) = (job.shapes(), access.providers());
+                            runtime.block_on(driver_gateway::check(base, target, &providers))?;
+                            Ok(view)
+                        });
                         if let Ok(view) = &view {
                             recent.keep(view);
                         }

@@ -22,6 +22,7 @@ pub(crate) const PODS: &str = "pods";
 pub(crate) const LEASES: &str = "configmaps";
 pub(crate) const SECRETS: &str = "secrets";
 pub(crate) const SERVICES: &str = "services";
+pub(crate) const INGRESSES: &str = "ingresses";
 pub(crate) const CLAIMS: &str = "persistentvolumeclaims";
 
 /// One namespace of an API server. It connects at the first request.
@@ -55,7 +56,9 @@ impl Api {
 
     /// The path of the namespace, followed by `rest`.
     pub(crate) fn path(&self, rest: &str) -> String {
-        let path = format!("/api/v1/namespaces/{}/{rest}", self.target.namespace);
+        let is_ingress = rest.split(['/', '?']).next() == Some(INGRESSES);
+        let group = if is_ingress { "apis/networking.k8s.io" } else { "api" };
+        let path = format!("/{group}/v1/namespaces/{}/{rest}", self.target.namespace);
         path.trim_end_matches('/').to_owned()
     }
 

@@ -1,6 +1,7 @@
 //! Volumes, networks and services.
 
 mod copy_pod;
+mod ingress;
 pub(crate) mod network;
 pub(crate) mod owned;
 pub(crate) mod service;

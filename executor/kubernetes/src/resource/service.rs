@@ -11,7 +11,10 @@ use reconciler_core::{
 };
 use serde_json::json;
 
-use super::owned::{Owned, handle, inspection, object_name};
+use super::{
+    ingress,
+    owned::{Owned, handle, inspection, object_name},
+};
 use crate::{
     access::forward,
     api::{client::SERVICES, error::invalid},
@@ -51,7 +54,12 @@ impl ResourceHandler for Services {
                 .cluster_ip
                 .parse()
                 .map_err(|_none| invalid("the Service has no address"))?;
-            Ok(handle(&name, SocketAddr::new(ip, port).to_string()))
+            let handle = handle(&name, SocketAddr::new(ip, port).to_string());
+            let routed =
+                ingress::ensure(&self.0, call, &name).await?.then_some((ingress::ENTRY, "true"));
+            let entries =
+                handle.iter().chain(routed).map(|(key, it)| (key.to_owned(), it.to_owned()));
+            Ok(ProviderMetadata::new(entries.collect()))
         })
     }
 
@@ -63,6 +71,7 @@ impl ResourceHandler for Services {
     fn remove<'a>(&'a self, call: &'a ResourceCall) -> BoxFuture<'a, Result<(), EffectFailure>> {
         Box::pin(async move {
             self.0.admit(call.fence)?;
+            ingress::remove(&self.0, call).await?;
             Owned::new(&self.0, SERVICES, call).remove(None).await
         })
     }

@@ -91,6 +91,10 @@ impl Services {
                 self.fill(request, &mut []).await?;
             }
             Action::Command(NodeManagerCommand::StartBootstrap { request, .. }) => {
+                // A connection that the gateway does not take stays in the tunnel for its life.
+                if let Some(others) = self.0.others.get() {
+                    others.settle(&request.spec).await;
+                }
                 self.fill(request, &mut []).await?;
             }
             Action::Command(_) => {}

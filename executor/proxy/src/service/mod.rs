@@ -6,6 +6,7 @@
 //! - `strays` stops the proxies that a replaced journal does not know.
 //! - `native` also creates a service at a provider that has its own, such as Kubernetes.
 //! - `names` tells providers which nodes the name of a group should give.
+//! - `others` shares the tables with the gateways.
 //! - `standby` runs the same proxies beside a standby driver, for the nodes that `reach` finds.
 //! - `addresses` fills the `{service:…}` and `{nodes:…}` placeholders, and `fill` applies them to
 //!   the calls of a provider.
@@ -17,6 +18,7 @@ mod fill;
 mod handler;
 mod names;
 mod native;
+mod others;
 mod reach;
 mod routes;
 mod standby;
@@ -24,5 +26,6 @@ mod strays;
 mod tunnels;
 
 pub use fill::has_addresses;
-pub use routes::{CutOff, RemoteDrain, Services};
+pub use others::{OtherProxies, listed_groups};
+pub use routes::{CutOff, RemoteDrain, Services, View, port_of};
 pub use standby::StandbyServices;

@@ -24,6 +24,7 @@ use super::{
     addresses::Host,
     control::Proxy,
     dns::{self, DnsServer},
+    others::OtherProxies,
 };
 use crate::protocol::{Command, Reply, Request, Route, Table};
 
@@ -59,6 +60,7 @@ pub(super) struct Inner {
     pub(super) strays: Mutex<Option<JoinSet<()>>>,
     pub(super) dns: DnsServer,
     remote_drain: OnceLock<RemoteDrain>,
+    pub(super) others: OnceLock<Arc<dyn OtherProxies>>,
     cut_off: Mutex<Vec<CutOff>>,
     /// Starts the updates of names with the first view.
     follow_names: Once,
@@ -76,32 +78,32 @@ pub(super) struct Inner {
 }
 
 /// The state of the run at one moment.
-pub(super) struct View {
+pub struct View {
     /// The driver's fence, and the number of the view under it.
-    pub(super) version: (Fence, u64),
-    pub(super) observed: ClusterState,
-    pub(super) desired: Arc<ClusterShape>,
+    pub version: (Fence, u64),
+    pub observed: ClusterState,
+    pub desired: Arc<ClusterShape>,
     /// On a standby, the attempts that cannot be reached from its machine.
     pub(super) hidden: BTreeSet<Uuid>,
 }
 
 impl View {
     /// The spec of a service that is declared, or is not removed yet.
-    pub(super) fn service(&self, name: &ResourceName) -> Option<&ServiceSpec> {
+    pub fn service(&self, name: &ResourceName) -> Option<&ServiceSpec> {
         let id = ResourceId::service(name.clone());
         let recorded = || self.observed.resource(&id).map(|record| &record.spec);
         self.desired.resources().get(&id).or_else(recorded)?.as_service()
     }
 
     /// The nodes of a group that get traffic from this machine.
-    pub(super) fn serving<'a>(
+    pub fn serving<'a>(
         &'a self,
         group: &GroupId,
     ) -> impl Iterator<Item = (&'a NodeRecord, &'a Endpoint)> + use<'a> {
         serving(&self.observed, group).filter(|(node, _)| !self.hidden.contains(&node.attempt.uuid))
     }
 
-    pub(super) fn is_removing(&self, name: &ResourceName) -> bool {
+    pub fn is_removing(&self, name: &ResourceName) -> bool {
         let record = self.observed.resource(&ResourceId::service(name.clone()));
         let pending = record.and_then(|record| record.pending.as_ref());
         pending.is_some_and(|intent| intent.action == ResourceAction::Remove)
@@ -147,6 +149,7 @@ impl Services {
             dns,
             follow_dns,
             remote_drain: OnceLock::new(),
+            others: OnceLock::new(),
             cut_off: Mutex::default(),
             follow_names: Once::new(),
             providers,
@@ -204,6 +207,9 @@ impl Services {
             }
         }
         self.send_all(names.into_iter().map(|name| (name, Command::Route)).collect()).await;
+        if let Some(others) = self.0.others.get() {
+            others.flush().await;
+        }
         if let Err(error) = self.0.dns.flush().await {
             tracing::warn!(%error, "the DNS server does not answer");
         }
@@ -227,13 +233,18 @@ impl Services {
         let limit = Duration::from_millis(longest.max().unwrap_or(0));
         let remote = self.0.remote_drain.get().map(|drain| drain(intent.attempt.uuid, limit));
         let remote = remote.unwrap_or_else(|| Box::pin(async {}));
+        let others = self.0.others.get().map(|it| it.drain(intent.attempt.uuid, limit));
+        let others = others.unwrap_or_else(|| Box::pin(async { 0 }));
         // A `pre_stop` hook has a drain of its own, after which connections may still end.
         let (slot, is_stop) =
             (intent.slot.clone(), intent.action.kind() == CommandKind::CancelBootstrap);
         Some(Box::pin(async move {
-            let (replies, ()) = tokio::join!(services.send_all(drains), remote);
+            let (replies, (), mut elsewhere) =
+                tokio::join!(services.send_all(drains), remote, others);
             for (service, reply) in replies {
-                if let (Reply::CutOff(connections), true) = (reply, is_stop) {
+                let here = if let Reply::CutOff(connections) = reply { connections } else { 0 };
+                let connections = here + std::mem::take(&mut elsewhere);
+                if connections > 0 && is_stop {
                     locked(&services.0.cut_off).push(CutOff {
                         slot: slot.clone(),
                         service,
@@ -309,8 +320,8 @@ impl Services {
                 drop(services);
                 let is_sent = |table: &Table| {
                     sent.as_ref().is_some_and(|sent| {
-                        (sent.wait_ms, sent.idle_ms, &sent.nodes)
-                            == (table.wait_ms, table.idle_ms, &table.nodes)
+                        (sent.wait_ms, sent.idle_ms, sent.proxy_protocol, &sent.nodes)
+                            == (table.wait_ms, table.idle_ms, table.proxy_protocol, &table.nodes)
                     })
                 };
                 if let Some(table) = table.filter(|table| !is_sent(table)) {
@@ -331,7 +342,9 @@ impl Services {
         }
     }
 
-    fn table(&self, view: &View, name: &ResourceName) -> Option<Table> {
+    /// The table of a service, with addresses of this machine. `None` while one is not known.
+    #[doc(hidden)]
+    pub fn table(&self, view: &View, name: &ResourceName) -> Option<Table> {
         let spec = view.service(name)?;
         if view.is_removing(name) {
             return Some(Table { version: view.version, ..Table::default() });
@@ -353,6 +366,7 @@ impl Services {
                 port,
                 relay_ms: relay.and_then(|time| time.as_millis().try_into().ok()),
                 probed: probes.any(|probe| !matches!(probe.check, ProbeCheck::Exec { .. })),
+                via: None,
             })
         });
         let wait_ms = connection_wait(&view.observed, &view.desired, &spec.group).get();
@@ -361,6 +375,7 @@ impl Services {
             version: view.version,
             wait_ms,
             idle_ms,
+            proxy_protocol: spec.proxy_protocol,
             nodes: nodes.collect::<Option<_>>()?,
         })
     }
@@ -368,7 +383,7 @@ impl Services {
 
 /// The number of a node's port, by default its first. While an update renames a port, the only
 /// port of a node stands for any name.
-pub(super) fn port_of(node: &NodeRecord, name: Option<&str>) -> Option<u16> {
+pub fn port_of(node: &NodeRecord, name: Option<&str>) -> Option<u16> {
     let ports = &node.stage.endpoint()?.ports;
     let name = name.or_else(|| node.spec.boot.ports.first().map(String::as_str));
     let only = || ports.values().next().filter(|_| ports.len() == 1);

@@ -135,6 +135,13 @@ impl RemoteProvider {
         self.0.session(run, None).await.map(drop)
     }
 
+    /// Delivers an encoded request to the host's gateway.
+    pub async fn ask_gateway(&self, run: Uuid, request: String) -> Result<String, Redacted> {
+        let session = self.0.connector.session(run).await.map_err(|error| error.why())?;
+        let reply = session.call(Call::Gateway(request), Supplies::default()).await;
+        reply.map_err(|error| self.0.failure(error).message)
+    }
+
     /// The reason why the host cannot be used at present, if that is known.
     pub fn unreachable(&self) -> Option<Redacted> {
         match self.0.connector.current()? {

@@ -81,6 +81,19 @@ impl Forwarder {
         drop(self.link.control(&self.master, &["cancel", flag, spec]).await);
     }
 
+    /// True if the host's sshd refuses every tunnel to its ports. A forwarding is accepted without
+    /// asking it, and only a login of its own gets the reason for a refused connection.
+    pub(crate) async fn is_prohibited(&self) -> bool {
+        // tidy: reads the output of ssh
+        let login = self.link.login_command(&Master::new("none".to_owned(), "no"), "no");
+        let login = login.as_std();
+        let mut ssh = tokio::process::Command::new(login.get_program());
+        ssh.args(["-o", "LogLevel=INFO", "-W", "127.0.0.1:1"]).args(login.get_args());
+        ssh.current_dir(self.link.dir()).stdin(Stdio::null()).process_group(0).kill_on_drop(true);
+        let Ok(Ok(output)) = timeout(ROUND_TRIP_MAX, ssh.output()).await else { return false };
+        String::from_utf8_lossy(&output.stderr).contains("administratively prohibited")
+    }
+
     /// Checks that the host answers now. An open connection may be dead for some seconds.
     pub(crate) async fn round_trip(&self) -> Result<(), LinkError> {
         let mut ssh = self.link.login_command(&self.master, "no");

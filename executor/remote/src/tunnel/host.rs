@@ -25,6 +25,21 @@ use crate::link::{Forwarder, Link, LinkError, LinkErrorKind, complaint, short_na
 /// The first and the longest pause between tries to reopen.
 const PAUSES: [Duration; 2] = [Duration::from_millis(250), Duration::from_secs(4)];
 
+/// How long probes fail before the host's sshd is suspected, and how long its refusal is believed.
+const SUSPECT_AFTER: Duration = Duration::from_secs(2);
+const REFUSAL_LASTS: Duration = Duration::from_secs(10);
+
+/// Whether the host's sshd forwards connections to its ports.
+#[derive(Clone, Copy, Debug, Default)]
+enum Forwarding {
+    #[default]
+    Unknown,
+    /// A probe has failed at this time.
+    Suspected(Instant),
+    Refused(Instant),
+    Allowed,
+}
+
 #[derive(Debug)]
 pub(super) struct HostTunnels {
     pub(super) forwarder: Forwarder,
@@ -36,6 +51,7 @@ pub(super) struct HostTunnels {
     relays: tokio::sync::Mutex<BTreeMap<String, (String, SocketAddr)>>,
     /// When the last round trip ended, and its result.
     round_trip: tokio::sync::Mutex<Option<(Instant, Result<(), LinkError>)>>,
+    forwarding: tokio::sync::Mutex<Forwarding>,
     /// Tells [`Self::keep_open`] that a record came back from the journal.
     wake: Notify,
 }
@@ -50,6 +66,7 @@ impl HostTunnels {
             store: Mutex::new(store),
             relays: tokio::sync::Mutex::default(),
             round_trip: tokio::sync::Mutex::default(),
+            forwarding: tokio::sync::Mutex::default(),
             wake: Notify::new(),
         }
     }
@@ -118,15 +135,17 @@ impl HostTunnels {
         }
         let is_for_agents = self.agent_listener() == Some(target);
         let link = &self.forwarder.link;
-        let name =
-            short_name(&format!("{run} {} {} {ip} {target}", link.dir().display(), self.name));
+        let is_for_gateway = attempt == super::gateway::OWNER;
+        let (dir, whose) = (link.dir().display(), if is_for_gateway { " gateway" } else { "" });
+        let name = short_name(&format!("{run} {dir} {} {ip} {target}{whose}", self.name));
         let dir = format!("{}/tunnels/{name}", link.root().await?);
         let find = |record: &Record| record.from_node.iter().find(|it| it.dir == dir).cloned();
         let shared = self.store().nodes().values().find_map(|node| find(&node.record));
-        let new = || FromNode { dir: dir.clone(), listen: (ip, 0).into(), target, is_for_agents };
+        let (listen, run) = ((ip, 0).into(), (!is_for_gateway).then_some(run));
+        let new = || FromNode { dir: dir.clone(), listen, target, is_for_agents, run };
         self.update(attempt, |record| {
             if find(record).is_none() {
-                record.from_node.push(shared.unwrap_or_else(new));
+                record.from_node.push(shared.map_or_else(new, |shared| FromNode { run, ..shared }));
             }
             Ok(())
         })?;
@@ -227,7 +246,9 @@ impl HostTunnels {
     ) -> Result<SocketAddr, LinkError> {
         let (link, name) = (&self.forwarder.link, &self.name);
         let (binary, listen) = (link.ensure_binary().await?, tunnel.listen.to_string());
-        let argv = [binary.as_str(), "relay", &tunnel.dir, &listen, connection];
+        let destination = tunnel.run.map(|run| format!("{run} {}", tunnel.target));
+        let mut argv = vec![binary.as_str(), "relay", &tunnel.dir, &listen, connection];
+        argv.extend(destination.as_deref());
         let output = link.run(&argv, Stdio::null()).await?;
         let text = String::from_utf8_lossy(&output.stdout);
         let address = text.lines().last().and_then(|line| line.parse().ok());
@@ -304,6 +325,33 @@ impl HostTunnels {
         }
         let opened = self.forwarder.connection().await.and_then(|it| self.open_since(attempt, &it));
         opened.filter(|opened| *opened <= since).map(drop).ok_or_else(|| self.forwarder.broken())
+    }
+
+    /// Checks, after a failed probe, that the host's sshd did not refuse the tunnel.
+    pub(super) async fn check_forwarding(&self) -> Result<(), LinkError> {
+        let mut state = self.forwarding.lock().await;
+        let asks = match *state {
+            Forwarding::Unknown => {
+                *state = Forwarding::Suspected(Instant::now());
+                false
+            }
+            Forwarding::Suspected(since) => since.elapsed() > SUSPECT_AFTER,
+            Forwarding::Refused(at) => at.elapsed() > REFUSAL_LASTS,
+            Forwarding::Allowed => false,
+        };
+        if asks {
+            let is_refused = self.forwarder.is_prohibited().await;
+            *state =
+                if is_refused { Forwarding::Refused(Instant::now()) } else { Forwarding::Allowed };
+        }
+        if !matches!(*state, Forwarding::Refused(_)) {
+            return Ok(());
+        }
+        Err(LinkError::unusable(format!(
+            "the sshd of {} forbids forwarding; set `AllowTcpForwarding yes` there and reload it, or \
+             use `addresses = \"direct\"`",
+            self.name
+        )))
     }
 
     /// Checks that the host answers. Callers that wait for a check share its result.

@@ -8,6 +8,7 @@
 //! A node's endpoint names the local ports, so the rest of Levelhead treats it as a local node.
 
 mod calls;
+mod gateway;
 mod host;
 mod provider;
 mod record;

@@ -274,6 +274,8 @@ impl Tunnels for Tunnelled {
             // Through an open tunnel, any other failure was the host's answer.
             if probe.timed_out || self.direct.is_some() {
                 self.host.check_host().await.map_err(|error| error.why())?;
+            } else {
+                self.host.check_forwarding().await.map_err(|error| error.why())?;
             }
             Ok(())
         })

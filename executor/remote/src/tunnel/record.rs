@@ -45,6 +45,9 @@ pub(super) struct FromNode {
     /// True if it leads to the listener for agents, whose address may differ on each machine.
     #[serde(default)]
     pub(super) is_for_agents: bool,
+    /// The run, if the host's gateway may deliver the connections instead.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) run: Option<Uuid>,
 }
 
 impl ToNode {

@@ -122,6 +122,8 @@ pub enum Call {
     Forget(LogicalNodeId, Fence),
     DeleteData(Vec<SlotData>),
     RemoveImage(Box<StoredImage>),
+    /// An encoded request to the host's gateway.
+    Gateway(String),
     /// Deletes the provider's directory.
     Wipe,
     /// Finishes the providers' background work.

@@ -8,6 +8,7 @@ use driver_protocol::{
     UpdateView, WaitsForView, status::Status,
 };
 use reconciler_core::{id::Generation, resource::ResourceStatus};
+use tokio::time::Instant;
 use tui_session::{
     args::flags::ApplyFlags,
     attach::Session,
@@ -32,6 +33,9 @@ const POLL_INTERVAL_PER_NODE: Duration = Duration::from_micros(10);
 /// The longest wait for a pass before progress is shown again. A node that hangs causes no pass.
 const REFRESH: Duration = Duration::from_secs(1);
 
+/// The longest wait for certificates. A driver goes on ordering them.
+const DOMAINS_WAIT: Duration = Duration::from_mins(3);
+
 /// Shows progress until the run converges, is held, or the deadline passes.
 pub(crate) async fn run(
     request: &ChangeRequest<'_>,
@@ -42,9 +46,8 @@ pub(crate) async fn run(
     mut kills: Kills,
 ) -> Outcome {
     let ChangeRequest { context, flags, deadline, .. } = request;
-    let mut rolled_back = false;
+    let (mut rolled_back, mut seen) = (false, None);
     let mut progress = Progress::new(&context.hints);
-    let mut seen = None;
     let mut problems: Vec<String> = Vec::new();
     loop {
         let view = tokio::select! {
@@ -83,15 +86,16 @@ pub(crate) async fn run(
             (generation, rolled_back) = (latest, true);
         }
         if latest > generation {
-            let text = format!("generation {generation} was superseded by {latest}");
-            return Err(Failure::new(Exit::NotConverged, text).hint("levelhead status"));
+            return Err(superseded(generation, latest));
         }
         match view.state {
             RunState::Converged if request.is_step && !rolled_back => return Ok(Exit::Done),
             RunState::Converged | RunState::Held => {
                 let view = if rolled_back { as_held(view) } else { view };
-                // The change has finished even if the driver exits before it answers.
-                let resources = session.link.resources().await.unwrap_or_default();
+                let resources = tokio::select! {
+                    resources = final_resources(session, edit, view.state, deadline.until()) => resources,
+                    reason = stops.requested() => return Ok(exit_of(reason)),
+                };
                 return summary(context, session, edit, &view, &context.hints.resources(resources));
             }
             // A pending inspection can leave the run held without another pass, so do not wait for
@@ -101,6 +105,35 @@ pub(crate) async fn run(
         }
         tokio::time::sleep(poll_interval(view.nodes.len())).await;
     }
+}
+
+/// The resources for the summary. After a file has converged, it waits until each domain is served or
+/// has a problem.
+async fn final_resources(
+    session: &Session,
+    edit: &Edit,
+    state: RunState,
+    deadline: Instant,
+) -> Vec<ResourceView> {
+    // The change has finished even if the driver exits before it answers.
+    let mut resources = session.link.resources().await.unwrap_or_default();
+    let has_services = resources.iter().any(|it| it.spec.as_service().is_some());
+    let (began, mut has_said) = (Instant::now(), false);
+    let until =
+        if state == RunState::Converged { deadline.min(began + DOMAINS_WAIT) } else { began };
+    while has_services
+        && matches!(edit, Edit::File { .. })
+        && let Ok(status) = session.link.query(driver_protocol::query::Status).await
+    {
+        resources = status.resources;
+        let pending = resources.iter().flat_map(|it| &it.domains).find(|it| it.pending);
+        let Some(pending) = pending.filter(|_| Instant::now() < until) else { break };
+        if began.elapsed() > REFRESH && !std::mem::replace(&mut has_said, true) {
+            print::note(format!("waiting for {}", pending.url));
+        }
+        tokio::time::sleep(POLL_INTERVAL_RANGE.1).await;
+    }
+    resources
 }
 
 /// Says who replaced the change with a rollback or an expiry.
@@ -143,6 +176,11 @@ pub(super) async fn reconnect(
         print::note("the driver has exited; continuing with a temporary one");
     }
     Ok(())
+}
+
+fn superseded(generation: Generation, latest: Generation) -> Failure {
+    let text = format!("generation {generation} was superseded by {latest}");
+    Failure::new(Exit::NotConverged, text).hint("levelhead status")
 }
 
 fn lost_driver() -> Failure {

@@ -1,7 +1,7 @@
 //! Formats volumes, networks and services for `status`, `explain` and the end of a change.
 
-use driver_protocol::{Edit, ResourceView};
-use reconciler_core::{id::ResourceKind, resource::ResourceStatus};
+use driver_protocol::{DomainView, Edit, ResourceView};
+use reconciler_core::{id::ResourceKind, resource::ResourceStatus, time::Timestamp};
 
 /// The table of `status`. With `problems`, resources that are ready or kept are left out.
 pub fn table(resources: &[ResourceView], problems: bool) -> Vec<String> {
@@ -33,7 +33,30 @@ pub fn remarks(resources: &[ResourceView]) -> Vec<String> {
     };
     let warning =
         |view: &ResourceView| Some(format!("warning: {} {}", view.id, view.warning.as_ref()?));
-    resources.iter().filter_map(warning).chain(resources.iter().filter_map(remark)).collect()
+    let domains =
+        resources.iter().flat_map(|it| it.domains.iter().map(|domain| domain_line(it, domain)));
+    let warnings = resources.iter().filter_map(warning);
+    domains.chain(warnings).chain(resources.iter().filter_map(remark)).collect()
+}
+
+/// The address of a domain with its certificate, or its problem.
+fn domain_line(service: &ResourceView, domain: &DomainView) -> String {
+    let time = |at: Timestamp| {
+        let at = i64::try_from(at.as_millis())
+            .ok()
+            .and_then(|ms| jiff::Timestamp::from_millisecond(ms).ok());
+        at.unwrap_or_default().strftime("%F %R UTC").to_string()
+    };
+    let mut notes = Vec::from_iter(domain.pending.then(|| "not served yet".to_owned()));
+    notes.extend(domain.valid_until.map(|until| format!("certificate until {}", time(until))));
+    notes.extend(domain.authority.as_ref().map(|path| format!("signed by {path}")));
+    notes.extend(domain.retry_at.map(|at| format!("next order at {}", time(at))));
+    let notes = if notes.is_empty() { String::new() } else { format!(" ({})", notes.join(", ")) };
+    let (name, url) = (&service.id.name, &domain.url);
+    match &domain.problem {
+        Some(problem) => format!("warning: {url}{notes}: {problem}"),
+        None => format!("service {name}: {url}{notes}"),
+    }
 }
 
 /// The output of `explain`.
@@ -68,7 +91,9 @@ pub fn outcome(edit: &Edit, resources: &[ResourceView]) -> Vec<String> {
             return Some(format!("kept volume {name}: {place}"));
         }
         let is_served = it.id.kind == ResourceKind::Service && it.status == ResourceStatus::Ready;
-        is_served.then(|| format!("service {name}: {place}"))
+        (is_served && it.domains.is_empty()).then(|| format!("service {name}: {place}"))
     };
-    resources.iter().filter_map(line).collect()
+    let services: Vec<_> =
+        resources.iter().filter(|it| it.id.kind == ResourceKind::Service).cloned().collect();
+    resources.iter().filter_map(line).chain(remarks(&services)).collect()
 }

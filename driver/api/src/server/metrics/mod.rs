@@ -1,6 +1,7 @@
 //! Metrics in the Prometheus text format.
 
 pub(super) mod etcd;
+pub(crate) mod http;
 mod run;
 pub(super) mod traces;
 

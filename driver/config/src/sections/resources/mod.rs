@@ -5,6 +5,6 @@ mod dns;
 mod network_reach;
 mod networks;
 pub(crate) mod read;
-mod services;
+pub(crate) mod services;
 mod shared_network;
 pub(crate) mod volumes;

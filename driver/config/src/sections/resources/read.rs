@@ -16,6 +16,8 @@ pub(crate) struct Declarations<'a, 'd> {
     pub(crate) root: &'a Section<'d>,
     pub(crate) version: FileVersion,
     pub(crate) providers: &'a Providers,
+    /// The directory of the file.
+    pub(crate) base_dir: &'a std::path::Path,
 }
 
 /// Reads all resources, and adds to each group the ones that it uses.

@@ -18,12 +18,15 @@ pub(crate) struct Relay {
     listen: Option<SocketAddr>,
     /// The name of the socket that leads to the driver's machine.
     socket: Option<String>,
+    /// What the address stands for, if the gateway may take its connections.
+    destination: Option<String>,
 }
 
 pub(crate) fn run(args: Relay) -> Outcome {
     let result =
         if let (Some(dir), Some(listen), Some(socket)) = (args.dir, args.listen, args.socket) {
-            relay::start(&dir, listen, &socket).map(|address| print::line(format!("\n{address}")))
+            relay::start(&dir, listen, &socket, args.destination.as_deref())
+                .map(|address| print::line(format!("\n{address}")))
         } else {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
             runtime.and_then(|runtime| runtime.block_on(relay::serve()))

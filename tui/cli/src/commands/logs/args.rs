@@ -34,6 +34,9 @@ pub(crate) struct Logs {
     /// Show only lines that match a regular expression. Start it with (?i) to ignore case.
     #[arg(long, value_name = "PATTERN", value_parser = pattern)]
     grep: Option<String>,
+    /// Show the HTTP requests to the domains of all services, or of those that are named.
+    #[arg(long, conflicts_with = "previous")]
+    pub(super) access: bool,
     /// Do not start lines with the name of their node.
     #[arg(long)]
     pub(super) no_prefix: bool,

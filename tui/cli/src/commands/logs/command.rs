@@ -33,6 +33,9 @@ pub(crate) async fn run(context: &Context, args: &Logs) -> Outcome {
 }
 
 async fn show(context: &Context, args: &Logs) -> Outcome {
+    if args.access {
+        return super::access::show(context, args.query(true), args.no_prefix).await;
+    }
     let single = single_slot(context, &args.subjects);
     let label = match (&single, args.no_prefix) {
         (Some(_), _) => Label::Heading,

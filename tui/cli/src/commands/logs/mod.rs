@@ -1,5 +1,6 @@
 //! `levelhead logs`, and the `--logs` of other verbs.
 
+mod access;
 pub(crate) mod args;
 pub(crate) mod command;
 mod follow;

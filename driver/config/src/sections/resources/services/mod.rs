@@ -1,5 +1,7 @@
 //! The `[service.NAME]` tables, and what they mean for the groups.
 
+mod http;
+pub(crate) mod ingress;
 mod references;
 pub(super) mod surge;
 mod table;

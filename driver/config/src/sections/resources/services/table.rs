@@ -12,7 +12,7 @@ use reconciler_core::{
     time::Millis,
 };
 
-use super::{references, surge};
+use super::{http, references, surge};
 use crate::{
     diagnostics::{
         diagnostic::{Diagnostic, Report},
@@ -28,7 +28,17 @@ use crate::{
 const SERVICE: TableSchema = TableSchema {
     what: "a service",
     header: "[service.NAME]",
-    keys: &["group", "port", "listen", "drain", "idle_timeout"],
+    keys: &[
+        "group",
+        "port",
+        "listen",
+        "drain",
+        "idle_timeout",
+        "proxy_protocol",
+        "domains",
+        "path",
+        "tls",
+    ],
 };
 
 /// The maximum number of services. Each one is a process.
@@ -59,6 +69,7 @@ pub(crate) fn read<'d>(
             let hint = "give one of them another port, or remove `listen` to get a free one";
             out.push(Diagnostic::new(span_of(&section, "listen"), message).hint(hint));
         }
+        http::check_against(&section, &spec, &services, out);
         services.push((name, spec));
     }
     references::resolve(file, &services, groups, out);
@@ -103,6 +114,7 @@ fn read_service(
     spec.listen = listen.unwrap_or(spec.listen);
     spec.drain = drain.map_or(spec.drain, |drain| drain.value);
     spec.idle_timeout = idle_timeout.map(|limit| limit.value);
+    http::read(section, file.base_dir, &mut spec, out);
     Some((parsed.ok()?, spec))
 }
 
@@ -165,12 +177,22 @@ fn port(section: &Section<'_>, group: &ParsedGroup<'_>, out: &mut Report) -> Opt
 
 /// Reads `listen`: `PORT`, `IP:PORT`, `localhost:PORT` or `*:PORT`.
 pub(crate) fn listen(section: &Section<'_>, out: &mut Report) -> Option<SocketAddr> {
-    let text = if section.raw("listen")?.get_ref().is_integer() {
-        section.whole("listen", 0..=u16::MAX.into(), out)?.value.to_string()
+    address(section, "listen", "localhost", out)
+}
+
+/// Reads an address in the same forms. A port alone is on `default_host`.
+pub(super) fn address(
+    section: &Section<'_>,
+    key: &str,
+    default_host: &str,
+    out: &mut Report,
+) -> Option<SocketAddr> {
+    let text = if section.raw(key)?.get_ref().is_integer() {
+        section.whole(key, 0..=u16::MAX.into(), out)?.value.to_string()
     } else {
-        section.text("listen", out)?.value.to_owned()
+        section.text(key, out)?.value.to_owned()
     };
-    let (host, port) = text.rsplit_once(':').unwrap_or(("localhost", &text));
+    let (host, port) = text.rsplit_once(':').unwrap_or((default_host, &text));
     let ip = match host {
         "localhost" => Some(IpAddr::from(Ipv4Addr::LOCALHOST)),
         "*" => Some(IpAddr::from(Ipv6Addr::UNSPECIFIED)),
@@ -180,17 +202,17 @@ pub(crate) fn listen(section: &Section<'_>, out: &mut Report) -> Option<SocketAd
     if address.is_none() {
         let message = format!("`{text}` is not a valid address to listen on");
         let hint = "use a port such as 8080, \"IP:PORT\", or \"*:PORT\" for every interface";
-        out.push(Diagnostic::new(span_of(section, "listen"), message).hint(hint));
+        out.push(Diagnostic::new(span_of(section, key), message).hint(hint));
     }
     address
 }
 
 /// True if both addresses cannot be bound at once.
-fn overlap(a: SocketAddr, b: SocketAddr) -> bool {
+pub(super) fn overlap(a: SocketAddr, b: SocketAddr) -> bool {
     let same_host = a.ip() == b.ip() || a.ip().is_unspecified() || b.ip().is_unspecified();
     a.port() != 0 && a.port() == b.port() && same_host
 }
 
-fn span_of(section: &Section<'_>, key: &str) -> Range<usize> {
+pub(super) fn span_of(section: &Section<'_>, key: &str) -> Range<usize> {
     section.raw(key).map_or_else(|| section.span.clone(), toml::Spanned::span)
 }

@@ -1,0 +1,128 @@
+//! Reads the `[ingress]` table.
+
+use reconciler_core::{
+    desired::{Acme, Ingress, Location, ResourceSpec},
+    id::ResourceName,
+};
+
+use super::{
+    http::{file, words},
+    table::{address, overlap, span_of},
+};
+use crate::{
+    diagnostics::{
+        diagnostic::{Diagnostic, Report},
+        suggest::listed,
+    },
+    parse::reader::Section,
+    sections::{keys::TableSchema, resources::read::Declarations},
+};
+
+const INGRESS: TableSchema = TableSchema {
+    what: "[ingress]",
+    header: "[ingress]",
+    keys: &["hosts", "http", "https", "acme"],
+};
+const ACME: TableSchema =
+    TableSchema { what: "`acme`", header: "[ingress.acme]", keys: &["email", "directory", "ca"] };
+
+/// The ingress, if the file has the table or a service has domains.
+pub(crate) fn read(
+    declared: &Declarations<'_, '_>,
+    resources: &[(ResourceName, ResourceSpec)],
+    out: &mut Report,
+) -> Option<Ingress> {
+    let services = || resources.iter().filter_map(|(name, it)| Some((name, it.as_service()?)));
+    if declared.root.raw("ingress").is_none() && services().all(|(_, it)| it.http.is_none()) {
+        return None;
+    }
+    let (table, default) = (declared.root.sub("ingress", &INGRESS, out), Ingress::default());
+    let http = address(&table, "http", "*", out).unwrap_or(default.http);
+    let https = address(&table, "https", "*", out).unwrap_or(default.https);
+    let ingress = Ingress {
+        hosts: hosts(declared, &table, out),
+        http,
+        https,
+        acme: acme(declared, &table, out),
+    };
+    for (key, address) in [("http", http), ("https", https)] {
+        let on_driver = services().filter(|_| ingress.hosts.is_empty());
+        let mut clashing = on_driver.filter(|(_, service)| overlap(service.listen, address));
+        let (message, hint) = if address.port() == 0 {
+            (format!("`{key}` needs a port from 1 to 65535"), "remove the key for the usual port")
+        } else if key == "https" && overlap(http, https) {
+            ("`http` and `https` have the same port".to_owned(), "give each a port of its own")
+        } else if let Some((name, _)) = clashing.next() {
+            let message =
+                format!("service `{name}` listens on port {} of the ingress", address.port());
+            (message, "remove its `listen`; clients reach it by its `domains`")
+        } else {
+            continue;
+        };
+        out.push(Diagnostic::new(span_of(&table, key), message).hint(hint));
+    }
+    Some(ingress)
+}
+
+fn hosts(declared: &Declarations<'_, '_>, table: &Section<'_>, out: &mut Report) -> Vec<Location> {
+    let known: Vec<_> = (declared.providers.on_hosts.iter())
+        .flat_map(|(provider, sites)| {
+            sites.iter().map(|site| Location::new(provider.clone(), Some(site.clone())))
+        })
+        .collect();
+    let find = |name: &str| -> Vec<_> {
+        let matches = |it: &&Location| it.site.as_deref() == Some(name) || it.to_string() == name;
+        known.iter().filter(matches).cloned().collect()
+    };
+    if table.raw("hosts").is_none() {
+        // Through its own gateway, the driver's host reaches the others without a tunnel.
+        let ignored = &mut Report::default();
+        let driver = declared.root.sub_free("driver", "", ignored).text("host", ignored);
+        return driver.and_then(|name| find(name.value).into_iter().next()).into_iter().collect();
+    }
+    let mut all = Vec::new();
+    for name in words(table, "hosts", out) {
+        let (message, hint) = match find(name.value).as_slice() {
+            [one] => {
+                all.push(one.clone());
+                continue;
+            }
+            [] if known.is_empty() => {
+                ("is not a host", "declare it in an `ssh` provider, or remove `hosts`".to_owned())
+            }
+            [] => {
+                let names = listed(known.iter().filter_map(|it| it.site.as_deref()));
+                ("is not a host of an `ssh` provider", format!("the hosts are {names}"))
+            }
+            [first, ..] => ("is a host of several providers", format!("write \"{first}\"")),
+        };
+        out.push(Diagnostic::new(name.span, format!("{:?} {message}", name.value)).hint(hint));
+    }
+    all.sort();
+    all.dedup();
+    all
+}
+
+fn acme(declared: &Declarations<'_, '_>, table: &Section<'_>, out: &mut Report) -> Acme {
+    let table = table.sub("acme", &ACME, out);
+    let mut checked = |key: &str, is_valid: fn(&str) -> bool, example: &str| {
+        let text = table.text(key, out)?;
+        if !is_valid(text.value) || !text.value.bytes().all(|byte| byte.is_ascii_graphic()) {
+            let message = format!("{:?} is not a valid `{key}`", text.value);
+            out.push(Diagnostic::new(text.span, message).hint(format!("for example, {example:?}")));
+        }
+        Some(text.value.to_owned())
+    };
+    let email = checked(
+        "email",
+        |text| text.split('@').filter(|it| !it.is_empty()).count() == 2,
+        "ops@example.com",
+    );
+    let staging = "https://acme-staging-v02.api.letsencrypt.org/directory";
+    let directory = checked(
+        "directory",
+        |url| url.split_once("://").is_some_and(|it| it.0 == "https"),
+        staging,
+    );
+    Acme { email, directory, ca: file(&table, "ca", declared.base_dir, out) }
+}

@@ -1,0 +1,96 @@
+//! The certificates that this machine makes itself: for names under `localhost`, and for the
+//! connections between gateways.
+
+use std::{
+    error::Error,
+    fs::{self, File},
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use executor_gateway::{certified_key, protocol::Pem};
+use executor_plugin::{
+    atomic_file::{if_found, write_private},
+    volume::create_private_dir,
+};
+use rcgen::{
+    BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose,
+    GeneralSubtree, IsCa, Issuer, KeyPair, KeyUsagePurpose, NameConstraints, date_time_ymd,
+};
+use reconciler_core::time::Timestamp;
+
+use crate::hub::Surroundings;
+
+/// The validity of a local certificate. Browsers refuse one of more than 398 days.
+const VALID_FOR: Duration = Duration::from_hours(365 * 24);
+
+/// The certificate of the user's local authority. All their runs share it, so it is trusted once.
+pub(super) fn authority_path() -> std::io::Result<PathBuf> {
+    Ok(executor_gateway::local_root()?.join("gateway/localhost-ca.pem"))
+}
+
+fn named(name: &str) -> DistinguishedName {
+    let mut names = DistinguishedName::new();
+    names.push(DnType::CommonName, name);
+    names
+}
+
+/// It may sign for `localhost` only, so trusting it exposes no other site.
+fn authority(certificate: &Path) -> Result<Issuer<'static, KeyPair>, Box<dyn Error>> {
+    let mut params = CertificateParams::default();
+    params.distinguished_name = named("Levelhead authority for localhost");
+    params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+    params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
+    params.name_constraints = Some(NameConstraints {
+        permitted_subtrees: vec![GeneralSubtree::DnsName("localhost".to_owned())],
+        excluded_subtrees: ["0.0.0.0/0", "::/0"]
+            .iter()
+            .filter_map(|it| it.parse().ok())
+            .map(GeneralSubtree::IpAddress)
+            .collect(),
+    });
+    let (dir, key_path) =
+        (certificate.parent().unwrap_or(certificate), certificate.with_extension("key"));
+    create_private_dir(dir)?;
+    let lock = File::open(dir)?;
+    lock.lock()?;
+    let stored = if_found(fs::read_to_string(&key_path))?;
+    let key = stored.as_deref().map_or_else(KeyPair::generate, KeyPair::from_pem)?;
+    if stored.is_none() || !certificate.exists() {
+        write_private(certificate, params.self_signed(&key)?.pem().as_bytes())?;
+        write_private(&key_path, key.serialize_pem().as_bytes())?;
+    }
+    lock.unlock()?;
+    Ok(Issuer::new(params, key))
+}
+
+/// Signs a certificate for `domain` with the local authority.
+pub(super) fn issue(domain: &str, now: Timestamp) -> Result<Pem, Box<dyn Error>> {
+    let (key, mut params) = (KeyPair::generate()?, CertificateParams::new([domain.to_owned()])?);
+    params.distinguished_name = named(domain);
+    params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
+    params.use_authority_key_identifier_extension = true;
+    params.not_before = date_time_ymd(1970, 1, 1) + Duration::from_millis(now.as_millis())
+        - Duration::from_hours(1);
+    params.not_after = params.not_before + VALID_FOR;
+    let chain = params.signed_by(&key, &authority(&authority_path()?)?)?.pem();
+    Ok(Pem { chain, key: key.serialize_pem() })
+}
+
+/// The certificate that the run's gateways show each other. It is in no journal or backup: a driver
+/// that lacks it makes another, and gives that to all of them.
+pub(crate) fn identity(around: &Surroundings) -> Pem {
+    let path = around.state_dir.join("gateways/identity.pem");
+    let of_text = |text: String| Pem { chain: text.clone(), key: text };
+    if let Some(stored) =
+        fs::read_to_string(&path).ok().map(of_text).filter(|pem| certified_key(pem).is_ok())
+    {
+        return stored;
+    }
+    let made = rcgen::generate_simple_self_signed([around.run.to_string()]);
+    let text = made.map(|it| it.cert.pem() + &it.signing_key.serialize_pem()).unwrap_or_default();
+    if let Err(error) = write_private(&path, text.as_bytes()) {
+        tracing::warn!(%error, "cannot store the certificate of the gateways");
+    }
+    of_text(text)
+}

@@ -1,0 +1,108 @@
+//! Checks a certificate, and reads its validity.
+
+use executor_gateway::{certified_key, protocol::Pem};
+use reconciler_core::{certificate::Validity, time::Timestamp};
+use rustls::{client::verify_server_name, pki_types::ServerName, server::ParsedCertificate};
+use yasna::{ASN1Result, BERReader, Tag, tags::TAG_UTCTIME};
+
+/// A certificate that fits its key and its domain.
+#[derive(Clone, PartialEq)]
+pub(crate) struct Certificate {
+    pub(super) pem: Pem,
+    pub(super) validity: Validity,
+}
+
+impl Certificate {
+    pub(super) fn new(pem: Pem, domain: &str) -> Result<Self, String> {
+        let parsed = certified_key(&pem)?;
+        let leaf = parsed.end_entity_cert().map_err(|error| error.to_string())?;
+        let name = ServerName::try_from(domain.replace('*', "any-name"))
+            .map_err(|error| error.to_string())?;
+        let fits =
+            ParsedCertificate::try_from(leaf).and_then(|leaf| verify_server_name(&leaf, &name));
+        fits.map_err(|_other_names| format!("the certificate is not for {domain}"))?;
+        let validity =
+            validity(leaf).map_err(|error| format!("the certificate has no validity: {error}"))?;
+        Ok(Self { pem, validity })
+    }
+
+    /// The inverse of [`Self::to_text`].
+    pub(super) fn from_text(text: &str, domain: &str) -> Option<Self> {
+        Self::new(Pem { chain: text.to_owned(), key: text.to_owned() }, domain).ok()
+    }
+
+    /// The chain and the key in one file, so that they are replaced together.
+    pub(super) fn to_text(&self) -> String {
+        format!("{}\n{}", self.pem.chain, self.pem.key)
+    }
+}
+
+/// Reads the files of `tls = { cert, key }`.
+pub(crate) fn own_files(cert: &str, key: &str, domain: &str) -> Result<Certificate, String> {
+    let read = |path| {
+        std::fs::read_to_string(path).map_err(|error| format!("cannot read {path}: {error}"))
+    };
+    let pem = Pem { chain: read(cert)?, key: read(key)? };
+    Certificate::new(pem, domain).map_err(|why| format!("{cert}: {why}"))
+}
+
+fn time(reader: BERReader<'_, '_>) -> ASN1Result<Timestamp> {
+    let seconds = if reader.lookahead_tag()? == TAG_UTCTIME {
+        reader.read_utctime()?.datetime().unix_timestamp()
+    } else {
+        reader.read_generalized_time()?.datetime().unix_timestamp()
+    };
+    Ok(Timestamp::from_millis(u64::try_from(seconds).unwrap_or(0).saturating_mul(1_000)))
+}
+
+#[expect(clippy::redundant_closure_for_method_calls, reason = "a method has fixed lifetimes")]
+fn validity(der: &[u8]) -> ASN1Result<Validity> {
+    let items =
+        |der: &[u8]| yasna::parse_der(der, |it| it.collect_sequence_of(|item| item.read_der()));
+    let signed = items(items(der)?.first().map_or(&[], Vec::as_slice))?;
+    // An optional version, the serial number, the algorithm and the issuer come first.
+    let is_version = |field: &&Vec<u8>| {
+        yasna::parse_der(field, |it| it.read_tagged_der())
+            .is_ok_and(|it| it.tag() == Tag::context(0))
+    };
+    let field = signed.iter().skip_while(is_version).nth(3).map_or(&[][..], Vec::as_slice);
+    yasna::parse_der(field, |reader| {
+        reader.read_sequence(|times| {
+            Ok(Validity { from: time(times.next())?, until: time(times.next())? })
+        })
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use executor_gateway::protocol::Pem;
+    use rcgen::{CertificateParams, KeyPair, date_time_ymd};
+
+    use super::Certificate;
+
+    fn pem(name: &str) -> Pem {
+        let (key, mut params) =
+            (KeyPair::generate().unwrap(), CertificateParams::new([name.to_owned()]).unwrap());
+        (params.not_before, params.not_after) =
+            (date_time_ymd(2020, 1, 1), date_time_ymd(2060, 1, 1));
+        Pem { chain: params.self_signed(&key).unwrap().pem(), key: key.serialize_pem() }
+    }
+
+    #[test]
+    fn validity_is_read_in_both_time_formats_and_survives_storage() {
+        let text = Certificate::new(pem("*.a.test"), "www.a.test").unwrap().to_text();
+        let validity = Certificate::from_text(&text, "*.a.test").unwrap().validity;
+        assert_eq!(
+            (validity.from.as_millis(), validity.until.as_millis()),
+            (1_577_836_800_000, 2_840_140_800_000)
+        );
+    }
+
+    #[test]
+    fn certificate_for_another_name_or_key_is_refused() {
+        let why = |pem, domain| Certificate::new(pem, domain).err().unwrap();
+        assert_eq!(why(pem("a.test"), "b.test"), "the certificate is not for b.test");
+        let mixed = Pem { key: pem("a.test").key, ..pem("a.test") };
+        assert_eq!(why(mixed, "a.test"), "the key does not belong to the certificate");
+    }
+}

@@ -1,0 +1,230 @@
+//! Derives from the state of a run which machines need a gateway, and the tables of each.
+//!
+//! A host needs one if it is in the ingress, if a node there uses an address, or if another host uses
+//! the address of a node there.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::{Ipv4Addr, SocketAddr},
+};
+
+use executor_gateway::protocol::{self, Rule};
+use executor_proxy::{
+    parts::{Route, Table},
+    service::{Services, View, listed_groups, port_of},
+};
+use reconciler_core::{
+    desired::{ClusterShape, HttpRoute, ServiceSpec, Tls},
+    id::{GroupId, ResourceName},
+    observed::NodeRecord,
+};
+
+use crate::machine::{Machine, Providers};
+
+/// The time in which Docker closes a connection to a published port that nothing listens behind.
+const RELAY_MS: u64 = 100;
+
+/// What one gateway must know. A route's `via` is the name of a machine in `peers`.
+#[derive(Clone, Default, PartialEq)]
+pub(crate) struct Needs {
+    pub(crate) pools: BTreeMap<String, Table>,
+    pub(crate) outlets: BTreeMap<SocketAddr, String>,
+    pub(crate) inlets: BTreeMap<(reconciler_core::id::Uuid, u16), Route>,
+    /// The hosts that it connects to, each with the services that have nodes there.
+    pub(crate) peers: BTreeMap<Machine, BTreeSet<String>>,
+    /// For a host of the ingress, the address of each service on the driver's machine, and whether
+    /// its nodes can only be reached through that.
+    pub(crate) detours: BTreeMap<String, (SocketAddr, bool)>,
+    pub(crate) ingress: Option<protocol::Ingress>,
+}
+
+pub(crate) struct Layout<'a> {
+    view: &'a View,
+    services: &'a Services,
+    providers: &'a Providers,
+    machines: BTreeMap<Machine, Needs>,
+}
+
+/// The services that gateways serve domains for. A provider with services of its own does that itself.
+pub(crate) fn routed<'a>(
+    shape: &'a ClusterShape,
+    providers: &'a Providers,
+) -> impl Iterator<Item = (&'a ResourceName, &'a ServiceSpec, &'a HttpRoute)> {
+    shape.services().filter_map(|(name, spec)| {
+        let http = spec.http.as_ref()?;
+        let provider =
+            shape.group(&spec.group).and_then(|group| providers.get(&group.spec.provider));
+        provider.is_none_or(|it| it.abilities().services.is_none()).then_some((name, spec, http))
+    })
+}
+
+/// The ingress of a run without certificates, if it has any domain.
+pub(crate) fn ingress_of(shape: &ClusterShape, providers: &Providers) -> Option<protocol::Ingress> {
+    let settings = shape.run_settings().ingress.as_ref()?;
+    let rules = routed(shape, providers).flat_map(|(name, _, http)| {
+        http.domains.iter().map(move |domain| Rule {
+            domain: domain.clone(),
+            path: http.path.clone(),
+            service: name.to_string(),
+            has_tls: http.tls != Tls::Off,
+        })
+    });
+    let (rules, certificates, challenges) =
+        (rules.collect::<Vec<_>>(), BTreeMap::new(), BTreeMap::new());
+    let (http, https) = (settings.http, settings.https);
+    (!rules.is_empty()).then_some(protocol::Ingress {
+        http,
+        https,
+        rules,
+        certificates,
+        challenges,
+    })
+}
+
+impl<'a> Layout<'a> {
+    pub(crate) fn of(
+        view: &'a View,
+        services: &'a Services,
+        providers: &'a Providers,
+    ) -> BTreeMap<Machine, Needs> {
+        let mut layout = Self { view, services, providers, machines: BTreeMap::new() };
+        layout.add_ingress();
+        if providers.values().any(|provider| provider.abilities().gateways.is_some()) {
+            layout.add_callers();
+        }
+        layout.machines
+    }
+
+    fn nodes(&self, group: &GroupId) -> impl Iterator<Item = &'a NodeRecord> + use<'a> {
+        let slots = self.view.observed.group(group).into_iter().flat_map(|it| it.records());
+        slots.flat_map(|slot| slot.attempts())
+    }
+
+    fn needs(&mut self, machine: &Machine) -> &mut Needs {
+        self.machines.entry(machine.clone()).or_default()
+    }
+
+    fn add_ingress(&mut self) {
+        let (view, shape) = (self.view, &self.view.desired);
+        let Some((settings, ingress)) =
+            shape.run_settings().ingress.as_ref().zip(ingress_of(shape, self.providers))
+        else {
+            return;
+        };
+        let all: Vec<_> = routed(shape, self.providers).collect();
+        if shape.origin().down
+            && all.iter().all(|(_, spec, _)| self.nodes(&spec.group).next().is_none())
+        {
+            return;
+        }
+        for machine in Machine::of_ingress(settings) {
+            for (name, spec, _) in &all {
+                let Some(table) = self.table(name) else { continue };
+                if machine == Machine::Driver {
+                    self.needs(&machine).pools.insert(name.to_string(), table);
+                    continue;
+                }
+                let is_direct = self.add_service(&machine, name, spec);
+                let needs = self.needs(&machine);
+                needs.pools.entry(name.to_string()).or_insert(Table { nodes: Vec::new(), ..table });
+                needs
+                    .detours
+                    .extend(view.target(name).map(|at| (name.to_string(), (at, !is_direct))));
+            }
+            self.needs(&machine).ingress = Some(ingress.clone());
+        }
+    }
+
+    /// The table of the service's own proxy, in a form that stays equal while its nodes do.
+    fn table(&self, name: &ResourceName) -> Option<Table> {
+        Some(Table { version: Table::default().version, ..self.services.table(self.view, name)? })
+    }
+
+    fn add_callers(&mut self) {
+        let (view, mut services, mut groups) = (self.view, BTreeSet::new(), BTreeSet::new());
+        for node in view.observed.groups().flat_map(|(name, _)| self.nodes(name)) {
+            let Some(machine) = Machine::of(&node.spec, self.providers) else { continue };
+            services
+                .extend(node.spec.services_used().into_iter().map(|name| (machine.clone(), name)));
+            groups.extend(listed_groups(&node.spec).map(|group| (machine.clone(), group)));
+        }
+        for (machine, name) in services {
+            let Some((spec, target)) = view.service(&name).zip(view.target(&name)) else {
+                continue;
+            };
+            if self.add_service(&machine, &name, spec) {
+                self.needs(&machine).outlets.insert(target, name.to_string());
+            }
+        }
+        for (machine, group) in groups {
+            for node in self.nodes(&group) {
+                self.add_node(&machine, node);
+            }
+        }
+    }
+
+    /// Gives `machine` the pool of a service. False if some of its nodes are not on hosts.
+    fn add_service(&mut self, machine: &Machine, name: &ResourceName, spec: &ServiceSpec) -> bool {
+        let is_elsewhere = |node: &NodeRecord| {
+            !node.spec.awaits_place() && Machine::of(&node.spec, self.providers).is_none()
+        };
+        let table = self.table(name).filter(|_| !self.nodes(&spec.group).any(is_elsewhere));
+        let Some(mut table) = table else { return false };
+        // The way to a node is prepared before the node is ready.
+        for node in self.nodes(&spec.group) {
+            let Some(seen) = port_of(node, Some(&spec.port)) else { continue };
+            let Some(mut route) = self.route(machine, node, seen, name.as_str()) else { continue };
+            if let Some(listed) = table.nodes.iter_mut().find(|it| it.attempt == route.attempt) {
+                route.probed |= listed.probed;
+                *listed = route;
+            }
+        }
+        self.needs(machine).pools.insert(name.to_string(), table);
+        true
+    }
+
+    /// Gives `machine` a pool for each port of a node that `{nodes:…}` may list.
+    fn add_node(&mut self, machine: &Machine, node: &NodeRecord) {
+        for seen in node.stage.endpoint().iter().flat_map(|it| it.ports.values()) {
+            // The others are used directly, without a relay.
+            let route = self.route(machine, node, *seen, "").filter(|route| route.via.is_some());
+            let Some(route) = route else { continue };
+            let (name, needs) = (format!("{} {seen}", node.attempt.uuid), self.needs(machine));
+            needs.outlets.insert((Ipv4Addr::LOCALHOST, *seen).into(), name.clone());
+            needs.pools.insert(name, Table { nodes: vec![route], ..Table::default() });
+        }
+    }
+
+    /// The route from `machine` to the port of `node` that the driver sees as `seen`.
+    fn route(
+        &mut self,
+        machine: &Machine,
+        node: &NodeRecord,
+        seen: u16,
+        service: &str,
+    ) -> Option<Route> {
+        let (home, endpoint) = (Machine::of(&node.spec, self.providers)?, node.stage.endpoint()?);
+        let mut route = Route {
+            attempt: node.attempt.uuid,
+            name: node.slot.to_string(),
+            host: endpoint.host.to_string(),
+            port: seen,
+            relay_ms: node.spec.shape.image.as_ref().map(|_| RELAY_MS),
+            probed: false,
+            via: None,
+        };
+        let (gateways, _) = home.access(self.providers)?;
+        let Some(on_host) = gateways.on_host(route.attempt, node.stage.lease()?, endpoint) else {
+            return Some(route);
+        };
+        let (name, _) = endpoint.ports.iter().find(|(_, port)| **port == seen)?;
+        (route.host, route.port) = (on_host.host.to_string(), *on_host.ports.get(name)?);
+        if home == *machine {
+            return Some(route);
+        }
+        self.needs(&home).inlets.insert((route.attempt, route.port), route.clone());
+        let services = self.needs(machine).peers.entry(home.clone()).or_default();
+        services.extend((!service.is_empty()).then(|| service.to_owned()));
+        Some(Route { relay_ms: None, via: Some(home.name()), ..route })
+    }
+}

@@ -1,0 +1,217 @@
+//! Counts requests, and keeps the access log of each run.
+//!
+//! A line has the time in microseconds, the service and the text. Queries are left out, since they
+//! often hold tokens.
+
+use std::{
+    collections::VecDeque,
+    fs::{self, File},
+    io::{self, BufRead as _, BufReader, Seek as _, SeekFrom, Write as _},
+    path::{Path, PathBuf},
+    sync::{Arc, Mutex, atomic::Ordering},
+    time::{Duration, Instant, SystemTime},
+};
+
+use executor_plugin::{atomic_file::if_found, mutex::locked};
+use executor_proxy::{
+    gateway_status::{Counts, LATENCY_BOUNDS},
+    parts::Node,
+};
+use hyper::{Method, Request, Response, Uri, Version, http::uri::Authority};
+use reconciler_core::id::Uuid;
+
+use super::{bodies::Download, connection::Client};
+use crate::{protocol::Access, share::Service};
+
+const DIR: &str = "access";
+/// The size at which a log replaces the previous one.
+const FILE_MAX: u64 = 32 << 20;
+/// The most bytes that wait to be written. Further lines are dropped, because traffic matters more.
+const WAITING_MAX: usize = 16 << 20;
+/// The most lines of one reply.
+const LINES_MAX: usize = 10_000;
+/// The bytes of a path that are logged.
+const PATH_MAX: usize = 512;
+/// The status of a request whose client left before the response, as in nginx.
+const CLIENT_LEFT: u16 = 499;
+
+#[derive(Default)]
+pub(crate) struct Counters(Mutex<Counts>);
+
+pub(crate) struct AccessLog {
+    run: Uuid,
+    /// The lines that are not written yet, and the time of the last.
+    waiting: Mutex<(Vec<u8>, u64)>,
+}
+
+/// A request. It is counted and logged when this is dropped.
+pub(super) struct Visit {
+    client: Arc<Client>,
+    service: Arc<Service>,
+    line: (Method, Authority, Uri, Version),
+    began: Instant,
+    /// The status, and the time until the response began.
+    answer: Option<(u16, Duration)>,
+    pub(super) node: Option<Arc<Node>>,
+    pub(super) bytes: u64,
+}
+
+impl Counters {
+    pub(crate) fn read(&self) -> Counts {
+        locked(&self.0).clone()
+    }
+
+    fn add(&self, status: u16, latency: Duration) {
+        let micros = u64::try_from(latency.as_micros()).unwrap_or(u64::MAX);
+        let mut counts = locked(&self.0);
+        counts.classes[usize::from(status / 100).clamp(1, 5) - 1] += 1;
+        counts.micros = counts.micros.saturating_add(micros);
+        if let Some(bucket) = LATENCY_BOUNDS.iter().position(|bound| micros <= bound * 1_000) {
+            counts.latencies[bucket] += 1;
+        }
+    }
+}
+
+impl Visit {
+    pub(super) fn new<B>(
+        client: &Arc<Client>,
+        service: &Arc<Service>,
+        request: &Request<B>,
+        host: &Authority,
+    ) -> Self {
+        Self {
+            client: Arc::clone(client),
+            service: Arc::clone(service),
+            line: (
+                request.method().clone(),
+                host.clone(),
+                request.uri().clone(),
+                request.version(),
+            ),
+            began: Instant::now(),
+            answer: None,
+            node: None,
+            bytes: 0,
+        }
+    }
+
+    /// Lets the request end with the body of `response`.
+    pub(super) fn of(mut self, mut response: Response<Download>) -> Response<Download> {
+        self.answer = Some((response.status().as_u16(), self.began.elapsed()));
+        response.body_mut().visit = Some(self);
+        response
+    }
+}
+
+impl Drop for Visit {
+    fn drop(&mut self) {
+        self.client.was_used.store(true, Ordering::Relaxed);
+        let (status, latency) = self.answer.unwrap_or_else(|| (CLIENT_LEFT, self.began.elapsed()));
+        self.service.counters.add(status, latency);
+        let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_micros();
+        let (lines, last) = &mut *locked(&self.service.log.waiting);
+        if lines.len() >= WAITING_MAX {
+            return;
+        }
+        // A reader continues after a time, so no two lines have the same.
+        *last = u64::try_from(now).unwrap_or_default().max(*last + 1);
+        let (method, host, uri, version) = &self.line;
+        let path = &uri.path()[..uri.path().floor_char_boundary(PATH_MAX)];
+        let (service, ip, bytes) = (&self.service.name, self.client.ip, self.bytes);
+        let (node, ms) = (self.node.as_ref().map_or("-", |it| &it.route.name), latency.as_millis());
+        drop(writeln!(
+            lines,
+            "{last} {service} {ip} {method} {host}{path} {version:?} {status} {bytes}B {ms}ms {node}"
+        ));
+    }
+}
+
+/// The previous file of a run, and the current one.
+fn paths(dir: &Path, run: Uuid) -> [PathBuf; 2] {
+    [format!("{run}.log.1"), format!("{run}.log")].map(|name| dir.join(DIR).join(name))
+}
+
+impl AccessLog {
+    pub(crate) fn new(run: Uuid) -> Self {
+        Self { run, waiting: Mutex::default() }
+    }
+
+    /// Writes the waiting lines in the working directory. Errors are ignored.
+    pub(crate) fn flush(&self) {
+        let lines = std::mem::take(&mut locked(&self.waiting).0);
+        if lines.is_empty() {
+            return;
+        }
+        let [previous, current] = paths(".".as_ref(), self.run);
+        if fs::metadata(&current).is_ok_and(|file| file.len() >= FILE_MAX) {
+            drop(fs::rename(&current, previous));
+        }
+        let file = fs::create_dir_all(DIR)
+            .and_then(|()| File::options().create(true).append(true).open(current));
+        drop(file.and_then(|mut file| file.write_all(&lines)));
+    }
+}
+
+fn parse(line: &[u8]) -> Option<Access> {
+    let mut words = str::from_utf8(line).ok()?.strip_suffix('\n')?.splitn(3, ' ');
+    Some(Access {
+        at: words.next()?.parse().ok()?,
+        service: words.next()?.into(),
+        text: words.next()?.into(),
+    })
+}
+
+/// The last `limit` lines of a run that are later than `after`.
+pub(crate) fn read(dir: &Path, run: Uuid, after: u64, limit: usize) -> io::Result<Vec<Access>> {
+    let (limit, mut found) = (limit.min(LINES_MAX), VecDeque::new());
+    for path in paths(dir, run).iter().rev() {
+        let Some(file) = if_found(File::open(path))? else { continue };
+        let (mut end, mut file) = (file.metadata()?.len(), BufReader::new(file));
+        // Reads blocks from the end. A block has the lines that start after its first byte.
+        while end > 0 {
+            let start = end.saturating_sub(64 * 1024);
+            let mut at = file.seek(SeekFrom::Start(start))?;
+            if start > 0 {
+                at += file.skip_until(b'\n')? as u64;
+            }
+            let (mut block, mut line) = (Vec::new(), Vec::new());
+            while at <= end && file.read_until(b'\n', &mut line)? > 0 {
+                at += line.len() as u64;
+                block.extend(parse(&std::mem::take(&mut line)));
+            }
+            for access in block.into_iter().rev() {
+                if access.at <= after || found.len() >= limit {
+                    return Ok(found.into());
+                }
+                found.push_front(access);
+            }
+            end = start;
+        }
+    }
+    Ok(found.into())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fmt::Write as _;
+
+    use reconciler_core::id::Uuid;
+
+    #[test]
+    fn log_is_read_back_across_blocks_and_files_without_a_gap() {
+        let (dir, run) = (tempfile::tempdir().unwrap(), Uuid::from_bytes([1; 16]));
+        std::fs::create_dir(dir.path().join(super::DIR)).unwrap();
+        for (path, times) in super::paths(dir.path(), run).iter().zip([1..4_000, 4_000..9_000]) {
+            // Each line has 64 bytes, so that some start exactly where a block does.
+            let mut text = String::new();
+            times.for_each(|at| writeln!(text, "{at:08} web {:50}", "GET").unwrap());
+            std::fs::write(path, text).unwrap();
+        }
+        let times = |after, limit| -> Vec<_> {
+            super::read(dir.path(), run, after, limit).unwrap().iter().map(|it| it.at).collect()
+        };
+        assert_eq!(times(0, usize::MAX), Vec::from_iter(1..9_000));
+        assert_eq!(times(3_990, usize::MAX), Vec::from_iter(3_991..9_000));
+        assert_eq!(times(0, 2), [8_998, 8_999]);
+    }
+}

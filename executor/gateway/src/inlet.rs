@@ -1,0 +1,77 @@
+//! Serves a connection from the gateway of another host. `peer` describes the protocol.
+
+use std::{io, sync::Arc, time::Duration};
+
+use rustls::server::Acceptor;
+use tokio::{
+    io::{AsyncReadExt as _, AsyncWriteExt as _, copy_bidirectional_with_sizes},
+    net::TcpStream,
+    time::timeout,
+};
+use tokio_rustls::{LazyConfigAcceptor, server::TlsStream};
+
+use crate::{peer::ACCEPTED, protocol::Member, state::Shared};
+
+/// How long a caller may take to prove who it is and to say what it wants.
+const GREETING_MAX: Duration = Duration::from_secs(5);
+/// How long a heartbeat may be missing.
+const SILENCE_MAX: Duration = Duration::from_secs(30);
+const LINE_MAX: usize = 256;
+/// The buffer of each direction.
+const BUFFER: usize = 32 * 1024;
+
+fn refused() -> io::Error {
+    io::ErrorKind::PermissionDenied.into()
+}
+
+pub(crate) async fn serve(stream: TcpStream, shared: Arc<Shared>) -> io::Result<()> {
+    let (mut stream, run, line) = timeout(GREETING_MAX, Box::pin(greet(stream, &shared))).await??;
+    let mut words = line.split(' ');
+    let member = Member { run, name: words.next().unwrap_or_default().to_owned() };
+    let share = shared.share(&member).ok_or_else(refused)?;
+    let Some(attempt) = words.next() else {
+        drop(share);
+        return tokio::select! {
+            ended = echo(stream) => ended,
+            () = shared.until_retired() => Ok(()),
+        };
+    };
+    let named = attempt.parse().ok().zip(words.next().and_then(|port| port.parse().ok()));
+    let node = named.and_then(|(attempt, port)| share.inlet(attempt, port)).ok_or_else(refused)?;
+    drop(share);
+    let mut upstream = node.connect().await.inspect_err(|error| node.note_refusal(error))?;
+    stream.write_u8(ACCEPTED).await?;
+    stream.flush().await?;
+    let copied = copy_bidirectional_with_sizes(&mut stream, &mut upstream, BUFFER, BUFFER).await;
+    copied.map(drop).inspect_err(|_| upstream.reset_on_close())
+}
+
+/// The server name selects the run, whose certificate the caller must have.
+async fn greet(
+    stream: TcpStream,
+    shared: &Shared,
+) -> io::Result<(TlsStream<TcpStream>, reconciler_core::id::Uuid, String)> {
+    let begun = LazyConfigAcceptor::new(Acceptor::default(), stream).await?;
+    let run = begun
+        .client_hello()
+        .server_name()
+        .and_then(|name| name.parse().ok())
+        .ok_or_else(refused)?;
+    let config = shared.find(run, crate::share::Share::acceptor).ok_or_else(refused)?;
+    let (mut stream, mut line) = (begun.into_stream(config).await?, String::new());
+    while line.len() < LINE_MAX {
+        match stream.read_u8().await? {
+            b'\n' => return Ok((stream, run, line)),
+            byte => line.push(byte.into()),
+        }
+    }
+    Err(refused())
+}
+
+async fn echo(mut stream: TlsStream<TcpStream>) -> io::Result<()> {
+    loop {
+        stream.write_u8(ACCEPTED).await?;
+        stream.flush().await?;
+        timeout(SILENCE_MAX, stream.read_u8()).await??;
+    }
+}

@@ -1,0 +1,228 @@
+//! The messages of the control socket. A connection carries one request and one reply, each a line
+//! of JSON.
+//!
+//! Runs with different builds share a gateway, so fields may be added but never changed. Messages
+//! hold private keys, so few have `Debug`.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io,
+    net::SocketAddr,
+};
+
+use executor_proxy::{
+    gateway_status::Counts,
+    parts::{Route, Table},
+};
+use reconciler_core::id::{Fence, Uuid};
+use serde::{Deserialize, Serialize};
+
+/// Raise it when fields are added. A gateway is never replaced by a build with a lower one.
+pub(crate) const LEVEL: u32 = 1;
+/// The control socket, in the gateway's directory.
+pub(crate) const SOCKET: &str = "control.sock";
+/// The name that it has until its gateway has taken over.
+pub(crate) const NEXT_SOCKET: &str = "control.next";
+/// The ports for other hosts. Each user of a machine takes the first that is free.
+pub const PEER_PORTS: std::ops::Range<u16> = 7437..7501;
+
+/// A machine as one run knows it.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Member {
+    pub run: Uuid,
+    /// `PROVIDER/HOST`, or another word for the driver's machine.
+    pub name: String,
+}
+
+/// All that a run wants of a gateway.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Entry {
+    /// The run's name, for messages.
+    pub run_name: String,
+    /// The run's own certificate, which each of its gateways shows and demands of the others.
+    pub identity: Pem,
+    /// The `HOST:PORT` of each member that a route leads through.
+    pub peers: BTreeMap<String, String>,
+    /// The nodes here to which other members may connect.
+    pub inlets: Vec<Route>,
+    /// The nodes of each service, and each node that is listed by itself.
+    pub pools: BTreeMap<String, Table>,
+    /// The pool behind each address of the driver's machine that a relay here leads to.
+    pub outlets: BTreeMap<SocketAddr, String>,
+    /// True if a connection goes through the driver's machine when no host of its pool answers.
+    pub falls_back: bool,
+    /// For the ingress, the local address of the tunnel to each service.
+    pub tunnels: BTreeMap<String, SocketAddr>,
+    pub ingress: Option<Ingress>,
+}
+
+/// The HTTP that a member serves.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Ingress {
+    pub http: SocketAddr,
+    pub https: SocketAddr,
+    pub rules: Vec<Rule>,
+    /// By domain.
+    pub certificates: BTreeMap<String, Pem>,
+    /// The answer to each token of an ACME challenge.
+    pub challenges: BTreeMap<String, String>,
+}
+
+/// Sends the requests for a domain and a path to a service.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Rule {
+    pub domain: String,
+    pub path: String,
+    pub service: String,
+    pub has_tls: bool,
+}
+
+/// A chain of certificates with its private key.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Pem {
+    pub chain: String,
+    pub key: String,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Request {
+    /// Replaces the member's entry, unless that has a later version and the same identity. It starts
+    /// the gateway if none runs. With `upgrades`, it also replaces one of another build.
+    Apply {
+        member: Member,
+        version: (Fence, u64),
+        entry: Box<Entry>,
+        upgrades: bool,
+    },
+    /// Removes the entry. The gateway exits after its last one.
+    Remove(Member),
+    Report(Member),
+    /// Replies when no connection to a node that left the pools is in use, or `limit_ms` after it left.
+    Drain {
+        member: Member,
+        attempt: Uuid,
+        limit_ms: u64,
+    },
+    /// Tells whether a run could have this ingress, and changes nothing.
+    Check(Uuid, Box<Ingress>),
+    /// The last `limit` lines of a run's access log that are later than `after`, in microseconds.
+    AccessLog {
+        run: Uuid,
+        after: u64,
+        limit: usize,
+    },
+    /// The gateway's level and executable.
+    Build,
+    /// From a newer gateway, which then gets the listeners.
+    HandOver,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Reply {
+    Done,
+    /// No gateway runs, or it lacks the entry.
+    Absent,
+    Report(Report),
+    /// The connections that are still in use.
+    Drained(usize),
+    Refused(Obstacle),
+    AccessLog(Vec<Access>),
+    /// The level, and the device and inode of the executable.
+    Build(u32, (u64, u64)),
+}
+
+/// The state of an entry.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Report {
+    pub version: (Fence, u64),
+    /// The port for other members, if the entry has inlets.
+    pub peer_port: Option<u16>,
+    /// The members that do not answer, each with the error.
+    pub unreachable: BTreeMap<String, String>,
+    /// Why its ingress is not served.
+    pub obstacle: Option<Obstacle>,
+    /// By service.
+    pub counts: BTreeMap<String, Counts>,
+}
+
+/// The reason that an ingress cannot be served.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Obstacle {
+    /// Another run has the domain.
+    Claimed {
+        domain: String,
+        run_name: String,
+    },
+    CannotBind {
+        address: SocketAddr,
+        errno: i32,
+    },
+}
+
+/// One line of the access log.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Access {
+    /// When the response ended, in microseconds since 1970.
+    pub at: u64,
+    pub service: String,
+    pub text: String,
+}
+
+impl Ingress {
+    /// The addresses to listen on, each with whether it is for HTTPS.
+    pub(crate) fn addresses(&self) -> impl Iterator<Item = (SocketAddr, bool)> + use<> {
+        let https = self.rules.iter().any(|rule| rule.has_tls).then_some((self.https, true));
+        [(self.http, false)].into_iter().chain(https)
+    }
+
+    /// A domain that both want on one port.
+    pub(crate) fn clash<'a>(&'a self, other: &Self) -> Option<&'a str> {
+        let is_shared = self.addresses().any(|ours| other.addresses().any(|theirs| ours == theirs));
+        let theirs: BTreeSet<_> = other.rules.iter().map(|rule| &rule.domain).collect();
+        let rule = self.rules.iter().find(|rule| is_shared && theirs.contains(&rule.domain))?;
+        Some(&rule.domain)
+    }
+}
+
+impl Obstacle {
+    pub(crate) fn cannot_bind(address: SocketAddr, error: &io::Error) -> Self {
+        Self::CannotBind { address, errno: error.raw_os_error().unwrap_or_default() }
+    }
+
+    /// Says what is wrong on `machine`, and what to do.
+    pub fn explain(&self, machine: &str) -> (String, String) {
+        let (address, error) = match self {
+            Self::Claimed { domain, run_name } => {
+                let advice = "remove the domain from one of the two files, or take that run down";
+                return (
+                    format!("run {run_name:?} already serves {domain} on {machine}"),
+                    advice.into(),
+                );
+            }
+            Self::CannotBind { address, errno } => (address, io::Error::from_raw_os_error(*errno)),
+        };
+        let port = address.port();
+        if error.kind() == io::ErrorKind::PermissionDenied {
+            let advice = format!(
+                "allow it there with `echo net.ipv4.ip_unprivileged_port_start={port} | sudo tee \
+                 /etc/sysctl.d/levelhead.conf && sudo sysctl --system`, or set `http` and `https` \
+                 in [ingress] to ports from 1024 up"
+            );
+            (format!("the user may not listen on port {port} of {machine}"), advice)
+        } else if error.kind() == io::ErrorKind::AddrInUse {
+            let advice = format!(
+                "stop the program that `sudo ss -lntp sport = :{port}` shows there, or set `http` \
+                 and `https` in [ingress] to other ports"
+            );
+            (format!("port {port} of {machine} is in use"), advice)
+        } else {
+            let advice = "set `http` and `https` in [ingress] to addresses of that machine";
+            (format!("cannot listen on {address} of {machine}: {error}"), advice.into())
+        }
+    }
+}

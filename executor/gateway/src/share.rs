@@ -1,0 +1,184 @@
+//! One entry in the form that carries traffic. Pools, peers and counters pass on to the next one.
+
+use std::{collections::BTreeMap, net::SocketAddr, sync::Arc, time::Duration};
+
+use executor_proxy::{
+    gateway_status::Counts,
+    parts::{Node, Pool, Route, Table, Way, log},
+};
+use reconciler_core::id::Uuid;
+use rustls::{ServerConfig, sign::CertifiedKey};
+use tokio::runtime::Handle;
+
+use crate::{
+    http::{
+        access::{AccessLog, Counters},
+        upstream::Idle,
+    },
+    peer::Peer,
+    protocol::{Entry, Member, Pem},
+    tls::{Identity, certified_key},
+};
+
+/// The nodes behind one name.
+pub(crate) struct Service {
+    pub(crate) name: String,
+    pub(crate) pool: Pool,
+    /// The tunnel to the driver's machine, if the ingress has one.
+    pub(crate) tunnel: Pool,
+    pub(crate) counters: Counters,
+    pub(crate) log: Arc<AccessLog>,
+}
+
+pub(crate) struct Share {
+    identity: Option<Arc<Identity>>,
+    peers: BTreeMap<String, Arc<Peer>>,
+    inlets: BTreeMap<(Uuid, u16), Arc<Node>>,
+    pub(crate) services: BTreeMap<String, Arc<Service>>,
+    outlets: BTreeMap<SocketAddr, String>,
+    falls_back: bool,
+    pub(crate) certificates: BTreeMap<String, (Pem, Arc<CertifiedKey>)>,
+    log: Arc<AccessLog>,
+}
+
+impl Service {
+    pub(crate) fn new(name: &str, log: Arc<AccessLog>) -> Self {
+        let (pool, tunnel) = (Pool::default(), Pool::default());
+        Self { name: name.to_owned(), pool, tunnel, counters: Counters::default(), log }
+    }
+}
+
+/// A table with the tunnel at `address` as its only node.
+fn tunnel_table(address: Option<&SocketAddr>, wait_ms: u64) -> Table {
+    let route = |address: &SocketAddr| Route {
+        attempt: Uuid::from_bytes([0; 16]),
+        name: "tunnel".to_owned(),
+        host: address.ip().to_string(),
+        port: address.port(),
+        relay_ms: None,
+        probed: true,
+        via: None,
+    };
+    Table { wait_ms, nodes: address.map(route).into_iter().collect(), ..Table::default() }
+}
+
+fn certificates(
+    entry: &Entry,
+    previous: Option<&Share>,
+) -> BTreeMap<String, (Pem, Arc<CertifiedKey>)> {
+    let certificate = |(domain, pem): (&String, &Pem)| {
+        let known = previous.and_then(|it| it.certificates.get(domain)).filter(|it| it.0 == *pem);
+        let parse = || {
+            let parsed = certified_key(pem).inspect_err(|why| log(format_args!("{domain}: {why}")));
+            Some((pem.clone(), Arc::new(parsed.ok()?)))
+        };
+        Some((domain.clone(), known.cloned().or_else(parse)?))
+    };
+    entry.ingress.iter().flat_map(|it| &it.certificates).filter_map(certificate).collect()
+}
+
+impl Share {
+    pub(crate) fn new(
+        member: &Member,
+        entry: &Entry,
+        previous: Option<&Self>,
+        traffic: &Handle,
+    ) -> Self {
+        let known =
+            previous.and_then(|it| it.identity.clone()).filter(|it| it.pem == entry.identity);
+        let identity =
+            known.or_else(|| Identity::new(member.run, &entry.identity).ok().map(Arc::new));
+        let peer = |(name, address): (&String, &String)| {
+            let known = previous.and_then(|it| it.peers.get(name)).cloned();
+            let peer = known.unwrap_or_else(|| Peer::new(name));
+            peer.aim(address, identity.as_ref()?, traffic);
+            Some((name.clone(), peer))
+        };
+        let peers: BTreeMap<_, _> = entry.peers.iter().filter_map(peer).collect();
+        let inlet = |route: &Route| {
+            let key = (route.attempt, route.port);
+            let known = previous.and_then(|it| it.inlets.get(&key)).cloned();
+            (key, known.unwrap_or_else(|| Node::new(route, None)))
+        };
+        let access =
+            previous.map_or_else(|| Arc::new(AccessLog::new(member.run)), |it| Arc::clone(&it.log));
+        let service = |(name, table): (&String, &Table)| {
+            let known = previous.and_then(|it| it.services.get(name)).cloned();
+            let service =
+                known.unwrap_or_else(|| Arc::new(Service::new(name, Arc::clone(&access))));
+            service
+                .pool
+                .replace_with(table, |via| Some(Arc::clone(peers.get(via)?) as Arc<dyn Way>));
+            service
+                .tunnel
+                .replace_with(&tunnel_table(entry.tunnels.get(name), table.wait_ms), |_| None);
+            (name.clone(), service)
+        };
+        let services: BTreeMap<_, _> = entry.pools.iter().map(service).collect();
+        for (_, gone) in
+            previous.iter().flat_map(|it| &it.services).filter(|it| !services.contains_key(it.0))
+        {
+            gone.pool.replace_with(&Table::default(), |_| None);
+        }
+        Self {
+            certificates: certificates(entry, previous),
+            inlets: entry.inlets.iter().map(inlet).collect(),
+            outlets: entry.outlets.clone(),
+            falls_back: entry.falls_back,
+            identity,
+            peers,
+            services,
+            log: access,
+        }
+    }
+
+    /// The settings for connections from the run's other gateways.
+    pub(crate) fn acceptor(&self) -> Option<Arc<ServerConfig>> {
+        self.identity.as_ref().map(|identity| Arc::clone(&identity.server))
+    }
+
+    pub(crate) fn inlet(&self, attempt: Uuid, port: u16) -> Option<Arc<Node>> {
+        self.inlets.get(&(attempt, port)).cloned()
+    }
+
+    /// The service behind an address of the driver's machine, unless its tunnel is the better way.
+    pub(crate) fn outlet(&self, target: SocketAddr) -> Option<Arc<Service>> {
+        let service = self.services.get(self.outlets.get(&target)?)?;
+        (!(self.falls_back && service.pool.is_cut_off())).then(|| Arc::clone(service))
+    }
+
+    pub(crate) async fn until_peers_are_known(&self) {
+        for peer in self.peers.values() {
+            peer.until_known().await;
+        }
+    }
+
+    pub(crate) fn unreachable(&self) -> BTreeMap<String, String> {
+        self.peers.iter().filter_map(|(name, peer)| Some((name.clone(), peer.error()?))).collect()
+    }
+
+    pub(crate) fn counts(&self) -> BTreeMap<String, Counts> {
+        let all = self.services.iter().map(|(name, it)| (name.clone(), it.counters.read()));
+        all.filter(|(_, counts)| *counts != Counts::default()).collect()
+    }
+
+    /// Waits for the connections to `attempt`, and returns the number of those still in use.
+    pub(crate) async fn drained(&self, attempt: Uuid, limit: Duration) -> usize {
+        let mut left = 0;
+        for service in self.services.values() {
+            left += service.pool.drained(Some(attempt), limit).await;
+        }
+        left
+    }
+
+    /// Writes the access log, and closes idle connections.
+    pub(crate) fn tidy(&self) {
+        self.log.flush();
+        for service in self.services.values() {
+            service.pool.wake_if_limited();
+            for node in service.pool.nodes().into_iter().chain(service.tunnel.nodes()) {
+                node.kept().into_iter().for_each(Idle::expire);
+            }
+        }
+    }
+}

@@ -1,0 +1,288 @@
+//! The entries of a gateway, and the listeners that follow from them.
+
+use std::{
+    collections::BTreeMap,
+    fs, io,
+    path::{Path, PathBuf},
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+
+use executor_plugin::{
+    atomic_file::{self, if_found},
+    mutex::locked,
+};
+use executor_proxy::parts::log;
+use reconciler_core::id::{Fence, PlanHash, Uuid};
+use serde::{Deserialize, Serialize};
+use tokio::{io::AsyncReadExt as _, net::UnixStream, runtime::Handle, sync::watch, time::timeout};
+
+use crate::{
+    http::routes::Routes,
+    listeners::Listeners,
+    protocol::{Entry, Ingress, Member, Obstacle, Reply, Report, Rule},
+    share::Share,
+};
+
+const ENTRIES: &str = "entries";
+/// How long a newer gateway may take to start.
+const HAND_OVER_MAX: Duration = Duration::from_secs(10);
+
+/// An entry as it is in its file.
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Stored {
+    pub(crate) member: Member,
+    version: (Fence, u64),
+    pub(crate) entry: Entry,
+    /// Set while another run has one of its domains.
+    claimed: Option<Obstacle>,
+}
+
+/// The part of the state that the threads for traffic read.
+#[derive(Default)]
+pub(crate) struct Shared {
+    shares: Mutex<BTreeMap<Member, Arc<Share>>>,
+    /// True once a newer gateway has the listeners.
+    pub(crate) retired: watch::Sender<bool>,
+    /// Each open connection has a clone.
+    connections: Arc<()>,
+}
+
+pub(crate) struct State {
+    traffic: Handle,
+    shared: Arc<Shared>,
+    listeners: Listeners,
+    entries: BTreeMap<Member, Stored>,
+    /// The entries whose ports are not open.
+    unbound: BTreeMap<Member, Obstacle>,
+}
+
+impl Stored {
+    fn path(dir: &Path, member: &Member) -> PathBuf {
+        let name = PlanHash::of(member.name.as_bytes());
+        dir.join(ENTRIES).join(format!("{}-{}.json", member.run, name.short()))
+    }
+
+    pub(crate) fn all(dir: &Path) -> Vec<Self> {
+        let files = fs::read_dir(dir.join(ENTRIES)).into_iter().flatten().flatten();
+        let read = |file: fs::DirEntry| {
+            let stored: Self = serde_json::from_slice(&fs::read(file.path()).ok()?).ok()?;
+            (Self::path(dir, &stored.member) == file.path()).then_some(stored)
+        };
+        files.filter_map(read).collect()
+    }
+
+    pub(crate) fn remove(dir: &Path, member: &Member) -> io::Result<()> {
+        if_found(fs::remove_file(Self::path(dir, member))).map(drop)
+    }
+
+    /// It is not synced, because a driver sends a lost entry again.
+    fn save(&self) -> io::Result<()> {
+        fs::create_dir_all(ENTRIES)?;
+        atomic_file::replace_unsynced(
+            &Self::path(".".as_ref(), &self.member),
+            &serde_json::to_vec(self)?,
+        )
+    }
+
+    fn served(&self) -> Option<&Ingress> {
+        self.entry.ingress.as_ref().filter(|_| self.claimed.is_none())
+    }
+
+    /// The obstacle that this entry is to the `ingress` of `run`.
+    pub(crate) fn claim_against(&self, run: Uuid, ingress: &Ingress) -> Option<Obstacle> {
+        let domain = self.served().filter(|_| self.member.run != run)?.clash(ingress)?;
+        Some(Obstacle::Claimed { domain: domain.to_owned(), run_name: self.entry.run_name.clone() })
+    }
+}
+
+impl Shared {
+    pub(crate) fn share(&self, member: &Member) -> Option<Arc<Share>> {
+        locked(&self.shares).get(member).cloned()
+    }
+
+    /// The first result of `find` among the entries of `run`.
+    pub(crate) fn find<T>(&self, run: Uuid, find: impl Fn(&Share) -> Option<T>) -> Option<T> {
+        let shares = locked(&self.shares);
+        shares.iter().filter(|(member, _)| member.run == run).find_map(|(_, share)| find(share))
+    }
+
+    /// Keeps a replaced gateway running until the result is dropped.
+    pub(crate) fn connection(&self) -> Arc<()> {
+        Arc::clone(&self.connections)
+    }
+
+    pub(crate) fn is_idle(&self) -> bool {
+        Arc::strong_count(&self.connections) == 1
+    }
+
+    pub(crate) fn is_retired(&self) -> bool {
+        *self.retired.borrow()
+    }
+
+    pub(crate) async fn until_retired(&self) {
+        drop(self.retired.subscribe().wait_for(|is_retired| *is_retired).await);
+    }
+}
+
+impl State {
+    pub(crate) const fn new(traffic: Handle, shared: Arc<Shared>, listeners: Listeners) -> Self {
+        Self { traffic, shared, listeners, entries: BTreeMap::new(), unbound: BTreeMap::new() }
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.entries.is_empty()
+    }
+
+    /// Takes the entries from their files.
+    pub(crate) async fn load(&mut self) {
+        for stored in Stored::all(".".as_ref()) {
+            if self.entries.get(&stored.member) != Some(&stored) {
+                self.adopt(stored);
+            }
+        }
+        self.listen().await;
+    }
+
+    fn adopt(&mut self, stored: Stored) -> Arc<Share> {
+        let previous = self.shared.share(&stored.member);
+        let share = Share::new(&stored.member, &stored.entry, previous.as_deref(), &self.traffic);
+        let share = Arc::new(share);
+        locked(&self.shared.shares).insert(stored.member.clone(), Arc::clone(&share));
+        self.entries.insert(stored.member.clone(), stored);
+        share
+    }
+
+    pub(crate) async fn apply(
+        &mut self,
+        member: Member,
+        version: (Fence, u64),
+        mut entry: Entry,
+    ) -> Arc<Share> {
+        let known = self.entries.get(&member);
+        let is_late =
+            known.is_some_and(|it| it.version > version && it.entry.identity == entry.identity);
+        if let Some(share) = self.shared.share(&member).filter(|_| is_late) {
+            return share;
+        }
+        if let Some((old, new)) =
+            known.and_then(|it| it.entry.ingress.as_ref()).zip(entry.ingress.as_mut())
+        {
+            // A driver that has lost a certificate, or waits for another, must not end HTTPS.
+            for Rule { domain, .. } in new.rules.iter().filter(|rule| rule.has_tls) {
+                if let Some(pem) = old.certificates.get(domain) {
+                    new.certificates.entry(domain.clone()).or_insert_with(|| pem.clone());
+                }
+            }
+        }
+        let claimed = entry.ingress.as_ref().and_then(|ingress| self.claim(member.run, ingress));
+        let stored = Stored { member, version, entry, claimed };
+        if let Err(error) = stored.save() {
+            log(format_args!("cannot store the entry of run {}: {error}", stored.member.run));
+        }
+        let share = self.adopt(stored);
+        self.listen().await;
+        share
+    }
+
+    pub(crate) async fn remove(&mut self, member: &Member) -> io::Result<()> {
+        Stored::remove(".".as_ref(), member)?;
+        self.flush_logs();
+        self.entries.remove(member);
+        locked(&self.shared.shares).remove(member);
+        self.listen().await;
+        Ok(())
+    }
+
+    fn claim(&self, run: Uuid, ingress: &Ingress) -> Option<Obstacle> {
+        self.entries.values().find_map(|other| other.claim_against(run, ingress))
+    }
+
+    pub(crate) fn check(&self, run: Uuid, ingress: &Ingress) -> Option<Obstacle> {
+        // The run's own ports are closed before its new ones are opened.
+        let own =
+            self.entries.values().filter(|it| it.member.run == run).filter_map(Stored::served);
+        let own: Vec<_> =
+            own.flat_map(Ingress::addresses).filter(|(at, _)| self.listeners.has(*at)).collect();
+        let mut new =
+            ingress.addresses().filter(|(at, _)| own.iter().all(|(it, _)| it.port() != at.port()));
+        self.claim(run, ingress)
+            .or_else(|| new.find_map(|(at, is_tls)| self.listeners.check(at, is_tls)))
+    }
+
+    pub(crate) fn report(&self, member: &Member) -> Reply {
+        let (Some(stored), Some(share)) = (self.entries.get(member), self.shared.share(member))
+        else {
+            return Reply::Absent;
+        };
+        Reply::Report(Report {
+            version: stored.version,
+            peer_port: self.listeners.peer_port(),
+            unreachable: share.unreachable(),
+            obstacle: stored.claimed.as_ref().or(self.unbound.get(member)).cloned(),
+            counts: share.counts(),
+        })
+    }
+
+    /// Opens and closes ports as the entries need them, and gives each its routes.
+    async fn listen(&mut self) {
+        let mut wanted: BTreeMap<_, Routes> = BTreeMap::new();
+        for (member, stored) in &self.entries {
+            let Some((ingress, share)) = stored.served().zip(self.shared.share(member)) else {
+                continue;
+            };
+            for address in ingress.addresses() {
+                wanted.entry(address).or_default().add(ingress, &share);
+            }
+        }
+        let has_inlets = self.entries.values().any(|stored| !stored.entry.inlets.is_empty());
+        let failed = self.listeners.set(wanted, has_inlets).await;
+        let obstacle =
+            |stored: &Stored| stored.served()?.addresses().find_map(|it| failed.get(&it)).cloned();
+        let unbound =
+            self.entries.iter().filter_map(|(member, it)| Some((member.clone(), obstacle(it)?)));
+        self.unbound = unbound.collect();
+    }
+
+    pub(crate) fn flush_logs(&self) {
+        let shares: Vec<_> = locked(&self.shared.shares).values().cloned().collect();
+        for share in shares {
+            share.tidy();
+        }
+    }
+
+    pub(crate) async fn tick(&mut self) {
+        self.flush_logs();
+        if self.shared.is_retired() {
+            // Its remaining connections must follow the nodes, of which only the new gateway is told.
+            return self.load().await;
+        }
+        let is_free = |it: &&Stored| {
+            let ingress = it.entry.ingress.as_ref().filter(|_| it.claimed.is_some());
+            ingress.is_some_and(|ingress| self.claim(it.member.run, ingress).is_none())
+        };
+        if let Some(Stored { member, version, entry, .. }) =
+            self.entries.values().find(is_free).cloned()
+        {
+            self.apply(member, version, entry).await;
+        } else if !self.unbound.is_empty() {
+            self.listen().await;
+        }
+    }
+
+    /// Gives the listeners to a newer gateway. If that fails to start, this one goes on.
+    pub(crate) async fn hand_over(&mut self, mut to: UnixStream) -> io::Result<()> {
+        self.listeners.bequeath(&mut to).await?;
+        timeout(HAND_OVER_MAX, to.read_u8()).await??;
+        self.retire().await;
+        Ok(())
+    }
+
+    /// Accepts no more connections.
+    pub(crate) async fn retire(&mut self) {
+        if !self.shared.retired.send_replace(true) {
+            log(format_args!("replaced; waiting for open connections"));
+            self.listeners.stop_accepting().await;
+        }
+    }
+}

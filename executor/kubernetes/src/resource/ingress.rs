@@ -1,0 +1,63 @@
+//! The domains of a service are an Ingress, which the cluster's own controller serves.
+
+use executor_plugin::ResourceCall;
+use reconciler_core::{
+    desired::{HttpRoute, Tls},
+    effect::EffectFailure,
+};
+use serde_json::{Value, json};
+
+use super::owned::Owned;
+use crate::{
+    api::{client::INGRESSES, error::invalid},
+    context::Cluster,
+};
+
+/// The entry of a service's metadata that says that it has an Ingress. A role without the permission
+/// for those is enough for the other services.
+pub(super) const ENTRY: &str = "ingress";
+
+fn route_of(call: &ResourceCall) -> Option<&HttpRoute> {
+    call.record.spec.as_service()?.http.as_ref()
+}
+
+/// Makes the Ingress of the Service `name` match the call. True if there is one now.
+pub(super) async fn ensure(
+    cluster: &Cluster,
+    call: &ResourceCall,
+    name: &str,
+) -> Result<bool, EffectFailure> {
+    let Some(http) = route_of(call) else { return remove(cluster, call).await.map(|()| false) };
+    let secret = format!("{name}-tls");
+    let (tls, ordered) = match http.tls {
+        Tls::Off => (Value::Null, Value::Null),
+        Tls::Automatic => (json!([{"hosts": http.domains, "secretName": secret}]), json!("true")),
+        Tls::Files { .. } => {
+            return Err(invalid(format!(
+                "an Ingress reads its certificate from a Secret; remove `tls`, and run `kubectl create \
+                 secret tls {secret} --cert=FILE --key=FILE`"
+            )));
+        }
+    };
+    let backend = json!({"service": {"name": name, "port": {"name": "service"}}});
+    let path = if http.path.is_empty() { "/" } else { &http.path };
+    let paths = json!([{"path": path, "pathType": "Prefix", "backend": backend}]);
+    let rules: Vec<_> =
+        http.domains.iter().map(|host| json!({"host": host, "http": {"paths": paths}})).collect();
+    let spec = json!({"rules": rules, "tls": tls});
+    let ingress = Owned::new(cluster, INGRESSES, call).ensure(name, &spec).await?;
+    // cert-manager orders a certificate for an Ingress with this annotation.
+    let change =
+        json!({"metadata": {"annotations": {"kubernetes.io/tls-acme": ordered}}, "spec": spec});
+    cluster.api.patch(INGRESSES, "", &ingress.metadata, change).await?;
+    Ok(true)
+}
+
+/// True if the service has or had an Ingress.
+fn may_exist(call: &ResourceCall) -> bool {
+    route_of(call).is_some() || call.record.handle.get(ENTRY).is_some()
+}
+
+pub(super) async fn remove(cluster: &Cluster, call: &ResourceCall) -> Result<(), EffectFailure> {
+    if may_exist(call) { Owned::new(cluster, INGRESSES, call).remove(None).await } else { Ok(()) }
+}

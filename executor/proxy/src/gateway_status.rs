@@ -1,0 +1,63 @@
+//! What the driver knows of its gateways and certificates. It is in a file beside the services'
+//! directories, so that `status` finds it without a driver too.
+
+use std::{collections::BTreeMap, fs, io, path::Path};
+
+use executor_plugin::atomic_file;
+use reconciler_core::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+/// No service has a name with a dot.
+const FILE: &str = "gateways.json";
+/// The upper bounds of the latency buckets, in milliseconds.
+pub const LATENCY_BOUNDS: [u64; 11] = [5, 10, 25, 50, 100, 250, 500, 1_000, 2_500, 5_000, 10_000];
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct GatewayStatus {
+    pub domains: BTreeMap<String, DomainStatus>,
+    /// A problem of each service that has one.
+    pub warnings: BTreeMap<String, String>,
+    /// The requests of each service, by the host that took them.
+    pub counts: BTreeMap<String, BTreeMap<String, Counts>>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct DomainStatus {
+    /// True once the ingress has its route and, for HTTPS, its certificate.
+    pub is_served: bool,
+    pub valid_until: Option<Timestamp>,
+    pub problem: Option<String>,
+    pub retry_at: Option<Timestamp>,
+    /// The path of the local authority's certificate, if that signed it.
+    pub authority: Option<String>,
+}
+
+/// The HTTP requests that one gateway has answered for one service.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Counts {
+    /// By the first digit of the status, from 1 to 5.
+    pub classes: [u64; 5],
+    /// By the first of [`LATENCY_BOUNDS`] within which the response began. Slower ones are in none.
+    pub latencies: [u64; LATENCY_BOUNDS.len()],
+    /// The sum of all latencies.
+    pub micros: u64,
+}
+
+impl GatewayStatus {
+    /// `dir` is the directory of all services.
+    pub fn read(dir: &Path) -> Self {
+        let bytes = fs::read(dir.join(FILE)).unwrap_or_default();
+        serde_json::from_slice(&bytes).unwrap_or_default()
+    }
+
+    pub fn write(&self, dir: &Path) -> io::Result<()> {
+        if *self == Self::default() {
+            return atomic_file::if_found(fs::remove_file(dir.join(FILE))).map(drop);
+        }
+        executor_plugin::volume::create_private_dir(dir)?;
+        atomic_file::replace_unsynced(&dir.join(FILE), &serde_json::to_vec(self)?)
+    }
+}
