@@ -97,6 +97,7 @@ impl Port {
         stream: TcpStream,
         from: SocketAddr,
     ) -> io::Result<()> {
+        // tidy: reads the start of an HTTP/2 connection
         rustix::net::sockopt::set_tcp_user_timeout(&stream, STALL_MAX)?;
         let (stream, is_http2): (Box<dyn Stream>, _) = if let Some(tls) = &self.tls {
             let stream = timeout(HANDSHAKE_MAX, Box::pin(tls.accept(stream))).await??;
