@@ -73,6 +73,9 @@ impl Resolved {
     /// The shape to send in `Edit::File`. Its origin has the file's path
     /// and `inputs`, which must be those that it was resolved with.
     pub fn shape_to_apply(&self, inputs: &Inputs) -> ClusterShape {
+        if self.driver.is_delivered {
+            return self.loaded.shape.clone();
+        }
         let text = |path: &PathBuf| absolute_path(path).display().to_string();
         let mut origin = self.loaded.shape.origin().clone();
         origin.path = Some(text(&self.loaded.path));

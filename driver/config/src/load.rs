@@ -17,10 +17,12 @@ use toml::de::DeTable;
 use super::{
     assemble::document::{Document, Texts},
     defaults,
+    delivered::Delivered,
     diagnostics::{
         diagnostic::{Diagnostic, Report},
         render::{ConfigError, ProblemView, Problems},
     },
+    driver_host::{self, DriverHost},
     inputs::Inputs,
     parse::{
         reader::Section,
@@ -107,6 +109,9 @@ pub struct Resolved {
     /// The files of secrets and keys.
     #[doc(hidden)]
     pub private_files: Vec<PathBuf>,
+    /// The `[driver]` table.
+    #[doc(hidden)]
+    pub driver: DriverHost,
 }
 
 /// Reads and validates a config file, with the variables of this process.
@@ -137,6 +142,9 @@ pub fn resolve(
     inputs: &Inputs,
     registry: &ProviderRegistry,
 ) -> Result<Resolved, ConfigError> {
+    if let Some(delivered) = Delivered::beside(&source.path)? {
+        return Ok(delivered.into_resolved(&source.path));
+    }
     let texts = Texts::read(source, inputs)?;
     let document = Document::new(&texts);
     validate(&texts, &document, source, inputs, registry).map(|(resolved, _)| resolved)
@@ -151,12 +159,15 @@ pub(super) fn validate<'d>(
     registry: &ProviderRegistry,
 ) -> Result<(Resolved, DeTable<'d>), ConfigError> {
     let version = document.version;
-    let ((loaded, on_edit, store), tree, out) = document.read(|tree, out| {
+    let ((loaded, on_edit, store, host), tree, out) = document.read(|tree, out| {
         let root = Section::root(tree, out);
         let loaded = root_settings(&root, version, source, inputs, registry, out);
         let has_key = loaded.as_ref().is_some_and(|(loaded, _)| has_private_key(loaded, registry));
         store::require_key(&root, has_key, out);
-        (loaded, on_edit(&root, version, out), store::read(&root, &source.path, out))
+        let (on_edit, store) =
+            (on_edit(&root, version, out), store::read(&root, &source.path, out));
+        let host = driver_host::read(&root, &store, out);
+        (loaded, on_edit, store, host)
     });
     let files = texts.files.clone();
     match loaded {
@@ -167,6 +178,7 @@ pub(super) fn validate<'d>(
                 files: document.files(),
                 builds,
                 private_files: super::private_files::of(&tree, base_dir(source)),
+                driver: DriverHost::of(host, &tree, base_dir(source)),
                 on_edit,
                 store,
                 warnings: Problems::new(files, out.into_warnings(), Vec::new()).views(),
@@ -187,6 +199,9 @@ pub fn identify(source: &Source) -> Option<(RunName, Uuid)> {
 /// Like [`identify`], with overlays and variables. The UUID is `None` if the file leaves it to
 /// [`Inputs::uuid`].
 pub fn identify_with(source: &Source, inputs: &Inputs) -> Option<(RunName, Option<Uuid>)> {
+    if let Some(Delivered { shape, .. }) = Delivered::beside(&source.path).ok()? {
+        return Some((shape.run, Some(shape.uuid)));
+    }
     let texts = Texts::read(source, inputs).ok()?;
     let (document, mut ignored) = (Document::new(&texts), Report::default());
     let root = Section::root(&document.root, &mut ignored);

@@ -61,6 +61,7 @@ impl Startup {
             },
             builds: BTreeMap::new(),
             private_files: Vec::new(),
+            driver: crate::driver_host::DriverHost::default(),
             variables: BTreeMap::new(),
             files: Vec::new(),
             on_edit: OnEdit::Merge,

@@ -47,6 +47,15 @@ fn all(
     Ok(all)
 }
 
+/// The content of the key files in `dir`, by name.
+pub fn files(dir: &Path) -> io::Result<BTreeMap<String, Vec<u8>>> {
+    let mut found = BTreeMap::new();
+    for name in all(dir, DocumentReader::open(dir)?.as_ref())?.into_keys() {
+        found.extend(Files::new(dir).get(&name)?.map(|content| (name, content)));
+    }
+    Ok(found)
+}
+
 /// The key files of which the journal has no current copy.
 #[derive(Default)]
 pub(crate) struct Stale {

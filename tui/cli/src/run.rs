@@ -2,14 +2,15 @@
 
 use std::{
     ffi::OsString,
-    io::{IsTerminal as _, Write as _},
-    path::PathBuf,
+    io::Write as _,
+    path::{Path, PathBuf},
     process::ExitCode,
 };
 
 use clap::{FromArgMatches as _, error::ErrorKind};
 use driver_config::ProviderRegistry;
 use reconciler_core::redact::excerpt;
+use tui_server::{Checkout, CommandLine, Forwarded};
 use tui_session::{
     args::global::OutputFormat,
     output::{
@@ -17,15 +18,16 @@ use tui_session::{
         exit::{Exit, Failure, Outcome},
         print, style,
     },
+    visit,
 };
 use tui_text::command_hint::CommandHints;
 
 use super::{
     args::{
         commands::{Cli, RunVerb, StandaloneVerb, Verb},
-        file_option, help,
+        file_option, forwarding, help,
     },
-    commands::inspect::InspectVerb,
+    commands::inspect::{InspectVerb, export},
     commands::{
         daemon::agent,
         default,
@@ -41,11 +43,30 @@ pub type ServeHost = fn() -> std::io::Result<()>;
 
 /// Runs the command line with the providers of `catalogue`.
 pub fn main(catalogue: &ProviderRegistry, serve_host: ServeHost) -> ExitCode {
-    let (cli, file) = match parse(std::env::args_os().collect()) {
+    let (mut cli, mut file, mut line) = match parse(std::env::args_os().collect()) {
         Ok(parsed) => parsed,
         Err(error) => return usage(&error),
     };
+    if let Some(Verb::Standalone(StandaloneVerb::ServeDriver { visit: Some(dir) })) = &cli.verb {
+        let entered = match tui_server::enter(dir) {
+            Ok(entered) => entered,
+            Err(failure) => return ended(Err(failure), false),
+        };
+        match parse(entered.words.clone()) {
+            Ok((typed, ..)) => (cli, line) = (typed, None),
+            Err(error) => return usage(&error),
+        }
+        file = entered.select_run(&mut cli.global);
+    }
     style::set_color(cli.global.color);
+    let as_json = cli.global.json || cli.verb.as_ref().is_some_and(logs_json);
+    // On a terminal the user may be prompted, and has to see the plan even with `--json`.
+    if as_json && cli.verb.is_some() && !visit::terminals().0 {
+        print::set_quiet();
+    }
+    if let Some(outcome) = forward(&mut cli, catalogue, &file, line).transpose() {
+        return ended(outcome, as_json);
+    }
     let target = Target::new(&cli.global, catalogue, &file);
     let Some(verb) = cli.verb else {
         return ended(
@@ -53,23 +74,55 @@ pub fn main(catalogue: &ProviderRegistry, serve_host: ServeHost) -> ExitCode {
             cli.global.json,
         );
     };
-    let as_json = cli.global.json || logs_json(&verb);
-    // On a terminal the user may be prompted, and has to see the plan even with `--json`.
-    if as_json && !std::io::stdin().is_terminal() {
-        print::set_quiet();
-    }
     ended(run(verb, &target, serve_host), as_json)
+}
+
+/// Runs the command on the server of `[driver] host`. Returns `None` if it is to run here.
+fn forward(
+    cli: &mut Cli,
+    catalogue: &ProviderRegistry,
+    file: &Path,
+    line: Option<CommandLine>,
+) -> Result<Option<ExitCode>, Failure> {
+    let has_run = matches!(
+        cli.verb,
+        None | Some(Verb::Run(_) | Verb::Standalone(StandaloneVerb::Journal(_)))
+    );
+    let found = |line| Checkout::find(&cli.global, catalogue, file, line);
+    let Some(checkout) = line.filter(|_| has_run).and_then(found) else { return Ok(None) };
+    tui_session::background::launcher::withhold_descriptors();
+    executor_plugin::upload::report_to(super::change::pulls::report_upload);
+    let forwarded = checkout.forward();
+    match forwarded.map_err(|failure| failure.with_run_flags(&cli.global.hints(file)))? {
+        Forwarded::Ended(code) => return Ok(Some(code.into())),
+        Forwarded::Live(context) => {
+            let writes = matches!(
+                cli.verb,
+                Some(Verb::Run(RunVerb::Inspect(InspectVerb::Export { write: true, .. })))
+            );
+            return export::of_server(&context, writes).map(|exit| Some(print::code(exit)));
+        }
+        Forwarded::Arrived => {
+            if let Some(Verb::Run(RunVerb::Change(ChangeVerb::Up { supervision, .. }))) =
+                &mut cli.verb
+            {
+                supervision.background = true;
+            }
+        }
+        Forwarded::Local => {}
+    }
+    Ok(None)
 }
 
 /// Parses a command line. Help and usage errors come from the parser, so it gets `--color`
 /// beforehand.
-fn parse(words: Vec<OsString>) -> Result<(Cli, PathBuf), clap::Error> {
+fn parse(words: Vec<OsString>) -> Result<(Cli, PathBuf, Option<CommandLine>), clap::Error> {
     let mut command = help::command().color(style::requested(&words));
     let words = file_option::normalize(&command, words);
-    let matches = command.try_get_matches_from_mut(words)?;
+    let matches = command.try_get_matches_from_mut(&words)?;
     let mut cli = Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut command))?;
     cli.global.json |= cli.global.output_format == OutputFormat::Json;
-    Ok((cli, file_option::chosen(&matches)))
+    Ok((cli, file_option::chosen(&matches), forwarding::describe(words, &matches)))
 }
 
 /// Prints the failure, if any, and returns the exit code.
@@ -159,6 +212,7 @@ fn standalone(verb: StandaloneVerb, target: &Target<'_>, serve_host: ServeHost) 
         StandaloneVerb::ServeHost => serve_host()
             .map(|()| Exit::Done)
             .map_err(|error| Failure::internal("cannot serve the driver", &error)),
+        StandaloneVerb::ServeDriver { .. } => tui_server::serve(global, catalogue),
         StandaloneVerb::Node { port } => node::run(port),
     }
 }

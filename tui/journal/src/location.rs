@@ -16,6 +16,7 @@ use tui_session::{
         exit::{Exit, Failure, chain},
         print,
     },
+    visit,
 };
 use tui_text::command_hint::quoted;
 
@@ -36,6 +37,8 @@ impl JournalLocation {
     /// been lost too.
     pub(crate) fn find(at: JournalFlags, global: &Global) -> Result<Self, Failure> {
         let global = global.clone();
+        // The file of a visit is on another machine.
+        let at = JournalFlags { file: at.file.filter(|_| visit::current().is_none()) };
         if let (Some(dir), None) = (&global.state_dir, &at.file) {
             let paths = StatePaths::new(absolute(dir)?);
             return Ok(Self { global, paths, run: None, file: None });
@@ -65,6 +68,9 @@ impl JournalLocation {
 
     /// A complete `levelhead journal` command line for this journal.
     pub(crate) fn command(&self, words: &str) -> String {
+        if let Some(visit) = visit::current() {
+            return visit.typed.hints().command(&format!("journal {words}"));
+        }
         let file = self.file.as_deref().map(|file| format!(" --file {}", quoted(file)));
         let dir = self.global.state_dir.as_deref();
         let dir = dir.map(|dir| format!(" --state-dir {}", quoted(dir)));
@@ -78,7 +84,9 @@ impl JournalLocation {
     /// Prints the next step after the journal was changed as a whole.
     pub(crate) fn suggest_driver(&self) {
         print::note("a driver inspects every provider before it changes anything");
-        print::note(format!("next: {}", self.global.hints(self.file()).command("driver -d")));
+        // A new server has neither the file nor a key for the hosts yet.
+        let verb = if visit::current().is_some() { "up" } else { "driver -d" };
+        print::note(format!("next: {}", self.global.hints(self.file()).command(verb)));
     }
 
     /// Completes a command for etcd that `failure` suggests without the flags of this journal.

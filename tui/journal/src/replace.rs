@@ -8,6 +8,7 @@ use checkpoint::sqlite::maintenance::{
     restore::{Preview, ReplaceError, Replacement, Source},
 };
 use driver_config::ProviderRegistry;
+use reconciler_core::id::Fence;
 use tui_session::{
     absolute_path::absolute,
     args::hash::HashPrefix,
@@ -26,6 +27,10 @@ use super::{
     },
     location::{JournalLocation, lock_failure, now},
 };
+
+/// The driver of a lost server has raised the fence of the hosts at each start since the backup. A
+/// journal on a new server stays above that for this many starts.
+const LOST_STARTS_MAX: u64 = 100_000;
 
 pub(crate) fn restore(
     journal: &JournalLocation,
@@ -69,9 +74,14 @@ fn replace(
     let begin = |run| Rewrite::begin(run, journal, Change::Replaces, confirm.is_some());
     let rewrite = etcd.map(begin).transpose()?;
     let dir = rewrite.as_ref().map_or(journal.paths.dir(), Rewrite::dir);
-    let replacement = Replacement { dir, source, run: journal.run, seen, now: now() };
+    let mut replacement = Replacement { dir, source, run: journal.run, seen, now: now() };
     let again = journal.command(words);
     let failed = |error| failure(error, journal, &again);
+    if tui_session::visit::current().is_some()
+        && let Preview { present: None, fence, .. } = replacement.preview().map_err(failed)?
+    {
+        replacement.seen = Fence::new(fence.get().saturating_add(LOST_STARTS_MAX));
+    }
     let Some(prefix) = confirm else {
         let preview = replacement.preview().map_err(failed)?;
         if journal.global.json {

@@ -30,6 +30,14 @@ pub enum Intent<'a> {
 pub fn file_edit(context: &Context, intent: Intent<'_>) -> Result<Edit, Failure> {
     let mut edit = context.file_edit()?;
     let Edit::File { shape, .. } = &mut edit else { return Ok(edit) };
+    if let Some(sent) = tui_session::visit::current().and_then(|it| it.release.clone()) {
+        **shape = sent;
+        return Ok(edit);
+    }
+    if context.config.resolved.as_ref().is_some_and(|it| it.driver.is_delivered) {
+        let text = "this is the server's copy of the file, and has no code beside it";
+        return Err(Failure::new(Exit::Refused, text).hint("run this in a checkout of the project"));
+    }
     let (copy, mut note) = (WorkingCopy::of(context), ReleaseNote::default());
     let mut mode = Mode::Compare;
     if let Intent::Deploy { message } = intent {

@@ -12,6 +12,9 @@ use crate::working_copy::WorkingCopy;
 /// The groups whose working copy differs from their release. A folder that cannot be read, or a
 /// driver on another machine, gives none.
 pub fn undeployed(context: &Context) -> Vec<Undeployed> {
+    if let Some(visit) = tui_session::visit::current() {
+        return visit.undeployed.clone();
+    }
     let Some(live) = context.config.applied().filter(|it| !it.origin().down) else {
         return Vec::new();
     };

@@ -30,6 +30,7 @@ use super::{
 use crate::{
     args::{global::Global, inputs::ResetFlags},
     output::exit::{Exit, Failure, chain},
+    visit,
 };
 
 /// The reason that a verb reads the file.
@@ -63,6 +64,10 @@ pub struct ConfigFile {
 impl ConfigFile {
     /// Finds the run of `file` and its inputs. Creates nothing.
     pub fn locate(global: &Global, file: &Path, purpose: Purpose) -> Self {
+        if let Some(sent) = visit::current().and_then(|visit| visit.file.clone()) {
+            let config = Self::of_startup(global, file, purpose, sent.startup.clone());
+            return Self { resolved: Some(sent.into_resolved(file)), ..config };
+        }
         let (path, source) = (driver_config::absolute_path(file), driver_config::read(file).ok());
         let state_dir = global.state_dir.as_deref().map(driver_config::absolute_path);
         let mut inputs = global.inputs.given();
@@ -113,6 +118,22 @@ impl ConfigFile {
         Self { path, purpose, source, inputs, identity, applied, resolved, stale: None }
     }
 
+    /// The file of the run `uuid`, whose journal is on a server and has the shape `live`.
+    pub fn of_server(
+        global: &Global,
+        (file, purpose): (&Path, Purpose),
+        (uuid, live): (Uuid, Option<ClusterShape>),
+    ) -> Self {
+        let mut config = Self::locate(global, file, purpose);
+        config.inputs = global.inputs.given();
+        if let Some(live) = &live {
+            reuse(&mut config.inputs, Inputs::of_applied_elsewhere(live.origin(), file), purpose);
+        }
+        config.inputs.uuid = Some(uuid);
+        config.applied = live.map(KnownRun::elsewhere);
+        config
+    }
+
     pub(crate) const fn known_run(&self) -> Option<&KnownRun> {
         self.applied.as_ref()
     }
@@ -158,6 +179,9 @@ impl ConfigFile {
         file: &Path,
         catalogue: &ProviderRegistry,
     ) -> Result<Resolved, ConfigError> {
+        if let Some(sent) = self.resolved.as_ref().filter(|it| it.driver.is_delivered) {
+            return Ok(sent.clone());
+        }
         let source = self.source.clone().map_or_else(|| driver_config::read(file), Ok)?;
         let result = driver_config::resolve(&source, &self.inputs, catalogue);
         if result.is_ok() || self.applied.is_none() || !matches!(self.purpose, Purpose::Manage) {
@@ -226,7 +250,8 @@ impl ConfigFile {
         let flags = flags.into_iter().filter_map(|(is_set, flag)| is_set.then_some(flag));
         // A credential is recorded as a marker, which differs from its value in the environment.
         let is_plain = |(name, value): &(&String, &String)| {
-            std::env::var(name).is_ok_and(|given| given == **value)
+            let is_here = std::env::var(name).is_ok_and(|given| given == **value);
+            is_here || (visit::current().is_some() && *value != reconciler_core::redact::MARK)
         };
         let variables = self.resolved.iter().flat_map(|resolved| &resolved.variables);
         hints.applying(variables.filter(is_plain), flags.collect())
@@ -273,6 +298,10 @@ impl ConfigFile {
     /// Tells the user about runs that the file has left behind, and about what `up` carries over.
     pub fn notes(&self, global: &Global) -> Vec<String> {
         let mut notes = Vec::new();
+        // The checkout has shown them.
+        if visit::current().is_some() {
+            return notes;
+        }
         if let Purpose::Apply(_) = self.purpose {
             notes.extend(self.warnings());
         }

@@ -13,7 +13,7 @@ use checkpoint::{
     store::OpenError,
 };
 use driver_api::{Client, UsageSampler};
-use driver_config::{Loaded, ProviderRegistry};
+use driver_config::{Loaded, ProviderRegistry, delivered::SecretValues};
 use driver_controller::{Options, StartMode, system_clock};
 use driver_protocol::Edit;
 use driver_runtime::{Driver, DriverClient, Offline, start, start_leading};
@@ -30,7 +30,7 @@ use super::{
     driver_gone::{DRIVERS_TRIED, DriverError, is_gone},
     logging, ping,
     remote::{self, Remote},
-    renewal, saved, store,
+    renewal, saved, store, visit,
 };
 use crate::{
     args::global::Global,
@@ -62,6 +62,8 @@ pub struct Context {
     pub launcher: Option<Box<Launcher>>,
     /// Without a driver, keeps the readings of CPU time from one query to the next.
     pub(crate) sampler: Arc<UsageSampler>,
+    /// Set on the server of `[driver] host`, where these are the only secrets.
+    pub(crate) secret_values: Option<SecretValues>,
 }
 
 impl Context {
@@ -139,7 +141,7 @@ impl Context {
     }
 
     /// Opens the run of a `config` that is loaded already.
-    pub(crate) fn with_config(
+    pub fn with_config(
         global: &Global,
         catalogue: &ProviderRegistry,
         file: &Path,
@@ -174,7 +176,9 @@ impl Context {
             remote: remote::from_flags(&global.driver)?,
             launcher: None,
             sampler: Arc::default(),
+            secret_values: None,
         };
+        context.secret_values = visit::secret_values(&context.base_dir());
         if let Err(failure) = context.refresh_shared() {
             context.config.stale = Some(failure);
         }
@@ -233,7 +237,8 @@ impl Context {
             providers: self.providers(),
             catalogue: self.catalogue.clone(),
             base_dir: self.base_dir(),
-            secrets: Secrets::new(self.base_dir()),
+            secrets: (self.secret_values.as_ref())
+                .map_or_else(|| Secrets::new(self.base_dir()), SecretValues::vault),
             parallelism: self.loaded.parallelism,
             pace,
             agents: Some(self.loaded.agents.clone()),
@@ -385,6 +390,7 @@ impl Context {
 
     /// Locks the run, or becomes its leader, and creates an embedded driver.
     pub fn take(&self, begin: StartMode, pace: Duration) -> Result<Driver, Failure> {
+        self.check_driver_belongs_here()?;
         if let Some(cluster) = self.cluster()? {
             return self.lead(store::lead(&cluster)?, begin, pace);
         }
@@ -392,6 +398,19 @@ impl Context {
         let driver = start(options.clone())?;
         self.save_startup(options);
         Ok(renewal::restart::Handover::prepare(driver, begin))
+    }
+
+    /// Refuses a driver for a run that has left this machine, or that is to begin on a server.
+    fn check_driver_belongs_here(&self) -> Result<(), Failure> {
+        let host = self.config.resolved.as_ref().and_then(|it| it.driver.host.as_ref());
+        let why = match host.filter(|_| !self.paths.journal().exists()) {
+            Some(host) => format!("the run has not been started on {host}, its `[driver] host`"),
+            None if visit::moved_path(&self.paths).exists() => {
+                "the driver is being moved to another machine".to_owned()
+            }
+            None => return Ok(()),
+        };
+        Err(Failure::new(Exit::Refused, format!("{why}; nothing was changed")).hint("levelhead up"))
     }
 
     /// True if the run exists, and no driver can start until its disk has room.
@@ -409,6 +428,9 @@ fn read(
     file: &Path,
     config: &mut ConfigFile,
 ) -> Result<Loaded, Failure> {
+    if let Some(sent) = &config.resolved {
+        return Ok(sent.loaded.clone());
+    }
     if file.exists() {
         return config.load_current(global, file, catalogue);
     }
@@ -421,6 +443,9 @@ fn read(
 
 /// The user's name, as recorded in the journal.
 pub fn who() -> String {
+    if let Some(visit) = visit::current() {
+        return visit.who.clone();
+    }
     let name = std::env::var("USER").or_else(|_unset| std::env::var("LOGNAME"));
     name.map_or_else(
         |_unset| format!("uid {}", rustix::process::getuid().as_raw()),

@@ -40,6 +40,12 @@ impl KnownRun {
         })
     }
 
+    /// A run whose journal is on another machine.
+    pub(crate) fn elsewhere(shape: ClusterShape) -> Self {
+        let changed = Timestamp::default();
+        Self { dir: PathBuf::new(), shape: Arc::new(shape), file_digest: None, changed }
+    }
+
     /// The runs in the default state directory, or only those named `run`. The one that changed
     /// last comes first.
     pub fn all(run: Option<&RunName>) -> Vec<Self> {
@@ -122,7 +128,7 @@ impl KnownRun {
 /// It is derived, so that a plan stays valid until it is applied and two first `up`s agree. It
 /// covers the machine and the state directory, because nodes are identified by it and a backend may
 /// be shared.
-pub(crate) fn new_uuid(run: &RunName, file: &Path, state_dir: Option<&Path>) -> Uuid {
+pub fn new_uuid(run: &RunName, file: &Path, state_dir: Option<&Path>) -> Uuid {
     let state = state_dir.map(Path::to_owned).or_else(|| StatePaths::home().ok());
     let (state, machine) = (state.unwrap_or_default(), this_machine());
     let parts = [machine.as_ref(), state.as_os_str(), run.as_str().as_ref(), file.as_os_str()];

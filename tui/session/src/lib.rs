@@ -25,3 +25,4 @@ mod shared;
 pub mod signals;
 pub mod store;
 pub mod systemd;
+pub mod visit;

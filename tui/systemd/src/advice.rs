@@ -27,13 +27,15 @@ const MARGIN: u64 = 30;
 pub(super) async fn after_install(context: &Context, manager: &Manager) {
     let user = env::var("USER").unwrap_or_default();
     let lingers = !user.is_empty() && Path::new("/var/lib/systemd/linger").join(user).exists();
-    if !manager.is_system && !lingers {
+    // On the server of `[driver] host`, `up` sees to lingering and to the secrets.
+    let is_server = context.config.resolved.as_ref().is_some_and(|it| it.driver.is_delivered);
+    if !manager.is_system && !lingers && !is_server {
         print::note(
             "warning: systemd stops a user unit and its nodes when you log out; \
              `loginctl enable-linger` prevents that, and starts the unit at boot",
         );
     }
-    if fs::read_to_string(&context.file).is_ok_and(|text| text.contains("\"env:")) {
+    if !is_server && fs::read_to_string(&context.file).is_ok_and(|text| text.contains("\"env:")) {
         print::note(
             "warning: the unit does not get `env:` secrets from this shell; use `file:` secrets, \
              or add an EnvironmentFile= with `systemctl edit`",

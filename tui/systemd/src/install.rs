@@ -39,7 +39,35 @@ pub(super) async fn run(
     listening: &ListenFlags,
     limit: Duration,
 ) -> Outcome {
-    let mut service = lock(context, is_system).await?;
+    // A driver would apply the file without showing a plan.
+    if context.config.applied().is_none() && Record::read(context)?.is_none() {
+        let text = "the run has not been started yet; nothing was changed";
+        return Err(Failure::new(Exit::Refused, text).hint("levelhead up"));
+    }
+    let mut service = write_and_enable(context, is_system, listening).await?;
+    if service.record.pending.is_some() {
+        return switch::finish(&mut service, limit).await;
+    }
+    start(&service, limit).await?;
+    status::run(context).await
+}
+
+/// Starts the unit in place of a background driver.
+pub(super) async fn start(service: &Service<'_>, limit: Duration) -> Result<(), Failure> {
+    if !service.manager.properties().await?.is_active() {
+        service.stop().await?;
+    }
+    service.start(limit).await?;
+    advice::after_install(service.context, &service.manager).await;
+    Ok(())
+}
+
+pub(super) async fn write_and_enable<'c>(
+    context: &'c Context,
+    is_system: bool,
+    listening: &ListenFlags,
+) -> Result<Service<'c>, Failure> {
+    let service = lock(context, is_system).await?;
     let (binary, unit) = (service.path(CURRENT), service.record.unit.clone());
     let text = unit::render(context, &binary, is_system, listening)?;
     let written = service.unit_text()?;
@@ -60,31 +88,23 @@ pub(super) async fn run(
     }
     service.manager.reload().await?;
     service.manager.call("enable").await?;
-    if service.record.pending.is_some() {
-        return switch::finish(&mut service, limit).await;
-    }
-    if !service.manager.properties().await?.is_active() {
-        service.stop().await?;
-    }
-    service.start(limit).await?;
-    advice::after_install(context, &service.manager).await;
-    status::run(context).await
+    Ok(service)
 }
 
 /// Checks that a unit can be installed, and locks the service.
 async fn lock(context: &Context, is_system: bool) -> Result<Service<'_>, Failure> {
-    // A driver would apply the file without showing a plan.
-    if context.config.applied().is_none() && Record::read(context)?.is_none() {
-        let text = "the run has not been started yet; nothing was changed";
-        return Err(Failure::new(Exit::Refused, text).hint("levelhead up"));
-    }
     if is_system && !rustix::process::geteuid().is_root() {
         let hint = "run `up` and this command as root, or leave out --system for a user unit";
         return Err(Failure::new(Exit::Refused, "only root can install a system unit").hint(hint));
     }
     let unit = unit_path(context, is_system)?;
     Manager::of(&unit).properties().await?;
-    let service = Service::lock(context, unit)?;
+    let mut service = Service::lock(context, unit.clone())?;
+    if service.manager.is_absent() {
+        super::cron::remove(context);
+        (service.manager, service.record.unit) = (Manager::of(&unit), unit);
+        service.save()?;
+    }
     if service.manager.is_system != is_system {
         let text = format!("the run already has a {} unit", service.manager.scope());
         return Err(Failure::new(Exit::Refused, text).hint("levelhead systemd uninstall"));
@@ -93,7 +113,7 @@ async fn lock(context: &Context, is_system: bool) -> Result<Service<'_>, Failure
 }
 
 pub(super) async fn remove(context: &Context) -> Outcome {
-    let record = Record::read(context)?;
+    let record = Record::read(context)?.filter(|it| !Manager::of(&it.unit).is_absent());
     if context.global.json && record.is_none() {
         print::json(&serde_json::json!({ "removed": null }))?;
     }
@@ -102,6 +122,21 @@ pub(super) async fn remove(context: &Context) -> Outcome {
         return Ok(Exit::Done);
     };
     let service = Service::lock(context, record.unit)?;
+    uninstall(&service).await?;
+    if context.global.json {
+        print::json(&serde_json::json!({ "removed": service.record.unit }))?;
+    }
+    let has_nodes =
+        context.config.applied().is_some_and(|live| live.counts().values().any(|n| *n > 0));
+    if has_nodes && !context.is_driven()? {
+        print::note("the nodes keep running but are not supervised");
+        print::note(format!("next: {}", context.supervise_command()));
+    }
+    Ok(Exit::Done)
+}
+
+/// Stops the unit's driver, and removes the unit.
+pub(super) async fn uninstall(service: &Service<'_>) -> Result<(), Failure> {
     let (manager, unit) = (&service.manager, &service.record.unit);
     let exists = service.unit_text()?.is_some();
     service.require_settled()?;
@@ -119,15 +154,8 @@ pub(super) async fn remove(context: &Context) -> Outcome {
     // The current binary stays, because containers may have it mounted as their agent.
     files::remove(&service.path(PREVIOUS))?;
     service.forget()?;
-    if context.global.json {
-        print::json(&serde_json::json!({ "removed": unit }))?;
+    if !manager.is_absent() {
+        print::note(format!("removed {}", unit.display()));
     }
-    print::note(format!("removed {}", unit.display()));
-    let has_nodes =
-        context.config.applied().is_some_and(|live| live.counts().values().any(|n| *n > 0));
-    if has_nodes && !context.is_driven()? {
-        print::note("the nodes keep running but are not supervised");
-        print::note(format!("next: {}", context.supervise_command()));
-    }
-    Ok(Exit::Done)
+    Ok(())
 }

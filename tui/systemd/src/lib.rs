@@ -6,10 +6,12 @@
 
 mod advice;
 mod args;
+mod cron;
 mod files;
 mod install;
 mod manager;
 mod service;
+pub mod standing;
 mod status;
 mod switch;
 mod unit;

@@ -60,12 +60,21 @@ impl Manager {
         Self { is_system: unit.starts_with(SYSTEM_UNITS), name }
     }
 
+    /// True for a driver that a server without systemd runs in the background. It has no unit, and
+    /// calls for one do nothing.
+    pub(super) const fn is_absent(&self) -> bool {
+        self.name.is_empty()
+    }
+
     pub(crate) const fn scope(&self) -> &'static str {
         if self.is_system { "system" } else { "user" }
     }
 
     /// The command that shows the unit's log.
     pub(super) fn log_command(&self) -> String {
+        if self.is_absent() {
+            return "`levelhead support preview` lists the driver's logs".to_owned();
+        }
         format!("journalctl --{} -u {}", self.scope(), self.name)
     }
 
@@ -87,7 +96,15 @@ impl Manager {
     }
 
     async fn systemctl(&self, words: &[&str]) -> Result<String, Failure> {
+        if self.is_absent() {
+            return Ok(String::new());
+        }
         let mut command = Command::new("systemctl");
+        // A login without PAM lacks the variable, although the user's manager runs.
+        let runtime = PathBuf::from(format!("/run/user/{}", rustix::process::geteuid().as_raw()));
+        if env::var_os("XDG_RUNTIME_DIR").is_none() && runtime.is_dir() {
+            command.env("XDG_RUNTIME_DIR", runtime);
+        }
         command.arg(format!("--{}", self.scope())).arg("--no-ask-password").args(words);
         let output = command.stdin(Stdio::null()).kill_on_drop(true).output().await;
         let output = output.map_err(|error| {

@@ -41,6 +41,7 @@ const VERSION_TIMEOUT: Duration = Duration::from_secs(20);
 /// The content of `service.json`. Older and newer binaries read it too.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Record {
+    /// Empty for a driver that a server without systemd runs in the background.
     pub(super) unit: PathBuf,
     /// The journal from before the last upgrade.
     pub(super) backup: Option<PathBuf>,
@@ -146,6 +147,9 @@ impl<'c> Service<'c> {
 
     /// The text of the unit, if it exists. Fails if someone else wrote or edited it.
     pub(super) fn unit_text(&self) -> Result<Option<String>, Failure> {
+        if self.manager.is_absent() {
+            return Ok(Some(String::new()));
+        }
         let unit = &self.record.unit;
         let (why, then) = match unit::inspect(unit, self.context.paths.dir()) {
             Found::Missing => return Ok(None),
@@ -188,7 +192,9 @@ impl<'c> Service<'c> {
     pub(crate) async fn stop(&self) -> Result<(), Failure> {
         if let Some(driver) = BackgroundDriver::find(&self.context.paths) {
             driver.stop(Request::Stop).await?;
-            print::note("stopped the background driver; the unit takes its place");
+            if !self.manager.is_absent() {
+                print::note("stopped the background driver; the unit takes its place");
+            }
         }
         self.manager.call("stop").await
     }
@@ -197,6 +203,9 @@ impl<'c> Service<'c> {
     pub(crate) async fn start(&self, limit: Duration) -> Result<u32, Failure> {
         let failure = |exit, text: &str| Failure::new(exit, text).hint(self.manager.log_command());
         let started = async {
+            if self.manager.is_absent() {
+                return super::standing::start_in_background(self, SETTLE).await;
+            }
             // This resets the limit on starts. It fails for a unit that is not loaded.
             drop(self.manager.call("reset-failed").await);
             self.manager.call("start").await?;

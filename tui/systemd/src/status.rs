@@ -22,16 +22,14 @@ use super::{
 pub(crate) async fn run(context: &Context) -> Outcome {
     let record = Record::read(context)?.ok_or_else(service::not_installed)?;
     let manager = Manager::of(&record.unit);
+    if manager.is_absent() {
+        return in_background(context, &record).await;
+    }
     let properties = manager.properties().await?;
     let (state, enabled) = (properties.get("ActiveState"), properties.get("UnitFileState"));
     let found = unit::inspect(&record.unit, context.paths.dir());
     let is_outdated = matches!(&found, Found::Ours(text) if unit::is_outdated(text));
-    let file = match found {
-        Found::Ours(_) => "managed",
-        Found::Missing => "missing",
-        Found::Edited => "edited",
-        Found::Foreign => "foreign",
-    };
+    let file = word_for(&found);
     let binary = service::path(context, CURRENT);
     let version = service::version(&binary).await;
     let previous = service::version(&service::path(context, PREVIOUS)).await;
@@ -77,4 +75,33 @@ pub(crate) async fn run(context: &Context) -> Outcome {
         print::line(format!("next: {}   # {why}", context.command(&format!("systemd {verb}"))));
     }
     Ok(exit)
+}
+
+const fn word_for(unit: &Found) -> &'static str {
+    match unit {
+        Found::Ours(_) => "managed",
+        Found::Missing => "missing",
+        Found::Edited => "edited",
+        Found::Foreign => "foreign",
+    }
+}
+
+/// Shows the driver that a server without systemd runs in the background.
+async fn in_background(context: &Context, record: &Record) -> Outcome {
+    let (binary, is_active) = (service::path(context, CURRENT), context.is_driven()?);
+    let (state, pending) =
+        (if is_active { "active" } else { "inactive" }, record.pending.as_ref().map(Switch::verb));
+    let version = service::version(&binary).await;
+    if context.global.json {
+        print::json(&serde_json::json!({
+            "unit": null, "state": state, "binary": binary, "version": version,
+            "backup": record.backup, "unfinished": pending,
+        }))?;
+    } else {
+        let version = version.as_deref().unwrap_or("broken");
+        print::line("unit      none; the driver runs in the background");
+        print::line(format!("state     {state}\nbinary    {} ({version})", binary.display()));
+        record.backup.iter().for_each(|it| print::line(format!("backup    {}", it.display())));
+    }
+    Ok(if is_active && pending.is_none() { Exit::Done } else { Exit::NotConverged })
 }

@@ -30,6 +30,7 @@ pub(crate) const ROOT: TableSchema = TableSchema {
         "confirm",
         "parallelism",
         "agent",
+        "driver",
         "provider",
         "template",
         "group",

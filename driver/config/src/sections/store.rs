@@ -78,7 +78,8 @@ impl StoreConfig {
     /// Reads `encryption_key` when it is needed.
     #[doc(hidden)]
     pub fn key(&self) -> Option<EncryptionKey> {
-        let (key, secrets) = (self.encryption_key.clone()?, Secrets::new(self.base_dir.clone()));
+        let (key, secrets) =
+            (self.encryption_key.clone()?, crate::delivered::secrets(&self.base_dir));
         Some(EncryptionKey::new(move || {
             let unreadable = |why| format!("cannot read store.encryption_key ({key}): {why}");
             secrets.credential(&key).map_err(unreadable)

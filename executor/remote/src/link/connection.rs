@@ -141,13 +141,18 @@ impl Link {
     /// The name or address that the host has after the user's SSH config is applied.
     pub(crate) async fn host_name(&self) -> String {
         // tidy: reads the output of ssh
+        let settings = self.settings().await;
+        let name = settings.lines().find_map(|line| line.strip_prefix("hostname "));
+        name.unwrap_or(self.target().host()).to_owned()
+    }
+
+    /// The settings that `ssh` would log in with, one on each line.
+    pub(super) async fn settings(&self) -> String {
         let mut ssh = self.ssh();
         let login = self.login_command(&self.0.commands, "no");
         ssh.current_dir("/").arg("-G").args(login.as_std().get_args());
         let settings = ssh.output().await.map(|output| output.stdout).unwrap_or_default();
-        let settings = String::from_utf8_lossy(&settings);
-        let name = settings.lines().find_map(|line| line.strip_prefix("hostname "));
-        name.unwrap_or(self.target().host()).to_owned()
+        String::from_utf8_lossy(&settings).into_owned()
     }
 
     /// Starts `argv` on the host, with all three streams piped. Dropping the child closes them, but

@@ -10,6 +10,7 @@ mod install;
 mod options;
 mod pin;
 mod quote;
+mod route;
 mod target;
 
 pub use connection::Link;
@@ -18,4 +19,5 @@ pub(crate) use files::short_name;
 pub(crate) use forwarder::{Forwarder, Forwarding};
 pub(crate) use install::complaint;
 pub use options::SshOptions;
+pub use route::Route;
 pub use target::Target;

@@ -44,6 +44,12 @@ impl Target {
         &self.host
     }
 
+    /// The settings of `ssh` that this address does not give.
+    pub(super) fn left_to_config(&self) -> impl Iterator<Item = &'static str> + use<> {
+        let user = self.user.is_none().then_some("user");
+        user.into_iter().chain(self.port.is_none().then_some("port"))
+    }
+
     /// The last arguments of `ssh` before the remote command.
     pub(super) fn arguments(&self) -> Vec<String> {
         let user = self.user.iter().flat_map(|user| ["-l".to_owned(), user.clone()]);

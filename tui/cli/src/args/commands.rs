@@ -85,6 +85,13 @@ pub(crate) enum StandaloneVerb {
     /// Run a driver's nodes on this machine. The driver starts this over SSH.
     #[command(hide = true)]
     ServeHost,
+    /// Serve a checkout whose driver is on this machine. Its commands start this over SSH.
+    #[command(hide = true)]
+    ServeDriver {
+        /// Run the command that is prepared in this directory.
+        #[arg(long, value_name = "DIR")]
+        visit: Option<PathBuf>,
+    },
     /// Serve a tiny HTTP page, as an example workload.
     #[command(hide = true)]
     Node {

@@ -2,5 +2,6 @@
 
 pub(crate) mod commands;
 pub(crate) mod file_option;
+pub(crate) mod forwarding;
 pub(crate) mod help;
 pub(crate) mod recovery;

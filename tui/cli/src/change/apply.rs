@@ -45,6 +45,7 @@ pub(crate) async fn change(
     volumes: Option<&Edit>,
 ) -> Outcome {
     request.context.check_may_lead()?;
+    tui_session::visit::notes().iter().for_each(print::note);
     let mut log = None;
     loop {
         let plan = match request.planned(&edit).await {
@@ -175,6 +176,8 @@ async fn execute(
     if log.is_none() {
         *log = context.log()?;
     }
+    let starting = Box::pin(tui_server::before_change(context, &edit));
+    let _announced = deadline.wait("the start of the driver", starting).await??;
     let renewing = Renewed::begin(context, &edit, fence.filter(|_| is_outdated));
     let renewed = deadline.wait("the renewal of the driver", renewing).await??;
     let opening = Session::open(context, StartMode::Waiting, flags.pace);

@@ -1,6 +1,6 @@
 //! The interactive confirmation prompt.
 
-use std::io::{self, BufRead as _, IsTerminal as _, Write as _};
+use std::io::{self, BufRead as _, Write as _};
 
 use driver_protocol::Plan;
 use tui_session::output::{escape, exit::Failure, print};
@@ -37,7 +37,7 @@ pub(crate) async fn ask_yes(question: &str) -> Result<bool, Failure> {
 
 /// The answer to `question`, or `None` if stdin is not a terminal.
 async fn read(question: String) -> Result<Option<String>, Failure> {
-    if !io::stdin().is_terminal() {
+    if !tui_session::visit::terminals().0 {
         print::note("cannot ask for confirmation: stdin is not a terminal; use --yes or --confirm");
         return Ok(None);
     }

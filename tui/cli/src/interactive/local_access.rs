@@ -35,8 +35,19 @@ impl LocalAccess {
         })
     }
 
+    /// Like [`Self::here`], for an action that changes the cluster file.
+    fn editable(&self) -> Result<&(PathBuf, StatePaths), Refusal> {
+        if tui_session::visit::current().is_some() {
+            let text = "the console runs on the driver's server, and the file is in your checkout";
+            let hint =
+                "edit it there and run `levelhead up`; `levelhead export --write` saves counts";
+            return Err(refuse(RefusalKind::Invalid, text).with_hint(hint));
+        }
+        self.here()
+    }
+
     pub(crate) fn file_copy(&self) -> Result<FileCopy, Refusal> {
-        self.here().map(|(file, paths)| FileCopy::new(file, paths.dir()))
+        self.editable().map(|(file, paths)| FileCopy::new(file, paths.dir()))
     }
 
     /// Reads the open operations from the journal.
@@ -48,7 +59,7 @@ impl LocalAccess {
 
     /// Writes `counts` into the cluster file, keeping its comments. Returns the file's path.
     pub(crate) fn write_back(&self, counts: &BTreeMap<GroupId, u32>) -> Result<String, Refusal> {
-        let (file, paths) = self.here()?;
+        let (file, paths) = self.editable()?;
         let mut counts = counts.clone();
         // The group of a one-off command is in no file.
         for record in Offline::open(paths).iter().flat_map(Offline::records) {

@@ -6,7 +6,10 @@ use clap::{Args, ValueEnum};
 use tui_text::command_hint::CommandHints;
 
 use super::{inputs::InputFlags, values::Attach};
-use crate::output::style::When;
+use crate::{
+    output::style::When,
+    visit::{self, Typed},
+};
 
 #[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Global options")]
@@ -67,10 +70,19 @@ fn format_or_file(text: &str) -> Result<OutputFormat, &'static str> {
 impl Global {
     /// Completes suggested commands with `file` and the flags that select its run.
     pub fn hints(&self, file: &Path) -> CommandHints {
+        let typed = visit::current().map_or_else(|| self.typed(file), |it| it.typed.clone());
+        typed.hints().attached(self.driver.flags())
+    }
+
+    /// The arguments that select the run of `file`.
+    pub fn typed(&self, file: &Path) -> Typed {
         // A pasted command gets the variable from the same shell.
         let inherited = std::env::var_os("LEVELHEAD_STATE_DIR").map(PathBuf::from);
-        let state_dir = self.state_dir.as_ref().filter(|dir| inherited.as_ref() != Some(dir));
-        let hints = CommandHints::new(file, state_dir.map(PathBuf::as_path));
-        hints.with_inputs(&self.inputs.overlay, &self.inputs.env_file).attached(self.driver.flags())
+        Typed {
+            file: file.to_owned(),
+            state_dir: self.state_dir.clone().filter(|dir| inherited.as_ref() != Some(dir)),
+            overlays: self.inputs.overlay.clone(),
+            env_files: self.inputs.env_file.clone(),
+        }
     }
 }

@@ -23,7 +23,8 @@ const LOST: u8 = 2;
 
 /// Prints one line on stdout. A closed pipe is recorded, and does not end the program.
 pub fn line(text: impl AsRef<str>) {
-    record_write(writeln!(io::stdout().lock(), "{}", escape::lines(text.as_ref())));
+    let text = crate::visit::shown(text.as_ref());
+    record_write(writeln!(io::stdout().lock(), "{}", escape::lines(&text)));
 }
 
 /// Prints on stdout without escaping.
@@ -74,7 +75,7 @@ pub fn mute() -> impl Drop {
 }
 
 /// True if notes are suppressed.
-pub(crate) fn is_quiet() -> bool {
+pub fn is_quiet() -> bool {
     QUIET.load(Ordering::Relaxed)
 }
 
@@ -86,7 +87,7 @@ pub fn notes(text: &str) {
 }
 
 fn write_stderr(text: &str) {
-    drop(writeln!(io::stderr().lock(), "{text}"));
+    drop(writeln!(io::stderr().lock(), "{}", crate::visit::shown(text)));
 }
 
 /// Prints one JSON document on one line.

@@ -106,6 +106,8 @@ fn inheritance(context: &Context) -> Option<Inheritance> {
         file: driver_config::absolute_path(&context.file),
         startup: context.startup()?,
         variables: Variables::of(context.config.resolved.as_ref()?),
+        secrets: crate::visit::current().map(|it| it.secrets.clone()).unwrap_or_default(),
+        has_new_access: crate::visit::current().is_some_and(|it| it.has_new_access),
     })
 }
 

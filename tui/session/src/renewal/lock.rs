@@ -34,3 +34,20 @@ pub fn is_held(paths: &StatePaths) -> bool {
     File::open(path(paths))
         .is_ok_and(|file| matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock)))
 }
+
+fn plan_path(paths: &StatePaths) -> PathBuf {
+    paths.dir().join("plan.lock")
+}
+
+/// As long as the result lives, a unit's driver that starts waits for a plan. That keeps the plan
+/// valid which this command is about to confirm.
+pub fn announce_plan(paths: &StatePaths) -> io::Result<File> {
+    let file = File::options().create(true).append(true).mode(0o600).open(plan_path(paths))?;
+    file.lock_shared().map(|()| file)
+}
+
+/// True while a command has [announced](announce_plan) a plan.
+pub fn is_plan_due(paths: &StatePaths) -> bool {
+    File::open(plan_path(paths))
+        .is_ok_and(|file| matches!(file.try_lock(), Err(TryLockError::WouldBlock)))
+}

@@ -50,7 +50,10 @@ impl<'a> Renewals<'a> {
 
     /// Answers requests until the driver of `handle` has to restart.
     pub async fn until_restart(&self, handle: &Handle) -> Restart {
-        let mut awaits_plan = Handover::start_mode() == StartMode::Waiting;
+        let paths = &self.context.paths;
+        // A unit on a server may have been started for a plan too.
+        let mut awaits_plan = Handover::start_mode() == StartMode::Waiting
+            || (!self.is_background && self.context.secret_values.is_some());
         let Some((listener, _)) = &self.socket else { return std::future::pending().await };
         loop {
             tokio::select! {
@@ -62,7 +65,7 @@ impl<'a> Renewals<'a> {
                     Err(_) => tokio::time::sleep(CHECK_PERIOD).await,
                 },
                 () = tokio::time::sleep(CHECK_PERIOD), if awaits_plan => {
-                    awaits_plan = lock::is_held(&self.context.paths);
+                    awaits_plan = lock::is_held(paths) || lock::is_plan_due(paths);
                     if !awaits_plan && is_waiting(handle).await {
                         return self.resume();
                     }
@@ -103,8 +106,13 @@ impl<'a> Renewals<'a> {
         }
         let own = Saved::read(self.context.paths.dir()).map(|saved| saved.startup);
         let own = own.or_else(|| self.context.startup());
-        let has_new_settings = own.is_none_or(|own| !self.serves(own, &new.startup));
-        (Differences { variables: new.variables.differing(), has_moved, has_new_settings }, new)
+        let has_new_settings =
+            new.has_new_access || own.is_none_or(|own| !self.serves(own, &new.startup));
+        let mut variables = new.variables.differing();
+        if let Some(own) = &self.context.secret_values {
+            variables.extend(new.secrets.differing(own).map(ToString::to_string));
+        }
+        (Differences { variables, has_moved, has_new_settings }, new)
     }
 
     fn serves(&self, own: Startup, new: &Startup) -> bool {
@@ -117,7 +125,7 @@ impl<'a> Renewals<'a> {
 
     /// Saves the settings for the restart, unless the driver could not open its journal again.
     fn prepare(&self, new: Inheritance, fence: Fence, handle: &Handle) -> Result<Restart, Refusal> {
-        let (dir, Inheritance { file, startup, variables }) = (self.context.paths.dir(), new);
+        let (dir, Inheritance { file, startup, variables, .. }) = (self.context.paths.dir(), new);
         let refused =
             |why: String| refuse(RefusalKind::Journal, format!("cannot renew the driver ({why})"));
         if startup.uuid != self.context.loaded.shape.uuid {

@@ -8,7 +8,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use driver_config::Startup;
+use driver_config::{Startup, delivered::SecretValues};
 use driver_protocol::Refusal;
 use reconciler_core::id::Fence;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -30,6 +30,12 @@ pub(super) struct Inheritance {
     pub(super) file: PathBuf,
     pub(super) startup: Startup,
     pub(super) variables: Variables,
+    /// The secrets that the command has brought to the server of `[driver] host`.
+    #[serde(default)]
+    pub(super) secrets: SecretValues,
+    /// True if it has also brought new keys for hosts.
+    #[serde(default)]
+    pub(super) has_new_access: bool,
 }
 
 #[derive(Serialize, Deserialize)]

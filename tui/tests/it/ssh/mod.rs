@@ -3,6 +3,7 @@
 #[cfg(feature = "docker")]
 pub(crate) mod containers;
 mod django;
+mod driver_host;
 mod hosts;
 mod login;
 mod provider;

@@ -4,7 +4,7 @@
 use std::{sync::Arc, time::Duration};
 
 use driver_api::{Handle, Listen, ListenError, ListenFiles, StopReason};
-use driver_controller::Snapshot;
+use driver_controller::{Snapshot, StartMode};
 use driver_runtime::{Driver, Role};
 use tokio::{
     sync::{mpsc, watch},
@@ -20,6 +20,7 @@ use tui_session::{
         print,
     },
     renewal::{
+        lock,
         restart::{self, Handover, Restart},
         server::Renewals,
     },
@@ -66,7 +67,9 @@ pub(crate) async fn run(
         standby::run(context, cluster, address, pace, &mut supervisor).await?
     } else {
         provider::check_before_driving(context).await?;
-        let driver = restart::take(context, Handover::start_mode(), pace).await?;
+        let is_awaited = Handover::inherited().is_none() && lock::is_plan_due(&context.paths);
+        let begin = if is_awaited { StartMode::Waiting } else { Handover::start_mode() };
+        let driver = restart::take(context, begin, pace).await?;
         supervisor.drive(context.watching(driver)).await?
     };
     let Some(restart) = supervisor.restart else { return Ok(exit_of(reason)) };

@@ -15,7 +15,7 @@ use tui_session::{
         exit::{Exit, Failure, Outcome},
         plan_text, print,
     },
-    renewal,
+    renewal, visit,
 };
 
 /// Shows the plan for the file. With `offline`, no provider is contacted.
@@ -145,8 +145,8 @@ fn file_age(context: &Context, edit: &Edit) -> Option<String> {
 
 /// The file that the run was last applied from, if it is not the one that was named now.
 pub(crate) fn applied_elsewhere(context: &Context) -> Option<String> {
-    // Each machine of a run in etcd has a copy of its own.
-    if context.remote.is_some() || context.is_in_etcd() {
+    // Each machine of a run in etcd has a copy of its own, and so has each checkout.
+    if context.remote.is_some() || context.is_in_etcd() || visit::current().is_some() {
         return None;
     }
     let path = Offline::open(&context.paths).ok()?.applied_from()?.to_owned();
@@ -172,15 +172,22 @@ struct PlanJson<'a> {
     plan: &'a Plan,
     #[serde(skip_serializing_if = "Option::is_none")]
     last_applied_from: Option<String>,
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    checkout_notes: &'a [String],
 }
 
 /// Prints a plan on stdout, with the command that applies it.
 pub(crate) fn show(context: &Context, plan: &Plan, next: &str) -> Result<(), Failure> {
     let applied_from = applied_elsewhere(context);
     if context.global.json {
-        return print::json(&PlanJson { plan, last_applied_from: applied_from });
+        return print::json(&PlanJson {
+            plan,
+            last_applied_from: applied_from,
+            checkout_notes: visit::notes(),
+        });
     }
     applied_from.iter().map(|path| path_note(context, path)).for_each(print::line);
+    visit::notes().iter().for_each(print::line);
     for line in plan_text::lines(plan) {
         print::line(line);
     }

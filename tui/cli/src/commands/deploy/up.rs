@@ -60,8 +60,10 @@ pub(crate) async fn run(
         refusal.details.extend((!has_standby).then(|| standby.to_owned()));
         return Err(refusal);
     }
-    if (background || logs) && context.remote.is_none() {
-        context.launcher = Some(Box::new(Launcher::new(!background)));
+    // A driver on the server of `[driver] host` always stays.
+    let stays = background || tui_session::visit::current().is_some();
+    if (stays || logs) && context.remote.is_none() {
+        context.launcher = Some(Box::new(Launcher::new(!stays)));
     }
     let outcome = Box::pin(apply(&context, (supervision, message), how, flags)).await;
     if let Some(launcher) = &context.launcher {
@@ -105,7 +107,7 @@ async fn apply(
             (Deadline::of(flags.timeout), launcher.connect_lasting(context, flags.pace));
         let (link, pid) =
             deadline.wait("the driver that will supervise the run", lasting).await??;
-        if background {
+        if background && tui_session::visit::current().is_none() {
             announce(context, pid);
         }
         if logs { follow_through_renewals(context, link, &edit).await } else { Ok(applied) }

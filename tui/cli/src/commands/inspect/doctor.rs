@@ -140,7 +140,8 @@ async fn run_conformance(context: &Context, name: &str) -> Outcome {
     })?;
     // Use a separate directory, so that the suite cannot touch the run's fence or leases.
     let scratch = context.paths.dir().join("doctor").join(name.as_str());
-    let (base_dir, secrets) = (context.base_dir(), Secrets::new(context.base_dir()));
+    let (base_dir, secrets) =
+        (context.base_dir(), tui_session::visit::secrets(&context.base_dir()));
     let place = ProviderEnv { state_dir: scratch, base_dir, secrets };
     let run = Uuid::from_bytes(*uuid::Uuid::new_v4().as_bytes());
     let group: GroupId = "doctor".parse().map_err(|error: reconciler_core::id::IdError| {

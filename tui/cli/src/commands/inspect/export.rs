@@ -17,15 +17,27 @@ use super::status;
 /// Prints the file with the live counts, or writes it.
 pub(crate) async fn run(context: &Context, write: bool) -> Outcome {
     let view = status::view(context).await?;
-    let source = driver_config::read(&context.file)
-        .map_err(|error| Failure::new(Exit::Invalid, chain(&error)))?;
     let declared = |group: &GroupId| context.loaded.shape.group(group).is_some();
     // An expired group has a count of zero that nobody asked for.
     let expired = view.outstanding.iter().filter(|one| one.is_expiry());
     let is_expired = |group: &GroupId| expired.clone().any(|one| one.subject == group.as_str());
     let groups = view.groups.iter().filter(|it| declared(&it.group) && !is_expired(&it.group));
     let counts: BTreeMap<GroupId, u32> = groups.map(|g| (g.group.clone(), g.want)).collect();
-    let text = driver_config::with_counts_for(&source, &context.config.inputs, &counts)
+    with_counts(context, &counts, write)
+}
+
+/// Like [`run`], for a context with the live shape of a run whose driver is on a server.
+pub(crate) fn of_server(context: &Context, write: bool) -> Outcome {
+    let live = context.config.applied().map(|live| live.without_expiry().counts());
+    let mut counts = live.unwrap_or_default();
+    counts.retain(|group, _| context.loaded.shape.group(group).is_some());
+    with_counts(context, &counts, write)
+}
+
+fn with_counts(context: &Context, counts: &BTreeMap<GroupId, u32>, write: bool) -> Outcome {
+    let source = driver_config::read(&context.file)
+        .map_err(|error| Failure::new(Exit::Invalid, chain(&error)))?;
+    let text = driver_config::with_counts_for(&source, &context.config.inputs, counts)
         .map_err(|error| Failure::new(Exit::Invalid, chain(&error)))?;
     if context.global.json {
         print::json(&serde_json::json!({"file": context.file, "counts": counts, "text": text}))?;

@@ -1,7 +1,7 @@
 //! `levelhead offers`: lists the machines for rent that match a group.
 
 use driver_protocol::Dollars;
-use executor_plugin::{ProviderEnv, offer::Offer, secret::Secrets};
+use executor_plugin::{ProviderEnv, offer::Offer};
 use reconciler_core::desired::RunNodeGroupSpec;
 use serde_json::{Value, json};
 use tui_session::{
@@ -81,7 +81,8 @@ async fn search(context: &Context, group: &RunNodeGroupSpec) -> Result<Vec<Offer
     {
         let Some(decl) = context.loaded.providers.get(name) else { continue };
         let (state_dir, base_dir) = (context.paths.provider(name), context.base_dir());
-        let env = ProviderEnv { state_dir, secrets: Secrets::new(base_dir.clone()), base_dir };
+        let env =
+            ProviderEnv { state_dir, secrets: tui_session::visit::secrets(&base_dir), base_dir };
         let factory = context.catalogue.get(&decl.kind);
         if let Some(found) = factory.and_then(|it| it.offers(&decl.options, &env, &group.spec)) {
             let failed = |why| format!("cannot list the offers of provider `{name}`: {why}");

@@ -69,7 +69,7 @@ pub(super) fn gather<'a>(
     }
     search.own_keys(run);
 
-    let secrets = Secrets::new(run.base_dir().to_owned());
+    let secrets = tui_session::visit::secrets(run.base_dir());
     if let Ok(offline) = Offline::open(&run.paths) {
         offline.expect_secrets(&secrets);
     }

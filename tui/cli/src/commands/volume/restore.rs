@@ -1,7 +1,6 @@
 //! `levelhead volume restore`.
 
 use std::{
-    io::{self, IsTerminal as _},
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -40,7 +39,7 @@ pub(super) async fn run(context: &Context, args: RestoreArgs) -> Outcome {
     let (target, name) = (Target::open(context, &args.of).await?, &args.of.volume);
     check_leader(context, &target)?;
     let source = source(context, &args)?;
-    let asks = !args.of.yes && io::stdin().is_terminal() && io::stderr().is_terminal();
+    let asks = !args.of.yes && tui_session::visit::terminals() == (true, true);
     if asks || args.of.stop {
         // No node should stop, and nobody be asked, for an archive that cannot be restored.
         let (it, path) = (target.clone(), source.clone());

@@ -6,7 +6,7 @@
 use std::{
     fmt::Write as _,
     fs,
-    os::unix::fs::symlink,
+    os::unix::fs::{PermissionsExt as _, symlink},
     path::{Path, PathBuf},
     process::Command,
 };
@@ -21,6 +21,18 @@ use crate::{
 
 const SSHD: &str = "/usr/sbin/sshd";
 const BINARY: &str = env!("CARGO_BIN_EXE_levelhead");
+
+/// The programs with which a login would change this machine. Hosts get these instead.
+const STAND_INS: [(&str, &str); 3] = [
+    (
+        "crontab",
+        "[ \"$1\" = -l ] || exec cat >~/crontab\n\
+         cat ~/crontab 2>/dev/null || { echo 'no crontab for you' >&2; exit 1; }",
+    ),
+    ("loginctl", "exit 1"),
+    ("systemctl", "exit 1"),
+];
+const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 /// Declare it before the [`World`] that uses it, so that it is dropped later.
 pub(crate) struct Rig {
@@ -54,6 +66,9 @@ impl Rig {
             rig.known_hosts().display()
         );
         fs::write(rig.dir().join("ssh_config"), config).unwrap();
+        for (name, script) in STAND_INS {
+            rig.set_program(name, script);
+        }
         let digest = binary_digest();
         for host in 1..=count {
             let (pid, address) = (rig.host(host).pid(), Self::address(host));
@@ -70,6 +85,14 @@ impl Rig {
         }
         rig.trust_keys();
         Some(rig)
+    }
+
+    /// Gives every login the shell script `name`, in place of any program of this machine.
+    pub(crate) fn set_program(&self, name: &str, script: &str) {
+        let path = self.dir().join("bin").join(name);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(&path, format!("#!/bin/sh\n{script}\n")).unwrap();
+        fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
     }
 
     fn host(&self, host: usize) -> &Namespace {
@@ -162,10 +185,30 @@ impl Rig {
         self.hosts[host - 1].clear();
     }
 
-    /// Kills every process of a host, and starts sshd again.
+    /// Kills every process of a host, and starts sshd and the `@reboot` lines of its crontab.
     pub(crate) fn reboot(&mut self, host: usize) {
         self.power_off(host);
         self.start_sshd(host);
+        let table = fs::read_to_string(self.home(host).join("crontab")).unwrap_or_default();
+        for line in table.lines().filter_map(|line| line.strip_prefix("@reboot ")) {
+            let status = self.as_login(host, "true").args(["sh", "-c", line]).status().unwrap();
+            assert!(status.success(), "{line}");
+        }
+    }
+
+    /// Runs its arguments on a host as the owner of the home, without SSH. Before that, root runs
+    /// `prepare` in a mount namespace of its own.
+    pub(crate) fn as_login(&self, host: usize, prepare: &str) -> Command {
+        let (dir, home) = (self.dir().display(), self.home(host));
+        let script = format!(
+            "[ ! -e {dir}/passwd ] || mount --bind {dir}/passwd /etc/passwd; {prepare}
+             cd {home}; u=$(stat -c %u .)
+             exec setpriv --reuid $u --regid $u --clear-groups env -i HOME=$PWD PATH={PATH} \"$@\"",
+            home = home.display()
+        );
+        let mut command = self.host(host).command("unshare");
+        command.args(["--mount", "sh", "-ec", &script, "sh"]);
+        command
     }
 
     /// Restarts sshd with a key that is not in `known_hosts`. Connections end, and nodes stay.
@@ -224,9 +267,10 @@ impl Rig {
         self.host(host).sh(&format!(
             "unshare --mount sh -ec '[ ! -e {dir}/passwd ] || mount --bind {dir}/passwd /etc/passwd
              exec \"$@\"' sh {SSHD} -f /dev/null -h {dir}/key{host} -E {dir}/sshd{host}.log -o PidFile=none \
-             -o ListenAddress={address} -o AuthorizedKeysFile={dir}/id.pub -o StrictModes=no \
+             -o ListenAddress={address} -o StrictModes=no \
+             -o 'AuthorizedKeysFile={dir}/id.pub {dir}/home{host}/.ssh/authorized_keys' \
              -o UsePAM=no -o PasswordAuthentication=no -o KbdInteractiveAuthentication=no \
-             -o SetEnv=HOME={dir}/home{host}"
+             -o 'SetEnv=HOME={dir}/home{host} PATH={dir}/bin:{PATH}'"
         ));
         until_true("sshd listens", || !listeners().is_empty());
     }

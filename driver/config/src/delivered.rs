@@ -1,0 +1,198 @@
+//! The file and the secrets of a run whose driver is on a server.
+//!
+//! `up` resolves the file in the user's checkout, where its overlays, variables and secrets are. The
+//! server keeps the result beside a readable copy of the file, and uses it in place of that copy.
+
+use std::{
+    collections::BTreeMap,
+    fs, io,
+    path::{Path, PathBuf},
+};
+
+use executor_plugin::{
+    atomic_file::{if_found, write_private},
+    secret::Secrets,
+};
+use reconciler_core::desired::{BootSpec, ClusterShape, SecretRef};
+use serde::{Deserialize, Serialize};
+
+use crate::{Inputs, OnEdit, ReadError, Resolved, Startup};
+
+const FILE: &str = ".levelhead-file.json";
+const SECRETS: &str = ".levelhead-secrets.json";
+
+/// A resolved file. Its origin names the checkout that it came from.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Delivered {
+    pub startup: Startup,
+    pub shape: ClusterShape,
+    pub digest: String,
+}
+
+impl Delivered {
+    /// `inputs` are those that `file` was resolved with.
+    pub fn new(file: &Resolved, inputs: &Inputs) -> Self {
+        // The server finds a run by its name.
+        let inputs = &Inputs { uuid: None, ..inputs.clone() };
+        let (startup, shape) = (Startup::of(file, inputs), file.shape_to_apply(inputs));
+        Self { startup, shape, digest: file.loaded.digest.clone() }
+    }
+
+    /// The one that stands for the cluster file `file`, if any.
+    pub fn beside(file: &Path) -> Result<Option<Self>, ReadError> {
+        let path = file.with_file_name(FILE);
+        if !path.exists() {
+            return Ok(None);
+        }
+        let read = fs::read(&path).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?));
+        read.map_err(|source| ReadError::Io { path, source })
+    }
+
+    pub fn write_beside(&self, file: &Path) -> io::Result<()> {
+        write_private(&file.with_file_name(FILE), &serde_json::to_vec(self)?)
+    }
+
+    /// The content of the cluster file `file`. Only `up` applies it, never a reload.
+    pub fn into_resolved(self, file: &Path) -> Resolved {
+        let mut resolved = self.startup.into_resolved(file);
+        let origin = self.shape.origin();
+        resolved.on_edit = if origin.options.merge { OnEdit::Merge } else { OnEdit::Reset };
+        resolved.variables.clone_from(&origin.inputs.variables);
+        resolved.files = vec![file.to_owned(), file.with_file_name(FILE)];
+        resolved.store.base_dir = file.parent().map(Path::to_owned).unwrap_or_default();
+        resolved.driver.is_delivered = true;
+        (resolved.loaded.shape, resolved.loaded.digest) = (self.shape, self.digest);
+        resolved
+    }
+}
+
+/// The values of secrets, by their references. It has no `Debug`.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub struct SecretValues(BTreeMap<SecretRef, Value>);
+
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+struct Value {
+    /// The value, or the reason that it cannot be read.
+    value: Result<String, String>,
+    /// The value with the last line ending of its source.
+    whole: Option<String>,
+}
+
+impl SecretValues {
+    /// Reads `references` on this machine. Relative paths start in `base`.
+    pub fn read(references: impl IntoIterator<Item = SecretRef>, base: &Path) -> Self {
+        let secrets = Secrets::new(base.to_owned());
+        let read = |reference: SecretRef| {
+            let secret_env = BTreeMap::from([(String::new(), reference.clone())]);
+            let text = |env: executor_plugin::secret::SecretEnv| {
+                env.values().map(executor_plugin::secret::Secret::expose).collect::<String>()
+            };
+            let boot = BootSpec { secret_env: secret_env.clone(), ..BootSpec::default() };
+            let value = secrets.resolve(&boot).map(text);
+            let value = value.map_err(|missing| missing.into_iter().map(|it| it.why).collect());
+            let whole = value.is_ok().then(|| secrets.resolve_files(secret_env).ok().map(text));
+            (reference, Value { value, whole: whole.flatten() })
+        };
+        Self(references.into_iter().map(read).collect())
+    }
+
+    /// Those that a server keeps in `base`. `None` for any other directory.
+    pub fn kept_in(base: &Path) -> io::Result<Option<Self>> {
+        let Some(bytes) = Some(path(base)).filter(|it| it.exists()).map(fs::read).transpose()?
+        else {
+            return Ok(None);
+        };
+        // The parser's message may quote a value.
+        serde_json::from_slice(&bytes).map_err(|_error| io::ErrorKind::InvalidData.into())
+    }
+
+    pub fn keep_in(&self, base: &Path) -> io::Result<()> {
+        write_private(&path(base), &serde_json::to_vec(self)?)
+    }
+
+    pub fn remove_from(base: &Path) -> io::Result<()> {
+        if_found(fs::remove_file(path(base))).map(drop)
+    }
+
+    /// Takes the values of `newer`. One that could not be read replaces no value.
+    pub fn update(&mut self, newer: &Self) {
+        for (reference, new) in &newer.0 {
+            if new.value.is_ok() || !self.has(reference) {
+                self.0.insert(reference.clone(), new.clone());
+            }
+        }
+    }
+
+    pub fn retain(&mut self, is_needed: impl Fn(&SecretRef) -> bool) {
+        self.0.retain(|reference, _| is_needed(reference));
+    }
+
+    pub fn references(&self) -> impl Iterator<Item = &SecretRef> {
+        self.0.keys()
+    }
+
+    /// True if `reference` has a value.
+    pub fn has(&self, reference: &SecretRef) -> bool {
+        self.0.get(reference).is_some_and(|it| it.value.is_ok())
+    }
+
+    /// The references that have a value here, and another or none in `other`.
+    pub fn differing<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = &'a SecretRef> {
+        self.references().filter(|it| self.has(it) && self.0.get(it) != other.0.get(it))
+    }
+
+    /// A reader of secrets that knows these and no others.
+    pub fn vault(&self) -> Secrets {
+        let shipped = self.0.iter().filter_map(|(reference, Value { value, whole })| {
+            let fields =
+                serde_json::json!({"reference": reference, "value": value, "whole": whole});
+            serde_json::from_value(fields).ok()
+        });
+        let secrets = Secrets::on_host();
+        secrets.receive(shipped.collect());
+        secrets
+    }
+}
+
+fn path(base: &Path) -> PathBuf {
+    base.join(SECRETS)
+}
+
+/// The reader of the secrets of the cluster file in `base`.
+pub fn secrets(base: &Path) -> Secrets {
+    match SecretValues::kept_in(base) {
+        Ok(None) => Secrets::new(base.to_owned()),
+        kept => kept.ok().flatten().unwrap_or_default().vault(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::PermissionsExt as _;
+
+    use super::*;
+
+    #[test]
+    fn a_server_reads_the_values_of_the_checkout_and_keeps_one_that_the_checkout_lacks() {
+        let [laptop, server] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        write_private(&laptop.path().join("key"), b"line\n").unwrap();
+        let all: [SecretRef; 3] =
+            ["file:key", "cmd:echo two", "file:none"].map(|it| it.parse().unwrap());
+        let mut kept = SecretValues::read(all.clone(), laptop.path());
+        fs::remove_file(laptop.path().join("key")).unwrap();
+        let later = SecretValues::read(all.clone(), laptop.path());
+        assert_eq!(later.differing(&kept).count(), 0);
+        kept.update(&later);
+        kept.keep_in(server.path()).unwrap();
+        assert_eq!(path(server.path()).metadata().unwrap().permissions().mode() & 0o777, 0o600);
+
+        let vault = secrets(server.path());
+        let read = all.each_ref().map(|it| vault.credential(it));
+        assert_eq!(
+            read,
+            [Ok("line".into()), Ok("two".into()), Err("there is no such file".into())]
+        );
+        let files = vault.resolve_files([("/key".to_owned(), all[0].clone())].into()).ok().unwrap();
+        assert_eq!(files["/key"].expose(), "line\n");
+    }
+}

@@ -1,0 +1,182 @@
+//! The `[driver]` table, and the things that a driver on a server needs besides the file.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::Path,
+};
+
+use reconciler_core::{desired::SecretRef, id::ProviderName};
+use toml::de::{DeTable, DeValue};
+
+use crate::{
+    Inputs, ProviderDecl, ProviderRegistry, Source, StoreConfig, StoreKind,
+    assemble::document::{Document, Texts},
+    diagnostics::diagnostic::{Diagnostic, Report},
+    parse::reader::{At, Section},
+    sections::{keys::TableSchema, provider},
+};
+
+const DRIVER: TableSchema = TableSchema { what: "[driver]", header: "[driver]", keys: &["host"] };
+/// The keys, outside the groups, whose values may name a file that the driver reads or runs.
+const FILE_KEYS: [&str; 7] = ["binary", "ca", "cert", "command", "key", "kubeconfig", "program"];
+const HINT: &str = "name a host of an `ssh` provider, or write `host = \"USER@HOST:PORT\"`";
+
+/// Where a file wants its driver.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct DriverHost {
+    /// The value of `[driver] host`.
+    pub host: Option<String>,
+    /// True for the copy of the file that `up` has left on that server.
+    pub is_delivered: bool,
+    /// The existing files that the tables outside the groups name by a relative path.
+    pub files: BTreeSet<String>,
+    /// The secrets that those tables refer to.
+    pub secrets: BTreeSet<SecretRef>,
+}
+
+impl DriverHost {
+    /// Relative paths start in `base`.
+    pub(crate) fn of(host: Option<String>, tree: &DeTable<'_>, base: &Path) -> Self {
+        let mut found = Self { host, ..Self::default() };
+        let tables = tree.iter().map(|(key, it)| (key.get_ref(), it.get_ref()));
+        let mut open: Vec<_> =
+            tables.filter(|(key, _)| !["group", "template"].contains(&key.as_ref())).collect();
+        while let Some((key, value)) = open.pop() {
+            if let DeValue::Table(table) = value {
+                open.extend(table.iter().map(|(key, it)| (key.get_ref(), it.get_ref())));
+            } else if let DeValue::Array(items) = value {
+                open.extend(items.iter().map(|item| (key, item.get_ref())));
+            } else if let Some(text) = value.as_str() {
+                found.add(key, text, base);
+            }
+        }
+        found
+    }
+
+    fn add(&mut self, key: &str, text: &str, base: &Path) {
+        let is_command = ["command", "program"].contains(&key);
+        if let Some(reference) = text.parse().ok().filter(|_| !is_command) {
+            self.secrets.insert(reference);
+        } else if FILE_KEYS.contains(&key)
+            && Path::new(text).is_relative()
+            && base.join(text).is_file()
+        {
+            self.files.insert(text.to_owned());
+        }
+    }
+}
+
+/// Reads `host`, and checks that the journal is one that a single server can have.
+pub(crate) fn read(root: &Section<'_>, store: &StoreConfig, out: &mut Report) -> Option<String> {
+    let host = host(root, out)?;
+    if store.kind == StoreKind::Etcd {
+        let message = "`[driver] host` cannot be combined with a journal in etcd";
+        let hint = "remove `host`, and run `levelhead driver` on each server that may lead";
+        out.push(Diagnostic::new(host.span, message).hint(hint));
+    }
+    Some(host.value.to_owned())
+}
+
+fn host<'d>(root: &Section<'d>, out: &mut Report) -> Option<At<&'d str>> {
+    let host = root.sub("driver", &DRIVER, out).text("host", out)?;
+    let is_legal = |c: char| c.is_ascii_alphanumeric() || "._-@:[]".contains(c);
+    let address = host.value.strip_prefix("ssh://").unwrap_or(host.value);
+    let has_password = address.rsplit_once('@').is_some_and(|(user, _)| user.contains(':'));
+    if address.is_empty() || address.starts_with('-') || !address.chars().all(is_legal) {
+        out.push(Diagnostic::new(host.span, "`host` is not an SSH address").hint(HINT));
+    } else if has_password {
+        let message = "an SSH address cannot have a password";
+        out.push(Diagnostic::new(host.span, message).hint("log in with a key").secret());
+    } else {
+        return Some(host);
+    }
+    None
+}
+
+/// The parts of a file that say how to reach its driver.
+#[derive(Clone, Debug, Default)]
+pub struct Whereabouts {
+    pub host: Option<String>,
+    pub providers: BTreeMap<ProviderName, ProviderDecl>,
+}
+
+/// Reads them even if the rest of the file is invalid. The host may be a name that a provider
+/// defines, so it is left out if a provider cannot be read.
+pub fn whereabouts(source: &Source, inputs: &Inputs, registry: &ProviderRegistry) -> Whereabouts {
+    let Ok(texts) = Texts::read(source, inputs) else { return Whereabouts::default() };
+    let document = Document::new(&texts);
+    let (found, _, _) = document.read(|tree, out| {
+        let root = Section::root(tree, out);
+        let providers = provider::read(&root, document.version, registry, out);
+        let is_intact =
+            document.syntax.is_empty() && providers.names.len() == providers.valid.len();
+        let host = host(&root, out).filter(|_| is_intact).map(|host| host.value.to_owned());
+        Whereabouts { host, providers: providers.valid }
+    });
+    found
+}
+
+/// False if neither the file nor an overlay can have the table. It spares most runs a parse.
+pub fn may_be_declared(source: &Source, inputs: &Inputs) -> bool {
+    Texts::read(source, inputs).is_ok_and(|texts| texts.files.text().contains("driver"))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{fs, sync::Arc};
+
+    use super::*;
+
+    fn registry() -> ProviderRegistry {
+        ProviderRegistry::new([Arc::new(executor_process::ProcessFactory) as _])
+    }
+
+    fn source(dir: &Path, body: &str) -> Source {
+        let head = "run = \"shop\"\nuuid = \"5e0b1c52-7a54-4d0e-9a3b-0d6f4a1e2c77\"\n";
+        Source::new(dir.join("cluster.toml"), format!("{head}{body}"))
+    }
+
+    #[test]
+    fn the_files_and_secrets_of_the_driver_are_found_but_not_those_of_groups() {
+        let dir = tempfile::tempdir().unwrap();
+        for name in ["notify.py", "data.db"] {
+            fs::write(dir.path().join(name), "").unwrap();
+        }
+        let body = "driver.host = \"me@box:22\"\n\
+                    notify = { command = \"python3 ./notify.py\", url = \"env:HOOK\" }\n\
+                    group.web.boot = { command = \"cat data.db\", env = { DB = \"file:data.db\" } }";
+        let resolved = crate::resolve(&source(dir.path(), body), &Inputs::default(), &registry());
+        let driver = resolved.unwrap().driver;
+        assert_eq!(driver.host.as_deref(), Some("me@box:22"));
+        assert_eq!(Vec::from_iter(driver.files), ["./notify.py"]);
+        assert_eq!(Vec::from_iter(driver.secrets), ["env:HOOK".parse().unwrap()]);
+    }
+
+    #[test]
+    fn a_host_that_is_no_address_or_goes_with_etcd_is_refused() {
+        for (body, expected) in [
+            ("driver.host = \"-oProxyCommand=x\"", "not an SSH address"),
+            ("driver.host = \"a b\"", "not an SSH address"),
+            ("driver.host = \"me:pw@box\"", "cannot have a password"),
+            ("driver.hosts = \"box\"", "unknown key"),
+            (
+                "driver.host = \"box\"\nstore = { kind = \"etcd\", endpoints = [\"http://127.0.0.1:1\"] }",
+                "journal in etcd",
+            ),
+        ] {
+            let source = source(Path::new("/"), body);
+            let problems = crate::resolve(&source, &Inputs::default(), &registry()).unwrap_err();
+            assert!(problems.to_views().iter().any(|it| it.message.contains(expected)), "{body}");
+        }
+    }
+
+    #[test]
+    fn the_host_survives_an_error_in_a_group_but_not_one_in_a_provider() {
+        let host = |rest: &str| {
+            let source = source(Path::new("/"), &format!("driver.host = \"box\"\n{rest}"));
+            whereabouts(&source, &Inputs::default(), &registry()).host
+        };
+        assert_eq!(host("group.web.count = \"many\"").as_deref(), Some("box"));
+        assert_eq!(host("provider.own.kind = \"shh\""), None);
+    }
+}

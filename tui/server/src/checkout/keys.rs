@@ -1,0 +1,147 @@
+//! Adds the run's key to the hosts' `authorized_keys`, and removes it, with the person's own login.
+
+use std::io;
+
+use executor_remote::link::{Link, Target};
+use reconciler_core::id::Uuid;
+use tokio::task::JoinSet;
+use tui_session::output::print;
+
+use super::{Checkout, server::Server};
+use crate::{
+    hosts::{self, Providers},
+    messages::{Finished, KeyChanges, Request},
+    wire::Outcome,
+};
+
+/// Appends the line `$1` unless it is there. A script is one line, for the sake of csh.
+const ADD: &str = "umask 077; cd; mkdir -p .ssh && cd .ssh || exit 1; exec 9<.; flock 9 2>/dev/null; \
+    f=authorized_keys; grep -qxF -- \"$1\" $f 2>/dev/null && exit 0; \
+    test -z \"$(tail -c1 $f 2>/dev/null)\" || echo >>$f; \
+    printf '%s\\n' \"$1\" >>$f && echo && echo levelhead-added";
+/// Removes the lines with the comment `$1` that have the key `$2` or, if `$3` is 0, that do not.
+const REMOVE: &str = "cd; test -f .ssh/authorized_keys || exit 0; exec 9<.ssh; flock 9 2>/dev/null; \
+    f=$(readlink -f .ssh/authorized_keys) && t=\"$f.levelhead\" && cp -p \"$f\" \"$t\" || exit 1; \
+    awk -v c=\"$1\" -v k=\"$2\" -v own=\"$3\" '$NF == c && (index($0, k) > 0) == own {next} {print}' \
+    \"$f\" >\"$t\" && { cmp -s \"$f\" \"$t\" || mv -f \"$t\" \"$f\"; }; s=$?; rm -f \"$t\"; exit $s";
+const RESTRICTIONS: &str = "no-agent-forwarding,no-X11-forwarding,no-pty";
+
+fn comment(run: Uuid) -> String {
+    format!("levelhead-{run}")
+}
+
+/// The hosts of a run, as the person reaches them.
+pub(super) struct Fleet<'a> {
+    pub(super) checkout: &'a Checkout,
+    pub(super) providers: &'a Providers,
+    pub(super) uuid: Uuid,
+}
+
+impl Fleet<'_> {
+    /// Lets the server log in to `targets`. With `replaces`, their host keys are pinned again.
+    pub(super) fn authorise(
+        &self,
+        server: &mut Server,
+        targets: &[Target],
+        replaces: bool,
+    ) -> Outcome {
+        if targets.is_empty() {
+            return Ok(());
+        }
+        let warning = "cannot give the driver access to a host";
+        let found =
+            self.each(server, targets, warning, |link: Link| async move { link.route().await })?;
+        let (reached, routes): (Vec<_>, Vec<_>) = found.into_iter().unzip();
+        let key: String = server.ask(&Request::Pin { routes, replaces })?;
+        let line = format!("{RESTRICTIONS} {key} {}", comment(self.uuid));
+        let add = |link: Link| {
+            let line = line.clone();
+            async move { link.script(ADD, &[&line]).await }
+        };
+        let mut added = self.each(server, &reached, warning, add)?;
+        added.retain(|(_, output)| output.lines().any(|line| line == "levelhead-added"));
+        if added.is_empty() {
+            return Ok(());
+        }
+        server.tell(&Request::Check(added.into_iter().map(|(target, _)| target).collect()))
+    }
+
+    /// Ends a visit, and removes the keys that are no longer needed. Returns true if the server has
+    /// the run.
+    pub(super) fn finish(&self, server: &mut Server) -> Outcome<bool> {
+        let Finished { has_run, public_key, changes } = server.ask(&Request::Finish)?;
+        if public_key.is_empty() || (changes.revoke.is_empty() && changes.sweep.is_empty()) {
+            return Ok(has_run);
+        }
+        let remove = |targets: &[Target], own: &'static str| -> Outcome<Vec<Target>> {
+            let run = |link: Link| {
+                let (comment, key) = (comment(self.uuid), public_key.clone());
+                async move { link.script(REMOVE, &[&comment, &key, own]).await }
+            };
+            let warning = "a host still accepts a key of the run; the next command tries again";
+            Ok(self.each(server, targets, warning, run)?.into_iter().map(|it| it.0).collect())
+        };
+        let done = KeyChanges {
+            revoke: remove(&changes.revoke, "1")?,
+            sweep: remove(&changes.sweep, "0")?,
+        };
+        server.tell(&Request::Changed(done)).map(|()| has_run)
+    }
+
+    /// Calls all `targets` at once, and warns about those that fail.
+    fn each<T: Send + 'static, F: Future<Output = io::Result<T>> + Send + 'static>(
+        &self,
+        server: &Server,
+        targets: &[Target],
+        warning: &str,
+        call: impl Fn(Link) -> F,
+    ) -> Outcome<Vec<(Target, T)>> {
+        let mut results = self.checkout.block_on(async {
+            let mut calls = JoinSet::new();
+            for target in targets.iter().cloned() {
+                let options = hosts::options_for(self.providers, &target);
+                let options = options.as_ref().unwrap_or(server.options());
+                let call = call(self.checkout.link(target.clone(), options));
+                calls.spawn(async move { (target, call.await) });
+            }
+            calls.join_all().await
+        })?;
+        results.sort_by(|one, other| one.0.cmp(&other.0));
+        let warn = |error: &io::Error| print::note(format!("warning: {warning} ({error})"));
+        let done = results
+            .into_iter()
+            .filter_map(|(it, result)| Some((it, result.inspect_err(warn).ok()?)));
+        Ok(done.collect())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{fs, os::unix::fs::symlink, process::Command};
+
+    use super::{ADD, REMOVE};
+
+    #[test]
+    fn only_the_lines_of_the_run_change_and_a_link_stays_one() {
+        let home = tempfile::tempdir().unwrap();
+        let run = |script: &str, words: &[&str]| {
+            let mut sh = Command::new("sh");
+            let done = sh.args(["-c", script, "sh"]).args(words).env("HOME", home.path()).output();
+            assert!(done.as_ref().unwrap().status.success(), "{done:?}");
+            !done.unwrap().stdout.is_empty()
+        };
+        run(REMOVE, &["run", "ed NEW", "1"]);
+        let (file, link) = (home.path().join("keys"), home.path().join(".ssh/authorized_keys"));
+        fs::create_dir(home.path().join(".ssh")).unwrap();
+        symlink(&file, &link).unwrap();
+        fs::write(&file, "x ed OLD run\nx ed NEW other-run\n\ned MINE ada").unwrap();
+        assert_eq!([(); 2].map(|()| run(ADD, &["x ed NEW run"])), [true, false]);
+        run(REMOVE, &["run", "ed NEW", "0"]);
+        let others = "x ed NEW other-run\n\ned MINE ada\n";
+        assert_eq!(fs::read_to_string(&file).unwrap(), format!("{others}x ed NEW run\n"));
+        run(REMOVE, &["run", "ed NEW", "1"]);
+        assert_eq!(fs::read_to_string(&file).unwrap(), others);
+        assert!(link.is_symlink());
+        assert_eq!(home.path().read_dir().unwrap().count(), 2);
+    }
+}

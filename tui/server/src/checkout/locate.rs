@@ -1,0 +1,141 @@
+//! Finds the machine that has the run's journal.
+//!
+//! That is usually the server which the file names. Otherwise the marks of earlier moves lead to
+//! it, or one of the providers' hosts has it.
+
+use executor_plugin::ProviderOptions;
+use executor_remote::link::Target;
+use tui_session::{
+    output::exit::{Exit, Failure},
+    visit::moved_path,
+};
+
+use super::{Checkout, server::Server};
+use crate::{
+    hosts::{self, Providers},
+    journal::{self, Place, Standing},
+    wire::Outcome,
+};
+
+/// Prints a line if the directory `$1` has a journal of the run `$2`, or a mark.
+const PROBE: &str = "cd; s=\"${1#\"~/\"}/drivers/$2/state\"; \
+    if test -e \"$s/journal.db\" || test -e \"$s/moved.json\"; then echo; echo levelhead-has-run; fi";
+
+/// A machine that has the run, or is to get it.
+pub(super) enum Location {
+    Here,
+    On(Box<Server>),
+}
+
+impl Location {
+    pub(super) fn standing(&self, checkout: &Checkout) -> Outcome<Standing> {
+        match self {
+            Self::Here => Standing::of(&checkout.paths),
+            Self::On(server) => Ok(server.greeting.standing.clone()),
+        }
+    }
+
+    pub(super) fn place(&self, checkout: &Checkout) -> Place {
+        match self {
+            Self::Here => {
+                let name =
+                    format!("{}:{}", super::command::person(), checkout.paths.dir().display());
+                Place::Machine { id: self.id(checkout), name }
+            }
+            Self::On(server) => server.place(),
+        }
+    }
+
+    pub(super) fn id(&self, checkout: &Checkout) -> String {
+        match self {
+            Self::Here => journal::id(checkout.paths.dir()),
+            Self::On(server) => server.greeting.id.clone(),
+        }
+    }
+}
+
+impl Checkout {
+    /// Connects to the server that `host` means among `providers`.
+    pub(super) fn connect(&self, providers: &Providers, host: &str) -> Outcome<Server> {
+        let target = hosts::named(providers, host)?;
+        let options = hosts::options_for(providers, &target).unwrap_or_default();
+        Server::connect(self, target, options)
+    }
+
+    /// Connects to a place that a mark names.
+    pub(super) fn go_to(&self, place: &Place) -> Outcome<Location> {
+        match place {
+            Place::Server { target, options: last } => {
+                let mut options =
+                    hosts::options_for(&self.providers, target).unwrap_or(last.clone());
+                options
+                    .extend(last.get_key_value("remote_dir").map(|(a, b)| (a.clone(), b.clone())));
+                Ok(Location::On(Box::new(Server::connect(self, target.clone(), options)?)))
+            }
+            Place::Machine { id, .. } if *id == Location::Here.id(self) => Ok(Location::Here),
+            Place::Machine { name, .. } => {
+                let text = format!("the run has been moved to {name}");
+                let hint = "work there, or run `levelhead up` there with `[driver] host` set";
+                Err(Failure::new(Exit::Refused, text).hint(hint))
+            }
+        }
+    }
+
+    /// Returns `None` if the run has not been started.
+    pub(super) fn locate(&self) -> Outcome<Option<Location>> {
+        let mut seen = Vec::new();
+        if let Some(host) = &self.host {
+            let named = Location::On(Box::new(self.connect(&self.providers, host)?));
+            if let Some(found) = self.follow(named, &mut seen)? {
+                return Ok(Some(found));
+            }
+        }
+        let known = self.follow(Location::Here, &mut seen).map_err(|mut failure| {
+            let mark = moved_path(&self.paths);
+            failure.details.push(format!("{} says where the run was last seen.", mark.display()));
+            failure
+        })?;
+        if known.is_some() {
+            return Ok(known);
+        }
+        for (target, options) in self.hosts_with_the_run()? {
+            let server = Location::On(Box::new(Server::connect(self, target, options)?));
+            if let Some(found) = self.follow(server, &mut seen)? {
+                return Ok(Some(found));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Follows the marks from `start`. A run that has not arrived is still where it was to leave.
+    fn follow(&self, start: Location, seen: &mut Vec<String>) -> Outcome<Option<Location>> {
+        if seen.contains(&start.id(self)) {
+            return Ok(None);
+        }
+        seen.push(start.id(self));
+        let Standing { has_run, moved_to } = start.standing(self)?;
+        let later = moved_to.map(|place| self.follow(self.go_to(&place)?, seen)).transpose()?;
+        Ok(later.flatten().or(has_run.then_some(start)))
+    }
+
+    /// The hosts that have had the run's driver. One that cannot be reached is left out; the hosts
+    /// still admit no second journal.
+    fn hosts_with_the_run(&self) -> Outcome<Vec<(Target, ProviderOptions)>> {
+        self.block_on(async {
+            let mut probes = tokio::task::JoinSet::new();
+            for hosts::Host { target, options, .. } in hosts::all(&self.providers) {
+                let (link, run) = (self.link(target.clone(), &options), self.run.to_string());
+                probes.spawn(async move {
+                    let root = options.get("remote_dir").and_then(|it| it.as_str());
+                    let found =
+                        link.script(PROBE, &[root.unwrap_or(".levelhead"), &run]).await.ok()?;
+                    found
+                        .lines()
+                        .any(|line| line == "levelhead-has-run")
+                        .then_some((target, options))
+                });
+            }
+            probes.join_all().await.into_iter().flatten().collect()
+        })
+    }
+}

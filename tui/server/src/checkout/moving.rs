@@ -1,0 +1,133 @@
+//! Moves a run's driver between this machine and a server, or between two servers.
+
+use std::io::{self, BufRead as _};
+
+use executor_plugin::{atomic_file::PRIVATE, volume::create_private_dir};
+use executor_source::Store;
+use tui_session::{
+    context::Context,
+    output::{
+        exit::{Exit, Failure},
+        print,
+    },
+    visit::{self, moved_path},
+};
+
+use super::{Checkout, keys::Fleet, locate::Location, server::Server};
+use crate::{
+    code, journal,
+    messages::{Parcel, Request},
+    wire::{Outcome, cannot},
+};
+
+impl Checkout {
+    fn local_run(&self) -> Outcome<Context> {
+        let _shown_already = print::mute();
+        Context::open(&self.global, &self.catalogue, &self.file)
+    }
+
+    /// Checks that the run can move, and has the person confirm that.
+    pub(super) fn confirm_move(
+        &self,
+        from: &mut Location,
+        to: &Location,
+        is_confirmed: bool,
+    ) -> Outcome {
+        match from {
+            Location::Here => journal::check_may_leave(&self.local_run()?)?,
+            Location::On(server) => server.tell(&Request::MayLeave)?,
+        }
+        print::note(self.describe_move(from, to));
+        if is_confirmed {
+            return Ok(());
+        }
+        let mut answer = String::new();
+        if visit::terminals().0 {
+            print::note("Move it? Type yes:");
+            io::stdin().lock().read_line(&mut answer).map_err(cannot("read the confirmation"))?;
+        }
+        if answer.trim().eq_ignore_ascii_case("yes") {
+            return Ok(());
+        }
+        Err(Failure::new(Exit::Refused, "the move was not confirmed; nothing was changed")
+            .hint("levelhead up --yes"))
+    }
+
+    pub(super) fn describe_move(&self, from: &Location, to: &Location) -> String {
+        let name = |location: &Location| match location {
+            Location::Here => "this machine".to_owned(),
+            Location::On(server) => server.target.to_string(),
+        };
+        let (run, from, to) = (&self.run, name(from), name(to));
+        format!(
+            "note: `up` moves the driver of `{run}` from {from} to {to}; its nodes keep running"
+        )
+    }
+
+    /// Takes the journal, the private keys and the snapshots to `to`, which must be prepared.
+    pub(super) fn transfer(&self, from: &mut Location, to: &mut Location) -> Outcome {
+        let failed = cannot("use the state directory");
+        create_private_dir(self.paths.dir()).map_err(&failed)?;
+        let scratch = tempfile::tempdir_in(self.paths.dir()).map_err(failed)?;
+        let (backup, store) = (scratch.path().join("journal.db"), Store::of(self.paths.dir()));
+        let (origin, goal) = (from.place(self), to.place(self));
+        let parcel: Parcel = match from {
+            Location::Here => {
+                self.block_on(journal::leave(&self.local_run()?, &goal, &backup))??
+            }
+            Location::On(server) => {
+                let parcel: Parcel = server.ask(&Request::Leave(goal))?;
+                server.wire.receive_file(&backup, PRIVATE)?;
+                let ids = parcel.snapshots.clone();
+                server.wire.send(&Request::GetCode { ids, with_files: true })?;
+                code::receive(&mut server.wire, &store).map(|()| parcel)?
+            }
+        };
+        let Location::On(server) = to else {
+            return journal::arrive(&self.paths, &parcel, &backup);
+        };
+        server.wire.send(&Request::PutCode)?;
+        code::send(&mut server.wire, &store, &parcel.snapshots, true)?;
+        server.wire.send(&Request::Arrive(origin))?;
+        server.wire.send(&parcel)?;
+        server.wire.send_file(&backup)?;
+        server.wire.receive::<()>()?;
+        server.greet()
+    }
+
+    /// Clears the machine that the run has left. A server loses its key for the hosts.
+    pub(super) fn clear(&self, left: &mut Location, fleet: &Fleet<'_>) -> Outcome {
+        match left {
+            Location::Here if moved_path(&self.paths).exists() => {
+                self.block_on(journal::clear(&self.paths))?
+            }
+            Location::Here => Ok(()),
+            Location::On(server) => {
+                server.tell(&Request::Left)?;
+                fleet.finish(server).map(drop)
+            }
+        }
+    }
+
+    /// Clears the machine that the run has come to `server` from, unless that is done.
+    pub(super) fn finish_move(&self, server: &mut Server, fleet: &Fleet<'_>) -> Outcome {
+        let Some(place) = server.greeting.came_from.take() else { return Ok(()) };
+        // That machine's mark keeps drivers out in any case, so one try is enough.
+        let cleared = self.go_to(&place).and_then(|mut left| self.clear(&mut left, fleet));
+        if let Err(Failure { message, .. }) = cleared {
+            print::note(format!("warning: {place} may still run proxies of the run ({message})"));
+        }
+        server.tell(&Request::Settled)
+    }
+
+    /// Cancels a move that was interrupted before the run arrived.
+    pub(super) fn stay(&self, location: &mut Location) -> Outcome {
+        if location.standing(self)?.moved_to.is_none() {
+            return Ok(());
+        }
+        match location {
+            Location::Here => journal::remove(&moved_path(&self.paths)),
+            Location::On(server) => server.tell(&Request::Stay).and_then(|()| server.greet()),
+        }
+    }
+}

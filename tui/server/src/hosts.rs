@@ -1,0 +1,171 @@
+//! The hosts of a file's `ssh` providers, and the options with which each side reaches them.
+
+use std::{collections::BTreeMap, path::Path};
+
+use driver_config::ProviderDecl;
+use executor_plugin::ProviderOptions;
+use executor_remote::link::{SshOptions, Target};
+use reconciler_core::id::ProviderName;
+use serde_json::Value;
+use tui_session::output::exit::{Exit, Failure};
+
+use crate::wire::Outcome;
+
+pub(crate) type Providers = BTreeMap<ProviderName, ProviderDecl>;
+
+const KIND: &str = "ssh";
+/// The files of the run in a server's directory `ssh`.
+pub(crate) const KEY: &str = "id_ed25519";
+pub(crate) const CONFIG: &str = "config";
+pub(crate) const KNOWN_HOSTS: &str = "known_hosts";
+/// The settings of `ssh` that describe the user's machine, its keys or its way to the hosts.
+const PERSONAL: [&str; 9] = [
+    "CertificateFile",
+    "GlobalKnownHostsFile",
+    "IdentityAgent",
+    "IdentityFile",
+    "KnownHostsCommand",
+    "PKCS11Provider",
+    "ProxyCommand",
+    "ProxyJump",
+    "SecurityKeyProvider",
+];
+
+/// A host of an `ssh` provider.
+#[derive(Clone)]
+pub(crate) struct Host {
+    name: String,
+    pub(crate) target: Target,
+    /// The provider's SSH options.
+    pub(crate) options: ProviderOptions,
+}
+
+/// Each host once.
+pub(crate) fn all(providers: &Providers) -> Vec<Host> {
+    let mut found: Vec<Host> = Vec::new();
+    for host in listed(providers) {
+        if found.iter().all(|it| it.target != host.target) {
+            found.push(host);
+        }
+    }
+    found
+}
+
+fn listed(providers: &Providers) -> impl Iterator<Item = Host> {
+    providers.values().filter(|decl| decl.kind == KIND).flat_map(|decl| {
+        let mut options = decl.options.clone();
+        options.retain(|key, _| SshOptions::KEYS.contains(&key.as_str()));
+        let entries = decl.options.get("hosts").and_then(Value::as_array);
+        entries.into_iter().flatten().filter_map(move |entry| {
+            let target: Target = entry.get("address").unwrap_or(entry).as_str()?.parse().ok()?;
+            let name = entry.get("name").and_then(Value::as_str).unwrap_or(target.host());
+            Some(Host { name: name.to_owned(), target, options: options.clone() })
+        })
+    })
+}
+
+/// The options for `target`: those of the provider that lists it, or else of the first one.
+pub(crate) fn options_for(providers: &Providers, target: &Target) -> Option<ProviderOptions> {
+    let own = listed(providers).find(|host| host.target == *target);
+    own.or_else(|| listed(providers).next()).map(|host| host.options)
+}
+
+/// The address that the value of `[driver] host` means.
+pub(crate) fn named(providers: &Providers, host: &str) -> Outcome<Target> {
+    let mut found: Vec<_> =
+        listed(providers).filter(|it| it.name == host).map(|it| it.target).collect();
+    found.sort();
+    found.dedup();
+    let invalid = |why: String| {
+        Failure::new(Exit::Invalid, format!("cannot use `[driver] host`: {why}"))
+            .hint("write the server's address, as in `host = \"USER@HOST:PORT\"`")
+    };
+    match found.as_slice() {
+        [] => host.parse().map_err(invalid),
+        [one] => Ok(one.clone()),
+        [..] => Err(invalid(format!("several providers have a host named `{host}`"))),
+    }
+}
+
+/// Makes `providers` log in with the run's files in the server's directory `dir`.
+pub(crate) fn for_server(providers: &mut Providers, dir: &Path) -> Outcome {
+    for (name, ProviderDecl { kind, options, .. }) in providers {
+        if kind == KIND {
+            use_files_in(dir, options);
+            continue;
+        }
+        for key in ["identity_file", "ssh_config"] {
+            if options.get(key).and_then(Value::as_str).is_some_and(|it| !it.starts_with('/')) {
+                let text =
+                    format!("`{key}` of provider `{name}` is not sent to the driver's server");
+                let hint = format!("remove `{key}`, or set it to an absolute path on that server");
+                return Err(Failure::new(Exit::Invalid, text).hint(hint));
+            }
+        }
+    }
+    Ok(())
+}
+
+fn use_files_in(dir: &Path, options: &mut ProviderOptions) {
+    for (key, name) in
+        [("ssh_config", CONFIG), ("identity_file", KEY), ("known_hosts", KNOWN_HOSTS)]
+    {
+        options.insert(key.to_owned(), dir.join(name).to_string_lossy().into());
+    }
+    options.remove("trust_on_first_use");
+    let is_personal = |setting: &Value| {
+        let name = setting.as_str().and_then(|it| it.split('=').next()).unwrap_or_default();
+        PERSONAL.iter().any(|it| it.eq_ignore_ascii_case(name.trim()))
+    };
+    if let Some(Value::Array(settings)) = options.get_mut("ssh_options") {
+        settings.retain(|setting| !is_personal(setting));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn providers(all: &[(&str, &str, Value)]) -> Providers {
+        let decl = |(name, kind, options): &(&str, &str, Value)| {
+            let options = serde_json::from_value(options.clone()).unwrap();
+            (name.parse().unwrap(), ProviderDecl { kind: (*kind).into(), options, capacity: None })
+        };
+        all.iter().map(decl).collect()
+    }
+
+    #[test]
+    fn the_host_is_a_name_of_a_provider_or_an_address() {
+        let all = providers(&[
+            (
+                "a",
+                "ssh",
+                json!({"hosts": ["me@web1", {"name": "db", "address": "me@10.0.0.7:22"}]}),
+            ),
+            ("b", "ssh", json!({"hosts": ["you@web1"]})),
+        ]);
+        assert_eq!(named(&all, "db").unwrap().to_string(), "me@10.0.0.7:22");
+        assert_eq!(named(&all, "ops@other:2222").unwrap().to_string(), "ops@other:2222");
+        assert_eq!(named(&all, "web1").unwrap_err().exit, Exit::Invalid);
+        assert_eq!(named(&all, "other:ssh").unwrap_err().exit, Exit::Invalid);
+    }
+
+    #[test]
+    fn a_server_uses_nothing_of_the_users_own_login() {
+        let own = json!({
+            "hosts": ["web1"], "identity_file": "~/.ssh/id", "trust_on_first_use": true,
+            "ssh_options": ["proxyjump =bastion", "ConnectTimeout=3"],
+        });
+        let mut all = providers(&[("a", "ssh", own)]);
+        for_server(&mut all, Path::new("/run")).unwrap();
+        let expected = json!({
+            "hosts": ["web1"], "identity_file": "/run/id_ed25519", "ssh_config": "/run/config",
+            "known_hosts": "/run/known_hosts", "ssh_options": ["ConnectTimeout=3"],
+        });
+        assert_eq!(all, providers(&[("a", "ssh", expected)]));
+        let mut rented = providers(&[("gpu", "vast", json!({"identity_file": "./key"}))]);
+        assert_eq!(for_server(&mut rented, Path::new("/run")).unwrap_err().exit, Exit::Invalid);
+    }
+}

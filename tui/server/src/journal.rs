@@ -1,0 +1,288 @@
+//! Takes a run out of a state directory, and puts it into another.
+//!
+//! A move has three steps, and each leaves exactly one journal that a driver may use:
+//!
+//! 1. [`leave`] marks the old directory, which keeps drivers out, and makes a backup.
+//! 2. [`arrive`] restores the backup in the new directory, in one atomic step.
+//! 3. [`clear`] sets the old journal aside. The mark stays, and leads to the new directory.
+
+use std::{
+    fmt, fs, io,
+    path::{Path, PathBuf},
+    process::{Command, Stdio},
+    sync::Arc,
+    time::Duration,
+};
+
+use checkpoint::{
+    local::{paths::StatePaths, this_machine},
+    read_journal,
+    sqlite::maintenance::{
+        backup,
+        restore::{Replacement, Source},
+    },
+};
+use driver_config::delivered::SecretValues;
+use driver_controller::{StartMode, system_clock};
+use executor_plugin::{
+    ProviderOptions,
+    atomic_file::{if_found, write_private},
+    highest_fence,
+    volume::create_private_dir,
+};
+use executor_proxy::service::Services;
+use executor_remote::link::Target;
+use reconciler_core::{
+    desired::ClusterShape,
+    id::{Fence, ResourceName},
+    observed::{ClusterState, NodeRecord},
+};
+use serde::{Deserialize, Serialize};
+use tui_session::{
+    context::Context,
+    output::exit::{Exit, Failure, chain},
+    visit::moved_path,
+};
+
+use crate::{
+    code,
+    messages::Parcel,
+    wire::{Outcome, cannot},
+};
+
+/// How long the proxies of the old machine may take to stop.
+const STOP_TIMEOUT: Duration = Duration::from_secs(5);
+const POLL_PERIOD: Duration = Duration::from_millis(20);
+
+/// A machine that can have a run.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Place {
+    /// `options` are the SSH options with which it was last reached.
+    Server { target: Target, options: ProviderOptions },
+    /// The machine of a checkout, by its [`id`].
+    Machine { id: String, name: String },
+}
+
+impl fmt::Display for Place {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Server { target, .. } => target.fmt(f),
+            Self::Machine { name, .. } => f.write_str(name),
+        }
+    }
+}
+
+/// The name of this machine.
+pub(crate) fn host_name() -> String {
+    rustix::system::uname().nodename().to_string_lossy().into_owned()
+}
+
+/// Identifies the directory `dir` of this machine. Clones of a disk image may share their id.
+pub(crate) fn id(dir: &Path) -> String {
+    format!("{} {} {}", this_machine(), host_name(), dir.display())
+}
+
+/// What a state directory has of its run.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Standing {
+    /// True if it has a journal to which something was applied, or one that cannot be read.
+    pub(crate) has_run: bool,
+    /// The place that the run has gone to or, with `has_run`, is on its way to.
+    pub(crate) moved_to: Option<Place>,
+}
+
+impl Standing {
+    pub(crate) fn of(paths: &StatePaths) -> Outcome<Self> {
+        let has_journal = paths.journal().exists() || paths.next_journal().exists();
+        let is_blank = || matches!(read_journal(paths.dir()).and_then(|it| it.shape()), Ok(None));
+        Ok(Self { has_run: has_journal && !is_blank(), moved_to: read_json(&moved_path(paths))? })
+    }
+
+    /// True if a driver may run there.
+    pub(crate) const fn is_home(&self) -> bool {
+        self.has_run && self.moved_to.is_none()
+    }
+}
+
+/// `None` if there is no file.
+pub(crate) fn read_json<T: serde::de::DeserializeOwned>(path: &Path) -> Outcome<Option<T>> {
+    let read = || -> io::Result<_> {
+        let parse = |bytes: Vec<u8>| serde_json::from_slice(&bytes);
+        // The parser's message may quote a secret.
+        let damaged = |_error| io::Error::other("it is damaged");
+        if_found(fs::read(path))?.map(parse).transpose().map_err(damaged)
+    };
+    read().map_err(cannot(format!("read {}", path.display())))
+}
+
+pub(crate) fn write_json(path: &Path, value: &impl Serialize) -> Outcome {
+    let write = || write_private(path, &serde_json::to_vec(value)?);
+    write().map_err(cannot(format!("write {}", path.display())))
+}
+
+pub(crate) fn remove(path: &Path) -> Outcome {
+    if_found(fs::remove_file(path)).map(drop).map_err(cannot(format!("remove {}", path.display())))
+}
+
+fn has_lease(record: &NodeRecord) -> bool {
+    record.stage.lease().is_some() || record.under_way().is_some()
+}
+
+/// True if nothing was applied, or if `down` has finished. A journal that cannot be read is not.
+pub(crate) fn is_down(paths: &StatePaths) -> bool {
+    if !paths.journal().exists() && !paths.next_journal().exists() {
+        return true;
+    }
+    let found = read_journal(paths.dir()).and_then(|mut it| it.recovered_with_resources());
+    found.is_ok_and(|(journal, resources)| {
+        journal.shape.is_none_or(|row| row.shape.origin().down)
+            && !journal.records.iter().any(has_lease)
+            && resources.iter().all(|it| it.holds_data() || it.is_gone())
+    })
+}
+
+/// Refuses a run that has nodes or data on this machine, which another driver could not reach.
+pub(crate) fn check_may_leave(context: &Context) -> Outcome {
+    context.migrate_journal()?;
+    let found = read_journal(context.paths.dir()).and_then(|mut it| it.recovered_with_resources());
+    let (journal, resources) = found.map_err(|it| Failure::new(Exit::Journal, chain(&it)))?;
+    let local = context.options(StartMode::Waiting, Duration::ZERO).machine_local();
+    let nodes =
+        journal.records.iter().filter(|it| has_lease(it) && local.contains(&it.spec.provider));
+    let nodes: Vec<_> = nodes.map(|record| record.slot.to_string()).collect();
+    let volumes = resources.iter().filter(|it| it.holds_data() && !it.is_gone());
+    let volumes = volumes.filter(|it| it.spec.provider().is_some_and(|it| local.contains(it)));
+    let mut data: Vec<_> = volumes.map(|record| record.id.to_string()).collect();
+    for provider in &local {
+        let slots = entries(&context.paths.provider(provider).join("data"));
+        let used = slots.filter(|slot| entries(&slot.path()).next().is_some());
+        data.extend(used.map(|slot| format!("the data of {}", slot.file_name().display())));
+    }
+    let (left, hint) = match (nodes.as_slice(), data.as_slice()) {
+        ([], []) => return Ok(()),
+        ([], _) => (
+            data,
+            "save what you need, as with `levelhead volume backup NAME FILE`; then delete it with \
+             `levelhead down --volumes`, and repeat this command",
+        ),
+        _ => (
+            nodes,
+            "remove those nodes with `levelhead down`, or move them to an `ssh` provider with \
+             `levelhead migrate GROUP --to PROVIDER`; then repeat this command",
+        ),
+    };
+    let (left, machine) = (left.join(", "), host_name());
+    let text =
+        format!("the driver cannot leave {machine}, which also has {left}; nothing was changed");
+    let details =
+        vec!["To keep this run and start a second one, give that another `run`.".to_owned()];
+    Err(Failure { details, ..Failure::new(Exit::Refused, text) }.hint(hint))
+}
+
+fn entries(dir: &Path) -> impl Iterator<Item = fs::DirEntry> + use<> {
+    dir.read_dir().into_iter().flatten().flatten()
+}
+
+/// Stops the driver for good, and writes the journal to the new file `backup`.
+pub(crate) async fn leave(context: &Context, to: &Place, backup: &Path) -> Outcome<Parcel> {
+    let (dir, mark) = (context.paths.dir(), moved_path(&context.paths));
+    tui_systemd::standing::retire(context).await?;
+    // The journal of an earlier release can be migrated only now, and only without the mark.
+    check_may_leave(context)?;
+    write_json(&mark, to)?;
+    if context.is_driven()? {
+        remove(&mark)?;
+        let text = "another command has started a driver; nothing was moved";
+        return Err(Failure::new(Exit::Refused, text).hint("levelhead up"));
+    }
+    let failed = cannot("back up the journal");
+    let more = driver_documents::supplement(dir, || None).map_err(&failed)?;
+    backup::make_with(dir, backup, system_clock()(), &more.writes)?;
+    let live = tui_session::known_runs::KnownRun::read(dir);
+    let specs = || live.iter().flat_map(|it| code::specs(&it.shape));
+    let kept = SecretValues::kept_in(&context.base_dir()).map_err(&failed)?;
+    Ok(Parcel {
+        secrets: kept
+            .unwrap_or_else(|| SecretValues::read(code::secrets(specs()), &context.base_dir())),
+        keys: driver_documents::keys::files(dir).map_err(&failed)?,
+        snapshots: code::snapshots(specs()),
+    })
+}
+
+/// Makes `backup` the journal of `paths`.
+pub(crate) fn arrive(paths: &StatePaths, parcel: &Parcel, backup: &Path) -> Outcome {
+    if Standing::of(paths)?.is_home() {
+        let text = format!("{} has a run already; nothing was moved", paths.dir().display());
+        return Err(Failure::new(Exit::Refused, text).hint("levelhead up"));
+    }
+    let failed = cannot("take over the journal");
+    // A restore would keep the documents of an earlier journal.
+    set_aside(paths).map_err(&failed)?;
+    for (name, content) in &parcel.keys {
+        write_private(&paths.dir().join(name), content).map_err(&failed)?;
+    }
+    let restore = Replacement {
+        dir: paths.dir(),
+        source: Source::Backup(backup.to_owned()),
+        run: None,
+        seen: highest_fence(&paths.providers()).map_err(&failed)?,
+        now: system_clock()(),
+    };
+    let restored = restore.preview().and_then(|it| restore.confirm(it.hash, &mut |_step| ()));
+    restored.map_err(|error| failed(io::Error::other(chain(&error))))?;
+    remove(&moved_path(paths))
+}
+
+/// Stops the proxies and tunnels of a run that has arrived elsewhere, and sets its journal aside.
+pub(crate) async fn clear(paths: &StatePaths) -> Outcome {
+    let journal = read_journal(paths.dir()).and_then(|mut it| it.recovered()).ok();
+    if let Some((row, fence)) = journal.and_then(|it| Some((it.shape?, it.fence))) {
+        let nothing = ClusterShape::empty(row.shape.run.clone(), row.shape.uuid);
+        stop_proxies(paths, nothing, fence.next()).await;
+    }
+    for provider in entries(&paths.providers()) {
+        let dir = provider.path().join("ssh");
+        let sockets = entries(&dir).map(|entry| PathBuf::from(entry.file_name()));
+        for socket in sockets.filter(|it| it.extension().is_some_and(|it| it == "tunnels")) {
+            let mut ssh = Command::new("ssh");
+            ssh.args(["-F", "/dev/null", "-O", "exit", "-S"]).arg(socket).arg("host");
+            // The connection may have ended by itself.
+            drop(ssh.current_dir(&dir).stdin(Stdio::null()).output());
+        }
+    }
+    set_aside(paths).map_err(cannot("set the old journal aside"))
+}
+
+async fn stop_proxies(paths: &StatePaths, nothing: ClusterShape, fence: Fence) {
+    let dir = paths.services();
+    let services = Services::new(dir.clone(), std::collections::BTreeMap::new());
+    services.update(fence, ClusterState::default(), Arc::new(nothing));
+    services.stop_strays();
+    let names = entries(&dir).filter_map(|entry| entry.file_name().to_str()?.parse().ok());
+    let names: Vec<ResourceName> = names.collect();
+    let stopped = async {
+        loop {
+            tokio::time::sleep(POLL_PERIOD).await;
+            if !names.iter().any(|name| Services::has_proxy(&dir, name)) {
+                return;
+            }
+        }
+    };
+    drop(tokio::time::timeout(STOP_TIMEOUT, stopped).await);
+}
+
+/// Moves the journal into the quarantine, so that the directory counts as unused.
+fn set_aside(paths: &StatePaths) -> io::Result<()> {
+    let aside = paths.quarantine().join(format!("moved-{}", system_clock()().as_millis()));
+    // The lock says that the directory has had a journal. The database goes last, so that a new one
+    // never meets an old write-ahead log.
+    for name in ["lock", "journal.db.next", "journal.db-shm", "journal.db-wal", "journal.db"] {
+        let file = paths.dir().join(name);
+        if file.exists() {
+            create_private_dir(&aside)?;
+            fs::rename(file, aside.join(name))?;
+        }
+    }
+    Ok(())
+}

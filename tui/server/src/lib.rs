@@ -1,0 +1,25 @@
+//! Internal: `[driver] host`, which keeps a run's driver and journal on a server.
+//!
+//! A command in a checkout opens two SSH sessions there. On the first, `levelhead serve-driver`
+//! receives what the command needs. The second runs the command line itself, as a *visit*.
+//!
+//! - `checkout`: finds the run, sends the file and the code, authorises the run's key, and moves it.
+//! - `server`: answers those requests, and keeps the driver running afterwards.
+//! - `wire` and `messages`: the first session. `code` sends snapshots and images over it.
+//! - `journal`: takes a run out of a state directory or puts it into one, on either side.
+//!
+//! May depend on: `checkpoint`, `driver-config`, `driver-controller`, `driver-documents`,
+//! `driver-protocol`, `executor-plugin`, `executor-proxy`, `executor-remote`, `executor-source`,
+//! `reconciler-core`, `tui-release`, `tui-session`, `tui-systemd`.
+#![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
+
+mod checkout;
+mod code;
+mod hosts;
+mod journal;
+mod messages;
+mod server;
+mod wire;
+
+pub use checkout::{Checkout, CommandLine, Deploy, Direction, Forwarded, Kind};
+pub use server::{Entered, before_change, enter, serve};

@@ -1,0 +1,135 @@
+//! The requests of a checkout to `levelhead serve-driver`. Both sides are the same binary.
+
+use std::{collections::BTreeMap, path::PathBuf};
+
+use driver_config::delivered::SecretValues;
+use executor_remote::link::{Route, Target};
+use reconciler_core::{
+    desired::ClusterShape,
+    id::{RunName, Uuid},
+};
+use serde::{Deserialize, Serialize};
+use tui_session::visit::{Typed, Visit};
+
+use crate::journal::{Place, Standing};
+
+/// The first message. The response is a [`Greeting`].
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Hello {
+    /// Levelhead's directory on the server.
+    pub(crate) root: PathBuf,
+    pub(crate) run: RunName,
+    /// Identifies the binary.
+    pub(crate) build: String,
+    pub(crate) person: String,
+    pub(crate) typed: Typed,
+    pub(crate) is_quiet: bool,
+    /// True for a verb that changes no node.
+    pub(crate) only_reads: bool,
+}
+
+/// The state of the run on a server.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Greeting {
+    /// Equal for all addresses that lead to the same directory.
+    pub(crate) id: String,
+    pub(crate) standing: Standing,
+    /// The shape in the journal, or else that of the last file.
+    pub(crate) live: Option<ClusterShape>,
+    /// The UUID for a new run whose file declares none.
+    pub(crate) new_uuid: Uuid,
+    pub(crate) has_file: bool,
+    /// The hosts of a run that is down, which therefore lack its key.
+    pub(crate) locked_out: Vec<Target>,
+    /// The directory of this visit.
+    pub(crate) visit: PathBuf,
+    /// The directory for the files of the command line.
+    pub(crate) files: PathBuf,
+    /// The directory with the run's key, SSH config and host keys.
+    pub(crate) ssh: PathBuf,
+    /// The machine that the run came from, while that has not been cleared.
+    pub(crate) came_from: Option<Place>,
+}
+
+/// A file that the driver reads or runs.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct NamedFile {
+    /// Relative to the cluster file.
+    pub(crate) path: PathBuf,
+    pub(crate) digest: String,
+    pub(crate) is_executable: bool,
+}
+
+/// The changes that are due in the hosts' `authorized_keys`.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct KeyChanges {
+    /// The hosts that must no longer accept the server's key.
+    pub(crate) revoke: Vec<Target>,
+    /// The hosts that must accept no other key of the run.
+    pub(crate) sweep: Vec<Target>,
+}
+
+/// The response to [`Request::Finish`].
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Finished {
+    pub(crate) has_run: bool,
+    pub(crate) public_key: String,
+    pub(crate) changes: KeyChanges,
+}
+
+/// Precedes the backup of a journal that moves.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Parcel {
+    /// The private keys, by their names in the state directory.
+    pub(crate) keys: BTreeMap<String, Vec<u8>>,
+    /// The snapshots of the releases.
+    pub(crate) snapshots: Vec<String>,
+    /// The secrets of the releases, which the checkout may lack.
+    pub(crate) secrets: SecretValues,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) enum Request {
+    /// Responds with a new [`Greeting`].
+    Greet,
+    /// The checkout sends snapshots.
+    PutCode,
+    /// The server sends these snapshots or, without `with_files`, only their lists.
+    GetCode { ids: Vec<String>, with_files: bool },
+    /// The checkout sends this built image.
+    PutImage(String),
+    /// Responds with the positions of the files that differ, which the checkout then sends.
+    PutNamed(Vec<NamedFile>),
+    /// The checkout sends the file of the command line that has this absolute path.
+    PutArgument(PathBuf),
+    /// Makes room for such a file, which the command writes.
+    ExpectArgument(PathBuf),
+    /// Responds whether the command has written it, and then sends it.
+    GetArgument(PathBuf),
+    /// Records how to reach hosts, and responds with the run's public key.
+    Pin { routes: Vec<Route>, replaces: bool },
+    /// Checks that the run's key logs in to these hosts.
+    Check(Vec<Target>),
+    /// Switches the driver to this binary, if it is a new one.
+    Upgrade,
+    /// Stores what the command needs.
+    Prepare(Box<Visit>),
+    /// Signals the command. There is no response.
+    Signal(i32),
+    /// Starts or retires the driver after the command, and responds with [`Finished`].
+    Finish,
+    /// Records the changes that were made.
+    Changed(KeyChanges),
+    /// Checks that the run can leave this server.
+    MayLeave,
+    /// Stops the driver. The server sends a [`Parcel`] and the backup.
+    Leave(Place),
+    /// Clears away a run that has arrived elsewhere.
+    Left,
+    /// Cancels a move that has not arrived.
+    Stay,
+    /// Takes the run from this machine. The checkout sends a [`Parcel`] and the backup.
+    Arrive(Place),
+    /// Records that the machine which the run came from has been cleared.
+    Settled,
+}

@@ -1,0 +1,196 @@
+//! The run's SSH key, and the record of the hosts that accept it.
+
+use std::{
+    fmt::Write as _,
+    fs, io,
+    path::{Path, PathBuf},
+    process::{Command, Stdio},
+};
+
+use executor_plugin::{
+    ProviderEnv, ProviderOptions, atomic_file::write_private, secret::Secrets,
+    volume::create_private_dir,
+};
+use executor_remote::link::{Link, Route, SshOptions, Target};
+use serde::{Deserialize, Serialize};
+use tui_session::output::exit::{Exit, Failure};
+
+use crate::{
+    hosts::{CONFIG, KEY, KNOWN_HOSTS},
+    journal::{read_json, write_json},
+    messages::KeyChanges,
+    wire::{Outcome, cannot},
+};
+
+const RECORD: &str = "hosts.json";
+/// The driver uses no key, agent or host key of the server's own.
+const COMMON: &str = "# Written by `levelhead up`.\nIdentityAgent none\n\
+                      GlobalKnownHostsFile /dev/null\nUpdateHostKeys no\nCheckHostIP no\n";
+
+/// A host that may accept the key. It is recorded before the key is added, and until it is removed.
+#[derive(Serialize, Deserialize)]
+struct Entry {
+    route: Route,
+    /// True once the keys of the run's earlier servers have been removed there.
+    is_swept: bool,
+}
+
+pub(super) struct Access {
+    dir: PathBuf,
+    entries: Vec<Entry>,
+}
+
+impl Access {
+    pub(super) fn read(dir: PathBuf) -> Outcome<Self> {
+        Ok(Self { entries: read_json(&dir.join(RECORD))?.unwrap_or_default(), dir })
+    }
+
+    /// The type and the data of the public key. Empty if there is none yet.
+    pub(super) fn public_key(&self) -> String {
+        let text = fs::read_to_string(self.dir.join(KEY).with_extension("pub")).unwrap_or_default();
+        text.split_whitespace().take(2).collect::<Vec<_>>().join(" ")
+    }
+
+    /// Records `routes`, and creates the key if there is none. A known host keeps its address and
+    /// its host keys, unless `replaces`. Returns true if those have changed.
+    pub(super) fn pin(&mut self, routes: Vec<Route>, replaces: bool) -> Outcome<bool> {
+        if !self.dir.join(KEY).exists() {
+            create_key(&self.dir).map_err(|error| {
+                cannot("create the run's SSH key on the driver's server")(error)
+                    .hint("install the OpenSSH client there, and repeat the command")
+            })?;
+        }
+        let mut has_changed = false;
+        for route in routes {
+            match self.entries.iter_mut().find(|it| it.route.target == route.target) {
+                Some(known) if replaces && known.route != route => {
+                    (known.route, has_changed) = (route, true);
+                }
+                Some(_) => {}
+                None => self.entries.push(Entry { route, is_swept: false }),
+            }
+        }
+        self.save().map(|()| has_changed)
+    }
+
+    /// The changes that leave the key on just the `wanted` hosts. With `sweeps`, it is the only key
+    /// of the run there.
+    pub(super) fn changes(&self, wanted: &[Target], sweeps: bool) -> KeyChanges {
+        let mut changes = KeyChanges::default();
+        for Entry { route: Route { target, .. }, is_swept } in &self.entries {
+            if !wanted.contains(target) {
+                changes.revoke.push(target.clone());
+            } else if sweeps && !is_swept {
+                changes.sweep.push(target.clone());
+            }
+        }
+        changes
+    }
+
+    pub(super) fn note(&mut self, done: &KeyChanges) -> Outcome {
+        self.entries.retain(|it| !done.revoke.contains(&it.route.target));
+        for entry in &mut self.entries {
+            entry.is_swept |= done.sweep.contains(&entry.route.target);
+        }
+        self.save()
+    }
+
+    fn save(&self) -> Outcome {
+        let (mut config, mut keys) = (COMMON.to_owned(), String::new());
+        for Route { target, settings, host_keys } in self.entries.iter().map(|it| &it.route) {
+            let block = settings.iter().fold(String::new(), |all, line| all + "  " + line + "\n");
+            write!(config, "Host {}\n{block}", target.host()).unwrap_or_default();
+            keys.extend(host_keys.iter().flat_map(|line| [line, "\n"]));
+        }
+        for (name, text) in [(CONFIG, config), (KNOWN_HOSTS, keys)] {
+            let path = self.dir.join(name);
+            if fs::read_to_string(&path).ok().as_ref() != Some(&text) {
+                let failed = cannot(format!("write {}", path.display()));
+                write_private(&path, text.as_bytes()).map_err(failed)?;
+            }
+        }
+        write_json(&self.dir.join(RECORD), &self.entries)
+    }
+
+    /// Logs in to `hosts` as the driver will. `scratch` is a directory for the connections.
+    pub(super) async fn check(hosts: Vec<(Target, ProviderOptions)>, scratch: &Path) -> Outcome {
+        let (state_dir, base_dir) = (scratch.to_owned(), scratch.to_owned());
+        let env = ProviderEnv { state_dir, base_dir, secrets: Secrets::default() };
+        let mut logins = tokio::task::JoinSet::new();
+        for (target, options) in hosts {
+            let link = Link::new(target.clone(), &SshOptions::of(&options), &env);
+            logins.spawn(async move {
+                let result = link.script("exit 0", &[]).await;
+                link.discard().await;
+                result.map(drop).map_err(|error| refusal(&target, &error))
+            });
+        }
+        logins.join_all().await.into_iter().collect()
+    }
+}
+
+fn refusal(target: &Target, error: &io::Error) -> Failure {
+    let (why, hint) = if error.kind() == io::ErrorKind::PermissionDenied {
+        (
+            format!("{target} refuses the run's key"),
+            "its sshd must read ~/.ssh/authorized_keys; check AuthorizedKeysFile there, and that \
+             only the user can write to the home directory",
+        )
+    } else {
+        (
+            error.to_string(),
+            "the server connects directly, without a jump host; give each host an address that \
+             both machines reach",
+        )
+    };
+    let text = format!("the driver's server cannot log in to a host: {why}; nothing was changed");
+    Failure::new(Exit::Unavailable, text).hint(hint)
+}
+
+/// The private key gets its name last, so it never lacks its public key.
+fn create_key(dir: &Path) -> io::Result<()> {
+    create_private_dir(dir)?;
+    let scratch = tempfile::tempdir_in(dir)?;
+    let (new, key) = (scratch.path().join(KEY), dir.join(KEY));
+    let mut generate = Command::new("ssh-keygen");
+    generate.args(["-q", "-t", "ed25519", "-N", "", "-C", "", "-f"]).arg(&new);
+    let done = generate.stdin(Stdio::null()).output()?;
+    if !done.status.success() {
+        return Err(io::Error::other(String::from_utf8_lossy(&done.stderr).trim().to_owned()));
+    }
+    write_private(&key.with_extension("pub"), &fs::read(new.with_extension("pub"))?)?;
+    write_private(&key, &fs::read(new)?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn route(target: &str, key: &str) -> Route {
+        let settings = vec!["hostname \"10.0.0.1\"".to_owned()];
+        Route { target: target.parse().unwrap(), settings, host_keys: vec![key.to_owned()] }
+    }
+
+    #[test]
+    fn a_pin_stays_unless_it_is_replaced_and_a_host_is_recorded_until_its_key_is_removed() {
+        let dir = tempfile::tempdir().unwrap();
+        fs::write(dir.path().join(KEY), "").unwrap();
+        let read = |name| fs::read_to_string(dir.path().join(name)).unwrap();
+        let mut access = Access::read(dir.path().to_owned()).unwrap();
+        access.pin(vec![route("a", "a1")], false).unwrap();
+        access.pin(vec![route("a", "a2"), route("me@b", "b1")], false).unwrap();
+        assert_eq!(read(KNOWN_HOSTS), "a1\nb1\n");
+        access.pin(vec![route("a", "a2")], true).unwrap();
+        assert_eq!(read(KNOWN_HOSTS), "a2\nb1\n");
+        assert!(read(CONFIG).ends_with("Host b\n  hostname \"10.0.0.1\"\n"));
+
+        let wanted = ["a".parse().unwrap()];
+        assert!(access.changes(&wanted, false).sweep.is_empty());
+        let due = access.changes(&wanted, true);
+        assert_eq!((&due.sweep[..], due.revoke[0].host()), (&wanted[..], "b"));
+        access.note(&due).unwrap();
+        let due = Access::read(dir.path().to_owned()).unwrap().changes(&wanted, true);
+        assert!(due.revoke.is_empty() && due.sweep.is_empty());
+        assert_eq!(read(KNOWN_HOSTS), "a2\n");
+    }
+}

@@ -1,0 +1,124 @@
+//! The directory of a run on its server, `drivers/RUN` in Levelhead's directory.
+//!
+//! | Path | Content |
+//! |---|---|
+//! | `state/` | The state directory |
+//! | `project/` | The cluster file, the secrets, and the files that it names |
+//! | `ssh/` | The run's key, and the addresses and keys of its hosts |
+//! | `files/PERSON/` | The files of a command line, while it runs |
+//! | `visits/ID/` | What one command has brought. It is locked while the checkout is connected. |
+
+use std::{
+    fs::{self, File, TryLockError},
+    io,
+    path::{Path, PathBuf},
+};
+
+use checkpoint::local::paths::StatePaths;
+use driver_config::delivered::Delivered;
+use executor_plugin::volume::create_private_dir;
+use reconciler_core::id::RevisionDigest;
+use tui_session::output::exit::{Exit, Failure, chain};
+
+use crate::wire::{Outcome, cannot};
+
+const FILES: &str = "files";
+
+#[derive(Clone)]
+pub(super) struct Home(pub(super) PathBuf);
+
+impl Home {
+    /// The home that has the directory `visit`.
+    pub(super) fn of_visit(visit: &Path) -> Self {
+        Self(visit.ancestors().nth(2).unwrap_or(visit).to_owned())
+    }
+
+    pub(super) fn state(&self) -> StatePaths {
+        StatePaths::new(self.0.join("state"))
+    }
+
+    pub(super) fn project(&self) -> PathBuf {
+        self.0.join("project")
+    }
+
+    pub(super) fn file(&self) -> PathBuf {
+        self.project().join("cluster.toml")
+    }
+
+    pub(super) fn ssh(&self) -> PathBuf {
+        self.0.join("ssh")
+    }
+
+    /// The same for each command of `person`, since the hash of a preview may cover a path.
+    pub(super) fn files(&self, person: &str) -> PathBuf {
+        self.0
+            .join(FILES)
+            .join(format!("{:.16}", RevisionDigest::of(person.as_bytes()).to_string()))
+    }
+
+    /// The file of the last `up`.
+    pub(super) fn delivered(&self) -> Outcome<Option<Delivered>> {
+        Delivered::beside(&self.file()).map_err(|it| Failure::new(Exit::Journal, chain(&it)))
+    }
+
+    /// Keeps other commands from changing the project, the keys or the service meanwhile.
+    pub(super) fn lock(&self) -> Outcome<File> {
+        let lock = || {
+            create_private_dir(&self.project())?;
+            let dir = File::open(&self.0)?;
+            dir.lock().map(|()| dir)
+        };
+        lock().map_err(cannot(format!("use {}", self.0.display())))
+    }
+
+    /// Creates the directory of a new visit, and removes those whose checkouts are gone.
+    pub(super) fn open_visit(&self) -> Outcome<(PathBuf, File)> {
+        let (visits, failed) = (self.0.join("visits"), cannot(format!("use {}", self.0.display())));
+        create_private_dir(&visits).map_err(&failed)?;
+        // Not the lock of the home, for which a command that only reads should not wait.
+        let _creating =
+            File::open(&visits).and_then(|it| it.lock().map(|()| it)).map_err(&failed)?;
+        for ended in self.visits().filter(|dir| !is_locked(dir)) {
+            drop(fs::remove_dir_all(ended));
+        }
+        if self.visits().next().is_none() {
+            drop(fs::remove_dir_all(self.0.join(FILES)));
+        }
+        let open = || -> io::Result<_> {
+            let dir = tempfile::Builder::new().prefix("").tempdir_in(&visits)?.keep();
+            let lock = File::open(&dir)?;
+            lock.lock().map(|()| (dir, lock))
+        };
+        open().map_err(failed)
+    }
+
+    /// The other visits whose checkouts are connected.
+    pub(super) fn other_visits(&self, own: &Path) -> Vec<PathBuf> {
+        self.visits().filter(|dir| dir != own && is_locked(dir)).collect()
+    }
+
+    fn visits(&self) -> impl Iterator<Item = PathBuf> + use<> {
+        self.0.join("visits").read_dir().into_iter().flatten().flatten().map(|it| it.path())
+    }
+}
+
+pub(super) fn is_locked(path: &Path) -> bool {
+    File::open(path).is_ok_and(|it| matches!(it.try_lock_shared(), Err(TryLockError::WouldBlock)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Home;
+
+    #[test]
+    fn a_visit_lasts_as_long_as_its_lock() {
+        let dir = tempfile::tempdir().unwrap();
+        let home = Home(dir.path().to_owned());
+        let [(ended, lock), (open, _held)] = [(); 2].map(|()| home.open_visit().unwrap());
+        drop(lock);
+        let (own, _held) = home.open_visit().unwrap();
+        assert!(!ended.exists());
+        assert_eq!(home.other_visits(&own), [open]);
+        assert_eq!(Home::of_visit(&own).0, home.0);
+    }
+}

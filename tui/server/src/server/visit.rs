@@ -1,0 +1,109 @@
+//! The process that runs a person's command line on the server.
+
+use std::{
+    env,
+    ffi::OsString,
+    fs::{self, File},
+    io::{self, IsTerminal as _, Write as _},
+    path::{Path, PathBuf},
+    sync::OnceLock,
+};
+
+use checkpoint::local::make_dir;
+use driver_protocol::Edit;
+use rustix::process::{Pid, Signal, kill_process};
+use tui_session::{
+    args::global::Global,
+    context::Context,
+    output::{
+        exit::{Exit, Failure, chain},
+        print,
+    },
+    renewal::lock::announce_plan,
+    visit::{self, Visit},
+};
+
+use super::{
+    home::{Home, is_locked},
+    project,
+};
+use crate::{
+    journal::read_json,
+    wire::{MARK, Outcome, cannot},
+};
+
+/// The file of a visit's directory with its [`Visit`].
+pub(super) const VISIT: &str = "visit.json";
+/// Has the process ID of the command, and is locked while that runs.
+const PID: &str = "pid";
+
+/// The directory of this process's visit, and its locked [`PID`].
+static ENTERED: OnceLock<(PathBuf, File)> = OnceLock::new();
+
+/// A visit that this process has begun.
+pub struct Entered {
+    /// The command line to run.
+    pub words: Vec<OsString>,
+    home: Home,
+}
+
+impl Entered {
+    /// Points the parsed command line at the run on this server, and returns its cluster file.
+    pub fn select_run(&self, global: &mut Global) -> PathBuf {
+        global.state_dir = Some(self.home.state().dir().to_owned());
+        global.inputs.overlay.clear();
+        global.inputs.env_file.clear();
+        global.driver.attach = None;
+        self.home.file()
+    }
+}
+
+/// Begins the visit that is prepared in `dir`.
+pub fn enter(dir: &Path) -> Outcome<Entered> {
+    if !io::stdout().is_terminal() {
+        print::raw(MARK);
+    }
+    let gone = || Failure::new(Exit::Unavailable, "the connection of this command has ended");
+    let visit: Visit = read_json(&dir.join(VISIT))?.ok_or_else(gone)?;
+    let home = Home::of_visit(dir);
+    let begin = || {
+        let mut pid = File::create(dir.join(PID))?;
+        write!(pid, "{}", std::process::id())?;
+        pid.lock()?;
+        ENTERED.get_or_init(|| (dir.to_owned(), pid));
+        fs::create_dir_all(home.project())?;
+        env::set_current_dir(home.project())
+    };
+    begin().map_err(cannot(format!("use {}", dir.display())))?;
+    Ok(Entered { words: visit.begin().words.clone(), home })
+}
+
+/// Signals the command of the visit in `dir`. Returns false if it does not run.
+pub(super) fn signal(dir: &Path, signal: Signal) -> bool {
+    let pid = fs::read_to_string(dir.join(PID)).ok().and_then(|it| Pid::from_raw(it.parse().ok()?));
+    pid.filter(|_| is_running(dir)).is_some_and(|pid| kill_process(pid, signal).is_ok())
+}
+
+pub(super) fn is_running(dir: &Path) -> bool {
+    is_locked(&dir.join(PID))
+}
+
+/// Call it once a plan for `edit` is confirmed. In a visit that applies the file, it installs that
+/// file and starts the unit, which waits for the plan as long as the result lives.
+pub async fn before_change(context: &Context, edit: &Edit) -> Outcome<Option<File>> {
+    let (Some(((dir, _), visit)), Edit::File { .. }) = (ENTERED.get().zip(visit::current()), edit)
+    else {
+        return Ok(None);
+    };
+    if visit::moved_path(&context.paths).exists() {
+        let text = "the driver is being moved to another machine; nothing was changed";
+        return Err(Failure::new(Exit::Refused, text).hint("levelhead up"));
+    }
+    project::commit(dir, visit)?;
+    project::unpack_boot_files(dir, visit, context)?;
+    make_dir(context.paths.dir()).map_err(|error| Failure::new(Exit::Journal, chain(&error)))?;
+    let announced = announce_plan(&context.paths).map_err(cannot("lock the state directory"))?;
+    let _lock = Home::of_visit(dir).lock()?;
+    tui_systemd::standing::start_unit(context).await?;
+    Ok(Some(announced))
+}

@@ -1,0 +1,109 @@
+//! A command that a person typed in a checkout, while it runs on the server of `[driver] host`.
+
+use std::{
+    borrow::Cow,
+    ffi::OsString,
+    io::{self, IsTerminal as _},
+    path::{Path, PathBuf},
+    sync::OnceLock,
+};
+
+use checkpoint::local::paths::StatePaths;
+use driver_config::delivered::{Delivered, SecretValues};
+use driver_protocol::history::Undeployed;
+use executor_plugin::secret::Secrets;
+use reconciler_core::desired::ClusterShape;
+use serde::{Deserialize, Serialize};
+use tui_text::command_hint::CommandHints;
+
+static CURRENT: OnceLock<Visit> = OnceLock::new();
+
+/// Everything that such a command knows from the checkout. It holds secrets, so it has no `Debug`.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Visit {
+    pub words: Vec<OsString>,
+    /// The person, as the journal records them.
+    pub who: String,
+    pub typed: Typed,
+    /// Whether the person's stdin and stderr are terminals.
+    pub terminals: (bool, bool),
+    /// The folder below which the files of the command line have the paths of the person's machine.
+    pub files_root: String,
+    /// The checkout's file, for a verb that uses it in place of the server's.
+    pub file: Option<Delivered>,
+    pub secrets: SecretValues,
+    /// The shape of that file with the ids of its code, for a verb that plans or applies it.
+    pub release: Option<ClusterShape>,
+    /// True if the server can log in to a host that its running driver could not reach.
+    pub has_new_access: bool,
+    /// Lines to show with the plan.
+    pub notes: Vec<String>,
+    pub undeployed: Vec<Undeployed>,
+}
+
+/// The arguments with which the person selected the run.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub struct Typed {
+    pub file: PathBuf,
+    pub state_dir: Option<PathBuf>,
+    pub overlays: Vec<PathBuf>,
+    pub env_files: Vec<PathBuf>,
+}
+
+impl Typed {
+    pub fn hints(&self) -> CommandHints {
+        CommandHints::new(&self.file, self.state_dir.as_deref())
+            .with_inputs(&self.overlays, &self.env_files)
+    }
+}
+
+impl Visit {
+    /// Makes this process run the visit.
+    pub fn begin(self) -> &'static Self {
+        CURRENT.get_or_init(|| self)
+    }
+}
+
+/// The visit that this process runs, if any.
+pub fn current() -> Option<&'static Visit> {
+    CURRENT.get()
+}
+
+/// Whether the person's stdin and stderr are terminals.
+pub fn terminals() -> (bool, bool) {
+    current()
+        .map_or_else(|| (io::stdin().is_terminal(), io::stderr().is_terminal()), |it| it.terminals)
+}
+
+/// The lines to show with a plan of the file.
+pub fn notes() -> &'static [String] {
+    current().map_or(&[], |visit| &visit.notes)
+}
+
+/// `text` with the paths that the files of the command line have on the person's machine.
+pub(crate) fn shown(text: &str) -> Cow<'_, str> {
+    match current().map(|it| &it.files_root).filter(|root| text.contains(*root)) {
+        Some(root) => text.replace(root, "").into(),
+        None => text.into(),
+    }
+}
+
+/// The secrets that a server keeps in `base`, with those of the visit. `None` on any other machine.
+pub(crate) fn secret_values(base: &Path) -> Option<SecretValues> {
+    let mut kept = SecretValues::kept_in(base).unwrap_or_else(|_| Some(SecretValues::default()));
+    if let Some(visit) = current() {
+        kept.get_or_insert_default().update(&visit.secrets);
+    }
+    kept
+}
+
+/// A new reader of the secrets of the cluster file in `base`.
+pub fn secrets(base: &Path) -> Secrets {
+    secret_values(base).map_or_else(|| Secrets::new(base.to_owned()), |values| values.vault())
+}
+
+/// The file which says that the run of `paths` is on another machine, or on its way there.
+pub fn moved_path(paths: &StatePaths) -> PathBuf {
+    paths.dir().join("moved.json")
+}

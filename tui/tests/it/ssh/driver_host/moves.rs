@@ -1,0 +1,114 @@
+//! Moves the driver, and recovers from the loss of its server.
+
+use std::fs;
+
+use super::support::{Checkout, WEB, accepted, assert_has, home, lines};
+use crate::{ssh::support::Rig, support::world::until_true};
+
+const SERVICE: &str = r#"
+[group.api]
+provider = "own"
+boot.command = ["{levelhead}", "node", "--port", "{port}"]
+boot.ports = ["http"]
+boot.settle = "50ms"
+[service.api]
+listen = "127.0.0.1:7100"
+"#;
+
+#[test]
+fn the_driver_moves_to_a_server_to_another_and_back_without_touching_a_node() {
+    let Some(rig) = Rig::start(2) else { return };
+    let (ada, body) = (Checkout::new(&rig, "ada"), format!("{WEB}{SERVICE}"));
+    ada.declare(&rig, None, &body);
+    ada.expect(0, "levelhead up -d --yes");
+    ada.write("app/version", "2");
+    ada.expect(0, "levelhead up --yes");
+    let (nodes, serves) = (ada.nodes(), |host| rig.get(host, "127.0.0.1:7100").contains("api-0"));
+
+    ada.declare(&rig, Some(1), &body);
+    assert_has(&ada.expect(71, "levelhead up").err, &["from this machine to root@10.77.0.11"]);
+    ada.expect(0, "levelhead up --yes");
+    assert_eq!((ada.driver_host(&rig), accepted(&rig, 2)), (Some(1), vec![vec![1]; 2]));
+    until_true("the server has the service", || serves(Some(1)));
+    assert!(!serves(None) && rig.tunnel_ports() == 0);
+
+    // This checkout has never seen the first server.
+    let bob = ada.copy_for("bob");
+    bob.declare(&rig, Some(2), &body);
+    bob.expect(0, "levelhead up --yes");
+    assert_eq!((ada.driver_host(&rig), accepted(&rig, 2)), (Some(2), vec![vec![2]; 2]));
+    assert!(lines(&rig, 1, "crontab").is_empty());
+
+    bob.declare(&rig, None, &body);
+    bob.expect(0, "levelhead up --yes");
+    assert_eq!((bob.driver_host(&rig), accepted(&rig, 2)), (None, vec![vec![]; 2]));
+    until_true("this machine has the service", || serves(None));
+    assert_has(&ada.expect(71, "levelhead status").err, &["has been moved to bob@hub"]);
+    assert_eq!(bob.nodes(), nodes);
+    bob.expect(0, "levelhead rollback --yes");
+    assert_eq!(bob.expect(0, "levelhead exec web-0 -- cat version").out, "1");
+}
+
+#[test]
+fn a_move_is_refused_for_local_nodes_and_an_interrupted_one_is_undone_or_finished() {
+    let Some(rig) = Rig::start(1) else { return };
+    let ada = Checkout::new(&rig, "ada");
+    let local =
+        format!("{WEB}[group.cache]\nboot.command = \"sleep 600\"\nboot.settle = \"50ms\"\n");
+    ada.declare(&rig, None, &local);
+    ada.expect(0, "levelhead up --yes");
+    ada.declare(&rig, Some(1), WEB);
+    assert_has(
+        &ada.expect(71, "levelhead up --yes").err,
+        &["also has cache-0", "levelhead migrate"],
+    );
+    ada.expect(0, "levelhead rm cache --yes");
+    let nodes = ada.nodes();
+
+    // The server fails at the last step, when the journal has already been closed here.
+    let obstacle = home(&rig, 1).join("came-from.json");
+    let interrupt = || {
+        ada.declare(&rig, Some(1), WEB);
+        rig.set_program(
+            "ssh",
+            &format!("mkdir -p {}; exec /usr/bin/ssh \"$@\"", obstacle.display()),
+        );
+        ada.expect(69, "levelhead up --yes");
+        fs::remove_file(rig.dir().join("bin/ssh")).unwrap();
+        fs::remove_dir(&obstacle).unwrap();
+        assert_has(&ada.expect(71, "levelhead scale web=1 --yes").err, &["is being moved"]);
+    };
+    interrupt();
+    ada.declare(&rig, None, WEB);
+    ada.expect(0, "levelhead up -d --yes");
+    assert_eq!((ada.driver_host(&rig), accepted(&rig, 1)), (None, vec![vec![]]));
+    interrupt();
+    ada.expect(0, "levelhead up --yes");
+    assert_eq!((ada.driver_host(&rig), ada.nodes()), (Some(1), nodes));
+}
+
+#[test]
+fn a_backup_brings_the_run_of_a_lost_server_to_another() {
+    let Some(mut rig) = Rig::start(2) else { return };
+    let ada = Checkout::new(&rig, "ada");
+    let provider = rig.provider("own").replace(&format!("\"{}\", ", Rig::target(1)), "");
+    let file = |host| format!("driver.host = \"{}\"\n{provider}{WEB}", Rig::target(host));
+    ada.write_file(&file(1));
+    ada.expect(0, "levelhead up --yes && levelhead journal backup shop.db");
+    // Each start raises the fence of the host above that of the backup.
+    let again = "levelhead driver --stop && levelhead driver -d";
+    ada.expect(0, &format!("{again} && {again} && {again} && levelhead restart web-0 --yes"));
+    let kept = ada.nodes()["web-1"].clone();
+    rig.power_off(1);
+
+    ada.write_file(&file(2));
+    assert_has(
+        &ada.expect(69, "levelhead up --yes").err,
+        &["cannot reach root@10.77.0.11", "is lost"],
+    );
+    let preview = ada.expect(0, "levelhead journal restore shop.db").out;
+    ada.expect(0, preview.lines().find_map(|line| line.strip_prefix("next: ")).unwrap());
+    ada.expect(0, "levelhead up --yes && levelhead scale web=3 --yes");
+    assert_eq!((ada.driver_host(&rig), accepted(&rig, 2)), (Some(2), vec![vec![], vec![2]]));
+    assert_eq!((ada.nodes().len(), &ada.nodes()["web-1"]), (3, &kept));
+}
