@@ -55,11 +55,13 @@ impl DriverHost {
 
     fn add(&mut self, key: &str, text: &str, base: &Path) {
         let is_command = ["command", "program"].contains(&key);
+        // Such a path is resolved in the checkout, so it cannot mean the server's home.
+        let is_in_home = ["ca", "cert", "key"].contains(&key) && Path::new(text).starts_with("~");
         if let Some(reference) = text.parse().ok().filter(|_| !is_command) {
             self.secrets.insert(reference);
         } else if FILE_KEYS.contains(&key)
             && Path::new(text).is_relative()
-            && base.join(text).is_file()
+            && (is_in_home || base.join(text).is_file())
         {
             self.files.insert(text.to_owned());
         }

@@ -24,6 +24,7 @@ use checkpoint::{
 };
 use driver_config::delivered::SecretValues;
 use driver_controller::{StartMode, system_clock};
+use executor_gateway::protocol::{Member, Request};
 use executor_plugin::{
     ProviderOptions,
     atomic_file::{if_found, write_private},
@@ -53,6 +54,11 @@ use crate::{
 /// How long the proxies of the old machine may take to stop.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 const POLL_PERIOD: Duration = Duration::from_millis(20);
+
+/// No journal has this key. Without it, the hosts would refuse each other until all have a new one.
+const GATEWAY_IDENTITY: &str = "gateways/identity.pem";
+/// The name of the driver's machine among the run's gateways.
+const GATEWAY_MEMBER: &str = "driver";
 
 /// A machine that can have a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -202,10 +208,13 @@ pub(crate) async fn leave(context: &Context, to: &Place, backup: &Path) -> Outco
     let live = tui_session::known_runs::KnownRun::read(dir);
     let specs = || live.iter().flat_map(|it| code::specs(&it.shape));
     let kept = SecretValues::kept_in(&context.base_dir()).map_err(&failed)?;
+    let mut keys = driver_documents::keys::files(dir).map_err(&failed)?;
+    let identity = if_found(fs::read(dir.join(GATEWAY_IDENTITY))).map_err(&failed)?;
+    keys.extend(identity.map(|identity| (GATEWAY_IDENTITY.to_owned(), identity)));
     Ok(Parcel {
         secrets: kept
             .unwrap_or_else(|| SecretValues::read(code::secrets(specs()), &context.base_dir())),
-        keys: driver_documents::keys::files(dir).map_err(&failed)?,
+        keys,
         snapshots: code::snapshots(specs()),
     })
 }
@@ -234,12 +243,16 @@ pub(crate) fn arrive(paths: &StatePaths, parcel: &Parcel, backup: &Path) -> Outc
     remove(&moved_path(paths))
 }
 
-/// Stops the proxies and tunnels of a run that has arrived elsewhere, and sets its journal aside.
+/// Stops the ingress, proxies and tunnels of a run that has arrived elsewhere, and sets its journal aside.
 pub(crate) async fn clear(paths: &StatePaths) -> Outcome {
     let journal = read_journal(paths.dir()).and_then(|mut it| it.recovered()).ok();
     if let Some((row, fence)) = journal.and_then(|it| Some((it.shape?, it.fence))) {
         let nothing = ClusterShape::empty(row.shape.run.clone(), row.shape.uuid);
         stop_proxies(paths, nothing, fence.next()).await;
+        let own = Request::Remove(Member { run: row.shape.uuid, name: GATEWAY_MEMBER.to_owned() });
+        let removed =
+            async { executor_gateway::send(&executor_gateway::local_root()?, &own).await };
+        removed.await.map_err(cannot("remove the run from the gateway"))?;
     }
     for provider in entries(&paths.providers()) {
         let dir = provider.path().join("ssh");

@@ -43,6 +43,8 @@ pub(crate) struct Greeting {
     pub(crate) locked_out: Vec<Target>,
     /// The directory of this visit.
     pub(crate) visit: PathBuf,
+    /// The directory of the cluster file.
+    pub(crate) project: PathBuf,
     /// The directory for the files of the command line.
     pub(crate) files: PathBuf,
     /// The directory with the run's key, SSH config and host keys.

@@ -7,10 +7,7 @@ use std::{
     path::{Component, Path, PathBuf},
 };
 
-use driver_config::{
-    Resolved,
-    delivered::{Delivered, SecretValues},
-};
+use driver_config::delivered::{Delivered, SecretValues};
 use driver_protocol::Edit;
 use executor_source::Store;
 use reconciler_core::{desired::ClusterShape, id::RevisionDigest};
@@ -21,7 +18,7 @@ use tui_session::{
     visit::Visit,
 };
 
-use super::{behind, server::Server};
+use super::{behind, pem, server::Server};
 use crate::{
     code, hosts,
     messages::{NamedFile, Request},
@@ -41,13 +38,21 @@ pub(super) fn send(
     let Some(resolved) = &context.config.resolved else { return Ok(()) };
     let mut file = Delivered::new(resolved, &context.config.inputs);
     hosts::for_server(&mut file.startup.providers, &server.greeting.ssh)?;
-    let named = send_named(context, resolved, server)?;
+    let base = std::path::absolute(context.base_dir()).map_err(cannot("find the file's folder"))?;
+    let project = server.greeting.project.clone();
+    let (shape, mut paths) = pem::moved(&file.shape, &base, &project);
+    file.shape = shape;
+    // If the checkout lacks one, the server keeps its copy.
+    paths.retain(|path| base.join(path).is_file());
+    paths.extend(resolved.driver.files.iter().map(PathBuf::from));
+    let named = send_named(context, &paths, server)?;
     let mut references = code::secrets(code::specs(&file.shape));
     references.extend(resolved.driver.secrets.iter().cloned());
     visit.secrets = SecretValues::read(references, &context.base_dir());
     visit.file = Some(file);
     let Some(intent) = intent else { return Ok(()) };
-    visit.release = send_release(context, server, intent)?;
+    let release = send_release(context, server, intent)?;
+    visit.release = release.map(|shape| pem::moved(&shape, &base, &project).0);
     let also = if named.is_empty() { String::new() } else { format!(", with copies of {named}") };
     visit.notes.push(format!("note: the driver runs on {}{also}", server.target));
     let live = context.config.applied();
@@ -58,17 +63,21 @@ pub(super) fn send(
 }
 
 /// Sends a readable copy of the file, and the files that it names. Returns a list of those.
-fn send_named(context: &Context, resolved: &Resolved, server: &mut Server) -> Outcome<String> {
+fn send_named(
+    context: &Context,
+    paths: &BTreeSet<PathBuf>,
+    server: &mut Server,
+) -> Outcome<String> {
     let source = context.config.source.as_ref();
     let text =
         source.map(|it| driver_config::render(it, &context.config.inputs, &context.catalogue));
     let text = text.transpose()?.unwrap_or_default();
     let text = format!("# A copy for reading. The driver uses what `levelhead up` sends.\n{text}");
     let mut files = vec![(PathBuf::from(COPY), text.into_bytes(), false)];
-    for written in &resolved.driver.files {
+    for written in paths {
         let (path, full) = (within_project(written)?, context.base_dir().join(written));
         let read = fs::read(&full).and_then(|bytes| Ok((bytes, full.metadata()?)));
-        let (bytes, facts) = read.map_err(cannot(format!("read {written}")))?;
+        let (bytes, facts) = read.map_err(cannot(format!("read {}", written.display())))?;
         if files.iter().all(|(known, ..)| *known != path) {
             files.push((path, bytes, facts.permissions().mode() & 0o100 != 0));
         }
@@ -90,12 +99,13 @@ fn send_named(context: &Context, resolved: &Resolved, server: &mut Server) -> Ou
 }
 
 /// The relative path `written` in its normal form.
-fn within_project(written: &str) -> Outcome<PathBuf> {
-    let path: PathBuf =
-        Path::new(written).components().filter(|it| *it != Component::CurDir).collect();
-    if path.components().all(|part| matches!(part, Component::Normal(_))) {
+fn within_project(written: &Path) -> Outcome<PathBuf> {
+    let path: PathBuf = written.components().filter(|it| *it != Component::CurDir).collect();
+    if !path.starts_with("~") && path.components().all(|part| matches!(part, Component::Normal(_)))
+    {
         return Ok(path);
     }
+    let written = written.display();
     let text =
         format!("cannot send {written} to the driver's server: it is outside the file's folder");
     let hint = "name a link to it in that folder, or an absolute path on the server";
@@ -146,10 +156,10 @@ fn send_release(
 
 #[cfg(test)]
 mod tests {
-    use super::within_project;
-
     #[test]
     fn a_named_file_cannot_leave_the_project() {
+        let within_project = |path: &str| super::within_project(path.as_ref());
+        assert!(within_project("~/cert.pem").is_err());
         assert_eq!(within_project("./tls//cert.pem").unwrap().to_str(), Some("tls/cert.pem"));
         assert!(within_project("../cert.pem").is_err() && within_project("a/../../b").is_err());
     }

@@ -8,6 +8,7 @@ mod keys;
 mod line;
 mod locate;
 mod moving;
+mod pem;
 mod server;
 
 pub(crate) use command::on_server;

@@ -190,6 +190,7 @@ impl Server<'_> {
             live: live.or(file.map(|it| it.shape)).filter(|_| standing.has_run),
             standing,
             visit: self.dir.clone(),
+            project: self.home.project(),
             files: self.home.files(&self.hello.person),
             ssh: self.home.ssh(),
             came_from: read_json(&self.home.0.join(CAME_FROM))?,

@@ -13,36 +13,61 @@ boot.ports = ["http"]
 boot.settle = "50ms"
 [service.api]
 listen = "127.0.0.1:7100"
+domains = ["shop.test"]
+tls = { cert = "tls/site.crt", key = "./tls/site.key" }
+[ingress]
+http = "127.0.0.1:7180"
+https = "127.0.0.1:7143"
 "#;
+const CERTIFICATE: &str = "mkdir tls; openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 \
+    -nodes -subj /CN=shop.test -addext subjectAltName=DNS:shop.test -keyout tls/site.key -out tls/site.crt";
 
 #[test]
 fn the_driver_moves_to_a_server_to_another_and_back_without_touching_a_node() {
     let Some(rig) = Rig::start(2) else { return };
     let (ada, body) = (Checkout::new(&rig, "ada"), format!("{WEB}{SERVICE}"));
     ada.declare(&rig, None, &body);
-    ada.expect(0, "levelhead up -d --yes");
+    ada.expect(0, &format!("{CERTIFICATE} && levelhead up -d --yes"));
     ada.write("app/version", "2");
     ada.expect(0, "levelhead up --yes");
-    let (nodes, serves) = (ada.nodes(), |host| rig.get(host, "127.0.0.1:7100").contains("api-0"));
+    let (nodes, trusted) = (ada.nodes(), rig.dir().join("trusted.crt"));
+    fs::copy(ada.path("tls/site.crt"), &trusted).unwrap();
+    // Whether a machine has the service, and whether it has the ingress.
+    let serves = |host| {
+        let prefix = rig.prefix(host).join(" ");
+        let curl = format!("{prefix} curl -sf -m 5 --noproxy '*' --cacert {}", trusted.display());
+        let url = "--resolve shop.test:7143:127.0.0.1 https://shop.test:7143/";
+        let has_ingress = ada.shell(&format!("{curl} {url}")).output().unwrap().status.success();
+        [rig.get(host, "127.0.0.1:7100").contains("api-0"), has_ingress]
+    };
 
     ada.declare(&rig, Some(1), &body);
     assert_has(&ada.expect(71, "levelhead up").err, &["from this machine to root@10.77.0.11"]);
     ada.expect(0, "levelhead up --yes");
     assert_eq!((ada.driver_host(&rig), accepted(&rig, 2)), (Some(1), vec![vec![1]; 2]));
-    until_true("the server has the service", || serves(Some(1)));
-    assert!(!serves(None) && rig.tunnel_ports() == 0);
+    until_true("the server has the service", || serves(Some(1)) == [true; 2]);
+    assert_eq!((serves(None), rig.tunnel_ports()), ([false; 2], 0));
+    assert!(home(&rig, 1).join("project/tls/site.key").exists());
 
     // This checkout has never seen the first server.
     let bob = ada.copy_for("bob");
+    // The hosts share this machine's files, so the driver must not find these.
+    fs::remove_dir_all(ada.path("tls")).unwrap();
     bob.declare(&rig, Some(2), &body);
-    bob.expect(0, "levelhead up --yes");
+    bob.expect(
+        0,
+        "levelhead up --yes && mv tls hidden && levelhead driver --stop && levelhead driver -d",
+    );
+    until_true("the next server has the service", || serves(Some(2)) == [true; 2]);
+    assert_eq!(serves(Some(1)), [false; 2]);
+    bob.expect(0, "mv hidden tls");
     assert_eq!((ada.driver_host(&rig), accepted(&rig, 2)), (Some(2), vec![vec![2]; 2]));
     assert!(lines(&rig, 1, "crontab").is_empty());
 
     bob.declare(&rig, None, &body);
     bob.expect(0, "levelhead up --yes");
     assert_eq!((bob.driver_host(&rig), accepted(&rig, 2)), (None, vec![vec![]; 2]));
-    until_true("this machine has the service", || serves(None));
+    until_true("this machine has the service", || serves(None) == [true; 2]);
     assert_has(&ada.expect(71, "levelhead status").err, &["has been moved to bob@hub"]);
     assert_eq!(bob.nodes(), nodes);
     bob.expect(0, "levelhead rollback --yes");
