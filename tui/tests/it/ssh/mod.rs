@@ -9,6 +9,7 @@ mod login;
 mod provider;
 mod releases;
 mod rented;
+mod site;
 mod storage;
 pub(crate) mod support;
 mod tunnels;

@@ -1,0 +1,86 @@
+//! Traffic between hosts, with and without the driver's machine.
+
+use super::support::{app, gateways, on, sh, world};
+use crate::{
+    ssh::support::Rig,
+    support::world::{World, until, until_true},
+};
+
+/// `web` on the first host asks `db` on the second, through its service and by its own address.
+fn site(rig: &Rig) -> World {
+    let uses = "boot.env.BACKEND = '{service:db},{nodes:db}'\nafter = { db = 'ready' }";
+    let (web, db) = (app("web", 1, &(on(1) + uses)), app("db", 1, &on(2)));
+    let ingress = "[service.db]\n[service.web]\ndomains = ['a.test']\ntls = false\n[ingress]\nhosts = ['10.77.0.11', '10.77.0.12']\n";
+    world(rig, &format!("{}{web}{db}{ingress}", rig.provider("own")))
+}
+
+/// The page through the ingress of each host, as that host sees it.
+fn pages(rig: &Rig) -> [String; 2] {
+    [1, 2].map(|host| sh(rig, Some(host), "curl -sS -m 20 -H 'Host: a.test' 127.0.0.1"))
+}
+
+const PAGES: [&str; 2] = ["web-0 hello db-0 hello db-0 hello"; 2];
+
+#[test]
+fn hosts_reach_each_other_without_the_driver_and_a_stranger_reaches_nothing() {
+    let Some(rig) = Rig::start(2) else { return };
+    let world = site(&rig);
+    let up = world.expect(0, &["up", "--yes"]).err;
+    assert!(!up.contains("warning"), "{up}");
+
+    let greet = format!(
+        "echo own/10.77.0.12 | openssl s_client -quiet -connect 10.77.0.12:7437 -servername {}",
+        world.uuid()
+    );
+    let refused = sh(&rig, None, &greet);
+    assert!(refused.contains("certificate required"), "{refused}");
+    let new = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=x -keyout x.key -out x.pem";
+    let refused = sh(&rig, None, &format!("{new}; {greet} -cert x.pem -key x.key"));
+    assert!(refused.contains("alert"), "{refused}");
+
+    sh(&rig, None, "ip addr del 10.77.0.1/24 dev br0");
+    assert_eq!(pages(&rig), PAGES);
+    sh(&rig, None, "ip addr add 10.77.0.1/24 dev br0");
+    world.expect(0, &["down", "--yes"]);
+    until_true("the gateways have exited", || {
+        [1, 2].iter().all(|host| gateways(&rig, Some(*host)).is_empty())
+    });
+}
+
+#[test]
+fn firewall_between_hosts_is_named_and_tunnels_carry_the_traffic() {
+    let Some(rig) = Rig::start(2) else { return };
+    let firewall = |rule: &str| {
+        for (host, other) in [(1, 2), (2, 1)] {
+            rig.on_host(host, &format!("ip route {rule} unreachable {}", Rig::address(other)));
+        }
+    };
+    firewall("add");
+    let mut world = site(&rig);
+    let up = world.expect(0, &["up", "--yes"]).err;
+    assert!(up.contains("host 10.77.0.11 cannot reach host 10.77.0.12 at 10.77.0.12:7437"), "{up}");
+    assert!(up.contains("allow TCP port 7437"), "{up}");
+    assert_eq!(pages(&rig), PAGES);
+
+    world.drive();
+    firewall("del");
+    until_true("the warning is gone", || !world.expect(0, &["status"]).out.contains("tunnels"));
+    world.stop_drivers();
+    sh(&rig, None, "ip addr del 10.77.0.1/24 dev br0");
+    assert_eq!(pages(&rig), PAGES);
+    sh(&rig, None, "ip addr add 10.77.0.1/24 dev br0");
+}
+
+#[test]
+fn host_whose_sshd_forbids_forwarding_is_named() {
+    let Some(rig) = Rig::start(1) else { return };
+    let key = rig.dir().join("id.pub");
+    let allowed = std::fs::read_to_string(&key).unwrap();
+    std::fs::write(key, format!("no-port-forwarding {allowed}")).unwrap();
+    let mut world = world(&rig, &(rig.provider("own") + &app("web", 1, &on(1))));
+    world.drive();
+    let status = until("the cause is shown", || {
+        Some(world.expect(0, &["status"]).out).filter(|it| it.contains("forbids forwarding"))
+    });
+    assert!(status.contains("AllowTcpForwarding yes"), "{status}");
+}
