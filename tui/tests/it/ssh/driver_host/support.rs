@@ -75,7 +75,7 @@ impl Checkout {
     }
 
     /// The folder that comes first in the `PATH` of commands.
-    pub(super) fn bin(&self) -> PathBuf {
+    pub(crate) fn bin(&self) -> PathBuf {
         self.root.join("bin")
     }
 

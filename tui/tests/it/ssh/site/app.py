@@ -1,6 +1,7 @@
-"""A web server for the tests of sites. With BACKEND set, / also asks that address."""
+"""A web server for the tests of sites. For /, it also asks the addresses in BACKEND and REDIS."""
 import json
 import os
+import socket
 import sys
 import urllib.request
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -36,6 +37,10 @@ class Handler(BaseHTTPRequestHandler):
             if self.path == "/" and "BACKEND" in os.environ:
                 for address in os.environ["BACKEND"].split(","):
                     words.append(urllib.request.urlopen(f"http://{address}/", timeout=20).read().decode())
+            if self.path == "/" and "REDIS" in os.environ:
+                with socket.create_connection(os.environ["REDIS"].split(":"), timeout=20) as redis:
+                    redis.sendall(b"INCRBY digests 0\r\n")
+                    words.append(redis.recv(99).decode().strip())
             self.answer(" ".join(words))
 
     def do_POST(self):

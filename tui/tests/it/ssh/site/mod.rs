@@ -1,6 +1,7 @@
 //! Sites: HTTP routing, certificates, and traffic between hosts that needs no driver.
 
 mod certificates;
+mod guide;
 mod peers;
 mod routing;
 mod support;

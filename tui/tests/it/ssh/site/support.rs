@@ -168,6 +168,13 @@ impl Load {
         Self(child, output)
     }
 
+    /// Pauses or resumes the requests to one address.
+    pub(super) fn set(&mut self, address: &str, is_on: bool) {
+        writeln!(self.0.stdin.as_mut().unwrap(), "{}{address}", if is_on { '+' } else { '-' })
+            .unwrap();
+        self.1.read_line(&mut String::new()).unwrap();
+    }
+
     /// Stops the client, and panics if a request has failed.
     pub(super) fn finish(mut self) {
         let mut result = String::new();

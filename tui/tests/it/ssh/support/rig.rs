@@ -201,7 +201,7 @@ impl Rig {
     pub(crate) fn as_login(&self, host: usize, prepare: &str) -> Command {
         let (dir, home) = (self.dir().display(), self.home(host));
         let script = format!(
-            "[ ! -e {dir}/passwd ] || mount --bind {dir}/passwd /etc/passwd; {prepare}
+            "[ ! -e {dir}/passwd{host} ] || mount --bind {dir}/passwd{host} /etc/passwd; {prepare}
              cd {home}; u=$(stat -c %u .)
              exec setpriv --reuid $u --regid $u --clear-groups env -i HOME=$PWD PATH={PATH} \"$@\"",
             home = home.display()
@@ -238,10 +238,10 @@ impl Rig {
     pub(crate) fn add_user(&self, host: usize) {
         let (dir, digest) = (self.dir().display(), binary_digest());
         self.hub.sh(&format!(
-            "cd {dir}; chmod 755 .; ln {BINARY} binary || cp {BINARY} binary
+            "cd {dir}; chmod 755 .; [ -e binary ] || ln {BINARY} binary || cp {BINARY} binary
              for top in home*/.levelhead; do chmod 700 $top; ln -f binary $top/bin/{digest}/levelhead; done
              find home{host} -type d -exec chown 4711 {{}} +
-             (cat /etc/passwd; echo 'deploy:*:4711:4711::{dir}/home{host}:/bin/sh') >passwd"
+             (cat /etc/passwd; echo 'deploy:*:4711:4711::{dir}/home{host}:/bin/sh') >passwd{host}"
         ));
         self.stop_sshd(host);
         self.start_sshd(host);
@@ -265,7 +265,7 @@ impl Rig {
         let listeners = || self.host(host).sh("ss -Hltn sport = :22");
         until_true("the previous sshd is gone", || listeners().is_empty());
         self.host(host).sh(&format!(
-            "unshare --mount sh -ec '[ ! -e {dir}/passwd ] || mount --bind {dir}/passwd /etc/passwd
+            "unshare --mount sh -ec '[ ! -e {dir}/passwd{host} ] || mount --bind {dir}/passwd{host} /etc/passwd
              exec \"$@\"' sh {SSHD} -f /dev/null -h {dir}/key{host} -E {dir}/sshd{host}.log -o PidFile=none \
              -o ListenAddress={address} -o StrictModes=no \
              -o 'AuthorizedKeysFile={dir}/id.pub {dir}/home{host}/.ssh/authorized_keys' \

@@ -1,0 +1,149 @@
+//! Runs the site guide on three hosts, and breaks them under load while the laptop is offline.
+//!
+//! The hub is the laptop. The fourth host is the internet, with the authority and the clients.
+
+use std::{fmt::Write as _, fs, os::unix::fs::PermissionsExt as _};
+
+use super::support::{APP, Authority, Load, sh};
+use crate::{
+    cli::guides::section,
+    ssh::{driver_host::support::Checkout, support::Rig},
+    support::{
+        processes::workload_pids,
+        world::{kill, until_true},
+    },
+};
+
+const GUIDE: &str = include_str!("../../../../../docs/guides/site.md");
+const INTERNET: Option<usize> = Some(4);
+
+fn commands(heading: &str) -> Vec<String> {
+    let lines = section(GUIDE, heading).lines().filter_map(|line| line.strip_prefix("$ "));
+    lines.map(|line| line.replace("notes.example.com", "shop.test")).collect()
+}
+
+fn block(language: &str) -> &'static str {
+    GUIDE.split(&format!("```{language}\n")).nth(1).unwrap().split("```").next().unwrap()
+}
+
+/// Gives a person an `ssh` that knows the guide's host names.
+fn give_ssh(rig: &Rig, checkout: &Checkout) {
+    let mut config = fs::read_to_string(rig.dir().join("ssh_config")).unwrap();
+    for host in 1..=3 {
+        writeln!(config, "Host web{host}.example.com\nHostName {}", Rig::address(host)).unwrap();
+    }
+    let (ssh, file) = (checkout.bin().join("ssh"), checkout.bin().join("config"));
+    fs::create_dir_all(checkout.bin()).unwrap();
+    fs::write(&file, config).unwrap();
+    fs::write(&ssh, format!("#!/bin/sh\nexec /usr/bin/ssh -F {} \"$@\"\n", file.display()))
+        .unwrap();
+    fs::set_permissions(ssh, fs::Permissions::from_mode(0o755)).unwrap();
+}
+
+fn edit(checkout: &Checkout, name: &str, change: impl FnOnce(String) -> String) {
+    checkout.write(name, &change(fs::read_to_string(checkout.path(name)).unwrap()));
+}
+
+/// The page at a host, whatever the state of its certificate.
+fn page(rig: &Rig, host: usize) -> String {
+    sh(
+        rig,
+        INTERNET,
+        &format!(
+            "curl -sSk -m 30 --resolve shop.test:443:{} https://shop.test/",
+            Rig::address(host)
+        ),
+    )
+}
+
+/// How often the scheduled job has run.
+fn digests(rig: &Rig) -> u32 {
+    let page = page(rig, 3);
+    page.rsplit(':').next().unwrap().parse().unwrap_or_else(|_| panic!("{page}"))
+}
+
+/// Follows the guide until the site has its database, and returns the run's UUID.
+fn deploy(rig: &Rig, authority: &Authority, ada: &Checkout) -> String {
+    ada.write("Procfile", block("text"));
+    ada.write("app.py", APP);
+    let [allow, init, up] = commands("Deploy").try_into().unwrap();
+    // The hosts share this machine's /etc, so root makes only the setting itself.
+    let setting = allow.split_once("'echo ").unwrap().1.split(' ').next().unwrap();
+    (1..=3).for_each(|host| drop(rig.on_host(host, &format!("sysctl {setting}"))));
+    ada.expect(0, &init);
+    fs::copy(rig.dir().join("ca.pem"), ada.path("ca.pem")).unwrap();
+    let acme = authority.key().replace(&format!("{}/", rig.dir().display()), "");
+    edit(ada, "cluster.toml", |text| text.replace("[ingress]\n", &format!("[ingress]\n{acme}")));
+    let said = ada.expect(0, &up).err;
+    assert!(said.contains("service web: https://shop.test (certificate until"), "{said}");
+    assert!(!said.contains("tunnels"), "{said}");
+
+    let more = block("toml").replace("30 2 * * *", "*/3 * * * * *");
+    let uses = "boot.env = { REDIS = \"{service:db}\",";
+    edit(ada, "cluster.toml", |text| text.replace("boot.env = {", uses) + &more);
+    commands("Add a database and a nightly job").iter().for_each(|line| drop(ada.expect(0, line)));
+    ada.json("levelhead status")["uuid"].as_str().unwrap().to_owned()
+}
+
+fn break_things(rig: &mut Rig, authority: &Authority, load: &mut Load, run: &str) {
+    let web = |slot: &str| workload_pids(run).remove(slot).unwrap_or_default();
+    let (serial, crashed) = (authority.serial(rig, &Rig::address(2)), web("web-1"));
+    crashed.iter().copied().for_each(kill);
+    until_true("the node is back", || web("web-1").iter().any(|pid| !crashed.contains(pid)));
+    until_true("the certificate is renewed", || authority.serial(rig, &Rig::address(2)) != serial);
+    for host in [2, 1] {
+        load.set(&Rig::address(host), false);
+        rig.reboot(host);
+        until_true("the host serves every node again", || {
+            let pages: Vec<_> = (0..6).map(|_| page(rig, host)).collect();
+            ["web-0", "web-1", "web-2"].iter().all(|slot| pages.iter().any(|it| it.contains(slot)))
+        });
+        load.set(&Rig::address(host), true);
+    }
+    let fired = digests(rig);
+    until_true("the job fires", || digests(rig) > fired);
+}
+
+/// Prints the state of the run if the test fails.
+struct Witness(std::process::Command);
+
+impl Drop for Witness {
+    fn drop(&mut self) {
+        if let Some(Ok(output)) = std::thread::panicking().then(|| self.0.output()) {
+            eprintln!("{}", String::from_utf8_lossy(&[output.stdout, output.stderr].concat()));
+        }
+    }
+}
+
+#[test]
+fn site_stays_up_without_the_laptop_and_a_colleague_deploys_it() {
+    let Some(mut rig) = Rig::start(4) else { return };
+    let Some(authority) = Authority::start(&rig, INTERNET, 45) else { return };
+    authority.point_names_to(&rig, &Rig::address(3));
+    (1..=3).for_each(|host| rig.add_user(host));
+    let ada = Checkout::new(&rig, "ada");
+    give_ssh(&rig, &ada);
+    let report = "ip addr add 10.77.0.1/24 dev br0; levelhead status; levelhead events --limit 60";
+    let _witness = Witness(ada.shell(report));
+    let run = deploy(&rig, &authority, &ada);
+
+    let mut load = authority.load(&rig, &[1, 2, 3].map(Rig::address));
+    sh(&rig, None, "ip addr del 10.77.0.1/24 dev br0");
+    break_things(&mut rig, &authority, &mut load, &run);
+    sh(&rig, None, "ip addr add 10.77.0.1/24 dev br0");
+
+    let bob = ada.copy_for("bob");
+    give_ssh(&rig, &bob);
+    edit(&bob, "app.py", |text| text.replace("hello", "newer"));
+    let [up, requests, history, rollback] =
+        commands("Ship a change, and take it back").try_into().unwrap();
+    bob.expect(0, &up);
+    assert!(page(&rig, 1).contains("newer"));
+    assert_eq!(bob.expect(0, &requests).out.matches("GET shop.test/").count(), 5);
+    assert!(bob.expect(0, &history).out.contains("bob@"));
+    bob.expect(0, &rollback);
+    assert!(page(&rig, 1).contains("hello"));
+    load.finish();
+    bob.expect(0, &commands("Take it down")[0]);
+    assert!(workload_pids(&run).is_empty());
+}
