@@ -38,6 +38,7 @@ const CURRENT: &str = "current";
 /// The file with the run, a space, and the address of the driver's machine that the relay leads to.
 const DESTINATION: &str = "destination";
 /// The socket in a gateway's directory on which it takes connections from relays.
+#[doc(hidden)]
 pub const GATEWAY_SOCKET: &str = "relays.sock";
 /// How long a connection waits for a tunnel that is being reopened.
 const WAIT_MAX: Duration = Duration::from_secs(10);
@@ -45,8 +46,16 @@ const PAUSE: Duration = Duration::from_millis(100);
 
 /// The directory of this machine's gateway below Levelhead's directory `root`. Several machines may
 /// share a home directory.
+#[doc(hidden)]
 pub fn gateway_dir(root: &Path) -> PathBuf {
     root.join("gateway").join(&*rustix::system::uname().nodename().to_string_lossy())
+}
+
+/// Lets the relay in `dir` offer its connections to the gateway, under the name `destination`.
+#[doc(hidden)]
+pub fn offer_as(dir: &Path, destination: &str) -> io::Result<()> {
+    fs::create_dir_all(dir)?;
+    executor_plugin::atomic_file::replace_unsynced(&dir.join(DESTINATION), destination.as_bytes())
 }
 
 /// Points the relay in `dir` to `socket`, starts it unless it runs, and returns its address.
@@ -55,19 +64,8 @@ pub fn gateway_dir(root: &Path) -> PathBuf {
 ///
 /// # Errors
 /// Fails if the directory cannot be written or the address is taken.
-pub fn start(
-    dir: &Path,
-    listen: SocketAddr,
-    socket: &str,
-    destination: Option<&str>,
-) -> io::Result<SocketAddr> {
+pub fn start(dir: &Path, listen: SocketAddr, socket: &str) -> io::Result<SocketAddr> {
     fs::create_dir_all(dir)?;
-    if let Some(destination) = destination {
-        executor_plugin::atomic_file::replace_unsynced(
-            &dir.join(DESTINATION),
-            destination.as_bytes(),
-        )?;
-    }
     for entry in fs::read_dir(dir)?.flatten() {
         if entry.file_type()?.is_socket() && entry.file_name() != socket {
             fs::remove_file(entry.path())?;

@@ -210,8 +210,8 @@ mod tests {
         let times = |after, limit| -> Vec<_> {
             super::read(dir.path(), run, after, limit).unwrap().iter().map(|it| it.at).collect()
         };
-        assert_eq!(times(0, usize::MAX), Vec::from_iter(1..9_000));
-        assert_eq!(times(3_990, usize::MAX), Vec::from_iter(3_991..9_000));
+        assert_eq!(times(0, usize::MAX), (1..9_000).collect::<Vec<_>>());
+        assert_eq!(times(3_990, usize::MAX), (3_991..9_000).collect::<Vec<_>>());
         assert_eq!(times(0, 2), [8_998, 8_999]);
     }
 }

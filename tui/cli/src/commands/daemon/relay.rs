@@ -25,7 +25,9 @@ pub(crate) struct Relay {
 pub(crate) fn run(args: Relay) -> Outcome {
     let result =
         if let (Some(dir), Some(listen), Some(socket)) = (args.dir, args.listen, args.socket) {
-            relay::start(&dir, listen, &socket, args.destination.as_deref())
+            args.destination
+                .map_or(Ok(()), |name| relay::offer_as(&dir, &name))
+                .and_then(|()| relay::start(&dir, listen, &socket))
                 .map(|address| print::line(format!("\n{address}")))
         } else {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();

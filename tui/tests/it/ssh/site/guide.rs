@@ -81,7 +81,9 @@ fn deploy(rig: &Rig, authority: &Authority, ada: &Checkout) -> String {
     let more = block("toml").replace("30 2 * * *", "*/3 * * * * *");
     let uses = "boot.env = { REDIS = \"{service:db}\",";
     edit(ada, "cluster.toml", |text| text.replace("boot.env = {", uses) + &more);
-    commands("Add a database and a nightly job").iter().for_each(|line| drop(ada.expect(0, line)));
+    for line in commands("Add a database and a nightly job") {
+        ada.expect(0, &line);
+    }
     ada.json("levelhead status")["uuid"].as_str().unwrap().to_owned()
 }
 
