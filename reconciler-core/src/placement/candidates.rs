@@ -37,6 +37,8 @@ pub(super) struct Need<'r> {
     pub(super) homes: Vec<Location>,
     /// The room that the new attempt takes over from the one that it follows.
     freed: Option<(Account, Demand)>,
+    /// The site of that attempt, where the slot gives up its fixed ports.
+    left: Option<&'r str>,
     refused: &'r [Location],
     /// The candidates that the slot's own attempts are on. They do not count against spreading.
     own: Vec<usize>,
@@ -185,6 +187,7 @@ impl<'a> Candidates<'a> {
             homes,
             with_ports: (!self.ports.is_empty()).then(|| slot.clone()),
             freed: follows.and_then(|record| usage.share(&record.spec)),
+            left: follows.and_then(|record| record.spec.site()),
             refused: follows.map_or(&[], NodeRecord::refusals),
             own: attempts.filter_map(|one| self.find(&one.spec.location()?)).collect(),
         }
@@ -208,7 +211,10 @@ impl<'a> Candidates<'a> {
         }
         let ([new, at_home], demand) = (candidate.barred, Demand::of(&self.spec.shape));
         let barred = if need.homes.is_empty() { new } else { at_home };
-        let port = || usage.taken_port(candidate.account, need.with_ports.as_ref(), &self.ports);
+        let port = || {
+            let slot = need.with_ports.as_ref()?;
+            usage.taken_port(candidate.location.site.as_deref()?, slot, &self.ports)
+        };
         barred
             .or_else(|| port().map(Rejection::Port))
             .or_else(|| usage.shortage(candidate.account, demand, need.freed))
@@ -263,7 +269,12 @@ impl<'a> Candidates<'a> {
         self.made.push(Shift::Arrives(*account));
         usage.add(*account, Demand::of(&self.spec.shape));
         if let Some(slot) = &need.with_ports {
-            usage.hold_ports(*account, slot, &self.ports);
+            if let Some(site) = need.left {
+                usage.release_ports(site, slot);
+            }
+            if let Some(site) = &location.site {
+                usage.hold_ports(site, slot, &self.ports);
+            }
         }
         Some(Arc::clone(spec.get_or_insert_with(|| Arc::new(self.spec.at(location)))))
     }

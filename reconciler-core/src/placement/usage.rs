@@ -1,6 +1,6 @@
 //! The resources in use at every site and provider during one pass.
 
-use alloc::{collections::BTreeMap, vec::Vec};
+use alloc::{collections::BTreeMap, string::String, vec::Vec};
 
 use super::eligibility::Rejection;
 use crate::{
@@ -37,8 +37,9 @@ pub(super) struct Usage<'a> {
     placement: &'a Placement,
     positions: BTreeMap<Location, usize>,
     loads: Vec<Load>,
-    /// The fixed ports of the slots that stay at each site.
-    ports: Vec<(Account, LogicalNodeId, PortSpec)>,
+    /// The fixed ports of the slots that stay, by the name of their site. A name that two providers
+    /// list is one host.
+    ports: BTreeMap<String, Vec<(LogicalNodeId, PortSpec)>>,
 }
 
 /// The number of a group's attempts that were created without placement.
@@ -51,8 +52,12 @@ impl<'a> Usage<'a> {
     /// Takes time proportional to the locations of all groups, and to the slots being removed.
     pub(super) fn of(observed: &ClusterState, shape: &'a ClusterShape) -> Self {
         let placement = shape.placement();
-        let mut usage =
-            Self { placement, positions: BTreeMap::new(), loads: Vec::new(), ports: Vec::new() };
+        let mut usage = Self {
+            placement,
+            positions: BTreeMap::new(),
+            loads: Vec::new(),
+            ports: BTreeMap::new(),
+        };
         for (name, state) in observed.groups() {
             usage.count_placed(name, state, shape);
         }
@@ -88,40 +93,39 @@ impl<'a> Usage<'a> {
         }
     }
 
+    /// Counts the ports that a group declares now. A node waits for one that an older revision has.
     fn count_ports(&mut self, name: &GroupId, state: &GroupState, shape: &ClusterShape) {
         let Some(group) = shape.group(name) else { return };
         let ports = group.spec.fixed_ports();
         let staying =
             state.records().take_while(|it| !ports.is_empty() && it.slot.index < group.count);
-        for one in staying.flat_map(|it| it.attempts()) {
-            if let Some((account, _)) = self.share(&one.spec) {
-                self.hold_ports(account, &one.slot, &ports);
+        for one in staying.flat_map(|it| it.attempts()).filter(|it| !it.spec.awaits_place()) {
+            if let Some(site) = one.spec.site() {
+                self.hold_ports(site, &one.slot, &ports);
             }
         }
     }
 
-    /// Reserves `ports` for `slot`, if the location is a site.
-    pub(super) fn hold_ports(
-        &mut self,
-        account: Account,
-        slot: &LogicalNodeId,
-        ports: &[PortSpec],
-    ) {
-        let at_site = ports.iter().filter(|_| account.own != account.provider);
-        self.ports.extend(at_site.map(|port| (account, slot.clone(), *port)));
+    pub(super) fn hold_ports(&mut self, site: &str, slot: &LogicalNodeId, ports: &[PortSpec]) {
+        let held = self.ports.entry(site.into()).or_default();
+        held.extend(ports.iter().map(|port| (slot.clone(), *port)));
     }
 
-    /// The first of `ports` that another slot than `slot` has at a location.
+    pub(super) fn release_ports(&mut self, site: &str, slot: &LogicalNodeId) {
+        if let Some(held) = self.ports.get_mut(site) {
+            held.retain(|(holder, _)| holder != slot);
+        }
+    }
+
+    /// The first of `ports` that a slot other than `slot` has at `site`.
     pub(super) fn taken_port(
         &self,
-        account: Account,
-        slot: Option<&LogicalNodeId>,
+        site: &str,
+        slot: &LogicalNodeId,
         ports: &[PortSpec],
     ) -> Option<PortSpec> {
-        ports.iter().copied().find(|port| {
-            let mut held = self.ports.iter();
-            held.any(|(at, by, it)| *at == account && Some(by) != slot && it.clashes_with(port))
-        })
+        let others = self.ports.get(site)?.iter().filter(|(holder, _)| holder != slot);
+        ports.iter().copied().find(|port| others.clone().any(|(_, held)| held.clashes_with(port)))
     }
 
     pub(super) fn account(&mut self, location: &Location) -> Account {

@@ -106,17 +106,27 @@ fn leaving_service(claims: &[Claim], group: &GroupContext<'_>) -> Option<Resourc
 /// True if `other` may have a lease, or goes first when both ask for one in the same pass.
 fn is_ahead(other: &NodeRecord, record: &NodeRecord) -> bool {
     let asks = matches!(other.stage, NodeStage::New) && other.deletion.is_none();
-    holds(other) || (asks && other.slot < record.slot)
+    holds(other) || (asks && other.slot < record.slot && !other.spec.awaits_place())
 }
 
-/// Two providers may be one host. If both nodes are desired they are not, because the shape would
-/// have been refused. The same holds for the two sides of a migration.
+/// Sites are told apart by their names. Two providers without sites may be one host. If both nodes
+/// are desired they are not, because the shape would have been refused. The same holds for the two
+/// sides of a migration.
 fn may_share_host(other: &NodeRecord, record: &NodeRecord, group: &GroupContext<'_>) -> bool {
-    let stays = group.shape.wanted(&other.slot).is_some_and(|it| it.revision == other.revision);
+    if let Some((theirs, ours)) = other.spec.site().zip(record.spec.site()) {
+        return theirs == ours;
+    }
+    // An update that keeps the provider and the ports would otherwise wait for its own old nodes.
+    let stays = group.shape.wanted(&other.slot).is_some_and(|wanted| {
+        let providers = group.shape.placement().providers_of(&wanted.group, &wanted.spec);
+        let is_alike = || {
+            other.slot != record.slot
+                && providers.contains(&other.spec.provider)
+                && wanted.spec.fixed_ports() == other.spec.fixed_ports()
+        };
+        wanted.revision == other.revision || is_alike()
+    });
     let migrates = other.slot == record.slot
         && other.spec.provider_generation() != record.spec.provider_generation();
-    if other.spec.provider == record.spec.provider {
-        return other.spec.site().zip(record.spec.site()).is_none_or(|(one, two)| one == two);
-    }
-    !(stays || migrates)
+    other.spec.provider == record.spec.provider || !(stays || migrates)
 }

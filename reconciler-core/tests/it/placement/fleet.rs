@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use reconciler_core::{
     desired::{
-        ClusterShape, Location, NodeSpec, PlacementRules, Policy, Pool, RunNodeGroupSpec,
+        ClusterShape, Location, NodeSpec, PlacementRules, Policy, Pool, PortSpec, RunNodeGroupSpec,
         RunSettings, Site,
     },
     effect::{
@@ -63,6 +63,15 @@ impl Group {
 
     pub(super) fn with_data(self) -> Self {
         self.with(|it| it.rules.data_on = [name("own")].into())
+    }
+
+    /// Gives its nodes a fixed port, written as in `boot.ports`.
+    pub(super) fn on_port(self, text: &str) -> Self {
+        let ports = [("http".to_owned(), text.parse().expect("a port"))];
+        self.with(|it| {
+            it.spec.boot.ports = vec!["http".to_owned()];
+            it.spec = it.spec.clone().with_ports(&ports);
+        })
     }
 
     pub(super) fn in_zone(self, zone: &str) -> Self {
@@ -220,8 +229,9 @@ impl Fleet {
         let _seen = self.state.fold(fact, self.now);
     }
 
-    /// Asserts that no host has more leases than its capacity.
+    /// Asserts that no host has more leases than its capacity, or two with one fixed port.
     fn observe(&mut self) {
+        self.assert_ports_apart();
         self.least_ready =
             self.least_ready.min(self.state.groups().map(|(_, it)| it.ready()).sum());
         let mut used: BTreeMap<Location, Demand> = BTreeMap::new();
@@ -236,6 +246,18 @@ impl Fleet {
                 .and_then(|it| self.shape.placement().pools[&at.provider].sites.get(it));
             let most = site.and_then(|it| it.capacity?.nodes).unwrap_or(u64::MAX);
             assert!(used.nodes <= most, "{at} has {} nodes", used.nodes);
+        }
+    }
+
+    fn assert_ports_apart(&self) {
+        let mut held: Vec<(&str, PortSpec)> = Vec::new();
+        for one in self.records().flat_map(NodeRecord::attempts).filter(|it| holds(it)) {
+            let Some(site) = one.spec.site() else { continue };
+            for port in one.spec.fixed_ports() {
+                let clashes = held.iter().any(|(at, it)| *at == site && it.clashes_with(&port));
+                assert!(!clashes, "{site} has two nodes on {}", port.describe());
+                held.push((site, port));
+            }
         }
     }
 

@@ -4,4 +4,5 @@ mod choices;
 mod fleet;
 mod model;
 mod moves;
+mod ports;
 mod properties;
