@@ -1,5 +1,6 @@
 //! Tests of the reconciler core through its public API.
 
+mod certificates;
 mod cost;
 mod desired;
 mod drift;
