@@ -70,6 +70,8 @@ pub enum Defect {
     TrialSkipped,
     /// `canary` is not read.
     CanaryIgnored,
+    /// A fixed port is read as `"auto"`.
+    PortIgnored,
 }
 
 impl Defect {
@@ -100,6 +102,7 @@ impl Defect {
             Self::MissedFiringDropped => "firing-not-missed",
             Self::TrialSkipped => "first-node-survives",
             Self::CanaryIgnored => "canary-pauses",
+            Self::PortIgnored => "port-once-per-host",
         }
     }
 }

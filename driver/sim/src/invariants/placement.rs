@@ -1,4 +1,4 @@
-//! Invariants of where nodes run: capacities, labels, unreachable and closed hosts, and volumes.
+//! Invariants of where nodes run: capacities, fixed ports, labels, unreachable and closed hosts, and volumes.
 
 use reconciler_core::{desired::GroupKind, effect::CommandKind, id::GroupId};
 
@@ -44,6 +44,20 @@ pub(crate) fn host_capacity(sim: &Simulation, event: &Event<'_>) -> CheckResult 
     let leases = sim.resources.leases.values();
     let there = leases.filter(|it| it.host() == Some(host) && sim.truth.counts(it)).count();
     unless(there > most as usize, || format!("host {host} has {there} nodes, capacity {most}"))
+}
+
+pub(crate) fn port_once_per_host(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Some((new, setup)) = new_lease(sim, event).zip(sim.setup()) else { return Ok(()) };
+    let has_port =
+        |lease: &Resource| setup.fixed_port.iter().any(|it| it == lease.slot.group.as_str());
+    let Some(host) = new.host().filter(|_| has_port(new) && sim.truth.counts(new)) else {
+        return Ok(());
+    };
+    let mut there = sim.resources.leases.values().filter(|it| it.host() == Some(host));
+    let other = there.find(|it| it.attempt != new.attempt && has_port(it) && sim.truth.counts(it));
+    other.map_or(Ok(()), |other| {
+        Err(format!("{} and {} both have the fixed port on {host}", new.slot, other.slot))
+    })
 }
 
 pub(crate) fn placed_by_rules(sim: &Simulation, event: &Event<'_>) -> CheckResult {

@@ -248,12 +248,18 @@ const OF_TRAFFIC: [Invariant; 2] = [
 ];
 
 /// The invariants of a script with a setup.
-const OF_SETUP: [Invariant; 17] = [
+const OF_SETUP: [Invariant; 18] = [
     invariant(
         "host-capacity",
         "placement",
         "a host never has more nodes than its capacity",
         placement::host_capacity,
+    ),
+    invariant(
+        "port-once-per-host",
+        "placement",
+        "a host never has two leases with one fixed port",
+        placement::port_once_per_host,
     ),
     invariant(
         "placed-by-rules",

@@ -25,6 +25,7 @@ impl Script {
         let mut setup = Setup { supply: rng.one_in(3), ..Setup::default() };
         place(&mut setup, groups, rng);
         limit(&mut setup, groups, rng);
+        fix_port(&mut setup, groups, &mut Rng::new(seed, "ports"));
         adapt(inputs, &setup, rng);
         for _ in 0..rng.between(3, 9) {
             let at = rng.below(LENGTH_MS / 2);
@@ -71,6 +72,26 @@ fn place(setup: &mut Setup, groups: &mut [Group], rng: &mut Rng) {
     let needed = (anywhere + east).div_ceil(3).max(east.div_ceil(2)).max(1);
     setup.host_nodes = has_hosts.then(|| needed + small(rng.below(3)));
     setup.replace_after = (has_hosts && rng.one_in(2)).then(|| rng.between(10, 60));
+}
+
+/// Gives the groups on hosts of some scripts one fixed port, as far as the hosts allow.
+fn fix_port(setup: &mut Setup, groups: &mut [Group], rng: &mut Rng) {
+    if !rng.one_in(3) {
+        return;
+    }
+    let mut free = small(HOSTS.len() as u64);
+    for group in groups.iter_mut().filter(|it| it.provider == "own") {
+        let is_bound =
+            setup.east.contains(&group.name) || setup.writer.as_ref() == Some(&group.name);
+        if free > 0 && !is_bound && !setup.overflow.contains(&group.name) {
+            (group.count, group.surge) = (group.count.min(free).min(2), 0);
+            free -= group.count;
+            setup.fixed_port.push(group.name.clone());
+        }
+    }
+    // The other groups may fill a host that one of these needs.
+    let extra = u32::from(!setup.fixed_port.is_empty());
+    setup.host_nodes = setup.host_nodes.map(|nodes| nodes + extra);
 }
 
 fn limit(setup: &mut Setup, groups: &[Group], rng: &mut Rng) {

@@ -31,6 +31,8 @@ pub struct Setup {
     pub overflow: Vec<String>,
     /// The groups that require the zone `east`.
     pub east: Vec<String>,
+    /// The groups whose nodes all have the same fixed port.
+    pub fixed_port: Vec<String>,
     /// The group that writes to a single-writer volume.
     pub writer: Option<String>,
     /// In dollars. A rented lease costs 36 dollars an hour, or one dollar in 100 seconds.

@@ -143,6 +143,10 @@ impl ConfigFile {
         if setup.east.contains(name) {
             add("placement.require.zone = 'east'");
         }
+        if setup.fixed_port.contains(name) {
+            let port = if self.defect == Some(Defect::PortIgnored) { "auto" } else { "80:80" };
+            add(&format!("boot.ports.http = '{port}'"));
+        }
         if setup.supply {
             add(&format!("shape.image = '{}'", image(revision)));
         }

@@ -56,6 +56,22 @@ fn defects_of_placement_are_found() {
 }
 
 #[test]
+fn a_fixed_port_is_on_each_host_once() {
+    let (two, setup) =
+        (json!({"provider": "own", "count": 2}), json!({"host-nodes": 4, "fixed-port": ["web"]}));
+    let steps = json!([
+        [10, {"command": {"drain": "a"}}], [11, crash()], [30, {"scale": ["web", 3]}],
+        [40, {"command": {"uncordon": "a"}}], [50, {"scale": ["web", 3]}],
+        [60, {"revise": ["web", 1]}], [120, {"scale": ["web", 4]}]
+    ]);
+    let trace = play(&script(&two, &setup, &steps)).trace;
+    for words in ["own/b has another node on port 80", "confirmed: Scale"] {
+        assert!(trace.contains(words), "{words}:\n{trace}");
+    }
+    assert_found("port-ignored", script(&two, &setup, &steps));
+}
+
+#[test]
 fn defects_that_duplicate_a_node_are_found() {
     let steps = json!([[10, {"host-down": "a"}], [11, {"command": {"cordon": "a"}}], [150, {"host-up": "a"}]]);
     let hosts = json!({"host-nodes": 2});

@@ -63,6 +63,13 @@ fn fixed_seeds_hold_from_192() {
     assert_part(3, &["deferred"]);
 }
 
+#[test]
+fn some_fixed_seeds_have_several_groups_with_one_fixed_port() {
+    let setups = (0..4 * PART).filter_map(|seed| Script::generate(seed).setup);
+    let groups: Vec<_> = setups.map(|it| it.fixed_port.len()).filter(|count| *count > 0).collect();
+    assert!(groups.len() >= 8 && groups.iter().any(|count| *count > 1), "{groups:?}");
+}
+
 /// The disk fills up again and again, between all other faults of these seeds.
 #[test]
 fn driver_outlasts_a_full_disk() {
