@@ -119,7 +119,9 @@ fn host(entry: &Value) -> Result<HostDecl, String> {
     let peer_address = table.get("peer_address").map(|value| {
         let is_host =
             |text: &&str| text.split('.').all(is_name) || text.parse::<std::net::IpAddr>().is_ok();
-        value.as_str().filter(is_host).ok_or("`peer_address` must be a host name or an IP address")
+        let text = value.as_str().map(|text| text.trim_matches(['[', ']']));
+        text.filter(is_host)
+            .ok_or("`peer_address` must be a host name or an IP address, without a port")
     });
     Ok(HostDecl { site, target, peer_address: peer_address.transpose()?.map(str::to_owned) })
 }
@@ -196,6 +198,21 @@ mod tests {
     }
 
     #[test]
+    fn a_peer_address_is_a_name_or_an_ip_address() {
+        for (written, expected) in [
+            ("db.internal", "db.internal"),
+            ("10.0.0.7", "10.0.0.7"),
+            ("fd00::7", "fd00::7"),
+            ("[fd00::7]", "fd00::7"),
+        ] {
+            let hosts = json!([{"address": "a.invalid", "peer_address": written}]);
+            let (read, problems) = read(&options(&json!({"hosts": hosts})));
+            assert_eq!(problems, []);
+            assert_eq!(read.hosts[0].peer_address.as_deref(), Some(expected));
+        }
+    }
+
+    #[test]
     fn mistakes_in_the_hosts_are_explained() {
         assert_problem(&read(&ProviderOptions::new()).1, "", "`hosts` is missing");
         let table = |key: &str, value: Value| json!([{"address": "a.invalid", key: value}]);
@@ -207,6 +224,10 @@ mod tests {
             (json!(["a.invalid:1", "a.invalid:2"]), "two hosts are named `a.invalid`"),
             (table("port", json!(22)), "unknown key `port`"),
             (table("name", json!("../a")), "`name` must be"),
+            (table("peer_address", json!("10.0.0.7:22")), "a host name or an IP address"),
+            (table("peer_address", json!("deploy@db")), "a host name or an IP address"),
+            (table("peer_address", json!("")), "a host name or an IP address"),
+            (table("peer_address", json!(7)), "a host name or an IP address"),
             (table("labels", json!({"zone": 1})), "a table of strings"),
             (table("capacity", json!({"memory": 4})), "`capacity.memory`"),
             (table("capacity", json!({"cpus": 0.000_5})), "`capacity.cpus`"),

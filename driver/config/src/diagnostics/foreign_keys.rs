@@ -1,7 +1,9 @@
-//! Hints for keys that people know from Compose, Kubernetes and process supervisors.
+//! Hints for keys that people know from Compose, Kubernetes, process supervisors and reverse proxies.
 
 const TOP: &str = "the top-level table";
 const IN_GROUP: &str = "[group.NAME";
+const SERVICE: &str = "[service.NAME]";
+const DOMAINS: &str = "write `domains = [\"example.com\"]` in [service.NAME]";
 
 /// The start of the headers under which a hint applies, the foreign keys, and the hint.
 const HINTS: &[(&str, &[&str], &str)] = &[
@@ -67,6 +69,17 @@ const HINTS: &[(&str, &[&str], &str)] = &[
         &["restart", "autorestart"],
         "remove it: a service is always restarted, and `kind = \"job\"` runs once",
     ),
+    (IN_GROUP, &["domain", "domains"], DOMAINS),
+    (SERVICE, &["host", "hosts", "hostname", "server_name"], DOMAINS),
+    ("[ingress]", &["domain", "domains", "rules"], DOMAINS),
+    (TOP, &["proxy", "domain", "domains"], DOMAINS),
+    (
+        SERVICE,
+        &["ssl", "https"],
+        "remove it: `domains` get HTTPS unless `tls = false`, and `tls = { cert, key }` takes your own certificate",
+    ),
+    (SERVICE, &["path_prefix", "prefix", "location"], "write `path = \"/api\"`"),
+    ("[ingress]", &["email"], "write `acme.email = \"ops@example.com\"`"),
 ];
 
 /// Our way to say `key`, which the table with this header does not allow.

@@ -1,10 +1,13 @@
-//! Refuses a shape in which two nodes, or a node and a service, need the same fixed port or
-//! single-writer volume. Config files and live edits use the same checks.
+//! Refuses a shape in which two nodes, or a node and a service or the ingress, need the same fixed
+//! port or single-writer volume. Config files and live edits use the same checks.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::SocketAddr,
+};
 
 use executor_plugin::OptionProblem;
-use reconciler_core::desired::{Claim, ClusterShape, Location, RunNodeGroupSpec};
+use reconciler_core::desired::{Claim, ClusterShape, Location, PortSpec, RunNodeGroupSpec};
 
 use super::provider_support::ProviderSupport;
 
@@ -20,18 +23,13 @@ pub fn conflicts<'s>(
         let mut first = None;
         for claim in shape.claims_of(&group.spec) {
             let others = holders.entry(claim.describe()).or_default();
-            let other = others.iter().find(|(other, theirs)| {
-                other.group != group.group
-                    && claim.clashes_with(theirs, false)
-                    && (!matches!(claim, Claim::Port(_))
-                        || must_meet(shape, providers, group, other))
-            });
             first = first
                 .or_else(|| within_group(shape, group, &claim))
-                .or_else(|| other.map(|(it, _)| shared(&claim, &format!("group `{}`", it.group))))
+                .or_else(|| with_groups(shape, providers, (group, &claim), others))
                 .or_else(|| {
                     with_service(shape, &claim).filter(|_| providers.is_local(&group.spec.provider))
-                });
+                })
+                .or_else(|| with_ingress(shape, providers, group, &claim));
             others.push((group, claim));
         }
         found.extend(first.map(|problem| (group.as_ref(), problem)));
@@ -39,8 +37,8 @@ pub fn conflicts<'s>(
     found
 }
 
-/// The declared hosts that the nodes of `group` may be placed on.
-fn hosts_of(shape: &ClusterShape, group: &RunNodeGroupSpec) -> BTreeSet<Location> {
+/// The names of the declared hosts that the nodes of `group` may be placed on.
+fn hosts_of(shape: &ClusterShape, group: &RunNodeGroupSpec) -> BTreeSet<String> {
     let placement = shape.placement();
     let required = placement.groups.get(&group.group).map(|rules| &rules.require);
     let fits = |at: &Location| {
@@ -49,27 +47,57 @@ fn hosts_of(shape: &ClusterShape, group: &RunNodeGroupSpec) -> BTreeSet<Location
         })
     };
     let providers = placement.providers_of(&group.group, &group.spec).iter();
-    providers
-        .flat_map(|it| placement.locations(it))
-        .filter(|at| at.site.is_some() && fits(at))
-        .collect()
+    providers.flat_map(|it| placement.locations(it)).filter(fits).filter_map(|at| at.site).collect()
 }
 
-/// True if placement cannot keep the nodes of two groups on different hosts.
-fn must_meet(
+/// True if the nodes of `group` that find no declared host each get a rented machine.
+fn overflows_to_rented(shape: &ClusterShape, group: &RunNodeGroupSpec) -> bool {
+    let mut providers = shape.placement().providers_of(&group.group, &group.spec).iter();
+    providers.any(|name| shape.run_settings().rented.contains(name))
+}
+
+/// Checks a claim against the `earlier` groups that have one of the same name.
+fn with_groups(
     shape: &ClusterShape,
     providers: &ProviderSupport,
-    one: &RunNodeGroupSpec,
-    other: &RunNodeGroupSpec,
-) -> bool {
-    let (ours, theirs) = (hosts_of(shape, one), hosts_of(shape, other));
-    if ours.is_empty() || theirs.is_empty() {
-        let [here, there] = [one, other].map(|it| providers.remote_host(&it.spec.provider));
-        return ours.is_empty() && theirs.is_empty() && here == there;
+    (group, claim): (&RunNodeGroupSpec, &Claim),
+    earlier: &[(&RunNodeGroupSpec, Claim)],
+) -> Option<OptionProblem> {
+    let mut clashing = earlier
+        .iter()
+        .filter(|(other, theirs)| other.group != group.group && claim.clashes_with(theirs, false));
+    let is_port = matches!(claim, Claim::Port(_));
+    let ours = if is_port { hosts_of(shape, group) } else { BTreeSet::new() };
+    if ours.is_empty() {
+        let host = |of: &RunNodeGroupSpec| providers.remote_host(&of.spec.provider);
+        let (other, _) = clashing.find(|(other, _)| {
+            !is_port || (hosts_of(shape, other).is_empty() && host(other) == host(group))
+        })?;
+        return Some(shared(claim, &format!("group `{}`", other.group)));
     }
-    // Placement takes a host that two providers list for two hosts.
-    let is_listed_twice = ours.iter().any(|a| theirs.iter().any(|b| a.site == b.site && a != b));
-    is_listed_twice || ours.union(&theirs).count() < one.count as usize + other.count as usize
+    if overflows_to_rented(shape, group) {
+        return None;
+    }
+    // This finds the plain cases. A plan is refused whenever placement finds no host for a node.
+    let (mut all_hosts, mut all_nodes) = (ours.clone(), group.count as usize);
+    clashing.filter(|(other, _)| !overflows_to_rented(shape, other)).find_map(|(other, theirs)| {
+        let hosts = hosts_of(shape, other);
+        if hosts.is_disjoint(&ours) {
+            return None;
+        }
+        let pair = (group.count as usize + other.count as usize, ours.union(&hosts).count());
+        if theirs == claim {
+            all_hosts.extend(hosts);
+            all_nodes += other.count as usize;
+        }
+        let (nodes, hosts) =
+            [pair, (all_nodes, all_hosts.len())].into_iter().find(|(nodes, hosts)| nodes > hosts)?;
+        let message = format!("it cannot share {} with group `{}`", claim.describe(), other.group);
+        let hint = format!(
+            "{nodes} nodes each need a host of their own, and they have {hosts}; add hosts, or choose another port or \"auto\""
+        );
+        Some(problem(claim, message, hint))
+    })
 }
 
 fn within_group(
@@ -79,12 +107,13 @@ fn within_group(
 ) -> Option<OptionProblem> {
     let what = claim.describe();
     let hosts = if let Claim::Port(_) = claim { hosts_of(shape, group).len() } else { 0 };
-    if hosts > 1 && group.count as usize > hosts {
+    let is_unlimited = hosts > 0 && overflows_to_rented(shape, group);
+    if hosts > 1 && group.count as usize > hosts && !is_unlimited {
         let message = format!("{} nodes on {hosts} hosts cannot each have {what}", group.count);
         let hint = format!("keep `count` at {hosts}, add hosts, or make the port \"auto\"");
         return Some(problem(claim, message, hint));
     }
-    if hosts <= 1 && group.count > 1 && claim.clashes_with(claim, false) {
+    if hosts <= 1 && !is_unlimited && group.count > 1 && claim.clashes_with(claim, false) {
         let hint = if let Claim::Port(port) = claim {
             format!(
                 "keep `count` at 1, or make the port \"auto\" and give clients one address: [service.{}] with `listen = {}`",
@@ -112,6 +141,31 @@ fn with_service(shape: &ClusterShape, claim: &Claim) -> Option<OptionProblem> {
     let Claim::Port(port) = claim else { return None };
     let (name, _) = shape.services().find(|(_, it)| port.clashes_with(&it.port_spec()))?;
     Some(shared(claim, &format!("service `{name}`")))
+}
+
+/// Placement does not know the ports of the ingress, so no host of the group may have that.
+fn with_ingress(
+    shape: &ClusterShape,
+    providers: &ProviderSupport,
+    group: &RunNodeGroupSpec,
+    claim: &Claim,
+) -> Option<OptionProblem> {
+    let (Claim::Port(port), Some(ingress)) = (claim, &shape.run_settings().ingress) else {
+        return None;
+    };
+    let clashes = |address: &SocketAddr| {
+        let mut theirs = PortSpec::default();
+        (theirs.host_port, theirs.address) = (Some(address.port()), Some(address.ip()));
+        port.clashes_with(&theirs)
+    };
+    let meets = || {
+        let hosts = hosts_of(shape, group);
+        (ingress.hosts.is_empty() && providers.is_local(&group.spec.provider))
+            || ingress.hosts.iter().filter_map(|at| at.site.as_ref()).any(|it| hosts.contains(it))
+    };
+    let listens = shape.services().any(|(_, service)| service.http.is_some());
+    (listens && [ingress.http, ingress.https].iter().any(clashes) && meets())
+        .then(|| shared(claim, "the ingress"))
 }
 
 fn shared(claim: &Claim, other: &str) -> OptionProblem {

@@ -2,8 +2,10 @@
 #![cfg(test)]
 
 mod files;
+mod fixed_ports;
 mod fuzz;
 mod hints;
+mod ingress;
 mod invalid;
 mod node_settings;
 mod notify;

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use driver_config::{ConfigError, Loaded, ProblemView, ProviderRegistry, Source, check};
 use executor_plugin::{
     BuildError, Capabilities, Fencing, OptionProblem, Provider, ProviderEnv, ProviderFactory,
-    ProviderOptions,
+    ProviderOptions, SiteDecl,
 };
 use reconciler_core::desired::RunNodeGroupSpec;
 
@@ -23,6 +23,21 @@ impl ProviderFactory for Factory {
 
     fn rents_machines(&self, _options: &ProviderOptions) -> bool {
         self.kind == "exec"
+    }
+
+    fn runs_on_hosts(&self, _options: &ProviderOptions) -> bool {
+        self.kind == "ssh"
+    }
+
+    /// Each host has its first letter as the label `zone`.
+    fn sites(&self, options: &ProviderOptions) -> Vec<SiteDecl> {
+        let hosts = options.get("hosts").and_then(|hosts| hosts.as_array()).into_iter().flatten();
+        let site = |name: &str| SiteDecl {
+            name: name.to_owned(),
+            labels: [("zone".to_owned(), name[..1].to_owned())].into(),
+            ..SiteDecl::default()
+        };
+        hosts.filter_map(|host| host.as_str()).map(site).collect()
     }
 
     fn keeps_data(&self, _group: &RunNodeGroupSpec) -> bool {
@@ -108,4 +123,24 @@ pub(crate) fn checked_on_docker(text: &str) -> Result<Loaded, ConfigError> {
 /// The problems in `text`, or none if it is valid.
 pub(crate) fn problems(text: &str) -> Vec<ProblemView> {
     checked(text).map_or_else(|error| error.to_views(), |_| Vec::new())
+}
+
+/// Validates `body` as a version 2 file in `/site`, with the kinds `process` and `ssh`. A provider
+/// of kind `ssh` with `hosts = []` stands for one that rents its hosts.
+pub(crate) fn checked_with_hosts(body: &str) -> Result<Loaded, Vec<ProblemView>> {
+    let factory = |(kind, required)| {
+        Arc::new(Factory { kind, required, supports_images: false }) as Arc<dyn ProviderFactory>
+    };
+    let registry = ProviderRegistry::new([("process", None), ("ssh", Some("hosts"))].map(factory));
+    let text = format!("{}{body}\n", HEAD.replace("version = 1", "version = 2"));
+    check(&Source::new("/site/cluster.toml", text), &registry).map_err(|error| error.to_views())
+}
+
+/// Asserts that `body` has one problem, whose message or hint contains `words`.
+#[track_caller]
+pub(crate) fn assert_one_problem(body: &str, words: &str) {
+    let found = checked_with_hosts(body).err().unwrap_or_default();
+    let said = |it: &ProblemView| format!("{}; {}", it.message, it.hint.as_deref().unwrap_or(""));
+    let said: Vec<_> = found.iter().map(said).collect();
+    assert!(said.len() == 1 && said[0].contains(words), "{body}\nwants {words:?}: {said:#?}");
 }

@@ -134,6 +134,12 @@ fn older_driver_is_not_sent_keys_that_it_would_ignore() {
         (format!("{job}boot.source = '.'"), "`source` of group `tick`"),
         (format!("{job}boot.secret_env.K = 'cmd:echo 1'"), "a `cmd:` secret of group `tick`"),
         ("[service.idle]\ngroup = 'web'\nidle_timeout = '1m'".into(), "`idle_timeout` of service"),
+        ("[service.site]\ngroup = 'web'\ndomains = 'a.localhost'".into(), "`domains` of service"),
+        (
+            "[service.tcp]\ngroup = 'web'\nproxy_protocol = true".into(),
+            "`proxy_protocol` of service",
+        ),
+        ("[ingress]\nhttp = 8080".into(), "`ingress`"),
         ("[notify]\ncommand = 'true'".into(), "`notify`"),
     ] {
         let refused = run(71, &format!("{released}{more}"), &["plan"]);

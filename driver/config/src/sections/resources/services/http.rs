@@ -35,14 +35,15 @@ pub(super) fn read(section: &Section<'_>, dir: &Path, spec: &mut ServiceSpec, ou
         }
         return;
     }
-    if spec.proxy_protocol {
-        let hint = "remove `proxy_protocol`; the header X-Forwarded-For names the client";
-        refuse("proxy_protocol", "a service with `domains` sends no PROXY header".into(), hint);
-    }
     let tls = tls(section, dir, out);
     let domains = domains(section, &tls, out);
     let path = path(section, out);
     spec.http = (!domains.is_empty()).then_some(HttpRoute { domains, path, tls });
+    if spec.proxy_protocol && spec.http.is_some() {
+        let message = "a service with `domains` sends no PROXY header";
+        let hint = "remove `proxy_protocol`; the header X-Forwarded-For names the client";
+        out.push(Diagnostic::new(span_of(section, "proxy_protocol"), message).hint(hint));
+    }
 }
 
 /// Reads one string, or an array of them.
@@ -77,6 +78,8 @@ fn problem_of(domain: &str, tls: &Tls) -> Option<(&'static str, &'static str)> {
     let name = domain.strip_prefix("*.").unwrap_or(domain);
     let is_label = |label: &str| {
         (1..64).contains(&label.len())
+            && !label.starts_with('-')
+            && !label.ends_with('-')
             && label.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
     };
     if !domain.is_ascii() {
@@ -123,7 +126,7 @@ fn tls(section: &Section<'_>, dir: &Path, out: &mut Report) -> Tls {
 /// Reads the path of a PEM file, and makes it absolute.
 pub(super) fn file(table: &Section<'_>, key: &str, dir: &Path, out: &mut Report) -> Option<String> {
     let At { value, span } = table.text(key, out)?;
-    if value.contains('\n') {
+    if value.contains('\n') || value.is_empty() {
         let wrong = Diagnostic::new(span, format!("`{key}` must be the path of a file"));
         out.push(wrong.label("value hidden").hint("save the text in a file").secret());
         return None;

@@ -115,13 +115,19 @@ fn acme(declared: &Declarations<'_, '_>, table: &Section<'_>, out: &mut Report) 
     };
     let email = checked(
         "email",
-        |text| text.split('@').filter(|it| !it.is_empty()).count() == 2,
+        |text| {
+            let is_part = |part: &str| !part.is_empty() && !part.contains(['@', ':', ',', '<']);
+            text.split_once('@').is_some_and(|(user, host)| is_part(user) && is_part(host))
+        },
         "ops@example.com",
     );
     let staging = "https://acme-staging-v02.api.letsencrypt.org/directory";
     let directory = checked(
         "directory",
-        |url| url.split_once("://").is_some_and(|it| it.0 == "https"),
+        |url| {
+            url.split_once("://")
+                .is_some_and(|(scheme, rest)| scheme == "https" && !rest.is_empty())
+        },
         staging,
     );
     Acme { email, directory, ca: file(&table, "ca", declared.base_dir, out) }

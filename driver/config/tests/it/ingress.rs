@@ -1,0 +1,227 @@
+//! The HTTP keys of a service, and the `[ingress]` table.
+
+use driver_config::{Inputs, Source, render, upgrade};
+use reconciler_core::desired::{HttpRoute, Ingress, ServiceSpec, Tls};
+
+use super::support::{HEAD, assert_one_problem, checked, checked_with_hosts, registry};
+
+const WEB: &str = "[group.web]\ncount = 1\nprovider = 'process'\nboot.command = ['serve']\n\
+                   boot.ports = ['http']\n[service.web]\n";
+const HOSTS: &str = "[provider.own]\nkind = 'ssh'\nhosts = ['a', 'b']\n\
+                     [provider.more]\nkind = 'ssh'\nhosts = ['b']\n";
+const OWN_TLS: &str = "tls = { cert = 'site.crt', key = '/etc/site.key' }";
+
+fn service(keys: &str) -> ServiceSpec {
+    let shape = checked_with_hosts(&format!("{WEB}{keys}")).unwrap().shape;
+    shape.services().next().unwrap().1.clone()
+}
+
+fn route(keys: &str) -> HttpRoute {
+    service(keys).http.unwrap()
+}
+
+fn ingress(tables: &str) -> Option<Ingress> {
+    checked_with_hosts(&format!("{HOSTS}{WEB}{tables}"))
+        .unwrap()
+        .shape
+        .run_settings()
+        .ingress
+        .clone()
+}
+
+#[test]
+fn domains_are_read_in_their_ordinary_spellings() {
+    let own_wildcard = format!("'*.a.test'\n{OWN_TLS}");
+    let rows = [
+        ("'a.test'", "a.test"),
+        ("['a.test', 'www.a.test']", "a.test www.a.test"),
+        ("['Shop.A.Test.', ' shop.a.test ']", "shop.a.test"),
+        ("['xn--bcher-kva.test', '1-a.test']", "xn--bcher-kva.test 1-a.test"),
+        ("['localhost', '*.app.localhost']", "localhost *.app.localhost"),
+        ("['*.a.test', '10.0.0.1']\ntls = false", "*.a.test 10.0.0.1"),
+        (&own_wildcard, "*.a.test"),
+    ];
+    for (written, read) in rows {
+        assert_eq!(route(&format!("domains = {written}")).domains.join(" "), read);
+    }
+}
+
+#[test]
+fn a_path_is_a_prefix_without_its_final_slash() {
+    let rows = [
+        ("", ""),
+        ("/", ""),
+        ("/*", ""),
+        ("api", "/api"),
+        ("/api/", "/api"),
+        ("/api/*", "/api"),
+        ("/API/v1.0", "/API/v1.0"),
+    ];
+    for (written, read) in rows {
+        assert_eq!(route(&format!("domains = 'a.test'\npath = '{written}'")).path, read);
+    }
+}
+
+#[test]
+fn tls_is_automatic_or_off_or_a_pair_of_files() {
+    let files = Tls::Files { cert: "/site/site.crt".into(), key: "/etc/site.key".into() };
+    let rows = [
+        ("", Tls::Automatic),
+        ("tls = true", Tls::Automatic),
+        ("tls = false", Tls::Off),
+        (OWN_TLS, files.clone()),
+        ("[service.web.tls]\ncert = './site.crt'\nkey = '/etc/site.key'", files),
+    ];
+    for (written, read) in rows {
+        assert_eq!(route(&format!("domains = 'a.test'\n{written}")).tls, read);
+    }
+}
+
+#[test]
+fn a_service_without_domains_is_plain_tcp() {
+    // An overlay cannot remove a key, so it turns the domains off with an empty list.
+    for keys in ["", "domains = []\npath = '/api'"] {
+        let read = service(&format!("proxy_protocol = true\n{keys}"));
+        assert_eq!((read.proxy_protocol, read.http), (true, None));
+        assert_eq!(ingress(keys), None);
+    }
+}
+
+#[test]
+fn each_mistake_in_a_service_gets_one_error() {
+    let many: Vec<_> = (0..101).map(|number| format!("a{number}.test")).collect();
+    let many = format!("{many:?}");
+    let other =
+        |keys: &str| format!("'a.test'\n[service.z]\ngroup = 'web'\ndomains = 'A.test'\n{keys}");
+    let rows = [
+        ("'https://a.test'", "write only the name"),
+        ("'a.test/shop'", "is not a domain name"),
+        ("'a.test:8443'", "is not a domain name"),
+        ("'a.test, b.test'", "is not a domain name"),
+        ("'a..test'", "is not a domain name"),
+        ("'-a.test'", "is not a domain name"),
+        ("'a.*.test'", "is not a domain name"),
+        ("''", "is not a domain name"),
+        ("'bücher.test'", "Punycode"),
+        ("'10.0.0.1'", "HTTPS needs a name"),
+        ("'*.a.test'", "gets no automatic certificate"),
+        ("1", "expected"),
+        (&many, "too many domains"),
+        ("'a.test'\npath = '/a b'", "is not a path"),
+        ("'a.test'\npath = '/a?b=1'", "is not a path"),
+        ("'a.test'\npath = '/*.php'", "is not a path"),
+        ("'a.test'\ntls = 'auto'", "a table with `cert` and `key`"),
+        ("'a.test'\ntls.cert = 'a.crt'", "`key`"),
+        ("'a.test'\ntls = { cert = '', key = 'a.key' }", "`cert` must be the path of a file"),
+        ("'a.test'\ntls = { cert = 'a', key = \"A\\nB\" }", "`key` must be the path of a file"),
+        ("'a.test'\nproxy_protocol = true", "sends no PROXY header"),
+        ("'a.test'\nlisten = 443", "listens on port 443 of the ingress"),
+        (&other(""), "service `web` already serves a.test"),
+        (&other("path = '/api'\ntls = false"), "with another `tls`"),
+    ];
+    for (keys, words) in rows {
+        assert_one_problem(&format!("{WEB}domains = {keys}"), words);
+    }
+    assert_eq!(route(&format!("domains = {}", other("path = '/api'"))).path, "");
+    for (keys, words) in [
+        ("path = '/api'", "`path` needs `domains`"),
+        ("tls = false", "`tls` needs `domains`"),
+        ("proxy_protocol = 'v2'", "true or false"),
+    ] {
+        assert_one_problem(&format!("{WEB}{keys}"), words);
+    }
+}
+
+#[test]
+fn keys_of_other_proxies_get_the_spelling_to_use() {
+    let rows = [
+        ("domain = 'a.test'", "`domains`"),
+        ("host = 'a.test'", "write `domains = ["),
+        ("ssl = true", "`domains` get HTTPS"),
+        ("path_prefix = '/api'", "write `path = "),
+        ("[proxy]\nhost = 'a.test'", "write `domains = ["),
+        ("[ingress]\ndomains = 'a.test'", "in [service.NAME]"),
+        ("[ingress]\nemail = 'ops@a.test'", "acme"),
+    ];
+    for (keys, words) in rows {
+        assert_one_problem(&format!("{WEB}{keys}"), words);
+    }
+}
+
+#[test]
+fn the_ingress_listens_on_the_usual_ports_unless_it_has_others() {
+    assert_eq!(ingress("domains = 'a.test'"), Some(Ingress::default()));
+    let rows = [
+        ("", "[::]:80 [::]:443"),
+        ("http = 8080\nhttps = '8443'", "[::]:8080 [::]:8443"),
+        ("http = 'localhost:80'\nhttps = '*:444'", "127.0.0.1:80 [::]:444"),
+        ("http = '10.0.0.1:80'\nhttps = '[::1]:80'", "10.0.0.1:80 [::1]:80"),
+    ];
+    for (keys, addresses) in rows {
+        let read = ingress(&format!("[ingress]\n{keys}")).unwrap();
+        assert_eq!(format!("{} {}", read.http, read.https), addresses);
+    }
+}
+
+#[test]
+fn the_ingress_names_its_hosts_and_its_authority() {
+    for (written, read) in
+        [("'a'", "own/a"), ("['own/b', 'a', 'own/a']", "own/a own/b"), ("[]", "")]
+    {
+        let hosts = ingress(&format!("[ingress]\nhosts = {written}")).unwrap().hosts;
+        assert_eq!(hosts.iter().map(ToString::to_string).collect::<Vec<_>>().join(" "), read);
+    }
+    let table = "[ingress.acme]\nemail = 'ops+tls@a.test'\ndirectory = 'https://ca.test:14000/dir'\nca = 'ca.pem'";
+    let acme = ingress(table).unwrap().acme;
+    assert_eq!(
+        [acme.email, acme.directory, acme.ca].map(Option::unwrap),
+        ["ops+tls@a.test", "https://ca.test:14000/dir", "/site/ca.pem"]
+    );
+}
+
+#[test]
+fn each_mistake_in_the_ingress_gets_one_error() {
+    let rows = [
+        ("hosts = ['c']", "is not a host of an `ssh` provider"),
+        ("hosts = ['b']", "is a host of several providers; write \"more/b\""),
+        ("http = 0", "`http` needs a port"),
+        ("https = 80", "have the same port"),
+        ("https = 70000", "65535"),
+        ("http = 'a.test:80'", "is not a valid address"),
+        ("acme.email = 'ops'", "is not a valid `email`"),
+        ("acme.email = 'ops@@a.test'", "is not a valid `email`"),
+        ("acme.email = 'mailto:ops@a.test'", "is not a valid `email`"),
+        ("acme.directory = 'http://ca.test/dir'", "is not a valid `directory`"),
+        ("acme.directory = 'https://'", "is not a valid `directory`"),
+        ("acme.directory = 'staging'", "acme-staging-v02"),
+        ("acme.mail = 'ops@a.test'", "`email`"),
+    ];
+    for (keys, words) in rows {
+        assert_one_problem(&format!("{HOSTS}{WEB}[ingress]\n{keys}"), words);
+    }
+    assert_one_problem(&format!("{WEB}[ingress]\nhosts = 'a'"), "declare it in an `ssh` provider");
+}
+
+#[test]
+fn rendering_and_upgrading_a_file_keep_the_keys_and_plans_list_them() {
+    let text = format!(
+        "{HEAD}{WEB}domains = 'a.test'\npath = '/api'\n{OWN_TLS}\n\
+         [ingress]\nhttps = 8443\nacme.email = 'ops@a.test'\n"
+    );
+    let keys = |text: &str| {
+        let shape = checked(text).unwrap().shape;
+        format!(
+            "{:?} {:?}",
+            shape.resources().values().next().unwrap().keys(),
+            shape.run_settings().keys()
+        )
+    };
+    let listed = keys(&text);
+    for words in ["a.test", "/api", "/etc/site.key", "ingress.https", "8443", "ingress.acme.email"]
+    {
+        assert!(listed.contains(words), "{words}: {listed}");
+    }
+    let (source, inputs) = (Source::new("cluster.toml", &text), Inputs::default());
+    assert_eq!(keys(&render(&source, &inputs, &registry()).unwrap()), listed);
+    assert_eq!(keys(&upgrade(&source, &inputs, &registry()).unwrap().unwrap()), listed);
+}
