@@ -1,0 +1,42 @@
+//! `levelhead init` for a project and its servers.
+
+use std::fs;
+
+use super::support::{assert_has, write_files};
+use crate::support::world::World;
+
+const DOCKERFILE: (&str, &str) = ("Dockerfile", "FROM scratch\nEXPOSE 8000\n");
+const PROCFILE: &str = "web: serve --port $PORT\nworker: work\nrelease: migrate\n";
+const COMPOSE: &str = "services:\n  app:\n    build: .\n    ports: ['80:8000']\n    depends_on: [db]\n  \
+                       db:\n    image: postgres:17\n    volumes: ['data:/data']\nvolumes:\n  data:\n";
+
+#[test]
+fn every_file_that_init_writes_for_servers_is_valid() {
+    let projects: [&[_]; 4] = [
+        &[DOCKERFILE],
+        &[("Dockerfile", "FROM scratch\n")],
+        &[("Procfile", PROCFILE)],
+        &[DOCKERFILE, ("compose.yaml", COMPOSE)],
+    ];
+    let sites = [
+        "--host deploy@a.invalid --domain shop.test",
+        "--host deploy@a.invalid --host a.invalid:2222 --host deploy@[fd00::7]:22 \
+         --domain Shop.test --domain www.shop.test",
+        "--host deploy@a.invalid --host deploy@b.invalid",
+        "--domain shop.test",
+    ];
+    for (files, site) in projects.into_iter().flat_map(|files| sites.map(|site| (files, site))) {
+        let world = World::new("");
+        fs::remove_file(world.file()).unwrap();
+        write_files(&world, files);
+        world.expect(0, &["init"].into_iter().chain(site.split(' ')).collect::<Vec<_>>());
+        let (text, validated) =
+            (fs::read_to_string(world.file()).unwrap(), world.run(&["validate"]));
+        assert_eq!(validated.code, 0, "{site}:\n{text}{}", validated.err);
+        for (flag, key) in [("--host", "[driver]"), ("--domain", "\"shop.test\"")] {
+            if site.contains(flag) {
+                assert_has(&text, &[key]);
+            }
+        }
+    }
+}
