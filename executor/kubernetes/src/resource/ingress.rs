@@ -4,12 +4,16 @@ use executor_plugin::ResourceCall;
 use reconciler_core::{
     desired::{HttpRoute, Tls},
     effect::EffectFailure,
+    resource::ResourceAction,
 };
 use serde_json::{Value, json};
 
 use super::owned::Owned;
 use crate::{
-    api::{client::INGRESSES, error::invalid},
+    api::{
+        client::INGRESSES,
+        error::{ApiError, invalid},
+    },
     context::Cluster,
 };
 
@@ -51,6 +55,20 @@ pub(super) async fn ensure(
         json!({"metadata": {"annotations": {"kubernetes.io/tls-acme": ordered}}, "spec": spec});
     cluster.api.patch(INGRESSES, "", &ingress.metadata, change).await?;
     Ok(true)
+}
+
+/// False if the Service `name` should have an Ingress and has none, so that both are ensured again.
+pub(super) async fn is_whole(
+    cluster: &Cluster,
+    call: &ResourceCall,
+    name: &str,
+) -> Result<bool, ApiError> {
+    // A removal deletes the Ingress first, and is not done while the Service exists.
+    let pending = call.record.pending.as_ref();
+    if route_of(call).is_none() || pending.is_some_and(|it| it.action != ResourceAction::Ensure) {
+        return Ok(true);
+    }
+    Owned::new(cluster, INGRESSES, call).exists(name, false).await
 }
 
 /// True if the service has or had an Ingress.

@@ -65,7 +65,15 @@ impl ResourceHandler for Services {
 
     fn inspect<'a>(&'a self, call: &'a ResourceCall) -> BoxFuture<'a, ResourceInspection> {
         let (owned, name) = (Owned::new(&self.0, SERVICES, call), object_name(call, None, false));
-        Box::pin(async move { inspection(owned.exists(&name, false).await) })
+        Box::pin(async move {
+            let exists = owned.exists(&name, false).await;
+            let has_service = matches!(exists, Ok(true));
+            inspection(if has_service {
+                ingress::is_whole(&self.0, call, &name).await
+            } else {
+                exists
+            })
+        })
     }
 
     fn remove<'a>(&'a self, call: &'a ResourceCall) -> BoxFuture<'a, Result<(), EffectFailure>> {

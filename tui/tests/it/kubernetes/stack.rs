@@ -4,17 +4,19 @@ use std::{fs, os::unix::fs::PermissionsExt as _};
 
 use serde_json::json;
 
-use super::support::{Cluster, POD, fetch, in_cluster, until_shown, world};
+use super::support::{Cluster, POD, fetch, in_cluster, until_shown, world, write};
 use crate::support::world::{World, until, until_true};
 
 const SECRET: &str = "s3cret-of-the-test";
 
-fn file() -> String {
+/// `service` has the keys of the service `web`.
+fn file(service: &str) -> String {
     format!(
         r#"volume_sizes.site = "2Gi"
 copy_image = "localhost/bb:1"
 [volume.site]
 [service.web]
+{service}
 [group.web]
 {POD}
 shape.memory = "64M"
@@ -40,7 +42,7 @@ boot.command = ["sh", "-c", "until timeout 2 wget -qO- {{service:web}}; do sleep
 #[test]
 fn a_stack_runs_as_on_other_providers() {
     in_cluster(|cluster| {
-        let mut world = world(&file());
+        let mut world = world(&file(""));
         fs::write(world.dir().join("token"), SECRET).unwrap();
         fs::set_permissions(world.dir().join("token"), fs::Permissions::from_mode(0o600)).unwrap();
         cluster.add_disk(&format!("site-{:.8}", world.uuid()));
@@ -57,6 +59,8 @@ fn a_stack_runs_as_on_other_providers() {
 
         commands_run_in_the_pod(&world);
         usage_needs_the_metrics_api(cluster, &world);
+        domains_are_an_ingress(cluster, &world);
+        assert_eq!(cluster.pod("web-0")["metadata"]["uid"], pod["metadata"]["uid"]);
 
         world.expect(0, &["stop", "web", "--yes"]);
         assert!(cluster.pod("web-0").is_null());
@@ -70,12 +74,43 @@ fn a_stack_runs_as_on_other_providers() {
         world.stop_drivers();
         world.expect(0, &["down", "--yes"]);
         until_true("only the claim is left", || {
-            cluster.objects("pods,secrets,services,pvc").len() == 1
+            cluster.objects("pods,secrets,services,ingresses,pvc").len() == 1
         });
         assert!(world.expect(0, &["volume", "list"]).out.contains("site"));
         world.expect(0, &["down", "--volumes", "--yes"]);
         cluster.until_empty();
     });
+}
+
+/// It leaves an Ingress for `down` to delete. No controller serves it in this cluster.
+fn domains_are_an_ingress(cluster: &Cluster, world: &World) {
+    let apply = |service: &str| {
+        write(world, &file(service));
+        world.expect(0, &["up", "--yes"]);
+        cluster.objects("ingresses").pop()
+    };
+    let rule = |host, path| {
+        let backend = json!({"service": {"name": "it-web", "port": {"name": "service"}}});
+        let paths = json!([{"path": path, "pathType": "Prefix", "backend": backend}]);
+        json!({"host": host, "http": {"paths": paths}})
+    };
+    let made = apply("domains = ['a.test', 'b.test']").unwrap();
+    let tls = json!([{"hosts": ["a.test", "b.test"], "secretName": "it-web-tls"}]);
+    assert_eq!(
+        made["spec"],
+        json!({"rules": [rule("a.test", "/"), rule("b.test", "/")], "tls": tls})
+    );
+    assert_eq!(made["metadata"]["annotations"]["kubernetes.io/tls-acme"], "true");
+
+    let changed = apply("domains = ['c.test']\npath = '/api'\ntls = false").unwrap();
+    assert_eq!(changed["spec"], json!({"rules": [rule("c.test", "/api")]}));
+    assert_eq!(changed["metadata"]["uid"], made["metadata"]["uid"]);
+    assert!(changed["metadata"]["annotations"]["kubernetes.io/tls-acme"].is_null());
+
+    assert_eq!(apply(""), None);
+    assert!(apply("domains = ['d.test']").is_some());
+    cluster.kubectl("delete ingresses --all");
+    until("a deleted Ingress is created again", || cluster.objects("ingresses").pop());
 }
 
 fn commands_run_in_the_pod(world: &World) {

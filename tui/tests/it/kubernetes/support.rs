@@ -159,7 +159,7 @@ impl Cluster {
 
     pub(crate) fn until_empty(&self) {
         until("the namespace has nothing of the run", || {
-            self.objects("pods,configmaps,secrets,services,pvc").is_empty().then_some(())
+            self.objects("pods,configmaps,secrets,services,ingresses,pvc").is_empty().then_some(())
         });
     }
 }
