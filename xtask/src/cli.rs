@@ -35,9 +35,9 @@ pub(crate) enum Verb {
     },
     /// Run one benchmark, or all of them
     Bench {
-        /// core, journal, loop, processes, docker, console, service, logs, ssh, deploy, rented, kubernetes or etcd
+        /// core, journal, loop, processes, docker, console, service, https, logs, ssh, deploy, peers, rented, kubernetes or etcd
         name: Option<String>,
-        /// The levelhead binary that `service`, `logs`, `ssh`, `deploy`, `rented`, `kubernetes` and `etcd` measure [default: a new release build]
+        /// The levelhead binary that `service` and the benchmarks listed after it measure [default: a new release build]
         #[arg(long, value_name = "PATH")]
         binary: Option<std::path::PathBuf>,
         /// Count the instructions of `core` with callgrind, and fail if a count exceeds its limit

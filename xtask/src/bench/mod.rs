@@ -2,8 +2,10 @@
 
 mod counts;
 mod etcd;
+mod https;
 mod kubernetes;
 mod logs;
+mod peers;
 mod service;
 mod ssh;
 mod timed;

@@ -2,7 +2,7 @@
 
 use std::{
     fs,
-    net::{TcpListener, TcpStream},
+    net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream},
     path::Path,
     process::{Child, Command, Stdio},
     thread,
@@ -14,7 +14,7 @@ use anyhow::{Context, Result, ensure};
 use crate::shell::{Cmd, Shell};
 
 /// Each figure is the median of this many runs. The targets take turns.
-const ROUNDS: usize = 3;
+pub(super) const ROUNDS: usize = 3;
 /// The arguments of one run of wrk.
 const WRK: &str = "wrk --threads 1 --connections 64 --duration 5s --latency";
 
@@ -36,20 +36,84 @@ http {
 }
 ";
 
-/// The processes of the benchmark. Dropping it stops them.
-struct Setup {
+/// The nodes, and the peers in front of them. Dropping it stops them all.
+pub(super) struct Setup {
     levelhead: Cmd,
-    shell: Shell,
-    haproxy: Option<Child>,
+    pub(super) shell: Shell,
+    peers: Vec<Child>,
+}
+
+impl Setup {
+    /// Starts the run in `dir`, which is also its home directory. `more` continues `[service.web]`.
+    pub(super) fn up(binary: &Path, dir: &Path, more: &str) -> Result<Self> {
+        fs::write(dir.join("cluster.toml"), format!("{CLUSTER}{more}"))?;
+        fs::write(dir.join("nginx.in"), NGINX)?;
+        let levelhead = Cmd::new("").args([binary.display()]).args(["--state-dir", "state"]);
+        let levelhead = levelhead.env("HOME", dir.display());
+        let setup = Self { levelhead, shell: Shell::at(dir), peers: Vec::new() };
+        setup.shell.read(&setup.levelhead.clone().args(["up", "--yes"]))?;
+        Ok(setup)
+    }
+
+    /// The addresses of the two nodes.
+    pub(super) fn nodes(&self) -> Result<[String; 2]> {
+        let address = |slot: &str| {
+            let port = fs::read_to_string(self.shell.root().join(format!("{slot}.port")));
+            port.map(|port| format!("127.0.0.1:{}", port.trim()))
+        };
+        Ok([address("web-0")?, address("web-1")?])
+    }
+
+    /// Starts `program`, and waits until it listens on `address`.
+    pub(super) fn start(
+        &mut self,
+        program: &str,
+        args: &[&str],
+        address: SocketAddr,
+    ) -> Result<()> {
+        let (mut command, dir) = (Command::new(program), self.shell.root());
+        command.args(args).current_dir(dir).stdin(Stdio::null());
+        command.envs(["HOME", "XDG_CONFIG_HOME", "XDG_DATA_HOME"].map(|name| (name, dir)));
+        self.peers.push(command.spawn().with_context(|| format!("could not start {program}"))?);
+        let deadline = Instant::now() + Duration::from_secs(10);
+        while TcpStream::connect(address).is_err() {
+            ensure!(Instant::now() < deadline, "{program} does not listen on {address}");
+            thread::sleep(Duration::from_millis(20));
+        }
+        Ok(())
+    }
+
+    /// Starts `HAProxy` in front of the nodes. `listen` has the lines that differ between modes.
+    pub(super) fn start_haproxy(&mut self, listen: &str, address: SocketAddr) -> Result<()> {
+        let [a, b] = self.nodes()?;
+        let config = format!(
+            "global\n maxconn 400\nlisten web\n {listen}\n balance roundrobin\n \
+             timeout connect 2s\n timeout client 1m\n timeout server 1m\n \
+             server a {a}\n server b {b}\n"
+        );
+        fs::write(self.shell.root().join("haproxy.cfg"), config)?;
+        self.start("haproxy", &["-db", "-f", "haproxy.cfg"], address)
+    }
 }
 
 impl Drop for Setup {
     fn drop(&mut self) {
-        if let Some(haproxy) = &mut self.haproxy {
-            drop(haproxy.kill().and_then(|()| haproxy.wait()));
+        for peer in &mut self.peers {
+            drop(peer.kill().and_then(|()| peer.wait()));
         }
         drop(self.shell.read(&self.levelhead.clone().args(["down", "--yes"])));
     }
+}
+
+/// Distinct loopback addresses that nothing listens on.
+pub(super) fn free_addresses<const N: usize>() -> Result<[SocketAddr; N]> {
+    let (mut addresses, mut held) = ([SocketAddr::from((Ipv4Addr::LOCALHOST, 0)); N], Vec::new());
+    for address in &mut addresses {
+        let listener = TcpListener::bind(*address)?;
+        *address = listener.local_addr()?;
+        held.push(listener);
+    }
+    Ok(addresses)
 }
 
 /// Runs the benchmark on `binary`, or on a new release build.
@@ -59,13 +123,10 @@ pub(super) fn run(shell: &Shell, binary: Option<&Path>) -> Result<()> {
     }
     let binary = shell.levelhead(binary, "release")?;
     let dir = tempfile::tempdir()?;
-    fs::write(dir.path().join("cluster.toml"), CLUSTER)?;
-    fs::write(dir.path().join("nginx.in"), NGINX)?;
-    let levelhead = Cmd::new("").args([binary.display()]).args(["--state-dir", "state"]);
-    let mut setup = Setup { levelhead, shell: Shell::at(dir.path()), haproxy: None };
-    setup.shell.read(&setup.levelhead.clone().args(["up", "--yes"]))?;
+    let mut setup = Setup::up(&binary, dir.path(), "")?;
     let service = setup.shell.read(&setup.levelhead.clone().args(["port", "web"]))?;
-    let haproxy = start_haproxy(&mut setup)?;
+    let [haproxy] = free_addresses()?;
+    setup.start_haproxy(&format!("mode tcp\n bind {haproxy}"), haproxy)?;
     Shell::print(
         "| Connections | Levelhead, requests/s | HAProxy | Ratio | Levelhead, p99 | HAProxy |",
     )?;
@@ -73,8 +134,8 @@ pub(super) fn run(shell: &Shell, binary: Option<&Path>) -> Result<()> {
     for (case, header) in [("Kept alive", "keep-alive"), ("One per request", "close")] {
         let (mut ours, mut theirs) = (Vec::new(), Vec::new());
         for _ in 0..ROUNDS {
-            ours.push(measure(shell, service.trim(), header)?);
-            theirs.push(measure(shell, &haproxy, header)?);
+            ours.push(measure(shell, &format!("http://{}/", service.trim()), header)?);
+            theirs.push(measure(shell, &format!("http://{haproxy}/"), header)?);
         }
         let ((rate, p99), (peer_rate, peer_p99)) = (medians(&ours), medians(&theirs));
         let ratio = rate / peer_rate;
@@ -85,37 +146,12 @@ pub(super) fn run(shell: &Shell, binary: Option<&Path>) -> Result<()> {
     Ok(())
 }
 
-/// Starts `HAProxy` in front of the same nodes, and returns its address.
-fn start_haproxy(setup: &mut Setup) -> Result<String> {
-    let dir = setup.shell.root();
-    let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
-    let port = |slot: &str| fs::read_to_string(dir.join(format!("{slot}.port")));
-    let config = format!(
-        "global\n maxconn 400\nlisten web\n mode tcp\n bind {address}\n balance roundrobin\n \
-         timeout connect 2s\n timeout client 1m\n timeout server 1m\n \
-         server a 127.0.0.1:{} server b 127.0.0.1:{}",
-        port("web-0")?,
-        port("web-1")?
-    );
-    fs::write(dir.join("haproxy.cfg"), config)?;
-    let mut command = Command::new("haproxy");
-    command.args(["-db", "-f", "haproxy.cfg"]).current_dir(dir).stdin(Stdio::null());
-    setup.haproxy = Some(command.spawn().context("could not start haproxy")?);
-    let deadline = Instant::now() + Duration::from_secs(10);
-    while TcpStream::connect(address).is_err() {
-        ensure!(Instant::now() < deadline, "haproxy does not listen on {address}");
-        thread::sleep(Duration::from_millis(20));
-    }
-    Ok(address.to_string())
-}
-
 /// Returns the requests per second, and the 99th percentile of the latency in milliseconds.
-fn measure(shell: &Shell, address: &str, connection: &str) -> Result<(f64, f64)> {
-    let target =
-        ["--header".to_owned(), format!("Connection: {connection}"), format!("http://{address}/")];
+pub(super) fn measure(shell: &Shell, url: &str, connection: &str) -> Result<(f64, f64)> {
+    let target = ["--header".to_owned(), format!("Connection: {connection}"), url.to_owned()];
     let report = shell.read(&Cmd::new(WRK).args(target))?;
     let has_errors = report.contains("Socket errors") || report.contains("Non-2xx");
-    ensure!(!has_errors, "requests to {address} failed:\n{report}");
+    ensure!(!has_errors, "requests to {url} failed:\n{report}");
     parse(&report).with_context(|| format!("could not read the report of wrk:\n{report}"))
 }
 

@@ -1,5 +1,5 @@
 //! Measures `up` of 200 nodes on 20 sshd hosts, beside parallel `ssh` over shared connections, and
-//! the deploy of a one-line change to 3 hosts, beside `rsync` and `ssh`.
+//! the deploy of a one-line change to 3 hosts, beside `rsync` and `ssh`. Its hosts also serve `peers`.
 //!
 //! It needs root. Everything runs in new network and process namespaces, so it reaches nothing
 //! else and leaves no process behind.
@@ -14,6 +14,7 @@ use std::{
 use anyhow::{Context, Result, ensure};
 use tempfile::TempDir;
 
+use super::peers;
 use crate::shell::Shell;
 
 /// Overrides the number of hosts.
@@ -22,9 +23,10 @@ const HOSTS: &str = "LEVELHEAD_BENCH_HOSTS";
 const ISOLATED: &str = "LEVELHEAD_BENCH_ISOLATED";
 const NODES_PER_HOST: usize = 10;
 /// Each figure is the median of this many runs. The programs take turns.
-const ROUNDS: usize = 5;
+pub(super) const ROUNDS: usize = 5;
 
-/// Starts one sshd for each of `$HOSTS`, with a home directory of its own.
+/// Starts one sshd for each of `$HOSTS`, with a home directory of its own. With `$APART`, each
+/// runs in the network namespace that is named after it.
 const START_HOSTS: &str = r#"
     ip link set lo up; mkdir -p /run/sshd
     for key in id key; do ssh-keygen -q -t ed25519 -N '' -f $key; done
@@ -33,6 +35,7 @@ const START_HOSTS: &str = r#"
         "UserKnownHostsFile $PWD/known_hosts" 'BatchMode yes' >ssh_config
     for host in $HOSTS; do
         mkdir "home-$host"
+        ${APART:+ip netns exec "$host"} \
         /usr/sbin/sshd -f /dev/null -h "$PWD/key" -o ListenAddress="$host" -o PidFile=none \
             -o AuthorizedKeysFile="$PWD/id.pub" -o StrictModes=no -o UsePAM=no \
             -o PasswordAuthentication=no -o SetEnv=HOME="$PWD/home-$host"
@@ -94,7 +97,11 @@ const TIME_DEPLOY: &str = r#"
 pub(super) fn run(shell: &Shell, name: &str, binary: Option<&Path>) -> Result<()> {
     let binary = shell.levelhead(binary, "release")?;
     if env::var_os(ISOLATED).is_some() {
-        return if name == "deploy" { compare_deploys(&binary) } else { compare_starts(&binary) };
+        return match name {
+            "deploy" => compare_deploys(&binary),
+            "peers" => peers::compare(shell, &binary),
+            _ => compare_starts(&binary),
+        };
     }
     let mut unshare = Command::new("unshare");
     unshare.args(["--net", "--pid", "--kill-child", "--mount-proc"]).env(ISOLATED, "1");
@@ -106,8 +113,8 @@ pub(super) fn run(shell: &Shell, name: &str, binary: Option<&Path>) -> Result<()
 }
 
 /// The hosts, and a folder with their files and the cluster file.
-struct Rig<'a> {
-    dir: TempDir,
+pub(super) struct Rig<'a> {
+    pub(super) dir: TempDir,
     hosts: Vec<String>,
     binary: &'a Path,
 }
@@ -115,7 +122,17 @@ struct Rig<'a> {
 impl<'a> Rig<'a> {
     /// Starts `count` hosts, and declares a group with the keys `group` on them.
     fn start(binary: &'a Path, count: u8, group: &str) -> Result<Self> {
-        let hosts: Vec<_> = (1..=count).map(|host| format!("127.0.1.{host}")).collect();
+        let hosts = (1..=count).map(|host| format!("127.0.1.{host}")).collect();
+        Self::start_at(binary, hosts, "", group)
+    }
+
+    /// The same at the addresses `hosts`, which the script `network` provides.
+    pub(super) fn start_at(
+        binary: &'a Path,
+        hosts: Vec<String>,
+        network: &str,
+        group: &str,
+    ) -> Result<Self> {
         let dir = tempfile::tempdir()?;
         let cluster = format!(
             "run = \"bench\"\n[provider.own]\nkind = \"ssh\"\nhosts = {hosts:?}\n\
@@ -125,11 +142,11 @@ impl<'a> Rig<'a> {
         );
         fs::write(dir.path().join("cluster.toml"), cluster)?;
         let rig = Self { dir, hosts, binary };
-        rig.sh(START_HOSTS)?;
+        rig.sh(&format!("{network}\n{START_HOSTS}"))?;
         Ok(rig)
     }
 
-    fn sh(&self, script: &str) -> Result<Duration> {
+    pub(super) fn sh(&self, script: &str) -> Result<Duration> {
         let mut sh = Command::new("sh");
         sh.args(["-ec", script]).current_dir(self.dir.path()).env("HOSTS", self.hosts.join(" "));
         sh.env("NODES", NODES_PER_HOST.to_string()).env("LEVELHEAD", self.binary);
@@ -146,12 +163,12 @@ impl<'a> Rig<'a> {
     }
 }
 
-fn levelhead(verb: &str) -> String {
+pub(super) fn levelhead(verb: &str) -> String {
     format!("\"$LEVELHEAD\" --state-dir state {verb} --yes")
 }
 
 /// The median of `ROUNDS` times, in seconds.
-fn median(mut times: Vec<Duration>) -> f64 {
+pub(super) fn median(mut times: Vec<Duration>) -> f64 {
     times.sort_unstable();
     times[ROUNDS / 2].as_secs_f64()
 }

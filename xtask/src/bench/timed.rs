@@ -4,7 +4,7 @@ use std::path::Path;
 
 use anyhow::{Result, ensure};
 
-use super::{etcd, kubernetes, logs, service, ssh};
+use super::{etcd, https, kubernetes, logs, service, ssh};
 use crate::shell::{Cmd, Shell};
 
 /// Short name, package and bench target.
@@ -18,7 +18,8 @@ const BENCHES: [(&str, &str, &str); 6] = [
 ];
 
 /// The benchmarks that measure a whole binary.
-const OF_A_BINARY: [&str; 7] = ["service", "logs", "ssh", "deploy", "rented", "kubernetes", "etcd"];
+const OF_A_BINARY: [&str; 9] =
+    ["service", "https", "logs", "ssh", "deploy", "peers", "rented", "kubernetes", "etcd"];
 
 /// Runs the benchmark called `name`, or all of them.
 pub(crate) fn run(shell: &Shell, name: Option<&str>, binary: Option<&Path>) -> Result<()> {
@@ -37,6 +38,9 @@ pub(crate) fn run(shell: &Shell, name: Option<&str>, binary: Option<&Path>) -> R
     if name.is_none_or(|name| name == "service") {
         service::run(shell, binary)?;
     }
+    if name.is_none_or(|name| name == "https") {
+        https::run(shell, binary)?;
+    }
     if name.is_none_or(|name| name == "logs") {
         logs::run(shell, binary)?;
     }
@@ -46,7 +50,9 @@ pub(crate) fn run(shell: &Shell, name: Option<&str>, binary: Option<&Path>) -> R
     if name.is_none_or(|name| name == "etcd") {
         etcd::run(shell, binary)?;
     }
-    for case in ["ssh", "deploy"].into_iter().filter(|it| name.is_none_or(|name| name == *it)) {
+    for case in
+        ["ssh", "deploy", "peers"].into_iter().filter(|it| name.is_none_or(|name| name == *it))
+    {
         ssh::run(shell, case, binary)?;
     }
     if name.is_none_or(|name| name == "rented") {
