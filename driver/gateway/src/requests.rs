@@ -45,6 +45,7 @@ pub async fn check(
     target: &ClusterShape,
     providers: &Providers,
 ) -> Result<(), Refusal> {
+    check_native(target, providers)?;
     let up = |shape: &ClusterShape| ingress_of(shape, providers).filter(|_| !shape.origin().down);
     let (before, Some(ingress)) = (up(base), up(target)) else { return Ok(()) };
     for (name, _, http) in routed(target, providers) {
@@ -79,6 +80,19 @@ pub async fn check(
             .with_hint(advice));
     }
     Ok(())
+}
+
+/// Refuses the files of a certificate for a service that its provider serves.
+fn check_native(target: &ClusterShape, providers: &Providers) -> Result<(), Refusal> {
+    let mut with_files = target.services().filter(|(_, spec)| {
+        spec.http.as_ref().is_some_and(|http| matches!(http.tls, Tls::Files { .. }))
+    });
+    let found =
+        with_files.find(|(name, _)| routed(target, providers).all(|(other, ..)| other != *name));
+    let Some((name, _)) = found.filter(|_| !target.origin().down) else { return Ok(()) };
+    let text = format!("service `{name}` is an Ingress, which reads its certificate from a Secret");
+    let hint = "remove `tls`, and create the Secret that docs/providers/kubernetes.md names";
+    Err(refuse(RefusalKind::Invalid, text).with_hint(hint))
 }
 
 /// Reads the access logs of all machines of the ingress.

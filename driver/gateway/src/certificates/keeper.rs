@@ -58,6 +58,11 @@ async fn check(hub: &Arc<Hub>, name: &str, before: Domain) {
     };
     let is_own = matches!(before.source, Source::Files { .. });
     match result {
+        // It counts as a failure, or else the next order would follow at once.
+        Ok(new) if !is_own && new.validity.renewal() <= (hub.around.clock)() => {
+            let why = "its new certificate is already due for renewal; check the driver's clock";
+            (domain.current, domain.failures.problem) = (Some(new), Some(why.to_owned()));
+        }
         Ok(new) => {
             let is_ending = is_own && new.validity.until.since(now).get() < WARN_BEFORE;
             let problem = is_ending
