@@ -10,7 +10,7 @@
 //!
 //! May depend on: `checkpoint`, `driver-config`, `driver-controller`, `driver-documents`,
 //! `driver-protocol`, `executor-gateway`, `executor-plugin`, `executor-proxy`, `executor-remote`,
-//! `executor-source`, `reconciler-core`, `tui-release`, `tui-session`, `tui-systemd`.
+//! `executor-source`, `reconciler-core`, `tui-release`, `tui-session`, `tui-systemd`, `tui-text`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod checkout;

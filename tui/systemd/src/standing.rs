@@ -201,6 +201,10 @@ fn explain(context: &Context, why: &Lacking, at_boot: io::Result<()>) {
             "the driver runs in the background, and an @reboot line in the crontab starts it at \
              boot. Nothing restarts it after a crash; `{again}` does"
         ),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => format!(
+            "the driver runs in the background. The server has no cron either, so nothing starts \
+             it after a crash or a reboot; `{again}` does"
+        ),
         Err(error) => format!(
             "the driver runs in the background. Nothing starts it after a crash or a reboot, \
              because crontab is not usable either ({error}); `{again}` does"

@@ -28,6 +28,10 @@ pub fn render(
     inputs: &Inputs,
     registry: &ProviderRegistry,
 ) -> Result<String, ConfigError> {
+    // A server's copy was rendered before it was sent.
+    if crate::delivered::Delivered::beside(&source.path)?.is_some() {
+        return Ok(source.text.clone());
+    }
     let texts = Texts::read(source, inputs)?;
     let document = Document::new(&texts);
     let mut root = plain_table(&validate(&texts, &document, source, inputs, registry)?.1);

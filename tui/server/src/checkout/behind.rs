@@ -15,7 +15,9 @@ pub(super) fn warning(live: &ClusterShape, dir: &Path, who: &str) -> Option<Stri
     let last = live.origin().releases.list.iter().rfind(|it| it.kind == Kind::Deploy)?;
     let Release { number, author, commit, .. } = &**last;
     let (author, commit) = (author.to_string(), commit.as_ref().map(ToString::to_string));
-    let why = doubt(commit.as_deref(), author == who, |commit| contains(dir, commit))?;
+    // A release from before the driver was on a server names no machine.
+    let is_own = author == who || who.rsplit_once('@').is_some_and(|(user, _)| user == author);
+    let why = doubt(commit.as_deref(), is_own, |commit| contains(dir, commit))?;
     let author = author.strip_prefix("op:").unwrap_or(&author);
     Some(format!("warning: {why} release {number}, which {author} deployed; this plan may undo it"))
 }

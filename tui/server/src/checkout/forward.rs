@@ -26,6 +26,8 @@ use tui_session::{
     visit::{Visit, moved_path},
 };
 
+use tui_text::command_hint::quoted;
+
 use super::{CommandLine, Deploy, Kind, delivery, keys::Fleet, locate::Location, server::Server};
 use crate::{
     hosts::{self, Providers},
@@ -273,11 +275,13 @@ impl Checkout {
         (how, reset): (Deploy, ResetFlags),
         message: Option<&str>,
     ) -> Outcome<Forwarded> {
+        if found.is_none() {
+            self.refuse_if_lost()?;
+        }
         let mut from = match (found, &self.host) {
             (Some(found), _) => found,
             (None, Some(host)) => Location::On(Box::new(self.connect(&self.providers, host)?)),
-            // The server has lost the run, or the file that names it is invalid.
-            (None, None) => return self.begin_here(how),
+            (None, None) => return Ok(Forwarded::Local),
         };
         let purpose = Purpose::Apply(reset);
         let context = match &from {
@@ -314,13 +318,15 @@ impl Checkout {
         })
     }
 
-    fn begin_here(&self, how: Deploy) -> Outcome<Forwarded> {
-        let config =
-            ConfigFile::locate(&self.global, &self.file, Purpose::Apply(ResetFlags::default()));
-        if how != Deploy::Plan && config.resolve(&self.file, &self.catalogue).is_ok() {
-            crate::journal::remove(&moved_path(&self.paths))?;
-        }
-        Ok(Forwarded::Local)
+    /// A new journal would not know the nodes that may still run.
+    fn refuse_if_lost(&self) -> Outcome {
+        let Some(place) = Standing::of(&self.paths)?.moved_to else { return Ok(()) };
+        let mark = quoted(&moved_path(&self.paths));
+        let text =
+            format!("{place} had the run, but has no journal of it now; nothing was changed");
+        Err(Failure::new(Exit::Journal, text).hint(format!(
+            "continue it with `levelhead journal restore BACKUP`, or begin a new run after `rm {mark}`"
+        )))
     }
 
     /// The place that the file names, unless that is `from`.
@@ -370,7 +376,14 @@ impl Checkout {
                 .visit(server)
                 .and_then(|it| Self::prepare(context, server, it, Some(intent), fleet));
         }
-        let moved = prepared.and_then(|()| self.transfer(&mut from, &mut to));
+        let moved = prepared.and_then(|()| {
+            self.transfer(&mut from, &mut to).map_err(|mut failure| {
+                let state = "The nodes keep running, but the run may have no driver until `levelhead up` \
+                             has finished the move, or cancelled it after you undo the edit.";
+                failure.details.push(state.to_owned());
+                failure
+            })
+        });
         let Location::On(server) = &mut to else {
             moved?;
             self.clear(&mut from, fleet)?;

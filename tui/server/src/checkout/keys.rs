@@ -73,18 +73,23 @@ impl Fleet<'_> {
         if public_key.is_empty() || (changes.revoke.is_empty() && changes.sweep.is_empty()) {
             return Ok(has_run);
         }
-        let remove = |targets: &[Target], own: &'static str| -> Outcome<Vec<Target>> {
+        let remove = |targets: &[Target], own: &'static str, warning: &str| {
             let run = |link: Link| {
                 let (comment, key) = (comment(self.uuid), public_key.clone());
                 async move { link.script(REMOVE, &[&comment, &key, own]).await }
             };
-            let warning = "a host still accepts a key of the run; the next command tries again";
-            Ok(self.each(server, targets, warning, run)?.into_iter().map(|it| it.0).collect())
+            self.each(server, targets, warning, run)
         };
-        let done = KeyChanges {
-            revoke: remove(&changes.revoke, "1")?,
-            sweep: remove(&changes.sweep, "0")?,
-        };
+        // A host may be gone for good, and must not delay every later command.
+        let line = comment(self.uuid);
+        remove(
+            &changes.revoke,
+            "1",
+            &format!("the line `{line}` stays in a host's authorized_keys"),
+        )?;
+        let swept =
+            remove(&changes.sweep, "0", "a host may still accept an earlier key of the run")?;
+        let done = KeyChanges { sweep: swept.into_iter().map(|(it, _)| it).collect(), ..changes };
         server.tell(&Request::Changed(done)).map(|()| has_run)
     }
 

@@ -17,7 +17,7 @@ use tui_session::output::exit::{Exit, Failure};
 
 use crate::{
     hosts::{CONFIG, KEY, KNOWN_HOSTS},
-    journal::{read_json, write_json},
+    journal::{read_json, remove, write_json},
     messages::KeyChanges,
     wire::{Outcome, cannot},
 };
@@ -87,10 +87,14 @@ impl Access {
         changes
     }
 
+    /// The key is deleted with its last host, in case one could not be reached to remove it.
     pub(super) fn note(&mut self, done: &KeyChanges) -> Outcome {
         self.entries.retain(|it| !done.revoke.contains(&it.route.target));
         for entry in &mut self.entries {
             entry.is_swept |= done.sweep.contains(&entry.route.target);
+        }
+        if self.entries.is_empty() {
+            remove(&self.dir.join(KEY))?;
         }
         self.save()
     }
@@ -192,5 +196,8 @@ mod tests {
         let due = Access::read(dir.path().to_owned()).unwrap().changes(&wanted, true);
         assert!(due.revoke.is_empty() && due.sweep.is_empty());
         assert_eq!(read(KNOWN_HOSTS), "a2\n");
+        assert!(dir.path().join(KEY).exists());
+        access.note(&access.changes(&[], false)).unwrap();
+        assert!(!dir.path().join(KEY).exists());
     }
 }

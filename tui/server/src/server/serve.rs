@@ -38,7 +38,7 @@ use super::{
 use crate::{
     code, hosts,
     journal::{self, Place, Standing, read_json, write_json},
-    messages::{Finished, Greeting, Hello, NamedFile, Parcel, Request},
+    messages::{Finished, Greeting, Hello, KeyChanges, NamedFile, Parcel, Request},
     wire::{Outcome, Wire, cannot},
 };
 
@@ -138,7 +138,7 @@ impl Server<'_> {
     }
 
     fn answer(&mut self, request: Request) -> Outcome {
-        let (state, access) = (self.home.state(), || Access::read(self.home.ssh()));
+        let state = self.home.state();
         match request {
             Request::Greet => return self.greeting().and_then(|it| self.wire.send(&it)),
             Request::PutCode => return code::receive(&mut self.wire, &Store::of(state.dir())),
@@ -162,7 +162,7 @@ impl Server<'_> {
                 return Ok(());
             }
             Request::Finish => return self.finish().and_then(|it| self.wire.send(&it)),
-            Request::Changed(done) => self.home.lock().and_then(|_lock| access()?.note(&done))?,
+            Request::Changed(done) => self.note_changes(done)?,
             Request::MayLeave => journal::check_may_leave(&self.context()?)?,
             Request::Leave(to) => return self.leave(&to),
             Request::Left => self.clear()?,
@@ -343,15 +343,29 @@ impl Server<'_> {
         let is_active = standing.has_run && !journal::is_down(&state);
         let is_driven = is_locked(state.dir()).unwrap_or(false);
         let mut wanted = if is_active || is_driven { self.hosts_of_file()? } else { Vec::new() };
-        for other in self.home.other_visits(&self.dir) {
-            wanted.extend(read_json::<Vec<Target>>(&other.join(PINNED))?.unwrap_or_default());
-        }
+        wanted.extend(self.hosts_of_other_visits()?);
         let sweeps = is_active && standing.is_home() && self.dir.join(COMMITTED).exists();
         Ok(Finished {
             has_run: standing.is_home(),
             public_key: access.public_key(),
             changes: access.changes(&wanted, sweeps),
         })
+    }
+
+    fn hosts_of_other_visits(&self) -> Outcome<Vec<Target>> {
+        let mut all = Vec::new();
+        for other in self.home.other_visits(&self.dir) {
+            all.extend(read_json::<Vec<Target>>(&other.join(PINNED))?.unwrap_or_default());
+        }
+        Ok(all)
+    }
+
+    fn note_changes(&self, mut done: KeyChanges) -> Outcome {
+        let _lock = self.home.lock()?;
+        // Another command may have added the key again meanwhile.
+        let needed = self.hosts_of_other_visits()?;
+        done.revoke.retain(|target| !needed.contains(target));
+        Access::read(self.home.ssh())?.note(&done)
     }
 
     fn leave(&mut self, to: &Place) -> Outcome {

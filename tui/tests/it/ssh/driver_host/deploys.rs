@@ -133,6 +133,8 @@ fn prompts_the_console_signals_and_files_work_as_they_do_locally() {
         ada.expect(0, "levelhead journal backup 'a b.db' && levelhead journal verify 'a b.db'");
     assert_has(&saved.err, &[&format!("restore '{}'", ada.path("a b.db").display())]);
     ada.expect(65, "levelhead journal backup 'a b.db'");
+    let bundled = ada.expect(0, "levelhead support create b.tgz >/dev/null && tar -xzOf b.tgz").out;
+    assert_has(&bundled, &["[driver]"]);
 
     let mut logs =
         ada.shell("exec levelhead logs -f >followed").stderr(Stdio::null()).spawn().unwrap();
@@ -168,4 +170,30 @@ fn the_driver_trusts_only_the_host_keys_that_the_operator_has_seen() {
     });
     ada.expect(0, "levelhead up --yes");
     ada.expect(0, "levelhead scale web=3 --yes");
+}
+
+#[cfg(feature = "docker")]
+#[test]
+fn a_built_image_reaches_the_engine_of_the_server() {
+    use crate::docker::builds::{Builds, write_project};
+    let Some(rig) = Rig::start(1) else { return };
+    let (world, mut ada) = (rig.world(""), Checkout::new(&rig, "ada"));
+    let Some(_builds) = Builds::of(&world) else { return };
+    world.uuid().clone_into(&mut ada.uuid);
+    let engine = crate::ssh::containers::start_engine(&rig, "");
+    let docker = ada.expect(0, "command -v docker").out;
+    let group = "[group.web]\nprovider = 'own'\nshape.build = 'app'\nboot.settle = '50ms'\n\
+                 boot.stop_grace = '100ms'\npolicy.update.observation = '0s'\n";
+    ada.declare(&rig, Some(1), &format!("docker.host = '{engine}'\n{group}"));
+    let up = |version, exit| {
+        write_project(&world, version);
+        ada.expect(exit, &format!("cp -a {}/app . && levelhead up --yes", world.dir().display()))
+    };
+    rig.set_program("docker", "echo no engine >&2; exit 1");
+    assert_has(&up("1", 69).err, &["no engine", "shape.build.push"]);
+    rig.set_program("docker", &format!("exec {} -H {engine} \"$@\"", docker.trim()));
+    up("1", 0);
+    up("2", 0);
+    assert_eq!(ada.expect(0, "levelhead exec web -- /busybox cat /version").out, "2");
+    ada.expect(0, "levelhead down --yes");
 }

@@ -136,4 +136,11 @@ fn a_backup_brings_the_run_of_a_lost_server_to_another() {
     ada.expect(0, "levelhead up --yes && levelhead scale web=3 --yes");
     assert_eq!((ada.driver_host(&rig), accepted(&rig, 2)), (Some(2), vec![vec![], vec![2]]));
     assert_eq!((ada.nodes().len(), &ada.nodes()["web-1"]), (3, &kept));
+
+    ada.expect(0, "levelhead driver --stop");
+    fs::remove_dir_all(home(&rig, 2)).unwrap();
+    assert_has(
+        &ada.expect(66, "levelhead up --yes").err,
+        &["has no journal of it now", "moved.json"],
+    );
 }
