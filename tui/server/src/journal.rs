@@ -96,13 +96,18 @@ pub(crate) struct Standing {
     pub(crate) has_run: bool,
     /// The place that the run has gone to or, with `has_run`, is on its way to.
     pub(crate) moved_to: Option<Place>,
+    /// The fence of a journal that is on its way. Each arrival raises it.
+    pub(crate) fence: Fence,
 }
 
 impl Standing {
     pub(crate) fn of(paths: &StatePaths) -> Outcome<Self> {
         let has_journal = paths.journal().exists() || paths.next_journal().exists();
         let is_blank = || matches!(read_journal(paths.dir()).and_then(|it| it.shape()), Ok(None));
-        Ok(Self { has_run: has_journal && !is_blank(), moved_to: read_json(&moved_path(paths))? })
+        let moved_to: Option<Place> = read_json(&moved_path(paths))?;
+        let owner = moved_to.as_ref().and_then(|_| read_journal(paths.dir()).ok()?.owner().ok()?);
+        let fence = owner.map(|owner| owner.fence).unwrap_or_default();
+        Ok(Self { has_run: has_journal && !is_blank(), moved_to, fence })
     }
 
     /// True if a driver may run there.
@@ -129,6 +134,11 @@ pub(crate) fn write_json(path: &Path, value: &impl Serialize) -> Outcome {
 
 pub(crate) fn remove(path: &Path) -> Outcome {
     if_found(fs::remove_file(path)).map(drop).map_err(cannot(format!("remove {}", path.display())))
+}
+
+/// The file with the place that a run has come from, until that has been cleared.
+pub(crate) fn came_from_path(paths: &StatePaths) -> PathBuf {
+    paths.dir().join("came-from.json")
 }
 
 fn has_lease(record: &NodeRecord) -> bool {
@@ -193,6 +203,10 @@ fn entries(dir: &Path) -> impl Iterator<Item = fs::DirEntry> + use<> {
 /// Stops the driver for good, and writes the journal to the new file `backup`.
 pub(crate) async fn leave(context: &Context, to: &Place, backup: &Path) -> Outcome<Parcel> {
     let (dir, mark) = (context.paths.dir(), moved_path(&context.paths));
+    if mark.exists() {
+        let text = "another command is moving the run; nothing was changed";
+        return Err(Failure::new(Exit::Refused, text).hint("levelhead status"));
+    }
     tui_systemd::standing::retire(context).await?;
     // The journal of an earlier release can be migrated only now, and only without the mark.
     check_may_leave(context)?;
@@ -220,12 +234,13 @@ pub(crate) async fn leave(context: &Context, to: &Place, backup: &Path) -> Outco
 }
 
 /// Makes `backup` the journal of `paths`.
-pub(crate) fn arrive(paths: &StatePaths, parcel: &Parcel, backup: &Path) -> Outcome {
+pub(crate) fn arrive(paths: &StatePaths, from: &Place, parcel: &Parcel, backup: &Path) -> Outcome {
     if Standing::of(paths)?.is_home() {
         let text = format!("{} has a run already; nothing was moved", paths.dir().display());
         return Err(Failure::new(Exit::Refused, text).hint("levelhead up"));
     }
     let failed = cannot("take over the journal");
+    write_json(&came_from_path(paths), from)?;
     // A restore would keep the documents of an earlier journal.
     set_aside(paths).map_err(&failed)?;
     for (name, content) in &parcel.keys {

@@ -124,6 +124,9 @@ pub(crate) enum Request {
     Changed(KeyChanges),
     /// Checks that the run can leave this server.
     MayLeave,
+    /// Keeps the other open visits from moving the run. One may still have a request under way,
+    /// although its checkout is gone.
+    Supersede,
     /// Stops the driver. The server sends a [`Parcel`] and the backup.
     Leave(Place),
     /// Clears away a run that has arrived elsewhere.

@@ -31,7 +31,7 @@ use tui_text::command_hint::quoted;
 use super::{CommandLine, Deploy, Kind, delivery, keys::Fleet, locate::Location, server::Server};
 use crate::{
     hosts::{self, Providers},
-    journal::{Standing, write_json},
+    journal::{Standing, came_from_path, write_json},
     messages::Request,
     wire::{Outcome, cannot},
 };
@@ -59,7 +59,7 @@ pub enum Forwarded {
     Ended(u8),
     /// It runs on this machine.
     Local,
-    /// Like `Local`, and the run has just come here without a driver.
+    /// Like `Local`, and a move has left the run here without a driver.
     Arrived,
     /// It needs only this context, which has the server's live shape.
     Live(Box<Context>),
@@ -84,7 +84,7 @@ impl Checkout {
             Some(dir) => StatePaths::new(absolute_path(dir)),
             None => StatePaths::of_run(&run, uuid).ok()?,
         };
-        let has_mark = moved_path(&paths).exists();
+        let has_mark = moved_path(&paths).exists() || came_from_path(&paths).exists();
         if !has_mark && !driver_host::may_be_declared(source, &config.inputs) {
             return None;
         }
@@ -294,6 +294,7 @@ impl Checkout {
         let (providers, uuid) = (&context.loaded.providers, context.loaded.shape.uuid);
         let fleet = Fleet { checkout: self, providers, uuid };
         let intent = if how == Deploy::Plan { Intent::Plan } else { Intent::Deploy { message } };
+        let was_moving = moved_path(&self.paths).exists() || came_from_path(&self.paths).exists();
         match (self.destination(&context, &from)?, how) {
             (Some(to), Deploy::Ask { is_confirmed }) => {
                 return self.move_and_deploy(&context, (from, to), (is_confirmed, intent), &fleet);
@@ -306,7 +307,12 @@ impl Checkout {
             (None, Deploy::Plan) => {}
             (None, Deploy::Ask { .. } | Deploy::Reviewed) => self.stay(&mut from)?,
         }
-        let Location::On(server) = &mut from else { return Ok(Forwarded::Local) };
+        let Location::On(server) = &mut from else {
+            if how == Deploy::Plan || !was_moving {
+                return Ok(Forwarded::Local);
+            }
+            return self.finish_move_here(&fleet).map(|()| Forwarded::Arrived);
+        };
         let visit = self.visit(server)?;
         self.conclude(server, &fleet, |server| {
             Self::prepare(&context, server, visit, Some(intent), &fleet)?;
@@ -386,7 +392,8 @@ impl Checkout {
         });
         let Location::On(server) = &mut to else {
             moved?;
-            self.clear(&mut from, fleet)?;
+            drop(from);
+            self.finish_move_here(fleet)?;
             return Ok(Forwarded::Arrived);
         };
         drop(from);

@@ -2,6 +2,7 @@
 
 use std::io;
 
+use executor_plugin::ProviderOptions;
 use executor_remote::link::{Link, Target};
 use reconciler_core::id::Uuid;
 use tokio::task::JoinSet;
@@ -30,6 +31,14 @@ fn comment(run: Uuid) -> String {
     format!("levelhead-{run}")
 }
 
+/// A choice among the keys that servers have had for a run.
+#[derive(Clone, Copy)]
+enum Keys<'a> {
+    Only(&'a str),
+    Except(&'a str),
+    All,
+}
+
 /// The hosts of a run, as the person reaches them.
 pub(super) struct Fleet<'a> {
     pub(super) checkout: &'a Checkout,
@@ -49,8 +58,9 @@ impl Fleet<'_> {
             return Ok(());
         }
         let warning = "cannot give the driver access to a host";
-        let found =
-            self.each(server, targets, warning, |link: Link| async move { link.route().await })?;
+        let found = self.each(server.options(), targets, warning, |link: Link| async move {
+            link.route().await
+        })?;
         let (reached, routes): (Vec<_>, Vec<_>) = found.into_iter().unzip();
         let key: String = server.ask(&Request::Pin { routes, replaces })?;
         let line = format!("{RESTRICTIONS} {key} {}", comment(self.uuid));
@@ -58,7 +68,7 @@ impl Fleet<'_> {
             let line = line.clone();
             async move { link.script(ADD, &[&line]).await }
         };
-        let mut added = self.each(server, &reached, warning, add)?;
+        let mut added = self.each(server.options(), &reached, warning, add)?;
         added.retain(|(_, output)| output.lines().any(|line| line == "levelhead-added"));
         if added.is_empty() {
             return Ok(());
@@ -73,30 +83,46 @@ impl Fleet<'_> {
         if public_key.is_empty() || (changes.revoke.is_empty() && changes.sweep.is_empty()) {
             return Ok(has_run);
         }
-        let remove = |targets: &[Target], own: &'static str, warning: &str| {
-            let run = |link: Link| {
-                let (comment, key) = (comment(self.uuid), public_key.clone());
-                async move { link.script(REMOVE, &[&comment, &key, own]).await }
-            };
-            self.each(server, targets, warning, run)
-        };
-        // A host may be gone for good, and must not delay every later command.
-        let line = comment(self.uuid);
-        remove(
-            &changes.revoke,
-            "1",
-            &format!("the line `{line}` stays in a host's authorized_keys"),
-        )?;
-        let swept =
-            remove(&changes.sweep, "0", "a host may still accept an earlier key of the run")?;
-        let done = KeyChanges { sweep: swept.into_iter().map(|(it, _)| it).collect(), ..changes };
+        // A host may be gone for good, and must not delay every later command, so there is one try.
+        let revoked = if has_run { Keys::All } else { Keys::Only(&public_key) };
+        self.remove(server.options(), &changes.revoke, revoked)?;
+        let swept = self.remove(server.options(), &changes.sweep, Keys::Except(&public_key))?;
+        let done = KeyChanges { sweep: swept, ..changes };
         server.tell(&Request::Changed(done)).map(|()| has_run)
     }
 
-    /// Calls all `targets` at once, and warns about those that fail.
+    /// Removes the keys of all servers, for a run that has come to this machine.
+    pub(super) fn revoke_all(&self) -> Outcome {
+        let targets: Vec<_> = hosts::all(self.providers).into_iter().map(|it| it.target).collect();
+        self.remove(&ProviderOptions::new(), &targets, Keys::All).map(drop)
+    }
+
+    /// Returns the hosts on which that has succeeded.
+    fn remove(
+        &self,
+        fallback: &ProviderOptions,
+        targets: &[Target],
+        keys: Keys<'_>,
+    ) -> Outcome<Vec<Target>> {
+        let (key, has_it) = match keys {
+            Keys::Only(key) => (key, "1"),
+            Keys::Except(key) => (key, "0"),
+            Keys::All => ("no such key", "0"),
+        };
+        let run = |link: Link| {
+            let (comment, key) = (comment(self.uuid), key.to_owned());
+            async move { link.script(REMOVE, &[&comment, &key, has_it]).await }
+        };
+        let warning =
+            format!("a line `{}` may stay in a host's authorized_keys", comment(self.uuid));
+        Ok(self.each(fallback, targets, &warning, run)?.into_iter().map(|(it, _)| it).collect())
+    }
+
+    /// Calls all `targets` at once, and warns about those that fail. Without any provider, the
+    /// SSH options are `fallback`.
     fn each<T: Send + 'static, F: Future<Output = io::Result<T>> + Send + 'static>(
         &self,
-        server: &Server,
+        fallback: &ProviderOptions,
         targets: &[Target],
         warning: &str,
         call: impl Fn(Link) -> F,
@@ -105,7 +131,7 @@ impl Fleet<'_> {
             let mut calls = JoinSet::new();
             for target in targets.iter().cloned() {
                 let options = hosts::options_for(self.providers, &target);
-                let options = options.as_ref().unwrap_or(server.options());
+                let options = options.as_ref().unwrap_or(fallback);
                 let call = call(self.checkout.link(target.clone(), options));
                 calls.spawn(async move { (target, call.await) });
             }

@@ -10,10 +10,11 @@ use tui_session::{
     visit::moved_path,
 };
 
-use super::{Checkout, server::Server};
+use super::{Checkout, Deploy, Kind, server::Server};
 use crate::{
     hosts::{self, Providers},
     journal::{self, Place, Standing},
+    messages::Request,
     wire::Outcome,
 };
 
@@ -109,13 +110,28 @@ impl Checkout {
 
     /// Follows the marks from `start`. A run that has not arrived is still where it was to leave.
     fn follow(&self, start: Location, seen: &mut Vec<String>) -> Outcome<Option<Location>> {
+        let Standing { has_run, moved_to, fence } = start.standing(self)?;
+        let Some(place) = moved_to else { return Ok(has_run.then_some(start)) };
         if seen.contains(&start.id(self)) {
             return Ok(None);
         }
         seen.push(start.id(self));
-        let Standing { has_run, moved_to } = start.standing(self)?;
-        let later = moved_to.map(|place| self.follow(self.go_to(&place)?, seen)).transpose()?;
-        Ok(later.flatten().or(has_run.then_some(start)))
+        let mut next = self.go_to(&place)?;
+        // This command may cancel the move, so the run must not arrive there afterwards.
+        if let Location::On(server) = &mut next
+            && has_run
+            && matches!(
+                self.line.kind,
+                Kind::Deploy { how: Deploy::Ask { .. } | Deploy::Reviewed, .. }
+            )
+        {
+            server.tell(&Request::Supersede)?;
+            server.greet()?;
+        }
+        let Some(later) = self.follow(next, seen)? else { return Ok(has_run.then_some(start)) };
+        // That may be the journal of an earlier move, which could not be cleared.
+        let theirs = later.standing(self)?;
+        Ok(Some(if has_run && !theirs.is_home() && theirs.fence < fence { start } else { later }))
     }
 
     /// The hosts that have had the run's driver. One that cannot be reached is left out; the hosts

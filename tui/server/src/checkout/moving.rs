@@ -15,7 +15,8 @@ use tui_session::{
 
 use super::{Checkout, keys::Fleet, locate::Location, server::Server};
 use crate::{
-    code, journal,
+    code,
+    journal::{self, Place},
     messages::{Parcel, Request},
     wire::{Outcome, cannot},
 };
@@ -70,6 +71,7 @@ impl Checkout {
         create_private_dir(self.paths.dir()).map_err(&failed)?;
         let scratch = tempfile::tempdir_in(self.paths.dir()).map_err(failed)?;
         let (backup, store) = (scratch.path().join("journal.db"), Store::of(self.paths.dir()));
+        self.stay(from)?;
         let (origin, goal) = (from.place(self), to.place(self));
         let parcel: Parcel = match from {
             Location::Here => {
@@ -84,7 +86,7 @@ impl Checkout {
             }
         };
         let Location::On(server) = to else {
-            return journal::arrive(&self.paths, &parcel, &backup);
+            return journal::arrive(&self.paths, &origin, &parcel, &backup);
         };
         server.wire.send(&Request::PutCode)?;
         code::send(&mut server.wire, &store, &parcel.snapshots, true)?;
@@ -112,12 +114,24 @@ impl Checkout {
     /// Clears the machine that the run has come to `server` from, unless that is done.
     pub(super) fn finish_move(&self, server: &mut Server, fleet: &Fleet<'_>) -> Outcome {
         let Some(place) = server.greeting.came_from.take() else { return Ok(()) };
-        // That machine's mark keeps drivers out in any case, so one try is enough.
-        let cleared = self.go_to(&place).and_then(|mut left| self.clear(&mut left, fleet));
+        self.try_to_clear(&place, fleet);
+        server.tell(&Request::Settled)
+    }
+
+    /// Like [`Self::finish_move`], for a run that has come to this machine.
+    pub(super) fn finish_move_here(&self, fleet: &Fleet<'_>) -> Outcome {
+        let path = journal::came_from_path(&self.paths);
+        journal::read_json(&path)?.inspect(|place| self.try_to_clear(place, fleet));
+        fleet.revoke_all()?;
+        journal::remove(&path)
+    }
+
+    /// The mark at `place` keeps drivers out in any case, so one try is enough.
+    fn try_to_clear(&self, place: &Place, fleet: &Fleet<'_>) {
+        let cleared = self.go_to(place).and_then(|mut left| self.clear(&mut left, fleet));
         if let Err(Failure { message, .. }) = cleared {
             print::note(format!("warning: {place} may still run proxies of the run ({message})"));
         }
-        server.tell(&Request::Settled)
     }
 
     /// Cancels a move that was interrupted before the run arrived.

@@ -16,13 +16,15 @@ use std::{
 
 use checkpoint::local::paths::StatePaths;
 use driver_config::delivered::Delivered;
-use executor_plugin::volume::create_private_dir;
+use executor_plugin::{atomic_file::if_found, volume::create_private_dir};
 use reconciler_core::id::RevisionDigest;
 use tui_session::output::exit::{Exit, Failure, chain};
 
 use crate::wire::{Outcome, cannot};
 
 const FILES: &str = "files";
+/// Exists in a visit that may no longer move the run.
+const SUPERSEDED: &str = "superseded";
 
 #[derive(Clone)]
 pub(super) struct Home(pub(super) PathBuf);
@@ -69,6 +71,21 @@ impl Home {
             dir.lock().map(|()| dir)
         };
         lock().map_err(cannot(format!("use {}", self.0.display())))
+    }
+
+    /// Locks the home for a step of a move by the visit `own`. Of the visits that are open, only
+    /// the first to do this may take such steps.
+    pub(super) fn lock_for_move(&self, own: &Path) -> Outcome<File> {
+        let lock = self.lock()?;
+        if own.join(SUPERSEDED).exists() {
+            let text = "another command has taken over the move of this run";
+            return Err(Failure::new(Exit::Refused, text).hint("levelhead status"));
+        }
+        for other in self.other_visits(own) {
+            // The visit may just have ended.
+            if_found(fs::write(other.join(SUPERSEDED), "")).map_err(cannot("begin the move"))?;
+        }
+        Ok(lock)
     }
 
     /// Creates the directory of a new visit, and removes those whose checkouts are gone.
@@ -120,5 +137,17 @@ mod tests {
         assert!(!ended.exists());
         assert_eq!(home.other_visits(&own), [open]);
         assert_eq!(Home::of_visit(&own).0, home.0);
+    }
+
+    #[test]
+    fn a_visit_cannot_continue_a_move_that_a_later_one_has_taken_over() {
+        let dir = tempfile::tempdir().unwrap();
+        let home = Home(dir.path().to_owned());
+        let (first, _held) = home.open_visit().unwrap();
+        home.lock_for_move(&first).unwrap();
+        let (second, _also_held) = home.open_visit().unwrap();
+        home.lock_for_move(&second).unwrap();
+        home.lock_for_move(&first).unwrap_err();
+        home.lock_for_move(&second).unwrap();
     }
 }

@@ -27,10 +27,10 @@ pub(super) const NAMED: &str = "named";
 /// Exists in a visit once its file is that of the project.
 pub(super) const COMMITTED: &str = "committed";
 
-/// Makes the file, the secrets and the named files of the visit in `dir` those of the run.
+/// Makes the file, the secrets and the named files of the visit in `dir` those of the run. The
+/// caller holds the lock of the home.
 pub(super) fn commit(dir: &Path, visit: &Visit) -> Outcome {
     let (home, Some(file)) = (Home::of_visit(dir), &visit.file) else { return Ok(()) };
-    let _lock = home.lock()?;
     let (project, live) = (home.project(), KnownRun::read(home.state().dir()));
     let shapes = live.iter().map(|it| &*it.shape).chain(&visit.release);
     let needed: Vec<&NodeSpec> = shapes.flat_map(code::specs).collect();

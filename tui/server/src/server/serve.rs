@@ -48,8 +48,6 @@ const POLL_PERIOD: Duration = Duration::from_millis(20);
 /// The builds that the driver has had. None of them counts as new again.
 const BUILDS: &str = "builds.json";
 const BUILDS_MAX: usize = 100;
-/// The place that the run came from, until it has been cleared.
-const CAME_FROM: &str = "came-from.json";
 /// In a visit: the hosts that it needs the run's key for.
 const PINNED: &str = "hosts.json";
 /// In a visit: the journal of a move.
@@ -166,9 +164,13 @@ impl Server<'_> {
             Request::MayLeave => journal::check_may_leave(&self.context()?)?,
             Request::Leave(to) => return self.leave(&to),
             Request::Left => self.clear()?,
-            Request::Stay => journal::remove(&moved_path(&state))?,
+            Request::Supersede => drop(self.home.lock_for_move(&self.dir)?),
+            Request::Stay => self
+                .home
+                .lock_for_move(&self.dir)
+                .and_then(|_lock| journal::remove(&moved_path(&state)))?,
             Request::Arrive(from) => self.arrive(&from)?,
-            Request::Settled => journal::remove(&self.home.0.join(CAME_FROM))?,
+            Request::Settled => journal::remove(&journal::came_from_path(&state))?,
         }
         self.wire.send(&())
     }
@@ -193,7 +195,7 @@ impl Server<'_> {
             project: self.home.project(),
             files: self.home.files(&self.hello.person),
             ssh: self.home.ssh(),
-            came_from: read_json(&self.home.0.join(CAME_FROM))?,
+            came_from: read_json(&journal::came_from_path(&state))?,
         })
     }
 
@@ -369,7 +371,7 @@ impl Server<'_> {
     }
 
     fn leave(&mut self, to: &Place) -> Outcome {
-        let (_lock, backup) = (self.home.lock()?, self.dir.join(BACKUP));
+        let (_lock, backup) = (self.home.lock_for_move(&self.dir)?, self.dir.join(BACKUP));
         let parcel = self.runtime.block_on(journal::leave(&self.context()?, to, &backup))?;
         journal::remove(&self.home.0.join(BUILDS))?;
         self.wire.send(&parcel)?;
@@ -388,16 +390,15 @@ impl Server<'_> {
     fn arrive(&mut self, from: &Place) -> Outcome {
         let (parcel, backup): (Parcel, _) = (self.wire.receive()?, self.dir.join(BACKUP));
         self.wire.receive_file(&backup, PRIVATE)?;
-        if Standing::of(&self.home.state())?.is_home() {
+        let (lock, state) = (self.home.lock_for_move(&self.dir)?, self.home.state());
+        if Standing::of(&state)?.is_home() {
             let text = "another command has started the run on the new server; nothing was moved";
             return Err(Failure::new(Exit::Refused, text));
         }
         parcel.secrets.keep_in(&self.home.project()).map_err(cannot("keep the secrets"))?;
         // The driver needs the file and the secrets, even if their plan is declined afterwards.
         self.visit.as_ref().map(|visit| project::commit(&self.dir, visit)).transpose()?;
-        let (lock, state) = (self.home.lock()?, self.home.state());
-        write_json(&self.home.0.join(CAME_FROM), from)?;
-        journal::arrive(&state, &parcel, &backup)?;
+        journal::arrive(&state, from, &parcel, &backup)?;
         drop(lock);
         if !journal::is_down(&state) {
             self.settle()?;

@@ -95,6 +95,7 @@ pub async fn before_change(context: &Context, edit: &Edit) -> Outcome<Option<Fil
     else {
         return Ok(None);
     };
+    let _lock = Home::of_visit(dir).lock()?;
     if visit::moved_path(&context.paths).exists() {
         let text = "the driver is being moved to another machine; nothing was changed";
         return Err(Failure::new(Exit::Refused, text).hint("levelhead up"));
@@ -103,7 +104,6 @@ pub async fn before_change(context: &Context, edit: &Edit) -> Outcome<Option<Fil
     project::unpack_boot_files(dir, visit, context)?;
     make_dir(context.paths.dir()).map_err(|error| Failure::new(Exit::Journal, chain(&error)))?;
     let announced = announce_plan(&context.paths).map_err(cannot("lock the state directory"))?;
-    let _lock = Home::of_visit(dir).lock()?;
     tui_systemd::standing::start_unit(context).await?;
     Ok(Some(announced))
 }

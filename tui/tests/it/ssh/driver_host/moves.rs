@@ -88,10 +88,19 @@ fn a_move_is_refused_for_local_nodes_and_an_interrupted_one_is_undone_or_finishe
         &["also has cache-0", "levelhead migrate"],
     );
     ada.expect(0, "levelhead rm cache --yes");
+    // The server keeps an old journal, as if it had been down at the end of a move from there.
+    ada.expect(0, "levelhead up --yes");
+    ada.declare(&rig, None, WEB);
+    let state = home(&rig, 1).join("state");
+    ada.expect(
+        0,
+        &format!("levelhead up --yes && cp {0}/quarantine/*/journal.db* {0}", state.display()),
+    );
+    ada.expect(0, "levelhead scale web=3 --yes");
     let nodes = ada.nodes();
 
     // The server fails at the last step, when the journal has already been closed here.
-    let obstacle = home(&rig, 1).join("came-from.json");
+    let obstacle = home(&rig, 1).join("state/came-from.json");
     let interrupt = || {
         ada.declare(&rig, Some(1), WEB);
         rig.set_program(
@@ -105,7 +114,10 @@ fn a_move_is_refused_for_local_nodes_and_an_interrupted_one_is_undone_or_finishe
     };
     interrupt();
     ada.declare(&rig, None, WEB);
-    ada.expect(0, "levelhead up -d --yes");
+    assert_has(
+        &ada.expect(0, "levelhead up --yes").err,
+        &["No changes: 3 nodes", "in the background"],
+    );
     assert_eq!((ada.driver_host(&rig), accepted(&rig, 1)), (None, vec![vec![]]));
     interrupt();
     ada.expect(0, "levelhead up --yes");
