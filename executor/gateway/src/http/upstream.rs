@@ -194,7 +194,8 @@ pub(super) async fn send(
             continue;
         }
         let error = error.into_error();
-        if error.is_user() {
+        // hyper also blames its user for a connection that was dropped because its host is lost.
+        if error.is_user() && copy.is_none() && !hold.node.is_cut_off() {
             return Err(Failure::Upload);
         }
         // Its other idle connections are most likely broken too.

@@ -20,7 +20,7 @@ use crate::commands::setup::import::{invalid, print_notes};
 pub(crate) struct Init {
     #[command(flatten)]
     file: FileArg,
-    /// Name of the run. The default is `local`, or the name of the project.
+    /// Name of the run. Without it, a project's name is used if there is one [default: local].
     #[arg(long)]
     run: Option<String>,
     /// Print a new run UUID instead of writing a file.

@@ -48,6 +48,21 @@ fn hosts_reach_each_other_without_the_driver_and_a_stranger_reaches_nothing() {
 }
 
 #[test]
+fn requests_on_their_way_to_a_host_that_goes_silent_get_another_node() {
+    let Some(rig) = Rig::start(2) else { return };
+    let ingress =
+        "[service.web]\ndomains = ['a.test']\ntls = false\n[ingress]\nhosts = ['10.77.0.11']\n";
+    let world = world(&rig, &(rig.provider("own") + &app("web", 2, "provider = 'own'") + ingress));
+    world.expect(0, &["up", "--yes"]);
+    // The first requests leave an open connection to the second host, which a later one then uses.
+    let ask = "curl -sS -m 60 -w '\\n' -H 'Host: a.test' '10.77.0.11/[1-4]'";
+    let pages = sh(&rig, None, &format!("{ask}; ip link set v2 down; {ask}"));
+    rig.reconnect(2);
+    assert!(pages.contains("web-0") && pages.contains("web-1"), "{pages}");
+    assert_eq!(pages.matches("hello").count(), 8, "{pages}");
+}
+
+#[test]
 fn firewall_between_hosts_is_named_and_tunnels_carry_the_traffic() {
     let Some(rig) = Rig::start(2) else { return };
     let firewall = |rule: &str| {
