@@ -254,7 +254,7 @@ impl State {
     pub(crate) async fn tick(&mut self) {
         self.flush_logs();
         if self.shared.is_retired() {
-            // Its remaining connections must follow the nodes, of which only the new gateway is told.
+            // Its remaining connections need current tables, and only the new gateway receives those.
             return self.load().await;
         }
         let is_free = |it: &&Stored| {

@@ -83,10 +83,7 @@ pub fn notes() -> &'static [String] {
 
 /// `text` with the paths that the files of the command line have on the person's machine.
 pub(crate) fn shown(text: &str) -> Cow<'_, str> {
-    match current().map(|it| &it.files_root).filter(|root| text.contains(*root)) {
-        Some(root) => text.replace(root, "").into(),
-        None => text.into(),
-    }
+    current().map_or_else(|| text.into(), |visit| text.replace(&visit.files_root, "").into())
 }
 
 /// The secrets that a server keeps in `base`, with those of the visit. `None` on any other machine.

@@ -109,7 +109,7 @@ fn is_ahead(other: &NodeRecord, record: &NodeRecord) -> bool {
     holds(other) || (asks && other.slot < record.slot && !other.spec.awaits_place())
 }
 
-/// Sites are told apart by their names. Two providers without sites may be one host. If both nodes
+/// A site is identified by its name. Two providers without sites may be one host. If both nodes
 /// are desired they are not, because the shape would have been refused. The same holds for the two
 /// sides of a migration.
 fn may_share_host(other: &NodeRecord, record: &NodeRecord, group: &GroupContext<'_>) -> bool {
