@@ -6,13 +6,16 @@ use std::{
 };
 
 use reconciler_core::{desired::SecretRef, id::ProviderName};
-use toml::de::{DeTable, DeValue};
+use toml::de::DeTable;
 
 use crate::{
     Inputs, ProviderDecl, ProviderRegistry, Source, StoreConfig, StoreKind,
     assemble::document::{Document, Texts},
     diagnostics::diagnostic::{Diagnostic, Report},
-    parse::reader::{At, Section},
+    parse::{
+        reader::{At, Section},
+        strings::strings,
+    },
     sections::{keys::TableSchema, provider},
 };
 
@@ -38,17 +41,8 @@ impl DriverHost {
     /// Relative paths start in `base`.
     pub(crate) fn of(host: Option<String>, tree: &DeTable<'_>, base: &Path) -> Self {
         let mut found = Self { host, ..Self::default() };
-        let tables = tree.iter().map(|(key, it)| (key.get_ref(), it.get_ref()));
-        let mut open: Vec<_> =
-            tables.filter(|(key, _)| !["group", "template"].contains(&key.as_ref())).collect();
-        while let Some((key, value)) = open.pop() {
-            if let DeValue::Table(table) = value {
-                open.extend(table.iter().map(|(key, it)| (key.get_ref(), it.get_ref())));
-            } else if let DeValue::Array(items) = value {
-                open.extend(items.iter().map(|item| (key, item.get_ref())));
-            } else if let Some(text) = value.as_str() {
-                found.add(key, text, base);
-            }
+        for (key, text) in strings(tree, |key| !["group", "template"].contains(&key)) {
+            found.add(key, text, base);
         }
         found
     }

@@ -7,5 +7,6 @@ pub(crate) mod reader;
 pub(crate) mod setting;
 pub mod source;
 pub(crate) mod spelling;
+pub(crate) mod strings;
 pub(crate) mod syntax;
 pub mod version;
