@@ -89,7 +89,10 @@ impl<'a> Layout<'a> {
     ) -> BTreeMap<Machine, Needs> {
         let mut layout = Self { view, services, providers, machines: BTreeMap::new() };
         layout.add_ingress();
-        if providers.values().any(|provider| provider.abilities().gateways.is_some()) {
+        // This runs after every pass, so the nodes are read only if a group can use an address.
+        let has_addresses = view.desired.services().next().is_some()
+            || view.desired.groups().any(|group| listed_groups(&group.spec).next().is_some());
+        if has_addresses && providers.values().any(|it| it.abilities().gateways.is_some()) {
             layout.add_callers();
         }
         layout.machines
