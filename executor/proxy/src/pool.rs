@@ -127,7 +127,7 @@ impl Pool {
         Starved(self)
     }
 
-    /// Calls [`Self::wake`] if there is an idle timeout.
+    /// Makes every connection check its silence, if there is an idle timeout.
     pub fn wake_if_limited(&self) {
         if self.limits().0.is_some() {
             self.wake();
