@@ -140,6 +140,8 @@ impl HostTunnels {
         let name = short_name(&format!("{run} {dir} {} {ip} {target}{whose}", self.name));
         let dir = format!("{}/tunnels/{name}", link.root().await?);
         let find = |record: &Record| record.from_node.iter().find(|it| it.dir == dir).cloned();
+        // A relay that is being closed keeps its port for a moment, so it must not be joined.
+        let closing = self.relays.lock().await;
         let shared = self.store().nodes().values().find_map(|node| find(&node.record));
         let (listen, run) = ((ip, 0).into(), (!is_for_gateway).then_some(run));
         let new = || FromNode { dir: dir.clone(), listen, target, is_for_agents, run };
@@ -149,6 +151,7 @@ impl HostTunnels {
             }
             Ok(())
         })?;
+        drop(closing);
         self.open(attempt).await?;
         let opened = self.store().get(attempt).as_ref().and_then(find);
         opened.map(|it| it.listen).ok_or_else(|| self.forwarder.broken())
