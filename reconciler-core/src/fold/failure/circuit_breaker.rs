@@ -40,7 +40,8 @@ impl ClusterState {
     ) -> bool {
         let Some(state) = self.group_mut(group) else { return true };
         let recent = state.recent_doubts(now);
-        if recent.saturating_add(signals.count) <= signals.limit {
+        // After a scale-down, the earlier signals alone may be above the limit.
+        if signals.count <= signals.limit.saturating_sub(recent) {
             if signals.count > 0 {
                 state.doubts.push((now, signals.count));
             }
@@ -78,7 +79,7 @@ impl ClusterState {
         let policy = state.records().next().map(|record| record.policy.clone());
         let most = policy.map_or(0, |policy| policy.mass_max(known));
         let (doubted, recent) = (state.doubted(), state.recent_doubts_at(now));
-        if doubted.saturating_add(recent) <= most {
+        if doubted <= most.saturating_sub(recent) {
             self.release_group(group);
         }
     }

@@ -4,7 +4,7 @@
 use reconciler_core::{
     desired::{ClusterShape, GroupKind, Policy},
     effect::{ExitStatus, Inspection, Listing, OwnedLease, WorkloadState},
-    fold::{EventKind, Fact, Verdict},
+    fold::{EventKind, Fact, Transition, Verdict},
     hold::HoldCode,
     id::Uuid,
     limits,
@@ -100,6 +100,25 @@ fn mass_exit_in_a_listing_holds_the_group_and_triggers_inspections() {
     let n_held = events.filter(|note| matches!(note.what, EventKind::Held(..))).count();
     assert_eq!(n_held, 1, "the hold is logged once");
     assert_eq!(count_in_stage(&state, StageName::Dormant), 10, "a repeated listing proves nothing");
+}
+
+#[test]
+fn signals_from_before_a_scale_down_do_not_keep_the_smaller_group_held() {
+    let shape = shape(&[("web", 20)]);
+    let gone = |n| {
+        in_stage(&shape, &format!("web-{n}"), NodeStage::Destroyed { at: at(0), failure: None })
+    };
+    let mut state = state((0..10).map(|n| ready(&shape, n)).chain((10..20).map(gone)));
+    list(&mut state, &[0, 1, 2, 3, 4, 5], &[], at(LATER));
+    assert_eq!(hold(&state), None);
+    for slot in (10..20).map(|n| slot(&format!("web-{n}"))) {
+        let reap = Fact::Decided { slot, transition: Transition::Reap };
+        assert_eq!(state.fold(reap, at(LATER)), Verdict::Applied);
+    }
+    list(&mut state, &[9], &[], at(LATER + 1));
+    assert_eq!(hold(&state), Some(HoldCode::MassUnhealthy));
+    list(&mut state, &[], &[], at(LATER + 2));
+    assert_eq!(hold(&state), None, "no node is in doubt");
 }
 
 /// A small group may always lose one node.
