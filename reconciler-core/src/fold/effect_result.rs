@@ -207,6 +207,9 @@ fn fold_definite(
         }
         return;
     }
+    if may_be_outage(f, error.class, seen.as_ref()) && brings_node_up(f, kind) {
+        return postpone(f, event, &error.message);
+    }
     if error.class == FailureClass::Fenced {
         f.emit(event);
         if matches!(f.record.stage, NodeStage::LeaseRequested) {
@@ -253,6 +256,14 @@ fn fold_definite(
             classify::retry_later(f, &error.message);
         }
     }
+}
+
+/// True if the failure may be the first sign that the node's host is down. That is reported a moment
+/// later, and must not use up the only attempt of a job.
+fn may_be_outage(f: &NodeUpdate<'_>, class: FailureClass, seen: Option<&Inspection>) -> bool {
+    let is_silent = seen.is_none_or(|seen| matches!(seen, Inspection::Unknown { .. }));
+    let is_on_host = f.record.spec.site().is_some();
+    class == FailureClass::Unavailable && is_on_host && is_silent && !classify::is_last_try(f)
 }
 
 /// True for a step whose failure would fail the attempt.

@@ -104,3 +104,16 @@ fn down_waits_for_a_dead_host_until_it_is_forgotten() {
     world.expect(0, &["up", "--yes"]);
     assert_eq!(running_on(&rig, &world, 1), ["web-0", "web-1"]);
 }
+
+#[test]
+fn job_that_starts_as_its_host_dies_runs_on_another() {
+    let Some(mut rig) = Rig::start(2) else { return };
+    let job = "[group.digest]\ncount = 1\nprovider = 'own'\nkind = 'job'\nschedule = 'manual'\n\
+               boot.command = 'true'\n";
+    let mut world = rig.world(&format!("{}{job}{STATELESS}", rig.provider("own")));
+    world.drive();
+    world.until_state("converged");
+    rig.power_off(1);
+    world.expect(0, &["run", "digest", "--yes"]);
+    assert!(world.events().iter().all(|event| event["kind"] != "hold"), "{:?}", world.events());
+}
