@@ -222,7 +222,11 @@ impl Session {
                 stream.reset_on_close();
                 return Poll::Ready(End::Closed);
             }
-            Poll::Ready(PipeEnd::Finished) => self.is_finishing = true,
+            // Closing a TCP connection whose node has finished says the same, with one call less.
+            Poll::Ready(PipeEnd::Finished) => {
+                self.is_finishing =
+                    self.down.end.is_none() || matches!(stream, Upstream::Passed(_));
+            }
             // A node that takes no more bytes may still have sent a response.
             Poll::Ready(PipeEnd::ReceiverLost) | Poll::Pending => {}
         }
