@@ -7,6 +7,8 @@ use crate::time::Timestamp;
 /// The pause after each failed order, in minutes. The last one repeats. Let's Encrypt allows five
 /// failed validations of a name in an hour.
 const PAUSES: [u64; 7] = [1, 4, 15, 45, 120, 240, 360];
+/// The time within which there are at most four orders, in milliseconds.
+const WINDOW: u64 = 61 * 60_000;
 
 /// The time in which a certificate is valid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,6 +26,12 @@ pub struct Orders {
     pub count: u32,
     /// The start of the latest one.
     pub last: Option<Timestamp>,
+    /// The starts of the three before it, newest first.
+    #[serde(default)]
+    earlier: [Option<Timestamp>; 3],
+    /// A person has asked for the next one, so it skips the pause.
+    #[serde(default)]
+    is_requested: bool,
 }
 
 impl Validity {
@@ -39,17 +47,28 @@ impl Orders {
     pub fn next(self, current: Option<Validity>, now: Timestamp) -> Timestamp {
         let nth = usize::try_from(self.count.saturating_sub(1)).unwrap_or(usize::MAX);
         let pause = PAUSES.get(nth).or(PAUSES.last()).map_or(0, |it| it.saturating_mul(60_000));
-        // After the clock was set back, the latest order seems to lie ahead.
-        let last =
-            self.last.filter(|last| last.as_millis() <= now.as_millis().saturating_add(pause));
-        let retry = last.map(|last| Timestamp::from_millis(last.as_millis().saturating_add(pause)));
-        retry.into_iter().chain(current.map(Validity::renewal)).fold(now, Ord::max)
+        let after = |order: Option<Timestamp>, pause: u64| {
+            // After the clock was set back, an order seems to lie ahead.
+            let order = order.filter(|at| at.as_millis() <= now.as_millis().saturating_add(pause));
+            order.map(|at| Timestamp::from_millis(at.as_millis().saturating_add(pause)))
+        };
+        let [.., fourth] = self.earlier;
+        let retry = after(self.last.filter(|_| !self.is_requested), pause);
+        let limits = [retry, after(fourth, WINDOW), current.map(Validity::renewal)];
+        limits.into_iter().flatten().fold(now, Ord::max)
     }
 
     /// These orders and one that starts `now`.
     #[must_use]
     pub const fn and_one_at(self, now: Timestamp) -> Self {
-        Self { count: self.count.saturating_add(1), last: Some(now) }
+        let ([second, third, _], count) = (self.earlier, self.count.saturating_add(1));
+        Self { count, last: Some(now), earlier: [self.last, second, third], is_requested: false }
+    }
+
+    /// These orders after a person has asked for another, having perhaps fixed the cause.
+    #[must_use]
+    pub const fn requested(self) -> Self {
+        Self { is_requested: true, ..self }
     }
 }
 
@@ -85,6 +104,17 @@ mod tests {
         }
         assert!(times.iter().zip(times.iter().skip(4)).all(|(first, fifth)| fifth - first > HOUR));
         assert!(times.iter().zip(times.iter().skip(1)).all(|(one, next)| next - one <= 6 * HOUR));
+    }
+
+    #[test]
+    fn request_skips_the_pause_but_not_the_hourly_limit() {
+        let mut orders = Orders::default();
+        for _ in 0..4 {
+            assert_eq!(orders.requested().next(None, day(1)), day(1));
+            orders = orders.requested().and_one_at(day(1));
+            assert!(orders.next(None, day(1)) > day(1));
+        }
+        assert!(orders.requested().next(None, day(1)).since(day(1)).get() > HOUR);
     }
 
     #[test]

@@ -129,6 +129,16 @@ impl Gateways {
         hub.spawn(certificates::keep(Arc::clone(&hub)));
         Self(hub)
     }
+
+    /// Repeats the failed orders of certificates, because a person has applied the file.
+    pub fn retry_orders(&self) {
+        let (hub, state) = (&self.0, &mut *locked(&self.0.state));
+        state.certificates.request((hub.around.clock)());
+        if let Some(view) = hub.view().filter(|_| !state.layout.1.is_empty()) {
+            crate::status::write(hub, state, &view);
+            hub.orders.notify_one();
+        }
+    }
 }
 
 impl Drop for Gateways {

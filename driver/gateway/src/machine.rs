@@ -43,7 +43,7 @@ impl Machine {
     /// Its name among the run's gateways.
     pub(crate) fn name(&self) -> String {
         match self {
-            Self::Driver => "driver".to_owned(),
+            Self::Driver => Member::DRIVER.to_owned(),
             Self::Host(provider, site) => format!("{provider}/{site}"),
         }
     }

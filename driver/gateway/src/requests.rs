@@ -65,6 +65,7 @@ pub async fn check(
         return Ok(());
     }
     let request = |_: &Machine| Request::Check(target.uuid, Box::new(ingress.clone()));
+    let mut obstacles = Vec::new();
     for (machine, reply) in ask(target, providers, request).await {
         let Ok(Reply::Refused(obstacle)) = reply else { continue };
         // A service's own proxy gives up such a port in this change.
@@ -74,12 +75,13 @@ pub async fn check(
         if matches!(obstacle, Obstacle::CannotBind { address, .. } if is_own(address.port())) {
             continue;
         }
-        let (what, advice) = obstacle.explain(&machine.to_string());
-        return Err(refuse(RefusalKind::Forbidden, what)
-            .with_code(RefusalCode::PortInUse)
-            .with_hint(advice));
+        obstacles.push((machine, obstacle));
     }
-    Ok(())
+    let Some((_, first)) = obstacles.first() else { return Ok(()) };
+    let alike = obstacles.iter().filter(|(_, obstacle)| obstacle == first);
+    let machines: Vec<_> = alike.map(|(machine, _)| machine.to_string()).collect();
+    let (what, advice) = first.explain(&machines.join(" and "));
+    Err(refuse(RefusalKind::Forbidden, what).with_code(RefusalCode::PortInUse).with_hint(advice))
 }
 
 /// Refuses the files of a certificate for a service that its provider serves.

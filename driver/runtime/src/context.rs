@@ -28,6 +28,8 @@ pub(crate) struct Context {
     pub(crate) journal: JournalWriter,
     pub(crate) facts: FactQueue,
     pub(crate) notifications: Notifications,
+    /// `None` until the loop runs, and in the simulator.
+    pub(crate) gateways: Option<driver_gateway::Gateways>,
     /// The resource records as of the last commit, shared with the providers.
     pub(crate) directory: ResourceDirectory,
     pub(crate) secrets: executor_plugin::secret::Secrets,

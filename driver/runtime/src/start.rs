@@ -381,6 +381,7 @@ fn assemble(
     let runner = ResourceRunner::new(handlers, fence);
     let cx = Context {
         controller,
+        gateways: None,
         directory,
         secrets: options.secrets.clone(),
         dispatcher,

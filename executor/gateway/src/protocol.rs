@@ -189,6 +189,13 @@ impl Ingress {
     }
 }
 
+impl Member {
+    /// The name of the driver's machine.
+    pub const DRIVER: &str = "driver";
+    /// The file in a run's state directory with the certificate that its members share.
+    pub const IDENTITY_FILE: &str = "gateways/identity.pem";
+}
+
 impl Obstacle {
     pub(crate) fn cannot_bind(address: SocketAddr, error: &io::Error) -> Self {
         Self::CannotBind { address, errno: error.raw_os_error().unwrap_or_default() }

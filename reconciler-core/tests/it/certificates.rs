@@ -18,6 +18,8 @@ enum Outcome {
     /// A certificate that is valid for this long.
     Issued(u64),
     Failed,
+    /// It fails, and a person asks for the next one at once.
+    Retried,
     /// The driver dies, and the next one starts this much later with what was stored.
     Crashed(u64),
 }
@@ -49,6 +51,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     let outcome = prop_oneof![
         2 => (DAY..=90 * DAY).prop_map(Outcome::Issued),
         6 => Just(Outcome::Failed),
+        4 => Just(Outcome::Retried),
         3 => prop_oneof![0..MINUTE, 0..HOUR].prop_map(Outcome::Crashed),
     ];
     let within = |most: u64| -most.cast_signed()..most.cast_signed();
@@ -81,6 +84,7 @@ fn play(steps: &[Step]) -> Vec<Sent> {
                 (orders, held) = (Orders::default(), Some(Validity { from, until }));
             }
             Outcome::Failed => {}
+            Outcome::Retried => orders = orders.requested(),
             Outcome::Crashed(downtime) => {
                 orders = serde_json::from_value(serde_json::json!(orders)).expect("stored orders");
                 real += downtime;

@@ -55,11 +55,6 @@ use crate::{
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 const POLL_PERIOD: Duration = Duration::from_millis(20);
 
-/// No journal has this key. Without it, the hosts would refuse each other until all have a new one.
-const GATEWAY_IDENTITY: &str = "gateways/identity.pem";
-/// The name of the driver's machine among the run's gateways.
-const GATEWAY_MEMBER: &str = "driver";
-
 /// A machine that can have a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -223,8 +218,9 @@ pub(crate) async fn leave(context: &Context, to: &Place, backup: &Path) -> Outco
     let specs = || live.iter().flat_map(|it| code::specs(&it.shape));
     let kept = SecretValues::kept_in(&context.base_dir()).map_err(&failed)?;
     let mut keys = driver_documents::keys::files(dir).map_err(&failed)?;
-    let identity = if_found(fs::read(dir.join(GATEWAY_IDENTITY))).map_err(&failed)?;
-    keys.extend(identity.map(|identity| (GATEWAY_IDENTITY.to_owned(), identity)));
+    // No journal has this key. Without it, the hosts would refuse each other until all have a new one.
+    let identity = if_found(fs::read(dir.join(Member::IDENTITY_FILE))).map_err(&failed)?;
+    keys.extend(identity.map(|identity| (Member::IDENTITY_FILE.to_owned(), identity)));
     Ok(Parcel {
         secrets: kept
             .unwrap_or_else(|| SecretValues::read(code::secrets(specs()), &context.base_dir())),
@@ -264,7 +260,7 @@ pub(crate) async fn clear(paths: &StatePaths) -> Outcome {
     if let Some((row, fence)) = journal.and_then(|it| Some((it.shape?, it.fence))) {
         let nothing = ClusterShape::empty(row.shape.run.clone(), row.shape.uuid);
         stop_proxies(paths, nothing, fence.next()).await;
-        let own = Request::Remove(Member { run: row.shape.uuid, name: GATEWAY_MEMBER.to_owned() });
+        let own = Request::Remove(Member { run: row.shape.uuid, name: Member::DRIVER.to_owned() });
         let removed =
             async { executor_gateway::send(&executor_gateway::local_root()?, &own).await };
         removed.await.map_err(cannot("remove the run from the gateway"))?;

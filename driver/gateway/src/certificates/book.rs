@@ -46,6 +46,8 @@ pub(crate) struct Certificates {
     shape: Option<Arc<ClusterShape>>,
     pub(super) domains: BTreeMap<String, Domain>,
     pub(super) challenges: BTreeMap<String, String>,
+    /// When a person last applied the file. An order that failed before then is repeated.
+    requested_at: Option<Timestamp>,
 }
 
 /// A short name for an authority, so that a switch from a staging one gets new certificates.
@@ -123,7 +125,27 @@ impl Certificates {
                 });
             }
         }
+        self.hasten((hub.around.clock)());
         true
+    }
+
+    /// Lets the failed orders be repeated as soon as the authority's limits allow.
+    pub(crate) fn request(&mut self, now: Timestamp) {
+        self.requested_at = Some(now);
+        self.hasten(now);
+    }
+
+    fn hasten(&mut self, now: Timestamp) {
+        for domain in self.domains.values_mut() {
+            let orders = domain.failures.orders;
+            if orders.last.zip(self.requested_at).is_some_and(|(last, asked)| last < asked) {
+                domain.failures.orders = orders.requested();
+                // The domain is pending again, so that `up` waits for the new result.
+                if domain.next_order(now) <= now {
+                    domain.failures.problem = None;
+                }
+            }
+        }
     }
 
     /// Adds the certificates and the open challenges.

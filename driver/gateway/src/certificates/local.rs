@@ -8,7 +8,10 @@ use std::{
     time::Duration,
 };
 
-use executor_gateway::{certified_key, protocol::Pem};
+use executor_gateway::{
+    certified_key,
+    protocol::{Member, Pem},
+};
 use executor_plugin::{
     atomic_file::{if_found, write_private},
     volume::create_private_dir,
@@ -80,7 +83,7 @@ pub(super) fn issue(domain: &str, now: Timestamp) -> Result<Pem, Box<dyn Error>>
 /// The certificate that the run's gateways show each other. It is in no journal or backup: a driver
 /// that lacks it makes another, and gives that to all of them.
 pub(crate) fn identity(around: &Surroundings) -> Pem {
-    let path = around.state_dir.join("gateways/identity.pem");
+    let path = around.state_dir.join(Member::IDENTITY_FILE);
     let of_text = |text: String| Pem { chain: text.clone(), key: text };
     if let Some(stored) =
         fs::read_to_string(&path).ok().map(of_text).filter(|pem| certified_key(pem).is_ok())

@@ -39,10 +39,16 @@ impl Certificate {
 
 /// Reads the files of `tls = { cert, key }`.
 pub(crate) fn own_files(cert: &str, key: &str, domain: &str) -> Result<Certificate, String> {
-    let read = |path| {
-        std::fs::read_to_string(path).map_err(|error| format!("cannot read {path}: {error}"))
+    let read = |path, tool| {
+        let bytes = std::fs::read(path).map_err(|error| format!("cannot read {path}: {error}"))?;
+        String::from_utf8(bytes).map_err(|_binary| {
+            format!(
+                "{path} is not in PEM; convert a DER file with \
+                 `openssl {tool} -inform der -in FILE -out FILE.pem`"
+            )
+        })
     };
-    let pem = Pem { chain: read(cert)?, key: read(key)? };
+    let pem = Pem { chain: read(cert, "x509")?, key: read(key, "pkey")? };
     Certificate::new(pem, domain).map_err(|why| format!("{cert}: {why}"))
 }
 
@@ -96,6 +102,12 @@ mod tests {
             (validity.from.as_millis(), validity.until.as_millis()),
             (1_577_836_800_000, 2_840_140_800_000)
         );
+    }
+
+    #[test]
+    fn binary_file_gets_the_command_that_converts_it() {
+        let why = super::own_files("/bin/sh", "/bin/sh", "a.test").err().unwrap();
+        assert!(why.contains("is not in PEM") && why.contains("openssl x509 -inform der"), "{why}");
     }
 
     #[test]

@@ -66,9 +66,9 @@ impl EventLoop {
         });
         let mut watchers = self.spawn_watchers();
         let deliveries = self.start_deliveries();
-        let gateways = self.start_gateways();
+        self.cx.gateways = self.start_gateways();
         let ended = self.run().await;
-        drop(gateways);
+        self.cx.gateways = None;
         if ended.is_ok() {
             self.cx.notifications.notifier.close(deliveries).await;
             crate::notifications::record_problems(&mut self.cx);

@@ -115,6 +115,9 @@ pub(crate) fn apply(
             let view = Accepted { generation: confirmed.generation, plan: confirmed.instead };
             cx.journal.defer(ticket, view, answer);
             cx.facts.set_trigger("shape");
+            if let (Some(gateways), Edit::File { .. }) = (&cx.gateways, &change.edit) {
+                gateways.retry_orders();
+            }
             return Some(change.edit);
         }
     }

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use super::support::{Authority, app, domain, world, write};
+use super::support::{Authority, app, domain, world};
 use crate::{ssh::support::Rig, support::world::until_true};
 
 #[test]
@@ -34,13 +34,17 @@ fn failed_order_names_its_cause_and_backs_off_and_a_certificate_is_kept() {
         told()
     );
     let retry = domain(&world)["retry_at"].clone();
-    world.expect(0, &["up", "--yes"]);
+    world.drive();
+    world.until_state("converged");
     // On a very slow machine the pause may be over.
     assert!(orders() == 1 || domain(&world)["retry_at"] != retry, "a new driver keeps the pause");
+    let before = orders();
+    assert!(world.expect(0, &["up", "--yes"]).err.contains("must point"));
+    assert!(orders() > before, "`up` does not");
+    world.stop_drivers();
 
     // The authority asks the host that has no node.
     authority.point_names_to(&rig, &hosts[1]);
-    write(&world, &body.replace("ops@", "admin@"));
     let up = world.expect(0, &["up", "--yes"]).err;
     assert!(up.contains("service web: https://shop.test (certificate until"), "{up}");
     assert_eq!(hosts.each_ref().map(|host| authority.get(&rig, host)), ["web-0 hello"; 2]);

@@ -181,18 +181,20 @@ fn runs_share_the_ports_but_not_a_domain() {
 
 #[test]
 fn user_who_may_not_bind_the_ports_gets_the_command_that_allows_it() {
-    let Some(rig) = Rig::start(1) else { return };
-    rig.add_user(1);
+    let Some(rig) = Rig::start(2) else { return };
+    (1..=2).for_each(|host| rig.add_user(host));
     let provider = rig.provider("own").replace("root@", "deploy@");
     let ingress = format!(
-        "[ingress]\nhosts = ['{}']\n[service.web]\ndomains = ['a.test']\ntls = false\n",
-        Rig::address(1)
+        "[ingress]\nhosts = {:?}\n[service.web]\ndomains = ['a.test']\ntls = false\n",
+        [1, 2].map(Rig::address)
     );
     let world = world(&rig, &format!("{provider}{}{ingress}", app("web", 1, "provider = 'own'")));
     let refused = world.run(&["up", "--yes"]);
-    assert!(refused.err.contains("may not listen on port 80 of host 10.77.0.11"), "{refused:?}");
+    assert!(refused.err.contains("port 80 of host 10.77.0.11 and host 10.77.0.12"), "{refused:?}");
     let setting = refused.err.split_once("`echo ").unwrap().1.split(' ').next().unwrap();
-    rig.on_host(1, &format!("sysctl {setting}"));
+    for host in 1..=2 {
+        rig.on_host(host, &format!("sysctl {setting}"));
+    }
     world.expect(0, &["up", "--yes"]);
     assert_eq!(sh(&rig, None, "curl -sS -H 'Host: a.test' 10.77.0.11"), "web-0 hello");
 }
