@@ -4,7 +4,7 @@
 //! server keeps the result beside a readable copy of the file, and uses it in place of that copy.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fs, io,
     path::{Path, PathBuf},
 };
@@ -27,6 +27,9 @@ pub struct Delivered {
     pub startup: Startup,
     pub shape: ClusterShape,
     pub digest: String,
+    /// The files that it was made from, relative to its folder, and whether each existed.
+    #[serde(default)]
+    files: BTreeMap<PathBuf, bool>,
 }
 
 impl Delivered {
@@ -35,7 +38,30 @@ impl Delivered {
         // The server finds a run by its name.
         let inputs = &Inputs { uuid: None, ..inputs.clone() };
         let (startup, shape) = (Startup::of(file, inputs), file.shape_to_apply(inputs));
-        Self { startup, shape, digest: file.loaded.digest.clone() }
+        let folder = file.files.first().and_then(|own| own.parent()).unwrap_or(Path::new(""));
+        let describe =
+            |path: &PathBuf| (path.strip_prefix(folder).unwrap_or(path).to_owned(), path.exists());
+        let files = file.files.iter().map(describe).collect();
+        Self { startup, shape, digest: file.loaded.digest.clone(), files }
+    }
+
+    /// An optional env file that `earlier` was made with and this one without, if nodes would lose
+    /// variables. Git usually ignores such a file, so a new checkout lacks it.
+    pub fn lost_variables<'a>(
+        &'a self,
+        earlier: &'a Self,
+    ) -> Option<(&'a Path, BTreeSet<&'a str>)> {
+        let mut missing = self.files.iter().filter(|(_, exists)| !**exists).map(|(path, _)| path);
+        let file = missing.find(|path| earlier.files.get(*path) == Some(&true))?;
+        let names = |boot: &'a BootSpec| -> BTreeSet<&'a str> {
+            boot.env.keys().chain(boot.secret_env.keys()).map(String::as_str).collect()
+        };
+        let mut lost = BTreeSet::new();
+        for group in self.shape.groups() {
+            let Some(before) = earlier.shape.group(&group.group) else { continue };
+            lost.extend(&names(&before.spec.boot) - &names(&group.spec.boot));
+        }
+        (!lost.is_empty()).then_some((file, lost))
     }
 
     /// The one that stands for the cluster file `file`, if any.

@@ -43,6 +43,7 @@ pub use convert::{
 pub use diagnostics::{
     diagnostic::Diagnostic,
     render::{ConfigError, PlaceView, ProblemView, Problems, SHOWN_MAX},
+    suggest::nearest,
 };
 pub use inputs::Inputs;
 pub use load::{

@@ -87,6 +87,14 @@ pub(crate) fn named(providers: &Providers, host: &str) -> Outcome<Target> {
     }
 }
 
+/// The listed host of which `host` is probably a misspelling.
+pub(crate) fn similar(providers: &Providers, host: &str) -> Option<String> {
+    let names: Vec<_> = listed(providers).map(|it| it.name).collect();
+    let target: Target = host.parse().ok()?;
+    let nearest = driver_config::nearest(target.host(), names.iter().map(String::as_str))?;
+    (nearest != target.host()).then(|| nearest.to_owned())
+}
+
 /// Makes `providers` log in with the run's files in the server's directory `dir`.
 pub(crate) fn for_server(providers: &mut Providers, dir: &Path) -> Outcome {
     for (name, ProviderDecl { kind, options, .. }) in providers {

@@ -1,10 +1,7 @@
 //! Suggestions for misspelled names.
 
 /// Returns the candidate most similar to `word`, if one is close enough to be a likely typo.
-pub(crate) fn nearest<'a>(
-    word: &str,
-    candidates: impl IntoIterator<Item = &'a str>,
-) -> Option<&'a str> {
+pub fn nearest<'a>(word: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     // A word this long is not a typo of any name, and comparing it would be slow.
     if word.len() > 64 {
         return None;

@@ -12,7 +12,13 @@ use reconciler_core::{
 
 /// The warning for the checkout of `who` in `dir`, if one is due.
 pub(super) fn warning(live: &ClusterShape, dir: &Path, who: &str) -> Option<String> {
-    let last = live.origin().releases.list.iter().rfind(|it| it.kind == Kind::Deploy)?;
+    // A release that was rolled back has nothing left to undo.
+    let is_live = |release: &Release| {
+        let mut steps = release.groups.iter();
+        steps.any(|(name, step)| live.group(name).is_some_and(|group| group.revision == step.to))
+    };
+    let mut deploys = live.origin().releases.list.iter().filter(|it| it.kind == Kind::Deploy);
+    let last = deploys.rfind(|release| is_live(release))?;
     let Release { number, author, commit, .. } = &**last;
     let (author, commit) = (author.to_string(), commit.as_ref().map(ToString::to_string));
     // A release from before the driver was on a server names no machine.

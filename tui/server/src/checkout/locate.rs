@@ -60,7 +60,13 @@ impl Checkout {
     pub(super) fn connect(&self, providers: &Providers, host: &str) -> Outcome<Server> {
         let target = hosts::named(providers, host)?;
         let options = hosts::options_for(providers, &target).unwrap_or_default();
-        Server::connect(self, target, options)
+        Server::connect(self, target, options).map_err(|mut failure| {
+            let near = hosts::similar(providers, host);
+            failure.details.extend(near.map(|name| {
+                format!("No provider has this host; did you mean `host = \"{name}\"`?")
+            }));
+            failure
+        })
     }
 
     /// Connects to a place that a mark names.

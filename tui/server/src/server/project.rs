@@ -14,7 +14,12 @@ use driver_controller::StartMode;
 use executor_plugin::volume::create_private_dir;
 use executor_source::{Store, id_of};
 use reconciler_core::desired::{ClusterShape, NodeSpec};
-use tui_session::{context::Context, known_runs::KnownRun, visit::Visit};
+use tui_session::{
+    context::Context,
+    known_runs::KnownRun,
+    output::exit::{Exit, Failure},
+    visit::Visit,
+};
 
 use super::home::Home;
 use crate::{
@@ -26,6 +31,22 @@ use crate::{
 pub(super) const NAMED: &str = "named";
 /// Exists in a visit once its file is that of the project.
 pub(super) const COMMITTED: &str = "committed";
+
+/// Refuses a file that would take variables from the nodes only because an env file is missing.
+pub(super) fn check_env_files(home: &Home, visit: &Visit) -> Outcome {
+    let earlier = home.delivered().ok().flatten();
+    let both = visit.file.as_ref().zip(earlier.as_ref());
+    let Some((file, lost)) = both.and_then(|(new, old)| new.lost_variables(old)) else {
+        return Ok(());
+    };
+    let (file, lost) = (file.display(), Vec::from_iter(lost).join(", "));
+    let text = format!(
+        "this checkout lacks {file}, which the last deploy had, so the nodes would lose {lost}"
+    );
+    let hint =
+        format!("copy {file} from that checkout, or create an empty file to go without them");
+    Err(Failure::new(Exit::Refused, text).hint(hint))
+}
 
 /// Makes the file, the secrets and the named files of the visit in `dir` those of the run. The
 /// caller holds the lock of the home.

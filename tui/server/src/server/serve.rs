@@ -302,6 +302,7 @@ impl Server<'_> {
 
     fn prepare(&mut self, mut visit: Box<Visit>) -> Outcome {
         if visit.release.is_some() {
+            super::project::check_env_files(&self.home, &visit)?;
             let kept = SecretValues::kept_in(&self.home.project()).unwrap_or_default();
             visit.notes.extend(secret_notes(&visit.secrets, &kept.unwrap_or_default()));
         }

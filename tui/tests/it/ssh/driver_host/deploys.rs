@@ -47,6 +47,7 @@ fn a_run_outlives_its_checkout_and_its_servers_reboot_and_obeys_another_checkout
     assert_has(&plan, &["this checkout is behind", "release 2, which ada@hub deployed", "1 file"]);
 
     bob.expect(0, "levelhead rollback --yes");
+    assert!(!bob.expect(0, "levelhead plan").out.contains("is behind"));
     assert_eq!(
         bob.expect(7, "echo in | levelhead exec web-1 -- sh -c 'cat - version; exit 7'").out,
         "in\n1"
@@ -104,6 +105,24 @@ fn secrets_and_named_files_reach_the_server_only_with_a_confirmed_plan() {
     assert_eq!([read("seen"), read("tell.sh")], ["first-7f3a second-9b2e third-5c1d\n", "true"]);
     ada.expect(0, "levelhead up --yes && levelhead restart job --yes");
     assert_eq!([read("seen"), read("tell.sh")], ["fourth-1e8f second-9b2e third-5c1d\n", "false"]);
+}
+
+#[test]
+fn a_checkout_without_the_env_file_cannot_take_its_variables_from_the_nodes() {
+    let Some(rig) = Rig::start(1) else { return };
+    let ada = Checkout::new(&rig, "ada");
+    let body = format!("{WEB}boot.env_file = {{ path = '.env', required = false }}\n");
+    ada.write_file(&format!("driver.host = '10.77.0.12'\n{}{body}", rig.provider("own")));
+    assert_has(&ada.expect(69, "levelhead plan").err, &["did you mean `host = \"10.77.0.11\"`"]);
+    ada.declare(&rig, Some(1), &body);
+    ada.write(".env", "API_TOKEN=first-7f3a\nMODE=live\n");
+    ada.expect(0, "levelhead up --yes");
+
+    let (bob, before) = (ada.copy_for("bob"), ada.nodes());
+    let refused = bob.expect(71, "rm .env; levelhead up --yes").err;
+    assert_has(&refused, &["lacks .env", "API_TOKEN, MODE", "empty file"]);
+    assert_eq!(bob.nodes(), before);
+    assert_has(&bob.expect(0, "touch .env; levelhead plan").out, &["MODE"]);
 }
 
 #[test]
