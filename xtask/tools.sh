@@ -2,8 +2,9 @@
 # Installs the outside programs that tests run, into a directory of their own. No service starts.
 #
 #   tools.sh install     downloads them, unless they are there
-#   tools.sh path NAME   prints the path of etcd, etcd-current, etcdctl, promtool, cosign, uv, or a
-#                        python that has opentelemetry-proto; it waits for an installation that is in progress
+#   tools.sh path NAME   prints the path of etcd, etcd-current, etcdctl, promtool, cosign, uv, a
+#                        python that has opentelemetry-proto, or python-clouds, which has mypy, moto and
+#                        the clients of examples/providers; it waits for an installation that is in progress
 set -euo pipefail
 tools=${LEVELHEAD_TOOLS:-/var/tmp/levelhead-tools}
 project=$(realpath "$(dirname "$0")/..")
@@ -29,6 +30,7 @@ install() {
         chmod +x bin/python
     fi
     [ -x bin/uv ] || install_uv
+    [ -x bin/python-clouds ] || install_clouds
     [ -x bin/etcd-current ] || install_current_etcd
 }
 
@@ -40,6 +42,16 @@ install_uv() {
         --requirement "$project/examples/django/requirements.txt"
     "${pip[@]}" install --target uv uv
     ln -sf "$tools/uv/bin/uv" bin/
+}
+
+# Few of these modules are ever imported, so they are compiled on first use.
+install_clouds() {
+    python3 -m pip install -q --disable-pip-version-check --no-compile --no-warn-conflicts --upgrade \
+        --target clouds --requirement "$project/examples/providers/requirements.txt" \
+        botocore==1.45.8 requests==2.34.2 'moto[ec2]==5.2.7' flask==3.1.3 flask-cors==6.0.5 \
+        mypy==2.5.0 botocore-stubs==1.43.126 types-boto3-lite==1.43.119 types-boto3-ec2==1.43.118
+    printf '#!/bin/sh\nPYTHONPATH="%s" exec python3 "$@"\n' "$tools/clouds" >bin/python-clouds
+    chmod +x bin/python-clouds
 }
 
 # Takes the server from Debian's unstable suite, with package lists of its own.

@@ -12,8 +12,14 @@ use crate::{
 };
 
 /// Parts of the names of the tests that run a program from `xtask/tools.sh`.
-const NEED_TOOLS: [&str; 5] =
-    ["etcd", "containers::supply", "monitoring::alerts", "monitoring::export", "bundle::metrics"];
+const NEED_TOOLS: [&str; 6] = [
+    "etcd",
+    "containers::supply",
+    "monitoring::alerts",
+    "monitoring::export",
+    "bundle::metrics",
+    "ssh::clouds",
+];
 
 /// How the binaries under test are linked.
 #[derive(Clone, Copy, Debug)]

@@ -1,5 +1,6 @@
 //! Nodes on real sshd hosts, each in a network namespace of its own.
 
+mod clouds;
 #[cfg(feature = "docker")]
 pub(crate) mod containers;
 mod django;
