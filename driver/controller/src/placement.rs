@@ -66,8 +66,13 @@ pub(super) fn check(forecast: &Forecast) -> Result<(), Refusal> {
         subject(first),
         first.what
     );
-    let more_room = "add a host or another entry of `providers`, raise a `capacity`, or relax \
-                     `placement.require`; then plan again";
+    let more_room = if first.lacks_gpus {
+        "or list the devices of the provider or host, as in `gpus = [0, 1]`; two nodes may share \
+         a device that is listed twice"
+    } else {
+        "add a host or another entry of `providers`, raise a `capacity`, or relax \
+                     `placement.require`; then plan again"
+    };
     let hint = if first.is_surge {
         format!("set `max_surge = 0` and `max_unavailable = 1`, {more_room}")
     } else if first.has_volume {

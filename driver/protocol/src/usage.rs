@@ -33,6 +33,12 @@ pub struct NodeUsage {
     pub cpu_percent: Option<f64>,
     /// The memory in use, without file cache. `None` if unknown.
     pub memory_bytes: Option<u64>,
+    /// The utilization of its GPUs, where 100 is one device.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gpu_percent: Option<f64>,
+    /// The memory in use on its GPUs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gpu_memory_bytes: Option<u64>,
     /// How often it was started again after a failure or an exit.
     pub restarts: u64,
     /// The time since the workload started. `None` if it is not running.
@@ -59,6 +65,12 @@ pub struct GroupUsage {
     pub cpu_percent: Option<f64>,
     /// The sum of the known memory use.
     pub memory_bytes: Option<u64>,
+    /// The utilization of its GPUs, where 100 is one device.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gpu_percent: Option<f64>,
+    /// The memory in use on its GPUs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gpu_memory_bytes: Option<u64>,
     /// The sum of the restarts.
     pub restarts: u64,
     /// The shortest uptime of a running node.
@@ -87,6 +99,11 @@ impl GroupUsage {
             running: uptimes.clone().count() as u64,
             cpu_percent: total_percent(nodes.iter().filter_map(|node| node.cpu_percent)),
             memory_bytes: nodes.iter().filter_map(|it| it.memory_bytes).reduce(u64::saturating_add),
+            gpu_percent: total_percent(nodes.iter().filter_map(|node| node.gpu_percent)),
+            gpu_memory_bytes: nodes
+                .iter()
+                .filter_map(|node| node.gpu_memory_bytes)
+                .reduce(u64::saturating_add),
             restarts: nodes.iter().map(|node| node.restarts).sum(),
             uptime_ms: uptimes.min(),
         }

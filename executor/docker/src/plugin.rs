@@ -4,15 +4,15 @@ use std::{collections::BTreeSet, net::IpAddr, sync::Arc, time::Duration};
 
 use executor_plugin::{
     Abilities, AccessError, BoxFuture, Capabilities, EffectContext, Exec, ExecCall, ExecIo, Exit,
-    Fencing, ImageRequest, ImageResponse, Images, Leased, LogRequest, LogSender, Logs, NodeRef,
-    ProbeCall, ProviderPlugin, ProvisionPlugin, PullProgress, ResourceDirectory, SessionSink,
-    StartRequest, Stopped, Usage, UsageSample, Warning, Warnings,
+    Fencing, Gpus, ImageRequest, ImageResponse, Images, Leased, LogRequest, LogSender, Logs,
+    NodeRef, ProbeCall, ProviderPlugin, ProvisionPlugin, PullProgress, ResourceDirectory,
+    SessionSink, StartRequest, Stopped, Usage, UsageSample, Warning, Warnings, gpus,
 };
 use reconciler_core::{
     desired::NodeSpec,
     effect::{EffectFailure, ExitStatus, HookRun, Inspection, Listing, NodeRequest},
     id::{AttemptId, Fence, LogicalNodeId, RevisionDigest, Uuid},
-    observed::{Endpoint, LeaseFacts, ProbeAnswer, ProviderMetadata},
+    observed::{Endpoint, GpuSurvey, GpuSurveys, LeaseFacts, ProbeAnswer, ProviderMetadata},
     redact::Redacted,
 };
 use tokio::sync::Notify;
@@ -78,6 +78,7 @@ impl ProviderPlugin for DockerPlugin {
         Abilities {
             warnings: Some(self),
             images: Some(self),
+            gpus: Some(self),
             image_store: Some(self.provider.as_ref()),
             image_loader: Some(self.provider.as_ref()),
             volumes: Some(&self.provider.volumes),
@@ -279,7 +280,34 @@ impl Usage for DockerPlugin {
         &'a self,
         nodes: &'a [NodeRef],
     ) -> BoxFuture<'a, Result<Vec<Option<UsageSample>>, AccessError>> {
-        Box::pin(super::usage::read(&self.provider, nodes))
+        Box::pin(async move {
+            let mut samples = super::usage::read(&self.provider, nodes).await?;
+            if self.has_local_gpus() {
+                gpus::measure(nodes, &mut samples).await;
+            }
+            Ok(samples)
+        })
+    }
+}
+
+impl DockerPlugin {
+    /// True if `nvidia-smi` on this machine sees the GPUs that containers get.
+    fn has_local_gpus(&self) -> bool {
+        matches!(self.provider.engine.host, crate::host::Host::Unix(_))
+            && self.provider.options.gpu_driver.as_deref().is_none_or(|driver| driver == "nvidia")
+    }
+}
+
+impl Gpus for DockerPlugin {
+    fn survey(&self, _run: Uuid) -> BoxFuture<'_, GpuSurveys> {
+        Box::pin(async move {
+            let survey = match &self.provider.options.gpus {
+                Some(listed) => GpuSurvey::Found(listed.clone()),
+                None if self.has_local_gpus() => gpus::survey().await,
+                None => GpuSurvey::Unsupported,
+            };
+            [(None, survey)].into()
+        })
     }
 }
 

@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
-use executor_plugin::{AccessError, DataStore, NodeRef, SlotData, UsageSample};
+use executor_plugin::{AccessError, DataStore, NodeRef, SlotData, UsageSample, gpus};
 use executor_remote::wire::{calls::Query, frame::Refusal};
 use reconciler_core::{
     effect::{Inspection, Listing},
@@ -50,6 +50,7 @@ pub(super) async fn answer(host: &Host, query: Query) -> Result<Value, Refusal> 
             reply(host.unstamp(&mut lease)?.provider()?.last_lines(&lease).await)
         }
         Query::Usage(nodes) => reply(usage(host, nodes).await),
+        Query::Gpus => reply(gpus::survey().await),
         Query::Warnings => {
             let mut all = Vec::new();
             for runner in host.in_use() {
@@ -154,6 +155,10 @@ async fn usage(host: &Host, nodes: Vec<NodeRef>) -> Result<Vec<Option<UsageSampl
         for (place, sample) in places.into_iter().zip(found) {
             *place = sample;
         }
+    }
+    // The node of a rented machine has all its GPUs.
+    if let (None, [Some(sample)]) = (&host.hello.docker, samples.as_mut_slice()) {
+        gpus::measure_machine(sample).await;
     }
     Ok(samples)
 }

@@ -43,6 +43,12 @@ impl<'a> OptionReader<'a> {
         parsed
     }
 
+    /// Reads `gpus`, the devices that nodes may get.
+    pub fn gpus(&mut self) -> Option<Vec<u32>> {
+        let hint = "for example, gpus = [0, 1]; `nvidia-smi -L` shows the indices";
+        self.value("gpus", "a list of device indices", hint, gpu_list)
+    }
+
     pub fn flag(&mut self, key: &str) -> bool {
         let hint = "write true or false without quotes";
         self.value(key, "true or false", hint, Value::as_bool).unwrap_or(false)
@@ -122,4 +128,9 @@ pub fn reject_invalid<T>((options, problems): (T, Vec<OptionProblem>)) -> Result
     }
     let lines = problems.iter().map(|problem| format!("{}: {}", problem.key, problem.message));
     Err(BuildError::Options(lines.collect::<Vec<_>>().join("; ")))
+}
+
+/// Reads a list of device indices.
+pub fn gpu_list(value: &Value) -> Option<Vec<u32>> {
+    value.as_array()?.iter().map(|index| index.as_u64()?.try_into().ok()).collect()
 }

@@ -1,6 +1,7 @@
 //! Builds process providers.
 //!
-//! The only option is `log_max_bytes`, the size at which a log file is rotated (default 10 MiB).
+//! The options are `log_max_bytes`, the size at which a log file is rotated (default 10 MiB), and
+//! `gpus`, the devices that nodes may get.
 
 use std::{path::PathBuf, sync::Arc};
 
@@ -49,16 +50,12 @@ impl ProviderFactory for ProcessFactory {
         group: &RunNodeGroupSpec,
         _loopback: bool,
     ) -> Vec<OptionProblem> {
-        let shape = &group.spec.shape;
-        [("disk", shape.disk_gib), ("gpus", shape.gpus)]
-            .into_iter()
-            .filter(|(_, amount)| amount.is_some())
-            .map(|(key, _)| OptionProblem {
-                key: format!("shape.{key}"),
-                message: format!("the `process` provider does not support `{key}`"),
-                hint: Some(format!("remove `{key}`, or choose a provider that supports it")),
-            })
-            .collect()
+        let problem = |_| OptionProblem {
+            key: "shape.disk".to_owned(),
+            message: "the `process` provider does not support `disk`".to_owned(),
+            hint: Some("remove `disk`, or choose a provider that supports it".to_owned()),
+        };
+        group.spec.shape.disk_gib.map(problem).into_iter().collect()
     }
 
     fn validate_for_driver(
@@ -117,16 +114,17 @@ impl ProviderFactory for ProcessFactory {
         options: &ProviderOptions,
         env: &ProviderEnv,
     ) -> Result<Arc<dyn Provider>, BuildError> {
-        let log_max_bytes = reject_invalid(read(options))?;
-        Ok(Arc::new(ProcessProvider::new(env.clone(), log_max_bytes)))
+        let (log_max_bytes, gpus) = reject_invalid(read(options))?;
+        Ok(Arc::new(ProcessProvider::with_gpus(env.clone(), log_max_bytes, gpus)))
     }
 }
 
-/// Reads `log_max_bytes`, which is the only option.
-fn read(options: &ProviderOptions) -> (u64, Vec<OptionProblem>) {
+/// Reads `log_max_bytes` and `gpus`.
+fn read(options: &ProviderOptions) -> ((u64, Option<Vec<u32>>), Vec<OptionProblem>) {
     let mut reader = OptionReader::new(options);
     let log_max_bytes = reader.log_max_bytes().unwrap_or(LOG_BYTES_DEFAULT);
-    let mut problems = reader.finish(&["log_max_bytes"], |key| key);
+    let gpus = reader.gpus();
+    let mut problems = reader.finish(&["gpus", "log_max_bytes"], |key| key);
     problems.sort_by(|a, b| a.key.cmp(&b.key));
-    (log_max_bytes, problems)
+    ((log_max_bytes, gpus), problems)
 }

@@ -8,14 +8,14 @@ use std::{sync::Arc, time::Duration};
 use executor_os::identity::Process;
 use executor_plugin::{
     Abilities, AccessError, BoxFuture, Capabilities, EffectContext, Exec, ExecCall, ExecIo, Exit,
-    Fencing, Leased, LogRequest, LogSender, Logs, NodeRef, Preparation, Prepare, ProbeCall,
+    Fencing, Gpus, Leased, LogRequest, LogSender, Logs, NodeRef, Preparation, Prepare, ProbeCall,
     ProviderEnv, ProviderPlugin, ProvisionPlugin, ResourceDirectory, SessionSink, StageSink,
-    StartRequest, Stopped, Usage, UsageSample,
+    StartRequest, Stopped, Usage, UsageSample, gpus,
 };
 use reconciler_core::{
     effect::{EffectFailure, ExitStatus, FailureClass, HookRun, Inspection, Listing, NodeRequest},
     id::{AttemptId, Fence, LogicalNodeId, Uuid},
-    observed::{Endpoint, LeaseFacts, ProbeAnswer, ProviderMetadata},
+    observed::{Endpoint, GpuSurvey, GpuSurveys, LeaseFacts, ProbeAnswer, ProviderMetadata},
     redact::Redacted,
 };
 use tokio::sync::oneshot;
@@ -36,6 +36,8 @@ const LISTING_PERIOD: Duration = Duration::from_mins(1);
 #[derive(Debug)]
 pub(super) struct ProcessPlugin {
     provider: Arc<ProcessContext>,
+    /// The devices that the file lists.
+    gpus: Option<Vec<u32>>,
 }
 
 pub(super) const fn capabilities() -> Capabilities {
@@ -57,8 +59,8 @@ pub(super) const fn capabilities() -> Capabilities {
 }
 
 impl ProcessPlugin {
-    pub(super) fn new(env: ProviderEnv, log_max_bytes: u64) -> Self {
-        Self { provider: Arc::new(ProcessContext::new(env, log_max_bytes)) }
+    pub(super) fn new(env: ProviderEnv, log_max_bytes: u64, gpus: Option<Vec<u32>>) -> Self {
+        Self { gpus, provider: Arc::new(ProcessContext::new(env, log_max_bytes)) }
     }
 
     /// Runs an effect that may wait for a workload or a command, on a thread of its own.
@@ -106,6 +108,7 @@ impl ProviderPlugin for ProcessPlugin {
         Abilities {
             volumes: Some(&self.provider.volumes),
             prepare: Some(self),
+            gpus: Some(self),
             ..Abilities::default()
         }
     }
@@ -328,12 +331,30 @@ impl Usage for ProcessPlugin {
         &'a self,
         nodes: &'a [NodeRef],
     ) -> BoxFuture<'a, Result<Vec<Option<UsageSample>>, AccessError>> {
-        let nodes = nodes.to_vec();
+        let owned = nodes.to_vec();
         let result = on_blocking_thread(&self.provider, move |provider| {
-            super::tree::usage(provider, &nodes).map_err(|problem| problem.message())
+            super::tree::usage(provider, &owned).map_err(|problem| problem.message())
         });
         Box::pin(async move {
-            result.await.unwrap_or_else(|_| Err(crashed())).map_err(AccessError::Failed)
+            let mut samples =
+                result.await.unwrap_or_else(|_| Err(crashed())).map_err(AccessError::Failed)?;
+            gpus::measure(nodes, &mut samples).await;
+            Ok(samples)
+        })
+    }
+}
+
+impl Gpus for ProcessPlugin {
+    fn survey(&self, _run: Uuid) -> BoxFuture<'_, GpuSurveys> {
+        Box::pin(async move {
+            let mut survey = match &self.gpus {
+                Some(listed) => GpuSurvey::Found(listed.clone()),
+                None => gpus::survey().await,
+            };
+            if survey == GpuSurvey::Unsupported {
+                survey = GpuSurvey::Failed("nvidia-smi is not on the PATH".into());
+            }
+            [(None, survey)].into()
         })
     }
 }

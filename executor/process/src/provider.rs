@@ -28,7 +28,11 @@ pub struct ProcessProvider(CompositeProvider<ProcessPlugin, ProcessPlugin>);
 impl ProcessProvider {
     /// Creates a provider. Nothing is written to disk before the first lease.
     pub fn new(env: ProviderEnv, log_max_bytes: u64) -> Self {
-        let plugin = Arc::new(ProcessPlugin::new(env, log_max_bytes));
+        Self::with_gpus(env, log_max_bytes, None)
+    }
+
+    pub(crate) fn with_gpus(env: ProviderEnv, log_max_bytes: u64, gpus: Option<Vec<u32>>) -> Self {
+        let plugin = Arc::new(ProcessPlugin::new(env, log_max_bytes, gpus));
         Self(CompositeProvider::new(Arc::clone(&plugin), plugin))
     }
 

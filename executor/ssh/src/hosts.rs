@@ -7,14 +7,14 @@ use std::{
 };
 
 use executor_plugin::{
-    BoxFuture, FailedProbe, Gateways, Provider, ProviderEnv, Tunnels, mutex::locked,
+    BoxFuture, FailedProbe, Gateways, Gpus, Provider, ProviderEnv, Tunnels, mutex::locked,
 };
 use executor_remote::{RemoteProvider, host_of, link::Link, tunnel::Tunnelled};
 use reconciler_core::{
     desired::NodeSpec,
     effect::{Certainty, EffectFailure, FailureClass, NodeRequest},
     id::Uuid,
-    observed::{Endpoint, LeaseFacts},
+    observed::{Endpoint, GpuSurvey, GpuSurveys, LeaseFacts},
     redact::Redacted,
 };
 
@@ -28,6 +28,7 @@ pub(super) struct Host {
     pub(super) provider: Arc<dyn Provider>,
     tunnels: Arc<Tunnelled>,
     peer_address: Option<String>,
+    gpus: Option<Vec<u32>>,
 }
 
 /// The hosts, in the order of the file. Clones share them.
@@ -50,6 +51,7 @@ impl Hosts {
                 remote,
                 tunnels,
                 peer_address: decl.peer_address.clone(),
+                gpus: decl.gpus.clone(),
             }
         });
         Self { all: hosts.collect(), located: Arc::default() }
@@ -112,6 +114,24 @@ impl Hosts {
             }
         }
         results
+    }
+}
+
+impl Gpus for Hosts {
+    fn survey(&self, run: Uuid) -> BoxFuture<'_, GpuSurveys> {
+        let ask = move |host: Host| async move {
+            match host.gpus {
+                Some(listed) => GpuSurvey::Found(listed),
+                None => host.remote.survey_gpus(run).await,
+            }
+        };
+        Box::pin(async move {
+            let crashed = || GpuSurvey::Failed("the call crashed".into());
+            let surveys = self.each(ask).await.into_iter();
+            surveys
+                .map(|(host, survey)| (Some(host.name.to_string()), survey.unwrap_or_else(crashed)))
+                .collect()
+        })
     }
 }
 

@@ -2,7 +2,10 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use executor_kit::{image_locks, options::OptionReader};
+use executor_kit::{
+    image_locks,
+    options::{OptionReader, gpu_list},
+};
 use executor_plugin::{OptionProblem, ProviderOptions, SiteDecl};
 use executor_remote::{
     RemoteOptions,
@@ -13,7 +16,7 @@ use serde_json::{Map, Value};
 
 const KEYS: [&str; 6] =
     ["hosts", "docker", image_locks::OPTION, "list_interval", "log_max_bytes", "replace_after"];
-const HOST_KEYS: [&str; 5] = ["address", "name", "labels", "capacity", "peer_address"];
+const HOST_KEYS: [&str; 6] = ["address", "name", "labels", "capacity", "peer_address", "gpus"];
 const HOSTS_HINT: &str =
     "for example, hosts = [\"deploy@web1\", { address = \"deploy@10.0.0.7:2222\", name = \"db\" }]";
 /// Each host costs a connection and two processes on this machine.
@@ -29,6 +32,8 @@ pub(super) struct HostDecl {
     pub(super) target: Target,
     /// The name or address at which the other hosts reach it, if not that of `target`.
     pub(super) peer_address: Option<String>,
+    /// The devices that nodes may get.
+    pub(super) gpus: Option<Vec<u32>>,
 }
 
 #[derive(Clone, Debug)]
@@ -52,6 +57,10 @@ pub(super) fn read(options: &ProviderOptions) -> (Options, Vec<OptionProblem>) {
     }
     if options.contains_key("docker") {
         reader.report("docker", "must be a table", "for example, docker.pull = \"never\"");
+    }
+    if options.contains_key("docker.gpus") {
+        let hint = "write hosts = [{ address = \"…\", gpus = [0, 1] }]";
+        reader.report("docker.gpus", "devices are listed for each host", hint);
     }
     // An image that is never pulled need not be the one that a registry has under its name.
     let pulls = docker.get("pull").is_some_and(|it| it != "never");
@@ -123,7 +132,15 @@ fn host(entry: &Value) -> Result<HostDecl, String> {
         text.filter(is_host)
             .ok_or("`peer_address` must be a host name or an IP address, without a port")
     });
-    Ok(HostDecl { site, target, peer_address: peer_address.transpose()?.map(str::to_owned) })
+    let gpus = table.get("gpus").map(|value| {
+        gpu_list(value).ok_or("`gpus` must be a list of device indices, such as [0, 1]")
+    });
+    Ok(HostDecl {
+        site,
+        target,
+        gpus: gpus.transpose()?,
+        peer_address: peer_address.transpose()?.map(str::to_owned),
+    })
 }
 
 fn is_name(name: &str) -> bool {

@@ -175,6 +175,7 @@ impl Provider for SshProvider {
             volumes: Some(&self.storage),
             hosts: Some(self),
             prepare: Some(self),
+            gpus: Some(&self.hosts),
             tunnels: Some(&self.hosts),
             gateways: Some(&self.hosts),
             ..Abilities::default()

@@ -40,6 +40,7 @@ fn features(factory: &dyn ProviderFactory, options: &ProviderOptions, dir: &Path
         names,
         prepare: _,
         image_loader: _,
+        gpus,
         gateways: _,
         non_exhaustive: (),
     } = provider.abilities();
@@ -63,6 +64,7 @@ fn features(factory: &dyn ProviderFactory, options: &ProviderOptions, dir: &Path
         ("A group's name gives only ready nodes", names.is_some()),
         ("Services of the backend's own", services.is_some()),
         ("Placement on named hosts", hosts.is_some()),
+        ("[Assigns GPUs](../gpus.md)", gpus.is_some()),
         ("SSH tunnels to nodes", tunnels.is_some()),
         ("Locks a revision to one image", images.is_some()),
         ("`levelhead image list` and `prune`", image_store.is_some()),

@@ -213,6 +213,10 @@ fn retune(f: &mut NodeUpdate<'_>, spec: LogicalNodeSpec, side: AttemptSide) -> V
         f.record.follow(&before);
         return Verdict::Applied;
     }
+    if matches!(f.record.stage, NodeStage::New) && !spec.spec.assigned_gpus().is_empty() {
+        f.record.spec = spec.spec;
+        return Verdict::Applied;
+    }
     probe::retuned(f, &spec.policy.probes, side);
     f.record.policy = spec.policy;
     if !f.record.may_run() {

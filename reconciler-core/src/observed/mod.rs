@@ -4,6 +4,7 @@ mod clamp_times;
 mod clock;
 mod cluster;
 mod event;
+mod gpus;
 mod group;
 pub(crate) mod image_checks;
 pub(crate) mod index;
@@ -19,6 +20,8 @@ mod sighting;
 
 pub use cluster::{ClusterState, ProviderState};
 pub use event::{About, Event, EventKind, Settlement, StepEnd};
+#[doc(hidden)]
+pub use gpus::{GpuSurvey, GpuSurveys};
 pub use group::GroupState;
 pub use index::{node_map::Fleet, shared::Shared, slot_set::Slots};
 pub use node::{

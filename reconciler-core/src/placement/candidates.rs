@@ -1,10 +1,15 @@
 //! The candidate locations of one group: which of them a node fits, and which is best.
 
-use alloc::{collections::BTreeMap, sync::Arc, vec::Vec};
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    vec::Vec,
+};
 
 use super::{
     data,
     eligibility::{Rejection, barred},
+    gpus::{self, Devices},
     usage::{Account, Usage, unplaced},
 };
 use crate::{
@@ -22,6 +27,8 @@ pub(super) struct Candidate<'a> {
     rank: usize,
     /// Why a node may not start here, and why it may not even if its data is here.
     barred: [Option<Rejection<'a>>; 2],
+    /// The GPUs that its nodes can have without waiting, if the group is assigned any there.
+    gpus: Option<u64>,
     /// For each label to spread over, the position of its value here in [`Candidates::domains`].
     domains: Vec<Option<usize>>,
     /// The number of the group's nodes here.
@@ -73,6 +80,9 @@ pub(super) struct Candidates<'a> {
     volumes: Vec<Location>,
     /// The fixed ports of the nodes.
     ports: Vec<PortSpec>,
+    /// True until the providers have been asked for their GPUs. A node would otherwise overflow to
+    /// a rented machine in the meantime.
+    awaits_gpus: bool,
     /// How many of the group's shifts are counted here.
     counted: usize,
     /// The shifts that were made here and are not published yet.
@@ -81,7 +91,7 @@ pub(super) struct Candidates<'a> {
 
 impl<'a> Candidates<'a> {
     pub(super) fn new(
-        observed: &ClusterState,
+        observed: &'a ClusterState,
         shape: &'a ClusterShape,
         group: &GroupId,
         spec: &Arc<NodeSpec>,
@@ -102,20 +112,37 @@ impl<'a> Candidates<'a> {
                 let next = values.len();
                 Some(*values.entry((key, placement.label(location, key)?)).or_insert(next))
             };
+            let gpus = gpu_room(observed, shape, spec, location);
             all.push(Candidate {
+                gpus: gpus.unwrap_or_default(),
                 domains: spread.iter().map(AsRef::<str>::as_ref).map(domain).collect(),
                 account: usage.account(location),
                 location: location.clone(),
                 rank: *rank,
-                barred: [false, true].map(|it| barred(observed, placement, group, location, it)),
+                barred: [false, true]
+                    .map(|it| barred(observed, placement, group, location, it).or(gpus.err())),
                 nodes: 0,
                 spec: None,
             });
         }
         let (spec, domains) = (Arc::clone(spec), alloc::vec![0; values.len()]);
         let (volumes, ports) = (data::of_volumes(shape, &spec), spec.fixed_ports());
-        let mut candidates =
-            Self { shape, spec, all, domains, volumes, ports, counted: 0, made: Vec::new() };
+        let is_unasked =
+            |at: &Location| observed.gpu_surveys(&at.provider).is_some_and(BTreeMap::is_empty);
+        let awaits_gpus = spec.shape.gpus.is_some()
+            && !observed.quiet
+            && locations.iter().any(|(_, at)| is_unasked(at));
+        let mut candidates = Self {
+            shape,
+            awaits_gpus,
+            spec,
+            all,
+            domains,
+            volumes,
+            ports,
+            counted: 0,
+            made: Vec::new(),
+        };
         if let Some(state) = observed.group(group) {
             let home = Location::new(candidates.spec.provider.clone(), None);
             let mut nodes: BTreeMap<_, _> =
@@ -223,23 +250,40 @@ impl<'a> Candidates<'a> {
 
     /// The best candidate. One that reported no capacity is tried again only if no other is left.
     pub(super) fn best(&self, need: &Need<'_>, usage: &Usage<'_>) -> Option<usize> {
+        if self.awaits_gpus {
+            return None;
+        }
         let open = self.all.iter().enumerate().filter_map(|(n, candidate)| {
             let rejection = self.rejection(candidate, need, usage);
             let is_refused = rejection == Some(Rejection::Refused);
-            (is_refused || rejection.is_none()).then_some((is_refused, n, candidate))
+            (is_refused || rejection.is_none()).then_some((
+                (is_refused, self.missing_gpus(candidate, need, usage)),
+                n,
+                candidate,
+            ))
         });
         let load = |n: usize, candidate: &Candidate<'_>| {
             let own = u64::try_from(need.own.iter().filter(|own| **own == n).count()).unwrap_or(0);
             let all = usage.nodes(candidate.account).saturating_sub(own);
             (candidate.rank, candidate.nodes.saturating_sub(own), all, own == 0)
         };
-        let best = open.min_by(|(a_refused, a, one), (b_refused, b, other)| {
-            a_refused
-                .cmp(b_refused)
+        let best = open.min_by(|(a_delay, a, one), (b_delay, b, other)| {
+            a_delay
+                .cmp(b_delay)
                 .then_with(|| self.crowding(one, need).cmp(self.crowding(other, need)))
                 .then_with(|| load(*a, one).cmp(&load(*b, other)))
         });
         best.map(|(_, n, _)| n)
+    }
+
+    /// The number of GPUs that other nodes must give up before this one can start at `candidate`.
+    fn missing_gpus(&self, candidate: &Candidate<'_>, need: &Need<'_>, usage: &Usage<'_>) -> u64 {
+        let Some(room) = candidate.gpus else { return 0 };
+        let freed = need.freed.filter(|(account, _)| *account == candidate.account);
+        let others = usage
+            .gpus(candidate.account)
+            .saturating_sub(freed.map_or(0, |(_, demand)| demand.gpus));
+        others.saturating_add(Demand::of(&self.spec.shape).gpus).saturating_sub(room)
     }
 
     /// For each label to spread over, the other nodes that have the candidate's value. A candidate
@@ -277,5 +321,26 @@ impl<'a> Candidates<'a> {
             }
         }
         Some(Arc::clone(spec.get_or_insert_with(|| Arc::new(self.spec.at(location)))))
+    }
+}
+
+/// The value of [`Candidate::gpus`], or the reason that a node with `spec` cannot get its GPUs.
+fn gpu_room<'a>(
+    observed: &'a ClusterState,
+    shape: &ClusterShape,
+    spec: &NodeSpec,
+    at: &Location,
+) -> Result<Option<u64>, Rejection<'a>> {
+    let Some(needed) = spec.shape.gpus else { return Ok(None) };
+    match Devices::at(observed, shape, at) {
+        Devices::Unmanaged => Ok(None),
+        Devices::Unknown(why) => Err(Rejection::UnknownGpus(why)),
+        Devices::Listed(all) => {
+            let total = all.iter().collect::<BTreeSet<_>>().len();
+            if total < needed as usize {
+                return Err(Rejection::FewGpus { needed, total });
+            }
+            Ok(Some(gpus::returned(observed, shape, at).saturating_add(all.len() as u64)))
+        }
     }
 }

@@ -29,6 +29,13 @@ pub(super) enum Rejection<'a> {
     Refused,
     /// Another node there has this fixed port.
     Port(PortSpec),
+    /// It has fewer GPUs than one node needs.
+    FewGpus {
+        needed: u32,
+        total: usize,
+    },
+    /// Its GPUs are not known, for this reason.
+    UnknownGpus(&'a str),
     /// The site, or else its provider as a whole, is short of a resource.
     Full {
         resource: Resource,
@@ -50,6 +57,10 @@ impl fmt::Display for Rejection<'_> {
             Self::Unreachable => f.write_str("is unreachable"),
             Self::Data => f.write_str("does not have the node's data"),
             Self::Refused => f.write_str("reported no capacity"),
+            Self::FewGpus { needed, total } => {
+                write!(f, "has too few GPUs ({needed} needed, {total} found)")
+            }
+            Self::UnknownGpus(why) => write!(f, "has unknown GPUs ({why})"),
             Self::Port(port) => write!(f, "has another node on {}", port.describe()),
             Self::Full { resource, needed, free, total, is_shared } => {
                 let what = if is_shared { "belongs to a full provider" } else { "is full" };

@@ -10,7 +10,7 @@ use super::{
 use crate::{
     desired::{ClusterShape, Location, RunNodeGroupSpec},
     id::{GroupId, LogicalNodeId},
-    observed::{ClusterState, GroupState, NodeRecord},
+    observed::{ClusterState, GroupState, NodeRecord, NodeStage},
     redact::Redacted,
 };
 
@@ -44,6 +44,9 @@ pub struct Unplaced {
     pub has_volume: bool,
     /// True if the plan causes this, and waiting would not end it.
     pub is_hopeless: bool,
+    /// True if they have a machine, and wait for its GPUs.
+    #[doc(hidden)]
+    pub lacks_gpus: bool,
 }
 
 type Run<'a> = (&'a ClusterState, &'a ClusterShape);
@@ -57,6 +60,9 @@ impl Forecast {
                 forecast.add(record, before);
             }
             forecast.unplaced.extend(unplaced(group, state, &placer, before));
+        }
+        for group in target.groups().filter(|group| group.spec.shape.gpus.is_some()) {
+            forecast.unplaced.extend(without_gpus(group, &placer, before.0));
         }
         forecast
     }
@@ -99,8 +105,38 @@ fn unplaced(
         slot: slot.clone(),
         count: stuck.len(),
         what: answer.what,
+        lacks_gpus: false,
         is_surge: state.record(slot.index).is_some_and(|it| it.attempt != first.attempt),
         has_volume: !first.spec.volume_mounts().is_empty(),
         is_hopeless: !answer.is_temporary && stuck.iter().any(is_caused),
+    })
+}
+
+/// The nodes of `group` that still wait for GPUs after a plan.
+fn without_gpus(
+    group: &RunNodeGroupSpec,
+    placer: &Placer<'_>,
+    before: &ClusterState,
+) -> Option<Unplaced> {
+    let state = placer.observed.group(&group.group)?;
+    let is_new = |attempt: &NodeRecord| matches!(attempt.stage, NodeStage::New);
+    let attempts = state.records().flat_map(|record| record.attempts());
+    let stuck: Vec<_> = attempts
+        .filter(|attempt| is_new(attempt) && !attempt.spec.awaits_place())
+        .filter_map(|attempt| {
+            Some((attempt, placer.assign_gpus(&attempt.slot, &attempt.spec).err()?))
+        })
+        .collect();
+    let (first, what) = stuck.first()?;
+    // A node that was waiting already must not block other changes.
+    let is_caused = |slot| before.record(slot).is_none_or(|old| !old.attempts().any(is_new));
+    Some(Unplaced {
+        slot: first.slot.clone(),
+        count: stuck.len(),
+        what: what.clone(),
+        lacks_gpus: true,
+        is_surge: state.record(first.slot.index).is_some_and(|it| it.attempt != first.attempt),
+        has_volume: false,
+        is_hopeless: stuck.iter().any(|(attempt, _)| is_caused(&attempt.slot)),
     })
 }

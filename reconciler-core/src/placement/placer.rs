@@ -6,6 +6,7 @@ use core::{cell::RefCell, cmp::Reverse};
 use super::{
     candidates::{Candidates, Shift},
     eligibility::barred,
+    gpus::Holders,
     report::{NoPlace, no_place},
     usage::Usage,
 };
@@ -14,6 +15,7 @@ use crate::{
     id::{AttemptId, AttemptOrdinal, GroupId, LogicalNodeId, RevisionDigest},
     observed::{ClusterState, NodeRecord, ProviderMetadata},
     ownership::Demand,
+    redact::Redacted,
 };
 
 /// A new attempt that needs a location.
@@ -32,6 +34,7 @@ pub(crate) struct Placer<'a> {
     pub(crate) observed: &'a ClusterState,
     pub(crate) shape: &'a ClusterShape,
     books: RefCell<Option<Books<'a>>>,
+    gpus: RefCell<Option<Holders>>,
     /// The group of each slot that has no record, with the slot's location in its spec.
     starts: RefCell<Option<BTreeMap<LogicalNodeId, Arc<RunNodeGroupSpec>>>>,
 }
@@ -51,7 +54,13 @@ struct GroupBooks<'a> {
 
 impl<'a> Placer<'a> {
     pub(crate) const fn new(observed: &'a ClusterState, shape: &'a ClusterShape) -> Self {
-        Self { observed, shape, books: RefCell::new(None), starts: RefCell::new(None) }
+        Self {
+            observed,
+            shape,
+            books: RefCell::new(None),
+            gpus: RefCell::new(None),
+            starts: RefCell::new(None),
+        }
     }
 
     /// True if `group` has or needs placed nodes.
@@ -86,6 +95,22 @@ impl<'a> Placer<'a> {
     /// Chooses and reserves a location, and returns the spec of the attempt there.
     pub(crate) fn place(&self, request: Request<'_>) -> Result<Arc<NodeSpec>, NoPlace> {
         self.place_at(request, None)
+    }
+
+    /// Reserves the GPUs of a new attempt that has its location, or says what it waits for. The
+    /// result is empty if there are none to assign.
+    pub(crate) fn assign_gpus(
+        &self,
+        slot: &LogicalNodeId,
+        spec: &NodeSpec,
+    ) -> Result<Vec<u32>, Redacted> {
+        let needs_any = spec.shape.gpus.is_some() && spec.assigned_gpus().is_empty();
+        if !needs_any || self.observed.gpu_surveys(&spec.provider).is_none() {
+            return Ok(Vec::new());
+        }
+        let mut holders = self.gpus.borrow_mut();
+        let holders = holders.get_or_insert_with(|| Holders::of(self.observed));
+        holders.assign((self.observed, self.shape), slot, spec)
     }
 
     /// Like [`Self::place`], but takes the location where the attempt `exists` already.

@@ -68,6 +68,8 @@ pub(crate) fn facts(
     let mut facts = Vec::new();
     let Some(present) = observed.record(slot).map(AsRef::as_ref) else { return facts.into_iter() };
     let record = present.attempts().find(|one| one.spec.awaits_place()).unwrap_or(present);
+    let gpus: Vec<_> = present.spec.assigned_gpus().iter().map(u32::to_string).collect();
+    facts.extend((!gpus.is_empty()).then(|| ("gpus", gpus.join(", "))));
     if !record.spec.is_placed() {
         return facts.into_iter();
     }

@@ -170,6 +170,11 @@ impl<'a> Usage<'a> {
         self.loads.get(account.own).map_or(0, |load| load.used.nodes)
     }
 
+    /// The number of GPUs that the nodes at a location ask for.
+    pub(super) fn gpus(&self, account: Account) -> u64 {
+        self.loads.get(account.own).map_or(0, |load| load.used.gpus)
+    }
+
     /// The reason that `needed` does not fit at a location once `freed` is released.
     pub(super) fn shortage(
         &self,

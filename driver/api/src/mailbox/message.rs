@@ -12,6 +12,7 @@ use executor_dispatch::Report;
 use executor_plugin::Warning;
 use reconciler_core::{
     id::{GroupId, LogicalNodeId, PlanHash, ProviderName, ResourceId},
+    observed::GpuSurveys,
     resource::ResourceFact,
     supply::ImageVerdict,
 };
@@ -47,6 +48,8 @@ pub enum Message {
     Request(Request),
     /// The backends have been identified for this request.
     Refreshed(Request),
+    /// Providers have looked for their GPUs, perhaps for a request.
+    Surveyed(Vec<(ProviderName, GpuSurveys)>, Option<Request>),
     Checked(Box<Checked>),
     /// Images were checked against the supply policy.
     Verified(Occasion, Vec<ImageVerdict>),

@@ -70,6 +70,13 @@ impl Round {
             slot: record.slot.clone(),
             cpu_percent: total_percent(readings.iter().filter_map(|it| it.cpu_percent)),
             memory_bytes: readings.iter().map(|it| it.sample.memory).reduce(u64::saturating_add),
+            gpu_percent: total_percent(
+                readings.iter().filter_map(|reading| reading.sample.gpu_percent).map(f64::from),
+            ),
+            gpu_memory_bytes: readings
+                .iter()
+                .filter_map(|reading| reading.sample.gpu_memory)
+                .reduce(u64::saturating_add),
             restarts: record.restarts().into(),
             uptime_ms,
             unreachable: record.outage().is_some(),

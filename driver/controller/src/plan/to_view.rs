@@ -123,11 +123,13 @@ pub(crate) fn downtime_notes(
     let note = |impact: &Impact| {
         let group = target.group(&impact.group)?;
         let settings = target.settings(&impact.group);
-        // A default surge is given up only for slot data.
+        // A default surge is given up only for slot data and GPUs.
         let has_data = settings.is_some_and(|settings| settings.surge_unless_data)
             || group.spec.boot.uses_data();
         let claim = target.claims_of(&group.spec).first().map(Claim::describe);
-        let claim = claim.or_else(|| has_data.then(|| "the slot's data".to_owned()))?;
+        let has_gpus = group.spec.shape.gpus.is_some() && !group.spec.boot.uses_data();
+        let own = if has_gpus { "the slot's GPUs" } else { "the slot's data" };
+        let claim = claim.or_else(|| has_data.then(|| own.to_owned()))?;
         let note = format!(
             "this update causes downtime: only one node at a time can have {claim}, so the old one stops first"
         );

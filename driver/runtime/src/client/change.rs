@@ -72,6 +72,7 @@ impl Offline {
         observe(&mut state, options, &providers, |state| state.state().recovery_inspections(edit))
             .await;
         state.providers().backends().check(state.cluster())?;
+        crate::inventory::gpus::observe(&mut state, options, &providers, edit).await;
         let tags = FollowedTags::of(edit, state.shape());
         tags.note_moved(&images(&providers, tags.lookups()).await, &mut change.edit);
         let mut job = state.prepare_plan(&change, (options.clock)())?;

@@ -38,6 +38,12 @@ impl EventLoop {
             }
             Message::Request(request) => self.requests.postpone(request),
             Message::Refreshed(request) => self.observe_for(request),
+            Message::Surveyed(found, request) => {
+                self.gpus.handle_result(&mut self.cx, found);
+                if let Some(request) = request {
+                    self.refresh_for(request);
+                }
+            }
             Message::Checked(checked) => self.handle_checked(*checked),
             Message::Verified(occasion, verdicts) => {
                 crate::supply::handle_verdicts(&mut self.cx, occasion, &verdicts);
@@ -76,7 +82,9 @@ impl EventLoop {
         match message {
             Message::Report(report) => self.handle_report(report),
             Message::Resource(id, fact) => self.resources.handle_result(&mut self.cx, id, fact),
-            Message::Request(request) | Message::Refreshed(request) => {
+            Message::Request(request)
+            | Message::Refreshed(request)
+            | Message::Surveyed(_, Some(request)) => {
                 self.requests.postpone(request);
             }
             Message::Checked(checked) => {
@@ -90,6 +98,7 @@ impl EventLoop {
             // An agent repeats to the next driver whatever this one did not journal.
             Message::Agent(_)
             | Message::ResourceSuspect(_)
+            | Message::Surveyed(_, None)
             | Message::Committed
             | Message::FileChanged
             | Message::Warnings(..)
@@ -156,6 +165,12 @@ impl EventLoop {
             refusal.message.push_str("; nothing was changed");
             return request.refuse(&refusal);
         }
+        if let Some(request) = self.gpus.before(&self.cx, request) {
+            self.refresh_for(request);
+        }
+    }
+
+    fn refresh_for(&mut self, request: Request) {
         if let Some(request) = handlers::refresh_backends(&self.cx, request) {
             self.observe_for(request);
         }

@@ -15,6 +15,7 @@ use crate::{
     context::Context,
     election::health::StoreHealth,
     inventory::collect::Inventory,
+    inventory::gpus::Surveyor,
     journal_pause::{JournalPause, Outage},
     log_sweep::LogSweep,
     one_offs::OneOffs,
@@ -34,6 +35,7 @@ pub struct EventLoop {
     pub(super) cx: Context,
     pub(super) inbox: mpsc::UnboundedReceiver<Message>,
     pub(super) inventory: Inventory,
+    pub(super) gpus: Surveyor,
     pub(super) resources: ResourceRunner,
     pub(super) backups: Backups,
     pub(super) probes: Probes,
@@ -61,13 +63,14 @@ pub struct EventLoop {
 impl EventLoop {
     pub(crate) fn new(
         options: &Options,
-        cx: Context,
+        mut cx: Context,
         resources: ResourceRunner,
         inbox: mpsc::UnboundedReceiver<Message>,
     ) -> Self {
         let now = cx.now();
         Self {
             inventory: Inventory::new(&cx.controller),
+            gpus: Surveyor::new(options, &mut cx),
             resources,
             backups: Backups::new(options, now),
             probes: Probes::new(),
@@ -161,6 +164,7 @@ impl EventLoop {
         !self.first_round_over()
             || !self.cx.facts.is_empty()
             || self.inventory.inspecting().next().is_some()
+            || self.gpus.is_running()
             || self.reload.is_pending()
             || self.cx.journal.has_barrier()
             || self.cx.facts.is_pass_requested()

@@ -149,6 +149,7 @@ impl EventLoop {
         for request in self.requests.take_postponed() {
             self.handle_request(request);
         }
+        self.gpus.poll(&self.cx);
         if self.one_offs.poll(&mut self.cx) {
             self.publisher.mark_stale();
         }

@@ -1,6 +1,7 @@
 //! Lists and inspects providers.
 
 pub(crate) mod collect;
+pub(crate) mod gpus;
 mod schedule;
 mod sites;
 

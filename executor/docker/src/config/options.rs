@@ -19,7 +19,7 @@ use crate::{
     images::Platform,
 };
 
-const KEYS: [&str; 20] = [
+const KEYS: [&str; 21] = [
     "list_interval",
     "host",
     "tls",
@@ -38,6 +38,7 @@ const KEYS: [&str; 20] = [
     "labels",
     "log_max_bytes",
     "gpu_driver",
+    "gpus",
     "agent_path",
     "agent_source",
 ];
@@ -86,6 +87,8 @@ pub(crate) struct Options {
     /// Size of one output file before it is rotated; see `logs::LogLimit`.
     pub(crate) log_max_bytes: Option<u64>,
     pub(crate) gpu_driver: Option<String>,
+    /// The devices that nodes may get.
+    pub(crate) gpus: Option<Vec<u32>>,
     /// The path of the agent in the image. Without it, the agent is mounted from the host.
     pub(crate) agent_path: Option<String>,
     /// The host path of the agent binary to mount. The default is this executable.
@@ -125,6 +128,7 @@ pub(crate) fn read(options: &ProviderOptions) -> (Options, Vec<OptionProblem>) {
         entrypoint: reader.flag("entrypoint"),
         labels: labels(&mut reader),
         log_max_bytes: reader.log_max_bytes(),
+        gpus: reader.gpus(),
         gpu_driver: reader.text("gpu_driver", "for example, gpu_driver = \"nvidia\""),
         agent_path: absolute(&mut reader, "agent_path"),
         agent_source: absolute(&mut reader, "agent_source"),

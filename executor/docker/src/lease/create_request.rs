@@ -15,8 +15,7 @@ use executor_kit::template::{DATA_VAR, Values, mount_paths};
 use executor_plugin::secret::Missing;
 use reconciler_core::{
     desired::{
-        DesiredNodeShape, Entrypoint, HealthCheck, HookPoint, JoinMode, Policy, StopSignal,
-        StopTarget,
+        Entrypoint, HealthCheck, HookPoint, JoinMode, NodeSpec, Policy, StopSignal, StopTarget,
     },
     effect::NodeRequest,
     id::{Fence, IdempotencyKey},
@@ -230,7 +229,7 @@ impl ContainerSpec<'_> {
             }),
             mounts: Some(volume::mount(self.provider, request, is_node, mounts)?),
             log_config,
-            ..resources(&request.spec.shape, options.gpu_driver.as_deref())
+            ..resources(&request.spec, options.gpu_driver.as_deref())
         };
         settings::apply_shared(self.provider, &own, request.spec.base_dir(), &mut host)?;
         Ok(ContainerCreateBody {
@@ -299,14 +298,18 @@ impl ContainerSpec<'_> {
     }
 }
 
-fn resources(shape: &DesiredNodeShape, gpu_driver: Option<&str>) -> HostConfig {
+fn resources(spec: &NodeSpec, gpu_driver: Option<&str>) -> HostConfig {
     /// Nano-CPUs per milli-CPU.
     const NANOS: i64 = 1_000_000;
     const MIB: i64 = 1024 * 1024;
+    let shape = &spec.shape;
     let gpus = |count: u32| {
+        // For a count, the engine gives every container the same devices.
+        let ids: Vec<_> = spec.assigned_gpus().iter().map(u32::to_string).collect();
         vec![DeviceRequest {
             driver: gpu_driver.map(ToOwned::to_owned),
-            count: Some(count.into()),
+            count: ids.is_empty().then_some(count.into()),
+            device_ids: (!ids.is_empty()).then_some(ids),
             capabilities: Some(vec![vec!["gpu".to_owned()]]),
             ..DeviceRequest::default()
         }]

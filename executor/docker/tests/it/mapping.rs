@@ -108,6 +108,20 @@ async fn get(host: &str, port: u16) -> std::io::Result<String> {
     Ok(page)
 }
 
+#[tokio::test]
+async fn assigned_gpus_are_requested_by_their_indices() {
+    let Some(mut fx) = Fixture::new(&[]).await else { return };
+    fx.spec.shape.gpus = Some(2);
+    fx.spec = fx.spec.clone().with_gpus(&[1, 3]);
+    let leased = fx.create().await.unwrap();
+    let found = fx.docker.inspect_container(leased.lease.id.as_str(), None).await.unwrap();
+    let request = found.host_config.unwrap().device_requests.unwrap().remove(0);
+    assert_eq!(request.count.unwrap_or(0), 0);
+    assert_eq!(request.device_ids.unwrap(), ["1", "3"]);
+    fx.destroy(&leased.lease).await.unwrap();
+    fx.clean().await;
+}
+
 /// The engine looks for GPUs only when the container starts, so this test needs none.
 #[tokio::test]
 async fn gpus_are_requested() {

@@ -10,7 +10,7 @@ use reconciler_core::{
     desired::NodeSpec,
     effect::{EffectFailure, ExitStatus},
     id::{GroupId, ResourceKind, RevisionDigest, Uuid},
-    observed::{LeaseFacts, LeaseId},
+    observed::{GpuSurveys, LeaseFacts, LeaseId},
     redact::Redacted,
 };
 use tokio::sync::Notify;
@@ -86,6 +86,8 @@ pub struct Abilities<'a> {
     #[doc(hidden)]
     pub image_loader: Option<&'a dyn ImageLoader>,
     #[doc(hidden)]
+    pub gpus: Option<&'a dyn Gpus>,
+    #[doc(hidden)]
     pub gateways: Option<&'a dyn Gateways>,
     #[doc(hidden)]
     pub non_exhaustive: (),
@@ -110,6 +112,7 @@ impl<'a> Abilities<'a> {
             names: self.names.or(other.names),
             prepare: self.prepare.or(other.prepare),
             image_loader: self.image_loader.or(other.image_loader),
+            gpus: self.gpus.or(other.gpus),
             gateways: self.gateways.or(other.gateways),
             non_exhaustive: (),
         }
@@ -178,6 +181,12 @@ pub trait Usage: Send + Sync {
         &'a self,
         nodes: &'a [NodeRef],
     ) -> BoxFuture<'a, Result<Vec<Option<UsageSample>>, AccessError>>;
+}
+
+/// Finds the GPUs of machines that several nodes share. Each node then has its own in its spec.
+pub trait Gpus: Send + Sync {
+    /// Returns a survey for every machine, under its own timeout.
+    fn survey(&self, run: Uuid) -> BoxFuture<'_, GpuSurveys>;
 }
 
 /// Reports problems that do not end a node, such as a failing health check of its container.

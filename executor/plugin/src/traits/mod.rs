@@ -26,7 +26,7 @@ mod resource;
 mod session;
 mod warning;
 
-pub use abilities::{Abilities, Exec, Images, Logs, Names, Offers, Usage, Warnings};
+pub use abilities::{Abilities, Exec, Gpus, Images, Logs, Names, Offers, Usage, Warnings};
 pub use access::{
     AccessError, ChunkStart, ExecCall, ExecInput, ExecIo, ExecOutput, ExecStop, FailedProbe,
     Gateways, ImageStore, LogChunk, LogRequest, LogSender, NodeRef, Sites, TerminalSize, Tunnels,

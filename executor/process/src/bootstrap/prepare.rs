@@ -108,6 +108,7 @@ impl<'a> Preparation<'a> {
             let home = user.home.clone().unwrap_or_else(|| data.as_os_str().as_bytes().to_vec());
             env.insert("HOME".to_owned(), home);
         }
+        env.extend(gpu_variables(spec));
         let mut ports = owner.ports.values();
         if let (Some(port), None) = (ports.next(), ports.next()) {
             env.insert("PORT".to_owned(), port.to_string().into_bytes());
@@ -297,6 +298,19 @@ fn directories(
         return Err(Problem::Workload(text));
     }
     Ok((workdir, program_dirs))
+}
+
+/// The variables that limit a process to its GPUs, if it was assigned any.
+fn gpu_variables(spec: &NodeSpec) -> Env {
+    let indices: Vec<_> = spec.assigned_gpus().iter().map(u32::to_string).collect();
+    if indices.is_empty() {
+        return Env::new();
+    }
+    Env::from([
+        ("CUDA_VISIBLE_DEVICES".to_owned(), indices.join(",").into_bytes()),
+        // By default CUDA numbers the fastest device first, unlike `nvidia-smi`.
+        ("CUDA_DEVICE_ORDER".to_owned(), b"PCI_BUS_ID".to_vec()),
+    ])
 }
 
 fn c_string(bytes: &[u8], what: &str) -> Result<CString, Problem> {

@@ -16,7 +16,7 @@ use reconciler_core::{
     desired::JoinMode,
     effect::{Certainty, EffectFailure, FailureClass, NodeRequest},
     id::{AttemptId, GroupId, LogicalNodeId, ResourceId, Uuid},
-    observed::{LeaseFacts, ProviderMetadata},
+    observed::{GpuSurvey, LeaseFacts, ProviderMetadata},
     redact::Redacted,
     time::Millis,
 };
@@ -140,6 +140,17 @@ impl RemoteProvider {
         let session = self.0.connector.session(run).await.map_err(|error| error.why())?;
         let reply = session.call(Call::Gateway(request), Supplies::default()).await;
         reply.map_err(|error| self.0.failure(error).message)
+    }
+
+    /// Looks for the GPUs of the host.
+    pub async fn survey_gpus(&self, run: Uuid) -> GpuSurvey {
+        let survey = async {
+            self.unreachable().map_or(Ok(()), Err)?;
+            let session = self.0.connector.session(run).await.map_err(|error| error.why())?;
+            let reply = session.call(Call::Query(Query::Gpus), Supplies::default()).await;
+            reply.map_err(|error| self.0.failure(error).message)
+        };
+        survey.await.unwrap_or_else(GpuSurvey::Failed)
     }
 
     /// The reason why the host cannot be used at present, if that is known.

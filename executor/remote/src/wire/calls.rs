@@ -175,6 +175,7 @@ pub enum Query {
     HostAddress(Box<NodeSpec>),
     LastLines(LeaseFacts),
     Usage(Vec<NodeRef>),
+    Gpus,
     Warnings,
     ListData,
     ListImages,

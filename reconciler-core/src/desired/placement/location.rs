@@ -25,6 +25,8 @@ const WAITS: &str = "placed.waits";
 const ANYWHERE: &str = "anywhere";
 /// The group's networks, while the attempt is on a provider that does not have them.
 const NETWORKS: &str = "placed.networks";
+/// The indices of the attempt's GPUs. An attempt without a location of its own can have them too.
+const GPUS: &str = "placed.gpus";
 
 /// A provider and, if it has sites, one of them.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -89,11 +91,30 @@ impl NodeSpec {
         spec
     }
 
+    /// The indices of the GPUs that were assigned to this attempt.
+    #[doc(hidden)]
+    pub fn assigned_gpus(&self) -> Vec<u32> {
+        let stored = self.shape.gpus.and_then(|_| self.setting(GPUS));
+        stored.into_iter().flat_map(|text| text.split(',')).flat_map(str::parse).collect()
+    }
+
+    /// The spec of an attempt that has the GPUs `devices`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_gpus(mut self, devices: &[u32]) -> Self {
+        let indices: Vec<_> = devices.iter().map(u32::to_string).collect();
+        self.set_setting(GPUS, (!devices.is_empty()).then(|| indices.join(",")));
+        self
+    }
+
     /// The spec as the attempt's group declared it.
     #[must_use]
     pub fn declared(self: &Arc<Self>) -> Arc<Self> {
         let Some(provider) = self.setting(FROM).and_then(|name| name.parse().ok()) else {
-            return Arc::clone(self);
+            if self.assigned_gpus().is_empty() {
+                return Arc::clone(self);
+            }
+            return Arc::new(Self::clone(self).with_gpus(&[]));
         };
         let mut spec = Self::clone(self).placed(provider, None);
         if spec.provider != self.provider {

@@ -27,7 +27,8 @@ pub struct GroupSettings {
     pub limit_attempts: bool,
     /// Replaces nodes without surge if they turn out to have slot data, such as an image's volumes.
     ///
-    /// Set if the surge is a default, because a candidate would start with empty data.
+    /// Set if the surge is a default, because a candidate would start with empty data. Nodes that are
+    /// assigned GPUs do not surge either, because a candidate would need spare ones.
     #[serde(skip_serializing_if = "is_default")]
     pub surge_unless_data: bool,
     /// Options of the group's network probes. Like the probes, they stay with their revision on a rollback.

@@ -9,8 +9,8 @@ use crate::{
     fold::{Returned, Transition},
     hold::{Hold, HoldCode},
     id::GroupId,
-    observed::{ClusterState, Freeze, NodeRecord, image_checks::Withheld},
-    placement::Placer,
+    observed::{ClusterState, Freeze, GroupState, NodeRecord, image_checks::Withheld},
+    placement::{Placer, assigns_gpus},
     reconcile::{
         dependencies::{self, DependencyStatus, Lack},
         explain::reason::{Reason, Rule, rule_of},
@@ -84,6 +84,8 @@ pub(crate) struct GroupContext<'a> {
     pub(crate) budget: Option<Budget>,
     /// The placer of this pass, if the group has or needs placed nodes.
     pub(crate) placer: Option<&'a Placer<'a>>,
+    /// The same placer for every group, since a node without placement can need GPUs too.
+    pub(crate) gpus: &'a Placer<'a>,
     /// The decisions for nodes that must leave their location, by slot index.
     pub(crate) moves: BTreeMap<u32, Decision>,
 }
@@ -91,7 +93,7 @@ pub(crate) struct GroupContext<'a> {
 impl<'a> GroupContext<'a> {
     /// Builds the context of `group`, before any of its slots is decided.
     pub(crate) fn of(placer: &'a Placer<'a>, group: &GroupId, now: Timestamp) -> Self {
-        let mut context = Self::without_placement(placer.observed, placer.shape, group, now);
+        let mut context = Self::without_placement(placer, group, now);
         if placer.concerns(group) {
             let mut providers = placer.observed.providers().keys();
             context.calm &= providers.all(|name| placer.observed.pause_of(name, now).is_none());
@@ -101,12 +103,8 @@ impl<'a> GroupContext<'a> {
         context
     }
 
-    fn without_placement(
-        observed: &'a ClusterState,
-        desired: &'a ClusterShape,
-        group: &GroupId,
-        now: Timestamp,
-    ) -> Self {
+    fn without_placement(placer: &'a Placer<'a>, group: &GroupId, now: Timestamp) -> Self {
+        let (observed, desired) = (placer.observed, placer.shape);
         let (state, spec) = (observed.group(group), desired.group(group));
         let owning = state.map_or(0, |g| g.owning());
         let seconds = state.map_or(0, |g| g.owning_seconds());
@@ -151,15 +149,12 @@ impl<'a> GroupContext<'a> {
             returned: BTreeMap::new(),
             budget: None,
             placer: None,
+            gpus: placer,
             moves: BTreeMap::new(),
         };
         let updating = state.zip(spec).filter(|(state, spec)| state.outdated(spec.revision).0 > 0);
         if let Some((state, spec)) = updating.filter(|_| !context.is_scheduled) {
-            let successor_blocked = context.successor_blocked().is_some();
-            let limits = (desired.settings(group), context.caution);
-            let status = context.dependency_status;
-            context.budget =
-                Some(Budget::of(state, spec, limits, freeze, status, successor_blocked, now));
+            context.budget = Some(context.update_budget(state, spec, now));
         }
         // An update and a restart would each use the one node that may be unavailable.
         if context.budget.as_ref().is_some_and(Budget::moves) {
@@ -169,6 +164,18 @@ impl<'a> GroupContext<'a> {
             context.returned = reappeared::of(state, desired.uuid);
         }
         context
+    }
+
+    fn update_budget(
+        &mut self,
+        state: &GroupState,
+        spec: &RunNodeGroupSpec,
+        now: Timestamp,
+    ) -> Budget {
+        let successor_blocked = self.successor_blocked().is_some();
+        let has_gpus = assigns_gpus(self.observed, self.shape, spec);
+        let limits = (self.shape.settings(&self.name), self.caution, has_gpus);
+        Budget::of(state, spec, limits, self.freeze, self.dependency_status, successor_blocked, now)
     }
 
     /// The sorted slots to decide whenever their group is: those that move or have a reappeared

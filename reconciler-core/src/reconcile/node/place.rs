@@ -4,7 +4,8 @@ use alloc::{boxed::Box, sync::Arc};
 
 use super::decision::{Decision, GroupContext, wait};
 use crate::{
-    desired::{LogicalNodeSpec, RunNodeGroupSpec},
+    desired::{LogicalNodeSpec, NodeSpec, RunNodeGroupSpec},
+    effect::NodeManagerCommand,
     fold::Transition,
     id::LogicalNodeId,
     observed::{DeleteReason, NodeRecord, NodeStage},
@@ -51,10 +52,7 @@ pub(super) fn before_create(record: &NodeRecord, group: &GroupContext<'_>) -> Op
             Err(answer) => return Some(wait(Wait::Place(PlaceWait::NoFit(answer.what)), None)),
         };
         if record.spec.awaits_place() {
-            let (attempt, born, round) = (record.attempt, record.born, record.round);
-            let (slot, policy) = (slot.clone(), Arc::clone(&record.policy));
-            let assigned = LogicalNodeSpec { slot, attempt, born, spec, policy, revision, round };
-            return Some(Decision::Move(Transition::Retune(Box::new(assigned))));
+            return Some(assign(record, spec));
         }
         // Its provider may know this attempt already, so another location needs another attempt.
         if spec.location() != here {
@@ -63,4 +61,25 @@ pub(super) fn before_create(record: &NodeRecord, group: &GroupContext<'_>) -> Op
     }
     let here = here.filter(|here| placer.is_crowded(here))?;
     Some(wait(Wait::Place(PlaceWait::Crowded(here)), None))
+}
+
+/// Returns `step`, unless it requests the lease of an attempt that must first get its GPUs.
+#[cold]
+pub(super) fn with_gpus(step: Decision, record: &NodeRecord, group: &GroupContext<'_>) -> Decision {
+    if !matches!(step, Decision::Command(NodeManagerCommand::CreateLease(_))) {
+        return step;
+    }
+    match group.gpus.assign_gpus(&record.slot, &record.spec) {
+        Ok(devices) if devices.is_empty() => step,
+        Ok(devices) => assign(record, Arc::new(NodeSpec::clone(&record.spec).with_gpus(&devices))),
+        Err(what) => wait(Wait::Place(PlaceWait::NoFit(what)), None),
+    }
+}
+
+/// Gives `spec` to an attempt that has no lease yet.
+fn assign(record: &NodeRecord, spec: Arc<NodeSpec>) -> Decision {
+    let NodeRecord { attempt, born, round, revision, .. } = *record;
+    let (slot, policy) = (record.slot.clone(), Arc::clone(&record.policy));
+    let assigned = LogicalNodeSpec { slot, attempt, born, spec, policy, revision, round };
+    Decision::Move(Transition::Retune(Box::new(assigned)))
 }

@@ -170,6 +170,8 @@ pub(crate) fn next_step(
     let mut step = by_stage(attempt.0, group.shape.uuid, now);
     if let Some(rule) = obstacle(&step, attempt, group) {
         step = wait(rule, None);
+    } else if attempt.0.spec.shape.gpus.is_some() {
+        step = place::with_gpus(step, attempt.0, group);
     }
     step
 }

@@ -54,7 +54,7 @@ impl Budget {
     pub(crate) fn of(
         state: &GroupState,
         wanted: &RunNodeGroupSpec,
-        (settings, caution): (Option<&GroupSettings>, Caution),
+        (settings, caution, has_gpus): (Option<&GroupSettings>, Caution, bool),
         freeze: Option<Freeze>,
         dependency_status: DependencyStatus,
         successor_blocked: bool,
@@ -78,7 +78,9 @@ impl Budget {
             occupied: state.occupied_slots().collect(),
             ..Self::default()
         };
-        if settings.is_some_and(|it| it.surge_unless_data) && has_slot_data(state, wanted) {
+        if settings.is_some_and(|it| it.surge_unless_data)
+            && (has_gpus || has_slot_data(state, wanted))
+        {
             (budget.surge_max, budget.unavailable_max) = (0, budget.unavailable_max.max(1));
         }
         if freeze.is_none() && state.hold().is_none() {

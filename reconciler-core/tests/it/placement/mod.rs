@@ -2,6 +2,7 @@
 
 mod choices;
 mod fleet;
+mod gpus;
 mod model;
 mod moves;
 mod ports;

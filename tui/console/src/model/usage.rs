@@ -19,6 +19,10 @@ pub(crate) struct Reading {
     pub(crate) cpu: Option<u64>,
     /// In bytes.
     pub(crate) memory: Option<u64>,
+    /// In tenths of a percent of one device.
+    pub(crate) gpu: Option<u64>,
+    /// The memory of the GPUs, in bytes.
+    pub(crate) vram: Option<u64>,
 }
 
 impl Reading {
@@ -27,14 +31,25 @@ impl Reading {
         clippy::cast_sign_loss,
         reason = "the cast saturates, and the fraction is rounded away"
     )]
-    fn new(cpu_percent: Option<f64>, memory: Option<u64>) -> Self {
-        Self { cpu: cpu_percent.map(|percent| (percent * 10.0).round() as u64), memory }
+    fn new(percents: [Option<f64>; 2], [memory, vram]: [Option<u64>; 2]) -> Self {
+        let [cpu, gpu] = percents.map(|known| known.map(|percent| (percent * 10.0).round() as u64));
+        Self { cpu, memory, gpu, vram }
     }
 
-    /// The CPU and the memory as they are displayed.
-    pub(crate) fn cells(self) -> [String; 2] {
+    /// The figures, in the order of [`Self::cells`].
+    pub(crate) const fn figures(self) -> [Option<u64>; 4] {
+        [self.cpu, self.memory, self.gpu, self.vram]
+    }
+
+    /// The figures as they are displayed.
+    pub(crate) fn cells(self) -> [String; 4] {
         let percent = |tenths| f64::from(u32::try_from(tenths).unwrap_or(u32::MAX)) / 10.0;
-        [usage_text::cpu(self.cpu.map(percent)), usage_text::memory(self.memory)]
+        [
+            usage_text::cpu(self.cpu.map(percent)),
+            usage_text::memory(self.memory),
+            usage_text::cpu(self.gpu.map(percent)),
+            usage_text::memory(self.vram),
+        ]
     }
 }
 
@@ -62,12 +77,21 @@ impl Usage {
             if series.readings.len() == HISTORY {
                 series.readings.pop_front();
             }
-            series.readings.push_back(Reading::new(node.cpu_percent, node.memory_bytes));
+            series.readings.push_back(Reading::new(
+                [node.cpu_percent, node.gpu_percent],
+                [node.memory_bytes, node.gpu_memory_bytes],
+            ));
             series.restarts = node.restarts;
             self.nodes.insert(slot, series);
         }
         for it in &view.groups {
-            self.groups.insert(it.group.clone(), Reading::new(it.cpu_percent, it.memory_bytes));
+            self.groups.insert(
+                it.group.clone(),
+                Reading::new(
+                    [it.cpu_percent, it.gpu_percent],
+                    [it.memory_bytes, it.gpu_memory_bytes],
+                ),
+            );
         }
     }
 
@@ -78,6 +102,11 @@ impl Usage {
             NodeStatus::Pending | NodeStatus::Completed | NodeStatus::Stopped
         );
         self.history(&node.slot).next_back().filter(|_| !ended).unwrap_or_default()
+    }
+
+    /// True if the tables need columns for GPUs.
+    pub(crate) fn has_gpus(&self) -> bool {
+        self.groups.values().any(|total| total.gpu.or(total.vram).is_some())
     }
 
     pub(crate) fn of_group(&self, group: &GroupId) -> Reading {
@@ -138,7 +167,7 @@ impl Model {
     }
 
     /// The visible rows, with the part of their text that depends on the usage.
-    fn usage_on_screen(&self) -> Vec<(Row, Option<u64>, [String; 2])> {
+    fn usage_on_screen(&self) -> Vec<(Row, Option<u64>, [String; 4])> {
         let Some(view) = self.shown.as_deref() else { return Vec::new() };
         let rows = if self.has_totals() {
             (self.groups.top()..).take(self.list_height(Pane::Groups)).map(Row::Group).collect()

@@ -24,13 +24,16 @@ pub(crate) struct Columns {
     /// Holds the reason instead, for a node that needs one and if there is no `info` column.
     pub(crate) address: usize,
     pub(crate) usage: bool,
+    /// True if the usage includes that of GPUs.
+    pub(crate) gpus: bool,
     pub(crate) info: usize,
 }
 
 impl Columns {
     /// Divides `width`. The required columns come first, and then each in turn may grow.
-    pub(crate) fn of(longest_name: usize, width: usize, tier: Tier) -> Self {
+    pub(crate) fn of(longest_name: usize, width: usize, tier: Tier, has_gpus: bool) -> Self {
         let usage = width >= USAGE_FROM;
+        let gpus = has_gpus && width > USAGE_FROM + USAGE;
         let framed = matches!(tier, Tier::Full | Tier::Compact);
         let name = longest_name.clamp(10, if width >= 100 { 24 } else { 17 });
         let ribbon = if framed { 8 } else { 0 };
@@ -39,14 +42,23 @@ impl Columns {
         let required = [name, STATUS, TRACK, ribbon, restarts, age, if usage { USAGE } else { 0 }];
         let taken: usize = required.iter().filter(|it| **it > 0).map(|it| it + 1).sum();
         // The cursor and the space after the address take one column each.
-        let mut spare = width.saturating_sub(taken + 2);
+        let mut spare = width.saturating_sub(taken + 2 + if gpus { USAGE + 1 } else { 0 });
         let mut take = |least: usize, most: usize| {
             let taken = if spare >= least { most.min(spare) } else { 0 };
             spare -= taken;
             taken
         };
         if !framed {
-            return Self { name, ribbon, restarts, age, address: take(6, width), usage, info: 0 };
+            return Self {
+                name,
+                ribbon,
+                restarts,
+                age,
+                address: take(6, width),
+                usage,
+                gpus,
+                info: 0,
+            };
         }
         let address = take(0, ADDRESS);
         let restarts = restarts + if usage { take(5, 5) } else { 0 };
@@ -56,6 +68,6 @@ impl Columns {
         let ribbon = ribbon + take(0, 20);
         let rest = take(0, width);
         let (address, info) = if info == 0 { (address + rest, 0) } else { (address, info + rest) };
-        Self { name, ribbon, restarts, age, address, usage, info }
+        Self { name, ribbon, restarts, age, address, usage, gpus, info }
     }
 }

@@ -110,3 +110,16 @@ fn the_fleet_and_the_groups_share_their_selection() {
     console.type_in("1k");
     assert_eq!(console.model.selected(), Some(&RowId::Group("db".parse().unwrap())));
 }
+
+#[test]
+fn gpus_get_columns_once_a_node_reports_them() {
+    let mut console = shop(140, 36);
+    assert!(!words(&console, 140, 36).contains("VRAM"));
+    let figures = json!({
+        "group": "web", "nodes": 40, "running": 40, "slot": "web-0", "restarts": 0,
+        "cpu_percent": 5.0, "memory_bytes": 1 << 20, "gpu_percent": 87.0, "gpu_memory_bytes": 1 << 30,
+    });
+    let usage = json!({ "at": 0, "nodes": [figures], "groups": [figures], "unavailable": {} });
+    console.model.show_usage(Some(&serde_json::from_value::<UsageView>(usage).unwrap()));
+    assert_shows(&words(&console, 140, 36), &["CPU MEM GPU VRAM", "5.0% 1.0M 87.0% 1.0G"]);
+}

@@ -14,12 +14,20 @@ pub struct UsageSample {
     pub memory: u64,
     /// The time from the start of the workload to this reading, if the provider knows it.
     pub uptime: Option<Duration>,
+    /// The utilization of its GPUs, where 100 is one device.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gpu_percent: Option<u32>,
+    /// The memory in use on its GPUs, in bytes.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gpu_memory: Option<u64>,
 }
 
 impl UsageSample {
     /// Creates a reading.
     pub const fn new(cpu_time: Duration, memory: u64) -> Self {
-        Self { cpu_time, memory, uptime: None }
+        Self { cpu_time, memory, uptime: None, gpu_percent: None, gpu_memory: None }
     }
 
     /// Adds the workload's uptime.

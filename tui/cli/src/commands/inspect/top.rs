@@ -118,16 +118,20 @@ struct Row {
     running: String,
     cpu: Option<f64>,
     memory: Option<u64>,
+    /// The utilization and the memory of its GPUs.
+    gpu: (Option<f64>, Option<u64>),
     restarts: u64,
     uptime: Option<u64>,
 }
 
-fn tables(view: &UsageView, order: Order) -> Vec<String> {
+/// The rows of the two tables, each with its title.
+fn rows(view: &UsageView) -> [(&'static str, Vec<Row>); 2] {
     let groups = view.groups.iter().map(|it| Row {
         name: it.group.to_string(),
         running: format!("{}/{}", it.running, it.nodes),
         cpu: it.cpu_percent,
         memory: it.memory_bytes,
+        gpu: (it.gpu_percent, it.gpu_memory_bytes),
         restarts: it.restarts,
         uptime: it.uptime_ms,
     });
@@ -141,16 +145,25 @@ fn tables(view: &UsageView, order: Order) -> Vec<String> {
         .to_owned(),
         cpu: it.cpu_percent,
         memory: it.memory_bytes,
+        gpu: (it.gpu_percent, it.gpu_memory_bytes),
         restarts: it.restarts,
         uptime: it.uptime_ms,
     });
-    let tables: [(_, Vec<_>); 2] = [("GROUP", groups.collect()), ("NODE", nodes.collect())];
+    [("GROUP", groups.collect()), ("NODE", nodes.collect())]
+}
+
+fn tables(view: &UsageView, order: Order) -> Vec<String> {
+    let tables = rows(view);
+    let has_gpus = tables.iter().flat_map(|(_, rows)| rows).any(|row| row.gpu != (None, None));
     let names = tables.iter().flat_map(|(_, rows)| rows).map(|row| row.name.len());
     let Some(width) = names.max().map(|longest| longest.max("GROUP".len())) else {
         return vec!["there are no nodes".to_owned()];
     };
-    let line = |[name, running, cpu, memory, restarts, uptime]: [&str; 6]| {
-        format!("{name:<width$}  {running:>7}  {cpu:>6}  {memory:>7}  {restarts:>8}  {uptime:>7}")
+    let line = |[name, running, cpu, memory, gpu, vram, restarts, uptime]: [&str; 8]| {
+        let gpu = if has_gpus { format!("  {gpu:>6}  {vram:>7}") } else { String::new() };
+        format!(
+            "{name:<width$}  {running:>7}  {cpu:>6}  {memory:>7}{gpu}  {restarts:>8}  {uptime:>7}"
+        )
     };
     let mut lines = Vec::new();
     for (title, mut rows) in tables.into_iter().filter(|(_, rows)| !rows.is_empty()) {
@@ -163,11 +176,13 @@ fn tables(view: &UsageView, order: Order) -> Vec<String> {
             Order::Restarts => rows.sort_by_key(|row| Reverse(row.restarts)),
         }
         lines.extend((!lines.is_empty()).then(String::new));
-        lines.push(line([title, "RUNNING", "CPU", "MEMORY", "RESTARTS", "UPTIME"]));
+        lines.push(line([title, "RUNNING", "CPU", "MEMORY", "GPU", "VRAM", "RESTARTS", "UPTIME"]));
         lines.extend(rows.iter().map(|row| {
             let (cpu, memory) = (usage_text::cpu(row.cpu), usage_text::memory(row.memory));
             let uptime = row.uptime.map_or_else(|| "-".to_owned(), style::length);
-            line([&row.name, &row.running, &cpu, &memory, &row.restarts.to_string(), &uptime])
+            let (gpu, vram) = (usage_text::cpu(row.gpu.0), usage_text::memory(row.gpu.1));
+            let restarts = row.restarts.to_string();
+            line([&row.name, &row.running, &cpu, &memory, &gpu, &vram, &restarts, &uptime])
         }));
     }
     lines

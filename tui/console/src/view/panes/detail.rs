@@ -63,13 +63,15 @@ fn sparklines(model: &Model, node: &NodeView, width: usize) -> Vec<Line> {
     let room = width.saturating_sub(NAME_WIDTH + "12.5M  ".len() + "  peak 12.5M".len());
     let mut recent: Vec<Reading> = model.usage.history(&node.slot).rev().take(room).collect();
     recent.reverse();
-    let cpu: Vec<u64> = recent.iter().filter_map(|it| it.cpu).collect();
-    let memory: Vec<u64> = recent.iter().filter_map(|it| it.memory).collect();
-    let peak = Reading { cpu: cpu.iter().max().copied(), memory: memory.iter().max().copied() };
-    let charts = [("cpu", cpu, CPU_SCALE), ("memory", memory, 0)];
+    let series = [0, 1, 2, 3].map(|nth| {
+        recent.iter().filter_map(|reading| *reading.figures().get(nth)?).collect::<Vec<_>>()
+    });
+    let [cpu, memory, gpu, vram] = series.each_ref().map(|values| values.iter().max().copied());
+    let peak = Reading { cpu, memory, gpu, vram };
+    let charts = [("cpu", CPU_SCALE), ("memory", 0), ("gpu", CPU_SCALE), ("gpu memory", 0)];
     let figures = model.usage.of(node).cells().into_iter().zip(peak.cells());
     let mut body = Vec::new();
-    for ((name, values, scale), (now, peak)) in charts.into_iter().zip(figures) {
+    for (((name, scale), values), (now, peak)) in charts.into_iter().zip(series).zip(figures) {
         let Some(top) = values.iter().max() else { continue };
         let line = Line::of(Role::Faint, text::cell(name, NAME_WIDTH))
             .and(Role::Strong, text::cell(&now, 7))

@@ -65,7 +65,12 @@ pub(crate) fn draw(model: &Model, view: &RunView, buf: &mut Buffer, area: Rect, 
     let theme = Theme::of(model);
     let top = model.fleet.top();
     let rows = model.rows.window(top, usize::from(area.height.saturating_sub(1)));
-    let columns = Columns::of(longest_name(view, rows), usize::from(area.width), tier);
+    let columns = Columns::of(
+        longest_name(view, rows),
+        usize::from(area.width),
+        tier,
+        model.usage.has_gpus(),
+    );
     if columns.ribbon > 0 {
         legend::draw(model, buf, area, rows.len().saturating_add(1));
     }
@@ -115,19 +120,29 @@ fn heading(pen: &mut Pen<'_>, columns: Columns, past: bool) {
     let shared = columns.info == 0 && columns.address >= "ADDRESS/INFO".len();
     pen.cell(Role::Strong, if shared { "ADDRESS/INFO" } else { "ADDRESS" }, columns.address);
     if columns.usage {
-        pen.number(Role::Strong, "CPU", CPU);
-        pen.number(Role::Strong, "MEM", MEMORY);
+        usage_heading(pen, columns.gpus);
     }
     if columns.info > 0 {
         pen.put(Role::Strong, "INFO");
     }
 }
 
-/// Writes the CPU and memory columns.
-pub(super) fn usage(pen: &mut Pen<'_>, role: Role, reading: Reading) {
-    let [cpu, memory] = reading.cells();
-    pen.number(if reading.cpu.is_some() { role } else { Role::Faint }, &cpu, CPU);
-    pen.number(if reading.memory.is_some() { role } else { Role::Faint }, &memory, MEMORY);
+/// The title and the width of each column for usage.
+fn usage_columns(gpus: bool) -> impl Iterator<Item = (&'static str, usize)> {
+    let all = [("CPU", CPU), ("MEM", MEMORY), ("GPU", CPU), ("VRAM", MEMORY)];
+    all.into_iter().take(if gpus { 4 } else { 2 })
+}
+
+pub(super) fn usage_heading(pen: &mut Pen<'_>, gpus: bool) {
+    usage_columns(gpus).for_each(|(title, width)| pen.number(Role::Strong, title, width));
+}
+
+/// Writes the CPU and memory columns, and with `gpus` those of the GPUs.
+pub(super) fn usage(pen: &mut Pen<'_>, role: Role, reading: Reading, gpus: bool) {
+    let cells = reading.figures().into_iter().zip(reading.cells());
+    for ((_, width), (figure, text)) in usage_columns(gpus).zip(cells) {
+        pen.number(if figure.is_some() { role } else { Role::Faint }, &text, width);
+    }
 }
 
 fn group_row(
@@ -167,10 +182,11 @@ fn group_row(
         pen.put(Role::Hold, &format!("  waiting for {}", group.waits_for.join(", ")));
     }
     let total = model.usage.of_group(&group.group);
-    let gap = pen.room().checked_sub(USAGE + 2 + columns.info);
+    let gpus = if columns.gpus { USAGE + 1 } else { 0 };
+    let gap = pen.room().checked_sub(USAGE + 2 + gpus + columns.info);
     if let Some(gap) = gap.filter(|_| columns.usage && total.memory.is_some()) {
         pen.cell(Role::Plain, "", gap);
-        usage(pen, Role::Strong, total);
+        usage(pen, Role::Strong, total, columns.gpus);
     }
 }
 
@@ -240,7 +256,7 @@ fn address_and_usage(
         _ => pen.cell(role, &info(model, node), columns.address),
     }
     if columns.usage {
-        usage(pen, Role::Plain, reading);
+        usage(pen, Role::Plain, reading, columns.gpus);
     }
     if columns.info > 0 {
         pen.put(role, &info(model, node));

@@ -9,7 +9,7 @@ use crate::{
     model::Model,
     style::{
         chart,
-        columns::{CPU, MEMORY, USAGE_FROM},
+        columns::USAGE_FROM,
         layout::{self, Pane},
         palette::Role,
         text,
@@ -36,8 +36,7 @@ pub(crate) fn draw(model: &Model, view: &RunView, buf: &mut Buffer, area: Rect) 
         pen.cell(Role::Strong, "WANT", widths.0);
         pen.cell(Role::Strong, "READY", widths.1);
         if totals {
-            pen.number(Role::Strong, "CPU", CPU);
-            pen.number(Role::Strong, "MEM", MEMORY);
+            fleet::usage_heading(&mut pen, model.usage.has_gpus());
         }
         if wide {
             pen.put(Role::Strong, "NODES");
@@ -52,7 +51,12 @@ pub(crate) fn draw(model: &Model, view: &RunView, buf: &mut Buffer, area: Rect) 
         pen.cell(if here { Role::Strong } else { Role::Plain }, group.group.as_str(), name);
         counts(&mut pen, model, group, widths);
         if totals {
-            fleet::usage(&mut pen, Role::Plain, model.usage.of_group(&group.group));
+            fleet::usage(
+                &mut pen,
+                Role::Plain,
+                model.usage.of_group(&group.group),
+                model.usage.has_gpus(),
+            );
         }
         if wide {
             pen.counts(model.counts.of(&group.group));

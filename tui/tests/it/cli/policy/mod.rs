@@ -4,6 +4,7 @@ mod budget;
 pub(crate) mod capacity;
 mod caution;
 pub(crate) mod gates;
+mod gpus;
 pub(crate) mod guardrails;
 pub(crate) mod hooks;
 pub(crate) mod maintenance;

@@ -1,0 +1,88 @@
+//! GPUs of real processes, with a stand-in for `nvidia-smi`.
+
+use std::{fs, os::unix::fs::PermissionsExt as _};
+
+use crate::{
+    cli::services::support::{UP, write_v2},
+    ssh::support::Rig,
+    support::world::World,
+};
+
+const TWO_GPUS: &str = "echo '0, 10, 1024'; echo '1, 85, 2048'";
+const SLEEPER: &str = "shape.gpus = 1\nboot.command = 'sleep 600'\nboot.settle = '50ms'\n";
+
+fn local(nvidia_smi: &str) -> World {
+    let mut world = World::new("");
+    let program = world.dir().join("nvidia-smi");
+    fs::write(&program, format!("#!/bin/sh\n{nvidia_smi}\n")).unwrap();
+    fs::set_permissions(program, fs::Permissions::from_mode(0o755)).unwrap();
+    world.run_under(vec!["env".into(), format!("PATH={}:/usr/bin:/bin", world.dir().display())]);
+    world
+}
+
+/// The devices of each workload, in the order of the slots.
+fn devices(world: &World) -> Vec<String> {
+    let of = |pid| {
+        let all = fs::read_to_string(format!("/proc/{pid}/environ")).unwrap();
+        all.split('\0')
+            .find_map(|entry| entry.strip_prefix("CUDA_VISIBLE_DEVICES="))
+            .unwrap()
+            .to_owned()
+    };
+    world.pids().into_values().map(of).collect()
+}
+
+#[test]
+fn processes_get_their_own_devices_through_an_update_and_top_measures_them() {
+    let world = local(TWO_GPUS);
+    let served = "boot.ports = ['http']\npolicy.update.observation = '0s'\n[service.web]\n";
+    for version in [1, 2] {
+        write_v2(
+            &world,
+            &format!("[group.web]\ncount = 2\nboot.env.V = '{version}'\n{SLEEPER}{served}"),
+        );
+        let plan = world.json(&["plan"]);
+        world.expect(0, &["up", "--confirm", plan["hash"].as_str().unwrap()]);
+        assert_eq!(devices(&world), ["0", "1"]);
+    }
+    assert_eq!(world.status()["drift"], serde_json::json!([]));
+    let top = world.expect(0, &["top"]).out;
+    for figures in ["GPU     VRAM", "95.0%     3.0G", "85.0%     2.0G"] {
+        assert!(top.contains(figures), "{top}");
+    }
+    let refused = world.run(&["scale", "web=3", "--yes"]);
+    assert!(
+        refused.code != 0 && refused.err.contains("0 of 2 free; used by web-0, web-1"),
+        "{refused:?}"
+    );
+}
+
+#[test]
+fn jobs_take_turns_on_a_listed_device_when_nvidia_smi_fails() {
+    let world = local("echo 'no kernel module' >&2; exit 9");
+    let groups = format!(
+        "[group.app]\nafter.job = 'completed'\n{SLEEPER}\
+         [group.job]\nkind = 'job'\ncount = 2\nshape.gpus = 1\n\
+         boot.command = ['sh', '-c', '(printenv CUDA_VISIBLE_DEVICES; sleep .2; echo end) >> log']"
+    );
+    write_v2(&world, &groups);
+    let refused = world.run(UP);
+    assert!(refused.code != 0 && refused.err.contains("no kernel module"), "{refused:?}");
+    write_v2(&world, &format!("[provider.process]\ngpus = [3]\n{groups}"));
+    world.expect(0, UP);
+    assert_eq!(fs::read_to_string(world.dir().join("log")).unwrap(), "3\nend\n3\nend\n");
+    assert_eq!(devices(&world), ["3"]);
+}
+
+#[test]
+fn hosts_are_asked_for_their_devices_unless_the_file_lists_them() {
+    let Some(rig) = Rig::start(2) else { return };
+    rig.set_program("nvidia-smi", TWO_GPUS);
+    let (world, [first, second]) = (rig.world(""), [1, 2].map(Rig::target));
+    let hosts = format!("hosts = [{{ address = '{first}', gpus = [7] }}, '{second}']");
+    let provider = format!("[provider.own]\nkind = 'ssh'\n{hosts}\n{}", rig.options());
+    write_v2(&world, &format!("{provider}[group.web]\nprovider = 'own'\ncount = 3\n{SLEEPER}"));
+    world.expect(0, UP);
+    assert_eq!(devices(&world), ["7", "0", "1"]);
+    assert_eq!(world.json(&["top"])["nodes"][2]["gpu_memory_bytes"], 2_u64 << 30);
+}
