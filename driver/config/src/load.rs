@@ -222,34 +222,31 @@ fn root_settings(
     out: &mut Report,
 ) -> Option<(Loaded, BTreeMap<GroupId, Build>)> {
     let run = run(root, out);
-    let supplied = inputs.uuid.filter(|_| version == FileVersion::V2 && root.raw("uuid").is_none());
-    // A caller cannot supply a UUID without the run's name, which is then the one problem.
-    let is_moot = run.is_none() && version == FileVersion::V2 && root.raw("uuid").is_none();
-    let uuid = if is_moot { None } else { supplied.or_else(|| uuid(root, out)) };
+    let (uuid, is_supplied) = identity(root, version, inputs, run.is_some(), out);
     let confirm = confirm(root, out);
     let parallelism = super::sections::limits::parallelism(root, out);
     let agents = agent::read(root, out);
     let mut providers = provider::read(root, version, registry, out);
     super::sections::retention::limit_output(root, &mut providers, registry);
     let mut parsed = group::read(root, version, &providers, out);
-    if supplied.is_some() {
+    if is_supplied {
         defaults::require_uuid(root, &providers, registry, out);
     }
+    let initial = super::sections::autoscale::read(&mut parsed, out);
     let builds = build::read(&mut parsed, &providers, out);
     super::sections::boot::source::apply(&mut parsed, &providers, out);
     defaults::workdirs(version, &providers, &mut parsed);
     defaults::boot_times(&providers, registry, &mut parsed);
     let file = Declarations { root, version, providers: &providers, base_dir: base_dir(source) };
     let resources = resources::read(&file, &mut parsed, out);
+    super::sections::autoscale::check(&parsed, &resources, &providers, out);
     super::sections::boot::files::apply(base_dir(source), &mut parsed, out);
     let mut origin = super::declared::origin(root, version, &parsed, out);
     origin.defaults = defaults::by_provider(&file, registry, &parsed, &resources, out);
     let placement = placement::pools::read(root, &parsed, &providers, registry, out);
     let (settings, groups): (Vec<_>, Vec<_>) =
         parsed.into_iter().map(|p| ((p.group.group.clone(), p.settings), p.group)).unzip();
-    let declared = providers.valid.iter();
-    let declared = declared.filter_map(|(name, decl)| Some((name.clone(), decl.capacity?)));
-    capacity::check(root, declared, &groups, &placement, out);
+    capacity::check(root, providers.capacities(), &groups, &placement, out);
     provider_errors::check(root, &groups, &providers, registry, &agents, out);
     let guardrails = guardrail::read(root, &groups, out);
     let mut run_settings =
@@ -261,13 +258,14 @@ fn root_settings(
     let shape = shape.map(|shape| shape.with_run_settings(run_settings));
     let set = |shape: ClusterShape, (group, settings)| shape.with_settings(&group, settings);
     let declare = |shape: ClusterShape, (name, spec)| shape.with_resource(name, spec);
+    let shape = shape.map(|shape| settings.into_iter().fold(shape.guarded(guardrails), set));
     let shape = shape.map(|shape| resources.into_iter().fold(shape.with_origin(origin), declare));
     if let Ok(shape) = &shape {
         let support = ProviderSupport::new(&providers.valid, registry);
         provider_errors::report(root, claims::conflicts(shape, &support), out);
         provider_errors::report(root, support.overflow_problems(shape, agents.is_loopback()), out);
     }
-    match shape.map(|shape| settings.into_iter().fold(shape.guarded(guardrails), set)) {
+    match shape.map(|shape| initial.apply(shape)) {
         Ok(shape) => {
             let (path, digest) = (source.path.clone(), source.digest.clone());
             let providers = providers.into_used(&shape);
@@ -284,6 +282,21 @@ fn root_settings(
             None
         }
     }
+}
+
+/// The run's UUID, and whether the caller supplied it.
+fn identity(
+    root: &Section<'_>,
+    version: FileVersion,
+    inputs: &Inputs,
+    has_name: bool,
+    out: &mut Report,
+) -> (Option<Uuid>, bool) {
+    let supplied = inputs.uuid.filter(|_| version == FileVersion::V2 && root.raw("uuid").is_none());
+    // A caller cannot supply a UUID without the run's name, which is then the one problem.
+    let is_moot = !has_name && version == FileVersion::V2 && root.raw("uuid").is_none();
+    let uuid = if is_moot { None } else { supplied.or_else(|| uuid(root, out)) };
+    (uuid, supplied.is_some())
 }
 
 fn base_dir(source: &Source) -> &Path {

@@ -101,7 +101,7 @@ fn write(
 }
 
 /// Like [`with_counts`] for a file with overlays and variables. Groups that already have their
-/// count are left alone, wherever it comes from.
+/// count are left alone, wherever it comes from, and so are those with `autoscale`.
 ///
 /// # Errors
 ///
@@ -121,7 +121,8 @@ pub fn with_counts_for(
             Some(other) => other.as_integer(),
             None => table.map(|_| 1),
         };
-        if declared == Some(i64::from(*count)) {
+        let is_autoscaled = table.is_some_and(|table| table.get_ref().get("autoscale").is_some());
+        if declared == Some(i64::from(*count)) || is_autoscaled {
             continue;
         }
         if value.is_some_and(|value| value.span().start > source.text.len()) {

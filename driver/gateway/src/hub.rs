@@ -14,7 +14,12 @@ use executor_proxy::{
     gateway_status::GatewayStatus,
     service::{OtherProxies, Services, View},
 };
-use reconciler_core::{desired::NodeSpec, id::Uuid, time::Timestamp};
+use reconciler_core::{
+    desired::NodeSpec,
+    id::{ResourceName, Uuid},
+    observed::LoadReading,
+    time::Timestamp,
+};
 use tokio::{
     sync::{Notify, OnceCell, watch},
     task::{JoinSet, spawn_blocking},
@@ -34,6 +39,8 @@ const MACHINES: &str = "machines.json";
 const SETTLE_MAX: Duration = Duration::from_secs(8);
 /// A new host first reports its port, then its callers get that, and then they may need tunnels.
 const ROUNDS: usize = 3;
+/// How long one gateway may delay a reading of the load.
+const LOAD_MAX: Duration = Duration::from_secs(3);
 
 /// What the gateways need of their driver.
 pub struct Surroundings {
@@ -266,6 +273,31 @@ impl Hub {
         links.map(|(machine, link)| (machine.clone(), Arc::clone(link))).collect()
     }
 
+    /// Asks every gateway that has a pool for one of `services`.
+    async fn traffic(self: Arc<Self>, services: Vec<String>) -> LoadReading {
+        let mut readings = JoinSet::new();
+        for (machine, needs) in &locked(&self.state).layout.1 {
+            if !services.iter().any(|name| needs.pools.contains_key(name)) {
+                continue;
+            }
+            let request = Request::Load(machine.member(self.around.run), services.clone());
+            let (hub, machine) = (Arc::clone(&self), machine.clone());
+            readings.spawn(async move {
+                match timeout(
+                    LOAD_MAX,
+                    machine.send(&hub.around.providers, hub.around.run, &request),
+                )
+                .await
+                {
+                    Ok(Ok(Reply::Load(load))) => LoadReading::of(load),
+                    Ok(Ok(Reply::Absent)) => LoadReading::of(0),
+                    _ => LoadReading::missing(&format!("the gateway on {machine} does not answer")),
+                }
+            });
+        }
+        readings.join_all().await.into_iter().fold(LoadReading::of(0), LoadReading::and)
+    }
+
     async fn drain(self: Arc<Self>, attempt: Uuid, limit: Duration) -> usize {
         self.refresh().await;
         let is_caller = |machine: &Machine, state: &State| {
@@ -365,6 +397,15 @@ impl OtherProxies for Shared {
             match hub {
                 Some(hub) => hub.drain(attempt, limit).await,
                 None => 0,
+            }
+        })
+    }
+
+    fn load<'a>(&'a self, services: &'a [ResourceName]) -> BoxFuture<'a, LoadReading> {
+        Box::pin(async move {
+            match self.0.upgrade() {
+                Some(hub) => hub.traffic(services.iter().map(ToString::to_string).collect()).await,
+                None => LoadReading::missing("the driver is stopping"),
             }
         })
     }

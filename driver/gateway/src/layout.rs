@@ -172,6 +172,11 @@ impl<'a> Layout<'a> {
             !node.spec.awaits_place() && Machine::of(&node.spec, self.providers).is_none()
         };
         let table = self.table(name).filter(|_| !self.nodes(&spec.group).any(is_elsewhere));
+        // A request must wait for the first node on the way that will lead to it.
+        let group = self.view.desired.group(&spec.group);
+        let provider = group.and_then(|group| self.providers.get(&group.spec.provider));
+        let has_hosts = provider.is_some_and(|provider| provider.abilities().gateways.is_some());
+        let table = table.filter(|table| has_hosts || !table.is_waking);
         let Some(mut table) = table else { return false };
         // The way to a node is prepared before the node is ready.
         for node in self.nodes(&spec.group) {

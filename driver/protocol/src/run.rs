@@ -124,7 +124,7 @@ pub struct GroupView {
 impl RunView {
     /// False if the run is down, or all of it is stopped. Unlike `want`, this counts scheduled jobs.
     pub fn has_work(&self) -> bool {
-        self.want > 0 || self.groups.iter().any(|group| group.want > group.off)
+        self.want > 0 || self.autoscales || self.groups.iter().any(|group| group.want > group.off)
     }
 
     /// True for a job that has not completed although nothing is outstanding, as only a scheduled
@@ -475,9 +475,12 @@ pub struct RunView {
     pub driver: Option<DriverView>,
     /// The generation of the live shape.
     pub generation: Generation,
-    /// The generation of the last change, if only one-off commands made those after it.
+    /// The generation of the last change, if only one-off commands and `autoscale` made those after it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub requested: Option<Generation>,
+    /// True if the count of a group follows its load, so that the run is up even without nodes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub autoscales: bool,
     /// The source of the last change to the shape: `file`, `console`, `cli` or `driver`.
     #[serde(default)]
     pub changed_by: Option<String>,

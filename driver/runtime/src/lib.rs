@@ -10,6 +10,7 @@
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod agents;
+mod autoscale;
 mod backups;
 mod client;
 mod compat;

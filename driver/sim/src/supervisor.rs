@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use crate::invariants::autoscale;
 use driver_api::mailbox::message::{Message, StopReason};
 use reconciler_core::desired::{ClusterShape, RunNodeGroupSpec};
 use tokio::{sync::mpsc::UnboundedReceiver, time::Instant};
@@ -75,6 +76,9 @@ impl Supervisor {
                 Step::Action(action) => self.shared.with(|sim| {
                     sim.log(&format!("> {action:?}"));
                     faults::act(sim, action);
+                    if let Some(reading) = autoscale::reading(sim, action) {
+                        drop(self.process.inbox.send(reading));
+                    }
                 }),
             }
         }

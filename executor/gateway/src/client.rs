@@ -92,6 +92,7 @@ async fn send_once(dir: &Path, request: &Request) -> io::Result<Reply> {
             Ok(claimed.or_else(unbound).map_or(Reply::Done, Reply::Refused))
         }
         Request::Report(_)
+        | Request::Load(..)
         | Request::Drain { .. }
         | Request::AccessLog { .. }
         | Request::Build

@@ -18,7 +18,7 @@ use reconciler_core::id::{Fence, Uuid};
 use serde::{Deserialize, Serialize};
 
 /// Raise it when fields are added. A gateway is never replaced by a build with a lower one.
-pub(crate) const LEVEL: u32 = 1;
+pub(crate) const LEVEL: u32 = 2;
 /// The control socket, in the gateway's directory.
 pub(crate) const SOCKET: &str = "control.sock";
 /// The name that it has until its gateway has taken over.
@@ -99,6 +99,8 @@ pub enum Request {
     /// Removes the entry. The gateway exits after its last one.
     Remove(Member),
     Report(Member),
+    /// Counts the open connections and requests of these services.
+    Load(Member, Vec<String>),
     /// Replies when no connection to a node that left the pools is in use, or `limit_ms` after it left.
     Drain {
         member: Member,
@@ -126,6 +128,7 @@ pub enum Reply {
     /// No gateway runs, or it lacks the entry.
     Absent,
     Report(Report),
+    Load(u64),
     /// The connections that are still in use.
     Drained(usize),
     Refused(Obstacle),

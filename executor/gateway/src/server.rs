@@ -162,6 +162,9 @@ impl Server {
                 Reply::Done
             }
             Request::Report(member) => state.report(&member),
+            Request::Load(member, services) => Reply::Load(
+                self.shared.share(&member).map_or(0, |share| share.take_load(&services)),
+            ),
             Request::Drain { member, attempt, limit_ms } => {
                 drop(state);
                 let Some(share) = self.shared.share(&member) else {

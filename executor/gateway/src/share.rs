@@ -162,6 +162,15 @@ impl Share {
         all.filter(|(_, counts)| *counts != Counts::default()).collect()
     }
 
+    /// Leaves out the tunnels, because the proxies at their ends count those.
+    pub(crate) fn take_load(&self, services: &[String]) -> u64 {
+        services
+            .iter()
+            .filter_map(|name| self.services.get(name))
+            .map(|service| service.pool.take_load())
+            .sum()
+    }
+
     /// Waits for the connections to `attempt`, and returns the number of those still in use.
     pub(crate) async fn drained(&self, attempt: Uuid, limit: Duration) -> usize {
         let mut left = 0;

@@ -74,6 +74,11 @@ struct Nodes {
     idle_timeout: Option<Duration>,
     /// The number of accepted connections that wait for a descriptor.
     starved: usize,
+    is_waking: bool,
+    /// Each connection that waits for a node has a clone.
+    waiting: Arc<()>,
+    /// True if a connection has asked for a node since the load was last taken.
+    was_used: bool,
 }
 
 /// The nodes of the service.
@@ -101,6 +106,7 @@ impl Pool {
         nodes.serving = table.nodes.iter().map(keep_or_add).collect();
         nodes.wait = Duration::from_millis(table.wait_ms);
         nodes.proxy_protocol = table.proxy_protocol;
+        nodes.is_waking = table.is_waking;
         nodes.idle_timeout = table.idle_ms.map(Duration::from_millis);
         let has_changed = !old.is_empty() || before != table.nodes.len();
         nodes.retired.retain(|node| node.strong_count() > 0);
@@ -146,6 +152,17 @@ impl Pool {
         locked(&self.0).serving.is_empty()
     }
 
+    /// The number of connections that are open or wait for a node. It is at least 1 if there was
+    /// any since the last call, however short.
+    pub fn take_load(&self) -> u64 {
+        let mut nodes = locked(&self.0);
+        let all =
+            nodes.serving.iter().cloned().chain(nodes.retired.iter().filter_map(Weak::upgrade));
+        let open: usize = all.map(|node| node.holds.load(Ordering::SeqCst)).sum();
+        let load = open + Arc::strong_count(&nodes.waiting) - 1;
+        (load as u64).max(std::mem::take(&mut nodes.was_used).into())
+    }
+
     /// The nodes of the table.
     pub fn nodes(&self) -> Vec<Arc<Node>> {
         locked(&self.0).serving.clone()
@@ -189,29 +206,37 @@ impl Pool {
     }
 
     /// Calls `connect` for one node after the other until it succeeds. Returns `None` if it does not
-    /// within the table's wait, or within `wait_max`.
+    /// within the table's wait, or within `wait_max`. The start of a first node comes on top of both.
     pub async fn try_nodes<T, F: Future<Output = io::Result<T>>>(
         &self,
         wait_max: Duration,
         connect: impl Fn(Arc<Node>) -> F,
     ) -> Option<(T, Hold)> {
-        let wait = || locked(&self.0).wait.min(wait_max);
-        let (began, mut pause) = (Instant::now(), PAUSES.0);
+        let (mut began, mut pause, mut was_waking) = (Instant::now(), PAUSES.0, false);
         loop {
-            let count = locked(&self.0).serving.len();
+            let (count, wait, is_waking) = {
+                let mut nodes = locked(&self.0);
+                nodes.was_used = true;
+                (nodes.serving.len(), nodes.wait, nodes.is_waking)
+            };
+            let wait = if is_waking { wait } else { wait.min(wait_max) };
+            if std::mem::replace(&mut was_waking, is_waking) && !is_waking {
+                began = Instant::now();
+            }
             for _ in 0..count {
                 let Some(hold) = self.pick() else { break };
                 match connect(Arc::clone(&hold.node)).await {
                     Ok(stream) => return Some((stream, hold)),
                     Err(error) => hold.node.note_refusal(&error),
                 }
-                if began.elapsed() > wait().max(CONNECT_TIMEOUT * 2) {
+                if began.elapsed() > wait.max(CONNECT_TIMEOUT * 2) {
                     return None;
                 }
             }
-            if began.elapsed() >= wait() {
+            if began.elapsed() >= wait {
                 return None;
             }
+            let _waiting = Arc::clone(&locked(&self.0).waiting);
             sleep(pause).await;
             pause = (pause * 2).min(PAUSES.1);
         }

@@ -23,6 +23,9 @@ pub struct Table {
     pub version: (Fence, u64),
     /// How long a connection waits while no node accepts it.
     pub wait_ms: u64,
+    /// True while the first node is started on demand. An HTTP request then waits as long too.
+    #[serde(default)]
+    pub is_waking: bool,
     /// How long a connection may be silent.
     #[serde(default)]
     pub idle_ms: Option<u64>,
@@ -85,11 +88,22 @@ pub(crate) struct Request {
     /// For `Drain`: the sender understands [`Reply::CutOff`].
     #[serde(default)]
     pub(crate) counts: bool,
+    /// For `Ping`: the sender wants [`Reply::Load`].
+    #[serde(default)]
+    pub(crate) measures: bool,
 }
 
 impl Request {
     pub(crate) const fn new(fence: Fence, command: Command) -> Self {
-        Self { fence, table: None, zone: None, command, awaits_port: false, counts: true }
+        Self {
+            fence,
+            table: None,
+            zone: None,
+            command,
+            awaits_port: false,
+            counts: true,
+            measures: false,
+        }
     }
 }
 
@@ -127,4 +141,6 @@ pub(crate) enum Reply {
     CannotBind(i32),
     /// A drain has ended with this many connections still in use.
     CutOff(usize),
+    /// The number of connections that are open or wait for a node.
+    Load(u64),
 }

@@ -129,6 +129,7 @@ impl Server {
         let (command, counts) = (request.command, request.counts);
         let mut reply = match command {
             Command::Watch => return stream.read_u8().await.map(drop),
+            Command::Ping if request.measures => Reply::Load(self.pool.take_load()),
             Command::Ping => Reply::Done,
             Command::Route
             | Command::Listen(_)

@@ -69,6 +69,7 @@ pub struct ClusterState {
     /// The times of the restarts that count towards the restart budget, oldest first.
     pub(crate) restarts: Arc<Vec<Timestamp>>,
     pub(crate) outages: Arc<super::Outages>,
+    pub(crate) gauges: Arc<BTreeMap<GroupId, super::load::Gauge>>,
     pub(crate) gpus: Arc<BTreeMap<ProviderName, super::gpus::GpuProvider>>,
     /// The supply checks of the updates and restarts in progress.
     pub(crate) image_checks: Arc<ImageChecks>,
@@ -157,6 +158,7 @@ impl ClusterState {
             prices: Arc::clone(&self.prices),
             restarts: Arc::clone(&self.restarts),
             outages: Arc::clone(&self.outages),
+            gauges: Arc::clone(&self.gauges),
             gpus: Arc::clone(&self.gpus),
             image_checks: Arc::clone(&self.image_checks),
             resumed_at: self.resumed_at,

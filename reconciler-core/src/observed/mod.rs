@@ -8,6 +8,7 @@ mod gpus;
 mod group;
 pub(crate) mod image_checks;
 pub(crate) mod index;
+pub(crate) mod load;
 pub(crate) mod node;
 mod outage;
 mod prices;
@@ -24,6 +25,8 @@ pub use event::{About, Event, EventKind, Settlement, StepEnd};
 pub use gpus::{GpuSurvey, GpuSurveys};
 pub use group::GroupState;
 pub use index::{node_map::Fleet, shared::Shared, slot_set::Slots};
+#[doc(hidden)]
+pub use load::LoadReading;
 pub use node::{
     agent::{AgentFacts, AgentNews},
     agent_admission::Admission,

@@ -31,6 +31,7 @@ pub struct Forecast {
 /// The nodes of a group that would fit nowhere.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
+#[expect(clippy::struct_excessive_bools, reason = "the conditions are independent")]
 pub struct Unplaced {
     /// The first of their slots.
     pub slot: LogicalNodeId,

@@ -6,12 +6,12 @@ use core::{cell::RefCell, cmp::Reverse};
 use super::{
     candidates::{Candidates, Shift},
     eligibility::barred,
-    gpus::Holders,
+    gpus::{Holders, assigns_gpus},
     report::{NoPlace, no_place},
     usage::Usage,
 };
 use crate::{
-    desired::{ClusterShape, Location, NodeSpec, RunNodeGroupSpec},
+    desired::{ClusterShape, GroupKind, Location, NodeSpec, RunNodeGroupSpec},
     id::{AttemptId, AttemptOrdinal, GroupId, LogicalNodeId, RevisionDigest},
     observed::{ClusterState, NodeRecord, ProviderMetadata},
     ownership::Demand,
@@ -157,7 +157,14 @@ impl<'a> Placer<'a> {
                 let of = (name, group.revision, &group.spec);
                 let choices = self.with_candidates(of, |candidates, _, _| candidates.choices());
                 let Demand { gpus, memory_mib, cpu_millis, .. } = Demand::of(&group.spec.shape);
-                groups.push(((choices, Reverse((gpus, memory_mib, cpu_millis))), group, new));
+                // A job can take its turn on a GPU, but a service keeps one.
+                let can_wait = group.policy.kind == GroupKind::Job
+                    && assigns_gpus(self.observed, self.shape, group);
+                groups.push((
+                    (can_wait, choices, Reverse((gpus, memory_mib, cpu_millis))),
+                    group,
+                    new,
+                ));
             }
         }
         groups.sort_by_key(|(order, ..)| *order);

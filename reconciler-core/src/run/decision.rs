@@ -33,6 +33,9 @@ pub enum RunRule {
     Migration,
     /// Destroys the orphans that have outlasted `orphans.destroy_after`. Apply it after a listing.
     OrphanCleanup,
+    /// Sets the counts of the groups with `autoscale`. Apply it after a reading of their load.
+    #[doc(hidden)]
+    Autoscale,
 }
 
 impl RunRule {
@@ -44,6 +47,7 @@ impl RunRule {
         Self::SupplyCheck,
         Self::Migration,
         Self::OrphanCleanup,
+        Self::Autoscale,
     ];
 
     /// The stable name of the rule, as it appears among the facts of an explanation.
@@ -55,6 +59,7 @@ impl RunRule {
             Self::SupplyCheck => "supply check",
             Self::Migration => "migration",
             Self::OrphanCleanup => "orphan cleanup",
+            Self::Autoscale => "autoscale",
         }
     }
 }
@@ -66,6 +71,9 @@ impl RunRule {
 pub enum RunDecision {
     /// Groups have reached a limit. Make the expiration's target the live shape.
     Expire(Box<Expiration>),
+    /// A group gets another count. Make the result of `ClusterShape::scaled` the live shape.
+    #[doc(hidden)]
+    Scale(Box<crate::desired::Scaling>),
     /// The provider refused to destroy this slot of an expired group, and is asked again.
     RetryCleanup(LogicalNodeId),
     /// This attempt of a job has run for too long, and fails.
@@ -130,6 +138,7 @@ impl ClusterState {
     pub fn fold_run(&mut self, decision: &RunDecision, now: Timestamp) {
         match decision {
             RunDecision::Expire(_)
+            | RunDecision::Scale(_)
             | RunDecision::Schedule(_)
             | RunDecision::CommitMigration { .. } => {}
             RunDecision::TimeOutJob { slot, attempt, limit } => {

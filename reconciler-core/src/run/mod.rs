@@ -23,6 +23,7 @@
 //! }
 //! ```
 
+mod autoscale;
 mod decision;
 mod expiry;
 mod images;

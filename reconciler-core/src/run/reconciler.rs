@@ -3,7 +3,8 @@
 use alloc::vec::Vec;
 
 use super::{
-    Calendar, RunDecision, RunRule, expiry, images, migration, orphans, schedule, time_limit,
+    Calendar, RunDecision, RunRule, autoscale, expiry, images, migration, orphans, schedule,
+    time_limit,
 };
 use crate::{
     cost::Ledger,
@@ -53,6 +54,7 @@ impl<'a> RunReconciler<'a> {
             RunRule::SupplyCheck => images::decide(observed, desired, now),
             RunRule::Migration => migration::decide(observed, desired),
             RunRule::OrphanCleanup => orphans::decide(observed, desired, fence),
+            RunRule::Autoscale => autoscale::decide(observed, desired, now),
         }
     }
 
@@ -78,6 +80,7 @@ impl<'a> RunReconciler<'a> {
                 RunRule::SupplyCheck => images::explain(observed, desired, slot),
                 RunRule::Migration => migration::explain(desired, slot),
                 RunRule::OrphanCleanup => orphans::explain(observed, desired, fence, slot),
+                RunRule::Autoscale => autoscale::explain(observed, desired, slot),
             };
             Some((rule.name(), Known::Text(text?)))
         };

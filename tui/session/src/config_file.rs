@@ -223,8 +223,7 @@ impl ConfigFile {
     /// True if the run has nodes to keep, and this content was the last to be applied.
     pub fn is_applied(&self) -> bool {
         self.applied.as_ref().zip(self.resolved.as_ref()).is_some_and(|(run, file)| {
-            run.file_digest.as_ref() == Some(&file.loaded.digest)
-                && run.shape.counts().values().any(|count| *count > 0)
+            run.file_digest.as_ref() == Some(&file.loaded.digest) && run.shape.wants_nodes()
         })
     }
 
@@ -416,7 +415,8 @@ fn unset_note(live: &ClusterShape, inputs: &Inputs) -> Option<String> {
 }
 
 fn kept_edits_note(live: &ClusterShape, file: &ClusterShape) -> Option<String> {
-    let merged = file.with_live_edits_of(&live.without_expiry());
+    let live = &live.without_expiry();
+    let (merged, file) = (file.with_live_edits_of(live), file.with_scale_of(live));
     let counts = driver_config::differs(&file.counts(), &merged.counts()).into_iter();
     let counts = counts.map(|(group, _, live)| format!("{group} scaled to {live}"));
     let offs = driver_config::differs(&file.offs(), &merged.offs()).into_iter();

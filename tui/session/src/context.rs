@@ -196,7 +196,9 @@ impl Context {
         let file = &self.loaded.shape;
         let is_as_declared = self.config.applied().is_none_or(|live| {
             let has_variables = !live.origin().inputs.variables.is_empty();
-            !has_variables && live.counts() == file.counts() && live.offs() == file.offs()
+            !has_variables
+                && live.counts() == file.with_scale_of(live).counts()
+                && live.offs() == file.offs()
         });
         self.command(if is_as_declared { "up -d" } else { "driver -d" })
     }

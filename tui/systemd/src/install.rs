@@ -2,6 +2,7 @@
 
 use std::{fs, path::Path, time::Duration};
 
+use reconciler_core::desired::ClusterShape;
 use tui_session::{
     args::values::ListenFlags,
     context::Context,
@@ -126,8 +127,7 @@ pub(super) async fn remove(context: &Context) -> Outcome {
     if context.global.json {
         print::json(&serde_json::json!({ "removed": service.record.unit }))?;
     }
-    let has_nodes =
-        context.config.applied().is_some_and(|live| live.counts().values().any(|n| *n > 0));
+    let has_nodes = context.config.applied().is_some_and(ClusterShape::wants_nodes);
     if has_nodes && !context.is_driven()? {
         print::note("the nodes keep running but are not supervised");
         print::note(format!("next: {}", context.supervise_command()));

@@ -12,7 +12,7 @@ use executor_dispatch::Report;
 use executor_plugin::Warning;
 use reconciler_core::{
     id::{GroupId, LogicalNodeId, PlanHash, ProviderName, ResourceId},
-    observed::GpuSurveys,
+    observed::{GpuSurveys, LoadReading},
     resource::ResourceFact,
     supply::ImageVerdict,
 };
@@ -48,6 +48,8 @@ pub enum Message {
     Request(Request),
     /// The backends have been identified for this request.
     Refreshed(Request),
+    /// The load of a group with `autoscale` was read.
+    Load(GroupId, LoadReading),
     /// Providers have looked for their GPUs, perhaps for a request.
     Surveyed(Vec<(ProviderName, GpuSurveys)>, Option<Request>),
     Checked(Box<Checked>),

@@ -18,7 +18,8 @@ use crate::diagnostics::diagnostic::{Diagnostic, Report};
 type Value<'d> = Spanned<DeValue<'d>>;
 
 /// The places of commands below a group. `*` is every member of a table or an array.
-const COMMANDS: [&[&str]; 6] = [
+const COMMANDS: [&[&str]; 7] = [
+    &["autoscale", "command"],
     &["boot", "command"],
     &["boot", "entrypoint"],
     &["boot", "setup"],

@@ -177,7 +177,8 @@ pub(crate) fn read_for<'d>(
 }
 
 fn count(section: &Section<'_>, version: FileVersion, out: &mut Report) -> Option<u32> {
-    if version == FileVersion::V2 && section.raw("count").is_none() {
+    let is_optional = version == FileVersion::V2 || section.raw("autoscale").is_some();
+    if is_optional && section.raw("count").is_none() {
         return Some(1);
     }
     section.require("count", "add the number of nodes, such as `count = 3`", out);

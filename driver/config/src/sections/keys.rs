@@ -80,6 +80,7 @@ pub(crate) const GROUP: TableSchema = TableSchema {
     keys: &[
         "extends",
         "count",
+        "autoscale",
         "role",
         "provider",
         "providers",

@@ -1,6 +1,7 @@
 //! One file per table of the config file.
 
 pub mod agent;
+pub(crate) mod autoscale;
 pub(crate) mod boot;
 pub(crate) mod budget;
 pub mod build;

@@ -77,6 +77,11 @@ impl Providers {
         self.capabilities.get(name)
     }
 
+    /// The capacity of each valid provider that declares one.
+    pub(crate) fn capacities(&self) -> impl Iterator<Item = (ProviderName, Capacity)> {
+        self.valid.iter().filter_map(|(name, decl)| Some((name.clone(), decl.capacity?)))
+    }
+
     pub(crate) fn runs_containers(&self, name: &ProviderName) -> bool {
         self.with_containers.contains(name)
     }

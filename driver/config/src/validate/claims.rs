@@ -106,25 +106,27 @@ fn within_group(
     claim: &Claim,
 ) -> Option<OptionProblem> {
     let what = claim.describe();
+    let size = if shape.autoscale(&group.group).is_some() { "autoscale.max" } else { "count" };
     let hosts = if let Claim::Port(_) = claim { hosts_of(shape, group).len() } else { 0 };
     let is_unlimited = hosts > 0 && overflows_to_rented(shape, group);
     if hosts > 1 && group.count as usize > hosts && !is_unlimited {
         let message = format!("{} nodes on {hosts} hosts cannot each have {what}", group.count);
-        let hint = format!("keep `count` at {hosts}, add hosts, or make the port \"auto\"");
+        let hint = format!("keep `{size}` at {hosts}, add hosts, or make the port \"auto\"");
         return Some(problem(claim, message, hint));
     }
     if hosts <= 1 && !is_unlimited && group.count > 1 && claim.clashes_with(claim, false) {
         let hint = if let Claim::Port(port) = claim {
             format!(
-                "keep `count` at 1, or make the port \"auto\" and give clients one address: [service.{}] with `listen = {}`",
+                "keep `{size}` at 1, or make the port \"auto\" and give clients one address: [service.{}] with `listen = {}`",
                 group.group,
                 port.host_port.unwrap_or_default()
             )
         } else if let Claim::Address(..) = claim {
-            "keep `count` at 1, or remove `address` and use the group's name".to_owned()
+            format!("keep `{size}` at 1, or remove `address` and use the group's name")
         } else {
-            "keep `count` at 1, or set the volume's `access` to \"per-slot\" or \"shared\""
-                .to_owned()
+            format!(
+                "keep `{size}` at 1, or set the volume's `access` to \"per-slot\" or \"shared\""
+            )
         };
         return Some(problem(claim, format!("{} nodes cannot share {what}", group.count), hint));
     }

@@ -1,6 +1,7 @@
 //! Reading and validating the configuration file.
 #![cfg(test)]
 
+mod autoscale;
 mod files;
 mod fixed_ports;
 mod fuzz;

@@ -1,5 +1,6 @@
 //! The [`Controller`]. Only these files can reach its fields, and they only call its components.
 
+mod autoscale;
 mod budget;
 mod confirm;
 mod construct;

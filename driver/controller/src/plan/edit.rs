@@ -54,6 +54,9 @@ impl StateRef<'_> {
             Edit::Down => live.emptied(),
             Edit::Counts { counts } => {
                 self.all_known(counts.keys())?;
+                counts
+                    .iter()
+                    .try_for_each(|(group, count)| within_autoscale(live, group, *count))?;
                 live.with_counts(counts).map_err(|error| invalid(&error))?
             }
             Edit::File { shape, .. } => self.with_file(shape)?,
@@ -215,6 +218,21 @@ impl StateRef<'_> {
             Ok(_) | Err(_) => Err(self.unknown("declared slot or group", name)),
         }
     }
+}
+
+/// Refuses a count that `autoscale` would undo whatever the load is.
+fn within_autoscale(live: &ClusterShape, group: &GroupId, count: u32) -> Result<(), Refusal> {
+    let Some(range) = live.autoscale(group).filter(|range| range.bounded(count) != count) else {
+        return Ok(());
+    };
+    let message =
+        format!("`autoscale` keeps group `{group}` at {} to {} nodes", range.min, range.max);
+    let hint = if count == 0 {
+        format!("levelhead stop {group}")
+    } else {
+        "change its `min` or `max` in the file, and run `levelhead up`".to_owned()
+    };
+    Err(refuse(RefusalKind::Forbidden, message).with_hint(hint))
 }
 
 /// The refusal to remove a group that another one depends on.

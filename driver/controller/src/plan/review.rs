@@ -37,7 +37,11 @@ impl Planner {
             return Ok(Approval::Needs(MissingPrerequisite::Images(job.images)));
         }
         let plan = job.plan()?;
-        if !consent.covers(&plan) {
+        // A file keeps the counts that `autoscale` has set meanwhile, so its meaning is the same.
+        let aside = state.shape.requested_generation()..state.shape.generation;
+        let is_same_file = matches!(change.edit, Edit::File { .. })
+            && consent.since.is_some_and(|since| aside.contains(&since));
+        if !consent.covers(&plan) && !is_same_file {
             let present = job.view_of(&plan);
             let moved = self.recent().moved(consent.hash, &present, history.events());
             return Err(Refusal::plan_stale(moved));

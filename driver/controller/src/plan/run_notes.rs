@@ -67,6 +67,18 @@ pub(super) fn add_timing(
     }
 }
 
+/// Gives the range of each group whose `autoscale` begins or changes. That needs a confirmation
+/// even if no node changes now.
+pub(super) fn add_autoscale(plan: &mut Plan, base: &ClusterShape, target: &ClusterShape) {
+    for (name, settings) in
+        target.autoscaled().filter(|(name, new)| base.autoscale_in_force(name) != Some(new))
+    {
+        let (min, max) = (settings.min, settings.max);
+        add_note(plan, name, format!("A running driver scales it between {min} and {max} nodes."));
+        plan.empty = false;
+    }
+}
+
 /// A scheduled job has no nodes that a plan could leave unchanged.
 pub(super) fn leave_out_scheduled(plan: &mut Plan, target: &ClusterShape) {
     for group in plan.groups.iter_mut().filter(|it| target.schedule(&it.group).is_some()) {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use driver_protocol::{
     DriftView, ExplainView, FactView, NodeView, OrphanView, Refusal, RefusalKind, refusal::refuse,
-    released,
+    released, utc_second,
 };
 use reconciler_core::{
     drift::{DriftSubject, classify},
@@ -16,7 +16,7 @@ use reconciler_core::{
 };
 
 use super::{
-    node_view::{describe_rule, nodes},
+    node_view::{absent, describe_rule, nodes},
     published::Snapshot,
 };
 
@@ -79,6 +79,7 @@ impl Snapshot {
         let strays = self.orphans().into_iter().filter(|orphan| of(orphan) && !known(orphan));
         let strays: Vec<ExplainView> = strays.map(|one| self.explain_orphan(&one)).collect();
         found.extend(strays);
+        found.extend(self.explain_scaled_to_zero(subject).filter(|_| found.is_empty()));
         self.add_run_facts(&mut found);
         if found.is_empty() {
             if let Some(expired) = self.expired().find(|one| one.subject == subject) {
@@ -92,6 +93,23 @@ impl Snapshot {
         Ok(found)
     }
 
+    /// Explains the first slot of a group that `autoscale` has left without nodes.
+    fn explain_scaled_to_zero(&self, subject: &str) -> Option<ExplainView> {
+        let group =
+            subject.parse().ok().filter(|group| self.shape.autoscale_in_force(group).is_some())?;
+        let (slot, line) = (LogicalNodeId::new(group, 0), "scaled to zero".to_owned());
+        let node = absent(self, &slot, String::new());
+        let explained = Explanation {
+            slot,
+            rung: "steady",
+            line,
+            facts: Vec::new(),
+            blockers: Vec::new(),
+            due: None,
+        };
+        Some(ExplainView { driven: self.driver.is_some(), ..ExplainView::new(node, explained) })
+    }
+
     /// Names the rules for the whole run that act on each of the slots.
     fn add_run_facts(&self, views: &mut [ExplainView]) {
         // Without a driver, the fence of the next one counts, which is above that of any lease.
@@ -100,6 +118,12 @@ impl Snapshot {
         for view in views {
             let facts = run.explain(&view.node.slot).into_iter();
             view.facts.extend(facts.map(|(rule, text)| FactView::text(rule, text.to_string())));
+            for scaling in self.shape.scalings(&view.node.slot.group) {
+                view.facts.push(FactView::text(
+                    "scaled",
+                    format!("{}: {scaling}", utc_second(scaling.at)),
+                ));
+            }
         }
     }
 }

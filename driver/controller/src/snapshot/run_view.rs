@@ -82,6 +82,7 @@ fn run_view(snapshot: &Snapshot) -> RunView {
         driver: snapshot.driver.clone(),
         generation: shape.generation,
         requested: Some(shape.requested_generation()).filter(|it| *it != shape.generation),
+        autoscales: shape.autoscaled().next().is_some(),
         changed_by: snapshot.source.map(|source| source.as_str().to_owned()),
         changed_who: snapshot.who.as_deref().map(str::to_owned),
         pass: snapshot.pass,

@@ -194,6 +194,7 @@ impl From<released::RunView> for crate::RunView {
             driver: view.driver,
             generation: view.generation,
             requested: None,
+            autoscales: false,
             changed_by: view.changed_by,
             changed_who: view.changed_who,
             pass: view.pass,

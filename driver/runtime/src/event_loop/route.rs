@@ -9,7 +9,7 @@ use driver_protocol::{
     requester::{Consent, Requester},
 };
 use executor_dispatch::Report;
-use reconciler_core::fold::Fact;
+use reconciler_core::{fold::Fact, id::GroupId, observed::LoadReading};
 
 use super::state::EventLoop;
 use crate::requests::{handlers, refresh::Refresh};
@@ -61,6 +61,7 @@ impl EventLoop {
                 self.store.handle_space(&mut self.cx, space);
                 self.publisher.mark_stale();
             }
+            Message::Load(group, reading) => self.handle_load(group, reading),
             Message::Unattended => self.one_offs.note_departure(),
             Message::Certificate(event) => {
                 let (problem, now) = (event.problem.as_deref(), self.cx.now());
@@ -104,9 +105,16 @@ impl EventLoop {
             | Message::Warnings(..)
             | Message::Space(_)
             | Message::Unattended
+            | Message::Load(..)
             | Message::Deliveries
             | Message::Shutdown
             | Message::Stop(_) => {}
+        }
+    }
+
+    fn handle_load(&mut self, group: GroupId, reading: LoadReading) {
+        if self.autoscaler.handle_reading(&mut self.cx, group, reading) {
+            self.publisher.mark_stale();
         }
     }
 

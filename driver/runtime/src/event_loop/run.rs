@@ -13,7 +13,7 @@ use tokio::{
 };
 
 use super::state::EventLoop;
-use crate::journal_writer::journal_refusal;
+use crate::{autoscale::Sampler, journal_writer::journal_refusal};
 
 /// How long a stopping driver waits for effects in flight. The next driver inspects the rest.
 const STOP_TIMEOUT: Duration = Duration::from_secs(3);
@@ -124,13 +124,16 @@ impl EventLoop {
         self.cx.notifications.notifier.start(&sender, self.cx.paths.dir(), &changed)
     }
 
-    /// Starts the tasks that report provider warnings and changes of the config file.
+    /// Starts the tasks that report provider warnings, loads and changes of the config file.
     fn spawn_watchers(&self) -> JoinSet<()> {
         let mut tasks = JoinSet::new();
         let mailbox = self.cx.mailbox.clone();
         let warn = move |name, warnings| drop(mailbox.send(Message::Warnings(name, warnings)));
         for follower in self.cx.dispatcher.follow_warnings(warn) {
             tasks.spawn(follower);
+        }
+        if let Some(sampler) = Sampler::new(&self.cx, self.base_dir.clone()) {
+            tasks.spawn(sampler.run());
         }
         if let Some(files) = self.reload.files() {
             let mailbox = self.cx.mailbox.clone();

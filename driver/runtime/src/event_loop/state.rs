@@ -11,6 +11,7 @@ use tokio::sync::mpsc;
 
 use crate::{
     agents::registry::Agents,
+    autoscale::Autoscaler,
     backups::runner::Backups,
     context::Context,
     election::health::StoreHealth,
@@ -43,6 +44,7 @@ pub struct EventLoop {
     pub(super) reload: Reload,
     pub(super) requests: RequestQueue,
     pub(super) one_offs: OneOffs,
+    pub(super) autoscaler: Autoscaler,
     pub(super) publisher: Publisher,
     pub(super) pacer: Pacer,
     pub(super) log_sweep: LogSweep,
@@ -78,6 +80,7 @@ impl EventLoop {
             reload: Reload::new(options),
             requests: RequestQueue::default(),
             one_offs: OneOffs::default(),
+            autoscaler: Autoscaler::default(),
             publisher: Publisher::new(&cx.controller, now),
             log_sweep: LogSweep::new(options.paths.clone()),
             shutdown: MachineShutdown::new(options.machine_local()),

@@ -150,6 +150,9 @@ impl EventLoop {
             self.handle_request(request);
         }
         self.gpus.poll(&self.cx);
+        if self.autoscaler.poll(&mut self.cx) {
+            self.publisher.mark_stale();
+        }
         if self.one_offs.poll(&mut self.cx) {
             self.publisher.mark_stale();
         }

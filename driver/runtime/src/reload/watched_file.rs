@@ -265,8 +265,8 @@ impl WatchedConfig {
             path: self.path.display().to_string(),
             problem_kind: None,
             problem: None,
-            differs: driver_config::differs(&file.counts(), &live.counts()),
-            off_differs: driver_config::differs(&file.offs(), &live.offs()),
+            differs: driver_config::differs(&file.with_scale_of(live).counts(), &live.counts()),
+            off_differs: driver_config::differs(&file.with_scale_of(live).offs(), &live.offs()),
             revised: driver_config::revised(&revisions, &driver_config::revisions(live)),
         }
     }

@@ -40,6 +40,10 @@ pub enum Defect {
     TtlForgotten,
     /// A new driver loses the restarts that the budget has counted.
     RestartsForgotten,
+    /// A missing reading counts as no load.
+    MissingIsZero,
+    /// `down_after` is read as a millisecond.
+    DelaySkipped,
     /// A window is read as an hour long.
     WindowMisread,
     /// The supply check lets every image pass.
@@ -88,6 +92,7 @@ impl Defect {
             Self::SpendForgotten => "spend-capped",
             Self::TtlForgotten => "ttl-ends",
             Self::RestartsForgotten => "restarts-budgeted",
+            Self::MissingIsZero | Self::DelaySkipped => "count-follows-load",
             Self::WindowMisread => "disrupts-in-window",
             Self::VerdictIgnored => "image-verified",
             Self::VerdictCached => "update-verified-first",

@@ -36,6 +36,7 @@ pub(crate) fn disrupts_in_window(sim: &Simulation, event: &Event<'_>) -> CheckRe
         Some(Command::Plain(Input::Rollback(_)) | Command::Restore(_))
     );
     let is_exempt = row.source == ShapeSource::Driver
+        || super::autoscale::decision(sim, written).is_some()
         || (row.source == ShapeSource::Cli && (is_rollback || sim.overrides_maintenance()));
     let lives = sim.disk.records().filter_map(|record| healthy(sim, record.attempt.uuid));
     // The node of a one-off command goes when that has ended, at any time.

@@ -248,7 +248,13 @@ const OF_TRAFFIC: [Invariant; 2] = [
 ];
 
 /// The invariants of a script with a setup.
-const OF_SETUP: [Invariant; 18] = [
+const OF_SETUP: [Invariant; 19] = [
+    invariant(
+        "count-follows-load",
+        "limits",
+        "`autoscale` adds nodes only for a reading, and removes none that `down_after` may have needed",
+        super::autoscale::count_follows_load,
+    ),
     invariant(
         "host-capacity",
         "placement",

@@ -88,6 +88,8 @@ pub(crate) struct Truth {
     pub(crate) revised_at: BTreeMap<GroupId, Timestamp>,
     /// When each restart was decided.
     pub(crate) restarts: Vec<Timestamp>,
+    /// Each reading of the load, with the time at which it was taken.
+    pub(crate) loads: Vec<(Timestamp, Option<u32>)>,
     /// The revisions of all groups after each change of one.
     pub(crate) releases: Vec<BTreeMap<GroupId, RevisionDigest>>,
     /// The wall clock times at which a firing began a run or was skipped.

@@ -34,6 +34,7 @@ impl Script {
         }
         one_off(&setup, groups, &mut script.actions, &mut Rng::new(seed, "one-off"));
         roll_back(groups, inputs, &mut script.actions, &mut Rng::new(seed, "releases"));
+        autoscale(&mut setup, groups, &mut script.actions, &mut Rng::new(seed, "autoscale"));
         let rng = &mut Rng::new(seed, "timing");
         if rng.one_in(3) {
             schedule(&mut setup, inputs, &mut script.actions, rng);
@@ -128,6 +129,23 @@ fn schedule(
             _ => (at, Input::Exit(format!("{CRON}-0"), rng.one_in(3).into())),
         };
         inputs.push(Timed { at, input });
+    }
+}
+
+/// Lets a service of some scripts follow a load, which changes or goes missing now and then.
+fn autoscale(setup: &mut Setup, groups: &[Group], actions: &mut Vec<(u64, Action)>, rng: &mut Rng) {
+    let Group { name, kind, count, .. } = rng.pick(groups);
+    let is_limited = setup.writer.as_ref() == Some(name) || setup.fixed_port.contains(name);
+    if *kind == GroupKind::Job || is_limited || !rng.one_in(3) {
+        return;
+    }
+    setup.autoscale = Some((name.clone(), count + 2));
+    let mut load = Some(0);
+    for at in (0..LENGTH_MS).step_by(5_000) {
+        if rng.one_in(5) {
+            load = (!rng.one_in(5)).then(|| small(rng.below(u64::from(count + 4))));
+        }
+        actions.push((at, Action::Load(load)));
     }
 }
 

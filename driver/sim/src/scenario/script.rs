@@ -35,6 +35,8 @@ pub struct Setup {
     pub fixed_port: Vec<String>,
     /// The group that writes to a single-writer volume.
     pub writer: Option<String>,
+    /// A service with `autoscale`, and its `max`. Its `min` is 0, and a node carries a load of 1.
+    pub autoscale: Option<(String, u32)>,
     /// In dollars. A rented lease costs 36 dollars an hour, or one dollar in 100 seconds.
     pub max_per_hour: Option<u64>,
     pub max_total: Option<u64>,
@@ -76,6 +78,8 @@ pub enum Action {
     /// The images of a revision fail their supply check.
     Revoke(u32),
     Approve(u32),
+    /// The driver gets a reading of the group with `autoscale`, or fails to.
+    Load(Option<u32>),
     /// An operator gives a command.
     Command(Command),
 }

@@ -21,6 +21,7 @@ use super::{
 };
 use crate::{
     bugs::defects::Defect,
+    invariants::autoscale,
     scenario::{
         fleet::{PARALLELISM, RUN, START_TIME_MS},
         model::Group,
@@ -140,6 +141,7 @@ impl ConfigFile {
         } else {
             add(&format!("provider = '{provider}'"));
         }
+        add(&autoscale::keys(setup, name, self.defect));
         if setup.east.contains(name) {
             add("placement.require.zone = 'east'");
         }

@@ -101,6 +101,7 @@ pub(crate) fn act(sim: &mut Simulation, action: &Action) {
             sim.resources.down.insert(host.clone());
             truth::cut_off(sim, host);
         }
+        Action::Load(load) => sim.truth.loads.push((sim.wall(), *load)),
         Action::HostUp(host) => drop(sim.resources.down.remove(host)),
         Action::Revoke(revision) => drop(sim.resources.revoked.insert(image(*revision))),
         Action::Approve(revision) => drop(sim.resources.revoked.remove(&image(*revision))),

@@ -95,6 +95,22 @@ fn defects_of_limits_are_found() {
 }
 
 #[test]
+fn defects_of_autoscaling_are_found() {
+    let loads = [Some(9), Some(0), None, Some(0)].into_iter().flat_map(|load| [load; 5]);
+    let mut steps: Vec<_> =
+        (2..).zip(loads).map(|(nth, load)| json!([nth * 5, {"load": load}])).collect();
+    steps.push(json!([47, crash()]));
+    let setup = json!({"autoscale": ["web", 4], "max-per-hour": 108});
+    let script = script(&json!({"provider": "rented"}), &setup, &json!(steps));
+    let trace = play(&script).trace;
+    for words in ["count 1 -> 3 for a load of 9 at 1 per node; budget", "count 3 -> 0"] {
+        assert!(trace.contains(words), "{words}:\n{trace}");
+    }
+    assert_found("missing-is-zero", script.clone());
+    assert_found("delay-skipped", script);
+}
+
+#[test]
 fn defects_of_changes_are_found() {
     let (plain, supply) = (json!({}), json!({"supply": true}));
     let steps = json!([[90, {"revise": ["web", 1]}], [100, crash()]]);

@@ -98,7 +98,7 @@ impl ResourceHandler for DnsServer {
                 failure(FailureClass::Unavailable, &format!("cannot start the server: {error}"))
             })?;
             match self.send(Command::ServeDns(address)).await.map_err(|error| no_answer(&error))? {
-                Some(Reply::Done | Reply::CutOff(_)) => {
+                Some(Reply::Done | Reply::CutOff(_) | Reply::Load(_)) => {
                     let location = (ResourceRecord::LOCATION.to_owned(), address.to_string());
                     Ok(ProviderMetadata::new([location].into()))
                 }

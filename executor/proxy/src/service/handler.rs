@@ -129,7 +129,7 @@ impl Services {
         command: Command,
     ) -> Result<io::Result<()>, EffectFailure> {
         match self.send(name, command).await.map_err(|error| no_answer(&error))? {
-            Some(Reply::Done | Reply::CutOff(_)) => Ok(Ok(())),
+            Some(Reply::Done | Reply::CutOff(_) | Reply::Load(_)) => Ok(Ok(())),
             Some(Reply::CannotBind(errno)) => Ok(Err(io::Error::from_raw_os_error(errno))),
             Some(Reply::Fenced(_)) => Err(fenced()),
             None => {

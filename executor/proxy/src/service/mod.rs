@@ -6,6 +6,7 @@
 //! - `strays` stops the proxies that a replaced journal does not know.
 //! - `native` also creates a service at a provider that has its own, such as Kubernetes.
 //! - `names` tells providers which nodes the name of a group should give.
+//! - `load` counts the connections of a group for `autoscale`.
 //! - `others` shares the tables with the gateways.
 //! - `standby` runs the same proxies beside a standby driver, for the nodes that `reach` finds.
 //! - `addresses` fills the `{service:…}` and `{nodes:…}` placeholders, and `fill` applies them to
@@ -16,6 +17,7 @@ mod control;
 mod dns;
 mod fill;
 mod handler;
+mod load;
 mod names;
 mod native;
 mod others;

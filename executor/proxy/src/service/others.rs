@@ -10,6 +10,7 @@ use executor_plugin::{BoxFuture, placeholder::Address};
 use reconciler_core::{
     desired::NodeSpec,
     id::{GroupId, ResourceName, Uuid},
+    observed::LoadReading,
 };
 use tokio::sync::watch;
 
@@ -26,6 +27,10 @@ pub trait OtherProxies: Send + Sync {
     /// Delivers the current tables, and waits for about `limit` at most until no connection to
     /// `attempt` is in use. Returns the number of those that still are.
     fn drain(&self, attempt: Uuid, limit: Duration) -> BoxFuture<'static, usize>;
+
+    /// The connections and requests that they carry or hold for `services`, apart from those that
+    /// they pass to a service's own proxy.
+    fn load<'a>(&'a self, services: &'a [ResourceName]) -> BoxFuture<'a, LoadReading>;
 
     /// Delivers the current tables before the driver exits.
     fn flush(&self) -> BoxFuture<'_, ()>;

@@ -322,6 +322,7 @@ impl Services {
                     sent.as_ref().is_some_and(|sent| {
                         (sent.wait_ms, sent.idle_ms, sent.proxy_protocol, &sent.nodes)
                             == (table.wait_ms, table.idle_ms, table.proxy_protocol, &table.nodes)
+                            && sent.is_waking == table.is_waking
                     })
                 };
                 if let Some(table) = table.filter(|table| !is_sent(table)) {
@@ -374,6 +375,7 @@ impl Services {
         Some(Table {
             version: view.version,
             wait_ms,
+            is_waking: view.observed.wake_time(&view.desired, &spec.group).is_some(),
             idle_ms,
             proxy_protocol: spec.proxy_protocol,
             nodes: nodes.collect::<Option<_>>()?,

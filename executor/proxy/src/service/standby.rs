@@ -236,7 +236,7 @@ async fn listen(services: &Services, listener: &Listener, at: SocketAddr) -> Res
     let is_new = proxy(services, listener).start().await.map_err(|error| error.to_string())?;
     let command = if listener.is_some() { Command::Listen(at) } else { Command::ServeDns(at) };
     match send(services, listener, command).await.map_err(|error| error.to_string())? {
-        Some(Reply::Done | Reply::CutOff(_) | Reply::Fenced(_)) => Ok(()),
+        Some(Reply::Done | Reply::CutOff(_) | Reply::Load(_) | Reply::Fenced(_)) => Ok(()),
         Some(Reply::CannotBind(errno)) => {
             // A new leader would take a running proxy for a working one.
             if is_new {

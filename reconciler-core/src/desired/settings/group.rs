@@ -37,6 +37,10 @@ pub struct GroupSettings {
     /// The schedule of a job that does not run at a deploy.
     #[serde(skip_serializing_if = "is_default")]
     pub schedule: Option<JobSchedule>,
+    /// Makes the count follow the load.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "is_default")]
+    pub autoscale: Option<super::autoscale::Autoscale>,
     /// How long the workload of a job may run before its attempt fails.
     #[serde(skip_serializing_if = "is_default")]
     pub time_limit: Option<Millis>,
@@ -96,6 +100,7 @@ impl GroupSettings {
         let probes = self.probes.iter().map(|(kind, options)| (kind.as_str(), options.canon()));
         let surge = self.surge_unless_data.then(|| ("surge-unless-data", Canon::num(1)));
         let optional = [
+            self.autoscale.as_ref().map(|autoscale| ("autoscale", autoscale.canon())),
             self.schedule.as_ref().map(|schedule| ("schedule", schedule.canon())),
             self.time_limit.map(|limit| ("time-limit-ms", Canon::num(limit.get()))),
             self.canary.map(|nodes| ("canary", Canon::num(nodes.into()))),

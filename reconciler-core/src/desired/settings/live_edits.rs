@@ -89,18 +89,20 @@ impl ClusterShape {
     /// changed.
     #[must_use]
     pub fn with_live_edits_of(&self, live: &Self) -> Self {
-        let shape = self.with_release_of(live);
+        let shape = self.with_release_of(live).with_scale_of(live);
         let shape = shape.with_migrations_of(live).with_rounds_of(live).with_redeploys_of(live);
         let shape =
             shape.with_migration_surge_of(live).with_firings_of(live).with_one_offs_of(live);
         let declared = &live.origin().groups;
         let merged = declared.keys().filter(|_| self.origin().options.merge);
         shape.with_each(merged, |group| {
+            let is_autoscaled =
+                self.autoscale(&group.group).or(live.autoscale(&group.group)).is_some();
             let Some((declared, live)) = declared.get(&group.group).zip(live.group(&group.group))
             else {
                 return;
             };
-            if group.count == declared.count {
+            if group.count == declared.count && !is_autoscaled {
                 group.count = live.count;
             }
             if group.power.is_all_off() == declared.off {

@@ -1,6 +1,7 @@
 //! Settings of nodes, groups and the cluster that are stored outside the specification's types.
 
 pub(crate) mod attachments;
+pub(crate) mod autoscale;
 pub(crate) mod code;
 pub(crate) mod container;
 pub(crate) mod failed_updates;

@@ -53,6 +53,9 @@ pub struct Origin {
     /// The last requested generation, and the last of those after it that do not supersede it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) aside: Option<(Generation, Generation)>,
+    /// The latest decisions of `autoscale`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) scalings: Vec<super::autoscale::Scaling>,
     /// How to apply a file. It travels with the file's shape, and is not journaled.
     #[serde(skip_serializing_if = "compact_serde::is_default")]
     pub options: ApplyOptions,
@@ -141,6 +144,7 @@ impl Origin {
         migrations: BTreeMap::new(),
         deferred: None,
         aside: None,
+        scalings: Vec::new(),
         defaults: BTreeMap::new(),
         releases: Releases::NONE,
         options: ApplyOptions {

@@ -28,6 +28,9 @@ pub fn serving<'a>(
 /// It waits long enough for a start or a restart, briefly if every node is failing, and not at all
 /// if no node should run.
 pub fn connection_wait(observed: &ClusterState, desired: &ClusterShape, group: &GroupId) -> Millis {
+    if let Some(wait) = observed.wake_time(desired, group) {
+        return wait;
+    }
     let wanted = desired.group(group).map_or(0, |spec| spec.count_on());
     let failing = observed.group(group).map_or(0, |state| state.failing().max(state.held()));
     match wanted {

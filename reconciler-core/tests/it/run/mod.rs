@@ -1,5 +1,6 @@
 //! The decisions about a whole run.
 
+mod autoscale;
 mod expiry;
 mod images;
 mod maintenance;

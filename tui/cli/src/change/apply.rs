@@ -89,7 +89,7 @@ pub(crate) async fn change(
         }
         let shown = ConfirmedPlan { hash, since, fence: Some(plan.bound.fence) };
         match execute(&confirmed_request, edit.clone(), shown, &mut log).await {
-            Err(failure) if failure.exit == Exit::Stale && request.flags.yes => {
+            Err(failure) if failure.exit == Exit::Stale && plans_again(&request) => {
                 if request.deadline.is_over() {
                     let over = request
                         .deadline
@@ -101,6 +101,12 @@ pub(crate) async fn change(
             outcome => return deletion.finish(request.context, &edit, outcome?).await,
         }
     }
+}
+
+/// True if a stale plan is made again. `autoscale` can make one stale while a person reads it, and
+/// they are then asked about the new one.
+fn plans_again(request: &ChangeRequest<'_>) -> bool {
+    request.flags.yes || request.context.loaded.shape.autoscaled().next().is_some()
 }
 
 /// Like [`confirmed`], for a hash that may be abbreviated.

@@ -36,12 +36,16 @@ fn rented(world: &World) -> usize {
 fn exec_guide_works() {
     let Some(rig) = Rig::start(2) else { return };
     let world = prepare(&rig, 2, "");
+    rig.set_program("nvidia-smi", "echo 0, 10, 1; echo 1, 20, 1");
     rig.remove_binary(2);
     follow(&world, GUIDE, |line, text| match line {
         "levelhead doctor --provider mine" => {
             assert!(text.contains("the provider passed the conformance checks"), "{text}");
         }
-        "levelhead up --yes" => assert!(text.contains("converged: 1 of 1"), "{text}"),
+        "levelhead up --yes" => {
+            assert!(text.contains("converged: 1 of 1"), "{text}");
+            assert_eq!(world.json(&["top"])["nodes"][0]["gpu_percent"], 30.0);
+        }
         "levelhead scale web=2 --yes" => assert_eq!(rented(&world), 2, "{text}"),
         "curl -s http://127.0.0.1:8080/" => assert!(text.starts_with("web-"), "{text}"),
         "levelhead exec web-1 -- hostname" => assert_eq!(text, "h2\n"),

@@ -78,6 +78,7 @@ mod tests {
             changed_by: None,
             changed_who: None,
             requested: None,
+            autoscales: false,
             pass: PassNumber::new(pass),
             at: Timestamp::from_millis(pass),
             state: RunState::Converging,

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use driver_config::parse::quantity;
 use reconciler_core::{
     desired::{
-        Amount, BootSpec, Cron, DesiredNodeShape, GroupSettings, Hook, Hooks, JoinMode,
+        Amount, Autoscale, BootSpec, Cron, DesiredNodeShape, GroupSettings, Hook, Hooks, JoinMode,
         LivenessBudget, NodeSpec, OnFailure, Overlap, Policy, Probe, ProbeCheck, ProbeOptions,
         RestartPolicy, RunNodeGroupSpec, Timeouts, UpdateMode, UpdatePolicy,
     },
@@ -108,6 +108,9 @@ impl Keys {
             keys.timing(settings);
         }
         keys.hooks(hooks);
+        if let Some(autoscale) = settings.and_then(|settings| settings.autoscale.as_ref()) {
+            keys.autoscale(autoscale);
+        }
         for (kind, probe) in probes.declared().filter(|(_, probe)| !probe.is_engine_health()) {
             let table = format!("policy.probes.{}", kind.as_str());
             keys.probe(&table, probe);
@@ -235,6 +238,18 @@ impl Keys {
         self.set_with_default("timezone".to_owned(), text(zone), &text(Cron::UTC));
         let (overlap, default) = (schedule.overlap.as_str(), Overlap::default().as_str());
         self.set_with_default("overlap".to_owned(), text(overlap), &text(default));
+    }
+
+    fn autoscale(&mut self, Autoscale { min, max, target, command, down_after }: &Autoscale) {
+        self.set("autoscale.min", number(*min));
+        self.set("autoscale.max", number(*max));
+        self.set("autoscale.command", command.as_deref().and_then(list));
+        self.set(
+            if command.is_some() { "autoscale.target" } else { "autoscale.connections" },
+            number(*target),
+        );
+        let default = duration(Autoscale::DOWN_AFTER);
+        self.set_with_default("autoscale.down_after".to_owned(), duration(*down_after), &default);
     }
 
     fn hooks(&mut self, hooks: &Hooks) {

@@ -289,7 +289,8 @@ async fn until_unwanted(handle: &Handle, requests: &mut Option<Requests>, parent
         }
         if is_going_down {
             let latest = published.borrow_and_update().clone();
-            is_going_down = latest.shape.groups().all(|group| group.count_on() == 0);
+            is_going_down = latest.shape.groups().all(|group| group.count_on() == 0)
+                && latest.shape.autoscaled().next().is_none();
             if is_going_down && latest.state() == RunState::Converged {
                 return;
             }

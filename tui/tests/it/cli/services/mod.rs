@@ -1,6 +1,7 @@
 //! Services: traffic during changes, single connections, and addresses.
 
 mod addresses;
+mod autoscale;
 mod connections;
 mod ports;
 pub(crate) mod shop;

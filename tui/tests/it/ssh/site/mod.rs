@@ -1,5 +1,6 @@
 //! Sites: HTTP routing, certificates, and traffic between hosts that needs no driver.
 
+mod autoscale;
 mod certificates;
 mod guide;
 mod peers;
