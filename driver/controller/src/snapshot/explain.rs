@@ -95,8 +95,9 @@ impl Snapshot {
 
     /// Explains the first slot of a group that `autoscale` has left without nodes.
     fn explain_scaled_to_zero(&self, subject: &str) -> Option<ExplainView> {
-        let group =
-            subject.parse().ok().filter(|group| self.shape.autoscale_in_force(group).is_some())?;
+        let expired = &self.shape.budget().expiry.groups;
+        let group = subject.parse().ok().filter(|group| !expired.contains_key(group))?;
+        self.shape.autoscale(&group)?;
         let (slot, line) = (LogicalNodeId::new(group, 0), "scaled to zero".to_owned());
         let node = absent(self, &slot, String::new());
         let explained = Explanation {

@@ -36,16 +36,12 @@ fn rented(world: &World) -> usize {
 fn exec_guide_works() {
     let Some(rig) = Rig::start(2) else { return };
     let world = prepare(&rig, 2, "");
-    rig.set_program("nvidia-smi", "echo 0, 10, 1; echo 1, 20, 1");
     rig.remove_binary(2);
     follow(&world, GUIDE, |line, text| match line {
         "levelhead doctor --provider mine" => {
             assert!(text.contains("the provider passed the conformance checks"), "{text}");
         }
-        "levelhead up --yes" => {
-            assert!(text.contains("converged: 1 of 1"), "{text}");
-            assert_eq!(world.json(&["top"])["nodes"][0]["gpu_percent"], 30.0);
-        }
+        "levelhead up --yes" => assert!(text.contains("converged: 1 of 1"), "{text}"),
         "levelhead scale web=2 --yes" => assert_eq!(rented(&world), 2, "{text}"),
         "curl -s http://127.0.0.1:8080/" => assert!(text.starts_with("web-"), "{text}"),
         "levelhead exec web-1 -- hostname" => assert_eq!(text, "h2\n"),
@@ -60,11 +56,15 @@ fn exec_guide_works() {
 fn a_machine_is_awaited_its_key_is_pinned_and_it_is_destroyed_without_a_login() {
     let Some(rig) = Rig::start(1) else { return };
     let mut world = prepare(&rig, 1, "list_interval = \"500ms\"\nrestarts_in_place = 0\n");
+    rig.set_program("nvidia-smi", "echo 0, 10, 1; echo 1, 20, 1");
     rig.stop_sshd(1);
     world.drive();
     until_true("it is rented", || world.dir().join("rented").exists() && rented(&world) == 1);
     rig.start_sshd(1);
     world.until_state("converged");
+    until_true("`top` has all its GPUs", || {
+        world.json(&["top"])["nodes"][0]["gpu_percent"] == 30.0
+    });
 
     // The next lease has the same address, and the output of this one is kept.
     let first = world.pids()["web-0"];

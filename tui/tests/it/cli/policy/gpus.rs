@@ -5,7 +5,7 @@ use std::{fs, os::unix::fs::PermissionsExt as _};
 use crate::{
     cli::services::support::{UP, write_v2},
     ssh::support::Rig,
-    support::world::World,
+    support::world::{World, until_true},
 };
 
 const TWO_GPUS: &str = "echo '0, 10, 1024'; echo '1, 85, 2048'";
@@ -82,7 +82,10 @@ fn hosts_are_asked_for_their_devices_unless_the_file_lists_them() {
     let hosts = format!("hosts = [{{ address = '{first}', gpus = [7] }}, '{second}']");
     let provider = format!("[provider.own]\nkind = 'ssh'\n{hosts}\n{}", rig.options());
     write_v2(&world, &format!("{provider}[group.web]\nprovider = 'own'\ncount = 3\n{SLEEPER}"));
-    world.expect(0, UP);
+    world.expect(0, &["up", "-d", "--yes"]);
     assert_eq!(devices(&world), ["7", "0", "1"]);
-    assert_eq!(world.json(&["top"])["nodes"][2]["gpu_memory_bytes"], 2_u64 << 30);
+    until_true("`top` has the memory of device 1", || {
+        world.json(&["top"])["nodes"][2]["gpu_memory_bytes"] == 2_u64 << 30
+    });
+    world.expect(0, &["down", "--yes"]);
 }
