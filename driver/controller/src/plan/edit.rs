@@ -81,11 +81,10 @@ impl StateRef<'_> {
             self.refuse_unsupported(&target)?;
         }
         live.may_become(&target).map_err(|error| invalid(&error))?;
-        // Resources exist unless the run is down, so for them that is a change of its own.
         let mut origin = target.origin().clone();
         origin.down = is_down_after(edit, live);
         let is_same = live.same_content(&target)
-            && (origin.down == live.origin().down || target.resources().is_empty());
+            && (origin.down == live.origin().down || !depends_on_down(&target));
         Ok(if is_same { Arc::clone(live) } else { Arc::new(target.with_origin(origin)) })
     }
 
@@ -218,6 +217,13 @@ impl StateRef<'_> {
             Ok(_) | Err(_) => Err(self.unknown("declared slot or group", name)),
         }
     }
+}
+
+/// True if going down or coming up is a change even when no count differs. Resources and
+/// `autoscale` are in force unless the run is down.
+pub(super) fn depends_on_down(shape: &ClusterShape) -> bool {
+    !shape.resources().is_empty()
+        || shape.groups().any(|group| shape.autoscale(&group.group).is_some())
 }
 
 /// Refuses a count that `autoscale` would undo whatever the load is.

@@ -10,7 +10,7 @@ use reconciler_core::{
     time::Timestamp,
 };
 
-use crate::state::StateRef;
+use crate::{plan::edit::depends_on_down, state::StateRef};
 
 /// The command that clears every expiry. `is_spent` is true if the spend is at `max_total`.
 pub(crate) const fn clear_command(is_spent: bool) -> &'static str {
@@ -32,7 +32,7 @@ impl StateRef<'_> {
         let next = edited.at_generation(live.generation.next());
         let target = keeping_expiry(&next, expiry, self.cluster);
         let is_same = live.same_content(&target)
-            && (target.origin().down == live.origin().down || target.resources().is_empty());
+            && (target.origin().down == live.origin().down || !depends_on_down(&target));
         Ok(if is_same { Arc::clone(live) } else { Arc::new(target) })
     }
 

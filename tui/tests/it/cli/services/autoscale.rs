@@ -70,3 +70,14 @@ fn the_count_of_a_command_outlasts_up_a_reload_a_new_driver_and_missing_readings
     world.expect(0, DOWN);
     assert!(world.alive().is_empty());
 }
+
+#[test]
+fn up_after_down_is_a_change_even_without_nodes() {
+    let world = World::new("");
+    let autoscale = "autoscale = { min = 0, max = 2, command = 'echo 0', target = 1 }";
+    write_v2(&world, &format!("[group.idle]\nboot.command = 'sleep 600'\n{autoscale}"));
+    world.expect(0, UP);
+    world.expect(0, DOWN);
+    until_explained(&world, "idle", "off while");
+    assert!(world.expect(0, UP).err.contains("scales it between 0 and 2 nodes"));
+}
