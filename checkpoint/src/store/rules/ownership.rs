@@ -82,7 +82,16 @@ pub(crate) fn record<P: OwnershipRows>(rows: &mut P, write: &RecordWrite) -> Res
         RecordWrite::Put(record) => (&record.slot, Some(record)),
         RecordWrite::Remove(slot) => (slot, None),
     };
-    for row in rows.of_slot(slot)? {
+    let all = rows.of_slot(slot)?;
+    let newest = all.iter().map(|row| row.identity.attempt.ordinal).max();
+    for row in all {
+        // In journals of earlier releases, `host forget` has left such rows beside their successors'.
+        let attempt = row.identity.attempt;
+        let is_replaced = Some(attempt.ordinal) < newest && row.tenure.deleting_at.is_none();
+        if is_replaced && record.is_some_and(|it| it.of_attempt(attempt).is_none()) {
+            rows.drop(&row.identity)?;
+            continue;
+        }
         match row.clone().recorded(record).map_err(refused)? {
             None => rows.drop(&row.identity)?,
             Some(after) if after != row => rows.put(&after, false)?,

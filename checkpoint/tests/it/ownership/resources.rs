@@ -100,6 +100,22 @@ fn attempt_is_owned_before_its_lease_is_requested() {
 }
 
 #[test]
+fn row_that_a_forgotten_host_has_left_does_not_block_its_successor() {
+    let home = home();
+    let dir = home.path().join("run");
+    let (mut journal, fence) = begun(&dir);
+    let mut next = record(0, 2);
+    next.stage = serving().stage;
+    let key = idempotency_key(next.attempt.uuid, CommandKind::CreateLease, "");
+    let create = Intent { attempt: next.attempt, key, ..intent(2, 1, 0, fence) };
+    persist(&mut journal, Commit { intents: vec![create], ..put(next.clone()) }).unwrap();
+    assert_eq!(states(&dir).len(), 2);
+    next.deletion = idle().deletion;
+    persist(&mut journal, put(next)).unwrap();
+    assert_eq!(states(&dir), [[FinalizerState::Releasing; 2]]);
+}
+
+#[test]
 fn finalizers_are_released_in_order() {
     use FinalizerState::{Active, Released, Releasing};
     let home = home();

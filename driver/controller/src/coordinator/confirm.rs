@@ -154,7 +154,7 @@ impl Controller {
         for fact in self.state().recovery_facts(edit) {
             self.fold(fact, now);
         }
-        self.recorder.mark_unwritten(hosts::forget(&mut self.cluster, &target, change, now));
+        let forgotten = hosts::forget(&mut self.cluster, &target, change, now);
         for (id, fact) in resources.facts() {
             self.cluster.fold_resource(id, fact.clone(), now);
         }
@@ -167,10 +167,12 @@ impl Controller {
         for fact in pauses(edit) {
             pause_changed |= self.fold(fact, now);
         }
-        if pause_changed {
+        if pause_changed || !forgotten.is_empty() {
             // A pause must be durable before the reply. The next pass decides the slots it marked.
-            self.write_changes(&[], self.is_driving(), &mut commit);
+            // The journal must see the end of a forgotten attempt before it gets the successor.
+            self.write_changes(&forgotten, self.is_driving(), &mut commit);
         }
+        self.recorder.mark_unwritten(forgotten);
         // The operator may have fixed the cause of a failure, and waits for the result.
         self.fold_all_resources(&ResourceFact::Retry, now);
         self.schedule_resources(false, now);

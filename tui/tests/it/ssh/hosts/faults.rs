@@ -106,6 +106,19 @@ fn down_waits_for_a_dead_host_until_it_is_forgotten() {
 }
 
 #[test]
+fn nodes_of_a_forgotten_host_are_replaced_and_their_successors_can_be_removed() {
+    let Some(mut rig) = Rig::start(2) else { return };
+    let mut world = rig.world(&format!("{}{}", rig.provider("own"), group("web", 2, STATELESS)));
+    world.drive();
+    world.until_state("converged");
+    rig.power_off(2);
+    world.until_state("held");
+    world.expect(0, &["host", "forget", &Rig::address(2), "--yes"]);
+    assert_eq!(running_on(&rig, &world, 1), ["web-0", "web-1"]);
+    world.expect(0, &["down", "--yes"]);
+}
+
+#[test]
 fn job_that_starts_as_its_host_dies_runs_on_another() {
     let Some(mut rig) = Rig::start(2) else { return };
     let job = "[group.digest]\ncount = 1\nprovider = 'own'\nkind = 'job'\nschedule = 'manual'\n\
