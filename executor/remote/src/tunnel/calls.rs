@@ -74,7 +74,12 @@ impl Provider for Tunnelled {
                     let exposed = self.expose(attempt.uuid, lease, endpoint.take()).await;
                     exposed.map(|exposed| *endpoint = exposed)
                 }
-                Inspection::Absent => self.host.close(attempt.uuid).await,
+                Inspection::Absent => {
+                    if self.host.may_share_relays(attempt.uuid) {
+                        drop(self.list(run).await);
+                    }
+                    self.host.close(attempt.uuid).await
+                }
                 Inspection::Unknown { .. } => Ok(()),
             };
             done.map_or_else(|error| Inspection::Unknown { why: error.why() }, |()| inspection)

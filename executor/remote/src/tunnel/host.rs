@@ -4,7 +4,10 @@ use std::{
     collections::BTreeMap,
     net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket},
     process::Stdio,
-    sync::{Arc, Mutex, MutexGuard},
+    sync::{
+        Arc, Mutex, MutexGuard,
+        atomic::{AtomicBool, Ordering},
+    },
     time::{Duration, Instant},
 };
 
@@ -54,6 +57,8 @@ pub(super) struct HostTunnels {
     forwarding: tokio::sync::Mutex<Forwarding>,
     /// Tells [`Self::keep_open`] that a record came back from the journal.
     wake: Notify,
+    /// True once the host has listed its leases.
+    is_listed: AtomicBool,
 }
 
 impl HostTunnels {
@@ -68,6 +73,7 @@ impl HostTunnels {
             round_trip: tokio::sync::Mutex::default(),
             forwarding: tokio::sync::Mutex::default(),
             wake: Notify::new(),
+            is_listed: AtomicBool::new(false),
         }
     }
 
@@ -94,12 +100,36 @@ impl HostTunnels {
     /// Takes the record from the journal if its file is missing, as after a restored backup.
     pub(super) fn recover(&self, attempt: Uuid, lease: &LeaseFacts) {
         let mut store = self.store();
-        if !store.nodes().contains_key(&attempt)
+        if store.nodes().get(&attempt).is_none_or(|it| it.record.attempt.is_none())
             && let Some(record) = Record::of(lease)
         {
             drop(store.put(attempt, record));
             self.wake.notify_one();
         }
+    }
+
+    /// Keeps the relays for those nodes of the first listing that have no record, as after a restore
+    /// of an older journal. They may use any relay, and a new one would have another port.
+    pub(super) fn share_relays<'a>(&self, running: impl Iterator<Item = (Uuid, &'a LeaseId)>) {
+        let mut store = self.store();
+        if self.is_listed.swap(true, Ordering::Relaxed) {
+            return;
+        }
+        let nodes = store.nodes().iter().filter(|(id, _)| **id != super::gateway::OWNER);
+        let relays = nodes.flat_map(|(_, node)| &node.record.from_node);
+        let relays: BTreeMap<_, _> = relays.map(|it| (it.dir.clone(), it.clone())).collect();
+        for (attempt, lease) in running.filter(|_| !relays.is_empty()) {
+            if !store.nodes().contains_key(&attempt) {
+                let (lease, from_node) = (Some(lease.clone()), relays.values().cloned().collect());
+                drop(store.put(attempt, Record { lease, from_node, ..Record::default() }));
+            }
+        }
+    }
+
+    /// True if nodes that no listing has shown yet may use a relay of `attempt`.
+    pub(super) fn may_share_relays(&self, attempt: Uuid) -> bool {
+        !self.is_listed.load(Ordering::Relaxed)
+            && self.store().get(attempt).is_some_and(|it| !it.from_node.is_empty())
     }
 
     /// Has [`Self::keep_open`] open what is recorded.

@@ -12,7 +12,7 @@ use executor_plugin::{
 };
 use reconciler_core::{
     desired::JoinMode,
-    effect::{Certainty, EffectFailure, Listing, NodeRequest},
+    effect::{Certainty, EffectFailure, Listing, NodeRequest, WorkloadState},
     id::Uuid,
     observed::{Endpoint, LeaseFacts},
     redact::Redacted,
@@ -177,8 +177,11 @@ impl Tunnelled {
             return listing;
         };
         let direct = self.direct_host().await;
+        let running =
+            owned.iter().filter(|one| matches!(one.workload, WorkloadState::Running { .. }));
+        self.host.share_relays(running.map(|one| (one.attempt, &one.lease.id)));
         for one in owned.iter_mut() {
-            // An orphan gets no tunnels. An inspection gives them to a lease that is adopted.
+            // An orphan gets no local ports. An inspection gives them to a lease that is adopted.
             let record = self.host.store().get(one.attempt).unwrap_or_default();
             one.endpoint = seen_from_here(&record, direct.clone());
             record.add_to(&mut one.lease);

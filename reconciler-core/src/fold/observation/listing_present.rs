@@ -206,7 +206,19 @@ impl ClusterState {
             let before = self.group(&group).and_then(|g| g.orphans.get(provider)).cloned();
             if !complete {
                 // An orphan that a partial listing omits may still exist.
-                let hidden = before.iter().flatten().filter(|b| !listed.contains(b));
+                let is_adopted = |orphan: &OwnedLease| {
+                    let mut attempts =
+                        self.record(&orphan.slot).into_iter().flat_map(|it| it.attempts());
+                    attempts.any(|one| {
+                        one.spec.provider == *provider
+                            && one.stage.lease().is_some()
+                            && accounts_for(one, orphan)
+                    })
+                };
+                let hidden = before
+                    .iter()
+                    .flatten()
+                    .filter(|old| !listed.iter().any(|one| is_same(one, old)) && !is_adopted(old));
                 listed.extend(hidden.cloned().collect::<Vec<_>>());
             }
             let gone = complete && before.as_ref().is_some_and(|b| !b.is_empty());

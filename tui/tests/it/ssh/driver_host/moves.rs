@@ -156,3 +156,30 @@ fn a_backup_brings_the_run_of_a_lost_server_to_another() {
         &["has no journal of it now", "moved.json"],
     );
 }
+
+#[test]
+fn nodes_that_are_newer_than_the_backup_keep_their_services_while_the_lost_host_is_forgotten() {
+    let Some(mut rig) = Rig::start(2) else { return };
+    let ada = Checkout::new(&rig, "ada");
+    let api =
+        SERVICE.split_once("listen").unwrap().0.replace("boot.ports", "count = 2\nboot.ports");
+    let body =
+        format!("{WEB}boot.env.API = '{{service:api}}'\n{api}").replace("cat version", "echo $API");
+    ada.declare(&rig, Some(1), &body);
+    ada.expect(0, "levelhead up --yes && levelhead journal backup shop.db");
+    ada.write("app/version", "2");
+    let logs = ada.expect(0, "levelhead up --yes && levelhead logs web-1").out;
+    let address = logs.split_whitespace().next_back().unwrap();
+    rig.power_off(1);
+
+    ada.declare(&rig, Some(2), &body);
+    let preview = ada.expect(0, "levelhead journal restore shop.db").out;
+    ada.expect(0, preview.lines().find_map(|line| line.strip_prefix("next: ")).unwrap());
+    ada.expect(72, "levelhead up --yes");
+    until_true("the old address serves", || rig.get(Some(2), address).contains("api-1"));
+    ada.expect(0, &format!("levelhead host forget {} --yes", Rig::address(1)));
+    let provider = rig.provider("own").replace(&format!("\"{}\", ", Rig::target(1)), "");
+    ada.write_file(&format!("driver.host = \"{}\"\n{provider}{body}", Rig::target(2)));
+    ada.expect(0, "levelhead up --yes");
+    assert!(rig.get(Some(2), address).contains("api-"));
+}
