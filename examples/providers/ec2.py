@@ -101,6 +101,7 @@ class Ec2:
         public, private = instance.get("PublicIpAddress"), instance.get("PrivateIpAddress")
         tags = {tag["Key"]: tag["Value"] for tag in instance.get("Tags", [])}
         handle = {"launched": str(int(instance["LaunchTime"].timestamp()))}
+        handle |= {"peer_address": private} if private else {}
         address = private if self.options.private else public
         return Machine(instance["InstanceId"], address, tags, handle)
 

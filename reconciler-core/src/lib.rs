@@ -78,6 +78,8 @@ pub mod hold;
 pub mod id;
 pub mod image;
 #[doc(hidden)]
+pub mod job;
+#[doc(hidden)]
 pub mod leadership;
 pub mod limits;
 mod money;

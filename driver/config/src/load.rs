@@ -238,7 +238,8 @@ fn root_settings(
     defaults::workdirs(version, &providers, &mut parsed);
     defaults::boot_times(&providers, registry, &mut parsed);
     let file = Declarations { root, version, providers: &providers, base_dir: base_dir(source) };
-    let resources = resources::read(&file, &mut parsed, out);
+    let mut resources = resources::read(&file, &mut parsed, out);
+    super::sections::job::read(&mut parsed, (&providers, registry), &mut resources, out);
     super::sections::autoscale::check(&parsed, &resources, &providers, out);
     super::sections::boot::files::apply(base_dir(source), &mut parsed, out);
     let mut origin = super::declared::origin(root, version, &parsed, out);

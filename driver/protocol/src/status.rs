@@ -81,6 +81,31 @@ impl Status {
     }
 }
 
+/// The outputs and the rented machine of one node.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct JobView {
+    pub slot: LogicalNodeId,
+    /// The folder that its outputs are fetched to.
+    pub outputs: Option<String>,
+    pub fetched: Option<reconciler_core::job::Fetched>,
+    /// The reason why the last transfer, or the last start of the machine, has failed.
+    pub problem: Option<String>,
+    pub machine: Option<MachineState>,
+    pub price_per_hour: Option<crate::Dollars>,
+    /// When an idle machine is destroyed, or else when its owner takes it back.
+    pub until: Option<Timestamp>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum MachineState {
+    InUse,
+    /// Its job has ended, and it is still billed.
+    Idle,
+    Stopped,
+    Released,
+}
+
 /// The state of the features that a run may not use.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -94,6 +119,8 @@ pub struct Features {
     pub maintenance: Option<MaintenanceView>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub schedules: Vec<ScheduleView>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub jobs: Vec<JobView>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub supply: Vec<ImageVerdict>,
     /// True if the run has a `[supply]` policy, but no driver that could have verdicts.

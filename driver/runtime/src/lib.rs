@@ -6,12 +6,13 @@
 //!
 //! May depend on: `checkpoint`, `driver-api`, `driver-config`, `driver-controller`,
 //! `driver-documents`, `driver-gateway`, `driver-notify`, `driver-protocol`, `executor-agent`,
-//! `executor-dispatch`, `executor-plugin`, `executor-proxy`, `reconciler-core`.
+//! `executor-dispatch`, `executor-plugin`, `executor-proxy`, `executor-source`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod agents;
 mod autoscale;
 mod backups;
+mod chores;
 mod client;
 mod compat;
 mod context;
@@ -39,6 +40,7 @@ mod supply;
 mod time_gap;
 mod traces;
 
+pub use chores::transfer::{Transfer, Transport};
 pub use client::change::PlanError;
 pub use client::{
     connection::DriverClient,

@@ -201,6 +201,7 @@ impl Host {
             }
             spec = spec.with_base_dir(self.files.path(&id).to_string_lossy().into_owned());
         }
+        executor_kit::interfaces::add_to(&mut spec.boot.env);
         request.spec = Arc::new(spec);
         Ok(())
     }

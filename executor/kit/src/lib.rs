@@ -12,6 +12,7 @@ pub mod executable;
 pub mod fence_file;
 pub mod file_tree;
 pub mod image_locks;
+pub mod interfaces;
 pub mod ledger;
 pub mod options;
 pub mod pause;

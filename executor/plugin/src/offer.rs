@@ -27,6 +27,18 @@ pub struct Offer {
     pub region: String,
     /// The provider's measure of reliability, from 0 to 1.
     pub reliability: f64,
+    /// The days for which it can be rented.
+    #[doc(hidden)]
+    pub days: f64,
+    /// The speed of downloads, in Mbit/s.
+    #[doc(hidden)]
+    pub bandwidth: f64,
+    /// The higher of the prices for a gigabyte in and a gigabyte out.
+    #[doc(hidden)]
+    pub traffic_price: Money,
+    /// The cluster whose machines can share a private network.
+    #[doc(hidden)]
+    pub cluster: Option<u64>,
     /// The reason why the machine would not be rented at present, if there is one.
     pub avoided: Option<String>,
     #[doc(hidden)]

@@ -5,6 +5,7 @@
 //! - `store` keeps snapshots and each distinct file once, beside the journal and on every host.
 //! - `pack` moves the files that another store lacks, and `image` does so for an image's layers.
 //! - `trees` are the directories that are made from snapshots.
+//! - `outputs` copies the results of a job the other way.
 //!
 //! May depend on: `executor-plugin`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
@@ -12,6 +13,7 @@
 mod capture;
 mod files;
 pub mod image;
+pub mod outputs;
 pub mod pack;
 pub mod scan;
 mod snapshot;

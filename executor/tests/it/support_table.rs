@@ -39,6 +39,7 @@ fn features(factory: &dyn ProviderFactory, options: &ProviderOptions, dir: &Path
         tunnels,
         names,
         prepare: _,
+        machines: _,
         image_loader: _,
         gpus,
         gateways: _,

@@ -37,6 +37,8 @@ pub(super) enum State {
     Stopped,
     /// It is not expected to run again, for this reason.
     Broken(String),
+    /// The registry refuses its image, as it would on any machine.
+    NoImage,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -51,6 +53,12 @@ pub(super) struct Instance {
     pub(super) is_interruptible: bool,
     pub(super) rented_at: Option<SystemTime>,
     pub(super) state: State,
+    /// What Vast.ai says about that state, in parentheses after a space. It may be empty.
+    pub(super) detail: String,
+    /// The hourly price while it is stopped.
+    pub(super) disk_price: Option<Money>,
+    /// The end of the offer, as the time since 1970.
+    pub(super) ends_at: Option<Duration>,
     /// The address of its SSH server.
     pub(super) ssh: Option<(String, u16)>,
 }
@@ -86,6 +94,9 @@ impl Instance {
             is_interruptible: row["is_bid"] == true,
             rented_at: start.and_then(|start| UNIX_EPOCH.checked_add(start)),
             state: state(row),
+            detail: detail(row),
+            disk_price: money(&row["storage_total_cost"]),
+            ends_at: row["end_date"].as_f64().and_then(|at| Duration::try_from_secs_f64(at).ok()),
             ssh: address(&row["public_ipaddr"], &row["ports"]["22/tcp"][0]["HostPort"])
                 .or_else(|| address(&row["ssh_host"], &row["ssh_port"])),
         })
@@ -103,11 +114,25 @@ impl Instance {
         let mut facts = HandleFacts::from([("ssh_user".to_owned(), "root".to_owned())]);
         facts.extend(self.machine.map(|machine| (MACHINE.to_owned(), machine.to_string())));
         facts.extend(lost.map(|why| (ProviderMetadata::LOST.to_owned(), why.to_owned())));
+        facts.insert(ProviderMetadata::STOPPABLE.to_owned(), "true".to_owned());
+        facts.insert(executor_remote::rented::PEER_INTERFACE.to_owned(), "eth0".to_owned());
+        facts.extend(
+            self.ends_at
+                .map(|at| (ProviderMetadata::ENDS_AT.to_owned(), at.as_millis().to_string())),
+        );
         if let Some(price) = self.price {
             price.store_as_price(&mut facts);
         }
         let (id, handle) = (LeaseId::new(&self.id.to_string()), ProviderMetadata::new(facts));
         LeaseFacts { id, fence: self.fence, handle }
+    }
+
+    /// The lease of an instance that is stopped and kept.
+    pub(super) fn stopped_lease(&self) -> LeaseFacts {
+        let lease = self.lease(None).with_price(self.disk_price.or(self.price));
+        let facts = lease.handle.iter().chain([(ProviderMetadata::STOPPED, "true")]);
+        let facts = facts.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+        LeaseFacts { handle: ProviderMetadata::new(facts), ..lease }
     }
 
     /// Adds to `lease` what a listing says in case the instance is an orphan.
@@ -136,6 +161,13 @@ fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default().trim()
 }
 
+fn detail(row: &Value) -> String {
+    Some(text(&row["status_msg"]))
+        .filter(|it| !it.is_empty())
+        .map(|it| format!(" ({it})"))
+        .unwrap_or_default()
+}
+
 fn state(row: &Value) -> State {
     // tidy: reads the messages of Vast.ai
     let (status, message) = (text(&row["actual_status"]), text(&row["status_msg"]));
@@ -145,13 +177,22 @@ fn state(row: &Value) -> State {
     }
     let has_failed =
         message.contains("OCI runtime") || message.contains("Error response from daemon");
-    let detail = if message.is_empty() { String::new() } else { format!(" ({message})") };
+    let refusals = [
+        "manifest unknown",
+        "manifest for",
+        "access denied",
+        "unauthorized",
+        "denied:",
+        "invalid reference",
+    ];
+    let (lacks_image, detail) = (refusals.iter().any(|it| message.contains(it)), detail(row));
     match status {
         "running" => State::Running,
+        _ if lacks_image && !message.contains("OCI runtime") => State::NoImage,
         "exited" | "unknown" | "offline" => {
             State::Broken(format!("its status is `{status}`{detail}"))
         }
-        "created" if has_failed => State::Broken(format!("its container did not start{detail}")),
+        _ if has_failed => State::Broken(format!("its container did not start{detail}")),
         _ => State::Booting,
     }
 }

@@ -38,7 +38,10 @@ pub(super) struct Machines {
     pub(super) avoided: Avoided,
     pub(super) login: Login,
     pub(super) images: Locks,
-    state_dir: PathBuf,
+    pub(super) state_dir: PathBuf,
+    pub(super) resources: std::sync::OnceLock<executor_plugin::ResourceDirectory>,
+    /// When an instance was last ordered for each private network. It is locked during the order.
+    pub(super) overlays: tokio::sync::Mutex<BTreeMap<String, Instant>>,
     fence: FenceFile,
     notes: Mutex<BTreeMap<u64, Notes>>,
     /// The labels of the creates that may have been sent, and whose instance is not known.
@@ -61,7 +64,7 @@ pub(super) struct Notes {
 
 impl Machines {
     pub(super) fn new(options: Options, api: Api, state_dir: &Path) -> Self {
-        let (inventory, market, notes, unresolved) = Default::default();
+        let (inventory, market, notes, unresolved, resources, overlays) = Default::default();
         let (avoided, login) = (Avoided::new(state_dir), Login::new(state_dir));
         let (fence, state_dir) = (FenceFile::open(state_dir), state_dir.to_owned());
         Self {
@@ -73,6 +76,8 @@ impl Machines {
             avoided,
             login,
             state_dir,
+            resources,
+            overlays,
             fence,
             notes,
             unresolved,
@@ -131,6 +136,7 @@ impl Machines {
         };
         if let (None, Some(id)) = (&found, id) {
             self.login.forget(id);
+            self.forget_power(id);
             locked(&self.notes).remove(&id);
         }
         Ok(found)
@@ -149,7 +155,9 @@ impl Machines {
         let why = match &instance.state {
             State::Broken(why) => why.clone(),
             State::Stopped => "it was stopped before it ran".to_owned(),
-            State::Booting if is_late => format!("it is not running after {seconds} s"),
+            State::Booting if is_late => {
+                format!("it is not running after {seconds} s{}", instance.detail)
+            }
             State::Running if is_late => {
                 // Lookups go on until a login succeeds. The driver may have been down until now.
                 let since =
@@ -159,13 +167,13 @@ impl Machines {
                 }
                 format!("it accepts no SSH login after {seconds} s")
             }
-            State::Booting | State::Running => return,
+            State::Booting | State::Running | State::NoImage => return,
         };
         self.fail_boot(instance, &why);
     }
 
     /// An instance's status message may quote its registry login.
-    fn cleaned(&self, why: &str) -> String {
+    pub(super) fn cleaned(&self, why: &str) -> String {
         self.options.registries.cleaned(&self.api, why)
     }
 
@@ -186,13 +194,13 @@ impl Machines {
         self.note(instance.id, |notes| {
             let why = match &instance.state {
                 _ if notes.failure.is_some() => return notes.failure.clone(),
-                State::Stopped if instance.is_interruptible => {
-                    return Some(format!("{} was outbid", instance.name()));
-                }
-                State::Stopped => "it is stopped, perhaps for lack of credit",
+                _ if self.is_kept_stopped(instance) => return None,
+                State::Stopped => return Some(format!("{} was outbid", instance.name())),
                 State::Broken(why) => why,
-                State::Booting if self.is_past_boot(instance) => "it is not running",
-                State::Booting | State::Running => {
+                State::Booting | State::NoImage if self.is_past_boot(instance) => {
+                    "it is not running"
+                }
+                State::Booting | State::Running | State::NoImage => {
                     notes.down_since = None;
                     return None;
                 }

@@ -59,6 +59,12 @@ impl Candidate {
             disk_gb: number("disk_space"),
             region: text("geolocation"),
             reliability: number("reliability2"),
+            days: number("duration") / super::wanted::DAY,
+            bandwidth: number("inet_down"),
+            traffic_price: money(&row["inet_down_cost"])
+                .max(money(&row["inet_up_cost"]))
+                .unwrap_or_default(),
+            cluster: row["cluster_id"].as_u64(),
             avoided: None,
             non_exhaustive: (),
         };

@@ -12,8 +12,8 @@ use serde_json::Value;
 use super::registries::{self, Registries};
 
 const URL: &str = "https://console.vast.ai";
-pub(super) const DURATIONS: [&str; 4] =
-    ["boot_timeout", "list_interval", "lost_after", "visibility"];
+pub(super) const DURATIONS: [&str; 5] =
+    ["boot_timeout", "list_interval", "lost_after", "stop_after", "visibility"];
 /// The options of SSH that apply. The keys are the run's own, and only SSH has an open port.
 const SSH_KEYS: [&str; 5] =
     ["binary", "remote_dir", "restarts_in_place", "ssh_config", "ssh_options"];
@@ -25,6 +25,7 @@ pub(super) struct Options {
     pub(super) boot_timeout: Duration,
     /// How long an instance that has booted may be down before it is replaced.
     pub(super) lost_after: Duration,
+    pub(super) stop_after: Duration,
     /// How long a new instance may be missing from listings.
     pub(super) visibility: Duration,
     listing_period: Duration,
@@ -61,6 +62,10 @@ impl Options {
             lock_images,
             boot_timeout: duration("boot_timeout", 600),
             lost_after: duration("lost_after", 300),
+            stop_after: duration(
+                "stop_after",
+                executor_remote::rented::watchdog::STOP_AFTER.as_secs(),
+            ),
             visibility: duration("visibility", 30),
             listing_period: reader.list_interval().unwrap_or(Duration::from_secs(10)),
             registries: Registries::read(&mut reader),

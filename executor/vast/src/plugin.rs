@@ -28,7 +28,7 @@ use super::{
 /// The age of a listing that is good enough to watch a boot.
 const BOOT_POLL: Duration = Duration::from_secs(1);
 
-fn id_of(lease: &LeaseFacts) -> Option<u64> {
+pub(super) fn id_of(lease: &LeaseFacts) -> Option<u64> {
     lease.id.as_str().parse().ok()
 }
 
@@ -38,6 +38,9 @@ impl Machines {
         if let Some(why) = self.lost(instance) {
             let (status, tail) = (ExitStatus::Unknown, Redacted::default());
             return (instance.lease(Some(&why)), None, WorkloadState::Exited { status, tail });
+        }
+        if self.is_kept_stopped(instance) {
+            return (instance.stopped_lease(), None, WorkloadState::Unknown);
         }
         let is_attached = self.login.renew(&self.api, instance.id).await;
         (instance.lease(None), instance.endpoint().filter(|_| is_attached), WorkloadState::Unknown)
@@ -53,6 +56,13 @@ impl Machines {
         check()?;
         let snapshot = self.inventory.recent(&self.api, BOOT_POLL).await?;
         let Some(instance) = snapshot.instances.get(&id) else { return Ok(None) };
+        if instance.state == instance::State::NoImage {
+            let text = format!(
+                "the image cannot be pulled{}; check its name and `registries`",
+                instance.detail
+            );
+            return Err(ApiError::new(Kind::Invalid, self.cleaned(&text)));
+        }
         self.watch_boot(instance);
         check()?;
         self.login.attach(&self.api, id).await?;
@@ -62,7 +72,13 @@ impl Machines {
 
 impl ProviderPlugin for Machines {
     fn abilities(&self) -> Abilities<'_> {
-        Abilities { images: Some(&self.images), offers: Some(self), ..Abilities::default() }
+        Abilities {
+            images: Some(&self.images),
+            offers: Some(self),
+            machines: Some(self),
+            networks: Some(self),
+            ..Abilities::default()
+        }
     }
 
     fn capabilities(&self) -> Capabilities {
@@ -71,6 +87,10 @@ impl ProviderPlugin for Machines {
 
     fn backend(&self) -> Option<&dyn Backend> {
         Some(self)
+    }
+
+    fn set_resources(&self, resources: executor_plugin::ResourceDirectory) {
+        self.resources.get_or_init(|| resources);
     }
 
     fn recognizes(&self, lease: &LeaseFacts) -> bool {
@@ -115,10 +135,10 @@ impl ProviderPlugin for Machines {
             let mut owned = Vec::new();
             for instance in snapshot.instances.values() {
                 let Some((slot, attempt)) = instance.owner(run) else { continue };
-                let (lease, _, workload) = self.describe(instance).await;
+                let (lease, endpoint, workload) = self.describe(instance).await;
                 let lease = instance.listed(lease);
                 let site = Site { place: Redacted::new(&instance.name()), ..Site::default() };
-                let (fence, revision, endpoint) = (instance.fence, instance.revision, None);
+                let (fence, revision) = (instance.fence, instance.revision);
                 owned.push(OwnedLease {
                     slot,
                     attempt,

@@ -49,16 +49,38 @@ impl Machines {
         let (ordinal, is_interruptible) = (Some(ctx.attempt.ordinal), wanted.is_interruptible);
         let planned =
             Instance { label, fence, revision, ordinal, is_interruptible, ..Instance::default() };
+        let overlay = Box::pin(self.overlay_for(request, &mut wanted))
+            .await
+            .map_err(ApiError::before_sending)?;
+        let mut extras = json!({"onstart": self.onstart(), "image_login": image_login});
+        if let Some((name, _)) = &overlay {
+            extras["env"] = json!({format!("-n {name}"): "1"});
+        }
+        let rented = self.order_next((ctx, by), &wanted, planned, &extras).await;
+        if let Some((name, mut ordered)) = overlay {
+            ordered.insert(name, Instant::now());
+        }
+        rented
+    }
+
+    /// Orders one offer after the other until one is rented. `extras` is the start of each order.
+    async fn order_next(
+        &self,
+        (ctx, by): (&EffectContext, Instant),
+        wanted: &Wanted,
+        planned: Instance,
+        extras: &Value,
+    ) -> Result<Instance, ApiError> {
         loop {
             let turn = self.api.turn(Call::Create(0), by).await?;
             // The offer is chosen only now, because the wait for the turn can be long.
-            let offer = self.market.take(&self.api, &wanted, &self.avoided).await?;
-            self.admit(fence)?;
+            let offer = self.market.take(&self.api, wanted, &self.avoided).await?;
+            self.admit(ctx.fence)?;
             if Instant::now() >= ctx.deadline {
                 return Err(ApiError::new(Kind::Unsent, "the search for offers took too long"));
             }
             locked(&self.unresolved).insert(planned.label.clone());
-            let body = order(&wanted, &offer, &planned, image_login.as_deref());
+            let body = order(wanted, &offer, &planned, extras.clone());
             let error = match self.api.send(turn, Call::Create(offer.id), &body).await {
                 Ok(response) => {
                     let unclear = || ApiError::new(Kind::Unclear, "Vast.ai named no instance");
@@ -81,7 +103,7 @@ impl Machines {
                 self.market.note_taken(&offer).await;
                 continue;
             }
-            self.market.put_back(&wanted, offer).await;
+            self.market.put_back(wanted, offer).await;
             if !matches!(error.kind, Kind::TooFrequent { .. }) {
                 return Err(error);
             }
@@ -99,8 +121,13 @@ impl Machines {
 
     fn rented(&self, id: u64, offer: &Candidate, planned: Instance) -> Instance {
         let (machine, price) = (Some(offer.machine), Some(offer.offer.price));
+        let left = Duration::try_from_secs_f64(offer.offer.days * super::wanted::DAY)
+            .ok()
+            .filter(|it| !it.is_zero());
+        let ends_at =
+            left.and_then(|left| SystemTime::UNIX_EPOCH.elapsed().ok()?.checked_add(left));
         let instance =
-            Instance { id, machine, price, rented_at: Some(SystemTime::now()), ..planned };
+            Instance { id, machine, price, ends_at, rented_at: Some(SystemTime::now()), ..planned };
         self.note(id, |notes| notes.rented = Some((Instant::now(), instance.clone())));
         locked(&self.unresolved).remove(&instance.label);
         instance
@@ -125,22 +152,21 @@ impl Machines {
 }
 
 /// The body of a create. The workload's settings and secrets are not in it: they go over SSH.
-fn order(wanted: &Wanted, offer: &Candidate, planned: &Instance, login: Option<&str>) -> Value {
-    let revision = planned.revision.map(|it| it.to_string());
-    json!({
-        "client_id": "me",
-        "image": wanted.image,
-        "image_login": login,
-        "disk": wanted.disk_gb,
-        "label": planned.label,
-        "env": {
-            FENCE_VARIABLE: planned.fence.to_string(),
-            REVISION_VARIABLE: revision,
-            ORDINAL_VARIABLE: planned.ordinal.map(|it| it.get().to_string()),
-        },
-        "runtype": "ssh_direc ssh_proxy",
-        "onstart": "touch ~/.no_auto_tmux",
-        "price": offer.bid.map(dollars),
-        "cancel_unavail": true,
-    })
+fn order(wanted: &Wanted, offer: &Candidate, planned: &Instance, mut body: Value) -> Value {
+    let fields = [
+        ("client_id", json!("me")),
+        ("image", json!(wanted.image)),
+        ("disk", json!(wanted.disk_gb)),
+        ("label", json!(planned.label)),
+        ("runtype", json!("ssh_direc ssh_proxy")),
+        ("price", json!(offer.bid.map(dollars))),
+        ("cancel_unavail", json!(true)),
+    ];
+    for (name, value) in fields {
+        body[name] = value;
+    }
+    body["env"][FENCE_VARIABLE] = json!(planned.fence.to_string());
+    body["env"][REVISION_VARIABLE] = json!(planned.revision.map(|it| it.to_string()));
+    body["env"][ORDINAL_VARIABLE] = json!(planned.ordinal.map(|it| it.get().to_string()));
+    body
 }

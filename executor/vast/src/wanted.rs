@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::api::{ApiError, Kind};
 
-const KEYS: [&str; 10] = [
+const KEYS: [&str; 13] = [
     "bid",
     "cuda",
     "gpu",
@@ -15,10 +15,15 @@ const KEYS: [&str; 10] = [
     "image",
     "interruptible",
     "max_price",
+    "max_traffic_price",
+    "min_bandwidth",
+    "min_days",
     "region",
     "reliability",
     "verified",
 ];
+/// The seconds of a day.
+pub(super) const DAY: f64 = 86_400.0;
 const DISK_MIN: u32 = 8;
 const DISK_DEFAULT: u32 = 20;
 /// The most offers that one search asks for.
@@ -75,6 +80,10 @@ impl Wanted {
         }
         let disk_gb = spec.shape.disk_gib.unwrap_or(DISK_DEFAULT);
         let mut query = query(spec, &mut reader, disk_gb);
+        add_floors(&mut query, &mut reader);
+        if spec.is_together() {
+            query["cluster_id"] = json!({"neq": null});
+        }
         query["type"] = if is_interruptible { "bid" } else { "on-demand" }.into();
         query["dph_total"] = json!({"lte": dollars(max_price.unwrap_or_default())});
         let mut problems: Vec<_> =
@@ -175,6 +184,20 @@ fn query(spec: &NodeSpec, reader: &mut OptionReader<'_>, disk_gb: u32) -> Value 
     let is_verified = !reader.options.contains_key("verified") || reader.flag("verified");
     filter("verified", "eq", is_verified.then_some(true.into()));
     query
+}
+
+/// Leaves out the offers that are cheap by the hour, but end soon, load slowly or bill much traffic.
+fn add_floors(query: &mut Value, reader: &mut OptionReader<'_>) {
+    let mut number = |key: &str, expected: &str, default: f64| {
+        let read = |value: &Value| value.as_f64().filter(|it| (0.0..1e6).contains(it));
+        reader
+            .value(key, expected, &format!("for example, {key} = {default}"), read)
+            .unwrap_or(default)
+    };
+    query["duration"] = json!({"gte": number("min_days", "a number of days", 1.0) * DAY});
+    query["inet_down"] = json!({"gte": number("min_bandwidth", "a number of Mbit/s", 100.0)});
+    let price = json!({"lte": number("max_traffic_price", "a number of dollars per GB", 0.05)});
+    (query["inet_down_cost"], query["inet_up_cost"]) = (price.clone(), price);
 }
 
 /// Reads one name or a list of them.

@@ -20,7 +20,8 @@ const CLEANUP_RETRY: Millis = Millis::from_secs(30);
 impl Ledger {
     /// When the next limit is reached.
     pub fn next_expiry(&self, shape: &ClusterShape) -> Option<Timestamp> {
-        let ends = shape.budget().ttl.keys().filter_map(|group| self.ttl_ends(shape, group));
+        let groups = shape.budget().ttl.keys().filter(|it| !self.closing.contains(it));
+        let ends = groups.filter_map(|group| self.ttl_ends(shape, group));
         ends.chain(self.total_ends(shape)).min()
     }
 
@@ -36,7 +37,7 @@ impl Ledger {
         if self.total_ends(live).is_some_and(|at| at <= now) {
             expiry.exhausted_at = Some(now);
         }
-        for name in live.budget().ttl.keys() {
+        for name in live.budget().ttl.keys().filter(|it| !self.closing.contains(it)) {
             if self.ttl_ends(live, name).is_some_and(|at| at <= now) {
                 mark(&mut expiry, name, ExpiryCause::Ttl, now);
             }

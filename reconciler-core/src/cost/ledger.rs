@@ -28,6 +28,9 @@ pub struct Ledger {
     unpriced: u32,
     /// When the `ttl` of each group began.
     started: BTreeMap<GroupId, Timestamp>,
+    /// The jobs whose `ttl` waits for their outcome, since they may have succeeded before it ended.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) closing: Vec<GroupId>,
     /// The number of resets that have been carried out.
     resets: u32,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -72,17 +75,28 @@ impl Ledger {
         let (rate, budget) = (Rate::of(state), shape.budget());
         let clock = |name: &GroupId| {
             shape.group(name).filter(|group| group.count > 0)?;
+            // An expiry would only make such a job run again.
+            let is_over = state
+                .group(name)
+                .is_some_and(|it| !it.is_empty() && it.records().all(|one| one.is_released()));
+            if is_over && shape.schedule(name).is_none() {
+                return None;
+            }
             let first_lease = || state.group(name).filter(|it| it.owning() > 0).map(|_| now);
             let start = self.started.get(name).copied().or_else(first_lease)?;
             Some((name.clone(), start.min(now)))
         };
         let started: BTreeMap<_, _> = budget.ttl.keys().filter_map(clock).collect();
+        let is_closing =
+            |name: &&GroupId| state.group(name).is_some_and(|it| crate::job::is_closing(it));
+        let closing: Vec<_> = started.keys().filter(is_closing).cloned().collect();
         // Leases without a price are of interest only next to a price or a limit.
         let is_shown = budget.limits_money() || self.has_prices() || rate.total() > Money::ZERO;
         let (unpriced, resets) = (if is_shown { rate.unpriced } else { 0 }, budget.expiry.resets);
         let is_current = has_prices(&self.groups, &rate.groups)
             && has_prices(&self.orphans, &rate.orphans)
             && (unpriced, resets, &started) == (self.unpriced, self.resets, &self.started)
+            && self.closing == closing
             && self.restarts == state.restarts()
             && (now >= self.at || !self.has_prices());
         if is_current {
@@ -92,7 +106,25 @@ impl Ledger {
         let groups = repriced(&self.groups, elapsed, rate.groups);
         let orphans = repriced(&self.orphans, elapsed, rate.orphans);
         let restarts = state.restarts().to_vec();
-        Some(Self { at: now, groups, orphans, unpriced, started, resets, restarts })
+        Some(Self { at: now, groups, orphans, unpriced, started, closing, resets, restarts })
+    }
+
+    /// Takes back the spend of machines that turn out to have been off. True if there was any.
+    #[doc(hidden)]
+    pub fn refund(&mut self, state: &mut ClusterState, now: Timestamp) -> bool {
+        if state.refunds.is_empty() {
+            return false;
+        }
+        let elapsed = now.since(core::mem::replace(&mut self.at, now));
+        let meters = self.groups.values_mut().chain(self.orphans.values_mut());
+        meters.for_each(|meter| *meter = meter.after(elapsed));
+        for (group, per_hour, time) in state.refunds.drain(..) {
+            let amount = Meter { per_hour, ..Meter::default() }.after(time).spent.micros();
+            if let Some(Meter { spent, .. }) = self.groups.get_mut(&group) {
+                *spent = Money::from_micros(spent.micros().saturating_sub(amount));
+            }
+        }
+        true
     }
 
     /// The times of the latest restarts under a restart budget, oldest first.

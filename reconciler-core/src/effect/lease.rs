@@ -63,6 +63,15 @@ impl ProviderMetadata {
     /// It counts in an inspection or listing that shows the workload as exited. The attempt then
     /// fails in any stage, and its lease is destroyed.
     pub const LOST: &str = "machine-lost";
+    /// Marks a listed machine that is stopped and keeps its disk. Its price is then that of the disk.
+    #[doc(hidden)]
+    pub const STOPPED: &str = "machine-stopped";
+    /// Marks the lease of a machine that can be stopped and started again.
+    #[doc(hidden)]
+    pub const STOPPABLE: &str = "machine-stoppable";
+    /// The time at which the owner of a rented machine takes it back, in milliseconds since 1970.
+    #[doc(hidden)]
+    pub const ENDS_AT: &str = "machine-ends-at";
     /// The name of the site that the lease is on, for a provider that has sites.
     pub const SITE: &str = "site";
 

@@ -73,7 +73,9 @@ fn advance_by_time(f: &mut NodeUpdate<'_>, transition: &Transition) -> Verdict {
     if !advanced {
         return Verdict::Illegal;
     }
-    if matches!(transition, Transition::Rest) {
+    // Otherwise a job that always crashes late would keep all machines of its group for ever.
+    let counts_on = || f.record.spec.is_together() && f.record.may_complete();
+    if matches!(transition, Transition::Rest) && !counts_on() {
         f.record.forget_failures();
     }
     Verdict::Applied

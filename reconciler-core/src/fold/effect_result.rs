@@ -6,7 +6,7 @@ use super::{
     EventKind, StepEnd, Verdict,
     apply::fold_dispatched,
     exit,
-    failure::{classify, crash_loop, in_place},
+    failure::{classify, crash_loop, in_place, mistake},
     hooks,
     node_update::{NodeUpdate, ambiguity},
     observation::{inspection, verify},
@@ -217,6 +217,17 @@ fn fold_definite(
         }
         return classify::hold(f, crate::hold::HoldCode::NewerFence, &error.message);
     }
+    fail_step(f, kind, error, seen, event);
+}
+
+/// Folds a failure that is the node's own.
+fn fail_step(
+    f: &mut NodeUpdate<'_>,
+    kind: ActionKind,
+    error: &EffectFailure,
+    seen: Option<Inspection>,
+    event: EventKind,
+) {
     let gone = error.class == FailureClass::NotFound;
     let facts = FailureFacts { at: f.now, class: error.class, message: error.message.clone() };
     let command = match kind {
@@ -226,6 +237,12 @@ fn fold_definite(
     match (command, f.record.stage.clone()) {
         (CommandKind::CreateLease, _) => classify::fail_create(f, facts, leftover(seen)),
         (CommandKind::LookupEndpoint, _) if gone => classify::fail(f, facts, Remains::Nothing),
+        (CommandKind::LookupEndpoint, NodeStage::LeaseCreated { lease, .. })
+            if mistake::may_be_one(f.record, error.class) =>
+        {
+            let is_usable = error.class == FailureClass::Workload;
+            mistake::fail(f, facts, Remains::Lease { lease }, is_usable);
+        }
         (CommandKind::StartBootstrap, _) => fail_start(f, facts),
         (
             CommandKind::BootstrapConvergenceObserved,
@@ -236,7 +253,7 @@ fn fold_definite(
             }
         }
         (CommandKind::CancelBootstrap, stage) if gone => stages::stopped(f, stage),
-        (CommandKind::DestroyLease, stage) if gone => f.enter(stages::without_lease(stage)),
+        (CommandKind::DestroyLease, stage) if gone => stages::lease_gone(f, stage),
         (
             CommandKind::BootstrapConvergenceObserved,
             NodeStage::SwactorJoined { lease, session, .. },
@@ -302,7 +319,8 @@ fn fail_start(f: &mut NodeUpdate<'_>, failure: FailureFacts) {
         return;
     }
     let lease = f.record.stage.lease().cloned();
-    classify::fail(f, failure, lease.map_or(Remains::Nothing, |lease| Remains::Lease { lease }));
+    let remains = lease.map_or(Remains::Nothing, |lease| Remains::Lease { lease });
+    mistake::fail(f, failure, remains, true);
 }
 
 /// Keeps a lease that the provider created before it failed, so that it is cleaned up.

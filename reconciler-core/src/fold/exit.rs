@@ -50,7 +50,7 @@ pub(super) fn ended(
     let job = f.record.policy.kind == GroupKind::Job;
     match status {
         ExitStatus::Code(0) if f.record.may_complete() => complete(f),
-        ExitStatus::Unknown if job => hold_unknown_exit(f, &message),
+        ExitStatus::Unknown if job && !f.record.is_resumable() => hold_unknown_exit(f, &message),
         ExitStatus::Code(_) | ExitStatus::Signal(_) | ExitStatus::Unknown => {
             let facts = FailureFacts { at: f.now, class: FailureClass::Workload, message };
             if *status == ExitStatus::Code(0) && crash_loop::forgives_clean_exit(f) {
@@ -118,6 +118,10 @@ fn complete(f: &mut NodeUpdate<'_>) {
     f.record.retry = None;
     f.record.missing_since = None;
     f.record.suspect_since = None;
+    if f.quiet {
+        // A dry run assumes that the outputs arrive.
+        f.record.job = None;
+    }
     f.enter(next);
     f.record.since = now;
     f.emit(EventKind::Completed);

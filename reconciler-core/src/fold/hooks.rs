@@ -37,7 +37,7 @@ pub(super) fn completed(f: &mut NodeUpdate<'_>, point: HookPoint) {
 pub(super) fn failed(f: &mut NodeUpdate<'_>, point: HookPoint, facts: FailureFacts) {
     if point.is_of_start() && f.record.deletion.is_none() {
         let remains = remains(&f.record.stage);
-        return classify::fail(f, facts, remains);
+        return super::failure::mistake::fail(f, facts, remains, true);
     }
     let command = Some(ActionKind::Hook(point));
     f.emit(EventKind::Failure { command, message: facts.message.clone() });

@@ -12,6 +12,7 @@ mod exit;
 mod fact;
 mod failure;
 mod hooks;
+pub(crate) mod job;
 mod node_update;
 pub(crate) mod observation;
 mod probe;

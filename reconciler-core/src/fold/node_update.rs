@@ -69,6 +69,9 @@ impl NodeUpdate<'_> {
     fn entered(&mut self, from: StageName, leased: bool) {
         let (to, emptied) =
             (self.record.stage.name(), leased && self.record.stage.lease().is_none());
+        if emptied {
+            self.record.job = None;
+        }
         if from != to || emptied {
             self.record.since = self.now;
         }

@@ -2,7 +2,10 @@
 
 use super::node_update::NodeUpdate;
 use crate::{
-    observed::{MemberFacts, NodeStage, ProviderMetadata, Remains, SessionFacts, SessionStage},
+    observed::{
+        MemberFacts, NodeStage, ProviderMetadata, Remains, SessionFacts, SessionStage,
+        node::job::Release,
+    },
     time::Timestamp,
 };
 
@@ -65,6 +68,17 @@ pub(super) fn without_workload(stage: NodeStage) -> NodeStage {
         | NodeStage::EndpointKnown { .. }
         | NodeStage::Failed { .. }
         | NodeStage::Destroyed { .. }) => stage,
+    }
+}
+
+/// Records that the lease is gone. A completed job stays completed.
+pub(super) fn lease_gone(f: &mut NodeUpdate<'_>, stage: NodeStage) {
+    if f.record.is_releasing() {
+        let job = f.record.job_mut();
+        (job.release, job.stop) = (Release::Done, None);
+        f.record.hold = None;
+    } else {
+        f.enter(without_lease(stage));
     }
 }
 

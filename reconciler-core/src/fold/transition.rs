@@ -201,6 +201,10 @@ fn successor(record: &NodeRecord, spec: LogicalNodeSpec, now: Timestamp) -> Node
     if same {
         next.revived.clone_from(&record.revived);
         crash_loop::inherit(&mut next, record);
+        if let Some(old) = record.job().filter(|job| job.fetched.is_some()) {
+            let job = next.job_mut();
+            (job.terms, job.fetched) = (old.terms.clone(), old.fetched);
+        }
     }
     next
 }
@@ -309,6 +313,10 @@ pub(super) fn begin_delete(f: &mut NodeUpdate<'_>, reason: DeleteReason) -> Verd
         return Verdict::Illegal;
     }
     f.record.deletion = Some(Deletion { reason, since: now });
+    if f.record.is_released() {
+        // The provider may have given its id to another machine.
+        f.enter(NodeStage::New);
+    }
     f.record.retry = None;
     if let Some(open) = f.record.ambiguity.as_mut().filter(|open| open.looks > 0) {
         // Cleanup does not wait out the backoff of failed inspections.

@@ -69,6 +69,8 @@ pub struct ClusterState {
     /// The times of the restarts that count towards the restart budget, oldest first.
     pub(crate) restarts: Arc<Vec<Timestamp>>,
     pub(crate) outages: Arc<super::Outages>,
+    /// The hourly prices and the times for which the ledger has counted a machine that was off.
+    pub(crate) refunds: Vec<(GroupId, crate::money::Money, crate::time::Millis)>,
     pub(crate) gauges: Arc<BTreeMap<GroupId, super::load::Gauge>>,
     pub(crate) gpus: Arc<BTreeMap<ProviderName, super::gpus::GpuProvider>>,
     /// The supply checks of the updates and restarts in progress.
@@ -158,6 +160,7 @@ impl ClusterState {
             prices: Arc::clone(&self.prices),
             restarts: Arc::clone(&self.restarts),
             outages: Arc::clone(&self.outages),
+            refunds: Vec::new(),
             gauges: Arc::clone(&self.gauges),
             gpus: Arc::clone(&self.gpus),
             image_checks: Arc::clone(&self.image_checks),

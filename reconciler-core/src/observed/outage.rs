@@ -42,7 +42,7 @@ impl NodeRecord {
 
     /// Whether the attempt's site is unreachable. A completed job does not need its site.
     pub(crate) const fn is_cut_off(&self) -> bool {
-        self.outage.is_some() && !self.stage.is_completed()
+        (self.outage.is_some() || self.is_machine_stopped()) && !self.stage.is_completed()
     }
 }
 

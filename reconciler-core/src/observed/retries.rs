@@ -20,6 +20,9 @@ use crate::{
     time::{Millis, Timestamp},
 };
 
+/// The pause before a group with `together` tries again to rent, since each try rents for all nodes.
+const TOGETHER_RETRY: Millis = Millis::from_secs(600);
+
 /// Providers by name, each with whether it allows unlimited retries.
 pub(crate) type RetryProviders = BTreeMap<ProviderName, bool>;
 
@@ -109,6 +112,9 @@ impl NodeRecord {
         let retries = self.retries.as_deref().filter(|retries| !retries.running)?;
         self.crash_loop()?;
         let capped = retries.failed_at.after(delay(&self.policy.restart, u32::MAX, self.attempt));
+        if !retries.unlimited && self.spec.is_together() {
+            return Some(capped.max(retries.failed_at.after(TOGETHER_RETRY)));
+        }
         if self.gives_up() != Some(ProbeKind::Liveness) {
             return Some(capped);
         }

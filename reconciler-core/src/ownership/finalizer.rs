@@ -100,6 +100,7 @@ pub fn standing(record: &NodeRecord) -> ResourceStatus {
         return ResourceStatus::Absent;
     }
     match record.deletion {
+        None if record.is_releasing() => ResourceStatus::Idle { since: record.since },
         None => ResourceStatus::Active,
         Some(deletion) if record.may_run() => ResourceStatus::Ending { since: deletion.since },
         Some(deletion) => ResourceStatus::Idle { since: deletion.since },

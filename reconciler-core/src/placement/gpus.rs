@@ -13,7 +13,7 @@ use alloc::{
 
 use crate::{
     desired::{ClusterShape, Location, NodeSpec, RunNodeGroupSpec},
-    id::{LogicalNodeId, ProviderName},
+    id::{GroupId, LogicalNodeId, ProviderName},
     observed::{ClusterState, GpuSurvey, NodeRecord},
     redact::Redacted,
 };
@@ -85,7 +85,7 @@ pub(super) fn returned(observed: &ClusterState, shape: &ClusterShape, at: &Locat
 }
 
 /// Identifies a machine across providers, so that its processes and containers share no device.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum Machine {
     Local,
     Host(String),
@@ -117,6 +117,22 @@ impl Holders {
             holders.entry(Machine::of(observed, &attempt.spec)).or_default().extend(held);
         }
         Self(holders)
+    }
+
+    /// Fails unless all nodes of `group` can get their devices. Two groups that start together must
+    /// not take half each.
+    pub(super) fn fit_whole(
+        &self,
+        run: (&ClusterState, &ClusterShape),
+        group: &GroupId,
+    ) -> Result<(), Redacted> {
+        if self.0.values().flatten().any(|(_, slot)| slot.group == *group) {
+            return Ok(());
+        }
+        let mut trial = Self(self.0.clone());
+        let records = run.0.group(group).into_iter().flat_map(|seen| seen.records());
+        let mut new = records.filter(|it| it.is_live() && it.spec.assigned_gpus().is_empty());
+        new.try_for_each(|record| trial.assign(run, &record.slot, &record.spec).map(drop))
     }
 
     /// Reserves the devices of a new attempt, or says what it waits for. It gets none if its

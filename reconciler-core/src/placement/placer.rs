@@ -110,6 +110,9 @@ impl<'a> Placer<'a> {
         }
         let mut holders = self.gpus.borrow_mut();
         let holders = holders.get_or_insert_with(|| Holders::of(self.observed));
+        if spec.is_together() {
+            holders.fit_whole((self.observed, self.shape), &slot.group)?;
+        }
         holders.assign((self.observed, self.shape), slot, spec)
     }
 

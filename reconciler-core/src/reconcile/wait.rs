@@ -10,6 +10,7 @@ use core::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::explain::reason::Rule;
+use super::node::job::JobWait;
 use crate::{
     cost::gate::MoneyWait,
     desired::{Claim, Disruption, Disruptions, Location, PortSpec, Schedule},
@@ -51,6 +52,9 @@ pub enum Wait {
         /// False if it is neither declared nor recorded, so that it will not become ready.
         is_known: bool,
     },
+    /// The node waits for its peers, its outputs or its stopped machine.
+    #[doc(hidden)]
+    Job(JobWait),
     /// The cost budget has no room for the node's lease.
     Money(MoneyWait),
     /// The run has used up its restart budget.
@@ -130,6 +134,8 @@ pub enum WaitCode {
     SupplyCheck,
     /// See [`Wait::MaintenanceWindow`].
     MaintenanceWindow,
+    /// A wait for peers, for outputs or for a stopped machine.
+    Job,
     /// A code from a later version.
     #[serde(other)]
     Unknown,
@@ -145,6 +151,7 @@ impl Wait {
             Self::Claim { .. } => WaitCode::Claim,
             Self::Resource { .. } => WaitCode::Resource,
             Self::Money(_) => WaitCode::Money,
+            Self::Job(_) => WaitCode::Job,
             Self::RestartBudget { .. } => WaitCode::RestartBudget,
             Self::SupplyCheck => WaitCode::SupplyCheck,
             Self::MaintenanceWindow { .. } => WaitCode::MaintenanceWindow,
@@ -155,6 +162,7 @@ impl Wait {
     pub const fn ends_by_itself(&self) -> bool {
         match self {
             Self::Host(wait) => matches!(wait.because, HostNeed::ReplaceAfter),
+            Self::Job(wait) => wait.ends_by_itself(),
             Self::RestartBudget { .. } | Self::SupplyCheck | Self::MaintenanceWindow { .. } => true,
             Self::Place(_)
             | Self::Port { .. }
@@ -198,6 +206,7 @@ impl fmt::Display for Wait {
             Self::Resource { id, is_known: true } => id.fmt(f),
             Self::Resource { id, is_known: false } => write!(f, "{id}, which is not declared"),
             Self::Money(wait) => wait.fmt(f),
+            Self::Job(wait) => wait.fmt(f),
             Self::RestartBudget { attempts, window } => {
                 write!(f, "the restart budget of {attempts} per {window}")
             }
@@ -232,6 +241,7 @@ impl WaitCode {
             Self::Claim => "claim",
             Self::Resource => "resource",
             Self::Money => "money",
+            Self::Job => "job",
             Self::RestartBudget => "restart-budget",
             Self::SupplyCheck => "supply-check",
             Self::MaintenanceWindow => "maintenance-window",

@@ -145,6 +145,12 @@ fn outcome(
     if wanted.count_on() == 0 {
         return Some((RunOutcome::Stopped, None));
     }
+    // With `together`, the other nodes wait for the one that has failed.
+    let mut members = observed.group(group)?.records().filter(|it| it.spec.is_together());
+    let is_final = |it: &NodeRecord| it.is_stuck() && !it.is_retrying() && it.round == number;
+    if let Some(failed) = members.find(|record| is_final(record)) {
+        return Some((RunOutcome::Failed, cause(failed).cloned()));
+    }
     let mut failure = None;
     for index in (0..wanted.count).filter(|index| !wanted.power.is_off(*index)) {
         let record = observed.group(group)?.record(index).filter(|it| it.round == number)?;

@@ -6,7 +6,8 @@
 //!
 //! May depend on: `checkpoint`, `driver-api`, `driver-config`, `driver-controller`,
 //! `driver-import`, `driver-protocol`, `driver-runtime`, `executor-agent`, `executor-dispatch`,
-//! `executor-kit`, `executor-plugin`, `executor-proxy`, `reconciler-core`, `tui-console`,
+//! `executor-kit`, `executor-plugin`, `executor-proxy`, `executor-source`, `reconciler-core`,
+//! `tui-console`,
 //! `tui-journal`, `tui-release`, `tui-server`, `tui-session`, `tui-systemd`, `tui-text`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 

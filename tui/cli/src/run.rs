@@ -208,6 +208,7 @@ fn standalone(verb: StandaloneVerb, target: &Target<'_>, serve_host: ServeHost) 
         }
         StandaloneVerb::Man { dir } => man::run(dir.as_deref()),
         StandaloneVerb::Relay(args) => super::commands::daemon::relay::run(args),
+        StandaloneVerb::OnNode(verb) => exec::on_node::run(&verb),
         StandaloneVerb::Version => version::run(global.json),
         StandaloneVerb::ServeHost => serve_host()
             .map(|()| Exit::Done)
@@ -229,7 +230,7 @@ fn on_run(verb: RunVerb, target: &Target<'_>) -> Result<ExitCode, Failure> {
         RunVerb::Change(_) => true,
         RunVerb::Inspect(verb) => matches!(verb, InspectVerb::Console { .. }),
         RunVerb::Manage(verb) => !verb.logs_json() && !verb.shows_cost(),
-        RunVerb::Exec(_) => false,
+        RunVerb::Exec(_) | RunVerb::Cp(_) => false,
     };
     let outcome = match verb {
         RunVerb::Change(ChangeVerb::Run { groups, change, one_off }) if one_off.is_given() => {
@@ -241,6 +242,7 @@ fn on_run(verb: RunVerb, target: &Target<'_>) -> Result<ExitCode, Failure> {
         }
         RunVerb::Change(verb) => runtime.block_on(verb.run(target)).map(print::code),
         RunVerb::Inspect(verb) => runtime.block_on(verb.run(target)).map(print::code),
+        RunVerb::Cp(args) => exec::copy::run(&args).map(ExitCode::from),
         // It exits with its command's status.
         RunVerb::Exec(args) => runtime
             .block_on(async { exec::run(&target.lenient()?, &args).await })

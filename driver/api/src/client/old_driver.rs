@@ -48,6 +48,7 @@ async fn status(client: &Client) -> Result<Status, RequestError> {
 
 async fn features(client: &Client) -> Result<Features, RequestError> {
     Ok(Features {
+        jobs: Vec::new(),
         limits: client.query(query::Limits).await?,
         image_leases: Features::kept_images(client.query(query::ImageLeases).await?),
         maintenance: client.query(query::Maintenance).await?,

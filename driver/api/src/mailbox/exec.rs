@@ -44,19 +44,22 @@ impl Handle {
         // This waits until the providers have been listed.
         self.ping().await?;
         let snapshot = self.published().borrow().clone();
-        let node = choose(&snapshot, &request.subject)?;
+        let (record, node) = choose(&snapshot, &request.subject)?;
         let (slot, provider) = (node.request.slot.clone(), node.request.spec.provider.clone());
         let text = describe(&request, &slot.group, &self.reach().secrets);
         let is_shell = request.command.is_empty();
         let argv = if is_shell { SHELL.map(str::to_owned).to_vec() } else { request.command };
         let mut call = ExecCall::new(node, argv);
-        call.terminal = request.terminal;
+        (call.terminal, call.has_ended) = (request.terminal, has_ended(record));
         // An interactive shell ignores SIGTERM, so it keeps the short default.
-        if let Some(record) = snapshot.cluster().record(&slot).filter(|_| !is_shell) {
+        if !is_shell {
             call.grace = Duration::from_millis(record.policy.stop_grace.get());
         }
         let term = request.terminal.map(|_| request.term.unwrap_or_else(|| "xterm".to_owned()));
         call.env.extend(term.map(|term| ("TERM".to_owned(), term)));
+        let stopped =
+            self.reach().access.provider(&provider).ok().filter(|_| record.is_machine_stopped());
+        let stopped = stopped.map(|provider| (provider, call.node.clone()));
         let name = slot.to_string();
         let failed = move |error: AccessError| {
             let (kind, why) = if error == AccessError::Unsupported {
@@ -71,12 +74,27 @@ impl Handle {
         let running = self.reach().access.exec(call, io, state).await.map_err(&failed)?;
         let subject = Subject::Slot(slot.clone());
         self.request(|answer| Request::Record { subject, kind: "exec", text, answer }).await?;
+        let running = async move {
+            if let Some((provider, node)) = &stopped
+                && let Some(machines) = provider.abilities().machines
+            {
+                machines.start(node).await.map_err(AccessError::Failed)?;
+            }
+            running.await
+        };
         Ok((slot, Box::pin(async move { running.await.map_err(failed) })))
     }
 }
 
+/// True if the node has completed or failed. Its lease may still have its files.
+fn has_ended(record: &NodeRecord) -> bool {
+    let has_failed =
+        record.hold.is_some() || record.backoff.failures > 0 || record.awaits_last_fetch();
+    record.is_completed() || (has_failed && !record.may_run())
+}
+
 /// The attempt of the slot or group `subject` to run in. A ready one is preferred.
-fn choose(snapshot: &Snapshot, subject: &str) -> Result<NodeRef, Refusal> {
+fn choose<'a>(snapshot: &'a Snapshot, subject: &str) -> Result<(&'a NodeRecord, NodeRef), Refusal> {
     let cluster = snapshot.cluster();
     let group = subject.parse::<GroupId>().ok();
     let group = group.filter(|it| snapshot.shape().group(it).is_some());
@@ -90,16 +108,21 @@ fn choose(snapshot: &Snapshot, subject: &str) -> Result<NodeRef, Refusal> {
         return Err(Refusal { hint: Some("`levelhead status` lists them".to_owned()), ..refusal });
     };
     let attempts = records.iter().flat_map(|record| record.attempts());
-    let running = attempts.filter(|it| it.stage.workload().is_some() && !it.is_completed());
-    let best = running.min_by_key(|it| (it.is_stopping(), !it.is_ready()));
-    best.and_then(|record| NodeRef::of(record, snapshot.shape().uuid)).ok_or_else(|| {
-        let text = match group {
-            Some(group) => format!("no node of {group} is running"),
-            None => format!("{subject} is not running"),
-        };
-        let hint = Some(format!("levelhead explain {subject}"));
-        Refusal { hint, ..refuse(RefusalKind::Unavailable, text) }
-    })
+    let usable = attempts.filter(|it| it.stage.workload().is_some() || has_ended(it));
+    let usable = usable.filter_map(|it| Some((it, NodeRef::of(it, snapshot.shape().uuid)?)));
+    usable.min_by_key(|(it, _)| (has_ended(it), it.is_stopping(), !it.is_ready())).ok_or_else(
+        || {
+            let text = match group {
+                _ if records.iter().any(|it| it.is_released()) => {
+                    format!("{subject} has completed, and has no machine any more")
+                }
+                Some(group) => format!("no node of {group} is running"),
+                None => format!("{subject} is not running"),
+            };
+            let hint = Some(format!("levelhead explain {subject}"));
+            Refusal { hint, ..refuse(RefusalKind::Unavailable, text) }
+        },
+    )
 }
 
 /// The text of the event. Secrets are redacted before quoting, which could change them.

@@ -56,6 +56,8 @@ pub enum Message {
     /// Images were checked against the supply policy.
     Verified(Occasion, Vec<ImageVerdict>),
     BackedUp(Box<BackedUp>),
+    /// A transfer of outputs, or a call to a rented machine, has ended.
+    Chores,
     /// The warnings of a provider changed.
     Warnings(ProviderName, Vec<Warning>),
     /// The space in etcd, if it could be read.

@@ -95,6 +95,7 @@ fn features_of(
         image_leases: Features::kept_images(snapshot.image_leases()),
         maintenance: snapshot.maintenance(now),
         schedules: snapshot.schedules(),
+        jobs: snapshot.jobs(),
         supply: snapshot.supply(),
         is_supply_unchecked: !has_driver && snapshot.shape().supply().is_on(),
         support_bundles: BundleView::all(&paths),

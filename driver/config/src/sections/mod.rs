@@ -11,6 +11,7 @@ pub(crate) mod dependencies;
 pub(crate) mod group;
 pub(crate) mod guardrail;
 pub(crate) mod hooks;
+pub(crate) mod job;
 pub(crate) mod keys;
 pub(crate) mod limits;
 pub(crate) mod maintenance;

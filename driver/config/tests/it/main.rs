@@ -8,6 +8,7 @@ mod fuzz;
 mod hints;
 mod ingress;
 mod invalid;
+mod jobs;
 mod node_settings;
 mod notify;
 mod placement;

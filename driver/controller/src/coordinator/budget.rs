@@ -48,6 +48,7 @@ impl Controller {
     /// Brings the ledger up to date. Returns true if it needs a commit.
     pub fn update_ledger(&mut self, now: Timestamp) -> bool {
         self.update_prices();
+        self.spend.is_unwritten |= self.spend.ledger.refund(&mut self.cluster, now);
         if let Some(ledger) = self.ledger().updated(&self.cluster, self.shape(), now) {
             (self.spend.ledger, self.spend.is_unwritten) = (ledger, true);
         }

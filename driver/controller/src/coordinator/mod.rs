@@ -5,6 +5,7 @@ mod budget;
 mod confirm;
 mod construct;
 mod hosts;
+mod jobs;
 mod maintenance;
 mod moves;
 mod one_off;

@@ -103,6 +103,7 @@ impl Controller {
             return;
         }
         self.follow_schedules(&mut pass.commit);
+        self.follow_jobs(&mut pass.commit);
         self.worklist.collect_dirty(&mut self.cluster, &mut pass.output.changed);
         pass.output.image_checks = self.begin_image_checks(pass.commit.at);
         // Resources come before nodes, so that no node is created with one that this pass removes.

@@ -22,7 +22,8 @@ use crate::moves::orphans::full_name;
 impl Controller {
     /// The next time at which a rule for the whole run has work.
     pub fn run_due(&self) -> Option<Timestamp> {
-        self.run_reconciler().next_due()
+        let of_jobs = reconciler_core::job::next_due(&self.cluster, self.shape());
+        self.run_reconciler().next_due().into_iter().chain(of_jobs).min()
     }
 
     /// Empties the groups that have reached a limit, and returns the commit that journals that.

@@ -175,7 +175,8 @@ pub(crate) fn note_lease_data(
         let loses = |name: &&ProviderName| {
             losing.get(name).is_some_and(|is_container| !is_container || has_data())
         };
-        Some((group, providers.iter().find(loses)?))
+        let has_outputs = target.settings(group).is_some_and(|it| it.job.outputs.is_some());
+        Some((group, providers.iter().find(loses).filter(|_| !has_outputs)?))
     });
     for (group, provider) in at_risk.collect::<BTreeSet<_>>() {
         notes.entry(group.clone()).or_default().push(format!(

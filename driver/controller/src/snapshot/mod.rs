@@ -4,6 +4,7 @@ pub mod cost;
 pub(crate) mod explain;
 mod hosts;
 mod images;
+mod jobs;
 mod limits;
 pub mod maintenance;
 pub(crate) mod node_view;

@@ -17,6 +17,14 @@ use crate::{
 impl EventLoop {
     /// Runs a full pass: applies the queued facts, decides, and submits the commit.
     pub(super) fn run_pass(&mut self) {
+        let expiry = self.cx.controller.ledger().next_expiry(self.cx.controller.shape());
+        if expiry.is_some_and(|at| at <= self.cx.now()) {
+            // A queued listing may show that a job has ended in time.
+            self.catch_up();
+            if self.cx.journal.has_barrier() {
+                return;
+            }
+        }
         if let Some(commit) = self.cx.controller.expire_groups(self.cx.now()) {
             self.cx.submit(commit);
             self.cx.facts.set_trigger("budget");

@@ -32,6 +32,7 @@ impl EventLoop {
             }
             Message::ResourceSuspect(id) => self.resources.handle_watch(&id),
             Message::Committed => {}
+            Message::Chores => self.publisher.mark_stale(),
             Message::FileChanged => self.reload.request(),
             Message::Request(request) if self.first_round_over() => {
                 self.handle_request(request);
@@ -101,6 +102,7 @@ impl EventLoop {
             | Message::ResourceSuspect(_)
             | Message::Surveyed(_, None)
             | Message::Committed
+            | Message::Chores
             | Message::FileChanged
             | Message::Warnings(..)
             | Message::Space(_)

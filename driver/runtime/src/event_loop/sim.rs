@@ -9,6 +9,11 @@ use super::state::EventLoop;
 use crate::context::Context;
 
 impl EventLoop {
+    /// Replaces the transfer of outputs, which needs files and threads.
+    pub fn set_transport(&mut self, transport: crate::Transport) {
+        self.chores.transport = transport;
+    }
+
     pub const fn controller(&self) -> &Controller {
         &self.cx.controller
     }

@@ -13,6 +13,7 @@ use crate::{
     agents::registry::Agents,
     autoscale::Autoscaler,
     backups::runner::Backups,
+    chores::runner::Chores,
     context::Context,
     election::health::StoreHealth,
     inventory::collect::Inventory,
@@ -39,6 +40,7 @@ pub struct EventLoop {
     pub(super) gpus: Surveyor,
     pub(super) resources: ResourceRunner,
     pub(super) backups: Backups,
+    pub(super) chores: Chores,
     pub(super) probes: Probes,
     pub(super) agents: Agents,
     pub(super) reload: Reload,
@@ -75,6 +77,7 @@ impl EventLoop {
             gpus: Surveyor::new(options, &mut cx),
             resources,
             backups: Backups::new(options, now),
+            chores: Chores::new(options.base_dir.clone()),
             probes: Probes::new(),
             agents: Agents::new(options.agents.clone(), options.paths.agents()),
             reload: Reload::new(options),
@@ -174,7 +177,20 @@ impl EventLoop {
             || self.cx.controller.cluster().has_dirty()
     }
 
+    pub(super) fn does_chores(&self) -> bool {
+        let goes_on = self.stop.is_none() && !self.shutdown.has_begun() && !self.is_paused();
+        goes_on && self.cx.controller.is_driving() && self.first_round_over()
+    }
+
+    /// Follows the records. Call it before they are published.
+    pub(super) fn poll_chores(&mut self) {
+        if self.does_chores() {
+            self.chores.poll(&mut self.cx);
+        }
+    }
+
     pub(super) fn publish(&mut self) {
+        self.poll_chores();
         self.inventory.list_standby_if_used(&self.cx.controller);
         self.inventory.retain_images(&self.cx);
         let controller = &self.cx.controller;
@@ -188,7 +204,7 @@ impl EventLoop {
         self.cx.notifications.notifier.follow(settings, controller.is_driving());
         snapshot.totals.store = self.cx.journal.stats();
         snapshot.in_progress = self.is_in_progress();
-        snapshot.verifying |= self.reload.is_pending();
+        snapshot.verifying |= self.reload.is_pending() || self.chores.must_finish();
         snapshot.observed = self.first_round_over();
         // A step publishes before the next one dispatches, so a drain sees the stop that it precedes.
         if let Some(services) = self.cx.dispatcher.services().filter(|_| controller.is_driving()) {

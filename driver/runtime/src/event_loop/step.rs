@@ -175,6 +175,7 @@ impl EventLoop {
         if is_driving && !self.shutdown.has_begun() {
             self.probes.run_due(&mut self.cx, &self.agents);
             self.backups.poll(&self.cx);
+            self.poll_chores();
         }
         while self.may_pass() && self.has_work() {
             self.run_pass();
@@ -268,6 +269,7 @@ impl EventLoop {
         if let Some(until) = self.agents.listener_starting_until() {
             return at.min(until);
         }
+        let at = first(at, &[self.chores.next_at(self.cx.now()).filter(|_| self.does_chores())]);
         let probe = self.probes.next_at().filter(|_| is_driving && !self.shutdown.has_begun());
         let deadline = self.next_deadline().map(|deadline| {
             let wait = Duration::from_millis(deadline.since(self.cx.now()).get());

@@ -18,7 +18,7 @@ use driver_protocol::{
     refusal::refuse,
     requester::{Consent, Requester},
 };
-use reconciler_core::time::Timestamp;
+use reconciler_core::{plan::DeleteVolumes, time::Timestamp};
 
 use crate::{context::Context, supply::plan_verifier};
 
@@ -115,6 +115,11 @@ pub(crate) fn apply(
             let view = Accepted { generation: confirmed.generation, plan: confirmed.instead };
             cx.journal.defer(ticket, view, answer);
             cx.facts.set_trigger("shape");
+            let discards = change.edit == Edit::Down && change.delete_volumes == DeleteVolumes::All;
+            let commit = cx.controller.retry_chores(discards, now);
+            if !commit.is_empty() {
+                cx.submit(commit);
+            }
             if let (Some(gateways), Edit::File { .. }) = (&cx.gateways, &change.edit) {
                 gateways.retry_orders();
             }

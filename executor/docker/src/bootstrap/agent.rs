@@ -33,8 +33,21 @@ pub(crate) fn wrap_in_agent(
     let command = body.entrypoint.take().into_iter().chain(body.cmd.take()).flatten();
     let words = ["agent", "--"].map(str::to_owned);
     body.cmd = Some(words.into_iter().chain(command).collect());
-    body.entrypoint =
-        Some(vec![options.agent_path.clone().unwrap_or_else(|| MOUNT_PATH.to_owned())]);
+    enter_levelhead(container_spec, body)
+}
+
+/// The path of Levelhead in a container that has it.
+pub(crate) fn levelhead_path(container_spec: &ContainerSpec<'_>) -> String {
+    container_spec.provider.options.agent_path.clone().unwrap_or_else(|| MOUNT_PATH.to_owned())
+}
+
+/// Makes Levelhead the entrypoint of `body`.
+pub(crate) fn enter_levelhead(
+    container_spec: &ContainerSpec<'_>,
+    body: &mut ContainerCreateBody,
+) -> Result<(), Problem> {
+    let options = &container_spec.provider.options;
+    body.entrypoint = Some(vec![levelhead_path(container_spec)]);
     if options.agent_path.is_none() {
         let mount = Mount {
             typ: Some(MountType::BIND),

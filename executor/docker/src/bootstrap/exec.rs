@@ -49,6 +49,17 @@ pub(crate) async fn run(
     call: &ExecCall,
     io: ExecIo,
 ) -> Result<ExitStatus, AccessError> {
+    if call.is_own || call.has_ended {
+        return Box::pin(super::stand_in::run(provider, call, io)).await;
+    }
+    in_container(provider, call, io).await
+}
+
+pub(super) async fn in_container(
+    provider: &DockerContext,
+    call: &ExecCall,
+    io: ExecIo,
+) -> Result<ExitStatus, AccessError> {
     // tidy: reads the messages of the Docker Engine
     execute(provider, call, io).await.map_err(|error| {
         if error.is_absence() || error.message().contains("is not running") {

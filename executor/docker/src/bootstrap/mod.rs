@@ -7,3 +7,4 @@ pub(crate) mod helper_container;
 pub(crate) mod hook;
 pub(crate) mod probe;
 pub(crate) mod session;
+mod stand_in;

@@ -17,8 +17,8 @@ use tokio::sync::Notify;
 
 use super::{
     access::{
-        AccessError, ExecCall, ExecIo, Gateways, ImageStore, LogRequest, LogSender, NodeRef, Sites,
-        Tunnels, UsageSample,
+        AccessError, ExecCall, ExecIo, Gateways, ImageStore, LogRequest, LogSender, NodeRef,
+        RentedMachines, Sites, Tunnels, UsageSample,
     },
     image::{ImageRequest, ImageResponse, PullProgress},
     prepare::{ImageLoader, Prepare},
@@ -90,6 +90,8 @@ pub struct Abilities<'a> {
     #[doc(hidden)]
     pub gateways: Option<&'a dyn Gateways>,
     #[doc(hidden)]
+    pub machines: Option<&'a dyn RentedMachines>,
+    #[doc(hidden)]
     pub non_exhaustive: (),
 }
 
@@ -114,6 +116,7 @@ impl<'a> Abilities<'a> {
             image_loader: self.image_loader.or(other.image_loader),
             gpus: self.gpus.or(other.gpus),
             gateways: self.gateways.or(other.gateways),
+            machines: self.machines.or(other.machines),
             non_exhaustive: (),
         }
     }

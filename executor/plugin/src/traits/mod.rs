@@ -29,8 +29,8 @@ mod warning;
 pub use abilities::{Abilities, Exec, Gpus, Images, Logs, Names, Offers, Usage, Warnings};
 pub use access::{
     AccessError, ChunkStart, ExecCall, ExecInput, ExecIo, ExecOutput, ExecStop, FailedProbe,
-    Gateways, ImageStore, LogChunk, LogRequest, LogSender, NodeRef, Sites, TerminalSize, Tunnels,
-    UsageSample,
+    Gateways, ImageStore, LogChunk, LogRequest, LogSender, MachineLimit, NodeRef, RentedMachines,
+    Sites, TerminalSize, Tunnels, UsageSample,
 };
 pub use backend::Backend;
 pub use bootstrap::{ProvisionPlugin, WorkloadInspection, WorkloadQuery};

@@ -53,7 +53,11 @@ pub(crate) async fn run(
     io: ExecIo,
 ) -> Result<ExitStatus, AccessError> {
     let failed = |problem: Problem| AccessError::Failed(problem.message());
-    let (provider, grace, call) = (Arc::clone(provider), call.grace, call.clone());
+    let (provider, grace, mut call) = (Arc::clone(provider), call.grace, call.clone());
+    if call.is_own {
+        let program = executor_kit::executable::local_path().map_err(AccessError::failed)?;
+        call.argv.insert(0, program.to_string_lossy().into_owned());
+    }
     let started = tokio::task::spawn_blocking(move || start(&provider, &call)).await;
     let (mut command, streams, workload) = match started.map_err(AccessError::failed)? {
         Ok(started) => started,
@@ -64,7 +68,7 @@ pub(crate) async fn run(
             return Ok(ExitStatus::Code(code));
         }
     };
-    let workload = watchable(Arc::new(workload));
+    let workload = workload.map(|fd| watchable(Arc::new(fd))).transpose();
     let workload = workload.map_err(|_fd| AccessError::failed("cannot watch the workload"))?;
     let (stdin, outputs) = streams.into_async().map_err(AccessError::failed)?;
     let ExecIo { input, output, stop, .. } = io;
@@ -73,7 +77,7 @@ pub(crate) async fn run(
         tokio::select! {
             ended = &mut command.ended => ended,
             () = stop.requested(&output) => command.end(grace).await,
-            _ = workload.readable() => command.end(grace).await,
+            Some(_) = async { Some(workload.as_ref()?.readable().await) } => command.end(grace).await,
         }
     };
     let supervise = async {
@@ -88,18 +92,23 @@ pub(crate) async fn run(
     ended.unwrap_or(Err(Problem::Crashed)).map_err(failed)
 }
 
-/// Starts the command. Also returns a pidfd of the workload.
+/// Starts the command. Also returns a pidfd of the workload that it ends with.
 fn start(
     provider: &ProcessContext,
     call: &ExecCall,
-) -> Result<(Command, Streams, OwnedFd), NotStarted> {
+) -> Result<(Command, Streams, Option<OwnedFd>), NotStarted> {
     let request = &call.node.request;
     let dir = provider.dir(&request.slot, request.attempt);
     let owner = owned_by(&dir, request.run, &request.slot, request.attempt)?;
     let owner = owner.ok_or_else(|| Problem::NoLease(dir.path().to_owned()))?;
     let workload = dir.started()?.map(|it| liveness(&it.process, owner.attempt)).transpose()?;
-    let Some(Liveness::Running(workload)) = workload else {
-        return Err(Problem::Workload("its workload is not running".to_owned()).into());
+    let workload = match workload {
+        _ if call.is_own => None,
+        Some(Liveness::Running(workload)) => Some(workload),
+        _ if call.has_ended => None,
+        Some(Liveness::Gone) | None => {
+            return Err(Problem::Workload("its workload is not running".to_owned()).into());
+        }
     };
     let preparation = Preparation::new(provider, &dir, &owner, &request.spec)?;
     let name = call.argv.first().map_or("", String::as_str);

@@ -50,6 +50,42 @@ impl View {
         self.desired.group(&name.parse().ok()?).map(AsRef::as_ref)
     }
 
+    /// Fails unless `{nodes:NAME}` has an address for every node. A step that may succeed later is
+    /// postponed. `is_container` is true if the list is needed before the node has its own address.
+    pub(super) fn check_nodes(
+        &self,
+        from: &NodeRequest,
+        is_container: bool,
+        name: &str,
+        port: Option<&str>,
+    ) -> Result<(), EffectFailure> {
+        let Some(group) = self.group(name) else { return Ok(()) };
+        let is_named = shares_network(&from.spec, &group.spec) && inside(group, port).is_some();
+        let lacks = |slot: &LogicalNodeId| {
+            let mut attempts = self.observed.record(slot).into_iter().flat_map(|it| it.attempts());
+            attempts.all(|it| it.stage.endpoint().is_none())
+        };
+        let Some(slot) = slots(group).find(lacks).filter(|_| !is_named) else { return Ok(()) };
+        let advice = if group.policy.after.contains_key(&from.slot.group) {
+            format!("{name} starts after this group; use `{{service:{name}}}`, or remove `after`")
+        } else if is_container && group.group == from.slot.group {
+            "a container gets its command before its address; give the group a fixed port, and a \
+             network or `together = true`"
+                .to_owned()
+        } else {
+            let later =
+                FailureClass::RateLimited { retry_after: reconciler_core::time::Millis::ZERO };
+            return Err(failure(
+                later,
+                &format!("`{{nodes:{name}}}` waits for the address of {slot}"),
+            ));
+        };
+        Err(failure(
+            FailureClass::Invalid,
+            &format!("`{{nodes:{name}}}` cannot list {slot}, because {advice}"),
+        ))
+    }
+
     /// True if `{nodes:NAME}` would lack a node that is about to get its address.
     /// `is_container` is true if the addresses are needed before the node has its own.
     pub(super) fn awaits_nodes(
@@ -70,6 +106,14 @@ impl View {
         };
         !waits_for_us && !is_own_container && !is_static && slots(group).any(is_coming)
     }
+}
+
+/// The name by which the node of `from` finds a neighbour. A Pod's must be a DNS label.
+pub(super) fn name_of(view: &View, from: &NodeRequest, slot: &LogicalNodeId) -> String {
+    let attempts = view.observed.record(&from.slot).into_iter().flat_map(|it| it.attempts());
+    let mut leases = attempts.filter_map(|node| node.stage.lease());
+    let is_pod = leases.any(|lease| lease.handle.get(INDIRECT_PORTS).is_some());
+    if is_pod { dns_label::of(&slot.to_string(), dns_label::MAX) } else { slot.to_string() }
 }
 
 /// The slots of `group` that should run.
@@ -145,20 +189,13 @@ impl Addresses<'_> {
             // Networks of the same name on two hosts are not connected.
             let is_apart = node.is_some_and(|node| node.spec.site() != self.request.spec.site());
             if is_neighbour && !is_apart {
-                let name = self.name_of(&slot);
+                let name = name_of(self.view, self.request, &slot);
                 all.extend(inside(group, port).or(published).map(|port| format!("{name}:{port}")));
             } else if let Some((node, port)) = node.zip(published) {
                 all.push(self.address_of(node, port)?);
             }
         }
         Ok(Some(all.join(",")))
-    }
-
-    /// The name of a neighbour. A Pod's must be a DNS label.
-    fn name_of(&self, slot: &LogicalNodeId) -> String {
-        let own = self.attempt_of(&self.request.slot).and_then(|node| node.stage.lease());
-        let is_pod = own.is_some_and(|lease| lease.handle.get(INDIRECT_PORTS).is_some());
-        if is_pod { dns_label::of(&slot.to_string(), dns_label::MAX) } else { slot.to_string() }
     }
 
     /// The attempt that stands for `slot`: the node itself, or else a live one with an address.

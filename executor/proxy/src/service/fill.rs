@@ -19,7 +19,7 @@ use super::{
 };
 use crate::protocol::Command;
 
-/// The longest wait for the addresses of the nodes that `{nodes:…}` lists.
+/// The longest wait for the addresses of the nodes that `{nodes:…}` lists. The step is then postponed.
 const PEERS_WAIT_MAX: Duration = Duration::from_mins(1);
 
 /// The placeholders for addresses in a node's spec and in one more command.
@@ -37,10 +37,12 @@ fn subject(action: &Action) -> Option<(&NodeRequest, &[String])> {
     }
 }
 
-/// True if `action` has a placeholder for an address, or is for a node that uses a service.
+/// True if `action` has a placeholder for an address, or is for a node that uses a service or peers.
 pub fn has_addresses(action: &Action) -> bool {
     subject(action).is_some_and(|(request, argv)| {
-        used(&request.spec.boot, argv).next().is_some() || !request.spec.services_used().is_empty()
+        used(&request.spec.boot, argv).next().is_some()
+            || !request.spec.services_used().is_empty()
+            || request.spec.is_together()
     })
 }
 
@@ -50,26 +52,21 @@ impl Services {
     pub fn peers(&self, intent: &Intent) -> Option<BoxFuture<'static, ()>> {
         let (request, argv) =
             subject(&intent.action).filter(|_| !intent.action.stops_workload())?;
-        // A process has no use for them until it has its own address, which they may be waiting for.
-        let is_create = intent.action.lease().is_none();
-        if is_create && request.spec.shape.image.is_none() {
+        // The reconciler delays a start, but it does not know that a container needs them earlier.
+        if intent.action.lease().is_some() || !self.is_container(request) {
             return None;
         }
         used(&request.spec.boot, argv).find(|it| matches!(it, Address::Nodes(..)))?;
-        // On a rented machine the image is the machine's, and the others may take minutes to boot.
-        let is_remote = !is_create && self.tunnels(request).is_some();
-        let is_container = request.spec.shape.image.is_some() && !is_remote;
         let (request, argv) = (request.clone(), argv.to_vec());
         let is_complete = move |view: &Option<Arc<View>>| {
             let Some(view) = view else { return true };
             !used(&request.spec.boot, &argv).any(|address| match address {
-                Address::Nodes(name, port) => view.awaits_nodes(&request, is_container, name, port),
+                Address::Nodes(name, port) => view.awaits_nodes(&request, true, name, port),
                 Address::Service(..) => false,
             })
         };
         let mut views = self.0.view.subscribe();
-        let limit = Duration::from_millis(intent.timeout.get() / 2);
-        let limit = if is_remote { limit } else { limit.min(PEERS_WAIT_MAX) };
+        let limit = Duration::from_millis(intent.timeout.get() / 2).min(PEERS_WAIT_MAX);
         (!is_complete(&self.view())).then(|| -> BoxFuture<'static, ()> {
             Box::pin(
                 async move { drop(tokio::time::timeout(limit, views.wait_for(is_complete)).await) },
@@ -86,7 +83,15 @@ impl Services {
         }
         let mut filled = action.clone();
         match &mut filled {
+            Action::Hook(run) if run.point == reconciler_core::desired::HookPoint::PreStart => {
+                self.fill_whole(&mut run.request, &mut run.hook.argv, false).await?;
+            }
             Action::Hook(run) => self.fill(&mut run.request, &mut run.hook.argv).await?,
+            Action::Command(NodeManagerCommand::CreateLease(request))
+                if self.is_container(request) =>
+            {
+                self.fill_whole(request, &mut [], true).await?;
+            }
             Action::Command(NodeManagerCommand::CreateLease(request)) => {
                 self.fill(request, &mut []).await?;
             }
@@ -95,11 +100,36 @@ impl Services {
                 if let Some(others) = self.0.others.get() {
                     others.settle(&request.spec).await;
                 }
-                self.fill(request, &mut []).await?;
+                self.fill_whole(request, &mut [], false).await?;
             }
             Action::Command(_) => {}
         }
         Ok(filled)
+    }
+
+    /// True if the node gets its command when its lease is created. The image of a rented machine
+    /// is the machine's, and a Pod is made at the start.
+    fn is_container(&self, request: &NodeRequest) -> bool {
+        let abilities = self.0.providers.get(&request.spec.provider).map(|it| it.abilities());
+        request.spec.shape.image.is_some() && abilities.is_some_and(|it| it.image_store.is_some())
+    }
+
+    /// Like [`Self::fill`], but fails unless each `{nodes:…}` is complete.
+    async fn fill_whole(
+        &self,
+        request: &mut NodeRequest,
+        argv: &mut [String],
+        is_container: bool,
+    ) -> Result<(), EffectFailure> {
+        let Some(view) = self.view() else { return Ok(()) };
+        if request.spec.is_together() {
+            self.fill_together(&view, request, argv).await;
+        }
+        used(&request.spec.boot, argv).try_for_each(|address| match address {
+            Address::Nodes(name, port) => view.check_nodes(request, is_container, name, port),
+            Address::Service(..) => Ok(()),
+        })?;
+        self.fill_from(Some(view), request, argv).await
     }
 
     /// Fills the addresses in the spec of `request` and in `argv`.
@@ -131,6 +161,9 @@ impl Services {
         request: &mut NodeRequest,
         argv: &mut [String],
     ) -> Result<(), EffectFailure> {
+        if let Some(view) = view.as_ref().filter(|_| request.spec.is_together()) {
+            self.fill_together(view, request, argv).await;
+        }
         let has_any = used(&request.spec.boot, argv).next().is_some();
         let Some(view) = view.filter(|_| has_any) else { return Ok(()) };
         let (host, original) = (self.host(request).await, request.clone());

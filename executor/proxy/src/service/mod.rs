@@ -25,6 +25,7 @@ mod reach;
 mod routes;
 mod standby;
 mod strays;
+mod together;
 mod tunnels;
 
 pub use fill::has_addresses;

@@ -34,6 +34,8 @@ pub struct SshOptions {
     pub(super) direct: bool,
     /// How often in a row a crashed workload restarts on its rented machine.
     pub(crate) restarts_in_place: u64,
+    /// The shell command with which a rented machine ends itself.
+    pub(crate) shutdown_command: Option<String>,
 }
 
 impl SshOptions {
@@ -50,7 +52,7 @@ impl SshOptions {
     ];
 
     /// The keys for [`Self::read_rented`]. The host keys of rented machines are always pinned.
-    pub const RENTED_KEYS: [&str; 7] = [
+    pub const RENTED_KEYS: [&str; 8] = [
         "ssh_config",
         "identity_file",
         "ssh_options",
@@ -58,6 +60,7 @@ impl SshOptions {
         "remote_dir",
         "addresses",
         "restarts_in_place",
+        "shutdown_command",
     ];
 
     /// Reads the options. An invalid one is reported and gets its default.
@@ -87,6 +90,7 @@ impl SshOptions {
             remote_dir,
             direct: direct.unwrap_or(false),
             restarts_in_place: 0,
+            shutdown_command: None,
         }
     }
 
@@ -94,7 +98,11 @@ impl SshOptions {
     pub fn read_rented(reader: &mut OptionReader<'_>) -> Self {
         let restarts =
             reader.integer("restarts_in_place", 0..=100, "0 replaces the machine at once");
-        Self { restarts_in_place: restarts.unwrap_or(3), ..Self::read(reader) }
+        let hint = "for example, shutdown_command = \"sudo poweroff\"";
+        let shutdown_command = reader.value("shutdown_command", "a shell command", hint, |value| {
+            value.as_str().filter(|it| !it.trim().is_empty()).map(str::to_owned)
+        });
+        Self { shutdown_command, restarts_in_place: restarts.unwrap_or(3), ..Self::read(reader) }
     }
 
     /// Uses the private key `path` unless the options name one.

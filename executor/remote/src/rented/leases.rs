@@ -27,7 +27,7 @@ use tokio::{sync::Notify, task::JoinSet, time::timeout};
 
 use super::{
     logs,
-    machine::{Machine, Record},
+    machine::{Machine, Notes, Record, without_setup},
     machines::Machines,
     workloads::not_prepared,
 };
@@ -48,10 +48,10 @@ type Effect<'a, T> = BoxFuture<'a, Result<T, EffectFailure>>;
 type Found = (Option<Endpoint>, WorkloadState, HookSight);
 
 pub(super) struct Leases {
-    renter: Arc<dyn ProviderPlugin>,
-    machines: Arc<Machines>,
+    pub(super) renter: Arc<dyn ProviderPlugin>,
+    pub(super) machines: Arc<Machines>,
     /// When each attempt that waits for sshd was first tried.
-    booting: Mutex<BTreeMap<Uuid, Instant>>,
+    pub(super) booting: Mutex<BTreeMap<Uuid, Instant>>,
     stale: Arc<Notify>,
 }
 
@@ -60,10 +60,30 @@ fn target(lease: &LeaseFacts, ssh: &Endpoint) -> Result<Target, LinkError> {
         .map_err(|why| LinkError::unusable(format!("{} has no SSH address: {why}", lease.id)))
 }
 
+/// The address that the lease names, or that the machine has on the interface which it names.
+async fn peer_address(
+    machine: &Machine,
+    lease: &LeaseFacts,
+) -> Result<Option<String>, EffectFailure> {
+    let Some(interface) = lease.handle.get(super::PEER_INTERFACE) else {
+        return Ok(lease.handle.get("peer_address").map(str::to_owned));
+    };
+    let program = machine.connection.link.ensure_binary().await.map_err(|error| error.failure())?;
+    let found =
+        machine.last_line(r#"echo; "$1" on-node address "$2""#, &[&program, interface]).await;
+    let found = found.map_err(|message| EffectFailure { message, ..not_prepared() })?;
+    Ok(found.parse::<std::net::IpAddr>().is_ok().then_some(found))
+}
+
+fn is_stopped(lease: &LeaseFacts) -> bool {
+    lease.handle.get(reconciler_core::observed::ProviderMetadata::STOPPED).is_some()
+}
+
 /// The machine exists, whatever it says about its node.
 fn found(machines: &Machines, machine: &Machine, inspection: Option<Inspection>) -> Found {
     match inspection {
         Some(Inspection::Present { lease, endpoint, workload, hook }) => {
+            let endpoint = endpoint.filter(|_| machine.record.notes.failed_setup.is_none());
             let is_new = machine.record.node.is_none();
             let saved = is_new.then(|| machines.save_node(machine, lease).ok()).flatten();
             (endpoint, saved.as_ref().unwrap_or(machine).journaled_state(workload), hook)
@@ -95,9 +115,10 @@ impl Leases {
         }
         let known = self.machines.get(attempt.uuid).filter(|it| it.record.lease == lease.id);
         let Some(ssh) = ssh else { return Ok(known) };
+        let notes = known.as_ref().map(|it| it.record.notes.clone()).unwrap_or_default();
         let (slot, node) = (slot.clone(), known.and_then(|it| it.record.node.clone()));
         let (target, lease) = (target(lease, ssh)?, lease.id.clone());
-        self.machines.save(Record { run, slot, attempt, lease, target, node }).map(Some)
+        self.machines.save(Record { run, slot, attempt, lease, target, node, notes }).map(Some)
     }
 
     async fn lookup(
@@ -127,7 +148,7 @@ impl Leases {
         }
         locked(&self.booting).remove(&ctx.attempt.uuid);
         // The driver would take "not found" to mean that the machine is gone.
-        self.create_node(ctx, &machine).await.map_err(|failure| {
+        self.create_node(ctx, lease, &machine).await.map_err(|failure| {
             let is_missing = failure.class == FailureClass::NotFound;
             let class = if is_missing { FailureClass::Unavailable } else { failure.class };
             EffectFailure { class, ..failure }
@@ -137,17 +158,38 @@ impl Leases {
     async fn create_node(
         &self,
         ctx: &EffectContext,
+        rented: &LeaseFacts,
         machine: &Machine,
     ) -> Result<Option<Endpoint>, EffectFailure> {
+        if let Some(message) = machine.record.notes.failed_setup.clone() {
+            return Err(EffectFailure { class: FailureClass::Workload, message, ..not_prepared() });
+        }
         machine.connection.remote.connect(ctx.run).await?;
         let Some(request) = self.machines.request(ctx.attempt.uuid) else {
             let (endpoint, ..) = found(&self.machines, machine, machine.inspect().await);
             return endpoint.map(Some).ok_or_else(not_prepared);
         };
-        let Leased { lease, endpoint } =
-            machine.connection.provider.create_lease(ctx, &request).await?;
-        self.machines.save_node(machine, lease).map_err(|error| error.failure())?;
-        Ok(endpoint)
+        let peer_address =
+            if request.spec.is_together() { peer_address(machine, rented).await? } else { None };
+        let provider = &machine.connection.provider;
+        let save = |failed_setup, node: Option<LeaseFacts>| {
+            let notes = Notes { peer_address: peer_address.clone(), failed_setup };
+            let updated = Machine {
+                record: Arc::new(Record { notes, ..Record::clone(&machine.record) }),
+                ..machine.clone()
+            };
+            node.map(|node| self.machines.save_node(&updated, node))
+                .transpose()
+                .map_err(|error| error.failure())
+        };
+        match provider.create_lease(ctx, &request).await {
+            Ok(Leased { lease, endpoint }) => save(None, Some(lease)).map(|_| endpoint),
+            Err(failure) if failure.class == FailureClass::Workload => {
+                let bare = provider.create_lease(ctx, &without_setup(request)).await;
+                save(Some(failure.message.clone()), bare.ok().map(|it| it.lease)).and(Err(failure))
+            }
+            Err(failure) => Err(failure),
+        }
     }
 
     /// Saves the output of a reachable machine and removes its node, in case it is used again.
@@ -168,7 +210,7 @@ impl Leases {
         for (index, one) in owned.iter_mut().enumerate() {
             let ssh = one.endpoint.take();
             self.machines.allow_restarts(&mut one.lease);
-            if matches!(one.workload, WorkloadState::Exited { .. }) {
+            if matches!(one.workload, WorkloadState::Exited { .. }) || is_stopped(&one.lease) {
                 continue;
             }
             one.workload = WorkloadState::Unknown;
@@ -194,7 +236,7 @@ impl Leases {
 
 impl ProviderPlugin for Leases {
     fn abilities(&self) -> Abilities<'_> {
-        Abilities { warnings: Some(self), ..self.renter.abilities() }
+        Abilities { warnings: Some(self), machines: Some(self), ..self.renter.abilities() }
     }
 
     fn capabilities(&self) -> Capabilities {
@@ -249,7 +291,7 @@ impl ProviderPlugin for Leases {
             };
             let ssh = endpoint.take();
             self.machines.allow_restarts(lease);
-            if matches!(workload, WorkloadState::Exited { .. }) {
+            if matches!(workload, WorkloadState::Exited { .. }) || is_stopped(lease) {
                 return inspection;
             }
             if self.machines.request(attempt.uuid).is_some() {

@@ -4,9 +4,10 @@ use std::{sync::Arc, time::Duration};
 
 use executor_plugin::{NodeRef, Provider as _, ProviderEnv};
 use reconciler_core::{
-    effect::{Inspection, WorkloadState},
+    effect::{Inspection, NodeRequest, WorkloadState},
     id::{AttemptId, LogicalNodeId, Uuid},
     observed::{LeaseFacts, LeaseId, ProviderMetadata},
+    redact::Redacted,
 };
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
@@ -33,6 +34,28 @@ pub(super) struct Record {
     pub(super) target: Target,
     /// The lease on the machine, with its tunnels.
     pub(super) node: Option<LeaseFacts>,
+    #[serde(flatten)]
+    pub(super) notes: Notes,
+}
+
+/// What was found out while the machine was set up.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Notes {
+    /// Its address for the other machines of its group, if that is not the one for SSH.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) peer_address: Option<String>,
+    /// The failure of `boot.setup`. The node then has the bare source, for a person's commands.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) failed_setup: Option<Redacted>,
+}
+
+/// `request` without its `boot.setup`.
+pub(super) fn without_setup(mut request: NodeRequest) -> NodeRequest {
+    if let Some(mut source) = request.spec.source() {
+        source.setup.clear();
+        request.spec = Arc::new(Arc::unwrap_or_clone(request.spec).with_source(source));
+    }
+    request
 }
 
 impl Record {
@@ -89,7 +112,11 @@ impl Machine {
     /// `node` as the machine knows it.
     pub(super) fn node(&self, node: &NodeRef) -> Option<NodeRef> {
         let (lease, workload) = (self.record.node.clone()?, node.workload.as_ref().map(on_machine));
-        Some(NodeRef { lease, workload, ..node.clone() })
+        let mut node = NodeRef { lease, workload, ..node.clone() };
+        if self.record.notes.failed_setup.is_some() {
+            node.request = without_setup(node.request);
+        }
+        Some(node)
     }
 }
 

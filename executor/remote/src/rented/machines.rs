@@ -24,7 +24,7 @@ use super::machine::{Connection, Machine, Record, metadata};
 use crate::link::{LinkError, SshOptions};
 
 pub(super) struct Machines {
-    options: SshOptions,
+    pub(super) options: SshOptions,
     pub(super) env: ProviderEnv,
     documents: Documents,
     by_attempt: Mutex<BTreeMap<Uuid, Machine>>,

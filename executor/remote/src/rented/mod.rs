@@ -7,7 +7,10 @@ mod leases;
 mod logs;
 mod machine;
 mod machines;
+mod power;
 mod provider;
+pub mod watchdog;
 mod workloads;
 
+pub use provider::PEER_INTERFACE;
 pub use provider::{bootstrapped, capabilities};

@@ -7,6 +7,9 @@ use executor_plugin::{Capabilities, CompositeProvider, Provider, ProviderEnv, Pr
 use super::{leases::Leases, machines::Machines, workloads::SshBootstrap};
 use crate::link::SshOptions;
 
+/// The entry of a lease that names the interface on which the machines of a group reach each other.
+pub const PEER_INTERFACE: &str = "peer_interface";
+
 /// A provider that runs a process on each machine of `renter`.
 ///
 /// The endpoint that `renter` reports is the SSH address: its host, and its port `ssh` if it has

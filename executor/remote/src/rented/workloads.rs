@@ -226,7 +226,12 @@ impl Exec for SshBootstrap {
             let found = self.0.of_node(&call.node);
             let (machine, node) =
                 found.ok_or_else(|| AccessError::Failed(not_prepared().message))?;
-            machine.connection.provider.exec(&ExecCall { node, ..call.clone() }, io).await
+            // The machine may have stopped since the journal saw its workload run.
+            machine
+                .connection
+                .provider
+                .exec(&ExecCall { node, has_ended: true, ..call.clone() }, io)
+                .await
         })
     }
 }

@@ -38,6 +38,11 @@ pub(crate) enum Call {
     Read(u64),
     AttachKey(u64),
     Destroy(u64),
+    /// Stops or starts an instance.
+    Switch(u64),
+    Overlays,
+    CreateOverlay,
+    DeleteOverlay,
 }
 
 impl Call {
@@ -50,6 +55,8 @@ impl Call {
             Self::Read(_) => 4,
             Self::AttachKey(_) => 5,
             Self::Destroy(_) => 6,
+            Self::Switch(_) => 7,
+            Self::Overlays | Self::CreateOverlay | Self::DeleteOverlay => 8,
         }
     }
 
@@ -61,6 +68,10 @@ impl Call {
             Self::List => (Method::GET, "v1/instances/".into()),
             Self::Read(id) => (Method::GET, format!("v0/instances/{id}/")),
             Self::AttachKey(id) => (Method::POST, format!("v0/instances/{id}/ssh/")),
+            Self::Switch(id) => (Method::PUT, format!("v0/instances/{id}/")),
+            Self::Overlays => (Method::GET, "v0/overlay/".into()),
+            Self::CreateOverlay => (Method::POST, "v0/overlay/".into()),
+            Self::DeleteOverlay => (Method::DELETE, "v0/overlay/".into()),
             Self::Destroy(id) => (Method::DELETE, format!("v0/instances/{id}/")),
         }
     }
@@ -72,7 +83,7 @@ pub(crate) struct Api {
     key: SecretRef,
     secrets: Secrets,
     client: OnceLock<Result<Client, String>>,
-    pacers: [Pacer; 7],
+    pacers: [Pacer; 9],
     /// The key in use, and the id of its account.
     login: tokio::sync::Mutex<Option<(Secret, String)>>,
     /// When each account last responded.
@@ -170,7 +181,7 @@ impl Api {
 
     async fn exchange(&self, call: Call, key: &Secret, fields: &Value) -> Result<Value, ApiError> {
         let result =
-            self.response(self.request(call, fields)?.bearer_auth(key.expose().trim())).await;
+            self.response(call, self.request(call, fields)?.bearer_auth(key.expose().trim())).await;
         let pacer = &self.pacers[call.pacer()];
         if let Err(ApiError { kind: Kind::TooFrequent { interval, wait }, .. }) = result {
             pacer.rejected(interval, wait);
@@ -193,7 +204,7 @@ impl Api {
         Ok(request.query(&query.map(|(name, value)| (name, text(value))).collect::<Vec<_>>()))
     }
 
-    async fn response(&self, request: RequestBuilder) -> Result<Value, ApiError> {
+    async fn response(&self, call: Call, request: RequestBuilder) -> Result<Value, ApiError> {
         let broken = |error: reqwest::Error| {
             let unsent = error.is_connect() || error.is_builder();
             let text = format!("the request to {} failed: {}", self.url(), cause(&error));
@@ -207,7 +218,8 @@ impl Api {
             }
         }
         let body: Value = serde_json::from_slice(&bytes).unwrap_or_default();
-        if response.status().is_success() && body.is_object() && body["success"] != false {
+        let is_expected = body.is_object() || (body.is_array() && matches!(call, Call::Overlays));
+        if response.status().is_success() && is_expected && body["success"] != false {
             return Ok(body);
         }
         let text = self.cleaned(&String::from_utf8_lossy(&bytes));

@@ -23,7 +23,7 @@ pub(crate) enum Kind {
     TooFrequent { interval: Option<Duration>, wait: Duration },
     /// No more searches are allowed for this long.
     SearchQuota(Duration),
-    /// The account has no credit.
+    /// The account has no credit, or is above its limit on spending, which rises by itself.
     NoCredit,
     /// Somebody else has rented the offer.
     OfferTaken,
@@ -76,7 +76,12 @@ impl ApiError {
         };
         Self::new(
             kind,
-            if kind == Kind::Auth {
+            if kind == Kind::Auth && asks_for_second_factor(&said) {
+                format!(
+                    "Vast.ai wants a session with two-factor authentication ({said}); log in with \
+                     `vastai tfa login`, and give the key of that session as `api_key`"
+                )
+            } else if kind == Kind::Auth {
                 format!(
                     "Vast.ai refused the API key ({said}); check the option `api_key`, and that the \
                      key has the permissions misc, user_read, instance_read and instance_write"
@@ -93,13 +98,26 @@ impl ApiError {
     }
 }
 
+fn asks_for_second_factor(said: &str) -> bool {
+    let said = said.to_ascii_lowercase();
+    ["two factor", "two-factor", "2fa", "tfa_"].iter().any(|word| said.contains(word))
+}
+
 fn kind(status: StatusCode, headers: &HeaderMap, said: &str, body: &Value) -> Kind {
+    // tidy: reads the messages of Vast.ai
     let header = |name| headers.get(name)?.to_str().ok();
     let code = body["error"].as_str().unwrap_or_default().trim();
     if let Some(id) = body["new_contract"].as_u64() {
         Kind::LeftInstance(id)
     } else if status.is_server_error() {
         Kind::Unclear
+    } else if said.contains("insufficient_credit") || said.contains("spend_rate_limit") {
+        Kind::NoCredit
+    } else if status == StatusCode::FORBIDDEN
+        && said.contains("Offer")
+        && said.contains("not your own")
+    {
+        Kind::OfferTaken
     } else if code == "auth_error" || matches!(status.as_u16(), 401 | 403) {
         Kind::Auth
     } else if said.contains("search_quota_exceeded") {
@@ -117,8 +135,6 @@ fn kind(status: StatusCode, headers: &HeaderMap, said: &str, body: &Value) -> Ki
         Kind::OfferTaken
     } else if matches!(code, "no_such_instance" | "not_found") {
         Kind::Gone
-    } else if said.contains("insufficient_credit") {
-        Kind::NoCredit
     } else if status == StatusCode::BAD_REQUEST {
         Kind::Invalid
     } else {

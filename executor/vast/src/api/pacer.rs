@@ -32,6 +32,8 @@ struct Pace {
     interval: Duration,
     /// True if the service named the interval. A guessed one shrinks while requests succeed.
     is_named: bool,
+    /// The requests in a row that were too frequent.
+    rejections: u32,
     next_at: Option<Instant>,
 }
 
@@ -62,6 +64,7 @@ impl Pacer {
     /// Records a request that was not rejected as too frequent.
     pub(super) fn accepted(&self) {
         let mut pace = locked(&self.pace);
+        pace.rejections = 0;
         if !pace.is_named {
             pace.interval = pace.interval.mul_f64(0.95);
         }
@@ -73,7 +76,10 @@ impl Pacer {
         let mut pace = locked(&self.pace);
         pace.interval = named.unwrap_or_else(|| (pace.interval * 2).clamp(GUESS_MIN, GUESS_MAX));
         pace.is_named = named.is_some();
-        pace.delay(wait);
+        // Each rejection may start a penalty that is longer than the named interval.
+        let penalty = named.unwrap_or_default() * pace.rejections.min(4);
+        pace.rejections = pace.rejections.saturating_add(1);
+        pace.delay(wait.max(penalty));
     }
 }
 

@@ -44,6 +44,9 @@ pub struct GroupSettings {
     /// How long the workload of a job may run before its attempt fails.
     #[serde(skip_serializing_if = "is_default")]
     pub time_limit: Option<Millis>,
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "is_default")]
+    pub job: super::job::JobTerms,
     /// The number of new nodes after which an update pauses.
     #[serde(skip_serializing_if = "is_default")]
     pub canary: Option<u32>,
@@ -100,6 +103,7 @@ impl GroupSettings {
         let probes = self.probes.iter().map(|(kind, options)| (kind.as_str(), options.canon()));
         let surge = self.surge_unless_data.then(|| ("surge-unless-data", Canon::num(1)));
         let optional = [
+            (!is_default(&self.job)).then(|| ("job", self.job.canon())),
             self.autoscale.as_ref().map(|autoscale| ("autoscale", autoscale.canon())),
             self.schedule.as_ref().map(|schedule| ("schedule", schedule.canon())),
             self.time_limit.map(|limit| ("time-limit-ms", Canon::num(limit.get()))),

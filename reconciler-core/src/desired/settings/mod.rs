@@ -7,6 +7,7 @@ pub(crate) mod container;
 pub(crate) mod failed_updates;
 mod files;
 pub(crate) mod group;
+pub(crate) mod job;
 pub(super) mod limits;
 mod live_edits;
 pub(super) mod migration;

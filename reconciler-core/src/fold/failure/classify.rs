@@ -24,6 +24,13 @@ pub(crate) fn fail(f: &mut NodeUpdate<'_>, failure: FailureFacts, remains: Remai
     f.enter(NodeStage::Failed { failure, remains });
 }
 
+/// Fails an attempt whose slot is about to be held, so that no next one is scheduled.
+pub(super) fn fail_for_good(f: &mut NodeUpdate<'_>, failure: FailureFacts, remains: Remains) {
+    end_attempt(f, &failure);
+    f.record.backoff.failures = f.record.backoff.failures.saturating_add(1);
+    f.enter(NodeStage::Failed { failure, remains });
+}
+
 /// Fails an attempt that got no lease. A placed node that finds a location full for the first time
 /// goes on to the next one at once, and no failure is counted.
 pub(crate) fn fail_create(f: &mut NodeUpdate<'_>, failure: FailureFacts, remains: Remains) {

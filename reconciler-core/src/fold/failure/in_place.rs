@@ -50,6 +50,8 @@ fn may_restart(record: &NodeRecord) -> bool {
     // The slot's failures may be those of earlier leases, and the restarts of this lease may have
     // been requested, or be long past.
     let in_a_row = record.next_session.get().saturating_sub(2).min(failures.into());
+    // With `together`, a healthy node crashes whenever another one is lost.
+    let in_a_row = if record.spec.is_together() { 0 } else { in_a_row };
     record.is_live()
         && record.hold.is_none()
         && in_a_row < limit(record)

@@ -73,6 +73,9 @@ fn fails_if_lost(f: &mut NodeUpdate<'_>, seen: &LeaseFacts) -> bool {
     let (class, message) = (FailureClass::Unavailable, Redacted::new(why));
     let remains = Remains::Lease { lease: lease.clone() };
     classify::fail(f, FailureFacts { at: f.now, class, message }, remains);
+    // Nothing can be fetched from it any more.
+    let session = f.record.next_session;
+    f.record.job.iter_mut().for_each(|job| job.is_final_before = Some(session));
     true
 }
 

@@ -12,7 +12,6 @@ use crate::{
         hooks,
         node_update::{NodeUpdate, ambiguity},
         stages,
-        stages::without_lease,
     },
     id::SessionId,
     limits,
@@ -110,7 +109,7 @@ fn absent_after_effect(f: &mut NodeUpdate<'_>, mut open: Ambiguity, visibility: 
     f.record.ambiguity = None;
     let stage = f.record.stage.clone();
     if cleanup || f.record.deletion.is_some() {
-        f.enter(without_lease(stage));
+        stages::lease_gone(f, stage);
     } else {
         let lost = classify::lost(f.now, message);
         if creates {
@@ -219,7 +218,7 @@ fn absent(f: &mut NodeUpdate<'_>, visibility: Millis) -> Verdict {
     f.record.retry = None;
     if f.record.deletion.is_some() || matches!(f.record.stage, NodeStage::Failed { .. }) {
         let stage = f.record.stage.clone();
-        f.enter(without_lease(stage));
+        stages::lease_gone(f, stage);
     } else {
         let lost = classify::lost(f.now, "the provider reports that the lease does not exist");
         classify::fail(f, lost, Remains::Nothing);
@@ -236,7 +235,7 @@ pub(crate) fn fold_released(f: &mut NodeUpdate<'_>, seen: Option<&Inspection>) {
             f.record.pending = None;
             f.record.retry = None;
             let stage = f.record.stage.clone();
-            f.enter(without_lease(stage));
+            stages::lease_gone(f, stage);
         }
         Some(Inspection::Present { .. }) => {
             let message =

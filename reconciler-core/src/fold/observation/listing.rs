@@ -56,6 +56,7 @@ impl ClusterState {
         let seen: BTreeSet<Uuid> =
             owned.iter().filter(|o| self.shows_attempt(o)).map(|o| o.attempt).collect();
         self.find_left_behind(round, &owned, now);
+        self.fold_machines(round, &owned, complete, now);
         self.fold_present_leases(round, owned, complete, now);
         if complete {
             self.fold_absent(round, &seen, now);

@@ -31,7 +31,7 @@ pub(crate) enum Count {
     Doubted,
     /// The workload is running or has completed.
     Started,
-    /// The job's workload exited successfully.
+    /// The job's workload exited successfully, and its outputs are fetched.
     Completed,
     /// The slot has a second attempt.
     Seconds,
@@ -71,7 +71,7 @@ const fn bit(count: Count, if_so: bool) -> u16 {
 #[inline]
 fn own_bits(record: &NodeRecord) -> u16 {
     let mut bits = bit(Count::Deleting, record.deletion.is_some())
-        | bit(Count::Busy, record.is_open())
+        | bit(Count::Busy, record.is_open() || record.is_releasing())
         | bit(Count::Failing, is_failing(record))
         | bit(Count::Owning, record.may_own())
         | bit(Count::Doubted, is_doubted(record))
@@ -79,7 +79,7 @@ fn own_bits(record: &NodeRecord) -> u16 {
         | bit(Count::Gone, record.is_destroyed());
     if record.is_ready() {
         bits |= bit(Count::Ready, true)
-            | bit(Count::Completed, record.is_completed())
+            | bit(Count::Completed, record.is_completed() && !record.has_unfetched_outputs())
             | bit(Count::LivenessPending, record.is_liveness_pending());
     }
     if record.is_cut_off() {

@@ -8,6 +8,7 @@ pub(crate) mod effects;
 pub(crate) mod facts;
 pub(crate) mod health;
 pub(crate) mod hooks;
+pub(crate) mod job;
 pub(crate) mod placing;
 pub(crate) mod readiness;
 pub(crate) mod record;

@@ -159,6 +159,8 @@ pub struct NodeRecord {
     pub(crate) left_behind: Vec<Self>,
     #[serde(default, skip_serializing_if = "compact_serde::is_default")]
     pub(crate) restarts: u32,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) job: Option<Box<super::job::JobFacts>>,
 }
 
 impl NodeRecord {
@@ -197,6 +199,7 @@ impl NodeRecord {
             outage: None,
             left_behind: Vec::new(),
             restarts: 0,
+            job: None,
             due: None,
             settled: false,
             counted: 0,
@@ -228,6 +231,7 @@ impl NodeRecord {
             && !self.is_cut_off()
             && !self.has_run_pre_stop()
             && self.gives_up().is_none()
+            && self.job.is_none()
     }
 
     /// The current attempt, then the second one if there is one.
@@ -368,7 +372,7 @@ impl NodeRecord {
 
     /// Whether the attempt may own a lease.
     pub fn may_own(&self) -> bool {
-        self.stage.lease().is_some()
+        (self.stage.lease().is_some() && !self.is_released())
             || matches!(self.stage, NodeStage::LeaseRequested)
             || self.ambiguity.as_ref().is_some_and(|a| a.command == CommandKind::CreateLease)
     }

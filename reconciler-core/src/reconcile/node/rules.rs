@@ -8,7 +8,7 @@ use alloc::{boxed::Box, format, sync::Arc};
 use super::{
     admission::obstacle,
     decision::{Decision, GroupContext, wait},
-    hooks,
+    hooks, job,
     next_step::by_stage,
     place, probes,
     run_state::{finishes_stop, is_behind, powered, runs_again},
@@ -106,7 +106,7 @@ fn decide_scheduled(
 /// True for an attempt that is starting without any trouble. In a calm group no rule matches it.
 fn is_starting_normally(record: &NodeRecord) -> bool {
     let free = record.hold.is_none() && record.deletion.is_none() && !record.is_open();
-    let free = free && record.outage.is_none();
+    let free = free && record.outage.is_none() && record.job.is_none();
     let healthy = || {
         record.retry.is_none() && record.backoff.not_before.is_none() && record.gives_up().is_none()
     };
@@ -148,6 +148,7 @@ fn matching_rule(
         begins_delete(record, wanted, group, now),
         unresolved(record, now),
         held_back(record, group, now),
+        job::decide(record, wanted, group, now),
         powered(record, wanted, group),
         finishes_stop(record),
         probes::gives_up(record, group, now),
@@ -168,7 +169,8 @@ pub(crate) fn next_step(
         return decision;
     }
     let mut step = by_stage(attempt.0, group.shape.uuid, now);
-    if let Some(rule) = obstacle(&step, attempt, group) {
+    let of_job = job::obstacle(&step, attempt.0, group);
+    if let Some(rule) = of_job.or_else(|| obstacle(&step, attempt, group)) {
         step = wait(rule, None);
     } else if attempt.0.spec.shape.gpus.is_some() {
         step = place::with_gpus(step, attempt.0, group);
@@ -357,7 +359,7 @@ pub(crate) fn held_back(
     if let Some(until) = group.observed.pause_of(&record.spec.provider, now) {
         return Some(wait(Rule::ProviderPaused, Some(until)));
     }
-    if record.deletion.is_some() {
+    if record.deletion.is_some() || record.is_releasing() {
         // Cleanup ignores holds and backoff, unless the hold is about the cleanup itself.
         let refused = |hold: &&Hold| hold.code == HoldCode::CleanupRefused;
         let hold = record.hold.as_deref().filter(refused).filter(|_| record.retry.is_none());

@@ -79,6 +79,9 @@ pub(crate) enum StandaloneVerb {
     },
     /// Print the version.
     Version,
+    /// Do a driver's work in a node.
+    #[command(hide = true, subcommand)]
+    OnNode(crate::commands::exec::on_node::OnNode),
     /// Pass connections on to an SSH tunnel.
     #[command(hide = true)]
     Relay(crate::commands::daemon::relay::Relay),
@@ -110,6 +113,8 @@ pub(crate) enum RunVerb {
     Inspect(InspectVerb),
     /// Run a command or open a shell in a node.
     Exec(crate::commands::exec::Exec),
+    /// Copy files to or from a node.
+    Cp(crate::commands::exec::copy::Cp),
     #[command(flatten)]
     Manage(ManageVerb),
 }

@@ -55,8 +55,8 @@ fn kind(names: &[&str], args: &ArgMatches) -> Option<Kind> {
     };
     Some(match names {
         [
-            "agent" | "completions" | "config" | "file" | "import" | "init" | "man" | "validate"
-            | "version",
+            "agent" | "completions" | "config" | "cp" | "file" | "import" | "init" | "man"
+            | "validate" | "version",
             ..,
         ]
         | ["support", "delete"] => return None,

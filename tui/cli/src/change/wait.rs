@@ -46,9 +46,8 @@ pub(crate) async fn run(
     mut kills: Kills,
 ) -> Outcome {
     let ChangeRequest { context, flags, deadline, .. } = request;
-    let (mut rolled_back, mut seen) = (false, None);
+    let (mut rolled_back, mut seen, mut problems) = (false, None, Vec::new());
     let mut progress = Progress::new(&context.hints);
-    let mut problems: Vec<String> = Vec::new();
     loop {
         let view = tokio::select! {
             view = session.link.run_view(seen) => view,
@@ -96,6 +95,7 @@ pub(crate) async fn run(
                     resources = final_resources(session, edit, view.state, deadline.until()) => resources,
                     reason = stops.requested() => return Ok(exit_of(reason)),
                 };
+                show_jobs(context, session, &view).await;
                 return summary(context, session, edit, &view, &context.hints.resources(resources));
             }
             // A pending inspection can leave the run held without another pass, so do not wait for
@@ -134,6 +134,16 @@ async fn final_resources(
         tokio::time::sleep(POLL_INTERVAL_RANGE.1).await;
     }
     resources
+}
+
+/// Says where the results of jobs are, and what their machines still cost.
+async fn show_jobs(context: &Context, session: &Session, view: &RunView) {
+    let has_jobs = view.groups.iter().any(|group| group.completed.is_some());
+    if has_jobs && let Ok(features) = session.link.query(driver_protocol::query::Features).await {
+        for line in tui_session::output::job_text::lines(&features.jobs) {
+            print::note(context.hints.text(&line));
+        }
+    }
 }
 
 /// Says who replaced the change with a rollback or an expiry.

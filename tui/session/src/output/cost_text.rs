@@ -36,7 +36,7 @@ fn due(cost: &CostView, at: Timestamp) -> String {
     } else {
         format!("was reached {} ago", style::length(cost.at.since(at).get()))
     };
-    if cost.enforced { when } else { format!("{when}, but only a running driver enforces it") }
+    if cost.enforced { when } else { format!("{when}, but no driver is running") }
 }
 
 /// The warning for a run whose limits need a driver and have none. `command` starts one.
@@ -55,7 +55,7 @@ pub fn unenforced(cost: &CostView, command: &str) -> Option<String> {
     let price = (!cost.per_hour.is_zero()).then(|| format!(" and cost {}/h", cost.per_hour));
     let price = price.unwrap_or_default();
     Some(format!(
-        "warning: {what} not enforced without a driver, and the nodes keep running{price}; start \
-         one with `{command}`"
+        "warning: {what} not enforced without a driver, and the nodes keep running{price}, unless \
+         they are on Vast.ai or have a `shutdown_command`; start one with `{command}`"
     ))
 }

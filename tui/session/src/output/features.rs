@@ -43,11 +43,25 @@ pub fn briefs(features: &Features) -> Vec<Brief> {
     entries(features).map(|entry| entry.brief).collect()
 }
 
+fn jobs(jobs: &[driver_protocol::status::JobView]) -> Option<Entry> {
+    let problems = jobs.iter().filter(|job| super::job_text::is_problem(job)).count();
+    let files: u64 = jobs.iter().filter_map(|job| Some(job.fetched?.files)).sum();
+    let text = if problems > 0 {
+        format!("{problems} node(s) idle or unfetched")
+    } else if jobs.iter().any(|job| job.outputs.is_some()) {
+        format!("outputs: {files} file(s)")
+    } else {
+        format!("{} rented", jobs.iter().filter(|job| job.price_per_hour.is_some()).count())
+    };
+    (!jobs.is_empty()).then(|| Entry::new(super::job_text::lines(jobs), text, problems > 0))
+}
+
 fn entries(features: &Features) -> impl Iterator<Item = Entry> + use<> {
     let retention = features.limits.retention.map(|limits| {
         Entry::new([format!("retention: {limits}")], "retention set".to_owned(), false)
     });
     let entries = [
+        jobs(&features.jobs),
         features.maintenance.as_ref().map(maintenance),
         features.limits.restart_budget.as_ref().map(restart_budget),
         supply(&features.supply, features.is_supply_unchecked),

@@ -5,6 +5,7 @@ pub mod escape;
 mod etcd_error;
 pub mod exit;
 pub mod features;
+pub mod job_text;
 pub mod journal_error;
 pub mod new_file;
 pub mod plan_text;

@@ -1,6 +1,6 @@
 //! Commands in containers.
 
-use super::support::fleet::{Fleet, sleepers};
+use super::support::fleet::{Fleet, IMAGE, provider, sleepers};
 use crate::cli::exec::checks;
 
 #[test]
@@ -14,5 +14,26 @@ fn commands_run_in_containers() {
     assert_eq!(fleet.nodes().len(), 2);
     fleet.world.drive();
     checks::streams(&fleet.world);
+    checks::copies(&fleet.world, "/there");
     checks::terminal(&fleet.world);
+}
+
+#[test]
+fn containers_start_together_and_their_files_outlast_them() {
+    if !cfg!(target_feature = "crt-static") {
+        return crate::skip::because("needs a static binary; run `cargo xtask test --static`");
+    }
+    let Some(fleet) = Fleet::new("") else { return };
+    let (world, job) = (&fleet.world, checks::greeting_job("cat >{data}/out/heard"));
+    world.write_raw(&format!(
+        "run = 'job'\nuuid = '{}'\n{}[group.job]\nprovider = 'box'\nshape.image = '{IMAGE}'\noutputs = 'out'\n{job}",
+        world.uuid(),
+        provider(""),
+    ));
+    world.expect(0, &["up", "--yes"]);
+    world.expect(0, &["cp", "job-0:{data}/out/heard", "."]);
+    world.expect(0, &["down", "--yes", "--volumes"]);
+    for path in ["results/job-0/heard", "heard"] {
+        assert_eq!(std::fs::read_to_string(world.dir().join(path)).unwrap(), "1 of 2\n");
+    }
 }

@@ -3,7 +3,13 @@
 use serde_json::Value;
 
 use super::support::{POD, in_cluster, world, write};
-use crate::support::driver_kills::{Found, sweep};
+use crate::{
+    cli::exec::checks,
+    support::{
+        driver_kills::{Found, sweep},
+        world::{until, until_true},
+    },
+};
 
 #[test]
 fn passes_the_conformance_suite() {
@@ -36,6 +42,28 @@ fn driver_kills_leave_no_pod_duplicated_or_leaked() {
             }
         };
         sweep(&world, 2, file, || cluster.objects("pods").iter().map(found).collect());
+        cluster.until_empty();
+    });
+}
+
+#[test]
+fn pods_start_together_and_take_copies() {
+    in_cluster(|cluster| {
+        let job = checks::greeting_job("cat");
+        let mut world = world(&format!("[group.web]\n{POD}\n[group.job]\n{POD}\n{job}"));
+        world.drive();
+        // The test cluster has no DNS server, so rank 1 gets the entry that the kubelet made for rank 0.
+        let entry = until("rank 0 runs", || {
+            Some(world.run(&["exec", "job-0", "--", "grep", "job-0", "/etc/hosts"]))
+                .filter(|it| it.code == 0)
+        });
+        let add = ["exec", "job-1", "--", "sh", "-c", "echo \"$0\" >>/etc/hosts", &entry.out];
+        until_true("rank 1 runs", || world.run(&["exec", "job-1", "true"]).code == 0);
+        world.run(&add);
+        world.until_state("converged");
+        assert!(world.expect(0, &["logs", "job-0"]).out.contains("1 of 2"));
+        checks::copies(&world, "/there");
+        world.expect(0, &["down", "--yes"]);
         cluster.until_empty();
     });
 }

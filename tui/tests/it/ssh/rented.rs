@@ -107,3 +107,17 @@ fn a_backup_continues_the_run_with_its_tunnels_and_pinned_key() {
     world.expect(0, &["down", "--yes"]);
     assert_eq!((rented(&world), rig.tunnel_ports()), (0, 0));
 }
+
+#[test]
+fn machine_runs_its_shutdown_command_at_its_ttl_without_a_driver() {
+    let Some(rig) = Rig::start(1) else { return };
+    let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    let off = dir.path().join("off");
+    let world = prepare(&rig, 1, &format!("shutdown_command = 'touch {}'\n", off.display()));
+    world.expect(0, &["up", "--yes"]);
+    assert!(!off.exists());
+    let file = fs::read_to_string(world.dir().join("cluster.toml")).unwrap();
+    world.write_raw(&file.replace("[group.web]", "[group.web]\nttl = '40s'"));
+    world.expect(0, &["up", "--yes"]);
+    until_true("it has shut down", || off.exists());
+}

@@ -1,7 +1,8 @@
 """The machine behind an instance of the mock: a real sshd on a loopback port.
 
 It has its own home directory, host key and process namespace, so powering it off ends everything
-that was started on it.
+that was started on it. With `bridge` it also has its own network: `eth0` is on that bridge, and
+`eth1` leads only to the mock.
 """
 
 import os
@@ -10,9 +11,12 @@ import time
 
 
 class Machine:
-    def __init__(self, root, port, binary):
+    def __init__(self, root, port, binary, onstart="", env=None, bridge=None):
         """`binary` is None, or the path and digest of a Levelhead that the machine already has."""
         self.root, self.port, self.process = root, port, None
+        self.onstart, self.env, self.bridge = onstart, env or {}, bridge
+        self.number = port % 250 + 1
+        self.address = f"10.90.{self.number}.2" if bridge else "127.0.0.1"
         self.home = f"{root}/home"
         os.makedirs(self.home)
         if binary:
@@ -29,22 +33,43 @@ class Machine:
             subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key], check=True)
         os.makedirs("/run/sshd", exist_ok=True)
         options = [
-            f"ListenAddress=127.0.0.1:{self.port}", f"AuthorizedKeysFile={self.root}/authorized_keys",
+            f"ListenAddress={self.address}:{self.port}", f"AuthorizedKeysFile={self.root}/authorized_keys",
             f"SetEnv=HOME={self.home}", "PidFile=none", "StrictModes=no", "UsePAM=no",
             "PasswordAuthentication=no", "KbdInteractiveAuthentication=no",
             "KexAlgorithms=curve25519-sha256",
         ]
+        init = 'echo; read -r go; bash -c "$0" >/dev/null; exec "$@" >/dev/null'
         self.process = subprocess.Popen(
-            ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc", "/usr/sbin/sshd", "-D",
-             "-f", "/dev/null", "-h", key, "-E", f"{self.root}/sshd.log"]
+            ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc", *(["--net"] if self.bridge else []),
+             "sh", "-c", init, self.onstart,
+             "/usr/sbin/sshd", "-D", "-f", "/dev/null", "-h", key, "-E", f"{self.root}/sshd.log"]
             + [word for option in options for word in ("-o", option)],
-            stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL)
+            env={"PATH": os.environ["PATH"], "HOME": self.home, **self.env},
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        with self.process.stdin, self.process.stdout:
+            self.process.stdout.readline()
+            if self.bridge:
+                self.plug_in()
         while not self.is_listening():
             assert self.process.poll() is None, f"sshd failed; see {self.root}/sshd.log"
             time.sleep(0.01)
 
+    def plug_in(self):
+        pid, n = self.process.pid, self.number
+        subprocess.run(["sh", "-ec", f"""
+            ip link add peer{n} master {self.bridge} up type veth peer name eth0 address 02:00:00:00:00:{n:02x} netns {pid}
+            ip link add nat{n} up type veth peer name eth1 netns {pid}
+            ip address add 10.90.{n}.1/24 dev nat{n}
+            nsenter -t {pid} -n sh -ec 'for link in lo eth0 eth1; do ip link set $link up; done
+                ip address add 10.91.0.{n}/24 dev eth0; ip address add {self.address}/24 dev eth1'
+        """], check=True)
+
     def power_off(self):
         if self.process:
+            if self.bridge:
+                # A machine that is taken away says no goodbye to its peers.
+                for link in ("peer", "nat"):
+                    subprocess.run(["ip", "link", "delete", f"{link}{self.number}"], check=True)
             self.process.kill()
             self.process.wait()
             self.process = None
@@ -53,5 +78,5 @@ class Machine:
 
     def is_listening(self):
         # A connection would make sshd fork.
-        with open("/proc/net/tcp") as sockets:
-            return f"0100007F:{self.port:04X} 00000000:0000 0A" in sockets.read()
+        with open(f"/proc/{self.process.pid if self.process else 'self'}/net/tcp") as sockets:
+            return f":{self.port:04X} 00000000:0000 0A" in sockets.read()

@@ -12,6 +12,7 @@ import operator
 import platform
 import re
 import shutil
+import subprocess
 import sys
 import threading
 import time
@@ -24,6 +25,12 @@ SETTINGS = {
     # API keys and their accounts. Any other key gets a 404.
     "keys": {"mock-key-1234": 7, "other-key-5678": 8},
     "offers": 12,
+    # By index, fields that replace those of an offer.
+    "offer_fields": {},
+    # True gives each machine of an overlay a network of its own, from which it cannot call this API.
+    "own_networks": False,
+    # False leaves stopped instances stopped, as without credit.
+    "can_start": True,
     # Seconds to boot, taken in turn, and seconds before a new instance is listed.
     "boot": [0],
     "listing_lag": 0,
@@ -53,6 +60,8 @@ FAULTS = {
     "empty_200": (200, {}),
     "retired": (410, {"success": False, "error": "deprecated_endpoint"}),
     "no_credit": (400, {"success": False, "error": "insufficient_credit"}),
+    "spend_limit": (400, {"success": False, "error": "spend_rate_limit"}),
+    "foreign_offer": (403, {"success": False, "msg": "Offer 1000 is not your own"}),
     "429_text": (429, TOO_FREQUENT),
     "429_detail": (429, {"detail": f"{TOO_FREQUENT} endpoint threshold=0.1"}),
     "429_retry_after": (429, {"success": False, "error": "rate_limit", "msg": TOO_FREQUENT},
@@ -72,6 +81,9 @@ ROUTES = [
     ("PUT", r"v0/instances/request_logs/(\d+)/", "logs"),
     ("POST", r"v0/instances/(\d+)/ssh/", "attach"),
     ("DELETE", r"v0/instances/(\d+)/", "destroy"),
+    ("GET", r"v0/overlay/", "overlays"),
+    ("POST", r"v0/overlay/", "create_overlay"),
+    ("DELETE", r"v0/overlay/", "delete_overlay"),
 ]
 OPERATORS = {
     "eq": operator.eq, "neq": operator.ne, "gt": operator.gt, "gte": operator.ge,
@@ -83,7 +95,7 @@ OK = (200, {"success": True})
 
 
 def offer(index, disk, is_bid):
-    """Offers get dearer with their index. Every fourth has two large GPUs."""
+    """Offers get dearer with their index. Every fourth has two large GPUs, and six share a cluster."""
     large, storage = index % 4 == 3, disk * 0.0002
     base = round((2 if large else 0.3) + index / 1000, 6)
     return {
@@ -93,6 +105,7 @@ def offer(index, disk, is_bid):
         "cpu_arch": "arm64" if platform.machine() == "aarch64" else "amd64",
         "disk_space": 400.0, "geolocation": "Texas, US" if index % 2 else "Bavaria, DE",
         "reliability2": 0.999 - index % 5 / 100, "cuda_max_good": 12.6, "inet_down": 900.0,
+        "duration": 30 * 86400.0, "inet_down_cost": 0.002, "inet_up_cost": 0.004, "cluster_id": index // 6 + 1,
         "direct_port_count": 50, "verified": True, "external": False, "rentable": True,
         "rented": False, "min_bid": base / 2, "storage_total_cost": storage,
         "dph_total": (base / 2 if is_bid else base) + storage,
@@ -110,6 +123,11 @@ def matches(row, filters):
     return True
 
 
+def own_key(instance):
+    """It can only start, stop and destroy that instance."""
+    return f"never-show-this-key-{instance['id']}"
+
+
 def invalid(message):
     return 400, {"success": False, "error": "invalid_args", "msg": message}
 
@@ -120,7 +138,7 @@ class Service:
         self.settings = json.loads(json.dumps(SETTINGS))
         self.lock = threading.RLock()
         # Every instance that was ever created, and the machines of those that still exist.
-        self.instances, self.machines = [], {}
+        self.instances, self.machines, self.overlays = [], {}, []
         self.calls, self.rejected, self.last_call = {}, {}, {}
         self.server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
         self.server.service = self
@@ -135,7 +153,7 @@ class Service:
                 self.act(next(it for it in self.instances if it["id"] == number), event)
             assert set(order) <= set(SETTINGS), order
             self.settings.update(order)
-            return json.dumps({"instances": self.instances, "calls": self.calls,
+            return json.dumps({"instances": self.instances, "overlays": self.overlays, "calls": self.calls,
                                "rejected": self.rejected, "faults": self.settings["faults"]})
 
     def close(self):
@@ -149,6 +167,7 @@ class Service:
     def act(self, instance, event):
         self.machines[instance["id"]].power_off()
         instance["state"] = {"resumed": "loading", "outbid": "stopped", "vanished": "destroyed"}.get(event, event)
+        instance["is_outbid"] = event == "outbid"
         if event == "vanished":
             shutil.rmtree(self.machines.pop(instance["id"]).root, ignore_errors=True)
 
@@ -172,7 +191,7 @@ class Service:
     def row(self, instance):
         state, fault, order = instance["state"], instance["fault"], instance["order"]
         intent = "stopped" if state == "stopped" else "running"
-        status = {"oci": "created", "denied": "created", "stuck": "loading", "stopped": "exited"}.get(state, state)
+        status = {"oci": "created", "denied": "loading", "stuck": "loading", "stopped": "exited"}.get(state, state)
         if state == "loading":
             status = " provisioning " if fault == "odd_state" else None
         port, is_direct = self.machines[instance["id"]].port, fault != "proxy_only"
@@ -183,7 +202,8 @@ class Service:
             "start_date": instance["created_at"], "dph_total": instance["price"],
             "is_bid": order.get("price") is not None, "image_uuid": order["image"],
             "image_runtype": order.get("runtype"), "extra_env": list((order.get("env") or {}).items()),
-            "public_ipaddr": "127.0.0.1\n", "ssh_host": "127.0.0.1", "ssh_port": 1 if is_direct else port,
+            "storage_total_cost": order["disk"] * 0.0002, "end_date": instance["created_at"] + 30 * 86400,
+            "public_ipaddr": self.machines[instance["id"]].address + "\n", "ssh_host": "127.0.0.1", "ssh_port": 1 if is_direct else port,
         }
         if state == "denied":
             row["status_msg"] = f"Error response from daemon: pull access denied for {order.get('image_login')}"
@@ -200,6 +220,9 @@ class Service:
         if call is None:
             return FAULTS["bare_404"]
         account = self.settings["keys"].get(key)
+        for own in self.live():
+            if key == own_key(own) and call in ("manage", "destroy") and int(found[1]) == own["id"]:
+                account, own["ended_itself"] = own["account"], call
         if account is None and call != "gpu_names":
             return FAULTS["bad_key"]
         gap = self.settings["gaps"].get(call, 0)
@@ -237,6 +260,7 @@ class Service:
         rented = {it["machine"] for it in self.live()}
         # The limit bounds the scan, not the results.
         rows = [offer(index, disk, kind == "bid") for index in range(self.settings["offers"])][:limit]
+        rows = [row | self.settings["offer_fields"].get(str(index), {}) for index, row in enumerate(rows)]
         if kind not in ("on-demand", "ondemand", "bid", "reserved") or set(query) - set(offer(0, 0, False)):
             return invalid(f"bad search: {kind} {sorted(query)}")
         rows = [row for row in rows if row["machine_id"] not in rented and matches(row, query)]
@@ -253,6 +277,12 @@ class Service:
         machine = found["machine_id"]
         if not 0 <= index < self.settings["offers"] or any(it["machine"] == machine for it in self.live()):
             return FAULTS["taken_410"]
+        name = next((key[3:] for key in order.get("env", {}) if key.startswith("-n ")), None)
+        overlay = next((it for it in self.overlays if it["name"] == name), None)
+        if name and (overlay or {}).get("cluster_id") != found["cluster_id"]:
+            return invalid("no such overlay in the cluster of this offer")
+        if len(order.get("onstart") or "") > 1024:
+            return invalid("onstart is too long")
         fault, boots = self.settings["machines"].get(str(machine)), self.settings["boot"]
         if self.settings["logins"].get(order["image"]) not in (None, order.get("image_login")):
             fault = "denied"
@@ -260,13 +290,15 @@ class Service:
         instance = {
             "id": 9000 + len(self.instances), "account": account, "machine": machine, "order": order,
             "price": found["dph_total"] if bid is None else bid + found["storage_total_cost"],
-            "state": "stopped" if has_lost else "loading", "fault": fault, "keys": [],
+            "state": "stopped" if has_lost else "loading", "fault": fault, "keys": [], "overlay": name,
             "created_at": time.time(), "boots_at": time.time() + boots[len(self.instances) % len(boots)],
         }
         self.instances.append(instance)
         # A machine keeps its port, so an address returns with another host key.
         root = f"{self.directory}/{instance['id']}"
-        self.machines[instance["id"]] = Machine(root, 20000 + index, self.binary)
+        env = {"CONTAINER_ID": str(instance["id"]), "CONTAINER_API_KEY": own_key(instance)}
+        self.machines[instance["id"]] = Machine(
+            root, 20000 + index, self.binary, order.get("onstart") or "", env, overlay and overlay["bridge"])
         instance["home"] = self.machines[instance["id"]].home
         response = {"success": not has_lost, "new_contract": instance["id"], "instance_api_key": "never-show-this-key"}
         return (400, {**response, "msg": "bid too low"}) if has_lost else (200, response)
@@ -289,9 +321,34 @@ class Service:
     def on_manage(self, _account, fields, instance):
         if "label" in fields:
             instance["order"]["label"] = fields["label"]
-        if "state" in fields:
-            self.act(instance, "stopped" if fields["state"] == "stopped" else "resumed")
+        can_start = self.settings["can_start"] and instance["state"] == "stopped" and not instance.get("is_outbid")
+        if fields.get("state") == "stopped":
+            self.act(instance, "stopped")
+        elif "state" in fields and can_start:
+            self.act(instance, "resumed")
         return OK
+
+    def members(self, overlay):
+        return [it for it in self.live() if it["overlay"] == overlay["name"]]
+
+    def on_overlays(self, _account, _fields):
+        return 200, [{**it, "instances": [one["id"] for one in self.members(it)]} for it in self.overlays]
+
+    def on_create_overlay(self, _account, fields):
+        number = self.calls["create_overlay"]
+        bridge = f"overlay{number}" if self.settings["own_networks"] else None
+        if bridge:
+            subprocess.run(["ip", "link", "add", bridge, "up", "type", "bridge"], check=True)
+        self.overlays.append({"overlay_id": number, "name": fields["name"], "cluster_id": fields["cluster_id"],
+                              "internal_subnet": "10.91.0.0/24", "bridge": bridge})
+        return 200, {"success": True, "msg": "created"}
+
+    def on_delete_overlay(self, _account, fields):
+        for overlay in [it for it in self.overlays if it["overlay_id"] == fields["overlay_id"]]:
+            for instance in self.members(overlay):
+                self.act(instance, "vanished")
+            self.overlays.remove(overlay)
+        return 200, {"success": True, "msg": "deleted"}
 
     def on_bid(self, _account, fields, instance):
         instance["order"]["price"] = fields["price"]

@@ -54,6 +54,10 @@ impl Keys {
                 keys.set(key, Value::Literal(value.to_owned()));
                 continue;
             }
+            if key == NodeSpec::TOGETHER {
+                keys.set(key, text("true"));
+                continue;
+            }
             if key == NodeSpec::COMPLETES {
                 keys.set("policy.restart.when", text("failure"));
                 continue;
@@ -231,6 +235,12 @@ impl Keys {
 
     fn timing(&mut self, settings: &GroupSettings) {
         self.set("time_limit", settings.time_limit.map(duration));
+        self.set("release_after", settings.job.release_after.map(duration));
+        if let Some(outputs) = &settings.job.outputs {
+            self.set("outputs.from", text(&outputs.from));
+            self.set("outputs.to", text(&outputs.to));
+            self.set("outputs.every", outputs.every.map(duration));
+        }
         self.set("policy.update.canary", settings.canary.map(number));
         let Some(schedule) = &settings.schedule else { return };
         self.set("schedule", text(schedule.pattern()));

@@ -34,6 +34,14 @@ pub struct ExecCall {
     /// The time between SIGTERM and SIGKILL, if the command is ended early.
     #[serde(default = "default_grace")]
     pub grace: Duration,
+    /// True if `argv` are the arguments of Levelhead itself, which does not end with the workload.
+    #[doc(hidden)]
+    #[serde(default)]
+    pub is_own: bool,
+    /// True if the node has completed or failed, so that no workload is expected to run.
+    #[doc(hidden)]
+    #[serde(default)]
+    pub has_ended: bool,
     #[doc(hidden)]
     #[serde(skip)]
     pub non_exhaustive: (),
@@ -48,6 +56,8 @@ impl ExecCall {
             terminal: None,
             env: Vec::new(),
             grace: default_grace(),
+            is_own: false,
+            has_ended: false,
             non_exhaustive: (),
         }
     }

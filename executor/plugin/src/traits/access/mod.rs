@@ -8,6 +8,7 @@ mod gateways;
 mod images;
 mod logs;
 mod node;
+mod rented;
 mod sites;
 mod tunnels;
 mod usage;
@@ -19,6 +20,8 @@ pub use logs::{ChunkStart, LogChunk, LogRequest, LogSender};
 pub use node::AccessError;
 pub use node::NodeRef;
 pub(super) use node::unsupported;
+#[doc(hidden)]
+pub use rented::{MachineLimit, RentedMachines};
 pub use sites::Sites;
 pub use tunnels::{FailedProbe, Tunnels};
 pub use usage::UsageSample;

@@ -36,7 +36,7 @@ impl NodeRef {
     pub fn of(record: &NodeRecord, run: Uuid) -> Option<Self> {
         Some(Self {
             request: record.request(run),
-            lease: record.stage.lease()?.clone(),
+            lease: record.stage.lease().filter(|_| !record.is_released())?.clone(),
             endpoint: record.stage.endpoint().cloned(),
             workload: record.stage.workload().cloned(),
             non_exhaustive: (),

@@ -3,6 +3,8 @@
 
 mod all;
 mod command;
+pub(crate) mod copy;
+pub(crate) mod on_node;
 mod one;
 pub(crate) mod one_off;
 mod terminal;

@@ -1,7 +1,10 @@
 //! `levelhead offers`: lists the machines for rent that match a group.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use driver_protocol::Dollars;
 use executor_plugin::{ProviderEnv, offer::Offer};
+use reconciler_core::cost::Money;
 use reconciler_core::desired::RunNodeGroupSpec;
 use serde_json::{Value, json};
 use tui_session::{
@@ -14,7 +17,7 @@ use tui_session::{
     },
 };
 
-const HEADINGS: [&str; 10] = [
+const HEADINGS: [&str; 14] = [
     "OFFER",
     "MACHINE",
     "PRICE/H",
@@ -24,6 +27,10 @@ const HEADINGS: [&str; 10] = [
     "MEMORY",
     "DISK",
     "RELIABILITY",
+    "DAYS",
+    "MBIT/S",
+    "PRICE/GB",
+    "CLUSTER",
     "REGION",
 ];
 
@@ -64,6 +71,9 @@ pub(crate) async fn run(context: &Context, args: &Offers) -> Outcome {
         ));
     } else {
         table(shown);
+        if group.spec.is_together() {
+            clusters(&offers, group.count as usize).for_each(print::line);
+        }
         if shown.len() < offers.len() {
             print::note(format!("{} of {} offers; --limit shows more", shown.len(), offers.len()));
         }
@@ -93,17 +103,35 @@ async fn search(context: &Context, group: &RunNodeGroupSpec) -> Result<Vec<Offer
     Err(Failure::new(Exit::Invalid, text).hint("give the group a provider with `kind = \"vast\"`"))
 }
 
+/// Says of each cluster whether it has `count` machines. `offers` has the cheapest first.
+fn clusters(offers: &[Offer], count: usize) -> impl Iterator<Item = String> {
+    let (mut prices, mut seen) = (BTreeMap::<u64, Vec<Money>>::new(), BTreeSet::new());
+    for offer in offers.iter().filter(|it| it.avoided.is_none() && seen.insert(&it.machine)) {
+        offer.cluster.into_iter().for_each(|it| prices.entry(it).or_default().push(offer.price));
+    }
+    prices.into_iter().map(move |(cluster, prices)| {
+        let total = prices.get(..count).map(|cheapest| cheapest.iter().copied().sum::<Money>());
+        let verdict = total
+            .map_or_else(|| format!("too few for {count}"), |it| format!("fits {count} at {it}/h"));
+        format!("cluster {cluster}: {} machine(s), {verdict}", prices.len())
+    })
+}
+
 fn as_json(offer: &Offer) -> Value {
     json!({
         "id": offer.id, "machine": offer.machine,
         "price_per_hour": Dollars::from(offer.price),
         "gpu": offer.gpu, "gpus": offer.gpus, "gpu_memory_gb": offer.gpu_memory_gb,
         "cpus": offer.cpus, "memory_gb": offer.memory_gb, "disk_gb": offer.disk_gb,
-        "reliability": offer.reliability, "region": offer.region, "avoided": offer.avoided,
+        "reliability": offer.reliability, "days": offer.days,
+        "bandwidth": offer.bandwidth,
+        "traffic_price": Dollars::from(offer.traffic_price),
+        "cluster": offer.cluster,
+        "region": offer.region, "avoided": offer.avoided,
     })
 }
 
-fn cells(offer: &Offer) -> [String; 10] {
+fn cells(offer: &Offer) -> [String; 14] {
     let size = |gb: f64| format!("{gb:.0} GB");
     [
         offer.id.clone(),
@@ -115,6 +143,10 @@ fn cells(offer: &Offer) -> [String; 10] {
         size(offer.memory_gb),
         size(offer.disk_gb),
         format!("{:.3}", offer.reliability),
+        format!("{:.0}", offer.days.floor()),
+        format!("{:.0}", offer.bandwidth),
+        offer.traffic_price.to_string(),
+        offer.cluster.map_or_else(|| "-".to_owned(), |cluster| cluster.to_string()),
         offer.region.clone(),
     ]
     .map(|cell| escape::line(&cell).into_owned())

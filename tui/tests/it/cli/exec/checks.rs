@@ -37,6 +37,30 @@ pub(crate) fn streams(world: &World) {
     assert_eq!(done.err, "error: the command exited with 3 in web-1\n");
 }
 
+/// `cp` in both directions. `there` is a folder of the node that does not exist yet.
+pub(crate) fn copies(world: &World, there: &str) {
+    let (name, bytes) = ("-it's $a b", (0..=255).cycle().take(1 << 20).collect::<Vec<u8>>());
+    fs::create_dir_all(world.dir().join("sent/deep")).unwrap();
+    fs::write(world.dir().join("sent/deep").join(name), &bytes).unwrap();
+    world.expect(0, &["cp", "sent", &format!("web-0:{there}")]);
+    world.expect(0, &["cp", &format!("web-0:{there}"), "back"]);
+    world.expect(0, &["cp", &format!("web-0:{there}/deep/{name}"), "one"]);
+    let done = world.run(&["cp", &format!("web-0:{there}/none"), "one"]);
+    assert!(done.code != 0 && done.err.contains("none"), "{done:?}");
+    for path in [format!("back/deep/{name}"), "one".to_owned()] {
+        assert!(fs::read(world.dir().join(&path)).unwrap() == bytes, "{path}");
+    }
+}
+
+/// The keys of a job of two nodes with `BusyBox`. Rank 1 greets rank 0, which pipes that to `last`.
+pub(crate) fn greeting_job(last: &str) -> String {
+    let script = format!(
+        "if [ $NODE_RANK = 0 ]; then nc -l -p $MASTER_PORT -e sh -c \"head -n1 >/got\"; cat /got | {last}; else \
+         until echo $LEVELHEAD_RANK of $LEVELHEAD_SIZE | nc $MASTER_ADDR $MASTER_PORT; do sleep 1; done; fi"
+    );
+    format!("kind = 'job'\ncount = 2\ntogether = true\nboot.command = ['sh', '-c', '{script}']\n")
+}
+
 /// A signal ends the command with its children.
 pub(crate) fn interrupt(world: &World) {
     let script = "sleep 3600 & echo $!; wait";

@@ -28,6 +28,7 @@ fn commands_run_through_the_driver_and_end_with_their_node() {
     world.drive();
     let before = world.pids();
     checks::streams(&world);
+    checks::copies(&world, "{data}/there");
     checks::interrupt(&world);
     checks::clean_up(&world);
     checks::terminal(&world);

@@ -89,3 +89,18 @@ fn hosts_are_asked_for_their_devices_unless_the_file_lists_them() {
     });
     world.expect(0, &["down", "--yes"]);
 }
+
+#[test]
+fn groups_that_start_together_take_turns_on_the_devices() {
+    let job = |name: &str, count: u32| {
+        format!(
+            "[group.{name}]\nkind = 'job'\ncount = {count}\ntogether = true\nshape.gpus = 1\nboot.command = ['true']\n"
+        )
+    };
+    let provider = "[provider.process]\nkind = 'process'\ngpus = [0, 1, 2]\n";
+    let world = World::new(&format!("{provider}{}", job("a", 4)));
+    let done = world.run(&["up", "--yes"]);
+    assert!(done.code != 0 && done.err.contains("0 of 3 free"), "{done:?}");
+    world.write(&format!("{provider}{}{}", job("a", 2), job("b", 2)));
+    world.expect(0, &["up", "--yes"]);
+}

@@ -1,0 +1,40 @@
+//! The keys `together`, `outputs` and `release_after`.
+
+use crate::support::{assert_one_problem, checked_with_hosts};
+
+const JOB: &str = "[group.one]\nkind = 'job'\nboot.command = ['true']\n";
+
+#[test]
+fn outputs_have_several_spellings_and_keep_the_revision() {
+    let (name, shape) =
+        ("one".parse().unwrap(), |text: &str| checked_with_hosts(text).unwrap().shape);
+    for value in ["'out'", "'./out/'", "'{data}/out'", "{ from = 'out', to = 'results' }"] {
+        let found = shape(&format!("{JOB}outputs = {value}\nrelease_after = '2d'"));
+        let outputs = found.settings(&name).unwrap().job.outputs.as_ref().unwrap();
+        assert_eq!([&outputs.from, &outputs.to], ["out", "results"], "{value}");
+        assert_eq!(found.group(&name).unwrap().revision, shape(JOB).group(&name).unwrap().revision);
+    }
+}
+
+#[test]
+fn invalid_keys_are_refused() {
+    for (lines, words) in [
+        ("outputs = '../out'", "must be in {data}"),
+        ("outputs = '/root/out'", "must be in {data}"),
+        ("outputs = '~/out'", "must be in {data}"),
+        ("outputs = { to = 'results' }", "name a folder"),
+        ("outputs = { from = 'out', every = '10ms' }", "too short"),
+        ("together = 'yes'", "true or false"),
+        ("together = true\ncount = 1025", "at most 1024"),
+    ] {
+        assert_one_problem(&format!("{JOB}{lines}"), words);
+    }
+    for (lines, words) in [
+        ("outputs = 'out'", "only for jobs"),
+        ("release_after = '1h'", "only for jobs"),
+        ("together = true\npolicy.update.max_surge = 1", "cannot be combined"),
+        ("together = true\ncount = 2\npolicy.update.canary = 1", "cannot be combined"),
+    ] {
+        assert_one_problem(&(JOB.replace("'job'", "'service'") + lines), words);
+    }
+}

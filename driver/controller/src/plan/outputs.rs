@@ -1,0 +1,106 @@
+//! Says what a plan means for the results and the machines of jobs.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use driver_protocol::{Refusal, RefusalKind, refusal::refuse};
+use reconciler_core::{
+    desired::{ClusterShape, GroupKind},
+    effect::CommandKind,
+    id::GroupId,
+    observed::{ClusterState, NodeRecord},
+    plan::LifecyclePlan,
+};
+
+/// The jobs that have run, and whose lease `plan` destroys.
+fn destroyed<'a>(
+    plan: &'a LifecyclePlan,
+    cluster: &'a ClusterState,
+) -> impl Iterator<Item = &'a NodeRecord> {
+    let steps = plan.steps.iter().filter(|step| step.action == CommandKind::DestroyLease);
+    let records = steps.filter_map(|step| cluster.record(&step.slot)?.of_attempt(step.attempt));
+    records.filter(|record| record.policy.kind == GroupKind::Job && record.has_run())
+}
+
+/// True if the machine of `record` may hold results that nothing fetches.
+fn is_unsaved(record: &NodeRecord, target: &ClusterShape) -> bool {
+    let gets_outputs =
+        target.settings(&record.slot.group).is_some_and(|it| it.job.outputs.is_some());
+    let is_empty =
+        record.job().and_then(|job| job.fetched).is_some_and(|fetched| fetched.files == 0);
+    let is_fetched =
+        (record.outputs().is_some() || gets_outputs) && !(is_empty && record.is_completed());
+    record.has_machine() && record.is_live() && !is_fetched
+}
+
+pub(super) fn add_notes(
+    notes: &mut BTreeMap<GroupId, Vec<String>>,
+    plan: &LifecyclePlan,
+    cluster: &ClusterState,
+    target: &ClusterShape,
+) {
+    let mut found = BTreeSet::new();
+    for record in destroyed(plan, cluster) {
+        let slot = &record.slot;
+        let note = if is_unsaved(record, target) {
+            format!(
+                "This destroys the unfetched files of {slot}. To save them first: levelhead cp '{slot}:{{data}}' {slot}"
+            )
+        } else if record.lasting_setback().is_some() && record.has_unfetched_outputs() {
+            format!(
+                "The outputs of {slot} could not be fetched. `down --volumes` destroys them; any other change tries again."
+            )
+        } else if let Some(outputs) = record.outputs().filter(|_| record.has_unfetched_outputs()) {
+            format!(
+                "Before a node is destroyed, its outputs are fetched to {}/{}-N.",
+                outputs.to, slot.group
+            )
+        } else {
+            continue;
+        };
+        found.insert((&slot.group, note));
+    }
+    let creates = plan.steps.iter().filter(|step| step.action == CommandKind::CreateLease);
+    for name in creates.map(|step| &step.slot.group).collect::<BTreeSet<_>>() {
+        let Some(group) = target.group(name).filter(|it| it.policy.kind == GroupKind::Job) else {
+            continue;
+        };
+        let terms = target.settings(name).map(|it| it.job.clone()).unwrap_or_default();
+        if let Some(outputs) = &terms.outputs {
+            found.insert((
+                name,
+                format!("{{data}}/{} is fetched to {}/{name}-N.", outputs.from, outputs.to),
+            ));
+        }
+        let Some(prices) = cluster.prices().providers.get(&group.spec.provider) else { continue };
+        let price = prices
+            .get(&group.revision)
+            .map(|it| format!(" at up to {it}/h each"))
+            .unwrap_or_default();
+        let note = match terms.release_after {
+            _ if target.schedule(name).is_some() => continue,
+            Some(time) => format!("Its machines are destroyed {time} after the job has ended."),
+            None if terms.outputs.is_some() => {
+                "Its machines are destroyed once the outputs are safe.".to_owned()
+            }
+            None => format!(
+                "The job keeps its machines after it has ended{price}. Set `outputs` or `release_after` to end that."
+            ),
+        };
+        found.insert((name, note));
+    }
+    for (group, note) in found {
+        notes.entry(group.clone()).or_default().push(note);
+    }
+}
+
+/// Refuses a plan that nobody has seen, if it destroys such results.
+pub(super) fn check_reload(
+    plan: &LifecyclePlan,
+    cluster: &ClusterState,
+    target: &ClusterShape,
+) -> Result<(), Refusal> {
+    destroyed(plan, cluster).find(|record| is_unsaved(record, target)).map_or(Ok(()), |record| {
+        let text = format!("it would destroy the unfetched files of {}; save them with `levelhead cp`, and run `levelhead up`", record.slot);
+        Err(refuse(RefusalKind::Forbidden, text))
+    })
+}

@@ -1,0 +1,121 @@
+//! Stops and starts instances, and lets them end themselves with their own key.
+
+use std::{
+    fs,
+    path::PathBuf,
+    time::{Duration, Instant},
+};
+
+use executor_plugin::{BoxFuture, MachineLimit, NodeRef, RentedMachines, documents::Documents};
+use executor_remote::rented::watchdog;
+use reconciler_core::redact::Redacted;
+use serde_json::json;
+
+use super::{
+    api::{ApiError, Call, Kind},
+    instance::{Instance, State},
+    machines::Machines,
+    plugin::id_of,
+};
+
+/// How long a start may take. After that, somebody else probably has the instance's GPUs.
+const START_TIME_MAX: Duration = Duration::from_mins(1);
+const START_POLL: Duration = Duration::from_secs(1);
+
+type Outcome<'a, T> = BoxFuture<'a, Result<T, Redacted>>;
+
+/// The document that says that an instance was stopped with its disk, and has not run since.
+fn marker(id: u64) -> String {
+    format!("stopped/{id}")
+}
+
+impl Machines {
+    /// The script that an instance runs at each start. Only that script gets the instance's key.
+    pub(super) fn onstart(&self) -> String {
+        let url = self.api.url().replace('\'', "%27");
+        let end = format!(
+            r#"m=PUT;[ $1 = stop ]||m=DELETE;curl -sm30 -X$m -H "Authorization: Bearer $CONTAINER_API_KEY" -H Content-Type:application/json -d '{{"state":"stopped"}}' '{url}'/api/v0/instances/$CONTAINER_ID/"#
+        );
+        let watch = watchdog::script(&end, self.options.stop_after);
+        format!("touch ~/.no_auto_tmux\n({watch}) >/dev/null 2>&1 &\n")
+    }
+
+    /// The file whose time is that of the last contact with the instance of a job.
+    fn contact(&self, id: u64) -> PathBuf {
+        self.state_dir.join(format!("contact-{id}"))
+    }
+
+    /// True if `instance` does not run, and its disk is worth waiting for.
+    ///
+    /// Vast.ai reports one that was outbid like one that has stopped itself, perhaps with the
+    /// results of its job. It does the latter only after the driver has been away.
+    pub(super) fn is_kept_stopped(&self, instance: &Instance) -> bool {
+        let (documents, id) = (Documents::of(&self.state_dir), instance.id);
+        let away = watchdog::contact_period(self.options.stop_after) * watchdog::CONTACTS_MISSED;
+        let silence = || fs::metadata(self.contact(id)).ok()?.modified().ok()?.elapsed().ok();
+        let is_own = || !instance.is_interruptible || silence().is_some_and(|it| it >= away);
+        instance.state != State::Running
+            && ((instance.state == State::Stopped && is_own())
+                || matches!(documents.get(&marker(id)), Ok(Some(_))))
+    }
+
+    pub(super) fn forget_power(&self, id: u64) {
+        drop(fs::remove_file(self.contact(id)));
+        drop(Documents::of(&self.state_dir).remove(&marker(id)));
+    }
+
+    async fn switch(&self, node: &NodeRef, state: &str) -> Result<u64, ApiError> {
+        let id = id_of(&node.lease).ok_or_else(|| ApiError::new(Kind::Gone, "no such instance"))?;
+        let marked = Documents::of(&self.state_dir).put(&marker(id), state.as_bytes());
+        marked.map_err(|error| {
+            ApiError::new(Kind::Unsent, format!("cannot write the journal: {error}"))
+        })?;
+        self.api.call(Call::Switch(id), &json!({"state": state})).await.map(|_| id)
+    }
+
+    async fn restart(&self, node: &NodeRef) -> Result<(), ApiError> {
+        let id = self.switch(node, "running").await?;
+        let until = Instant::now() + START_TIME_MAX.min(self.options.boot_timeout);
+        while Instant::now() < until {
+            tokio::time::sleep(START_POLL).await;
+            let listed = self.inventory.recent(&self.api, START_POLL).await?;
+            if listed.instances.get(&id).is_some_and(|it| it.state == State::Running) {
+                self.forget_power(id);
+                return Ok(());
+            }
+        }
+        let text = format!(
+            "instance {id} does not start: the account has no credit, or its GPUs are rented out; to go on without its disk, destroy it in the console of Vast.ai"
+        );
+        Err(ApiError::new(Kind::Unsent, text))
+    }
+}
+
+impl RentedMachines for Machines {
+    fn start<'a>(&'a self, node: &'a NodeRef) -> Outcome<'a, Option<Duration>> {
+        Box::pin(async move { self.restart(node).await.map(|()| None).map_err(|it| it.message) })
+    }
+
+    fn stop<'a>(&'a self, node: &'a NodeRef) -> Outcome<'a, ()> {
+        Box::pin(
+            async move { self.switch(node, "stopped").await.map(drop).map_err(|it| it.message) },
+        )
+    }
+
+    fn limit<'a>(
+        &'a self,
+        node: &'a NodeRef,
+        limit: MachineLimit,
+    ) -> Outcome<'a, Option<Duration>> {
+        Box::pin(async move {
+            // The bootstrap delivers the limit. A cached listing may be from before a suspend.
+            if let Some(id) = id_of(&node.lease).filter(|_| limit.is_job)
+                && let Ok(listed) = self.inventory.fresh(&self.api).await
+                && listed.instances.get(&id).is_some_and(|it| it.state == State::Running)
+            {
+                drop(fs::write(self.contact(id), "."));
+            }
+            Ok(Some(watchdog::contact_period(self.options.stop_after)))
+        })
+    }
+}

@@ -1,0 +1,252 @@
+//! Folds the decisions about jobs, the results of their chores, and stopped machines.
+#![allow(missing_docs, reason = "internal")]
+
+use alloc::{collections::BTreeMap, vec::Vec};
+
+use super::{
+    Verdict, failure::classify, node_update::NodeUpdate, observation::listing::ListingContext,
+    stages, transition::begin_delete,
+};
+use crate::{
+    desired::settings::job::JobTerms,
+    effect::OwnedLease,
+    id::{AttemptId, LogicalNodeId, SessionId},
+    money::Money,
+    observed::{
+        ClusterState, DeleteReason, NodeRecord, NodeStage, ProviderMetadata, Remains,
+        node::job::{Fetched, Release, Roster, Setback, Stop},
+    },
+    redact::Redacted,
+    time::{Millis, Timestamp},
+};
+
+/// A change of one attempt.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum JobChange {
+    /// It takes its group's terms.
+    Terms(JobTerms),
+    /// It may get a lease.
+    Admit(Roster),
+    /// It may start, and shares this number of failures with its group.
+    Launch(u32),
+    /// It stops because of another node, and starts again with the whole group.
+    Halt,
+    /// It gives up its lease, because another node is held.
+    Abandon,
+    /// Its job is done, and its machine is destroyed.
+    Release,
+    Prepared,
+    /// Its outputs were fetched. `before` is its next session, if no workload ran meanwhile.
+    Fetched {
+        files: u64,
+        bytes: u64,
+        before: Option<SessionId>,
+    },
+    /// Its machine runs again. It had stopped itself this long ago, if it did so.
+    Started(Option<Millis>),
+    /// The driver has tried to stop its machine, and says whether that worked.
+    Stopped(bool),
+    /// Its machine knows that it is to destroy itself at this time, or never.
+    Armed(Option<Timestamp>),
+    Failed(Redacted),
+    /// Its machine does not exist any more.
+    Gone,
+    /// A person asks for another try.
+    Retry,
+    /// It goes on without its last outputs.
+    Discard,
+}
+
+impl ClusterState {
+    #[doc(hidden)]
+    pub fn fold_job(
+        &mut self,
+        slot: &LogicalNodeId,
+        attempt: AttemptId,
+        change: &JobChange,
+        now: Timestamp,
+    ) -> Verdict {
+        let stop = self.record(slot).and_then(|it| it.of_attempt(attempt)?.job()?.stop);
+        if let (JobChange::Started(Some(ago)), Some(Stop { noticed_at, prices, .. })) =
+            (change, stop)
+        {
+            let [running, stopped] = [prices.0, prices.1].map(|it| it.map_or(0, Money::micros));
+            let unnoticed = Millis::new(ago.get().saturating_sub(now.since(noticed_at).get()));
+            let saved = Money::from_micros(running.saturating_sub(stopped));
+            self.refunds.push((slot.group.clone(), saved, unnoticed));
+        }
+        self.with(slot, attempt, now, |f| {
+            let needs_lease = !matches!(
+                change,
+                JobChange::Terms(_) | JobChange::Admit(_) | JobChange::Halt | JobChange::Abandon
+            );
+            if needs_lease && f.record.stage.lease().is_none() {
+                return Verdict::Stale;
+            }
+            apply(f, change);
+            Verdict::Applied
+        })
+    }
+
+    /// Notes the rented machines that are stopped, run again, or have destroyed themselves.
+    pub(super) fn fold_machines(
+        &mut self,
+        round: &ListingContext,
+        owned: &[OwnedLease],
+        is_complete: bool,
+        now: Timestamp,
+    ) {
+        if !self.prices().providers.contains_key(&round.provider) {
+            return;
+        }
+        let listed: BTreeMap<_, _> = owned.iter().map(|it| (&it.lease.id, &it.lease)).collect();
+        let records = self.groups().flat_map(|(_, group)| group.records());
+        let rented = records.filter(|it| it.spec.provider == round.provider && it.has_machine());
+        for record in rented.cloned().collect::<Vec<_>>() {
+            let Some(lease) = record.stage.lease() else { continue };
+            let (slot, job) = (&record.slot, record.job());
+            let Some(seen) = listed.get(&lease.id) else {
+                let ended = job.and_then(|job| job.destroys_at).filter(|at| *at < round.asked_at);
+                if let Some((at, price)) = ended.filter(|_| is_complete).zip(lease.price()) {
+                    self.refunds.push((slot.group.clone(), price, now.since(at)));
+                    let _applied =
+                        self.fold_job(slot, record.attempt, &JobChange::Armed(None), now);
+                }
+                continue;
+            };
+            let is_stopped = seen.handle.get(ProviderMetadata::STOPPED).is_some();
+            let is_fresh = job.is_none_or(|job| job.switched_at < round.asked_at);
+            let is_repriced = is_stopped && seen.price() != lease.price();
+            if is_fresh && (is_stopped != record.is_machine_stopped() || is_repriced) {
+                let _applied = self.with(slot, record.attempt, now, |f| {
+                    if is_stopped {
+                        stopped(f, seen.price());
+                    } else {
+                        started(f);
+                    }
+                    Verdict::Applied
+                });
+            }
+        }
+    }
+}
+
+fn apply(f: &mut NodeUpdate<'_>, change: &JobChange) {
+    let (now, session, own) = (f.now, f.record.next_session, f.record.own_failures());
+    let job = f.record.job_mut();
+    match change {
+        JobChange::Terms(terms) => {
+            if job.terms.outputs != terms.outputs {
+                (job.is_final_before, job.setback) = (None, None);
+            }
+            job.terms = terms.clone();
+        }
+        JobChange::Admit(roster) => job.admitted = Some(roster.clone()),
+        JobChange::Launch(failures) => {
+            job.launch = Some(session);
+            let backoff = &mut f.record.backoff;
+            backoff.failures = backoff.failures.saturating_add(failures.saturating_sub(own));
+        }
+        JobChange::Halt => halt(f),
+        JobChange::Abandon => {
+            (job.launch, job.admitted) = (None, None);
+            f.record.forget_failures();
+            if f.record.may_own() {
+                let _begun = begin_delete(f, DeleteReason::Rerun);
+            }
+        }
+        JobChange::Release => job.release = Release::Due,
+        JobChange::Prepared => (job.prepared_at, job.setback) = (Some(now), None),
+        &JobChange::Fetched { files, bytes, before } => {
+            job.fetched = Some(Fetched { at: now, files, bytes });
+            (job.is_final_before, job.setback) = (before, None);
+        }
+        JobChange::Started(_) => {
+            (job.switched_at, job.setback) = (now, None);
+            started(f);
+        }
+        JobChange::Stopped(has_worked) => {
+            job.switched_at = now;
+            if *has_worked {
+                stopped(f, price(f.record));
+            }
+        }
+        JobChange::Armed(at) => job.destroys_at = *at,
+        JobChange::Failed(why) => {
+            let tries = job.setback.as_ref().map_or(0, |it| it.tries).saturating_add(1);
+            job.setback = Some(Setback { tries, at: now, why: why.clone() });
+        }
+        JobChange::Retry => job.setback = None,
+        JobChange::Gone | JobChange::Discard => {
+            (job.is_final_before, job.setback) = (Some(session), None);
+            if *change == JobChange::Gone && f.record.is_live() && !f.record.is_open() {
+                let lost = classify::lost(now, "its machine is gone, with what was not fetched");
+                classify::fail(f, lost, Remains::Nothing);
+            }
+        }
+    }
+}
+
+/// A rented machine is kept. Any other lease is cheap, and a container has its addresses for good.
+fn halt(f: &mut NodeUpdate<'_>) {
+    let keeps_machine = f.record.has_machine() && !f.record.is_releasing();
+    let job = f.record.job_mut();
+    (job.launch, job.admitted) = (None, None);
+    if keeps_machine && f.record.is_completed() {
+        f.enter(stages::without_workload(f.record.stage.clone()));
+    } else if !keeps_machine && (f.record.may_own() || f.record.is_released()) {
+        let _begun = begin_delete(f, DeleteReason::Rerun);
+    }
+}
+
+fn price(record: &NodeRecord) -> Option<Money> {
+    record.stage.lease()?.price()
+}
+
+fn stopped(f: &mut NodeUpdate<'_>, of_disk: Option<Money>) {
+    let new = Stop {
+        noticed_at: f.now,
+        before: f.record.next_session,
+        prices: (price(f.record), None),
+        is_over: false,
+    };
+    let job = f.record.job_mut();
+    let stop = job.stop.filter(|stop| !stop.is_over).unwrap_or(new);
+    job.stop = Some(Stop { prices: (stop.prices.0, of_disk), ..stop });
+    // A stopped machine cannot act on its deadline.
+    job.destroys_at = None;
+    reprice(&mut f.record.stage, of_disk);
+}
+
+fn started(f: &mut NodeUpdate<'_>) {
+    let job = f.record.job_mut();
+    let Some(stop) = &mut job.stop else { return };
+    (stop.is_over, job.setback) = (true, None);
+    let running = stop.prices.0;
+    reprice(&mut f.record.stage, running);
+    if !f.record.stage.is_ready() {
+        // The time for which it was stopped does not count against the timeout of its stage.
+        f.record.since = f.now;
+    }
+}
+
+fn reprice(stage: &mut NodeStage, price: Option<Money>) {
+    match stage {
+        NodeStage::LeaseCreated { lease, .. }
+        | NodeStage::EndpointKnown { lease, .. }
+        | NodeStage::BootstrapRunning { lease, .. }
+        | NodeStage::SwactorJoined { lease, .. }
+        | NodeStage::HandedOff { lease, .. }
+        | NodeStage::Dormant { lease, .. }
+        | NodeStage::Failed {
+            remains: Remains::Lease { lease } | Remains::Session { lease, .. },
+            ..
+        } => {
+            *lease = lease.with_price(price);
+        }
+        NodeStage::New
+        | NodeStage::LeaseRequested
+        | NodeStage::Failed { remains: Remains::Nothing, .. }
+        | NodeStage::Destroyed { .. } => {}
+    }
+}

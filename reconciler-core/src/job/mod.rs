@@ -1,0 +1,24 @@
+//! The rules for groups that start together, for outputs, and for rented machines that are done.
+//!
+//! [`decide`] runs before each pass and marks records, and the rules for nodes act on those marks.
+//! [`chore`] names the work that is no step of a node, such as a transfer. A chore follows from the
+//! journaled record and can be repeated, so a new driver simply does it again.
+//!
+//! This module is not part of the public API.
+#![allow(missing_docs, reason = "internal")]
+
+mod chores;
+mod rules;
+mod together;
+
+pub(crate) use self::rules::is_closing;
+pub use self::{
+    chores::{Chore, Deadline, after_failure, chore, deadline},
+    rules::{JobDecision, concerned, decide, next_due, release_time},
+};
+pub use crate::{
+    desired::settings::job::{JobTerms, Outputs},
+    fold::job::JobChange,
+    observed::node::job::{Fetched, JobFacts, Roster, Setback},
+    reconcile::node::job::JobWait,
+};

@@ -1,0 +1,113 @@
+//! Gives records the terms of their group, and returns the machines of completed jobs.
+
+use alloc::vec::Vec;
+
+use super::{JobChange, JobTerms, together};
+use crate::{
+    cost::Gate,
+    desired::{ClusterShape, GroupKind},
+    id::{AttemptId, LogicalNodeId},
+    observed::{ClusterState, GroupState, NodeRecord, NodeStage},
+    time::Timestamp,
+};
+
+/// Pass it to [`ClusterState::fold_job`]. Those of one call belong in one commit.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct JobDecision {
+    pub slot: LogicalNodeId,
+    pub attempt: AttemptId,
+    pub change: JobChange,
+    /// The node that made it necessary.
+    pub cause: Option<LogicalNodeId>,
+}
+
+impl JobDecision {
+    pub fn new(record: &NodeRecord, change: JobChange) -> Self {
+        Self { slot: record.slot.clone(), attempt: record.attempt, change, cause: None }
+    }
+}
+
+/// The records of jobs and of rented machines. A run of services that rents nothing has none to scan.
+pub fn concerned(observed: &ClusterState) -> impl Iterator<Item = &NodeRecord> {
+    let rents = !observed.prices().providers.is_empty();
+    let is_job = |record: &NodeRecord| record.policy.kind == GroupKind::Job || record.job.is_some();
+    let groups = observed.groups().map(|(_, group)| group).filter(move |group| {
+        rents || group.deleting() > 0 || group.records().next().is_some_and(|first| is_job(first))
+    });
+    let records = groups.flat_map(|group| group.records().map(AsRef::as_ref));
+    records.filter(move |record| is_job(record) || record.has_machine())
+}
+
+pub fn decide(observed: &ClusterState, desired: &ClusterShape, now: Timestamp) -> Vec<JobDecision> {
+    let terms =
+        |record| Some(JobDecision::new(record, JobChange::Terms(new_terms(record, desired)?)));
+    let mut decisions: Vec<_> = concerned(observed).filter_map(terms).collect();
+    let is_done =
+        |record: &&NodeRecord| release_time(record, observed, desired).is_some_and(|at| at <= now);
+    decisions.extend(
+        concerned(observed).filter(is_done).map(|it| JobDecision::new(it, JobChange::Release)),
+    );
+    let mut gate = Gate::of(observed, desired);
+    for wanted in desired.groups() {
+        // The nodes of a failed update keep their revision, which may differ in `together`.
+        let first = observed.group(&wanted.group).and_then(|group| group.records().next());
+        if first.is_some_and(|record| record.spec.is_together()) {
+            decisions.extend(together::decide(observed, wanted, gate.as_mut()));
+        }
+    }
+    decisions
+}
+
+/// The next time at which [`decide`] has work although nothing has changed.
+pub fn next_due(observed: &ClusterState, desired: &ClusterShape) -> Option<Timestamp> {
+    concerned(observed).filter_map(|record| release_time(record, observed, desired)).min()
+}
+
+fn new_terms(record: &NodeRecord, desired: &ClusterShape) -> Option<JobTerms> {
+    let (group, none) = (&record.slot.group, JobTerms::default());
+    let wanted = desired.group(group).filter(|_| record.is_live() || record.may_own())?;
+    let theirs = desired.settings(group).map_or(&none, |settings| &settings.job);
+    let ours = record.job().map_or(&none, |job| &job.terms);
+    // Another revision may write to another folder.
+    let applies = wanted.revision == record.revision || ours.outputs.is_none();
+    (applies && ours != theirs && !record.is_released()).then(|| theirs.clone())
+}
+
+/// When the machine of a completed job is destroyed. `None` if it is kept, or gone already.
+pub fn release_time(
+    record: &NodeRecord,
+    observed: &ClusterState,
+    desired: &ClusterShape,
+) -> Option<Timestamp> {
+    let NodeStage::Dormant { completed: Some(ended), .. } = record.stage else { return None };
+    let (terms, name) = (&record.job()?.terms, &record.slot.group);
+    let is_rented = observed.prices().providers.contains_key(&record.spec.provider);
+    let is_busy = record.is_releasing() || record.has_unfetched_outputs() || !record.is_live();
+    if !is_rented || is_busy || record.is_released() || new_terms(record, desired).is_some() {
+        return None;
+    }
+    let (group, wanted) = (observed.group(name)?, desired.group(name)?);
+    // If one node fails, the others run again.
+    let ended_peers = || group.records().filter(|it| it.is_completed() || it.is_stranded()).count();
+    if record.spec.is_together() && ended_peers() < wanted.count as usize {
+        return None;
+    }
+    // A group that has no outputs at all has probably written its results to another folder.
+    let is_safe = || terms.outputs.is_some() && has_files(group);
+    terms.release_after.map(|time| ended.after(time)).or_else(|| is_safe().then_some(ended))
+}
+
+/// True if no node of a job runs or has failed, and the driver is still bringing its results home.
+pub(crate) fn is_closing(group: &GroupState) -> bool {
+    let has_ended = |record: &NodeRecord| {
+        let stop = record.job().and_then(|job| job.stop).filter(|_| record.stage.has_workload());
+        record.is_completed() || stop.is_some_and(|stop| stop.before == record.next_session)
+    };
+    let goes_on = |record: &NodeRecord| record.lasting_setback().is_none() && record.hold.is_none();
+    group.records().all(|it| it.outputs().is_some() && has_ended(it) && goes_on(it))
+        && group.records().any(|it| it.has_unfetched_outputs() || it.is_releasing())
+}
+
+fn has_files(group: &GroupState) -> bool {
+    group.records().filter_map(|record| record.job()?.fetched).any(|fetched| fetched.files > 0)
+}

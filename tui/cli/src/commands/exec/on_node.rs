@@ -1,0 +1,73 @@
+//! `levelhead on-node`: the commands that a driver runs in a node.
+
+use std::{fs::File, io, os::fd::AsFd as _, path::PathBuf};
+
+use executor_kit::{interfaces, template::DATA_VAR};
+use executor_source::outputs;
+use tui_session::output::{
+    exit::{Exit, Failure, Outcome},
+    print,
+};
+
+#[derive(Debug, clap::Subcommand)]
+pub(crate) enum OnNode {
+    /// Send a folder of the node's data.
+    Send {
+        /// The folder.
+        folder: String,
+        /// Leave out the files that are being written.
+        #[arg(long)]
+        running: bool,
+    },
+    /// Receive the files that a folder of the node's data lacks.
+    Receive {
+        /// The folder.
+        folder: String,
+    },
+    /// Print this machine's address on a network interface, if it has one.
+    Address {
+        /// The interface.
+        interface: String,
+    },
+    /// Keep a container running for other commands.
+    Idle,
+}
+
+pub(crate) fn run(verb: &OnNode) -> Outcome {
+    serve(verb)
+        .map(|()| Exit::Done)
+        .map_err(|error| Failure::new(Exit::Unavailable, error.to_string()))
+}
+
+fn serve(verb: &OnNode) -> io::Result<()> {
+    let data = || {
+        std::env::var_os(DATA_VAR)
+            .map(PathBuf::from)
+            .ok_or(io::Error::other("the node has no {data}"))
+    };
+    // The standard handle would search all bytes for line ends.
+    let (from, to) =
+        (&mut io::stdin().lock(), &mut File::from(io::stdout().as_fd().try_clone_to_owned()?));
+    match verb {
+        OnNode::Send { folder, running } => {
+            // A larger pipe needs fewer switches between the processes.
+            rustix::pipe::fcntl_setpipe_size(&*to, 1 << 20).map(drop).unwrap_or_default();
+            outputs::send_all(&data()?.join(folder), *running, from, to)
+        }
+        OnNode::Receive { folder } => {
+            let damaged = outputs::receive_missing(&data()?.join(folder), from, to)?.left_out.pop();
+            damaged.map_or(Ok(()), |it| {
+                Err(io::Error::other(format!("{} did not arrive", it.display())))
+            })
+        }
+        OnNode::Address { interface } => {
+            print::line(
+                interfaces::address_on(interface).map(|it| it.to_string()).unwrap_or_default(),
+            );
+            Ok(())
+        }
+        OnNode::Idle => loop {
+            std::thread::park();
+        },
+    }
+}

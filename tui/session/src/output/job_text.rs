@@ -1,0 +1,55 @@
+//! Words the outputs and the rented machines of jobs.
+
+use driver_protocol::status::{JobView, MachineState};
+
+use super::{escape, style};
+
+/// A line for each node with outputs or with an idle machine, and one for the first rental to end.
+pub fn lines(jobs: &[JobView]) -> Vec<String> {
+    let in_use = jobs.iter().filter(|job| job.machine == Some(MachineState::InUse));
+    let first = in_use.filter_map(|job| Some((job.until?, &job.slot))).min();
+    let ends = first
+        .map(|(at, slot)| format!("{slot}: the offer of its machine ends on {}", style::time(at)));
+    jobs.iter().filter_map(line).chain(ends).collect()
+}
+
+/// True if a person should look.
+pub fn is_problem(job: &JobView) -> bool {
+    job.problem.is_some() || (job.machine == Some(MachineState::Idle) && job.until.is_none())
+}
+
+fn line(job: &JobView) -> Option<String> {
+    let outputs = job.outputs.as_ref().map(|folder| match job.fetched {
+        None => format!("nothing fetched to {folder} yet"),
+        Some(fetched) if fetched.files == 0 => "no files in its outputs".to_owned(),
+        Some(fetched) => {
+            let noun = if fetched.files == 1 { "file" } else { "files" };
+            format!("{} {noun} in {folder}, fetched {}", fetched.files, style::time(fetched.at))
+        }
+    });
+    let parts: Vec<_> =
+        outputs.into_iter().chain(job.problem.clone()).chain(machine(job)).collect();
+    let warning = if is_problem(job) { "warning: " } else { "" };
+    (!parts.is_empty())
+        .then(|| format!("{warning}{}: {}", job.slot, escape::line(&parts.join("; "))))
+}
+
+fn machine(job: &JobView) -> Option<String> {
+    let price = job.price_per_hour.as_ref().map(|it| format!(" at {it}/h")).unwrap_or_default();
+    Some(match (job.machine?, job.until) {
+        (MachineState::InUse, _) => return None,
+        (MachineState::Released, _) => "its machine is released".to_owned(),
+        (MachineState::Stopped, _) => format!("its machine is stopped, and keeps its disk{price}"),
+        (MachineState::Idle, Some(at)) => {
+            format!("its machine is still rented{price} until {}", style::time(at))
+        }
+        (MachineState::Idle, None) => {
+            let advice = if job.outputs.is_some() {
+                "correct `outputs.from`"
+            } else {
+                "set `outputs` or `release_after`"
+            };
+            format!("its machine is still rented{price}; {advice}, or run `levelhead down`")
+        }
+    })
+}
