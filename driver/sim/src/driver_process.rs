@@ -44,7 +44,8 @@ pub(crate) fn begin(shared: &SharedSim) -> DriverProcess {
     let Ok(driver) = driver else { return DriverProcess { number, inbox: unbounded_channel().0 } };
     let published = driver.handle().published();
     let check = SimCheck { shared: shared.clone(), process: number };
-    let (driver, inbox) = driver.with_preflight(Arc::new(check)).into_parts();
+    let (mut driver, inbox) = driver.with_preflight(Arc::new(check)).into_parts();
+    driver.set_transport(crate::world::training::transport(shared.clone()));
     shared.with(|sim| {
         let fence = sim.disk.fence();
         sim.log(&format!("driver {number} starts with fence {fence}"));

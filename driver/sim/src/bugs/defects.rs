@@ -44,6 +44,10 @@ pub enum Defect {
     MissingIsZero,
     /// `down_after` is read as a millisecond.
     DelaySkipped,
+    /// `together` is read as false.
+    TogetherIgnored,
+    /// A fetch reports success, and has brought nothing.
+    FetchFaked,
     /// A window is read as an hour long.
     WindowMisread,
     /// The supply check lets every image pass.
@@ -93,6 +97,8 @@ impl Defect {
             Self::TtlForgotten => "ttl-ends",
             Self::RestartsForgotten => "restarts-budgeted",
             Self::MissingIsZero | Self::DelaySkipped => "count-follows-load",
+            Self::TogetherIgnored => "starts-together",
+            Self::FetchFaked => "outputs-kept",
             Self::WindowMisread => "disrupts-in-window",
             Self::VerdictIgnored => "image-verified",
             Self::VerdictCached => "update-verified-first",

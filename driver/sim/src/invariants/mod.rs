@@ -6,6 +6,7 @@ pub(crate) mod changes;
 pub(crate) mod commits;
 pub(crate) mod effects;
 pub(crate) mod history;
+mod jobs;
 pub(crate) mod limits;
 pub(crate) mod liveness;
 pub(crate) mod placement;

@@ -248,7 +248,25 @@ const OF_TRAFFIC: [Invariant; 2] = [
 ];
 
 /// The invariants of a script with a setup.
-const OF_SETUP: [Invariant; 19] = [
+const OF_SETUP: [Invariant; 22] = [
+    invariant(
+        "starts-together",
+        "jobs",
+        "With `together`, no node starts before all are set up, or again while a peer still runs",
+        super::jobs::starts_together,
+    ),
+    invariant(
+        "outputs-kept",
+        "jobs",
+        "No lease is destroyed before its last outputs are fetched",
+        super::jobs::outputs_kept,
+    ),
+    invariant(
+        "paying-stops",
+        "jobs",
+        "A completed job with outputs rents nothing once the run has settled",
+        super::jobs::paying_stops,
+    ),
     invariant(
         "count-follows-load",
         "limits",

@@ -80,6 +80,7 @@ pub(crate) struct Spend {
 pub(crate) struct Truth {
     pub(crate) lives: BTreeMap<Uuid, Life>,
     pub(crate) spend: Spend,
+    pub(crate) training: super::jobs::Training,
     /// When each group got its first lease since it last had a count of zero.
     pub(crate) first_lease: BTreeMap<GroupId, u64>,
     /// When the count, the revision or the power of each group last changed.
@@ -199,6 +200,7 @@ pub(crate) fn applied(sim: &mut Simulation, call: &Call, is_new: bool) {
             life.started_at.get_or_insert(now);
             (life.has_run, life.failures, life.unready) = (true, (call.process, 0), None);
         });
+        super::jobs::started(sim, call);
     }
     let lease = sim.resources.leases.get(&lease_id(call.attempt.uuid)).filter(|_| is_new);
     let is_wanted = sim.disk.shape().is_some_and(|row| row.shape.wanted(&call.slot).is_some());

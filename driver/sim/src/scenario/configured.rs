@@ -11,6 +11,7 @@ use super::{
 use crate::world::{
     config::{CRON, HOURLY_DOLLARS},
     hosts::HOSTS,
+    training::TRAIN,
 };
 
 impl Script {
@@ -35,6 +36,7 @@ impl Script {
         one_off(&setup, groups, &mut script.actions, &mut Rng::new(seed, "one-off"));
         roll_back(groups, inputs, &mut script.actions, &mut Rng::new(seed, "releases"));
         autoscale(&mut setup, groups, &mut script.actions, &mut Rng::new(seed, "autoscale"));
+        train(&mut setup, inputs, &mut Rng::new(seed, "training"));
         let rng = &mut Rng::new(seed, "timing");
         if rng.one_in(3) {
             schedule(&mut setup, inputs, &mut script.actions, rng);
@@ -129,6 +131,32 @@ fn schedule(
             _ => (at, Input::Exit(format!("{CRON}-0"), rng.one_in(3).into())),
         };
         inputs.push(Timed { at, input });
+    }
+}
+
+/// Adds the job that starts together to some scripts, with exits, losses and changes of it.
+fn train(setup: &mut Setup, inputs: &mut Vec<Timed>, rng: &mut Rng) {
+    if setup.supply || !rng.one_in(2) {
+        return;
+    }
+    let own = if setup.host_nodes.is_some() { "own" } else { "strict" };
+    let (provider, count) = (if rng.one_in(3) { own } else { "rented" }, rng.between(1, 3));
+    setup.training = Some((provider.to_owned(), small(count)));
+    if provider == "rented" {
+        setup.max_per_hour = setup.max_per_hour.map(|limit| limit + count * HOURLY_DOLLARS);
+    } else {
+        setup.host_nodes = setup.host_nodes.map(|nodes| nodes + 1);
+    }
+    for _ in 0..rng.between(2, 10) {
+        let slot = format!("{TRAIN}-{}", rng.below(count));
+        let input = match rng.below(10) {
+            0 => Input::Revise(TRAIN.to_owned(), small(rng.below(3))),
+            1 => Input::Scale(TRAIN.to_owned(), small(rng.below(4))),
+            2 => Input::Restart(slot),
+            3 => Input::Vanish(slot),
+            _ => Input::Exit(slot, rng.one_in(2).into()),
+        };
+        inputs.push(Timed { at: rng.below(LENGTH_MS), input });
     }
 }
 

@@ -37,6 +37,8 @@ pub struct Setup {
     pub writer: Option<String>,
     /// A service with `autoscale`, and its `max`. Its `min` is 0, and a node carries a load of 1.
     pub autoscale: Option<(String, u32)>,
+    /// The provider and the count of the job `train`, which starts together and has outputs.
+    pub training: Option<(String, u32)>,
     /// In dollars. A rented lease costs 36 dollars an hour, or one dollar in 100 seconds.
     pub max_per_hour: Option<u64>,
     pub max_total: Option<u64>,

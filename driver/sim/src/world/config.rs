@@ -18,6 +18,7 @@ use super::{
     hosts::{HOSTS, OWN},
     images::image,
     provider::capabilities,
+    training::{self, TRAIN},
 };
 use crate::{
     bugs::defects::Defect,
@@ -55,7 +56,10 @@ pub(crate) struct ConfigFile {
 impl ConfigFile {
     pub(crate) fn new(setup: &Setup, groups: &[Group], defect: Option<Defect>) -> Self {
         let nodes = setup.host_nodes.filter(|_| defect != Some(Defect::CapacityDropped));
-        let factory = |kind| Arc::new(Factory { kind, nodes, defect }) as Arc<dyn ProviderFactory>;
+        let factory = |kind| {
+            Arc::new(Factory { kind, nodes, has_files: setup.training.is_some(), defect })
+                as Arc<dyn ProviderFactory>
+        };
         let cron = setup.schedule.map(|_| Group {
             name: CRON.to_owned(),
             count: 1,
@@ -65,9 +69,15 @@ impl ConfigFile {
             after: None,
             probed: false,
         });
+        let train = setup.training.clone().map(training::group);
         Self {
             setup: setup.clone(),
-            groups: groups.iter().chain(&cron).map(|group| (group.clone(), 0)).collect(),
+            groups: groups
+                .iter()
+                .chain(&cron)
+                .chain(&train)
+                .map(|group| (group.clone(), 0))
+                .collect(),
             registry: ProviderRegistry::new(["strict", RENTED, OWN].map(factory)),
             providers: BTreeMap::new(),
             defect,
@@ -142,6 +152,9 @@ impl ConfigFile {
             add(&format!("provider = '{provider}'"));
         }
         add(&autoscale::keys(setup, name, self.defect));
+        if name == TRAIN {
+            add(&training::keys(self.defect));
+        }
         if setup.east.contains(name) {
             add("placement.require.zone = 'east'");
         }
@@ -187,6 +200,8 @@ struct Factory {
     kind: &'static str,
     /// The capacity of each host.
     nodes: Option<u32>,
+    /// True if outputs can be fetched from a rented lease.
+    has_files: bool,
     defect: Option<Defect>,
 }
 
@@ -215,7 +230,7 @@ impl ProviderFactory for Factory {
     }
 
     fn runs_on_hosts(&self, _options: &ProviderOptions) -> bool {
-        self.kind == OWN
+        self.kind == OWN || (self.kind == RENTED && self.has_files)
     }
 
     fn rents_machines(&self, _options: &ProviderOptions) -> bool {

@@ -12,3 +12,4 @@ pub(crate) mod provider;
 pub(crate) mod resources;
 pub(crate) mod signal;
 pub(crate) mod store;
+pub(crate) mod training;

@@ -90,6 +90,9 @@ impl SimProvider {
             let dollar =
                 if self.defect == Some(Defect::PriceUnderstated) { 100_000 } else { 1_000_000 };
             Money::from_micros(HOURLY_DOLLARS * dollar).store_as_price(&mut facts);
+            if request.slot.group.as_str() == super::training::TRAIN {
+                facts.insert(ProviderMetadata::RESTARTS_IN_PLACE.into(), "2".into());
+            }
         }
         ProviderMetadata::new(facts)
     }

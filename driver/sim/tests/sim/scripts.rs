@@ -111,6 +111,17 @@ fn defects_of_autoscaling_are_found() {
 }
 
 #[test]
+fn defects_of_jobs_are_found() {
+    let steps =
+        json!([[30, {"exit": ["train-1", 1]}], [46, crash()], [200, {"vanish": "train-0"}]]);
+    for provider in ["rented", "strict"] {
+        let script = script(&json!({}), &json!({"training": [provider, 3]}), &steps);
+        assert_found("together-ignored", script.clone());
+        assert_found("fetch-faked", script);
+    }
+}
+
+#[test]
 fn defects_of_changes_are_found() {
     let (plain, supply) = (json!({}), json!({"supply": true}));
     let steps = json!([[90, {"revise": ["web", 1]}], [100, crash()]]);

@@ -1,0 +1,95 @@
+//! Invariants of the job that starts together and has outputs.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use reconciler_core::{effect::CommandKind, id::Uuid};
+
+use super::{
+    history::Call,
+    registry::{CheckResult, unless},
+    truth::healthy,
+};
+use crate::{
+    scenario::event::Event,
+    simulation::Simulation,
+    world::{
+        config::RENTED,
+        resources::{Origin, lease_id},
+        training::TRAIN,
+    },
+};
+
+/// An attempt and its session.
+type Workload = (Uuid, Option<u64>);
+
+#[derive(Default)]
+pub(crate) struct Training {
+    /// The attempts that have written since their outputs were last fetched.
+    pub(crate) unfetched: BTreeSet<Uuid>,
+    /// For a healthy workload and a rank, the workloads of that rank that have run beside it.
+    met: BTreeMap<(Workload, u32), BTreeSet<Workload>>,
+}
+
+/// Records a start that was applied.
+pub(super) fn started(sim: &mut Simulation, call: &Call) {
+    let is_late = sim.now() > call.deadline || call.process + 1 < sim.processes.len();
+    if call.slot.group.as_str() != TRAIN || is_late {
+        return;
+    }
+    sim.truth.training.unfetched.insert(call.attempt.uuid);
+    let leases = sim.resources.leases.values().filter(|it| it.slot.group == call.slot.group);
+    let running: Vec<_> = leases
+        .filter(|it| it.attempt == call.attempt.uuid || healthy(sim, it.attempt).is_some())
+        .collect();
+    for (one, other) in running.iter().flat_map(|one| running.iter().map(move |it| (one, it))) {
+        let met = sim.truth.training.met.entry(((one.attempt, one.session), other.slot.index));
+        met.or_default().insert((other.attempt, other.session));
+    }
+}
+
+pub(super) fn starts_together(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Written(written) = event else { return Ok(()) };
+    if let Some(((_, rank), _)) = sim.truth.training.met.iter().find(|(_, met)| met.len() > 1) {
+        return Err(format!("{TRAIN}-{rank} has started again beside a peer that never stopped"));
+    }
+    let mut starts =
+        written.commit.intents.iter().filter(|it| it.action.kind() == CommandKind::StartBootstrap);
+    let Some(start) = starts.find(|it| it.slot.group.as_str() == TRAIN) else { return Ok(()) };
+    let size =
+        sim.disk.shape().and_then(|row| row.shape.wanted(&start.slot)).map_or(0, |it| it.count);
+    let records = written.all.iter().chain(sim.disk.records());
+    let set_up =
+        records.filter(|it| it.slot.group == start.slot.group && it.stage.endpoint().is_some());
+    let ranks: BTreeSet<_> = set_up.map(|it| it.slot.index).collect();
+    unless((0..size).any(|rank| !ranks.contains(&rank)), || {
+        format!("{} starts, but only {ranks:?} of {size} nodes are set up", start.slot)
+    })
+}
+
+pub(super) fn outputs_kept(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Entered(call) = event else { return Ok(()) };
+    let attempt = &call.attempt.uuid;
+    let is_unfetched = sim.truth.training.unfetched.contains(attempt)
+        && sim.resources.leases.contains_key(&lease_id(*attempt));
+    let is_excused = sim.history.lacked.contains(attempt)
+        || sim.truth.lives.get(attempt).is_some_and(|it| it.was_misreported || it.was_left_behind);
+    unless(call.kind == CommandKind::DestroyLease && is_unfetched && !is_excused, || {
+        format!("{} is destroyed with outputs that were not fetched", call.slot)
+    })
+}
+
+pub(super) fn paying_stops(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Settled { .. } = event else { return Ok(()) };
+    let rented = sim
+        .resources
+        .leases
+        .values()
+        .filter(|it| it.provider == RENTED && it.origin == Origin::Ours);
+    let mut of_job = rented
+        .filter(|it| it.slot.group.as_str() == TRAIN && !sim.history.lacked.contains(&it.attempt));
+    let left = of_job.find(|it| {
+        sim.disk.record(&it.slot).is_some_and(|record| record.is_completed())
+            && sim.truth.lives.get(&it.attempt).is_some_and(|life| !life.was_misreported)
+    });
+    left.map_or(Ok(()), |it| Err(format!("{} has completed, and is still rented", it.slot)))
+}
