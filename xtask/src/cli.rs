@@ -35,7 +35,7 @@ pub(crate) enum Verb {
     },
     /// Run one benchmark, or all of them
     Bench {
-        /// core, journal, loop, processes, docker, console, service, https, logs, ssh, deploy, peers, rented, kubernetes or etcd
+        /// core, journal, loop, processes, docker, console, service, https, logs, ssh, deploy, peers, outputs, rented, kubernetes or etcd
         name: Option<String>,
         /// The levelhead binary that `service` and the benchmarks listed after it measure [default: a new release build]
         #[arg(long, value_name = "PATH")]
@@ -107,6 +107,8 @@ pub(crate) enum Verb {
         #[arg(long, default_value_t = 50)]
         rounds: u32,
     },
+    /// Train with the `torchrun` on PATH, on the mock of Vast.ai and on SSH hosts; needs root
+    Torch,
     /// Kill the driver during up, update and down on each remote provider; needs root
     Kills {
         /// Number of kills for each provider

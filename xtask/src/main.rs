@@ -60,6 +60,7 @@ fn dispatch(verb: Verb) -> Result<()> {
         Verb::Sweep { points } => long::repeat(&shell, "sweep", "LEVELHEAD_SWEEP_POINTS", points),
         Verb::Failovers { faults, seed } => long::failovers(&shell, faults, seed),
         Verb::VastCli => long::vast_cli(&shell),
+        Verb::Torch => long::torch(&shell),
         Verb::Kills { kills } => {
             long::repeat(&shell, "driver_kills", "LEVELHEAD_DRIVER_KILLS", kills)
         }

@@ -5,6 +5,7 @@ mod etcd;
 mod https;
 mod kubernetes;
 mod logs;
+mod outputs;
 mod peers;
 mod service;
 mod ssh;

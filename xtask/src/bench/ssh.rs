@@ -99,6 +99,7 @@ pub(super) fn run(shell: &Shell, name: &str, binary: Option<&Path>) -> Result<()
     if env::var_os(ISOLATED).is_some() {
         return match name {
             "deploy" => compare_deploys(&binary),
+            "outputs" => super::outputs::compare(&binary),
             "peers" => peers::compare(shell, &binary),
             _ => compare_starts(&binary),
         };

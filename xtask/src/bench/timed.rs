@@ -18,8 +18,18 @@ const BENCHES: [(&str, &str, &str); 6] = [
 ];
 
 /// The benchmarks that measure a whole binary.
-const OF_A_BINARY: [&str; 9] =
-    ["service", "https", "logs", "ssh", "deploy", "peers", "rented", "kubernetes", "etcd"];
+const OF_A_BINARY: [&str; 10] = [
+    "service",
+    "https",
+    "logs",
+    "ssh",
+    "deploy",
+    "peers",
+    "outputs",
+    "rented",
+    "kubernetes",
+    "etcd",
+];
 
 /// Runs the benchmark called `name`, or all of them.
 pub(crate) fn run(shell: &Shell, name: Option<&str>, binary: Option<&Path>) -> Result<()> {
@@ -50,8 +60,9 @@ pub(crate) fn run(shell: &Shell, name: Option<&str>, binary: Option<&Path>) -> R
     if name.is_none_or(|name| name == "etcd") {
         etcd::run(shell, binary)?;
     }
-    for case in
-        ["ssh", "deploy", "peers"].into_iter().filter(|it| name.is_none_or(|name| name == *it))
+    for case in ["ssh", "deploy", "peers", "outputs"]
+        .into_iter()
+        .filter(|it| name.is_none_or(|name| name == *it))
     {
         ssh::run(shell, case, binary)?;
     }
