@@ -13,7 +13,7 @@ use checkpoint::{
 use reconciler_core::{
     checkpoint::{RecoveryLane, StepMark},
     effect::{CommandKind, Intent, NodeManagerCommand, idempotency_key},
-    id::{Fence, OperationId, StepId},
+    id::{AttemptId, AttemptOrdinal, Fence, OperationId, StepId, Uuid},
     observed::{
         DeleteReason, Deletion, Endpoint, LeaseFacts, LeaseId, MemberFacts, NodeRecord, NodeStage,
         ProviderMetadata,
@@ -104,8 +104,8 @@ fn row_that_a_forgotten_host_has_left_does_not_block_its_successor() {
     let home = home();
     let dir = home.path().join("run");
     let (mut journal, fence) = begun(&dir);
-    let mut next = record(0, 2);
-    next.stage = serving().stage;
+    let mut next = serving();
+    next.attempt = AttemptId { ordinal: AttemptOrdinal::new(2), uuid: Uuid::from_bytes([2; 16]) };
     let key = idempotency_key(next.attempt.uuid, CommandKind::CreateLease, "");
     let create = Intent { attempt: next.attempt, key, ..intent(2, 1, 0, fence) };
     persist(&mut journal, Commit { intents: vec![create], ..put(next.clone()) }).unwrap();

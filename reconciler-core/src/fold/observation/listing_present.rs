@@ -221,7 +221,7 @@ impl ClusterState {
                     .filter(|old| !listed.iter().any(|one| is_same(one, old)) && !is_adopted(old));
                 listed.extend(hidden.cloned().collect::<Vec<_>>());
             }
-            let gone = complete && before.as_ref().is_some_and(|b| !b.is_empty());
+            let gone = before.as_ref().is_some_and(|b| !b.is_empty());
             if listed.is_empty() && !gone {
                 continue;
             }
