@@ -9,7 +9,7 @@ use crate::{
     desired::ClusterShape,
     id::{GroupId, ProviderName},
     money::Money,
-    observed::ClusterState,
+    observed::{ClusterState, GroupState, NodeRecord},
     time::{Millis, Timestamp},
 };
 
@@ -64,6 +64,17 @@ impl Meter {
     }
 }
 
+/// True if no node of a job runs or has failed, and the driver is still bringing its results home.
+fn is_closing(group: &GroupState) -> bool {
+    let has_ended = |record: &NodeRecord| {
+        let stop = record.job().and_then(|job| job.stop).filter(|_| record.stage.has_workload());
+        record.is_completed() || stop.is_some_and(|stop| stop.before == record.next_session)
+    };
+    let goes_on = |record: &NodeRecord| record.lasting_setback().is_none() && record.hold.is_none();
+    group.records().all(|it| it.outputs().is_some() && has_ended(it) && goes_on(it))
+        && group.records().any(|it| it.has_unfetched_outputs() || it.is_releasing())
+}
+
 impl Ledger {
     /// The ledger for the present leases and limits, or `None` if this one still applies.
     pub fn updated(
@@ -87,8 +98,7 @@ impl Ledger {
             Some((name.clone(), start.min(now)))
         };
         let started: BTreeMap<_, _> = budget.ttl.keys().filter_map(clock).collect();
-        let is_closing =
-            |name: &&GroupId| state.group(name).is_some_and(|it| crate::job::is_closing(it));
+        let is_closing = |name: &&GroupId| state.group(name).is_some_and(|it| is_closing(it));
         let closing: Vec<_> = started.keys().filter(is_closing).cloned().collect();
         // Leases without a price are of interest only next to a price or a limit.
         let is_shown = budget.limits_money() || self.has_prices() || rate.total() > Money::ZERO;

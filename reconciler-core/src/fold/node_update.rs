@@ -70,7 +70,7 @@ impl NodeUpdate<'_> {
         let (to, emptied) =
             (self.record.stage.name(), leased && self.record.stage.lease().is_none());
         if emptied {
-            self.record.job = None;
+            self.record.job = self.record.job_without_lease();
         }
         if from != to || emptied {
             self.record.since = self.now;

@@ -201,10 +201,7 @@ fn successor(record: &NodeRecord, spec: LogicalNodeSpec, now: Timestamp) -> Node
     if same {
         next.revived.clone_from(&record.revived);
         crash_loop::inherit(&mut next, record);
-        if let Some(old) = record.job().filter(|job| job.fetched.is_some()) {
-            let job = next.job_mut();
-            (job.terms, job.fetched) = (old.terms.clone(), old.fetched);
-        }
+        next.job = record.job_without_lease();
     }
     next
 }

@@ -11,7 +11,6 @@ mod chores;
 mod rules;
 mod together;
 
-pub(crate) use self::rules::is_closing;
 pub use self::{
     chores::{Chore, Deadline, after_failure, chore, deadline},
     rules::{JobDecision, concerned, decide, next_due, release_time},

@@ -97,17 +97,6 @@ pub fn release_time(
     terms.release_after.map(|time| ended.after(time)).or_else(|| is_safe().then_some(ended))
 }
 
-/// True if no node of a job runs or has failed, and the driver is still bringing its results home.
-pub(crate) fn is_closing(group: &GroupState) -> bool {
-    let has_ended = |record: &NodeRecord| {
-        let stop = record.job().and_then(|job| job.stop).filter(|_| record.stage.has_workload());
-        record.is_completed() || stop.is_some_and(|stop| stop.before == record.next_session)
-    };
-    let goes_on = |record: &NodeRecord| record.lasting_setback().is_none() && record.hold.is_none();
-    group.records().all(|it| it.outputs().is_some() && has_ended(it) && goes_on(it))
-        && group.records().any(|it| it.has_unfetched_outputs() || it.is_releasing())
-}
-
 fn has_files(group: &GroupState) -> bool {
     group.records().filter_map(|record| record.job()?.fetched).any(|fetched| fetched.files > 0)
 }

@@ -20,7 +20,7 @@ fn outputs_have_several_spellings_and_keep_the_revision() {
 fn invalid_keys_are_refused() {
     for (lines, words) in [
         ("outputs = '../out'", "must be in {data}"),
-        ("outputs = '/root/out'", "must be in {data}"),
+        ("outputs = '/srv/out'", "must be in {data}"),
         ("outputs = '~/out'", "must be in {data}"),
         ("outputs = { to = 'results' }", "name a folder"),
         ("outputs = { from = 'out', every = '10ms' }", "too short"),

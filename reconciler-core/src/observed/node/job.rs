@@ -96,6 +96,15 @@ impl NodeRecord {
         self.job.get_or_insert_default()
     }
 
+    /// What outlasts its lease: where its outputs are, if any were fetched.
+    pub(crate) fn job_without_lease(&self) -> Option<alloc::boxed::Box<JobFacts>> {
+        let job = self.job().filter(|job| job.fetched.is_some())?;
+        Some(
+            JobFacts { terms: job.terms.clone(), fetched: job.fetched, ..JobFacts::default() }
+                .into(),
+        )
+    }
+
     pub fn outputs(&self) -> Option<&Outputs> {
         self.job()?.terms.outputs.as_ref()
     }
