@@ -126,3 +126,9 @@ fn groups_that_restart_together_keep_their_order() {
     let outcome = run(&Scenario { seed: 1, bug: None, groups, inputs });
     assert!(outcome.broken.is_none(), "{:?}", outcome.broken);
 }
+
+/// This seed scales down a group that starts together, while other effects delay the stops.
+#[test]
+fn smaller_group_starts_after_its_old_ranks_have_stopped() {
+    assert_invariants([1_798_455_553_277_142]);
+}

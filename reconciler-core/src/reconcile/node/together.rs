@@ -15,13 +15,22 @@ pub(crate) struct Unit<'a> {
     wanted: &'a RunNodeGroupSpec,
     /// The current attempt of each desired slot.
     slots: Vec<Option<&'a NodeRecord>>,
+    /// A node beyond the count that still runs, and could join the next start with its old rank.
+    leaver: Option<&'a LogicalNodeId>,
 }
 
 impl<'a> Unit<'a> {
     pub(crate) fn of(observed: &'a ClusterState, wanted: &'a RunNodeGroupSpec) -> Self {
         let state = observed.group(&wanted.group);
         let record = |index| state?.record(index).map(AsRef::as_ref);
-        Self { wanted, slots: (0..wanted.count).map(record).collect() }
+        let mut all = state.into_iter().flat_map(|group| group.records());
+        let leaver =
+            all.find(|it| it.slot.index >= wanted.count && it.may_run() && !it.is_cut_off());
+        Self {
+            wanted,
+            leaver: leaver.map(|it| &it.slot),
+            slots: (0..wanted.count).map(record).collect(),
+        }
     }
 
     pub(crate) fn members(&self) -> impl Iterator<Item = &'a NodeRecord> {
@@ -76,5 +85,6 @@ impl<'a> Unit<'a> {
             let is_off = self.wanted.power.is_off(record.slot.index) || record.is_cut_off();
             is_idle && !has_steps && !is_off && record.blocking_hold().is_none()
         })
+        .or_else(|| self.leaver.cloned())
     }
 }
