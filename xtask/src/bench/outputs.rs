@@ -15,7 +15,7 @@ const JOB: &str =
 pub(super) fn compare(binary: &Path) -> Result<()> {
     let rig = Rig::start_at(binary, vec![HOST.into()], "", JOB)?;
     rig.sh(&format!("head -c 1GB /dev/urandom >payload; {}", levelhead("up")))?;
-    let scp = format!("scp -q -F ssh_config {HOST}:\"$PWD/payload\" copy");
+    let scp = format!("scp -O -q -F ssh_config {HOST}:\"$PWD/payload\" copy");
     let commands = [levelhead("run web"), format!("{scp}; sync copy"), scp];
     let mut times = [(); 3].map(|()| Vec::new());
     for _ in 0..ROUNDS {
