@@ -119,7 +119,7 @@ impl Ledger {
         Some(Self { at: now, groups, orphans, unpriced, started, closing, resets, restarts })
     }
 
-    /// Takes back the spend of machines that turn out to have been off. True if there was any.
+    /// Subtracts the spend of machines that turn out to have been off. True if there was any.
     #[doc(hidden)]
     pub fn refund(&mut self, state: &mut ClusterState, now: Timestamp) -> bool {
         if state.refunds.is_empty() {

@@ -132,3 +132,9 @@ fn groups_that_restart_together_keep_their_order() {
 fn smaller_group_starts_after_its_old_ranks_have_stopped() {
     assert_invariants([1_798_455_553_277_142]);
 }
+
+/// This seed loses the host of a job that is being stopped, and gets it back after the replacement.
+#[test]
+fn old_copy_of_a_job_does_not_wait_for_a_fetch() {
+    assert_invariants([1_798_459_198_281_112]);
+}

@@ -90,7 +90,7 @@ impl ClusterState {
                 set_outage(old, &outages, now);
             }
             if let Some(at) = next_to_clean(f.record) {
-                let old = f.record.left_behind.remove(at);
+                let mut old = f.record.left_behind.remove(at);
                 let lease = old.stage.lease().map(|it| it.id.as_str().into()).unwrap_or_default();
                 let event = Box::new(EventKind::CameBack(lease));
                 f.emit(EventKind::Beside(old.attempt.ordinal, event));
@@ -99,6 +99,8 @@ impl ClusterState {
                     f.record.deletion = old.deletion;
                     f.enter(old.stage);
                 } else {
+                    // Its successor owns the slot's results. Its own files stay in the host's slot data.
+                    old.job = None;
                     f.record.second = Some(Box::new(SurgeAttempt::new(old)));
                 }
             }
