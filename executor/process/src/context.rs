@@ -147,6 +147,13 @@ impl ProcessContext {
         Arc::clone(locked(&self.attempt_locks).entry(attempt).or_default())
     }
 
+    /// True once after a recent effect on `attempt`, whose files are then in the kernel's cache.
+    pub(super) fn follows_effect(&self, attempt: Uuid) -> bool {
+        let entered =
+            locked(&self.attempt_locks).get(&attempt).and_then(|it| locked(&it.entered).take());
+        entered.is_some_and(|at| at.elapsed() < Duration::from_secs(1))
+    }
+
     /// Drops the state of a destroyed attempt, and remembers that this process destroyed it.
     pub(super) fn release(&self, attempt: Uuid) {
         locked(&self.attempt_locks).remove(&attempt);
@@ -240,6 +247,8 @@ pub(super) fn owned_by(
 pub(crate) struct AttemptLock {
     busy: Mutex<()>,
     cancelled: AtomicBool,
+    /// When an effect last began, until an inspection follows it.
+    entered: Mutex<Option<Instant>>,
     command: Mutex<Option<(Pid, Arc<OwnedFd>)>>,
     /// When a watch saw the workload exit, and whether it is known to have left no process behind.
     exit: Mutex<Option<(Instant, bool)>>,
@@ -248,7 +257,12 @@ pub(crate) struct AttemptLock {
 impl AttemptLock {
     /// Waits until no other effect of this attempt is in progress.
     pub(super) fn enter(&self) -> MutexGuard<'_, ()> {
+        self.note_effect();
         locked(&self.busy)
+    }
+
+    pub(super) fn note_effect(&self) {
+        *locked(&self.entered) = Some(Instant::now());
     }
 
     /// Kills a running verify command or hook, then waits for the lock.

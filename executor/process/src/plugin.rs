@@ -1,6 +1,6 @@
 //! Implements the two plugin traits for local processes.
 //!
-//! Every call touches the file system or waits, so it runs on a blocking thread. A call that has
+//! A call that writes files or waits runs on a blocking thread. A call that has
 //! started runs to completion even if its caller stops waiting, so no effect is left half done.
 
 use std::{sync::Arc, time::Duration};
@@ -172,6 +172,12 @@ impl ProviderPlugin for ProcessPlugin {
         if self.provider.has_released(attempt.uuid) {
             return Box::pin(std::future::ready(Inspection::Absent));
         }
+        // Waking another thread would cost more than these reads.
+        if self.provider.follows_effect(attempt.uuid)
+            && let Some(found) = inspect::inspect_plain(&self.provider, run, slot, attempt)
+        {
+            return Box::pin(std::future::ready(found));
+        }
         let (slot, leased) = (slot.clone(), lease.is_some());
         let job = move |provider: &ProcessContext| {
             inspect::inspect(provider, run, &slot, attempt, leased)
@@ -237,6 +243,11 @@ impl ProvisionPlugin for ProcessPlugin {
         _lease: &'a LeaseFacts,
         _workload: &'a ProviderMetadata,
     ) -> BoxFuture<'a, Result<(), EffectFailure>> {
+        let (provider, attempt) = (&self.provider, ctx.attempt.uuid);
+        if provider.running(attempt).is_some() && provider.fence.current() == Some(ctx.fence) {
+            provider.attempt_lock(attempt).note_effect();
+            return Box::pin(std::future::ready(Ok(())));
+        }
         let ctx = ctx.clone();
         self.quick_effect(move |provider| session::complete(provider, &ctx))
     }

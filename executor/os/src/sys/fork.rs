@@ -17,7 +17,7 @@ const CLONE_INTO_CGROUP: u64 = 0x2_0000_0000;
 /// The kernel's `struct clone_args`.
 #[repr(C)]
 #[derive(Default)]
-struct CloneArgs {
+pub(super) struct CloneArgs {
     flags: u64,
     pidfd: u64,
     child_tid: u64,
@@ -29,6 +29,17 @@ struct CloneArgs {
     set_tid: u64,
     set_tid_size: u64,
     cgroup: u64,
+}
+
+impl CloneArgs {
+    pub(super) fn with_cgroup(flags: u64, cgroup: BorrowedFd<'_>) -> Self {
+        Self {
+            flags: flags | CLONE_INTO_CGROUP,
+            exit_signal: libc::SIGCHLD.unsigned_abs().into(),
+            cgroup: cgroup.as_raw_fd().unsigned_abs().into(),
+            ..Self::default()
+        }
+    }
 }
 
 /// Held only by the shim, which never starts a thread. Its forked children may therefore run
@@ -46,12 +57,7 @@ impl SingleThread {
     /// child.
     pub fn fork(&self, cgroup: Option<BorrowedFd<'_>>) -> io::Result<Option<Pid>> {
         let pid = if let Some(cgroup) = cgroup {
-            let args = CloneArgs {
-                flags: CLONE_INTO_CGROUP,
-                exit_signal: libc::SIGCHLD.unsigned_abs().into(),
-                cgroup: cgroup.as_raw_fd().unsigned_abs().into(),
-                ..CloneArgs::default()
-            };
+            let args = CloneArgs::with_cgroup(0, cgroup);
             // SAFETY: `args` has the kernel's layout. Without `CLONE_VM` and a stack this is a
             // fork: the child has its own copy of the memory, and no other thread can have left a
             // lock held in it.
@@ -66,15 +72,27 @@ impl SingleThread {
     }
 }
 
-/// Replaces this process with `program`. Returns only if that fails.
-pub fn execute(program: &CStr, argv: &[CString], env: &[CString]) -> io::Error {
-    let pointers = |texts: &[CString]| -> Vec<*const c_char> {
-        texts.iter().map(|text| text.as_ptr()).chain([ptr::null()]).collect()
-    };
-    let (argv, env) = (pointers(argv), pointers(env));
-    // SAFETY: both arrays end with a null pointer, and point to C strings that outlive the call.
-    unsafe { libc::execve(program.as_ptr(), argv.as_ptr(), env.as_ptr()) };
-    io::Error::last_os_error()
+/// The arguments of `execve`, prepared so that a child need not allocate.
+pub struct Program<'a> {
+    path: &'a CStr,
+    argv: Vec<*const c_char>,
+    env: Vec<*const c_char>,
+}
+
+impl<'a> Program<'a> {
+    pub fn new(path: &'a CStr, argv: &'a [CString], env: &'a [CString]) -> Self {
+        let pointers = |texts: &[CString]| -> Vec<*const c_char> {
+            texts.iter().map(|text| text.as_ptr()).chain([ptr::null()]).collect()
+        };
+        Self { path, argv: pointers(argv), env: pointers(env) }
+    }
+
+    /// Replaces this process. Returns only if that fails.
+    pub fn execute(&self) -> io::Error {
+        // SAFETY: both arrays end with a null pointer, and point to C strings that outlive `self`.
+        unsafe { libc::execve(self.path.as_ptr(), self.argv.as_ptr(), self.env.as_ptr()) };
+        io::Error::last_os_error()
+    }
 }
 
 /// Ends this process without running exit handlers, which belong to the program that it was forked

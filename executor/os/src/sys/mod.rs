@@ -8,9 +8,10 @@ mod helper;
 mod name_service;
 mod reactor;
 mod signals;
+mod vfork;
 
 pub use accounts::{Account, account, group_id, groups_of, switch_user};
-pub use fork::{SingleThread, execute, exit_now};
+pub use fork::{Program, SingleThread, exit_now};
 pub use helper::{
     GATEWAY_MODE, PROXY_MODE, SHIM_VAR, close_inherited, helper_mode, prepare_runtime,
     runs_on_start, withhold_inherited,

@@ -79,10 +79,13 @@ impl Limits {
         Self { resources: RESOURCES.map(read).to_vec(), umask }
     }
 
-    /// Applies them to the calling process, as far as its own hard limits allow.
-    pub(crate) fn apply(&self) -> rustix::io::Result<()> {
-        for (resource, &(current, maximum)) in RESOURCES.into_iter().zip(&self.resources) {
-            if setrlimit(resource, Rlimit { current, maximum }).is_err() {
+    /// Applies them to the calling process, which has `inherited`, as far as its hard limits allow.
+    pub(crate) fn apply(&self, inherited: &Self) -> rustix::io::Result<()> {
+        let pairs = self.resources.iter().zip(&inherited.resources);
+        for (resource, (&(current, maximum), own)) in RESOURCES.into_iter().zip(pairs) {
+            if (current, maximum) != *own
+                && setrlimit(resource, Rlimit { current, maximum }).is_err()
+            {
                 let maximum = getrlimit(resource).maximum;
                 let current = current.into_iter().chain(maximum).min();
                 setrlimit(resource, Rlimit { current, maximum })?;

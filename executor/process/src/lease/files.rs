@@ -51,6 +51,9 @@ const HOOK_EXIT: &str = "hook.exit";
 
 /// The format version of these files. Any other version is rejected.
 const FORM: u32 = 1;
+/// Room for a usual record.
+const FILE_LEN: usize = 1_000;
+
 /// A bound on reads, far above the size of any file that this provider writes.
 const FILE_LEN_MAX: u64 = 64 * 1024;
 const HOST: &str = "127.0.0.1";
@@ -334,13 +337,18 @@ fn parse<T: DeserializeOwned>(path: &Path, bytes: &[u8]) -> Result<T, Problem> {
 }
 
 fn read_bytes(path: &Path) -> Result<Option<Vec<u8>>, Problem> {
-    let file = match OpenOptions::new().read(true).custom_flags(libc::O_NOFOLLOW).open(path) {
+    let mut file = match OpenOptions::new().read(true).custom_flags(libc::O_NOFOLLOW).open(path) {
         Ok(file) => file,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(Problem::io("read", path)(error)),
     };
-    let mut bytes = Vec::with_capacity(512);
-    file.take(FILE_LEN_MAX).read_to_end(&mut bytes).map_err(Problem::io("read", path))?;
+    let mut bytes = vec![0; FILE_LEN];
+    let len = file.read(&mut bytes).map_err(Problem::io("read", path))?;
+    bytes.truncate(len);
+    // A short read of a regular file has reached its end.
+    if len == FILE_LEN {
+        file.take(FILE_LEN_MAX).read_to_end(&mut bytes).map_err(Problem::io("read", path))?;
+    }
     Ok(Some(bytes))
 }
 

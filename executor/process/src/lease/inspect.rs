@@ -5,7 +5,7 @@
 //! this process destroyed it.
 
 use reconciler_core::{
-    effect::{ExitStatus, Inspection, Listing, OwnedLease, Site, WorkloadState},
+    effect::{ExitStatus, HookSight, Inspection, Listing, OwnedLease, Site, WorkloadState},
     id::{AttemptId, LogicalNodeId, Uuid},
     redact::Redacted,
 };
@@ -45,6 +45,35 @@ pub(crate) fn inspect(
         Err(problem) => Err(problem),
     };
     inspection.unwrap_or_else(|problem| Inspection::Unknown { why: problem.message() })
+}
+
+/// Inspects a lease that is new or has a watched workload, with a few reads that wait for nothing.
+/// `None` in any other state.
+pub(crate) fn inspect_plain(
+    provider: &ProcessContext,
+    run: Uuid,
+    slot: &LogicalNodeId,
+    attempt: AttemptId,
+) -> Option<Inspection> {
+    let dir = provider.dir(slot, attempt);
+    let owner = owned_by(&dir, run, slot, attempt).ok()??;
+    let workload = match provider.running(attempt.uuid) {
+        Some(workload) => WorkloadState::Running { workload },
+        None if dir.is_starting().ok()?
+            || dir.started().ok()?.is_some()
+            || was_spawned(&dir).ok()? =>
+        {
+            return None;
+        }
+        None => WorkloadState::Absent,
+    };
+    let (lease, endpoint) = (owner.lease(), Some(owner.endpoint()));
+    dir.hook().ok()?.is_none().then_some(Inspection::Present {
+        lease,
+        endpoint,
+        workload,
+        hook: HookSight::Nothing,
+    })
 }
 
 fn absent(

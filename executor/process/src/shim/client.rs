@@ -55,6 +55,9 @@ const TRIES: u32 = 8;
 /// The pause before a shim that could not be replaced is tried again.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
+/// How long connections are kept for further requests. A shim does not exit while it has one.
+const KEEP_OPEN: Duration = Duration::from_millis(50);
+
 /// The shims of one provider, whether or not they are running.
 #[derive(Debug)]
 pub(crate) struct Shim {
@@ -75,6 +78,8 @@ struct Link {
     /// `Some` while a thread monitors the shim; true if a shim may have been started since it last
     /// connected.
     monitor: Mutex<Option<bool>>,
+    /// The connections that await no reply. `Some` while their closing is scheduled.
+    idle: Arc<Mutex<Option<Vec<Connection>>>>,
 }
 
 /// A process that the shim started.
@@ -83,7 +88,12 @@ pub(crate) struct Spawned {
     connection: Connection,
 }
 
-struct Connection(BufReader<UnixStream>, Vec<u8>);
+#[derive(Debug)]
+struct Connection {
+    reader: BufReader<UnixStream>,
+    line: Vec<u8>,
+    timeout: Option<Duration>,
+}
 
 /// When a request starts a shim.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -119,6 +129,7 @@ impl Shim {
         let record = Record::Workload { fields, ports: owner.ports.values().copied().collect() };
         let tag = Tag::new(&dir.mark(), owner.attempt, Role::Workload);
         let spawned = self.start(dir, tag, launch, record)?;
+        self.own.keep(spawned.connection);
         self.monitor();
         Ok(spawned.process)
     }
@@ -201,12 +212,27 @@ impl Shim {
 
 impl Link {
     fn new(dir: PathBuf, socket: PathBuf) -> Arc<Self> {
-        Arc::new(Self { dir, socket, monitor: Mutex::new(None) })
+        Arc::new(Self { dir, socket, monitor: Mutex::new(None), idle: Arc::default() })
+    }
+
+    /// Keeps a connection for the next request, for a moment.
+    fn keep(&self, connection: Connection) {
+        let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };
+        let schedule_closing = || {
+            let idle = Arc::downgrade(&self.idle);
+            runtime.spawn(async move {
+                tokio::time::sleep(KEEP_OPEN).await;
+                drop(idle.upgrade().map(|idle| locked(&idle).take()));
+            });
+            Vec::new()
+        };
+        locked(&self.idle).get_or_insert_with(schedule_closing).push(connection);
     }
 
     fn sync(&self, dir: &LeaseDir) -> Result<(), Problem> {
         let sent = self.send(&Request::Sync { lease: dir.name().to_owned() }, Need::Never);
-        let reply = sent.and_then(|sent| sent.map(|mut it| it.receive(REPLY_TIMEOUT)).transpose());
+        let receive = |mut it: Connection| it.receive(REPLY_TIMEOUT).map(|_| self.keep(it));
+        let reply = sent.and_then(|sent| sent.map(receive).transpose());
         match reply {
             Err(error) if error.kind() == io::ErrorKind::TimedOut => Err(Problem::ShimLost(error)),
             // A shim that has exited will record nothing more.
@@ -253,12 +279,18 @@ impl Link {
 
     /// Delivers a request; `None` if no shim is running and none is needed.
     fn send(&self, request: &Request, need: Need) -> io::Result<Option<Connection>> {
+        let idle = locked(&self.idle).as_mut().and_then(Vec::pop);
+        // A request that was not sent whole has no effect.
+        if let Some(kept) = idle.filter(|it| send(it.reader.get_ref(), request).is_ok()) {
+            return Ok(Some(kept));
+        }
         let mut tries = 0;
         loop {
             let Some(socket) = self.connect(need)? else { return Ok(None) };
             socket.set_write_timeout(Some(REPLY_TIMEOUT))?;
             let sent = send(&socket, request);
-            let mut connection = Connection(BufReader::with_capacity(512, socket), Vec::new());
+            let reader = BufReader::with_capacity(512, socket);
+            let mut connection = Connection { reader, line: Vec::new(), timeout: None };
             match sent.and_then(|()| connection.receive(REPLY_TIMEOUT)) {
                 Ok(_hello) => return Ok(Some(connection)),
                 Err(error) if tries == TRIES || error.kind() == io::ErrorKind::TimedOut => {
@@ -340,8 +372,10 @@ impl Spawned {
 
 impl Connection {
     fn receive(&mut self, timeout: Duration) -> io::Result<Reply> {
-        let Self(reader, line) = self;
-        reader.get_ref().set_read_timeout(Some(timeout.max(Duration::from_millis(1))))?;
+        let Self { reader, line, timeout: set } = self;
+        if set.replace(timeout) != Some(timeout) {
+            reader.get_ref().set_read_timeout(Some(timeout.max(Duration::from_millis(1))))?;
+        }
         match reader.read_until(b'\n', line) {
             Ok(0) => Err(io::ErrorKind::UnexpectedEof.into()),
             Ok(_) => Ok(serde_json::from_slice(&std::mem::take(line))?),

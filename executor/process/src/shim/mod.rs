@@ -16,6 +16,7 @@ mod protocol;
 mod reap;
 mod recover;
 mod server;
+mod spawn;
 mod start;
 mod stream;
 

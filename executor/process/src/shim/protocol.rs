@@ -1,5 +1,5 @@
-//! The messages between driver and shim: lines of JSON on a Unix socket, one request per
-//! connection.
+//! The messages between driver and shim: lines of JSON on a Unix socket, one request at a
+//! time on each connection.
 //!
 //! A shim outlives upgrades, so a newer driver must be able to use an older shim. Add only optional
 //! fields, and raise [`VERSION`] when a driver needs to know whether the shim understands one.

@@ -34,7 +34,7 @@ use super::{
     start::Child,
     stream::Stream,
 };
-use crate::tree::Cgroup;
+use crate::{bootstrap::launch::Limits, tree::Cgroup};
 
 /// Identifies a descriptor in the event loop. Ids are never reused.
 pub(crate) type Id = u64;
@@ -43,6 +43,9 @@ const LISTENER: Id = 0;
 const SIGCHLD: Id = 1;
 /// The default capacity of a pipe.
 const BUFFER_LEN: usize = 64 * 1024;
+/// The usual size of a request, which then takes one read.
+const REQUEST_LEN: usize = 8 * 1024;
+
 /// How soon the removal of a cgroup that was still in use is retried.
 const CGROUP_RETRY: Timespec = Timespec { tv_sec: 1, tv_nsec: 0 };
 
@@ -58,6 +61,11 @@ struct Client {
 /// The state of the shim.
 pub(crate) struct Server {
     pub(super) thread: SingleThread,
+    pub(super) pid: process::Pid,
+    /// Its own limits, which a child inherits.
+    pub(super) limits: Limits,
+    /// `/dev/null`, which is its standard input, output and error between starts.
+    pub(super) null: fs::File,
     /// The path of its socket, which tells its workloads from those of another shim.
     pub(super) socket: PathBuf,
     /// The directory in which cgroups are created; `None` once that has proved impossible.
@@ -109,8 +117,13 @@ pub(crate) fn serve(thread: SingleThread, recover: bool) -> io::Result<()> {
 
 impl Server {
     fn new(thread: SingleThread, socket: PathBuf) -> io::Result<Self> {
+        let null = fs::File::options().read(true).write(true).open("/dev/null")?;
+        rustix::stdio::dup2_stdin(&null)?;
         Ok(Self {
             thread,
+            pid: process::getpid(),
+            limits: Limits::read(None),
+            null,
             socket,
             cgroups_in: Cgroup::own_dir(),
             children: BTreeMap::new(),
@@ -216,6 +229,7 @@ impl Server {
     /// Reads from a client. The request of a driver that has died since is dropped.
     fn read(&mut self, id: Id) {
         let Some(client) = self.clients.get_mut(&id) else { return };
+        client.input.reserve(REQUEST_LEN);
         let read = client.socket.read_to_end(&mut client.input);
         if !read.is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock) {
             return self.disconnect(id);

@@ -1,12 +1,7 @@
-//! Starts one process in the shim.
-//!
-//! The shim forks and goes back to its loop. The child reports a failure through a pipe that
-//! `execve` closes, so a slow start delays no other node.
+//! Starts one process in the shim: gives it pipes and cgroups, records it, and replies.
 
 use std::{
-    convert::Infallible,
-    fs::File,
-    io::{self, PipeReader, PipeWriter, Read as _, Write as _},
+    io::{self, PipeReader, Read as _},
     os::fd::AsFd as _,
     path::Path,
 };
@@ -14,23 +9,18 @@ use std::{
 use executor_os::{
     identity::{Process, identify},
     ports::hold_for_node,
-    sys,
     tag::Tag,
 };
-use executor_plugin::output::open_log;
-use rustix::{
-    process::{self, Pid, Signal},
-    stdio,
-};
+use rustix::process::{self, Pid, Signal};
 use serde_json::json;
 
 use super::{
     protocol::{Record, Reply, Start, Step},
     server::{Id, Server},
+    spawn::{Progress, Spawn},
     stream::{Stream, pipe},
 };
 use crate::{
-    bootstrap::streams,
     lease::files::{LeaseDir, ShimFacts},
     tree::{Cgroup, Quota},
 };
@@ -65,14 +55,28 @@ pub(crate) struct Child {
 }
 
 impl Child {
+    /// Completes the record of a child that has executed its program or failed. Returns the reply.
+    fn confirm(&mut self, mut failure: Option<Reply>) -> Reply {
+        if failure.is_none()
+            && self.kind == Kind::Workload
+            && let Err(problem) = self.dir().confirm_started()
+        {
+            process::kill_process(self.pid, Signal::KILL).unwrap_or_default();
+            failure = Some(Reply::failed(Step::Setup, &problem.into()));
+        }
+        if failure.is_some() {
+            self.kind = Kind::Failed;
+        }
+        failure.unwrap_or_else(|| Reply::Started(self.process.clone()))
+    }
+
     pub(super) fn dir(&self) -> LeaseDir {
         LeaseDir::new(self.lease.as_str().into())
     }
 }
 
 impl Server {
-    /// Handles a `Start` request. The reply follows in [`Self::finish_start`], unless the start
-    /// fails at once.
+    /// Handles a `Start` request. For a fork, the reply follows in [`Self::finish_start`].
     pub(super) fn start(&mut self, client: Id, start: &Start) {
         if let Err(error) = self.try_start(client, start) {
             self.reply(client, &Reply::failed(Step::Setup, &error));
@@ -80,7 +84,7 @@ impl Server {
     }
 
     fn try_start(&mut self, client: Id, start: &Start) -> io::Result<()> {
-        let stdin = if start.launch.open_stdin { pipe()?.1 } else { File::open("/dev/null")? };
+        let stdin = start.launch.open_stdin.then(pipe).transpose()?.map(|(_, both)| both);
         let (mut streams, mut outputs, mut pipes) = (Vec::new(), Vec::new(), Vec::new());
         for name in &start.launch.logs {
             let (read, write) = pipe()?;
@@ -92,29 +96,30 @@ impl Server {
             streams.push(id);
             outputs.push(write);
         }
-        let (errors, report) = io::pipe()?;
-        let id = self.register(&errors)?;
-        let (shim, legacy_cgroups) = (process::getpid(), self.create_legacy_cgroups(start)?);
+        let legacy_cgroups = self.create_legacy_cgroups(start)?;
         let unified = start.launch.quotas.iter().find(|quota| quota.is_unified);
-        let (forked, cgroup) = self.fork(start, unified)?;
-        let Some(pid) = forked else {
-            become_program(start, shim, &legacy_cgroups, &stdin, &outputs, report)
-        };
-        drop((stdin, outputs, report));
+        let spawn =
+            Spawn::new(start, [stdin.as_ref(), outputs.first(), outputs.last()], &legacy_cgroups);
+        let ((pid, progress), cgroup) = self.spawn(start, &spawn, unified)?;
         let recorded = identify(pid).map_err(io::Error::from).and_then(|process| {
             let cgroups_in = cgroup.as_ref().and(self.cgroups_in.clone());
             let cgroups_in = unified.map(|quota| quota.parent.clone()).or(cgroups_in);
             let (log_max_bytes, socket) = (start.log_max_bytes, Some(self.socket.clone()));
             let facts = ShimFacts { pipes, log_max_bytes, cgroups_in, socket };
-            write_record(start, &process, &facts).map(|()| process)
+            write_record(start, &process, &facts)?;
+            Ok(match progress {
+                Progress::Over(failure) => (process, None, failure),
+                Progress::Pending(errors) => {
+                    (process, Some((self.register(&errors)?, errors)), None)
+                }
+            })
         });
-        let process = match recorded {
-            Ok(process) => process,
+        let (process, errors, failure) = match recorded {
+            Ok(recorded) => recorded,
             Err(error) => {
                 // A workload that cannot be recorded could not be found again.
                 process::kill_process(pid, Signal::KILL).unwrap_or_default();
                 self.stale_cgroups.extend(cgroup.into_iter().chain(legacy_cgroups));
-                self.close(errors);
                 return Err(error);
             }
         };
@@ -126,9 +131,8 @@ impl Server {
                 Kind::Workload
             }
         };
-        let (lease, tag, errors) = (start.lease.clone(), start.tag, Some((id, errors)));
-        self.starting.insert(id, process.pid);
-        let child = Child {
+        let (lease, tag) = (start.lease.clone(), start.tag);
+        let mut child = Child {
             pid,
             process,
             lease,
@@ -140,6 +144,10 @@ impl Server {
             streams,
             errors,
         };
+        match child.errors {
+            Some((id, _)) => drop(self.starting.insert(id, child.process.pid)),
+            None => self.reply(client, &child.confirm(failure)),
+        }
         self.children.insert(child.process.pid, child);
         Ok(())
     }
@@ -155,35 +163,37 @@ impl Server {
         Ok(created)
     }
 
-    /// Forks into a new cgroup with limits. A node never runs without its limits.
-    fn fork_limited(
+    /// Spawns into a new cgroup with limits. A node never runs without its limits.
+    fn spawn_limited(
         &self,
         start: &Start,
+        spawn: &Spawn<'_>,
         quota: &Quota,
-    ) -> io::Result<(Option<Pid>, Option<Cgroup>)> {
+    ) -> io::Result<((Pid, Progress), Option<Cgroup>)> {
         quota.prepare_parent()?;
         let cgroup = Cgroup::new(&quota.parent, &start.lease, start.tag);
         let dir = cgroup.create()?;
-        let forked = quota.apply(&cgroup).and_then(|()| self.thread.fork(Some(dir.as_fd())));
-        if forked.is_err() {
+        let spawned = quota.apply(&cgroup).and_then(|()| spawn.run(self, Some(dir.as_fd())));
+        if spawned.is_err() {
             cgroup.remove();
         }
-        Ok((forked?, Some(cgroup)))
+        Ok((spawned?, Some(cgroup)))
     }
 
-    /// Forks into a new cgroup if possible, and without one otherwise.
-    fn fork(
+    /// Spawns into a new cgroup if possible, and without one otherwise.
+    fn spawn(
         &mut self,
         start: &Start,
+        spawn: &Spawn<'_>,
         quota: Option<&Quota>,
-    ) -> io::Result<(Option<Pid>, Option<Cgroup>)> {
+    ) -> io::Result<((Pid, Progress), Option<Cgroup>)> {
         if let Some(quota) = quota {
-            return self.fork_limited(start, quota);
+            return self.spawn_limited(start, spawn, quota);
         }
         if let Some(parent) = &self.cgroups_in {
             let cgroup = Cgroup::new(parent, &start.lease, start.tag);
-            match cgroup.create().and_then(|dir| self.thread.fork(Some(dir.as_fd()))) {
-                Ok(forked) => return Ok((forked, Some(cgroup))),
+            match cgroup.create().and_then(|dir| spawn.run(self, Some(dir.as_fd()))) {
+                Ok(spawned) => return Ok((spawned, Some(cgroup))),
                 Err(error) => {
                     cgroup.remove();
                     let may_pass = [
@@ -200,7 +210,7 @@ impl Server {
                 }
             }
         }
-        Ok((self.thread.fork(None)?, None))
+        Ok((spawn.run(self, None)?, None))
     }
 
     /// Replies to a `Start` request, once the child has executed its program or exited.
@@ -210,19 +220,7 @@ impl Server {
         let Some((_, mut errors)) = child.errors.take() else { return };
         let mut report = Vec::new();
         drop(errors.read_to_end(&mut report));
-        let mut failure: Option<Reply> = serde_json::from_slice(&report).ok();
-        if failure.is_none()
-            && child.kind == Kind::Workload
-            && let Err(problem) = child.dir().confirm_started()
-        {
-            process::kill_process(child.pid, Signal::KILL).unwrap_or_default();
-            failure = Some(Reply::failed(Step::Setup, &problem.into()));
-        }
-        if failure.is_some() {
-            child.kind = Kind::Failed;
-        }
-        let (client, reply) =
-            (child.client, failure.unwrap_or(Reply::Started(child.process.clone())));
+        let (client, reply) = (child.client, child.confirm(serde_json::from_slice(&report).ok()));
         self.reply(client, &reply);
         self.close(errors);
     }
@@ -235,49 +233,4 @@ fn write_record(start: &Start, process: &Process, facts: &ShimFacts) -> io::Resu
     fields.insert("process".to_owned(), json!(process));
     fields.insert("shim".to_owned(), json!(facts));
     Ok(LeaseDir::new(start.lease.as_str().into()).write_starting(&fields)?)
-}
-
-/// Runs in the forked child.
-fn become_program(
-    start: &Start,
-    shim: Pid,
-    cgroups: &[Cgroup],
-    stdin: &File,
-    outputs: &[File],
-    mut report: PipeWriter,
-) -> ! {
-    let entered = cgroups.iter().try_for_each(Cgroup::enter);
-    let entered = entered.map_err(|error| Reply::failed(Step::Setup, &error));
-    let Err(failure) = entered.and_then(|()| execute(start, shim, stdin, outputs));
-    drop(report.write_all(&serde_json::to_vec(&failure).unwrap_or_default()));
-    sys::exit_now(127)
-}
-
-fn execute(start: &Start, shim: Pid, stdin: &File, outputs: &[File]) -> Result<Infallible, Reply> {
-    let launch = &start.launch;
-    let set_up = || -> io::Result<()> {
-        start.tag.apply();
-        process::setsid()?;
-        // The log files show that a start came this far, even if nothing else was recorded.
-        for name in &launch.logs {
-            open_log(&Path::new(&start.lease).join(name))?;
-        }
-        stdio::dup2_stdin(stdin)?;
-        outputs.first().map(stdio::dup2_stdout).transpose()?;
-        outputs.last().map(stdio::dup2_stderr).transpose()?;
-        if let Some(paths) = &launch.streams {
-            streams::adopt(paths, launch.user.as_ref())?;
-        }
-        start.limits.apply()?;
-        let has_shim = process::getppid() == Some(shim);
-        if has_shim { Ok(()) } else { Err(io::ErrorKind::BrokenPipe.into()) }
-    };
-    set_up().map_err(|error| Reply::failed(Step::Setup, &error))?;
-    process::chdir(&launch.workdir).map_err(|errno| Reply::failed(Step::Workdir, &errno.into()))?;
-    if let Some(user) = &launch.user {
-        let switched = sys::switch_user(user.uid, user.gid, &user.groups);
-        switched.map_err(|error| Reply::failed(Step::User, &error))?;
-    }
-    sys::unblock_signals();
-    Err(Reply::failed(Step::Execute, &sys::execute(&launch.program, &launch.argv, &launch.env)))
 }

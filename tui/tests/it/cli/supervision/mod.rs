@@ -7,6 +7,7 @@ mod logs;
 mod merged_logs;
 mod ports;
 mod servers;
+mod system_calls;
 mod trees;
 
 pub(crate) use host::parent_of;
