@@ -1,6 +1,11 @@
 //! Reads calls from standard input, and runs each in a task of its own.
 
-use std::{fs, io, sync::Arc, time::Duration};
+use std::{
+    fs, io,
+    os::fd::{AsFd as _, BorrowedFd, OwnedFd},
+    sync::Arc,
+    time::Duration,
+};
 
 use executor_remote::wire::{
     calls::{Call, Hello, Request, Welcome},
@@ -10,6 +15,7 @@ use executor_remote::wire::{
 use serde_json::Value;
 use tokio::{
     io::{AsyncWriteExt as _, BufReader},
+    net::unix::pipe,
     runtime::{Builder, Handle},
     sync::{Notify, mpsc},
 };
@@ -35,14 +41,16 @@ pub fn serve() -> io::Result<()> {
     // Reading logs blocks on files, so streams get a thread of their own.
     let bulk = Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
     let served = main.block_on(run(bulk.handle()));
-    // A thread may still be blocked on standard input.
+    // A thread may still be blocked on a file.
     main.shutdown_background();
     bulk.shutdown_background();
     served
 }
 
 async fn run(bulk: &Handle) -> io::Result<()> {
-    let mut stdout = tokio::io::stdout();
+    // Tokio's own standard streams pass every byte through another thread, and a search for line ends.
+    let stdin = pipe::Receiver::from_owned_fd_unchecked(non_blocking(io::stdin().as_fd())?)?;
+    let mut stdout = pipe::Sender::from_owned_fd_unchecked(non_blocking(io::stdout().as_fd())?)?;
     stdout.write_all(greeting().as_bytes()).await?;
     stdout.flush().await?;
     let (peer, outbox) = Peer::new();
@@ -59,7 +67,7 @@ async fn run(bulk: &Handle) -> io::Result<()> {
             tokio::spawn(async move { ends.sender.end(result).await });
         }
     };
-    let stdin = BufReader::with_capacity(2 * CHUNK, tokio::io::stdin());
+    let stdin = BufReader::with_capacity(2 * CHUNK, stdin);
     tokio::select! {
         _ = peer.run((stdin, stdout), outbox, PATIENCE, on_call) => {}
         () = outdated.notified() => peer.close(),
@@ -70,6 +78,12 @@ async fn run(bulk: &Handle) -> io::Result<()> {
         close(&host).await;
     }
     Ok(())
+}
+
+/// A copy of a pipe or a socket, for the reactor.
+fn non_blocking(fd: BorrowedFd<'_>) -> io::Result<OwnedFd> {
+    rustix::io::ioctl_fionbio(fd, true)?;
+    fd.try_clone_to_owned()
 }
 
 /// True if the directory was deleted, or another journal has taken the run.

@@ -1,6 +1,6 @@
 //! The calls that concern several hosts, and how their responses are merged.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use executor_plugin::{AccessError, LogRequest, LogSender, NodeRef, UsageSample};
 use executor_remote::host_of;
@@ -12,6 +12,7 @@ use reconciler_core::{
 use tokio::{
     sync::broadcast::{self, error::RecvError},
     task::JoinSet,
+    time::{Instant, sleep_until},
 };
 
 use super::hosts::{Host, Hosts};
@@ -19,16 +20,18 @@ use super::hosts::{Host, Hosts};
 /// Announces that a slot has got a lease on a host.
 pub(super) type Arrival = (LogicalNodeId, Arc<str>);
 
+/// The least time that a slow host gets after half of the hosts have responded.
+const PATIENCE_MIN: Duration = Duration::from_secs(1);
+
 fn crashed(host: &Host) -> Redacted {
     format!("the call to host {} crashed", host.name).into()
 }
 
 /// The leases of all hosts. It is complete only if every host's listing is.
 pub(super) async fn list(hosts: &Hosts, run: Uuid) -> Listing {
-    let listings = hosts.each(|host| async move { host.provider.list_owned(run).await }).await;
     let (mut all, mut gaps) = (Vec::new(), Vec::new());
-    for (host, listing) in listings {
-        match listing.unwrap_or_else(|| Listing::Unknown(crashed(host))) {
+    for (host, listing) in hosts.iter().zip(listings(hosts, run).await) {
+        match listing {
             Listing::Complete(owned) => all.extend(owned),
             Listing::Partial(owned, why) => {
                 all.extend(owned);
@@ -42,6 +45,54 @@ pub(super) async fn list(hosts: &Hosts, run: Uuid) -> Listing {
     } else {
         Listing::Partial(all, gaps.join("; ").into())
     }
+}
+
+/// The listing of each host. One that takes twice as long for its first connection as half of the
+/// hosts did is left out, if nothing suggests that it has a node. The others can then begin.
+async fn listings(hosts: &Hosts, run: Uuid) -> Vec<Listing> {
+    let (began, mut calls) = (Instant::now(), JoinSet::new());
+    for (nth, host) in hosts.iter().cloned().enumerate() {
+        calls.spawn(async move { (nth, host.provider.list_owned(run).await) });
+    }
+    let mut found: Vec<Option<Listing>> = hosts.iter().map(|_| None).collect();
+    loop {
+        let is_plain = |(host, listing): (&Host, &Option<Listing>)| match listing {
+            // Leases that the journal does not expect may be on the slow host too.
+            Some(Listing::Complete(owned)) => owned.is_empty() || host.remote.may_have_leases(),
+            Some(Listing::Partial(..) | Listing::Unknown(_)) => false,
+            None => !host.remote.may_have_leases(),
+        };
+        let each = || hosts.iter().zip(&found);
+        let may_leave = calls.len() * 2 <= found.len()
+            && each().all(|(host, listing)| listing.is_some() || host.remote.is_connecting())
+            && !calls.is_empty()
+            && each().all(is_plain);
+        let patience = async {
+            let until = || Instant::now() + began.elapsed().max(PATIENCE_MIN);
+            sleep_until(*hosts.first_connections_due.get_or_init(until)).await;
+        };
+        tokio::select! {
+            biased;
+            done = calls.join_next() => match done {
+                Some(Ok((nth, listing))) => found[nth] = Some(listing),
+                Some(Err(_crashed)) => {}
+                None => break,
+            },
+            () = patience, if may_leave => break,
+        }
+    }
+    let why = |host: &Host| {
+        if calls.is_empty() {
+            crashed(host)
+        } else {
+            format!("still connecting to host {}", host.name).into()
+        }
+    };
+    hosts
+        .iter()
+        .zip(found)
+        .map(|(host, it)| it.unwrap_or_else(|| Listing::Unknown(why(host))))
+        .collect()
 }
 
 /// Looks for an attempt whose host is not known. A host on which no lease was created cannot have

@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeMap,
     net::SocketAddr,
-    sync::{Arc, Mutex},
+    sync::{Arc, Mutex, OnceLock},
 };
 
 use executor_plugin::{
@@ -37,6 +37,8 @@ pub(super) struct Hosts {
     all: Arc<[Host]>,
     /// The host of each attempt that may have a lease which the driver does not know yet.
     located: Arc<Mutex<BTreeMap<Uuid, String>>>,
+    /// The time from which listings do not wait for hosts that are still connecting.
+    pub(super) first_connections_due: Arc<OnceLock<tokio::time::Instant>>,
 }
 
 impl Hosts {
@@ -54,7 +56,11 @@ impl Hosts {
                 gpus: decl.gpus.clone(),
             }
         });
-        Self { all: hosts.collect(), located: Arc::default() }
+        Self {
+            all: hosts.collect(),
+            located: Arc::default(),
+            first_connections_due: Arc::default(),
+        }
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = &Host> {

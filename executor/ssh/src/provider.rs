@@ -131,6 +131,11 @@ impl Sites for SshProvider {
         self.hosts.iter().filter_map(held).collect()
     }
 
+    fn connect_all(&self, run: Uuid) -> BoxFuture<'_, ()> {
+        let connect = move |host: Host| async move { host.remote.connect(run).await };
+        Box::pin(async move { drop(self.hosts.each(connect).await) })
+    }
+
     fn free_held(&self) -> BoxFuture<'_, Result<(), Redacted>> {
         Box::pin(async move {
             for host in self.hosts.iter().filter(|host| host.remote.held().is_some()) {

@@ -49,6 +49,9 @@ async fn confirm_sites(
     if guard.provider.backend().is_some() {
         return Ok(None);
     }
+    if let Some(sites) = guard.provider.sites() {
+        sites.connect_all(options.uuid).await;
+    }
     guard.provider.list_owned(options.uuid).await;
     let freed = held::free(&guard.name, guard.provider.as_ref(), force).await?;
     if !freed.is_empty() {

@@ -161,6 +161,11 @@ impl RemoteProvider {
         }
     }
 
+    /// True while the outcome of an attempt to connect is open.
+    pub fn is_connecting(&self) -> bool {
+        self.0.connector.current().is_none()
+    }
+
     /// Says who holds the run on the host, if that is another journal.
     pub fn held(&self) -> Option<Redacted> {
         let error = self.0.connector.current()?.err()?;

@@ -23,7 +23,7 @@ use crate::{
     wire::{
         calls::{Call, Hello, Request, Supplies, Welcome},
         frame::{Refusal, expect_greeting},
-        peer::{CHUNK, Ends, Incoming, Peer, Receiver, lost, parse},
+        peer::{Ends, Incoming, Peer, Receiver, lost, parse},
     },
 };
 
@@ -89,7 +89,7 @@ impl Session {
         let last_error = tokio::spawn(last_line(child.stderr.take()));
         let start = async move {
             let (from, to) = child.stdout.take().zip(child.stdin.take()).ok_or_else(lost)?;
-            let mut from = BufReader::with_capacity(2 * CHUNK, from);
+            let mut from = BufReader::new(from);
             expect_greeting(&mut from).await?;
             let (peer, outbox) = Peer::new();
             let (mut ends, pumped) = (peer.call(&hello)?, Arc::clone(&peer));

@@ -215,7 +215,8 @@ impl Peer {
 }
 
 async fn write(mut outbox: Outbox, to: impl AsyncWrite + Unpin) -> io::Result<()> {
-    let mut to = BufWriter::with_capacity(2 * CHUNK, to);
+    // Large items pass the buffer without a copy.
+    let mut to = BufWriter::with_capacity(CHUNK / 2, to);
     loop {
         let frame = tokio::select! {
             biased;

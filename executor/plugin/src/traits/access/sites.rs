@@ -33,6 +33,12 @@ pub trait Sites: Send + Sync {
         BTreeMap::new()
     }
 
+    /// Tries every site, including slow ones that a listing would not wait for.
+    #[doc(hidden)]
+    fn connect_all(&self, _run: reconciler_core::id::Uuid) -> BoxFuture<'_, ()> {
+        Box::pin(std::future::ready(()))
+    }
+
     /// Ends the holds that [`held`](Self::held) reports, so that the next driver can take the sites.
     #[doc(hidden)]
     fn free_held(&self) -> BoxFuture<'_, Result<(), Redacted>> {

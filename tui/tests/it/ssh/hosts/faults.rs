@@ -130,3 +130,23 @@ fn job_that_starts_as_its_host_dies_runs_on_another() {
     world.expect(0, &["run", "digest", "--yes"]);
     assert!(world.events().iter().all(|event| event["kind"] != "hold"), "{:?}", world.events());
 }
+
+#[test]
+fn new_host_that_is_slow_to_log_in_delays_only_its_own_nodes() {
+    let Some(rig) = Rig::start(2) else { return };
+    let gate = rig.dir().join("gate");
+    let (slow, shown) = (Rig::address(2), gate.display());
+    // The first contact asks each host for its platform.
+    let (home, wait) = (rig.home(2), format!("until [ -e {shown} ]; do sleep 0.1; done"));
+    let script = format!("[ \"$HOME\" != {} ] || {wait}; exec /bin/uname \"$@\"", home.display());
+    rig.set_program("uname", &script);
+    let mut world = rig.world(&(rig.provider("own") + &group("web", 2, STATELESS)));
+    world.drive();
+    until_true("the first host has its node", || running_on(&rig, &world, 1) == ["web-0"]);
+    let waits = format!("still connecting to host {slow}");
+    until_true("status names the slow host", || world.run(&["status"]).out.contains(&waits));
+
+    std::fs::write(gate, "").unwrap();
+    world.until_state("converged");
+    assert_eq!(running_on(&rig, &world, 2), ["web-1"]);
+}
