@@ -17,6 +17,11 @@ pub use crate::util::excerpt::excerpt;
 /// The text that replaces a secret.
 pub const MARK: &str = "[redacted]";
 
+/// The word before each line of quoted output. Sanitised text is one line, and front ends that have
+/// room break it here.
+#[doc(hidden)]
+pub const LINE_BREAK: &str = "\u{21b5}";
+
 /// Brackets around an identifier that looks like a credential; see [`identifier`].
 const VERBATIM: [char; 2] = ['\u{27ea}', '\u{27eb}'];
 
@@ -207,6 +212,11 @@ fn may_announce(word: &str) -> bool {
 
 /// Writes one word with its secrets redacted, and returns what is expected next.
 fn push_word(out: &mut String, word: &str, mut next: Next) -> Next {
+    // A secret may be on the line after its key.
+    if word == LINE_BREAK {
+        out.push_str(word);
+        return next;
+    }
     let mut rest = word;
     while !rest.is_empty() {
         (rest, next) = match next {

@@ -208,7 +208,7 @@ fn kill_tagged(tag: Tag) {
 }
 
 fn timed_out(time: Duration) -> Answer {
-    Answer::Failed(format!("timed out after {} ms", time.as_millis()))
+    Answer::Failed(format!("timed out after {}", executor_plugin::duration::shown(time)))
 }
 
 fn to_answer(answer: ProbeAnswer) -> Answer {

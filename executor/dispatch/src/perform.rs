@@ -132,7 +132,7 @@ async fn effect(
             // Let the call finish in the background, since cancelling could leave it half done. Its
             // result is dropped.
             tokio::spawn(rest);
-            let text = format!("timed out after {} ms", timeout.as_millis());
+            let text = format!("timed out after {}", executor_plugin::duration::shown(timeout));
             Err(ambiguous(FailureClass::TimedOut, &text))
         }
         Finish::Crashed(message) => {

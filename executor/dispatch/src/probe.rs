@@ -159,7 +159,7 @@ async fn network_probe(
     let answer = if let Some(answer) = answer {
         answer?.ok_or_else(|| Redacted::new("the probe has no network check"))?
     } else {
-        let text = format!("timed out after {} ms", timeout.as_millis());
+        let text = format!("timed out after {}", executor_plugin::duration::shown(timeout));
         ProbeAnswer::Failed(Redacted::new(&text))
     };
     if let (ProbeAnswer::Failed(_), Some(tunnels)) = (&answer, throttled.provider.tunnels()) {

@@ -113,7 +113,10 @@ impl Program {
             }
             Err(_elapsed) => (
                 FailureClass::TimedOut,
-                format!("the program did not respond within {} ms", limit.as_millis()),
+                format!(
+                    "the program did not respond within {}",
+                    executor_plugin::duration::shown(limit)
+                ),
             ),
         };
         Err(CallError::Broken {

@@ -11,6 +11,7 @@ pub mod atomic_file;
 pub mod boot_files;
 mod compat;
 pub mod documents;
+pub mod duration;
 pub mod gpus;
 pub mod logs;
 pub mod mutex;

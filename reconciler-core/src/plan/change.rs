@@ -167,7 +167,7 @@ fn ends_pause(observed: &ClusterState, wanted: &RunNodeGroupSpec) -> bool {
 
 fn existing(record: &NodeRecord, wanted: &RunNodeGroupSpec) -> Option<(ChangeKind, &'static str)> {
     if record.revision != wanted.revision {
-        return Some((ChangeKind::Replace, "configuration changed"));
+        return Some((ChangeKind::Replace, wanted.spec.difference_from(&record.spec)));
     }
     same_revision(record, wanted).or_else(|| abandoned_candidate(record, wanted))
 }

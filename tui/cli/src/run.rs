@@ -9,7 +9,7 @@ use std::{
 
 use clap::{FromArgMatches as _, error::ErrorKind};
 use driver_config::ProviderRegistry;
-use reconciler_core::redact::excerpt;
+use reconciler_core::{id::GroupId, redact::excerpt};
 use tui_server::{Checkout, CommandLine, Forwarded};
 use tui_session::{
     args::global::OutputFormat,
@@ -74,7 +74,41 @@ pub fn main(catalogue: &ProviderRegistry, serve_host: ServeHost) -> ExitCode {
             cli.global.json,
         );
     };
-    ended(run(verb, &target, serve_host), as_json)
+    let advice = advice_for_group(&verb, &file);
+    let outcome = run(verb, &target, serve_host).map_err(|failure| match advice {
+        Some(hint) if failure.exit == Exit::Invalid => {
+            let text = format!(
+                "there is no file `{}`; this command takes a file, not a group",
+                file.display()
+            );
+            Failure { message: text, excerpt: None, ..failure }.hint(hint)
+        }
+        Some(_) | None => failure,
+    });
+    ended(outcome, as_json)
+}
+
+/// The right commands, if `file` is probably a group, as in Compose's `up web`.
+fn advice_for_group(verb: &Verb, file: &Path) -> Option<String> {
+    let group: GroupId = file.to_str()?.parse().ok()?;
+    let Verb::Run(RunVerb::Change(verb)) = verb else { return None };
+    if file.is_file() || !Path::new("cluster.toml").is_file() {
+        return None;
+    }
+    if matches!(verb, ChangeVerb::Down(_)) {
+        return Some(format!(
+            "`levelhead stop {group}` stops one group, and `levelhead rm {group}` removes it"
+        ));
+    }
+    if matches!(verb, ChangeVerb::Plan { .. }) {
+        return Some("levelhead plan".to_owned());
+    }
+    matches!(verb, ChangeVerb::Up { .. } | ChangeVerb::Apply { .. }).then(|| {
+        format!(
+            "`levelhead up -d` applies the file and leaves unchanged groups alone; \
+             `levelhead start {group}` starts a stopped group"
+        )
+    })
 }
 
 /// Runs the command on the server of `[driver] host`. Returns `None` if it is to run here.
@@ -116,8 +150,9 @@ fn forward(
 
 /// Parses a command line. Help and usage errors come from the parser, so it gets `--color`
 /// beforehand.
-fn parse(words: Vec<OsString>) -> Result<(Cli, PathBuf, Option<CommandLine>), clap::Error> {
-    let mut command = help::command().color(style::requested(&words));
+fn parse(mut words: Vec<OsString>) -> Result<(Cli, PathBuf, Option<CommandLine>), clap::Error> {
+    let color = style::requested(&words);
+    let mut command = help::command_for(&mut words).color(color);
     let words = file_option::normalize(&command, words);
     let matches = command.try_get_matches_from_mut(&words)?;
     let mut cli = Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut command))?;

@@ -66,7 +66,7 @@ pub(crate) fn run(
             print::json(&preview)?;
         } else {
             show(&preview);
-            print::line(format!("next: {again} --confirm {}", preview.hash));
+            print::line(format!("next: {again} --confirm {}", preview.hash.short()));
         }
         return Ok(Exit::Done);
     };

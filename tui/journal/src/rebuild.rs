@@ -52,7 +52,7 @@ pub(crate) fn run(
             print::line("the journal is healthy; there is nothing to repair");
         } else {
             show(&preview, &restore);
-            print::line(format!("next: {again} --confirm {}", preview.hash));
+            print::line(format!("next: {again} --confirm {}", preview.hash.short()));
         }
         return Ok(Exit::Done);
     };

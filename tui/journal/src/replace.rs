@@ -88,7 +88,7 @@ fn replace(
             print::json(&preview)?;
         } else {
             show(&preview, journal);
-            print::line(format!("next: {again} --confirm {}", preview.hash));
+            print::line(format!("next: {again} --confirm {}", preview.hash.short()));
         }
         return Ok(Exit::Done);
     };

@@ -28,6 +28,8 @@ pub struct Visit {
     pub typed: Typed,
     /// Whether the person's stdin and stderr are terminals.
     pub terminals: (bool, bool),
+    #[serde(default)]
+    pub zone: Zone,
     /// The folder below which the files of the command line have the paths of the person's machine.
     pub files_root: String,
     /// The checkout's file, for a verb that uses it in place of the server's.
@@ -103,4 +105,35 @@ pub fn secrets(base: &Path) -> Secrets {
 /// The file which says that the run of `paths` is on another machine, or on its way there.
 pub fn moved_path(paths: &StatePaths) -> PathBuf {
     paths.dir().join("moved.json")
+}
+
+/// A time zone, in a form that another machine can use.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub struct Zone {
+    name: Option<String>,
+    /// Seconds east of UTC, for a machine that does not know the name.
+    offset: i32,
+}
+
+impl Zone {
+    pub fn of_this_machine() -> Self {
+        let now = jiff::ZonedDateTime::now();
+        Self {
+            name: now.time_zone().iana_name().map(str::to_owned),
+            offset: now.offset().seconds(),
+        }
+    }
+}
+
+/// The time on the person's clock.
+pub fn now() -> jiff::ZonedDateTime {
+    let zone = current().and_then(|Visit { zone, .. }| {
+        let named = zone.name.as_deref().and_then(|name| jiff::tz::TimeZone::get(name).ok());
+        named.or_else(|| {
+            jiff::tz::Offset::from_seconds(zone.offset).ok().map(jiff::tz::TimeZone::fixed)
+        })
+    });
+    zone.map_or_else(jiff::ZonedDateTime::now, |zone| {
+        jiff::ZonedDateTime::new(jiff::Timestamp::now(), zone)
+    })
 }

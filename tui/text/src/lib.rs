@@ -7,5 +7,6 @@ pub mod command_hint;
 pub mod explain_rows;
 pub mod help;
 pub mod node_status;
+pub mod quotes;
 pub mod timeline;
 pub mod usage_text;

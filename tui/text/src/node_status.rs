@@ -144,16 +144,30 @@ impl fmt::Display for NodeStatus {
     }
 }
 
-/// The text of an event for people: the stages of a running workload get everyday names.
+/// The text of an event for people. A change of stage says what happened to the node.
 pub fn event_text(event: &EventView) -> String {
-    let names = [
-        (StageName::BootstrapRunning, "starting"),
-        (StageName::SwactorJoined, "joined"),
-        (StageName::HandedOff, "running"),
-        (StageName::Dormant, "stable"),
-    ];
-    let names = names.iter().filter(|_| event.kind == "stage");
-    names.fold(event.text.clone(), |text, (stage, name)| text.replace(stage.as_str(), name))
+    use StageName as S;
+    let Some((attempt, from, to)) = driver_protocol::legacy::stage_change(event) else {
+        return event.text.clone();
+    };
+    let what = match (from, to) {
+        (None, S::New) => "added",
+        (Some(S::Destroyed), S::New) => "new attempt",
+        (Some(S::LeaseRequested), S::New) => "not created",
+        (_, S::New) => "cleaned up",
+        (_, S::LeaseRequested) => "creating",
+        (None | Some(S::New | S::LeaseRequested), S::LeaseCreated | S::EndpointKnown) => "created",
+        (Some(S::LeaseCreated), S::EndpointKnown) => "got an address",
+        (_, S::LeaseCreated | S::EndpointKnown) => "stopped",
+        (_, S::BootstrapRunning) => "starting",
+        (_, S::SwactorJoined) => "started",
+        (_, S::HandedOff) => "running",
+        (Some(S::HandedOff), S::Dormant) => "stable",
+        (_, S::Dormant) => "finished",
+        (_, S::Failed) => "failed",
+        (_, S::Destroyed) => "attempt ended",
+    };
+    format!("{attempt}{what}")
 }
 
 /// True if the node waits on its own or its group's hold, and no retry is scheduled.

@@ -160,7 +160,7 @@ impl StateRef<'_> {
         };
         let Some(confirm) = confirm else { return Ok(view) };
         if confirm != hash {
-            let hint = format!("levelhead release {subject} --confirm {hash}");
+            let hint = format!("levelhead release {subject} --confirm {}", hash.short());
             let message = format!("the hash does not match the current holds on {subject}");
             return Err(Refusal { hint: Some(hint), ..refuse(RefusalKind::Stale, message) });
         }

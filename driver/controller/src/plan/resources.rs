@@ -162,6 +162,7 @@ fn changed_keys(old: &ResourceSpec, new: &ResourceSpec, replaces: bool) -> Vec<C
         let mut keys = spec.keys();
         if let ResourceSpec::Service(service) = spec {
             keys.insert("drain", format!("\"{}\"", service.drain));
+            keys.extend(service.idle_timeout.map(|limit| ("idle_timeout", format!("\"{limit}\""))));
         }
         keys
     });

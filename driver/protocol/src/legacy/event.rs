@@ -44,6 +44,13 @@ fn stage(text: &str) -> EventData {
     }
 }
 
+/// The stages in the released view of an event, which has only its text, after any `attempt N: `.
+pub fn stage_change(event: &crate::EventView) -> Option<(&str, Option<StageName>, StageName)> {
+    let (attempt, text) = event.text.split_at(event.text.find(": ").map_or(0, |at| at + 2));
+    let EventData::Stage { from, to } = stage(text) else { return None };
+    (event.kind == "stage").then_some((attempt, from, to))
+}
+
 fn hold(text: &str) -> Option<EventData> {
     if text.starts_with("no longer") || text.starts_with("released by") {
         return Some(EventData::Released);

@@ -10,4 +10,4 @@ pub(crate) mod plan_wording;
 pub(crate) mod refusal;
 pub(crate) mod run;
 
-pub use event::{event_data, failed_update};
+pub use event::{event_data, failed_update, stage_change};

@@ -101,7 +101,9 @@ fn is_reason(change: &ChangeView) -> bool {
         return true;
     }
     let reason = change.why.split_once("; surge: ").map_or(change.why.as_str(), |(why, _)| why);
+    // Release 0c5449bb also said this of a new image under the same tag.
     REASONS.contains(&reason)
+        || (change.kind == ChangeKind::Replace && reason == "configuration changed")
 }
 
 /// The summary that release 0.1 wrote for `impact`.

@@ -35,16 +35,42 @@ impl ConfigChange {
     pub(crate) fn lines(changes: &[Self], group: Option<&GroupId>) -> Vec<String> {
         let is_of_group =
             |change: &&Self| change.in_group().map(|(name, _)| name) == group.map(GroupId::as_str);
-        changes.iter().filter(is_of_group).map(Self::line).collect()
+        let changes = changes.iter().filter(is_of_group);
+        let has_cause = changes.clone().any(|it| it.forces_replacement && !it.is_derived());
+        changes.filter(|it| !(has_cause && it.is_derived())).map(Self::line).collect()
+    }
+
+    /// True for a key that no file has, and that follows from other changes if there are any.
+    pub fn is_derived(&self) -> bool {
+        self.in_group().is_some_and(|(_, key)| {
+            key == ROLLING_RESTART || key.split('.').take(2).eq(["boot", "services"])
+        })
     }
 
     pub fn line(&self) -> String {
         let key = self.in_group().map_or(self.key.as_str(), |(_, key)| key);
         let note = if self.forces_replacement { " (forces replacement)" } else { "" };
-        match (self.old.as_deref(), self.new.as_deref()) {
+        match (self.old.as_deref().map(as_written), self.new.as_deref().map(as_written)) {
             (Some(old), Some(new)) => format!("~ {key}: {old} -> {new}{note}"),
             (Some(old), None) => format!("- {key}: {old}{note}"),
             (None, new) => format!("+ {key}: {}{note}", new.unwrap_or_default()),
         }
     }
+}
+
+/// The key under which a plan lists a rolling restart.
+pub const ROLLING_RESTART: &str = "rolling restart";
+
+/// Shows the text of a spec as a file has it. A spec escapes `{{port}}` as `{brace}port}`.
+pub fn as_written(text: &str) -> String {
+    // tidy: reads the placeholders of a spec
+    let mut parts = text.split("{brace}");
+    let mut out = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        match part.split_once('}').filter(|(name, _)| !out.ends_with('{') && !name.contains(' ')) {
+            Some((name, rest)) => out.extend(["{{", name, "}}", rest]),
+            None => out.extend(["{", part]),
+        }
+    }
+    out
 }

@@ -120,7 +120,7 @@ async fn http_probe_passes_on_2xx_and_follows_local_redirects() {
         ("/away", "points to another server"),
         ("/odd", "no HTTP"),
         ("/torn", "closed before the response was complete"),
-        ("/late", "timed out after 2000 ms"),
+        ("/late", "timed out after 2s"),
     ];
     for (path, words) in rows {
         assert_fails_with(&run_probe(port, http(path)).await, words);

@@ -37,7 +37,10 @@ pub(crate) async fn run(provider: &DockerContext, call: &ProbeCall) -> ProbeAnsw
     }
     match execute(provider, call).await {
         Ok(None) => {
-            let text = format!("the command timed out after {} ms", call.timeout.as_millis());
+            let text = format!(
+                "the command timed out after {}",
+                executor_plugin::duration::shown(call.timeout)
+            );
             ProbeAnswer::Failed(Redacted::new(&text))
         }
         Ok(Some(Ended { code: Some(0), .. })) => ProbeAnswer::Passed,

@@ -75,8 +75,9 @@ async fn answer(cluster: &Cluster, call: &ProbeCall) -> Result<ProbeAnswer, Stri
             "the command exited with {code}: {}",
             clean(&text, bytes.len() < OUTPUT_MAX)
         )),
-        ExitStatus::Signal(_) | ExitStatus::Unknown => {
-            failed(&format!("the command timed out after {} ms", call.timeout.as_millis()))
-        }
+        ExitStatus::Signal(_) | ExitStatus::Unknown => failed(&format!(
+            "the command timed out after {}",
+            executor_plugin::duration::shown(call.timeout)
+        )),
     }
 }

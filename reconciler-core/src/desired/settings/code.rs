@@ -96,6 +96,18 @@ impl NodeSpec {
         if spec.is_built() { spec.with_built_image(UNBUILT) } else { spec }
     }
 
+    /// Why a node with the spec `old`, which has another revision, is replaced.
+    pub(crate) fn difference_from(&self, old: &alloc::sync::Arc<Self>) -> &'static str {
+        let differs = |key| self.setting(key) != old.setting(key);
+        if differs(SNAPSHOT) || (self.is_built() && self.shape.image != old.shape.image) {
+            "code changed"
+        } else if differs(Self::REDEPLOY) && self.as_written() == old.declared().as_written() {
+            "redeployed"
+        } else {
+            "configuration changed"
+        }
+    }
+
     /// A digest of the keys that replace a node, whatever code they lead to.
     pub fn written_digest(&self) -> RevisionDigest {
         self.as_written().revision()

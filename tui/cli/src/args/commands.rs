@@ -57,7 +57,7 @@ pub(crate) enum StandaloneVerb {
         #[command(flatten)]
         file: FileArg,
     },
-    /// Print the file as it is resolved, or convert it to version 2.
+    /// Print the resolved file or its schema, or upgrade it.
     #[command(subcommand)]
     File(FileVerb),
     /// Verify, back up, restore or read the run's state database.

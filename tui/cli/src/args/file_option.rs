@@ -121,6 +121,13 @@ impl Line<'_> {
             (self.verb, self.after_verb) = (verb, self.kept.len());
         } else if has(|arg| arg.get_id() == "names_or_file") && is_file(&word) {
             self.files.push(word);
+        } else if has(|arg| arg.get_id() == "counts")
+            && !word.as_bytes().contains(&b'=')
+            && let Some(count) =
+                self.rest.pop_front_if(|next| next.as_bytes().iter().all(u8::is_ascii_digit))
+        {
+            // `scale web 3` means `scale web=3`.
+            self.kept.push([word, count].join(OsStr::new("=")));
         } else {
             // A command that is run keeps its own `-f`.
             let is_command = has(Arg::is_trailing_var_arg_set);

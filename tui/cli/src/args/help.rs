@@ -1,5 +1,7 @@
 //! Adds the groups, descriptions and examples of `help.txt` to the parser's help.
 
+use std::ffi::OsString;
+
 use clap::{Command, CommandFactory as _};
 use tui_text::help::{EXAMPLES, Entry, groups};
 
@@ -15,14 +17,36 @@ Terms:
   node    One process, container or machine of a group, such as web-0
   driver  The process that supervises a run and restarts failed nodes
 
-New here? Run `levelhead init`, then `levelhead up`.
-Run `levelhead help COMMAND` for details and more examples.";
+New here? Run `levelhead init`, then `levelhead up -d`.
+Run `levelhead help COMMAND` for details and examples.
+Run `levelhead help --all` for all commands and options.";
+
+/// The options that the short help lists.
+const COMMON_OPTIONS: [(&str, &str); 4] = [
+    ("-f, --file FILE", "Use this file instead of cluster.toml"),
+    ("    --json", "Print JSON"),
+    ("-h, --help", "Print help"),
+    ("-V, --version", "Print the version"),
+];
+
+/// The parser for `words`. It turns `help --all`, which clap does not know, into a long `--help`.
+pub(crate) fn command_for(words: &mut Vec<OsString>) -> Command {
+    let command = command();
+    let is_help = |word: &OsString| matches!(word.to_str(), Some("help" | "--help" | "-h"));
+    let is_all = |word: &OsString| matches!(word.to_str(), Some("--all" | "-a"));
+    if !words.get(1).is_some_and(is_help) || !words.iter().any(is_all) {
+        return command;
+    }
+    words.splice(1.., ["--help".into()]);
+    let template = main_template(&command, true);
+    command.help_template(template)
+}
 
 /// The parser, with its complete help.
 pub(crate) fn command() -> Command {
     let entries: Vec<Entry> = groups().flat_map(|(_, entries)| entries).collect();
     let command = Cli::command().mut_subcommands(|verb| describe(verb, "", &entries));
-    let template = main_template(&command);
+    let template = main_template(&command, false);
     command.help_template(template).after_help(TERMS)
 }
 
@@ -41,21 +65,23 @@ fn describe(verb: Command, parent: &str, entries: &[Entry]) -> Command {
 }
 
 /// The layout of the main help. clap itself can list subcommands under only one heading.
-fn main_template(command: &Command) -> String {
+fn main_template(command: &Command, is_complete: bool) -> String {
     let styles = command.get_styles();
     let (header, literal) = (styles.get_header(), styles.get_literal());
     let mut lines = vec!["{about}\n\n{usage-heading} {usage}".to_owned()];
-    for (heading, entries) in groups() {
+    for (heading, entries) in groups().take(if is_complete { usize::MAX } else { 1 }) {
         lines.push(format!("\n{header}{heading}:{header:#}"));
-        for Entry { path, examples, .. } in entries.filter(|entry| !entry.path.contains(' ')) {
+        for Entry { path, .. } in entries.filter(|entry| !entry.path.contains(' ')) {
             let summary = command.find_subcommand(path).and_then(Command::get_about);
             let summary = summary.map_or_else(|| HELP_SUMMARY.to_owned(), ToString::to_string);
-            let example = examples.lines().next().unwrap_or_default().trim();
+
             lines.push(format!("  {literal}{path:<12}{literal:#} {summary}"));
-            lines.push(format!("{:17}$ {example}", ""));
         }
     }
-    lines.push(format!("\n{header}Options:{header:#}\n{{options}}{{after-help}}"));
+    let common =
+        COMMON_OPTIONS.map(|(flag, text)| format!("  {literal}{flag:<16}{literal:#} {text}"));
+    let options = if is_complete { "{options}".to_owned() } else { common.join("\n") };
+    lines.push(format!("\n{header}Options:{header:#}\n{options}{{after-help}}"));
     lines.join("\n")
 }
 
@@ -77,7 +103,8 @@ mod tests {
 
     fn help(words: &str) -> String {
         let line = format!("levelhead {words}");
-        let error = command().try_get_matches_from(line.split(' ')).unwrap_err();
+        let mut words = line.split(' ').map(Into::into).collect();
+        let error = command_for(&mut words).try_get_matches_from(words).unwrap_err();
         assert_eq!(error.kind(), ErrorKind::DisplayHelp, "{line}: {error}");
         error.render().to_string()
     }
@@ -93,14 +120,21 @@ mod tests {
         listed.sort_unstable();
         assert_eq!(listed, expected);
 
-        let main = help("--help");
+        let main = help("help --all");
         for verb in listed.into_iter().filter(|path| !path.contains(' ')) {
             assert!(main.contains(&format!("\n  {verb} ")), "{verb}: {main}");
-            assert!(main.contains(&format!("$ levelhead {verb}")), "{verb}: {main}");
         }
-        assert_eq!(help("help"), main);
+        assert_eq!(help("--help --all"), main);
         let list = main.lines().take_while(|line| *line != "Options:");
         assert_eq!(list.filter(|line| line.len() > 80).collect::<Vec<_>>(), [""; 0]);
+    }
+
+    #[test]
+    fn short_help_fits_a_screen() {
+        let short = help("--help");
+        assert!(short.lines().count() <= 50 && short.lines().all(|it| it.len() <= 80), "{short}");
+        assert!(short.contains("`levelhead up -d`") && short.contains("help --all"), "{short}");
+        assert_eq!(help("help"), short);
     }
 
     #[test]
@@ -124,7 +158,10 @@ mod tests {
             for line in entry.examples.replace("\\\n", "").lines() {
                 let words = line.split(['#', '>', '|']).next().unwrap().split_whitespace();
                 assert!(line.starts_with(&format!("  levelhead {}", entry.path)), "{line}");
-                let words = normalize(&unparsed, words.map(Into::into).collect());
+                let mut words = normalize(&unparsed, words.map(Into::into).collect());
+                if entry.path == "help" {
+                    command_for(&mut words);
+                }
                 if let Err(error) = parser.try_get_matches_from_mut(words) {
                     assert_eq!(
                         (entry.path, error.kind()),

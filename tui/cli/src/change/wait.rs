@@ -17,7 +17,7 @@ use tui_session::{
     output::{
         exit::{Exit, Failure, Outcome},
         print,
-        progress::Progress,
+        progress::{self, Progress},
         resource_text,
     },
     signals::{StopSignals, exit_of},
@@ -251,8 +251,10 @@ fn summary(
         "converged"
     };
     print::note(format!(
-        "{word}: {} of {} nodes ready, generation {}, pass {}",
-        view.ready, view.want, view.generation, view.pass
+        "{word}: {}, generation {}, pass {}",
+        progress::outcome(view, held),
+        view.generation,
+        view.pass
     ));
     let file = view
         .file

@@ -22,7 +22,7 @@ pub(crate) fn run(global: &Global, catalogue: &ProviderRegistry, file: &Path) ->
     print::line("levelhead runs processes and containers declared in one TOML file.");
     let (situation, next) = describe(global, catalogue, file)?;
     print::line(situation);
-    print::line(format!("next: {next}; `levelhead --help` lists all commands"));
+    print::line(format!("next: {next}; `levelhead --help` lists the commands"));
     Ok(Exit::Done)
 }
 
@@ -47,7 +47,7 @@ fn describe(
     let context = Context::open(global, catalogue, file)?;
     if !context.is_driven()? && Offline::open(&context.paths)?.is_blank() {
         let run = &context.loaded.shape.run;
-        let (plan, up) = (context.command("plan"), context.command("up"));
+        let (plan, up) = (context.command("plan"), context.command("up -d"));
         let next = format!("`{plan}` previews the changes, `{up}` applies them");
         return Ok((
             format!("{shown} declares the run `{run}`, which has not been started yet"),

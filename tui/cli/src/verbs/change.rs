@@ -71,7 +71,7 @@ pub(crate) enum ChangeVerb {
     Down(down::Down),
     /// Change the number of nodes in a group.
     Scale {
-        /// New node counts, such as `web=5`.
+        /// New node counts, such as `web=5` or `web 5`.
         #[arg(value_name = "GROUP=N", required = true, value_parser = count)]
         counts: Vec<(GroupId, u32)>,
         #[command(flatten)]

@@ -55,7 +55,7 @@ pub(crate) fn run(
         print::line(format!("copy      {}", copy(journal)));
         print::line(format!("keeps     {kept}; any later change is lost"));
         print::note("run this on the machine that led last, whose copy has every change");
-        print::line(format!("next: {again} --confirm {}", restore.hash));
+        print::line(format!("next: {again} --confirm {}", restore.hash.short()));
     }
     Ok(Exit::Done)
 }

@@ -81,6 +81,7 @@ impl Checkout {
             who: format!("op:{}", person()),
             typed: self.global.typed(&self.file),
             terminals: tui_session::visit::terminals(),
+            zone: tui_session::visit::Zone::of_this_machine(),
             files_root: server.greeting.files.to_string_lossy().into_owned(),
             ..Visit::default()
         })

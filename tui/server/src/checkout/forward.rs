@@ -131,7 +131,7 @@ impl Checkout {
             (Kind::Driver, _) => {
                 let text = "the driver of this run belongs on the server of `[driver] host`";
                 let hint =
-                    "`levelhead up` starts the run there, and `levelhead driver -d` its driver";
+                    "`levelhead up -d` starts the run there, and `levelhead driver -d` its driver";
                 return Err(Failure::new(Exit::Refused, text).hint(hint));
             }
             (Kind::Restore, Some(host)) if !is_here => {

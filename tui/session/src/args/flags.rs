@@ -94,7 +94,7 @@ pub struct ConfirmFlags {
 pub struct Volumes {
     /// Also delete the data directories and volumes of the removed nodes, including data kept
     /// earlier. With `down`, this includes the volumes that the file declares.
-    #[arg(long, conflicts_with = "detach")]
+    #[arg(short, long, conflicts_with = "detach")]
     pub volumes: bool,
 }
 

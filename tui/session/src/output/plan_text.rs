@@ -50,7 +50,7 @@ pub fn lines_with(plan: &Plan, mut additions: Vec<String>) -> Vec<String> {
 /// The flags that confirm this plan: its hash, and the word that a guardrail requires.
 pub fn confirmation(plan: &Plan) -> String {
     let typed = plan.demand.as_ref().map(|demand| format!(" --typed {}", demand.word()));
-    format!("--confirm {}{}", plan.hash, typed.unwrap_or_default())
+    format!("--confirm {}{}", plan.hash.short(), typed.unwrap_or_default())
 }
 
 /// The paragraphs of one group: changed keys, nodes and notes. Empty if the group is unchanged.

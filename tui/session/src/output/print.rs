@@ -2,11 +2,16 @@
 
 use std::{
     io::{self, Write as _},
-    sync::atomic::{AtomicBool, AtomicU8, Ordering},
+    sync::{
+        Mutex,
+        atomic::{AtomicBool, AtomicU8, Ordering},
+    },
 };
 
+use executor_plugin::mutex::locked;
 use reconciler_core::redact::excerpt;
 use serde::Serialize;
+use tui_text::quotes::Quotes;
 
 use super::{
     escape,
@@ -54,8 +59,21 @@ pub fn was_lost() -> bool {
 /// Prints one line on stderr, unless notes are suppressed.
 pub fn note(text: impl AsRef<str>) {
     if !QUIET.load(Ordering::Relaxed) {
-        write_stderr(&escape::line(text.as_ref()));
+        write_stderr(&locked(&QUOTES).unfold(&escape::line(text.as_ref())));
     }
+}
+
+static QUOTES: Mutex<Quotes> = Mutex::new(Quotes::new());
+
+/// Prints a message on stdout, with any output that it quotes on further lines.
+pub fn message(text: impl AsRef<str>) {
+    let text = locked(&QUOTES).unfold(text.as_ref());
+    line(text);
+}
+
+/// Shows quoted output in full again, for a new screen.
+pub fn forget_quotes() {
+    *locked(&QUOTES) = Quotes::new();
 }
 
 /// Suppresses notes, so that stderr carries only the final error.

@@ -1,11 +1,12 @@
-//! Progress on stderr: bars that are redrawn on a terminal, and one line per change elsewhere.
+//! Progress on stderr: bars that are redrawn on a terminal, and a line every few seconds elsewhere.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     io::{self, IsTerminal as _, Write as _},
+    time::{Duration, Instant},
 };
 
-use driver_protocol::{GroupView, NodeView, RunView};
+use driver_protocol::{GroupView, NodeView, OutstandingKind, RunState, RunView};
 use reconciler_core::id::GroupId;
 use tui_text::{command_hint::CommandHints, node_status::NodeStatus};
 
@@ -17,10 +18,15 @@ const BAR_WIDTH: usize = 24;
 /// A longer line could wrap, and would then be redrawn in the wrong place.
 const LINE_WIDTH: usize = 79;
 
+/// Without a terminal, the least time between two lines of a group that is still changing.
+const PERIOD: Duration = Duration::from_secs(3);
+/// The time after which the line of an unfinished group is repeated, to show that the wait goes on.
+const SILENCE_MAX: Duration = Duration::from_secs(30);
+
 pub struct Progress {
     terminal: bool,
     drawn: usize,
-    last_printed: BTreeMap<GroupId, String>,
+    last_printed: BTreeMap<GroupId, (String, Instant)>,
     setbacks: Setbacks,
 }
 
@@ -52,9 +58,18 @@ impl Progress {
     fn print_changes(&mut self, view: &RunView) {
         for group in &view.groups {
             let text = counts(view, group);
-            if self.last_printed.get(&group.group) != Some(&text) {
+            let is_over = matches!(view.state, RunState::Converged | RunState::Held);
+            let is_busy = done(group) != running_target(group) || group.deleting > 0;
+            let is_due = |(last, at): &(String, Instant)| {
+                if *last == text {
+                    is_busy && group.completed.is_none() && at.elapsed() >= SILENCE_MAX
+                } else {
+                    is_over || at.elapsed() >= PERIOD
+                }
+            };
+            if self.last_printed.get(&group.group).is_none_or(is_due) {
                 print::note(format!("{}: {text}", group.group));
-                self.last_printed.insert(group.group.clone(), text);
+                self.last_printed.insert(group.group.clone(), (text, Instant::now()));
             }
         }
     }
@@ -141,4 +156,27 @@ fn done(group: &GroupView) -> u32 {
 /// The number of nodes that should be running.
 const fn running_target(group: &GroupView) -> u32 {
     group.want.saturating_sub(group.off)
+}
+
+/// The text after `converged:` or `held:`. A held run may have all its nodes, so the cause comes first.
+pub fn outcome(view: &RunView, is_held: bool) -> String {
+    let counts = format!("{} of {} nodes ready", view.ready, view.want);
+    let of_kind = |kind| view.outstanding.iter().filter(move |one| one.kind == kind);
+    let groups = |kind| names(of_kind(kind).filter_map(|one| Some(one.group()?.to_string())));
+    let held = names(view.holds.iter().map(|hold| hold.subject.clone()));
+    let causes = [
+        groups(OutstandingKind::RolledBack)
+            .map(|it| format!("the update of {it} failed and was rolled back")),
+        groups(OutstandingKind::UpdatePaused).map(|it| format!("the update of {it} is paused")),
+        groups(OutstandingKind::Expired).map(|it| format!("{it} reached a time or cost limit")),
+        held.map(|it| format!("{it} cannot go on")),
+    ];
+    causes.into_iter().flatten().filter(|_| is_held).chain([counts]).collect::<Vec<_>>().join("; ")
+}
+
+/// The first of `all`, and the number of the others.
+fn names(all: impl Iterator<Item = String>) -> Option<String> {
+    let mut all: BTreeSet<String> = all.collect();
+    let first = all.pop_first()?;
+    Some(if all.is_empty() { first } else { format!("{first} and {} more", all.len()) })
 }

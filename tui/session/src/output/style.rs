@@ -70,11 +70,27 @@ fn is_styled(is_terminal: bool) -> bool {
     }
 }
 
-/// A time as RFC 3339 in UTC, to the millisecond.
+/// The zone in which times are shown, unless that is UTC.
+static ZONE: std::sync::OnceLock<jiff::tz::TimeZone> = std::sync::OnceLock::new();
+
+/// Shows all later times in the person's time zone.
+pub fn use_local_time() {
+    ZONE.get_or_init(|| crate::visit::now().time_zone().clone());
+}
+
+/// A time as RFC 3339, to the millisecond.
+pub fn instant(at: jiff::Timestamp) -> String {
+    match ZONE.get() {
+        Some(zone) => format!("{:.3}", at.display_with_offset(zone.to_offset(at))),
+        None => format!("{at:.3}"),
+    }
+}
+
+/// Like [`instant`], for a time from the journal.
 pub fn time(at: Timestamp) -> String {
     let ms = i64::try_from(at.as_millis()).unwrap_or(i64::MAX);
     let utc = jiff::Timestamp::from_millisecond(ms);
-    utc.map_or_else(|_far| format!("{ms} ms"), |at| format!("{at:.3}"))
+    utc.map_or_else(|_far| format!("{ms} ms"), instant)
 }
 
 /// A duration in short form, such as `1m05s`.

@@ -42,7 +42,8 @@ fn every_command_keeps_its_flags_and_variables() {
     let world = World::new("");
     for line in fixture("flags.txt").lines() {
         let (verb, flags) = line.split_once(": ").unwrap();
-        let words: Vec<&str> = verb.split_whitespace().chain(["--help"]).collect();
+        let all = verb.trim().is_empty().then_some("--all");
+        let words: Vec<&str> = verb.split_whitespace().chain(["--help"]).chain(all).collect();
         let help = world.expect(0, &words).out;
         let named: Vec<&str> = help.split([' ', '\n', ',', '=', '[']).collect();
         for flag in flags.split(' ') {

@@ -69,7 +69,9 @@ pub(crate) fn changed_keys(
     const LISTED: usize = 8;
     let (mut before, mut after) = (Keys::of_spec(&old.spec), Keys::of_spec(&new.spec));
     deploy::describe_redeploy(&mut before, &mut after, file, &new.group);
-    let changes = compare(&new.group, true, &before, &after).into_iter();
+    let changes = compare(&new.group, true, &before, &after);
+    let has_cause = changes.iter().any(|change| !change.is_derived());
+    let changes = changes.into_iter().filter(|change| !(has_cause && change.is_derived()));
     changes.filter_map(|change| Some(change.in_group()?.1.to_owned())).take(LISTED).collect()
 }
 

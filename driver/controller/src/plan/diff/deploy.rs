@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use driver_protocol::plan::config_change::ConfigChange;
+use driver_protocol::plan::config_change::{ConfigChange, ROLLING_RESTART};
 use reconciler_core::{
     desired::{ClusterShape, NodeSpec, Origin},
     id::GroupId,
@@ -44,7 +44,7 @@ pub(super) fn describe_redeploy(old: &mut Keys, new: &mut Keys, file: &Origin, g
             if let Some(Value::Text(mark)) = mark { mark.parse::<u64>().ok() } else { None }
         };
         let keys = if generation(&before) < generation(&after) { new } else { old };
-        set(keys, "rolling restart", "same configuration, new nodes");
+        set(keys, ROLLING_RESTART, "same configuration, new nodes");
     }
 }
 

@@ -1,6 +1,6 @@
 //! Extracts the last lines of a workload's output, safe to store and show.
 
-use reconciler_core::redact::Redacted;
+use reconciler_core::redact::{LINE_BREAK, Redacted};
 
 /// Maximum lines in a tail.
 pub const TAIL_LINES: usize = 20;
@@ -20,14 +20,22 @@ pub fn clean(text: &str, whole: bool) -> Redacted {
     let mut len = 0_usize;
     for line in text.lines().rev().filter(|line| !line.trim().is_empty()).take(TAIL_LINES) {
         let line = Redacted::new(line.trim_end());
-        len = len.saturating_add(line.as_str().len()).saturating_add(1);
+        len = len.saturating_add(line.as_str().len()).saturating_add(LINE_BREAK.len() + 2);
         if len > TAIL_BYTES && !kept.is_empty() {
             break;
         }
         kept.push(line.as_str().to_owned());
     }
     kept.reverse();
-    Redacted::from(kept.join("\n"))
+    Redacted::from(quote(&kept))
+}
+
+/// Joins lines for a message, which has only one, so that they can be shown apart again.
+pub fn quote(lines: &[impl AsRef<str>]) -> String {
+    if let [line] = lines {
+        return line.as_ref().to_owned();
+    }
+    lines.iter().flat_map(|line| [LINE_BREAK, line.as_ref()]).collect::<Vec<_>>().join(" ")
 }
 
 /// Every line of `text`, redacted. See [`clean`] for `whole`.

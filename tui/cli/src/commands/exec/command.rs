@@ -82,7 +82,7 @@ pub(super) async fn take_turn(context: &Context) -> Result<Option<File>, Failure
         Ok(file) => Ok(Some(file)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             Err(Failure::new(Exit::Unavailable, "the run has not been started")
-                .hint("levelhead up"))
+                .hint("levelhead up -d"))
         }
         Err(error) => {
             Err(Failure::new(Exit::Journal, format!("cannot lock {}: {error}", path.display())))

@@ -23,7 +23,7 @@ use crate::{change::prompt, commands::volume::size};
 pub(super) async fn run(context: &Context, how: &ConfirmFlags, yes: bool) -> Outcome {
     let view = read(context).await?;
     let unused: Vec<_> = view.unused().collect();
-    let again = format!("levelhead image prune --confirm {}", view.hash);
+    let again = format!("levelhead image prune --confirm {}", view.hash.short());
     if unused.is_empty() {
         print::note("nothing to prune: no image that this run pulled is unused");
     }

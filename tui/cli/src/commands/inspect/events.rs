@@ -40,6 +40,9 @@ pub(crate) struct Events {
     /// Keep printing new events. `-f` means the same, unless a file comes next.
     #[arg(long)]
     follow: bool,
+    /// Show times in your time zone instead of UTC.
+    #[arg(long)]
+    local: bool,
 }
 
 /// Rejects text that cannot be a cursor.
@@ -54,6 +57,9 @@ fn cursor(text: &str) -> Result<String, String> {
 }
 
 pub(crate) async fn run(context: &Context, args: &Events) -> Outcome {
+    if args.local {
+        style::use_local_time();
+    }
     if let Some(cursor) = &args.cursor {
         return run_from(context, cursor.clone(), args).await;
     }
@@ -250,7 +256,7 @@ pub(crate) fn print(context: &Context, event: &EventView) -> Result<(), Failure>
         return print::json(event);
     }
     let times = if event.count > 1 { format!(" (x{})", event.count) } else { String::new() };
-    print::line(format!(
+    print::message(format!(
         "{:>6} {} pass {:<5} {:<16} {:<9} {}{times}",
         event.seq,
         style::time(event.at),

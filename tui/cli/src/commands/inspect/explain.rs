@@ -33,7 +33,7 @@ pub(crate) async fn run(context: &Context, subject: &str, short: bool) -> Outcom
     for view in &views {
         let shown = if short { vec![line(view)] } else { lines(view) };
         for line in shown {
-            print::line(line);
+            print::message(line);
         }
     }
     Ok(Exit::Done)
@@ -47,9 +47,9 @@ async fn resource(context: &Context, id: &ResourceId, short: bool) -> Outcome {
     if context.global.json {
         print::json(&[found])?;
     } else if short {
-        print::line(resource_text::headline(&found));
+        print::message(resource_text::headline(&found));
     } else {
-        resource_text::explanation(&found).iter().for_each(print::line);
+        resource_text::explanation(&found).iter().for_each(print::message);
     }
     Ok(Exit::Done)
 }

@@ -18,7 +18,7 @@ use tui_text::node_status::event_text;
 
 /// Parses the value of `--at`.
 pub(crate) fn moment(text: &str) -> Result<Moment, String> {
-    moment_before(text.trim(), &ZonedDateTime::now())
+    moment_before(text.trim(), &tui_session::visit::now())
 }
 
 fn moment_before(text: &str, now: &ZonedDateTime) -> Result<Moment, String> {
@@ -52,9 +52,9 @@ pub(crate) async fn run(context: &Context, subject: &str, moment: Moment, short:
     }
     for view in &views {
         let pass = view.pass.map(|pass| format!(" (pass {pass})")).unwrap_or_default();
-        print::line(format!("{} at {}{pass}: {}", view.slot, style::time(view.at), view.reason));
+        print::message(format!("{} at {}{pass}: {}", view.slot, style::time(view.at), view.reason));
         if !short {
-            details(view).iter().for_each(print::line);
+            details(view).iter().for_each(print::message);
         }
     }
     if let Some(from) = views.first().and_then(|view| view.history_from) {

@@ -43,6 +43,9 @@ pub(crate) struct StatusArgs {
     /// List all runs in the default state directory, one per line.
     #[arg(long, conflicts_with_all = ["problems", "names_or_file"])]
     pub(crate) all: bool,
+    /// Drop the runs that are down from that list, until they start again. Nothing is deleted.
+    #[arg(long, requires = "all")]
+    pub(crate) prune: bool,
     /// Print the journal's records in the test fixture format.
     #[arg(long, hide = true, conflicts_with_all = ["problems", "json", "watch"])]
     pub(crate) fixture: bool,

@@ -8,7 +8,7 @@ use driver_config::ProviderRegistry;
 use driver_controller::system_clock;
 use driver_protocol::{RunState, query};
 use driver_runtime::{Offline, OfflineError};
-use reconciler_core::id::{RunName, Uuid};
+use reconciler_core::id::{Generation, RunName, Uuid};
 use serde_json::{Value, json};
 use tui_session::{
     args::global::Global,
@@ -25,6 +25,9 @@ use tui_session::{
 /// The timeout for each driver's response. Drivers are queried concurrently.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
+/// The file in a state directory that names the generation at which the run is left out.
+const UNLISTED: &str = "unlisted";
+
 /// One row of the table.
 struct Line {
     run: String,
@@ -34,15 +37,15 @@ struct Line {
     counts: Option<(u32, u32, usize)>,
     /// True if the ready count comes from the journal and was not confirmed by a driver or an inspection.
     stale: bool,
-    /// True after `down`. Only the table says so; JSON keeps the state `unattended`.
-    is_down: bool,
+    /// The generation of its `down`. Only the table says so; JSON keeps the state `unattended`.
+    down_at: Option<Generation>,
     dir: String,
     /// The error, if the run cannot be read.
     problem: Option<String>,
 }
 
 /// Lists all runs. A run that cannot be read gets a row too, and does not fail the command.
-pub(crate) async fn run(global: &Global, catalogue: &ProviderRegistry) -> Outcome {
+pub(crate) async fn run(global: &Global, catalogue: &ProviderRegistry, prune: bool) -> Outcome {
     let home = StatePaths::home().map_err(|error| Failure::new(Exit::Journal, chain(&error)))?;
     let mut dirs = match fs::read_dir(&home) {
         Ok(dirs) => dirs.filter_map(Result::ok).map(|dir| dir.path()).collect::<Vec<_>>(),
@@ -61,6 +64,10 @@ pub(crate) async fn run(global: &Global, catalogue: &ProviderRegistry) -> Outcom
     let mut lines = queries.join_all().await;
     lines.sort_by_key(|(index, _)| *index);
     let mut lines: Vec<Line> = lines.into_iter().map(|(_, line)| line).collect();
+    lines.retain(|line| !line.is_unlisted());
+    for line in lines.extract_if(.., |line| prune && line.down_at.is_some()) {
+        line.unlist()?;
+    }
     for line in lines.iter_mut().filter(|line| line.stale && line.driver.is_none()) {
         line.inspect(global, catalogue).await;
     }
@@ -81,6 +88,11 @@ pub(crate) async fn run(global: &Global, catalogue: &ProviderRegistry) -> Outcom
             "* stale: from the journal, not inspected; `levelhead status FILE` inspects one run",
         );
     }
+    if lines.iter().any(|line| line.down_at.is_some()) {
+        print::note(
+            "to drop the runs that are down from this list: levelhead status --all --prune",
+        );
+    }
     lines.iter().filter_map(|line| line.problem.as_ref()).for_each(print::note);
     Ok(Exit::Done)
 }
@@ -96,7 +108,7 @@ async fn line(paths: &StatePaths) -> Line {
             state: state.to_owned(),
             counts: None,
             stale: false,
-            is_down: false,
+            down_at: None,
             problem,
             dir: dir.clone(),
         }
@@ -128,9 +140,9 @@ async fn line(paths: &StatePaths) -> Line {
         state: state.to_owned(),
         counts: Some((view.ready, view.want, view.holds.len())),
         stale: view.driver.is_none() && view.ready > 0,
-        is_down: !driven
-            && view.nodes.is_empty()
-            && KnownRun::read(paths.dir()).is_some_and(|known| known.shape.origin().down),
+        down_at: KnownRun::read(paths.dir())
+            .filter(|known| !driven && view.nodes.is_empty() && known.shape.origin().down)
+            .map(|known| known.shape.generation),
         dir,
         problem: None,
     }
@@ -159,6 +171,20 @@ fn journal_view(offline: &Offline, run: &RunName, uuid: Uuid) -> driver_protocol
 }
 
 impl Line {
+    fn is_unlisted(&self) -> bool {
+        let marked = || fs::read_to_string(Path::new(&self.dir).join(UNLISTED)).ok();
+        self.down_at.is_some_and(|generation| marked() == Some(generation.to_string()))
+    }
+
+    fn unlist(&self) -> Result<(), Failure> {
+        let Self { run, dir, down_at: Some(generation), .. } = self else { return Ok(()) };
+        fs::write(Path::new(dir).join(UNLISTED), generation.to_string()).map_err(|error| {
+            Failure::new(Exit::Journal, format!("cannot write into {dir}: {error}"))
+        })?;
+        print::note(format!("{run} is no longer listed; its history and any data stay in {dir}"));
+        Ok(())
+    }
+
     /// Corrects the counts of a run without a driver, if its file still says how to reach its nodes.
     async fn inspect(&mut self, global: &Global, catalogue: &ProviderRegistry) -> Option<()> {
         let known = KnownRun::read(Path::new(&self.dir))?;
@@ -181,7 +207,7 @@ impl Line {
             |(ready, want, held)| (format!("{ready}/{want}{mark}"), held.to_string()),
         );
         let Self { run, dir, .. } = self;
-        let state = if self.is_down { "down" } else { &self.state };
+        let state = if self.down_at.is_some() { "down" } else { &self.state };
         format!("{run:<20} {uuid:<10} {driver:>8} {state:<12} {ready:>11} {held:>6}  {dir}")
     }
 

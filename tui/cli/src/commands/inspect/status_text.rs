@@ -3,6 +3,7 @@
 use checkpoint::etcd::EtcdError;
 use driver_protocol::{
     DriftView, GroupView, NodeView, OutstandingView, RunState, RunView, SurgeView, UpdateView,
+    plan::config_change::as_written,
     status::{ScheduleView, Status},
 };
 use reconciler_core::{
@@ -15,7 +16,8 @@ use reconciler_core::{
 use tui_session::{
     context::Context,
     output::{
-        cost_text, escape, exit::Failure, features, print, resource_text, style, table::table,
+        cost_text, escape, exit::Failure, features, print, progress, resource_text, style,
+        table::table,
     },
 };
 use tui_text::node_status::NodeStatus;
@@ -65,7 +67,7 @@ pub(super) fn show(context: &Context, status: &Status, layout: Layout) {
         .into_iter()
         .chain(tui_release::undeployed_lines(context, &status.undeployed))
         .chain(resource_text::remarks(resources))
-        .for_each(print::line);
+        .for_each(print::message);
     status
         .cost
         .iter()
@@ -83,7 +85,8 @@ pub(super) fn show(context: &Context, status: &Status, layout: Layout) {
     let doubt =
         (!status.stale.is_empty()).then(|| format!(" ({} not inspected)", status.stale.len()));
     let doubt = doubt.unwrap_or_default();
-    print::line(format!("{word}: {} of {} nodes ready{scope}{doubt}", view.ready, view.want));
+    let outcome = progress::outcome(view, view.state == RunState::Held);
+    print::line(format!("{word}: {outcome}{scope}{doubt}"));
     // An expired run without nodes needs no driver, and its next step is shown above.
     let is_expired = view.outstanding.iter().any(OutstandingView::is_expiry);
     let needs_driver = absence.is_none() && !(is_expired && view.nodes.is_empty());
@@ -103,7 +106,7 @@ fn next_command(context: &Context, view: &RunView, is_expired: bool) -> String {
     if !view.has_work() && !view.orphans.is_empty() {
         context.command("orphans list")
     } else if needs_up {
-        context.command("up")
+        context.command("up -d")
     } else {
         context.supervise_command()
     }
@@ -168,7 +171,10 @@ fn print_groups(status: &Status, wide: bool) {
             group_notes(group, &status.features.schedules)
         ));
         if wide {
-            row.extend([group.revision.clone(), escape::line(&group.command.join(" ")).into()]);
+            row.extend([
+                group.revision.clone(),
+                escape::line(&as_written(&group.command.join(" "))).into(),
+            ]);
         }
         row
     };
@@ -199,13 +205,14 @@ fn print_nodes(view: &RunView, layout: Layout) {
     let more = if layout.wide { " >FAILURES >SINCE LEASE" } else { "" };
     let location = if is_placed { " LOCATION" } else { "" };
     let heading = format!("NODE STATUS >ATTEMPT ENDPOINT{location}{more} REASON");
+    print::forget_quotes();
     let mut lines = table(&heading, nodes.iter().map(row)).into_iter();
     print::line("");
     lines.next().into_iter().for_each(print::line);
     for (node, line) in nodes.iter().zip(lines) {
-        print::line(line);
+        print::message(line);
         if let Some(surge) = &node.second {
-            print::line(format!("  {}", second(surge)));
+            print::message(format!("  {}", second(surge)));
         }
     }
 }

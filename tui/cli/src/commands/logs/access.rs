@@ -10,7 +10,7 @@ use tui_session::{
     context::Context,
     output::{
         exit::{Exit, Failure, Outcome},
-        print,
+        print, style,
     },
 };
 
@@ -79,6 +79,6 @@ fn print_line(context: &Context, line: &AccessLine, no_prefix: bool) -> Result<(
     let host = line.host.as_ref().map(|host| format!("@{host}")).unwrap_or_default();
     let prefix = if no_prefix { String::new() } else { format!("{}{host} | ", line.service) };
     let text = line.text.replace(char::is_control, "?");
-    print::line(format!("{prefix}{:.3} {text}", time.unwrap_or_default()));
+    print::line(format!("{prefix}{} {text}", style::instant(time.unwrap_or_default())));
     Ok(())
 }

@@ -1,8 +1,10 @@
 //! The arguments of `levelhead logs`. Doc comments on them are help text.
 
 use driver_protocol::LogQuery;
-use jiff::{Timestamp, ZonedDateTime};
+use jiff::Timestamp;
 use tui_session::args::{flags::FileFlag, time::time};
+
+use super::surroundings::Surroundings;
 
 /// The default of `--tail` for a single node.
 const LINES_OF_ONE: usize = 200;
@@ -27,13 +29,20 @@ pub(crate) struct Logs {
     since: Option<Timestamp>,
     /// Show when each line was written.
     #[arg(short, long)]
-    pub(super) timestamps: bool,
+    timestamps: bool,
+    /// Like --timestamps, in your time zone instead of UTC.
+    #[arg(long)]
+    pub(super) local: bool,
     /// Show the output of the last three finished attempts instead, oldest first.
     #[arg(long, conflicts_with = "follow")]
     previous: bool,
     /// Show only lines that match a regular expression. Start it with (?i) to ignore case.
     #[arg(long, value_name = "PATTERN", value_parser = pattern)]
     grep: Option<String>,
+    /// Also show this many lines of the same log before and after each match, up to 1000.
+    #[arg(short = 'C', long, value_name = "N", requires = "grep", conflicts_with = "access")]
+    #[arg(value_parser = clap::value_parser!(u16).range(..=1_000))]
+    context: Option<u16>,
     /// Show the HTTP requests to the domains of all services, or of those that are named.
     #[arg(long, conflicts_with = "previous")]
     pub(super) access: bool,
@@ -43,6 +52,16 @@ pub(crate) struct Logs {
 }
 
 impl Logs {
+    pub(super) const fn shows_times(&self) -> bool {
+        self.timestamps || self.local
+    }
+
+    /// The filter that takes the place of the query's own, if lines around the matches are wanted.
+    pub(super) fn surroundings(&self, separates: bool) -> Option<Surroundings> {
+        let pattern = regex::Regex::new(self.grep.as_deref()?).ok()?;
+        Some(Surroundings::new(pattern, self.context?.into(), separates))
+    }
+
     pub(super) fn query(&self, is_single: bool) -> LogQuery {
         let is_limited = is_single && self.since.is_none() && self.grep.is_none();
         let tail = self.lines.or(is_limited.then_some(LINES_OF_ONE));
@@ -51,7 +70,7 @@ impl Logs {
         query.tail = tail.filter(|lines| *lines != usize::MAX);
         query.since = self.since.map(Timestamp::as_microsecond);
         (query.follow, query.previous) = (self.follow, self.previous);
-        query.by_source = is_single && !self.timestamps;
+        query.by_source = is_single && !self.shows_times();
         query
     }
 }
@@ -70,6 +89,6 @@ fn pattern(text: &str) -> Result<String, String> {
 }
 
 fn since(text: &str) -> Result<Timestamp, &'static str> {
-    time(text.trim(), &ZonedDateTime::now())
+    time(text.trim(), &tui_session::visit::now())
         .ok_or("expected a duration such as 10m, or a time such as 09:30 or 2026-01-31T09:30:00Z")
 }

@@ -12,7 +12,7 @@ use tui_session::{
     context::Context,
     output::{
         exit::{Exit, Failure, Outcome},
-        print,
+        print, style,
     },
     signals::{StopSignals, exit_of},
 };
@@ -25,6 +25,9 @@ use crate::commands::repair::provider;
 
 /// Prints the output that `args` ask for.
 pub(crate) async fn run(context: &Context, args: &Logs) -> Outcome {
+    if args.local {
+        style::use_local_time();
+    }
     let mut stops = StopSignals::listen()?;
     tokio::select! {
         reason = stops.requested() => Ok(exit_of(reason)),
@@ -42,17 +45,22 @@ async fn show(context: &Context, args: &Logs) -> Outcome {
         (None, true) => Label::None,
         (None, false) => Label::Prefix,
     };
-    let mut printer = Printer::new(label, context.global.json, args.timestamps);
+    let mut printer = Printer::new(label, context.global.json, args.shows_times());
     let query = args.query(single.is_some());
     if context.remote.is_none() {
         provider::warn(context).await;
     }
-    let mut stream = open(context, query.clone(), |slot| printer.make_room(slot)).await?;
+    let (mut around, mut read) = (args.surroundings(!context.global.json), query.clone());
+    read.grep = read.grep.filter(|_| around.is_none());
+    let mut stream = open(context, read, |slot| printer.make_room(slot)).await?;
     let (mut has_lines, mut problem) = (false, None);
     while !print::is_stdout_closed()
         && let Some(batch) = stream.next().await
     {
         let mut batch = batch?;
+        if let Some(around) = &mut around {
+            batch = around.select(&batch);
+        }
         has_lines |= !batch.runs().is_empty();
         if !batch.notices().is_empty() {
             let (mut notes, mut is_over) = (Vec::new(), false);

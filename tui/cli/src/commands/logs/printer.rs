@@ -160,7 +160,6 @@ impl Printer {
     }
 }
 
-/// RFC 3339 in UTC, to the millisecond.
 fn time(run: &LogRun) -> String {
-    format!("{:.3}", jiff::Timestamp::from_microsecond(run.time()).unwrap_or_default())
+    style::instant(jiff::Timestamp::from_microsecond(run.time()).unwrap_or_default())
 }

@@ -148,7 +148,7 @@ fn show(context: &Context, view: &ReleaseView, own: bool) {
         print::line(format!("seen {seen}"));
     }
     if !view.released {
-        let words = format!("release {} --confirm {}", view.subject, view.hash);
+        let words = format!("release {} --confirm {}", view.subject, view.hash.short());
         print::line(format!("next: {}", context.command(&words)));
     } else if own {
         print::line(format!("released {}", view.subject));

@@ -35,7 +35,7 @@ fn agent_runs_network_probes() {
     let (agent, workload) = pairs(&world, &["web-0"])["web-0"];
     let signal_agent = |pid, signal| kill_process(Pid::from_raw(pid).unwrap(), signal).unwrap();
     signal_agent(workload, Signal::STOP);
-    let waits = "its readiness probe fails: timed out after 1000 ms";
+    let waits = "its readiness probe fails: timed out after 1s";
     until_true("it does not serve", || reason(&world, "web-0").contains(waits));
     signal_agent(workload, Signal::CONT);
     world.until_state("converged");

@@ -42,7 +42,7 @@ fn confirmed(world: &World, words: &[&str], file: &[&str]) -> Value {
     let next = shown.out.lines().find_map(|line| line.strip_prefix("next: "));
     let next = next.unwrap_or_else(|| panic!("{words:?} leads on: {shown:?}"));
     let hash = plan["hash"].as_str().unwrap();
-    let leads = format!("levelhead {} --confirm {hash} ", words.join(" "));
+    let leads = format!("levelhead {} --confirm {hash:.12} ", words.join(" "));
     assert!(next.starts_with(&leads), "{next} against {leads}");
     assert!(
         asked.err.contains(next),

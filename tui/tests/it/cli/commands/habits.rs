@@ -74,3 +74,56 @@ fn a_wait_reports_the_first_failure_and_what_each_group_waits_for() {
     assert!(after.lines().next().unwrap().contains('3'), "{err}");
     assert!(err.contains("web: 0/1 ready, waiting for db"), "{err}");
 }
+
+#[test]
+fn spellings_of_other_tools_work_or_lead_to_the_right_command() {
+    let home = tempfile::tempdir().unwrap();
+    fs::create_dir(home.path().join("levelhead")).unwrap();
+    let state = home.path().join("levelhead/only");
+    let world = World::at(tempfile::tempdir().unwrap(), state, &servers("web", 1));
+    let listed = |words: &[&str]| {
+        let done = world.command(words).env("XDG_STATE_HOME", home.path()).output().unwrap();
+        String::from_utf8(done.stdout).unwrap().contains("levelhead/only")
+    };
+    assert!(world.expect(65, &["up", "web"]).next().contains("`levelhead up -d` applies"));
+    world.expect(0, &["up", "--yes"]);
+    assert!(world.expect(65, &["down", "web"]).next().contains("`levelhead stop web`"));
+    world.expect(0, &["scale", "web", "3", "--yes"]);
+    assert_eq!(world.pids().len(), 3);
+    assert!(listed(&["status", "--all", "--prune"]), "a run with nodes stays listed");
+
+    world.expect(0, &["down", "-v", "--yes"]);
+    assert!(listed(&["status", "--all"]));
+    assert!(!listed(&["status", "--all", "--prune"]) && !listed(&["status", "--all"]));
+    let events = world.expect(0, &["events", "web-2"]).out;
+    assert!(events.contains(" stopped\n") && !events.contains("->"), "{events}");
+    world.expect(0, &["up", "--yes"]);
+    assert!(listed(&["status", "--all"]));
+}
+
+#[test]
+fn logs_show_lines_around_matches_and_local_times() {
+    let world = World::new(&job(r#"["seq", "20"]"#));
+    world.expect(0, &["up", "--yes"]);
+    let around = world.expect(0, &["logs", "job-0", "--grep", "^(1|4|9|20)$", "-C", "1"]).out;
+    assert_eq!(around.replace('\n', " "), "1 2 3 4 5 -- 8 9 10 -- 19 20 ");
+    world.expect(64, &["logs", "-C", "1"]);
+    for verb in ["logs", "events"] {
+        let done = world.command(&[verb, "--local"]).env("TZ", "IST-5:30").output().unwrap();
+        let text = String::from_utf8(done.stdout).unwrap();
+        assert!(!text.is_empty() && text.lines().all(|line| line.contains("+05:30 ")), "{text}");
+    }
+}
+
+#[test]
+fn traceback_keeps_its_lines() {
+    let fails = job(
+        r#"["sh", "-c", "printf 'Trace\\n  in main\\ntoken:\\nhunter2\\nBoom\\n' >&2; exit 1"]"#,
+    );
+    let world = World::new(&(fails + "policy.restart.attempts = 1\n"));
+    let up = world.expect(72, &["up", "--yes"]).err;
+    for text in [up, world.run(&["status"]).out, world.run(&["events"]).out] {
+        assert_eq!(text.matches("\n    | Trace\n    |   in main\n").count(), 1, "{text}");
+        assert!(!text.contains("hunter2") && !text.contains('↵'), "{text}");
+    }
+}

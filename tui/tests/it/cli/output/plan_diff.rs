@@ -179,3 +179,20 @@ fn saved_plan_may_have_the_wording_of_release_0_1_but_no_edited_key() {
     }
     apply(0, &old);
 }
+
+#[test]
+fn plan_uses_the_words_of_the_file() {
+    let world = World::new("");
+    let write = |env: &str| {
+        let web = BEFORE.replace(r#"OLD = "x""#, env);
+        let db = "[group.db]\nboot.command = '{levelhead} node --port {port}'\n[service.db]\n";
+        world.write_raw(&format!("version = 2\nrun = 'a'\nuuid = '{}'\n{web}{db}", world.uuid()));
+    };
+    write("A = 'x'");
+    world.expect(0, &["up", "--yes", "FILE"]);
+    let restart = world.expect(0, &["restart", "--rolling", "web", "--dry-run"]).out;
+    assert!(restart.contains("(redeployed;") && !restart.contains("changed;"), "{restart}");
+    write("A = '{service:db} {{service:db}} {{end}}'");
+    let line = r#"~ boot.env.A: "x" -> "{service:db} {{service:db}} {{end}}" (forces replacement)"#;
+    assert_eq!(keys(&world.expect(0, &["plan", "FILE"]).out), [line]);
+}

@@ -108,7 +108,10 @@ fn failed_update_is_rolled_back() {
     let again = world.expect(72, &["up", "--yes", "FILE"]);
     let line = again.err.lines().find(|line| line.starts_with("outstanding: web: runs "));
     assert!(line.is_some_and(|line| line.contains(failed)), "{again:?}");
-    assert!(again.err.contains("held: 3 of 3 nodes ready"), "{again:?}");
+    assert!(
+        again.err.contains("held: the update of web failed and was rolled back; 3 of 3"),
+        "{again:?}"
+    );
     let reported = until("the failed update is reported", || {
         let reported = world.events_of("update", "group/web");
         (reported.len() >= 3).then_some(reported)
