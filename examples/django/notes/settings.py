@@ -16,3 +16,4 @@ DATABASES = {
 DEFAULT_AUTO_FIELD = "django.db.models.BigAutoField"
 INSTALLED_APPS = ["notes"]
 ROOT_URLCONF = "notes.urls"
+SECRET_KEY = os.environ.get("SECRET_KEY", "")

@@ -3,14 +3,14 @@
 use std::{
     fs,
     path::Path,
-    process::{Child, Command, Stdio},
+    process::{Command, Stdio},
 };
 
 use rustix::process::Signal;
 
 use crate::support::world::{World, code, ended, kill, send, servers, until, until_true};
 
-const TUTORIAL: &str = include_str!("../../../../docs/tutorial.md");
+const INSTALL: &str = include_str!("../../../../docs/install.md");
 const REMOTE: &str = include_str!("../../../../docs/operating/remote-access.md");
 
 /// A shell in the run's directory, with `levelhead` on its `PATH`.
@@ -31,29 +31,20 @@ pub(crate) fn section<'a>(page: &'a str, heading: &str) -> &'a str {
     rest.split_once("\n## ").map_or(rest, |(text, _)| text)
 }
 
-/// Runs a guide's commands in order, and passes each one and its output to `seen`. A driver that
-/// the guide starts runs in the background until the last command has finished.
+/// The code blocks of a page that are in `language`.
+pub(crate) fn blocks<'a>(page: &'a str, language: &str) -> Vec<&'a str> {
+    let fenced = page.split("```").skip(1).step_by(2);
+    fenced.filter_map(|block| block.strip_prefix(language)?.strip_prefix('\n')).collect()
+}
+
+/// Runs a guide's commands in order, and passes each one and its output to `seen`.
 pub(crate) fn follow(world: &World, guide: &str, mut seen: impl FnMut(&str, &str)) {
-    let mut driver: Option<Child> = None;
     for line in guide.lines().filter_map(|line| line.strip_prefix("$ ")) {
-        if let Some(words) = line.strip_prefix("levelhead driver") {
-            let line = format!("exec {line}");
-            driver = Some(shell(world, &line).stderr(Stdio::null()).spawn().unwrap());
-            until_true("the driver answers", || {
-                let status = shell(world, &format!("levelhead status{words} --json")).output();
-                String::from_utf8_lossy(&status.unwrap().stdout).contains("\"driver\":{")
-            });
-            continue;
-        }
         let out = shell(world, line).output().unwrap();
         let text = [out.stdout, out.stderr].concat();
         let text = String::from_utf8_lossy(&text);
         assert_eq!(code(out.status), 0, "{line}: {text}");
         seen(line, &text);
-    }
-    if let Some(mut driver) = driver {
-        send(&driver, Signal::TERM);
-        ended(&mut driver);
     }
 }
 
@@ -66,14 +57,14 @@ fn adopt(world: &World) {
 }
 
 #[test]
-fn starter_file_of_the_tutorial_works() {
+fn starter_file_works_as_documented() {
     let world = World::new("");
     fs::remove_file(world.file()).unwrap();
     let mut nodes = [5, 7].into_iter();
-    follow(&world, section(TUTORIAL, "The starter file"), |line, text| match line {
+    follow(&world, section(INSTALL, "The starter file"), |line, text| match line {
         "levelhead init" => adopt(&world),
         "levelhead plan" => assert!(text.contains("Plan: "), "{text}"),
-        "levelhead up --yes" => {
+        "levelhead up -d --yes" => {
             let nodes = nodes.next().unwrap();
             assert!(text.contains(&format!("converged: {nodes} of {nodes}")), "{text}");
             assert_eq!(world.pids().len(), nodes);

@@ -5,7 +5,7 @@ use std::{fs, process::Command};
 use super::support::fleet::Fleet;
 use crate::cli::guides::follow;
 
-const GUIDE: &str = include_str!("../../../../docs/guides/docker.md");
+const GUIDE: &str = include_str!("../../../../docs/providers/docker.md");
 const EXAMPLE: &str = include_str!("../../../../examples/web-stack.toml");
 
 #[test]
@@ -20,7 +20,7 @@ fn docker_guide_works() {
     fs::write(fleet.world.dir().join("web-stack.toml"), own).unwrap();
     let mut nodes = [5, 4].into_iter();
     follow(&fleet.world, GUIDE, |line, text| match line {
-        "levelhead up web-stack.toml --yes" => {
+        "levelhead up -d web-stack.toml --yes" => {
             let nodes = nodes.next().unwrap();
             assert!(text.contains(&format!("converged: {nodes} of {nodes}")), "{text}");
             assert_eq!(fleet.nodes().len(), nodes);

@@ -1,4 +1,4 @@
-//! Runs the Django guide under load: from source and from a Dockerfile, locally and on hosts.
+//! Runs the laptop tutorial under load: from source and from a Dockerfile, locally and on hosts.
 //!
 //! Every variant runs in a network namespace, where the guide's fixed port is free. Packages come from a
 //! folder of wheels, and the base image is made from this machine's Python.
@@ -12,11 +12,11 @@ use std::{
 
 use super::support::Rig;
 use crate::{
-    cli::guides::{follow, shell},
+    cli::guides::{blocks, follow, shell},
     support::world::{World, until_true},
 };
 
-const GUIDE: &str = include_str!("../../../../docs/guides/django.md");
+const GUIDE: &str = include_str!("../../../../docs/tutorials/laptop.md");
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 
 /// Adds notes until its input ends. Then it prints their number, and any errors.
@@ -109,6 +109,11 @@ impl Site {
                 load.get_or_insert_with(|| python.spawn().unwrap());
             } else if line == "levelhead status" {
                 assert!(text.contains("the working copy differs"), "{text}");
+                let secret =
+                    world.expect(0, &["exec", "web", "--", "sh", "-c", "echo $SECRET_KEY"]);
+                assert_eq!(secret.out, "only-for-development\n");
+            } else if line == "levelhead logs web" {
+                assert!(text.contains("Listening at"), "{text}");
             } else if line == "levelhead history" {
                 assert!(
                     text.contains("rolled back") && text.contains("back to release 3"),
@@ -134,6 +139,12 @@ impl Site {
         world.expect(0, &["down", "--volumes", "--yes"]);
         assert_eq!(pages, ["Notes", "Your notes", "Yuor notes", "Your notes"]);
     }
+}
+
+#[test]
+fn the_guide_shows_the_whole_example_file() {
+    let example = fs::read_to_string(format!("{ROOT}/examples/django/cluster.toml")).unwrap();
+    assert_eq!(blocks(GUIDE, "toml")[..2].join("\n"), example.split_once('\n').unwrap().1);
 }
 
 #[test]

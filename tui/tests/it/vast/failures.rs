@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::support::{KEY, SLEEPS, Vast, machines, set_key};
+use super::support::{KEY, SLEEPS, Vast, machines, set_key, shows};
 use crate::support::{
     driver_kills::{Found, sweep},
     world::{World, kill, until, until_true},
@@ -52,9 +52,11 @@ fn unclear_and_refused_requests_neither_duplicate_nor_leak() {
 fn failed_listings_and_wrong_keys_never_mean_that_machines_are_gone() {
     let Some(vast) = Vast::start() else { return };
     let mut world = vast.world();
-    vast.write(&world, "", &format!("count = 2\n{SLEEPS}"));
+    vast.write(&world, "", &format!("count = 2\nboot.files = ['input']\n{SLEEPS}"));
+    std::fs::write(world.dir().join("input"), "shipped").unwrap();
     vast.order(&json!({"page_size": 1}));
-    world.expect(0, &UP);
+    shows(&world, 0, "up --yes", "slot data goes with the lease");
+    shows(&world, 0, "exec gpu-0 -- cat input", "shipped");
     let pids = world.pids();
     world.drive();
     vast.order(&json!({"faults": {"list": ["retired", null, "503", "empty_200", "bad_key"]}}));

@@ -1,30 +1,45 @@
-//! The guide, which includes the conformance suite, and the checks of the file.
+//! The training tutorial, which includes the conformance suite, and the checks of the file.
 
 use std::fs;
 
 use serde_json::json;
 
-use super::support::{Vast, machines};
-use crate::{cli::guides::follow, support::world::until_true};
+use super::support::{Vast, machines, shows};
+use crate::{
+    cli::guides::{blocks, follow},
+    support::world::{World, until_true},
+};
 
-const GUIDE: &str = include_str!("../../../../docs/guides/vast.md");
+const GUIDE: &str = include_str!("../../../../docs/tutorials/training.md");
 
-fn block(language: &str) -> &'static str {
-    GUIDE.split_once(&format!("```{language}\n")).unwrap().1.split_once("```").unwrap().0
+/// Writes the tutorial's files for two machines of the mock. The script waits for the file `gate`.
+fn write_project(vast: &Vast, world: &World) {
+    let kind = "kind = \"vast\"\n";
+    let mut file = blocks(GUIDE, "toml")[0].to_owned();
+    for (old, new) in [
+        ("YOUR-UUID", world.uuid()),
+        (kind, &format!("{kind}{}", vast.options())),
+        ("count = 1", "count = 2"),
+        // The mock's machines share this machine's Python.
+        ("pip install -r requirements.txt", "cp requirements.txt installed"),
+    ] {
+        assert!(file.contains(old), "{old}");
+        file = file.replace(old, new);
+    }
+    world.write_raw(&file);
+    let wait =
+        format!("while not Path('{}/gate').exists(): time.sleep(0.1)", world.dir().display());
+    let script = blocks(GUIDE, "python")[0].replace("time.sleep(5)", &wait);
+    fs::write(world.dir().join("train.py"), script).unwrap();
 }
 
 #[test]
 fn guide_works_and_the_provider_conforms() {
     let Some(vast) = Vast::start() else { return };
     let world = vast.world();
-    let (head, rest) = block("toml").split_once("uuid = \"").unwrap();
-    let file = format!("{head}uuid = \"{}\"{}", world.uuid(), rest.split_once('"').unwrap().1);
-    let kind = "kind = \"vast\"\n";
-    assert!(file.contains(kind));
-    world.write_raw(&file.replace(kind, &format!("{kind}{}", vast.options())));
-    fs::write(world.dir().join("train.sh"), block("sh")).unwrap();
+    write_project(&vast, &world);
     vast.order(&json!({"page_size": 1}));
-    follow(&world, GUIDE, |line, text| match line {
+    follow(&world, &GUIDE.replace("--timeout 12h", "--timeout 1m"), |line, text| match line {
         "levelhead offers train" => {
             let rows: Vec<_> = text.lines().map(|row| row.split(' ').next().unwrap()).collect();
             assert_eq!(rows, ["OFFER", "1000", "1006", "1010"], "{text}");
@@ -34,17 +49,25 @@ fn guide_works_and_the_provider_conforms() {
             assert!(text.contains("passed the conformance") && !text.contains("skipped"), "{text}");
             assert!(vast.live().is_empty());
         }
-        "levelhead plan" => assert!(text.contains("slot data goes with the lease"), "{text}"),
-        "levelhead up --yes" => {
-            assert!(text.contains("converged: 2 of 2"), "{text}");
+        "levelhead plan" => assert!(text.contains("up to $1.00/h"), "{text}"),
+        "levelhead up -d --yes --detach" => {
+            until_true("both nodes run and have logged", || {
+                world.run(&["logs"]).out.matches("step 1").count() == 2
+                    && world.run(&["status"]).out.matches("Running").count() == 2
+            });
             assert_eq!(machines(&vast.live()), [500, 506]);
             assert_eq!(vast.live()[0]["order"]["disk"], 40);
-            until_true("the node has logged", || {
-                world.run(&["logs", "train-0", "--file", "FILE"]).out.contains("step")
-            });
         }
-        "levelhead logs train-0" => assert!(text.contains("train-0: step 1"), "{text}"),
-        "levelhead exec train-0 -- ls" => assert!(text.contains("train.sh"), "{text}"),
+        "levelhead logs train-0" => assert!(text.contains("step 1"), "{text}"),
+        "levelhead exec train-0 -- ls" => {
+            assert!(text.contains("installed") && !text.contains("vast.key"), "{text}");
+            shows(&world, 0, "exec train-0 -- printenv HF_TOKEN", "replace-with-your-own");
+            fs::write(world.dir().join("gate"), "").unwrap();
+        }
+        "cat results/train-0/model.txt" => {
+            assert_eq!(text, "trained\n");
+            until_true("nothing is rented", || vast.live().is_empty());
+        }
         "levelhead down --yes" => assert!(vast.live().is_empty(), "{text}"),
         _ => {}
     });

@@ -1,4 +1,4 @@
-//! Runs the site guide on three hosts, and breaks them under load while the laptop is offline.
+//! Runs the site tutorial on three hosts, and breaks them under load while the laptop is offline.
 //!
 //! The hub is the laptop. The fourth host is the internet, with the authority and the clients.
 
@@ -6,7 +6,7 @@ use std::{fmt::Write as _, fs, os::unix::fs::PermissionsExt as _};
 
 use super::support::{APP, Authority, Load, sh};
 use crate::{
-    cli::guides::section,
+    cli::guides::{blocks, section},
     ssh::{driver_host::support::Checkout, support::Rig},
     support::{
         processes::workload_pids,
@@ -14,16 +14,12 @@ use crate::{
     },
 };
 
-const GUIDE: &str = include_str!("../../../../../docs/guides/site.md");
+const GUIDE: &str = include_str!("../../../../../docs/tutorials/site.md");
 const INTERNET: Option<usize> = Some(4);
 
 fn commands(heading: &str) -> Vec<String> {
     let lines = section(GUIDE, heading).lines().filter_map(|line| line.strip_prefix("$ "));
     lines.map(|line| line.replace("notes.example.com", "shop.test")).collect()
-}
-
-fn block(language: &str) -> &'static str {
-    GUIDE.split(&format!("```{language}\n")).nth(1).unwrap().split("```").next().unwrap()
 }
 
 /// Gives a person an `ssh` that knows the guide's host names.
@@ -64,8 +60,9 @@ fn digests(rig: &Rig) -> u32 {
 
 /// Follows the guide until the site has its database, and returns the run's UUID.
 fn deploy(rig: &Rig, authority: &Authority, ada: &Checkout) -> String {
-    ada.write("Procfile", block("text"));
+    ada.write("Procfile", blocks(GUIDE, "text")[0]);
     ada.write("app.py", APP);
+    ada.expect(0, &commands("Prepare the project")[0]);
     let [allow, init, up] = commands("Deploy").try_into().unwrap();
     // The hosts share this machine's /etc, so root makes only the setting itself.
     let setting = allow.split_once("'echo ").unwrap().1.split(' ').next().unwrap();
@@ -78,7 +75,7 @@ fn deploy(rig: &Rig, authority: &Authority, ada: &Checkout) -> String {
     assert!(said.contains("service web: https://shop.test (certificate until"), "{said}");
     assert!(!said.contains("tunnels"), "{said}");
 
-    let more = block("toml").replace("30 2 * * *", "*/3 * * * * *");
+    let more = blocks(GUIDE, "toml")[0].replace("30 2 * * *", "*/3 * * * * *");
     let uses = "boot.env = { REDIS = \"{service:db}\",";
     edit(ada, "cluster.toml", |text| text.replace("boot.env = {", uses) + &more);
     for line in commands("Add a database and a nightly job") {
@@ -146,6 +143,12 @@ fn site_stays_up_without_the_laptop_and_a_colleague_deploys_it() {
     bob.expect(0, &rollback);
     assert!(page(&rig, 1).contains("hello"));
     load.finish();
+    let secret = bob.expect(0, "levelhead exec web-1 -- printenv SECRET_KEY");
+    assert_eq!(secret.out, "replace-with-your-own\n");
+    for line in commands("Back it up") {
+        bob.expect(0, &line);
+    }
+    bob.expect(0, "tar -tf ~/data.tar | grep appendonly && test -s ~/journal.db");
     bob.expect(0, &commands("Take it down")[0]);
     assert!(workload_pids(&run).is_empty());
 }
