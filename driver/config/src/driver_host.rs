@@ -16,10 +16,9 @@ use crate::{
         reader::{At, Section},
         strings::strings,
     },
-    sections::{keys::TableSchema, provider},
+    sections::{keys, provider},
 };
 
-const DRIVER: TableSchema = TableSchema { what: "[driver]", header: "[driver]", keys: &["host"] };
 /// The keys, outside the groups, whose values may name a file that the driver reads or runs.
 const FILE_KEYS: [&str; 7] = ["binary", "ca", "cert", "command", "key", "kubeconfig", "program"];
 const HINT: &str = "name a host of an `ssh` provider, or write `host = \"USER@HOST:PORT\"`";
@@ -74,7 +73,7 @@ pub(crate) fn read(root: &Section<'_>, store: &StoreConfig, out: &mut Report) ->
 }
 
 fn host<'d>(root: &Section<'d>, out: &mut Report) -> Option<At<&'d str>> {
-    let host = root.sub("driver", &DRIVER, out).text("host", out)?;
+    let host = root.sub("driver", &keys::DRIVER, out).text("host", out)?;
     let is_legal = |c: char| c.is_ascii_alphanumeric() || "._-@:[]".contains(c);
     let address = host.value.strip_prefix("ssh://").unwrap_or(host.value);
     let has_password = address.rsplit_once('@').is_some_and(|(user, _)| user.contains(':'));

@@ -27,6 +27,7 @@ mod registry;
 mod replace_after;
 mod run_settings;
 mod salvage;
+mod schema;
 pub mod sections;
 mod starter;
 mod startup;
@@ -56,6 +57,7 @@ pub use parse::{
 };
 pub use registry::ProviderRegistry;
 pub use salvage::providers_for;
+pub use schema::json_schema;
 pub use sections::{
     agent::AgentListenConfig,
     build::Build,

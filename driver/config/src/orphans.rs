@@ -5,15 +5,12 @@ use reconciler_core::time::Millis;
 use super::{
     diagnostics::diagnostic::{Diagnostic, Report},
     parse::reader::Section,
-    sections::keys::TableSchema,
+    sections::keys,
 };
-
-const ORPHANS: TableSchema =
-    TableSchema { what: "[orphans]", header: "[orphans]", keys: &["destroy_after"] };
 
 /// Reads the grace period of automatic cleanup.
 pub(super) fn destroy_after(root: &Section<'_>, out: &mut Report) -> Option<Millis> {
-    let grace = root.sub("orphans", &ORPHANS, out).lifetime("destroy_after", out)?;
+    let grace = root.sub("orphans", &keys::ORPHANS, out).lifetime("destroy_after", out)?;
     if grace.value == Millis::ZERO {
         let hint = "give a grace period such as \"30m\", or remove the key to keep orphans";
         out.push(Diagnostic::new(grace.span, "`destroy_after` must be more than zero").hint(hint));

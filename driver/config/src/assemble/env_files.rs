@@ -8,17 +8,11 @@ use super::tree::Value;
 use crate::{
     diagnostics::diagnostic::{Diagnostic, Report},
     parse::reader::{self, Section},
-    sections::keys::TableSchema,
+    sections::keys,
 };
 
 /// The most files in one `env_file`.
 const FILES_MAX: usize = 32;
-
-const ENTRY: TableSchema = TableSchema {
-    what: "an env file",
-    header: "an entry of `env_file`",
-    keys: &["path", "required", "format"],
-};
 
 /// An env file, and the place that names it.
 pub(super) struct EnvFile {
@@ -44,7 +38,7 @@ impl EnvFile {
     fn entry(item: &Value<'_>, out: &mut Report) -> Option<Self> {
         let mut format = EnvFormat::Strict;
         let (path, is_required) = if item.get_ref().is_table() {
-            let entry = Section::open(item, &ENTRY, out);
+            let entry = Section::open(item, &keys::ENV_FILE, out);
             entry.require("path", "write `{ path = \".env\", required = false }`", out);
             let is_required = entry.raw("required").is_none_or(|value| {
                 // A variable gives text.

@@ -63,7 +63,7 @@ impl<'d> Section<'d> {
 
     fn check_keys(&self, schema: &TableSchema, out: &mut Report) {
         for (key, _) in self.entries() {
-            if !schema.keys.contains(&key.value) {
+            if !schema.allows(key.value) {
                 let message = format!("unknown key `{}`", key.value);
                 let label = format!("not allowed in {}", schema.what);
                 let hint = keys::advice(schema, key.value);

@@ -6,16 +6,10 @@ use reconciler_core::{
     limits,
 };
 
-use super::{boot, keys::TableSchema, parsed_group::ParsedGroup, provider::Providers};
+use super::{boot, keys, parsed_group::ParsedGroup, provider::Providers};
 use crate::{
     diagnostics::diagnostic::{Diagnostic, Report},
     parse::reader::Section,
-};
-
-const AUTOSCALE: TableSchema = TableSchema {
-    what: "`autoscale`",
-    header: "[group.NAME.autoscale]",
-    keys: &["min", "max", "connections", "command", "target", "down_after"],
 };
 
 /// The counts with which the groups that have `autoscale` start.
@@ -32,7 +26,7 @@ impl InitialCounts {
 pub(crate) fn read(groups: &mut [ParsedGroup<'_>], out: &mut Report) -> InitialCounts {
     let mut counts = Vec::new();
     for parsed in groups.iter_mut().filter(|parsed| parsed.section.raw("autoscale").is_some()) {
-        let table = parsed.section.sub("autoscale", &AUTOSCALE, out);
+        let table = parsed.section.sub("autoscale", &keys::AUTOSCALE, out);
         if parsed.group.policy.kind == GroupKind::Job {
             let hint = "remove `kind = \"job\"`, and let each node take work until it is stopped";
             out.push(Diagnostic::new(table.span, "`autoscale` is not for jobs").hint(hint));

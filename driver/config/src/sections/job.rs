@@ -11,15 +11,13 @@ use reconciler_core::{
     time::Millis,
 };
 
-use super::{keys::TableSchema, parsed_group::ParsedGroup, provider::Providers};
+use super::{keys, parsed_group::ParsedGroup, provider::Providers};
 use crate::{
     ProviderRegistry,
     diagnostics::diagnostic::{Diagnostic, Report},
     parse::reader::{Section, wrong_type},
 };
 
-const OUTPUTS: TableSchema =
-    TableSchema { what: "`outputs`", header: "`outputs`", keys: &["from", "to", "every"] };
 /// The most nodes of a group with `together`. Each waiting node looks at all the others.
 const TOGETHER_MAX: u32 = 1_024;
 
@@ -65,7 +63,7 @@ fn outputs(group: &Section<'_>, out: &mut Report) -> Option<Outputs> {
     let (from, to, every) = if group.raw("outputs")?.get_ref().is_str() {
         (group.text("outputs", out)?, None, None)
     } else {
-        let table = group.sub("outputs", &OUTPUTS, out);
+        let table = group.sub("outputs", &keys::OUTPUTS, out);
         table.require("from", "name a folder in {data}, as in `outputs = { from = \"out\" }`", out);
         let every = table.period("every", out);
         if every.is_some_and(|every| every < Millis::from_secs(1)) {

@@ -5,7 +5,7 @@ use reconciler_core::{desired::EffectLimits, limits::PROVIDER_PARALLELISM_MAX};
 use super::provider::Providers;
 use crate::{diagnostics::diagnostic::Report, parse::reader::Section, registry::ProviderRegistry};
 
-pub(crate) const KEY: &str = "parallelism";
+const KEY: &str = "parallelism";
 
 /// Reads the `parallelism` of one table.
 pub(crate) fn parallelism(table: &Section<'_>, out: &mut Report) -> Option<u32> {

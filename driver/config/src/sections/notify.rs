@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use reconciler_core::desired::{Notify, NotifyEvent, SecretRefError, Webhook};
 
-use super::keys::TableSchema;
+use super::keys;
 use crate::{
     diagnostics::{
         diagnostic::{Diagnostic, Report},
@@ -14,12 +14,9 @@ use crate::{
     validate::credential,
 };
 
-const NOTIFY: TableSchema =
-    TableSchema { what: "[notify]", header: "[notify]", keys: &["command", "url", "on"] };
-
 pub(crate) fn read(root: &Section<'_>, out: &mut Report) -> Option<Notify> {
     let before = out.len();
-    let table = Section::open(root.raw("notify")?, &NOTIFY, out);
+    let table = Section::open(root.raw("notify")?, &keys::NOTIFY, out);
     let mut notify = Notify::default();
     (notify.command, notify.url, notify.on) =
         (command(&table, out), url(&table, out), events(&table, out));

@@ -36,9 +36,6 @@ pub(crate) const CONTAINERS: &str = "docker";
 pub(crate) const REPLACE_AFTER: &str = "replace_after";
 const LIST_INTERVAL: &str = "list_interval";
 
-/// The keys that are not passed to the factory as options.
-const OWN_KEYS: [&str; 4] = ["kind", "capacity", REPLACE_AFTER, super::limits::KEY];
-
 /// The maximum number of providers. Each one is listed and rate-limited separately.
 const PROVIDERS_MAX: usize = 64;
 
@@ -212,7 +209,7 @@ fn declaration(
     let mut options = default_options(factory.as_ref(), version);
     let mut spans = BTreeMap::new();
     let labels = super::placement::pools::own_key(&section, factory.as_ref(), out);
-    let is_own = |key: &str| OWN_KEYS.contains(&key) || labels == Some(key);
+    let is_own = |key: &str| super::keys::PROVIDER.allows(key) || labels == Some(key);
     for (key, value) in section.entries().filter(|(key, _)| !is_own(key.value)) {
         flatten(key.value, &key.span, value, &mut options, &mut spans);
     }

@@ -6,18 +6,8 @@ use crate::{
     diagnostics::diagnostic::{Diagnostic, Report},
     parse::reader::Section,
     registry::ProviderRegistry,
-    sections::{keys::TableSchema, provider::Providers},
+    sections::{keys, provider::Providers},
 };
-
-const fn schema(header: &'static str, keys: &'static [&'static str]) -> TableSchema {
-    TableSchema { what: header, header, keys }
-}
-
-const RETENTION: TableSchema = schema("[retention]", &["events", "operations", "logs", "output"]);
-const EVENTS: TableSchema = schema("[retention.events]", &["max_age", "max_rows"]);
-const OPERATIONS: TableSchema = schema("[retention.operations]", &["max_age", "max_rows"]);
-const LOGS: TableSchema = schema("[retention.logs]", &["max_age", "max_size"]);
-const OUTPUT: TableSchema = schema("[retention.output]", &["max_age", "max_size"]);
 
 /// A driver reads every event when it starts.
 const ROWS_MAX: u32 = 1_000_000;
@@ -25,12 +15,12 @@ const ROWS_MAX: u32 = 1_000_000;
 const BYTES_MIN: u64 = 4 * 1_024;
 
 pub(crate) fn read(root: &Section<'_>, out: &mut Report) -> Retention {
-    let table = root.sub("retention", &RETENTION, out);
+    let table = root.sub("retention", &keys::RETENTION, out);
     let mut retention = Retention::default();
-    retention.events = limit(&table.sub("events", &EVENTS, out), out);
-    retention.operations = limit(&table.sub("operations", &OPERATIONS, out), out);
-    retention.logs = limit(&table.sub("logs", &LOGS, out), out);
-    retention.output = limit(&table.sub("output", &OUTPUT, out), out);
+    retention.events = limit(&table.sub("events", &keys::EVENTS, out), out);
+    retention.operations = limit(&table.sub("operations", &keys::OPERATIONS, out), out);
+    retention.logs = limit(&table.sub("logs", &keys::LOGS, out), out);
+    retention.output = limit(&table.sub("output", &keys::OUTPUT, out), out);
     retention
 }
 

@@ -12,28 +12,14 @@ use crate::{
         suggest::listed,
     },
     parse::reader::{At, Section, wrong_type},
-    sections::{container::values::items, keys::TableSchema},
+    sections::{
+        container::values::items,
+        keys::{self, TableSchema},
+    },
 };
 
-const fn schema(header: &'static str, keys: &'static [&'static str]) -> TableSchema {
-    TableSchema { what: header, header, keys }
-}
-
-const SUPPLY: TableSchema =
-    schema("[supply]", &["images", "signature", "sbom", "vulnerabilities", "provenance"]);
-const SIGNATURE: TableSchema =
-    schema("[supply.signature]", &["keys", "identity", "threshold", "transparency_log"]);
-const IDENTITY: TableSchema =
-    schema("[[supply.signature.identity]]", &["issuer", "subject", "subject_regexp"]);
-const SBOM: TableSchema = schema("[supply.sbom]", &["formats"]);
-const VULNERABILITIES: TableSchema =
-    schema("[supply.vulnerabilities]", &["max_severity", "max_age", "exception"]);
-const EXCEPTION: TableSchema =
-    schema("[[supply.vulnerabilities.exception]]", &["id", "reason", "expires"]);
-const PROVENANCE: TableSchema = schema("[supply.provenance]", &["builders"]);
-
 pub(crate) fn read(root: &Section<'_>, out: &mut Report) -> Supply {
-    let (table, mut supply) = (root.sub("supply", &SUPPLY, out), Supply::default());
+    let (table, mut supply) = (root.sub("supply", &keys::SUPPLY, out), Supply::default());
     let images = table.text("images", out);
     let choices = [("tags", false), ("digests", true)];
     supply.digests_only = images.and_then(|it| choice(&it, &choices, out)).unwrap_or_default();
@@ -46,10 +32,10 @@ pub(crate) fn read(root: &Section<'_>, out: &mut Report) -> Supply {
         }
         Some(section)
     };
-    if let Some(section) = open("signature", &SIGNATURE, out) {
+    if let Some(section) = open("signature", &keys::SIGNATURE, out) {
         signature(&section, &mut supply, out);
     }
-    if let Some(section) = open("sbom", &SBOM, out) {
+    if let Some(section) = open("sbom", &keys::SBOM, out) {
         let choices = SbomFormat::ALL.map(|format| (format.as_str(), format));
         let names = some(&section, "formats", out);
         supply.sbom = names.iter().filter_map(|name| choice(name, &choices, out)).collect();
@@ -57,10 +43,10 @@ pub(crate) fn read(root: &Section<'_>, out: &mut Report) -> Supply {
             supply.sbom = SbomFormat::ALL.into();
         }
     }
-    if let Some(section) = open("vulnerabilities", &VULNERABILITIES, out) {
+    if let Some(section) = open("vulnerabilities", &keys::VULNERABILITIES, out) {
         supply.vulnerabilities = Some(vulnerabilities(&section, out));
     }
-    if let Some(section) = open("provenance", &PROVENANCE, out) {
+    if let Some(section) = open("provenance", &keys::PROVENANCE, out) {
         section.require("builders", "list the allowed builder ids in `builders`", out);
         supply.builders = owned(&some(&section, "builders", out));
     }
@@ -111,7 +97,7 @@ fn signature(section: &Section<'_>, supply: &mut Supply, out: &mut Report) {
     }
     supply.key_files = owned(&files);
     for item in items(section, "identity", out) {
-        supply.identities.push(identity(&Section::open(item, &IDENTITY, out), out));
+        supply.identities.push(identity(&Section::open(item, &keys::IDENTITY, out), out));
     }
     let signers = supply.key_files.len() + supply.identities.len();
     if signers == 0 && out.len() == before {
@@ -162,7 +148,7 @@ fn vulnerabilities(section: &Section<'_>, out: &mut Report) -> VulnerabilityLimi
         limit.max_age = Some(age.value);
     }
     for item in items(section, "exception", out) {
-        limit.exceptions.push(exception(&Section::open(item, &EXCEPTION, out), out));
+        limit.exceptions.push(exception(&Section::open(item, &keys::EXCEPTION, out), out));
     }
     limit
 }

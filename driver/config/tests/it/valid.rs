@@ -65,8 +65,9 @@ fn resources_reach_the_shape() {
 }
 
 #[test]
-fn example_matches_the_starter_file() {
-    assert_eq!(EXAMPLE, starter_text());
+fn example_matches_the_starter_file_below_its_first_comment() {
+    let body = |text: &str| text.split_once("\nversion").expect("it has a version").1.to_owned();
+    assert_eq!(body(EXAMPLE), body(&starter_text()));
 }
 
 #[test]

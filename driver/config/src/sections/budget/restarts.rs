@@ -7,15 +7,10 @@ use reconciler_core::desired::RestartBudget;
 use crate::{
     diagnostics::diagnostic::{Diagnostic, Report},
     parse::reader::Section,
-    sections::keys::TableSchema,
+    sections::keys,
 };
 
 const KEY: &str = "restart_budget";
-const TABLE: TableSchema = TableSchema {
-    what: "[restart_budget]",
-    header: "[restart_budget]",
-    keys: &["attempts", "window"],
-};
 
 /// The time of each attempt is journaled again with every restart.
 const ATTEMPTS_MAX: u32 = 1_000;
@@ -34,7 +29,7 @@ pub(crate) fn read(root: &Section<'_>, out: &mut Report) -> Option<RestartBudget
         }
         priorities.extend(name.value.parse().ok().zip(Some(priority.value).filter(|it| *it > 0)));
     }
-    let table = root.sub(KEY, &TABLE, out);
+    let table = root.sub(KEY, &keys::RESTART_BUDGET, out);
     table.require("attempts", "add the most restarts in a window, such as `attempts = 10`", out);
     table.require("window", "add how long a restart counts, such as `window = \"10m\"`", out);
     let attempts = table.whole("attempts", 1..=ATTEMPTS_MAX, out);

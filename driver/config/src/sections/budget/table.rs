@@ -5,14 +5,11 @@ use reconciler_core::{desired::Budget, time::Millis};
 use crate::{
     diagnostics::diagnostic::{Diagnostic, Report},
     parse::{quantity, reader::Section},
-    sections::keys::TableSchema,
+    sections::keys,
 };
 
-const BUDGET: TableSchema =
-    TableSchema { what: "[budget]", header: "[budget]", keys: &["max_per_hour", "max_total"] };
-
 pub(crate) fn read(root: &Section<'_>, out: &mut Report) -> Budget {
-    let table = root.sub("budget", &BUDGET, out);
+    let table = root.sub("budget", &keys::BUDGET, out);
     let mut amount = |key| table.quantity(key, "an amount in dollars", quantity::money, out);
     let mut budget = Budget::default();
     budget.max_per_hour = amount("max_per_hour").map(|limit| limit.value);

@@ -13,15 +13,9 @@ use crate::{
     parse::reader::{self, Section},
     sections::{
         boot::{self, Boot},
-        keys::TableSchema,
+        keys,
     },
     validate::credential,
-};
-
-const HEALTHCHECK: TableSchema = TableSchema {
-    what: "`healthcheck`",
-    header: "`healthcheck` in [group.NAME.boot]",
-    keys: &["command", "interval", "timeout", "retries", "start_period"],
 };
 
 /// The engine counts durations in nanoseconds, which a day is far from overflowing.
@@ -70,7 +64,7 @@ pub(super) fn check(boot: &Section<'_>, by_default: bool, out: &mut Report) -> O
         report(value.span(), "invalid value for `healthcheck`", hint, out);
         return None;
     }
-    let table = Section::open(value, &HEALTHCHECK, out);
+    let table = Section::open(value, &keys::HEALTHCHECK, out);
     check.test = test(&table, out);
     check.interval = duration(&table, "interval", out);
     check.timeout = duration(&table, "timeout", out);

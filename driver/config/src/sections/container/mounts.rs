@@ -8,13 +8,7 @@ use super::values::{self, Format, Value, report};
 use crate::{
     diagnostics::diagnostic::{Diagnostic, Report},
     parse::reader::{self, Section},
-    sections::keys::TableSchema,
-};
-
-const MOUNT: TableSchema = TableSchema {
-    what: "a mount",
-    header: "an entry of `mounts` in [group.NAME.boot]",
-    keys: &["source", "path", "read_only", "tmpfs", "size", "options"],
+    sections::keys,
 };
 
 const PATH: Format = Format {
@@ -89,7 +83,7 @@ fn short(text: &str) -> Result<(String, ContainerMount), String> {
 }
 
 fn table(item: Value<'_>, out: &mut Report) -> Option<(String, ContainerMount)> {
-    let table = Section::open(item, &MOUNT, out);
+    let table = Section::open(item, &keys::MOUNT, out);
     table.require("path", "add the path in the container, such as `path = \"/data\"`", out);
     let is_tmpfs = values::flag(&table, "tmpfs", out) == Some(true);
     let format = if is_tmpfs { TMPFS_OPTION } else { BIND_OPTION };

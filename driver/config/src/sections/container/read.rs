@@ -12,7 +12,7 @@ use super::{
 use crate::{
     diagnostics::diagnostic::Report,
     parse::{reader::Section, version::FileVersion},
-    sections::{keys::TableSchema, parsed_group::ParsedGroup, provider::Providers},
+    sections::{keys, parsed_group::ParsedGroup, provider::Providers},
 };
 
 /// The keys of `boot` that need a container.
@@ -42,16 +42,9 @@ const BOOT_KEYS: [&str; 23] = [
     "configs",
 ];
 
-const LOGGING: TableSchema = TableSchema {
-    what: "`logging`",
-    header: "[group.NAME.boot.logging]",
-    keys: &["driver", "options"],
-};
 /// The most text in `configs`. It is stored with every node.
 const CONFIG_BYTES_MAX: usize = 64 << 10;
 
-const ULIMIT: TableSchema =
-    TableSchema { what: "a limit", header: "an entry of `ulimits`", keys: &["soft", "hard"] };
 const ULIMIT_NAMES: &str = "core cpu data fsize locks memlock msgqueue nice nofile nproc rss \
     rtprio rttime sigpending stack";
 
@@ -166,7 +159,7 @@ fn read(
     settings.tty = values::flag(boot, "tty", out) == Some(true);
     settings.read_only = own_flag("read_only", out);
     settings.init = own_flag("init", out);
-    let logging = boot.sub("logging", &LOGGING, out);
+    let logging = boot.sub("logging", &keys::LOGGING, out);
     settings.log_driver = ANY.one(&logging, "driver", out);
     for (name, value) in values::entries(&logging, "options", out) {
         settings
@@ -271,7 +264,7 @@ fn ulimit(value: Value<'_>, out: &mut Report) -> Option<(i64, i64)> {
     if value.get_ref().as_table().is_none() {
         return LIMIT.read(value, "ulimits", out)?.parse().ok().map(|both| (both, both));
     }
-    let table = Section::open(value, &ULIMIT, out);
+    let table = Section::open(value, &keys::ULIMIT, out);
     let [soft, hard] = ["soft", "hard"].map(|key| {
         table.require(key, "write { soft = 1024, hard = 4096 }, or one number for both", out);
         LIMIT.one(&table, key, out)?.parse().ok()

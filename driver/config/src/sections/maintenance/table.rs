@@ -13,15 +13,7 @@ use crate::{
         quantity::BadQuantity,
         reader::{At, Section, quantity, wrong_type},
     },
-    sections::keys::TableSchema,
-};
-
-const MAINTENANCE: TableSchema =
-    TableSchema { what: "[maintenance]", header: "[maintenance]", keys: &["timezone", "window"] };
-const WINDOW: TableSchema = TableSchema {
-    what: "a maintenance window",
-    header: "[[maintenance.window]]",
-    keys: &["days", "at", "length", "allow"],
+    sections::keys,
 };
 
 /// From a minute to a week, in milliseconds.
@@ -29,7 +21,7 @@ const LENGTH: RangeInclusive<u64> = 60_000..=7 * 86_400_000;
 const WINDOWS_MAX: usize = 64;
 
 pub(crate) fn read(root: &Section<'_>, out: &mut Report) -> Option<Maintenance> {
-    let table = Section::open(root.raw("maintenance")?, &MAINTENANCE, out);
+    let table = Section::open(root.raw("maintenance")?, &keys::MAINTENANCE, out);
     table.require("timezone", "add an IANA name, such as timezone = \"Europe/Berlin\"", out);
     table.require("window", "add a [[maintenance.window]] with `days`, `at` and `length`", out);
     let zone = table.text("timezone", out).and_then(|name| quantity(name, timezone, out));
@@ -51,7 +43,7 @@ pub(crate) fn read(root: &Section<'_>, out: &mut Report) -> Option<Maintenance> 
 }
 
 fn window(value: &Spanned<DeValue<'_>>, out: &mut Report) -> Option<Window> {
-    let table = Section::open(value, &WINDOW, out);
+    let table = Section::open(value, &keys::WINDOW, out);
     table.require("at", "add the time at which the window opens, such as at = \"02:00\"", out);
     table.require("length", "add how long the window is open, such as length = \"2h\"", out);
     let mut window = Window::default();

@@ -10,15 +10,9 @@ use crate::{
         version::FileVersion,
     },
     sections::{
-        keys::TableSchema,
+        keys,
         provider::{self, Providers},
     },
-};
-
-const PLACEMENT: TableSchema = TableSchema {
-    what: "`placement`",
-    header: "[group.NAME.placement]",
-    keys: &["require", "spread"],
 };
 
 /// Reads the rules. The list of providers is empty if the first one is invalid.
@@ -33,7 +27,7 @@ pub(crate) fn read(
         Some(_) => listed(group, providers, out).unwrap_or_default(),
         None => provider::of_group(group, version, providers, out).into_iter().collect(),
     };
-    let placement = group.sub("placement", &PLACEMENT, out);
+    let placement = group.sub("placement", &keys::PLACEMENT, out);
     let required = placement.sub_free("require", "of labels, such as { zone = \"a\" }", out);
     for (key, value) in required.entries() {
         rules.require.insert(key.value.to_owned(), words(value, "a label's value", out));

@@ -9,18 +9,16 @@ use super::services::listen;
 use crate::{
     diagnostics::diagnostic::{Diagnostic, Report},
     parse::reader::Section,
-    sections::keys::TableSchema,
+    sections::keys,
 };
 
-const SCHEMA: TableSchema =
-    TableSchema { what: "[dns]", header: "[dns]", keys: &["listen", "domain"] };
 /// A name has at most 253 characters, and a port, a protocol and a slot come before the domain.
 const DOMAIN_LEN_MAX: usize = 100;
 
 /// Reads the table into the resource `dns.server`.
 pub(super) fn read(root: &Section<'_>, out: &mut Report) -> Option<(ResourceName, ResourceSpec)> {
     root.raw("dns")?;
-    let table = root.sub("dns", &SCHEMA, out);
+    let table = root.sub("dns", &keys::DNS, out);
     let hint = "write an address such as `listen = \"127.0.0.1:5300\"`";
     table.require("listen", hint, out);
     let (address, domain) = (listen(&table, out), domain(root, &table, out));

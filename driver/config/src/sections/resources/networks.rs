@@ -13,21 +13,10 @@ use crate::{
     parse::{reader::Section, version::FileVersion},
     sections::{
         container::values::{self, Format, Value, report},
-        keys::TableSchema,
+        keys,
         parsed_group::ParsedGroup,
         provider,
     },
-};
-
-const NETWORK: TableSchema = TableSchema {
-    what: "a network",
-    header: "[network.NAME]",
-    keys: &["provider", "external", "name", "internal", "driver", "subnet", "gateway"],
-};
-const ATTACHMENT: TableSchema = TableSchema {
-    what: "an entry of `networks`",
-    header: "an entry of `networks` in [group.NAME.boot]",
-    keys: &["name", "aliases", "address"],
 };
 
 const DEFAULT: &str = "default";
@@ -102,7 +91,7 @@ fn declared(file: &Declarations<'_, '_>, out: &mut Report) -> BTreeMap<ResourceN
     }
     let mut all = BTreeMap::<ResourceName, Network>::new();
     for (name, value) in tables.entries().take(NETWORKS_MAX) {
-        let network = table(file, &Section::open(value, &NETWORK, out), out);
+        let network = table(file, &Section::open(value, &keys::NETWORK, out), out);
         let same = |other: &&Network| {
             network.as_ref().is_some_and(|it| {
                 (&it.spec.name, &it.spec.provider) == (&other.spec.name, &other.spec.provider)
@@ -213,7 +202,7 @@ impl Networks<'_, '_> {
         if item.get_ref().as_table().is_none() {
             return self.find(item, provider, out).map(NetworkAttachment::new);
         }
-        let table = Section::open(item, &ATTACHMENT, out);
+        let table = Section::open(item, &keys::ATTACHMENT, out);
         table.require("name", "add the network's name, such as `name = \"default\"`", out);
         let mut one = NetworkAttachment::new(self.find(table.raw("name")?, provider, out)?);
         one.aliases = NAME.list(&table, "aliases", out);

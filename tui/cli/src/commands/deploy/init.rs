@@ -1,6 +1,11 @@
 //! `levelhead init`: writes a starter file, or one for the project beside it, with a new run UUID.
 
-use std::{fs::OpenOptions, io::Write as _, os::unix::fs::OpenOptionsExt as _, path::Path};
+use std::{
+    fs::{File, OpenOptions},
+    io::{self, Write as _},
+    os::unix::fs::OpenOptionsExt as _,
+    path::Path,
+};
 
 use clap::Args;
 use driver_config::{Inputs, ProviderRegistry, Source};
@@ -15,6 +20,9 @@ use tui_session::{
 };
 
 use crate::commands::setup::import::{invalid, print_notes};
+
+/// The JSON Schema that editors read, beside the cluster file.
+const SCHEMA_FILE: &str = "cluster.schema.json";
 
 #[derive(Debug, Args)]
 pub(crate) struct Init {
@@ -56,7 +64,7 @@ pub(crate) fn run(args: &Init, global: &Global, catalogue: &ProviderRegistry) ->
         let inputs = Inputs::from_environment();
         let started = site.and_then(|site| driver_import::start(directory, &site, &inputs));
         let started = started.map_err(|error| invalid(&error))?;
-        write(file, &started.text)?;
+        let text = write(file, &started.text, global, catalogue)?;
         if global.json {
             let (notes, builds) = (&started.notes, &started.builds);
             print::json(
@@ -64,10 +72,8 @@ pub(crate) fn run(args: &Init, global: &Global, catalogue: &ProviderRegistry) ->
             )?;
             return Ok(Exit::Done);
         }
-        print::note(format!("wrote {}", file.display()));
         print_notes(&started.notes);
-        if let Err(problems) =
-            driver_config::resolve(&Source::new(file, &started.text), &inputs, catalogue)
+        if let Err(problems) = driver_config::resolve(&Source::new(file, text), &inputs, catalogue)
         {
             print::note("warning: the file is not valid yet:");
             print::notes(problems.render(false).trim_end());
@@ -76,12 +82,11 @@ pub(crate) fn run(args: &Init, global: &Global, catalogue: &ProviderRegistry) ->
         print::note(format!("next: {}", global.hints(file).command("up -d")));
         return Ok(Exit::Done);
     }
-    write(file, &driver_config::starter(&run, uuid))?;
+    write(file, &driver_config::starter(&run, uuid), global, catalogue)?;
     if global.json {
         print::json(&serde_json::json!({"file": file, "run": run, "uuid": uuid}))?;
         return Ok(Exit::Done);
     }
-    print::note(format!("wrote {}", file.display()));
     if let Some(project) = driver_import::find_project(directory) {
         print::note(format!(
             "found {}; to start from it, delete {} and run `init` again with --project, or with \
@@ -90,19 +95,63 @@ pub(crate) fn run(args: &Init, global: &Global, catalogue: &ProviderRegistry) ->
             file.display()
         ));
     }
-    print::note(format!("next: {}", global.hints(file).command("plan")));
+    print::note(format!("next: {}", global.hints(file).command("up -d")));
     Ok(Exit::Done)
 }
 
-fn write(file: &Path, text: &str) -> Result<(), Failure> {
-    let opened = OpenOptions::new().write(true).create_new(true).mode(0o644).open(file);
-    let written = opened.and_then(|mut file| file.write_all(text.as_bytes()));
-    written.map_err(|error| {
+/// Creates `file` and its schema, and returns the text of the file.
+fn write(
+    file: &Path,
+    body: &str,
+    global: &Global,
+    catalogue: &ProviderRegistry,
+) -> Result<String, Failure> {
+    let failed = |error: io::Error| {
         let failure =
             Failure::new(Exit::Invalid, format!("cannot write {}: {error}", file.display()));
-        if error.kind() == std::io::ErrorKind::AlreadyExists {
+        if error.kind() == io::ErrorKind::AlreadyExists {
             return failure.hint("choose another file name, or edit the existing file");
         }
         failure
-    })
+    };
+    let mut created = create(file).map_err(failed)?;
+    let schema = file.with_file_name(SCHEMA_FILE);
+    let (text, note) = match ensure_schema(&schema, catalogue) {
+        Ok(()) => (
+            format!(
+                "#:schema ./{SCHEMA_FILE}\n\
+                 # After an upgrade, refresh it: levelhead file schema > {SCHEMA_FILE}\n\n{body}"
+            ),
+            format!("editors check it against {}", schema.display()),
+        ),
+        Err(error) => (
+            body.to_owned(),
+            format!(
+                "warning: cannot write {}: {error}; see `levelhead file schema --help` to set up \
+                 an editor",
+                schema.display()
+            ),
+        ),
+    };
+    created.write_all(text.as_bytes()).map_err(failed)?;
+    if !global.json {
+        print::note(format!("wrote {}", file.display()));
+        print::note(note);
+    }
+    Ok(text)
+}
+
+/// Writes the schema to `path`, unless one is there already. It never replaces a file.
+fn ensure_schema(path: &Path, catalogue: &ProviderRegistry) -> io::Result<()> {
+    let schema = driver_config::json_schema(catalogue);
+    let found = driver_config::read(path).ok();
+    let found = found.and_then(|source| source.text.parse::<serde_json::Value>().ok());
+    if found.is_some_and(|found| found["title"] == schema["title"]) {
+        return Ok(());
+    }
+    create(path)?.write_all(format!("{schema:#}\n").as_bytes())
+}
+
+fn create(path: &Path) -> io::Result<File> {
+    OpenOptions::new().write(true).create_new(true).mode(0o644).open(path)
 }

@@ -1,4 +1,4 @@
-//! `levelhead file`: prints the cluster file resolved, or converts it to the newest version.
+//! `levelhead file`: prints the resolved cluster file or its schema, or converts the file.
 
 use std::path::Path;
 
@@ -22,6 +22,11 @@ pub(crate) enum FileVerb {
         #[command(flatten)]
         file: FileArg,
     },
+    /// Print the JSON Schema of cluster files, for editors.
+    ///
+    /// Save it as cluster.schema.json, and start the cluster file with the line
+    /// `#:schema ./cluster.schema.json`. `init` does both.
+    Schema,
     /// Convert a version 1 file to version 2, replacing no node.
     Upgrade {
         #[command(flatten)]
@@ -33,17 +38,27 @@ pub(crate) enum FileVerb {
 }
 
 pub(crate) fn run(verb: &FileVerb, global: &Global, catalogue: &ProviderRegistry) -> Outcome {
-    let (FileVerb::Render { file } | FileVerb::Upgrade { file, .. }) = verb;
-    let file = file.file.as_path();
-    let located = ConfigFile::locate(global, file, Purpose::Apply(ResetFlags::default()));
-    let source = driver_config::read(file).map_err(driver_config::ConfigError::from)?;
+    let locate = |file| ConfigFile::locate(global, file, Purpose::Apply(ResetFlags::default()));
+    let read = |file| driver_config::read(file).map_err(driver_config::ConfigError::from);
     match verb {
-        FileVerb::Render { .. } => {
+        FileVerb::Render { file } => {
+            let file = file.file.as_path();
+            let (located, source) = (locate(file), read(file)?);
             located.reused_inputs_note(global).iter().for_each(print::note);
             let text = driver_config::render(&source, &located.inputs, catalogue)?;
             show(file, &text, global)
         }
-        FileVerb::Upgrade { dry_run, .. } => {
+        FileVerb::Schema => {
+            let schema = driver_config::json_schema(catalogue);
+            if global.json {
+                print::json(&schema)?;
+            } else {
+                print::raw(format!("{schema:#}\n").as_bytes());
+            }
+            Ok(Exit::Done)
+        }
+        FileVerb::Upgrade { file, dry_run } => {
+            let (located, source) = (locate(&file.file), read(&file.file)?);
             upgrade(&source, &located.inputs, *dry_run, global, catalogue)
         }
     }

@@ -11,11 +11,9 @@ use super::table::span_of;
 use crate::{
     diagnostics::diagnostic::{Diagnostic, Report},
     parse::reader::{At, Section, wrong_type},
-    sections::keys::TableSchema,
+    sections::keys,
 };
 
-const TLS: TableSchema =
-    TableSchema { what: "`tls`", header: "[service.NAME.tls]", keys: &["cert", "key"] };
 /// The most domains of a service. Each gets a certificate of its own.
 const DOMAINS_MAX: usize = 100;
 
@@ -115,7 +113,7 @@ fn tls(section: &Section<'_>, dir: &Path, out: &mut Report) -> Tls {
         out.push(wrong_type(value, "false, or a table with `cert` and `key`"));
         return Tls::Automatic;
     }
-    let table = Section::open(value, &TLS, out);
+    let table = Section::open(value, &keys::TLS, out);
     let [cert, key] = ["cert", "key"].map(|key| {
         table.require(key, "write `tls = { cert = \"site.crt\", key = \"site.key\" }`", out);
         file(&table, key, dir, out).unwrap_or_default()

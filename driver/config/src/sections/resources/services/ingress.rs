@@ -15,16 +15,8 @@ use crate::{
         suggest::listed,
     },
     parse::reader::Section,
-    sections::{keys::TableSchema, resources::read::Declarations},
+    sections::{keys, resources::read::Declarations},
 };
-
-const INGRESS: TableSchema = TableSchema {
-    what: "[ingress]",
-    header: "[ingress]",
-    keys: &["hosts", "http", "https", "acme"],
-};
-const ACME: TableSchema =
-    TableSchema { what: "`acme`", header: "[ingress.acme]", keys: &["email", "directory", "ca"] };
 
 /// The ingress, if the file has the table or a service has domains.
 pub(crate) fn read(
@@ -36,7 +28,7 @@ pub(crate) fn read(
     if declared.root.raw("ingress").is_none() && services().all(|(_, it)| it.http.is_none()) {
         return None;
     }
-    let (table, default) = (declared.root.sub("ingress", &INGRESS, out), Ingress::default());
+    let (table, default) = (declared.root.sub("ingress", &keys::INGRESS, out), Ingress::default());
     let http = address(&table, "http", "*", out).unwrap_or(default.http);
     let https = address(&table, "https", "*", out).unwrap_or(default.https);
     let ingress = Ingress {
@@ -104,7 +96,7 @@ fn hosts(declared: &Declarations<'_, '_>, table: &Section<'_>, out: &mut Report)
 }
 
 fn acme(declared: &Declarations<'_, '_>, table: &Section<'_>, out: &mut Report) -> Acme {
-    let table = table.sub("acme", &ACME, out);
+    let table = table.sub("acme", &keys::ACME, out);
     let mut checked = |key: &str, is_valid: fn(&str) -> bool, example: &str| {
         let text = table.text(key, out)?;
         if !is_valid(text.value) || !text.value.bytes().all(|byte| byte.is_ascii_graphic()) {

@@ -22,23 +22,7 @@ use crate::{
         reader::{At, Section},
         version::FileVersion,
     },
-    sections::{keys::TableSchema, parsed_group::ParsedGroup, resources::read::Declarations},
-};
-
-const SERVICE: TableSchema = TableSchema {
-    what: "a service",
-    header: "[service.NAME]",
-    keys: &[
-        "group",
-        "port",
-        "listen",
-        "drain",
-        "idle_timeout",
-        "proxy_protocol",
-        "domains",
-        "path",
-        "tls",
-    ],
+    sections::{keys, parsed_group::ParsedGroup, resources::read::Declarations},
 };
 
 /// The maximum number of services. Each one is a process.
@@ -61,7 +45,7 @@ pub(crate) fn read<'d>(
     }
     let mut services: Vec<(ResourceName, ServiceSpec)> = Vec::new();
     for (name, value) in tables.entries().take(SERVICES_MAX) {
-        let section = Section::open(value, &SERVICE, out);
+        let section = Section::open(value, &keys::SERVICE, out);
         let Some((name, spec)) = read_service(file, &name, &section, groups, out) else { continue };
         if let Some((other, _)) = services.iter().find(|(_, it)| overlap(it.listen, spec.listen)) {
             let port = spec.listen.port();

@@ -7,13 +7,7 @@ use reconciler_core::{desired::Backup, id::ResourceName};
 use crate::{
     diagnostics::diagnostic::{Diagnostic, Report},
     parse::reader::Section,
-    sections::{boot, keys::TableSchema, schedule},
-};
-
-const BACKUP: TableSchema = TableSchema {
-    what: "`backup`",
-    header: "[volume.NAME.backup]",
-    keys: &["schedule", "timezone", "to", "keep", "after"],
+    sections::{boot, keys, schedule},
 };
 
 /// The highest `keep`. The journal lists every archive that may have to be deleted.
@@ -24,7 +18,8 @@ pub(crate) fn read(root: &Section<'_>, out: &mut Report) -> BTreeMap<ResourceNam
     let quiet = &mut Report::default();
     let volumes = root.sub_free("volume", "", quiet);
     let read = volumes.entries().filter_map(|(name, value)| {
-        let table = Section::open(Section::free(value, "", quiet).raw("backup")?, &BACKUP, out);
+        let table =
+            Section::open(Section::free(value, "", quiet).raw("backup")?, &keys::BACKUP, out);
         Some((name.value.parse().ok()?, backup(&table, out)?))
     });
     read.collect()

@@ -10,13 +10,7 @@ use crate::{
         suggest::nearest,
     },
     parse::reader::{At, Section, text, wrong_type},
-    sections::{keys::TableSchema, parsed_group::ParsedGroup},
-};
-
-const MOUNT: TableSchema = TableSchema {
-    what: "an entry of `volumes`",
-    header: "an entry of `volumes` in [group.NAME.boot]",
-    keys: &["name", "path", "read_only"],
+    sections::{keys, parsed_group::ParsedGroup},
 };
 
 /// The maximum number of volumes per node. Each is checked before every start.
@@ -79,7 +73,7 @@ fn items<'d>(boot: &Section<'d>, out: &mut Report) -> Vec<&'d Spanned<DeValue<'d
 /// Reads a table, or `NAME[:PATH][:ro]`.
 fn written<'d>(item: &'d Spanned<DeValue<'d>>, out: &mut Report) -> Option<Written<'d>> {
     if item.get_ref().as_table().is_some() {
-        let table = Section::open(item, &MOUNT, out);
+        let table = Section::open(item, &keys::VOLUME_MOUNT, out);
         table.require("name", "add the name of a [volume.NAME], such as `name = \"data\"`", out);
         let path = table.text("path", out).map(|path| path.value);
         let read_only = flag(&table, "read_only", out);

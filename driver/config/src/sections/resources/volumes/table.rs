@@ -18,15 +18,7 @@ use crate::{
         quantity,
         reader::{self, At, Section},
     },
-    sections::{
-        keys::TableSchema, parsed_group::ParsedGroup, provider, resources::read::Declarations,
-    },
-};
-
-const VOLUME: TableSchema = TableSchema {
-    what: "a volume",
-    header: "[volume.NAME]",
-    keys: &["provider", "access", "reclaim", "min_free", "external", "name", "host", "backup"],
+    sections::{keys, parsed_group::ParsedGroup, provider, resources::read::Declarations},
 };
 
 /// The maximum number of volumes. Each one is inspected separately.
@@ -49,7 +41,7 @@ pub(in crate::sections::resources) fn read<'d>(
     let mounted: Vec<_> = groups.iter().map(|group| mounts::read(group, &names, out)).collect();
     let mut all: Vec<(ResourceName, VolumeSpec)> = Vec::new();
     for (key, value) in tables.entries() {
-        let table = Section::open(value, &VOLUME, out);
+        let table = Section::open(value, &keys::VOLUME, out);
         let name = key.value.parse::<ResourceName>().inspect_err(|error| {
             out.push(Diagnostic::new(key.span.clone(), error.to_string()).hint(error.rule));
         });

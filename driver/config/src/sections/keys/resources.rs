@@ -1,0 +1,112 @@
+//! The keys of services, volumes and networks.
+
+use super::{
+    Type::{Command, Duration, Either, Flag, Several, Size, Table, Text, Whole, Words},
+    table::{PORT, SWITCH, TEXT_OR_NUMBER, tables},
+};
+
+tables! {
+    SERVICE("a service", "[service.NAME]") {
+        /// The group that gets the traffic. Default: the service's name.
+        group: Text,
+        /// The name or number of the nodes' port. Default: the group's first TCP port.
+        port: PORT,
+        /// A port on 127.0.0.1, `IP:PORT` or `*:PORT`. Default: a free port.
+        listen: PORT,
+        /// How long a node's connections may take to end before it is stopped. Default: 10s.
+        drain: Duration,
+        /// Closes a connection that is silent for this long. Default: no limit.
+        idle_timeout: Duration,
+        /// Starts each connection to a node with a PROXY header. Not with `domains`.
+        proxy_protocol: Flag,
+        /// The host names that the ingress routes to the service.
+        domains: Several(&Text),
+        /// The start of the paths that it gets. Default: `/`.
+        path: Text,
+        /// False for plain HTTP, or your own certificate. Default: an automatic one.
+        tls: Either(&[Flag, Table(&TLS)]),
+    }
+
+    TLS("`tls`", "[service.NAME.tls]") {
+        /// A PEM file with the certificate chain. Required.
+        cert: Text,
+        /// A PEM file with the private key. Required.
+        key: Text,
+    }
+
+    INGRESS("[ingress]") {
+        /// Names of hosts of `ssh` providers. Default: the driver's machine.
+        hosts: Several(&Text),
+        /// A port on every interface, or `IP:PORT`. Default: 80.
+        http: PORT,
+        /// A port on every interface, or `IP:PORT`. Default: 443.
+        https: PORT,
+        /// The authority that issues certificates.
+        acme: Table(&ACME),
+    }
+
+    ACME("`acme`", "[ingress.acme]") {
+        /// The contact address for the authority.
+        email: Text,
+        /// The URL of its ACME directory. Default: Let's Encrypt.
+        directory: Text,
+        /// A PEM file with the certificate to trust for that URL.
+        ca: Text,
+    }
+
+    VOLUME("a volume", "[volume.NAME]") {
+        /// The provider that holds it. Default: that of the groups that mount it.
+        provider: Text,
+        /// One node writes to it (the default), each slot has its own, or all nodes share it.
+        access: Words(&["single", "per-slot", "shared"]),
+        /// The action when it is undeclared or the run goes down. Default: `keep`.
+        reclaim: Words(&["keep", "delete", "backup-then-delete"]),
+        /// The free space needed to create it or a node that writes to it, or 0. Default: 64M.
+        min_free: Either(&[Size, Whole(0, 0), Words(&["0"])]),
+        /// Uses a volume or directory that someone else creates. It is never deleted.
+        external: SWITCH,
+        /// The name of the Docker volume, or the path of the directory.
+        name: Text,
+        /// The host of an `ssh` provider that holds it.
+        host: Text,
+        /// Scheduled backups.
+        backup: Table(&BACKUP),
+    }
+
+    BACKUP("`backup`", "[volume.NAME.backup]") {
+        /// A cron pattern, such as `@daily`. Required.
+        schedule: Text,
+        /// The IANA time zone of `schedule`. Default: UTC.
+        timezone: Text,
+        /// The directory of the archives. Required.
+        to: Text,
+        /// The number of archives to keep.
+        keep: Whole(1, 1_000),
+        /// A command that runs after each backup, for example to upload it.
+        after: Command,
+    }
+
+    NETWORK("a network", "[network.NAME]") {
+        /// The provider that holds it. Default: that of the groups that join it.
+        provider: Text,
+        /// Uses a network that someone else creates and removes.
+        external: SWITCH,
+        /// Its name at the engine.
+        name: TEXT_OR_NUMBER,
+        /// Gives its containers no route to the outside.
+        internal: SWITCH,
+        /// The engine's network driver, such as `bridge` or `overlay`.
+        driver: Text,
+        /// Its addresses, such as `172.28.0.0/24`.
+        subnet: Text,
+        /// The address of its gateway, in `subnet`.
+        gateway: Text,
+    }
+
+    DNS("[dns]") {
+        /// The address and port, for UDP and TCP. Required.
+        listen: PORT,
+        /// The domain of the names. Default: `RUN.internal`.
+        domain: Text,
+    }
+}
