@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use axum::Router;
 use checkpoint::{
     etcd::{Cluster, Denials},
     local::paths::StatePaths,
@@ -24,35 +23,36 @@ use super::{
 use crate::{
     mailbox::drivers::read_etcd,
     mailbox::handle::Handle,
-    server::{metrics, serve::Api},
+    server::{metrics, routes::Route},
 };
 
 /// `Run` and `Metrics` are not listed, because their routes add to the answer.
-pub(crate) fn routes() -> Router<Api> {
-    Router::new()
-        .merge(route::<query::AccessLog>())
-        .merge(route::<query::Bundles>())
-        .merge(route::<query::Cost>())
-        .merge(route::<query::Drivers>())
-        .merge(route::<query::Events>())
-        .merge(route::<query::Explain>())
-        .merge(route::<query::ExplainPast>())
-        .merge(route::<query::Features>())
-        .merge(route::<query::History>())
-        .merge(route::<query::Hosts>())
-        .merge(route::<query::ImageLeases>())
-        .merge(route::<query::Images>())
-        .merge(route::<query::Limits>())
-        .merge(route::<query::Maintenance>())
-        .merge(route::<query::Orphans>())
-        .merge(route::<query::Output>())
-        .merge(route::<query::Pulls>())
-        .merge(route::<query::Resources>())
-        .merge(route::<query::Status>())
-        .merge(route::<query::Supply>())
-        .merge(route::<query::Trace>())
-        .merge(route::<query::TraceExport>())
-        .merge(route::<query::Usage>())
+pub(crate) fn routes() -> Vec<Route> {
+    vec![
+        route::<query::AccessLog>(),
+        route::<query::Bundles>(),
+        route::<query::Cost>(),
+        route::<query::Drivers>(),
+        route::<query::Events>(),
+        route::<query::Explain>(),
+        route::<query::ExplainPast>(),
+        route::<query::Features>(),
+        route::<query::History>(),
+        route::<query::Hosts>(),
+        route::<query::ImageLeases>(),
+        route::<query::Images>(),
+        route::<query::Limits>(),
+        route::<query::Maintenance>(),
+        route::<query::Orphans>(),
+        route::<query::Output>(),
+        route::<query::Pulls>(),
+        route::<query::Resources>(),
+        route::<query::Status>(),
+        route::<query::Supply>(),
+        route::<query::Trace>(),
+        route::<query::TraceExport>(),
+        route::<query::Usage>(),
+    ]
 }
 
 impl Answer for query::Status {

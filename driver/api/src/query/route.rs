@@ -1,7 +1,6 @@
 //! Serves a query over HTTP.
 
 use axum::{
-    Router,
     extract::{self, State},
     http::{Uri, header},
     response::{IntoResponse as _, Response},
@@ -13,10 +12,10 @@ use super::{
     answer::{Answer, blocking},
     source::Live,
 };
-use crate::server::{response::Refused, serve::Api};
+use crate::server::{response::Refused, routes::Route, serve::Api};
 
-pub(super) fn route<Q: Answer>() -> Router<Api> {
-    Router::new().route(Q::PATH, get(serve::<Q>))
+pub(super) fn route<Q: Answer>() -> Route {
+    (Q::PATH, get(serve::<Q>))
 }
 
 async fn serve<Q: Answer>(State(api): State<Api>, uri: Uri) -> Result<Response, Refused> {

@@ -8,7 +8,7 @@ use axum::{
     http::{Method, StatusCode, header},
     middleware::{self, Next},
     response::{IntoResponse, Response},
-    routing::{get, post},
+    routing::{MethodRouter, get, post},
 };
 use driver_protocol::{
     HealthView, ReadyView, Refusal, RefusalCode, RefusalKind, refusal::refuse,
@@ -34,6 +34,11 @@ use crate::{
     wire::{ApplyCall, PlanCall, ReleaseCall, SnapshotQuery},
 };
 
+const OPENAPI: &str = include_str!("../../openapi.json");
+
+/// A path and its handler.
+pub(crate) type Route = (&'static str, MethodRouter<Api>);
+
 /// The per-listener state of the request middleware.
 #[derive(Clone)]
 struct Middleware {
@@ -44,24 +49,35 @@ struct Middleware {
     handle: Option<Handle>,
 }
 
+/// Every route. Each needs an entry in `openapi.json`.
+fn table() -> Vec<Route> {
+    let mut routes = answers::routes();
+    routes.extend([
+        ("/metrics", get(metrics)),
+        ("/v1/apply", post(apply)),
+        ("/v1/endpoints", get(endpoints)),
+        ("/v1/exec", crate::exec::server::route()),
+        ("/v1/health", get(health)),
+        ("/v1/images/prune", post(super::images::prune)),
+        ("/v1/logs", get(super::logs::logs)),
+        ("/v1/openapi.json", get(openapi)),
+        ("/v1/operations", get(history::operations)),
+        ("/v1/operations/{id}", get(history::operation)),
+        ("/v1/plan", post(plan)),
+        ("/v1/ready", get(ready)),
+        ("/v1/release", post(release)),
+        ("/v1/snapshot", get(snapshot)),
+        ("/v1/watch", get(handler::watch)),
+    ]);
+    routes
+}
+
 /// Builds the router for one listener.
 pub(crate) fn router(api: Api, guard: Guard) -> Router {
     let (counters, handle) = (Arc::clone(&api.counters), api.handle.clone());
-    let routes = answers::routes()
-        .route("/metrics", get(metrics))
-        .route("/v1/apply", post(apply))
-        .route("/v1/endpoints", get(endpoints))
-        .route("/v1/exec", crate::exec::server::route())
-        .route("/v1/health", get(health))
-        .route("/v1/images/prune", post(super::images::prune))
-        .route("/v1/logs", get(super::logs::logs))
-        .route("/v1/operations", get(history::operations))
-        .route("/v1/operations/{id}", get(history::operation))
-        .route("/v1/plan", post(plan))
-        .route("/v1/ready", get(ready))
-        .route("/v1/release", post(release))
-        .route("/v1/snapshot", get(snapshot))
-        .route("/v1/watch", get(handler::watch))
+    let routes = table()
+        .into_iter()
+        .fold(Router::new(), |router, (path, handler)| router.route(path, handler))
         .fallback(not_found)
         .method_not_allowed_fallback(wrong_method)
         .with_state(api);
@@ -128,6 +144,10 @@ fn head_bytes(request: &Request) -> usize {
         .map(|(name, value)| name.as_str().len().saturating_add(value.len()))
         // A colon and a line end.
         .fold(line, |sum, header| sum.saturating_add(header).saturating_add(3))
+}
+
+async fn openapi() -> Response {
+    ([(header::CONTENT_TYPE, "application/json")], OPENAPI).into_response()
 }
 
 async fn health(State(api): State<Api>) -> Response {
@@ -230,4 +250,19 @@ async fn not_found() -> Refused {
 async fn wrong_method() -> Refused {
     let text = "method not allowed for this route";
     Refused::with(StatusCode::METHOD_NOT_ALLOWED, refuse(RefusalKind::Invalid, text))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::{OPENAPI, table};
+
+    #[test]
+    fn openapi_document_has_exactly_the_served_paths() {
+        let document: serde_json::Value = OPENAPI.parse().unwrap();
+        let documented = document["paths"].as_object().unwrap().keys().map(String::as_str);
+        let served: BTreeSet<_> = table().into_iter().map(|(path, _)| path).collect();
+        assert_eq!(documented.collect::<BTreeSet<_>>(), served);
+    }
 }

@@ -1,312 +1,154 @@
-//! Checks that the schema tables in `docs/api.md` match the responses that the API serves.
+//! Checks `driver/api/openapi.json` against the types that the API serves.
+//!
+//! Samples are built from the document, read into those types and written again. This reaches the
+//! fields that only containers, hosts or etcd produce. `tui/tests/it/cli/schemas` checks responses.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fs,
-    path::Path,
+use std::hash::{DefaultHasher, Hasher as _};
+
+use driver_protocol::{
+    Accepted, OperationView, PrunedView, Refusal, ReleaseView, RunDelta,
+    health::StandbyHealth,
+    query::{self, Query},
+    released::FleetEdit,
 };
+use serde::{Serialize, de::DeserializeOwned};
+use serde_json::{Map, Value, json};
 
-use driver::view::{
-    BlockerView, DemandView, Difference, Edit, FileView, HoldView, ImpactView, NodeView,
-    OrphanView, OutputView, OutstandingView, PlanGroupView, RunDelta, RunView, SurgeView,
-    UpdateView, WaitsForView, diff,
-};
-use reconciler_core::{
-    effect::{CommandKind, FailureClass},
-    hold::HoldCode,
-    id::AttemptOrdinal,
-    observed::StageName,
-};
-use serde_json::{Value, json};
+const DOCUMENT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/api/openapi.json");
+const SAMPLES: usize = 200;
 
-use crate::support::{
-    http::{get, post},
-    test_env::{TestEnv, counts, eventually},
-    world::Fault,
-};
+/// Builds values that a schema allows, the same ones in every run.
+struct Sampler<'d> {
+    document: &'d Value,
+    random: DefaultHasher,
+}
 
-/// Nested types, as (outer type, field, inner type).
-const NESTED: [(&str, &str, &str); 35] = [
-    ("RunView", "driver", "DriverView"),
-    ("RunView", "file", "FileView"),
-    ("RunView", "groups", "GroupView"),
-    ("RunView", "nodes", "NodeView"),
-    ("RunView", "holds", "HoldView"),
-    ("RunView", "outstanding", "OutstandingView"),
-    ("RunView", "passes", "PassView"),
-    ("RunView", "events", "EventView"),
-    ("RunView", "orphans", "OrphanView"),
-    ("RunView", "providers", "ProviderView"),
-    ("RunView", "drift", "DriftView"),
-    ("RunDelta", "file", "FileView"),
-    ("RunDelta", "groups", "GroupView"),
-    ("RunDelta", "nodes", "NodeView"),
-    ("RunDelta", "holds", "HoldView"),
-    ("RunDelta", "outstanding", "OutstandingView"),
-    ("RunDelta", "passes", "PassView"),
-    ("RunDelta", "events", "EventView"),
-    ("RunDelta", "orphans", "OrphanView"),
-    ("RunDelta", "providers", "ProviderView"),
-    ("RunDelta", "drift", "DriftView"),
-    ("GroupView", "update", "UpdateView"),
-    ("NodeView", "second", "SecondView"),
-    ("EventsView", "events", "EventView"),
-    ("OperationView", "steps", "OperationStepView"),
-    ("ExplainView", "facts", "FactView"),
-    ("ExplainView", "blockers", "BlockerView"),
-    ("ExplainView", "drift", "DriftView"),
-    ("PlanView", "groups", "PlanGroupView"),
-    ("PlanView", "steps", "StepView"),
-    ("PlanView", "bound", "BoundView"),
-    ("PlanView", "drift", "DriftView"),
-    ("PlanView", "demand", "DemandView"),
-    ("PlanGroupView", "changes", "ChangeView"),
-    ("PlanGroupView", "impact", "ImpactView"),
-];
+fn list(value: &Value) -> &[Value] {
+    value.as_array().map_or(&[], Vec::as_slice)
+}
 
-/// The allowed JSON types, by type name and field.
-type Rows = BTreeMap<(String, String), BTreeSet<String>>;
+impl Sampler<'_> {
+    fn pick<'c, T>(&mut self, choices: &'c [T]) -> Option<&'c T> {
+        self.random.write_u8(0);
+        choices.get(usize::from(self.random.finish().to_le_bytes()[0]).checked_rem(choices.len())?)
+    }
 
-fn documented() -> Rows {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/api.md");
-    let text = fs::read_to_string(path).unwrap();
-    let mut rows = Rows::new();
-    let mut current = None;
-    for line in text.lines() {
-        if let Some(title) = line.strip_prefix("### ") {
-            current = title.ends_with("View").then(|| title.to_owned());
-            if ["RunDelta", "Refusal"].contains(&title) {
-                current = Some(title.to_owned());
+    fn sample(&mut self, schema: &Value) -> Value {
+        if let Some(reference) = schema["$ref"].as_str() {
+            return self.sample(self.document.pointer(&reference[1..]).unwrap());
+        }
+        let mut one_of =
+            |keys: [&str; 2]| keys.iter().find_map(|key| self.pick(list(&schema[key])));
+        if let Some(value) = one_of(["enum", "examples"]).or(schema.get("const")) {
+            return value.clone();
+        }
+        if let Some(choice) = one_of(["oneOf", "anyOf"]) {
+            return self.sample(choice);
+        }
+        match self.pick(list(&schema["type"])).unwrap_or(&schema["type"]).as_str().unwrap() {
+            "null" => Value::Null,
+            "boolean" => json!(true),
+            "integer" => json!(7),
+            "number" => json!(1.5),
+            "string" => json!("web"),
+            "array" => {
+                let items = list(&schema["prefixItems"]).iter().chain(schema.get("items"));
+                items.map(|item| self.sample(item)).collect()
+            }
+            _ => self.object(schema).into(),
+        }
+    }
+
+    fn object(&mut self, schema: &Value) -> Map<String, Value> {
+        let mut fields = Map::new();
+        for part in list(&schema["allOf"]) {
+            fields.append(self.sample(part).as_object_mut().unwrap());
+        }
+        // A closed object is a request, whose omitted fields would come back with their defaults.
+        let is_request = schema["additionalProperties"] == false;
+        for (name, property) in schema["properties"].as_object().into_iter().flatten() {
+            let is_present = is_request
+                || list(&schema["required"]).contains(&json!(name))
+                || self.pick(&[true, true, false]) == Some(&true);
+            let value = self.sample(property);
+            if is_present && property.get("default") != Some(&value) {
+                fields.insert(name.clone(), value);
             }
         }
-        let cells: Vec<&str> = line.split(" | ").collect();
-        let (Some(name), [field, kinds, _]) = (&current, cells.as_slice()) else { continue };
-        let Some(field) = field.strip_prefix("| `").and_then(|f| f.strip_suffix('`')) else {
-            continue;
-        };
-        let kinds = kinds.split(" or ").map(str::to_owned).collect();
-        assert!(rows.insert((name.clone(), field.to_owned()), kinds).is_none(), "{line}");
-    }
-    rows
-}
-
-/// The fields seen in responses so far.
-#[derive(Default)]
-struct Served(Rows);
-
-impl Served {
-    fn record(&mut self, name: &str, value: &Value) {
-        match value {
-            Value::Array(items) => items.iter().for_each(|item| self.record(name, item)),
-            Value::Object(fields) => {
-                for (field, value) in fields {
-                    let kind = kind(value).to_owned();
-                    let key = (name.to_owned(), field.clone());
-                    self.0.entry(key).or_default().insert(kind);
-                    let within = NESTED.iter().find(|(of, at, _)| of == &name && at == field);
-                    if let Some((.., inner)) = within {
-                        self.record(inner, value);
-                    }
-                }
-            }
-            Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+        if schema["additionalProperties"].is_object() {
+            let name = schema.get("propertyNames").map_or(json!("web"), |name| self.sample(name));
+            let value = self.sample(&schema["additionalProperties"]);
+            fields.insert(name.as_str().unwrap().to_owned(), value);
         }
-    }
-}
-
-fn kind(value: &Value) -> &'static str {
-    match value {
-        Value::Null => "null",
-        Value::Bool(_) => "boolean",
-        Value::Number(_) => "number",
-        Value::String(_) => "string",
-        Value::Array(_) => "array",
-        Value::Object(_) => "object",
-    }
-}
-
-/// Fills in the optional parts of a view. It uses the driver's own types, so that a new field fails
-/// to compile here until it is added.
-fn populated(view: &RunView) -> RunView {
-    let group = view.groups[0].clone();
-    let node = view.nodes[0].clone();
-    let update = UpdateView {
-        target: "4ef719d8".to_owned(),
-        prior: Some("31427840".to_owned()),
-        reverts: false,
-        paused: true,
-        ready: 1,
-        deadline: Some(view.at),
-    };
-    let second = SurgeView {
-        attempt: 2,
-        stage: StageName::HandedOff,
-        deleting: false,
-        reason: "steady".to_owned(),
-        last_error: Some("it failed".to_owned()),
-        lease: Some("web-0.2".to_owned()),
-    };
-    let file = FileView {
-        path: "cluster.toml".to_owned(),
-        problem: Some("line 1: it is wrong".to_owned()),
-        differs: vec![(group.group.clone(), 1, 2)],
-        off_differs: Vec::new(),
-        revised: Vec::new(),
-    };
-    let node = NodeView {
-        hold: Some(HoldCode::CrashLoop),
-        pending: Some(CommandKind::CreateLease.into()),
-        due: Some(view.at),
-        last_error: Some("it failed".to_owned()),
-        second: Some(second),
-        ..node
-    };
-    RunView {
-        file: Some(file),
-        due: Some(view.at),
-        holds: vec![HoldView {
-            subject: "web-0".to_owned(),
-            code: HoldCode::CrashLoop,
-            text: "it failed".to_owned(),
-            since: view.at,
-            way_out: "levelhead release web-0".to_owned(),
-        }],
-        outstanding: vec![OutstandingView {
-            subject: "web-0".to_owned(),
-            count: 1,
-            why: "held".to_owned(),
-            waits_for: WaitsForView::Person,
-            way_out: Some("levelhead release web-0".to_owned()),
-        }],
-        orphans: vec![orphan(&node)],
-        groups: vec![driver::view::GroupView { update: Some(update), completed: Some(0), ..group }],
-        nodes: vec![node],
-        ..view.clone()
-    }
-}
-
-fn orphan(node: &NodeView) -> OrphanView {
-    OrphanView {
-        provider: "process".parse().unwrap(),
-        slot: node.slot.clone(),
-        lease: "web-0.9".to_owned(),
-        place: Some("process 4711".to_owned()),
-        ended: true,
-    }
-}
-
-/// The delta between two views, with every optional field present.
-fn full_delta(old: RunView, new: &RunView) -> RunDelta {
-    let Difference::Changed(delta) = diff(old, new) else { panic!("they differ") };
-    RunDelta {
-        passes: new.passes.clone(),
-        events: new.events.clone(),
-        groups_gone: vec![new.groups[0].group.clone()],
-        nodes_gone: vec![new.nodes[0].slot.clone()],
-        providers: Some(new.providers.clone()),
-        drift: Some(new.drift.clone()),
-        ..*delta
-    }
-}
-
-/// Records the types and fields that a short run does not produce.
-fn record_rare_fields(served: &mut Served, view: RunView) {
-    let populated = populated(&view);
-    let mut with_added_fields = driver_protocol::RunView::from(populated.clone());
-    with_added_fields.nodes[0].unsupervised = true;
-    served.record("RunView", &serde_json::to_value(with_added_fields).unwrap());
-    let delta = full_delta(view, &populated);
-    served.record("RunDelta", &serde_json::to_value(delta).unwrap());
-    let blocker = BlockerView { what: "a hold".to_owned(), way_out: None };
-    served.record("BlockerView", &serde_json::to_value(blocker).unwrap());
-    let demand = DemandView {
-        confirm: "name".to_owned(),
-        name: "web".to_owned(),
-        reasons: vec!["it is asked for".to_owned()],
-    };
-    served.record("PlanView", &json!({ "demand": demand, "images": { "web": "sha256:ab" } }));
-    let impact = ImpactView {
-        reason: "requested-rolling".to_owned(),
-        replaced: 1,
-        minimum_available: 1,
-        peak: 2,
-        downtime: false,
-        summary: "one after another".to_owned(),
-    };
-    let group = PlanGroupView {
-        group: populated.groups[0].group.clone(),
-        from: 1,
-        to: 2,
-        changes: Vec::new(),
-        unchanged: 1,
-        impact: Some(impact),
-    };
-    served.record("PlanGroupView", &serde_json::to_value(group).unwrap());
-    let output = OutputView {
-        slot: "web-0".parse().unwrap(),
-        attempt: AttemptOrdinal::new(1),
-        lines: vec!["a line".to_owned()],
-    };
-    served.record("OutputView", &serde_json::to_value(output).unwrap());
-}
-
-/// Lists the mismatches between the documented and the served fields.
-fn differences(rows: &Rows, served: &Rows) -> Vec<String> {
-    let mut wrong = Vec::new();
-    assert!(rows.len() > 150, "the tables were not found");
-    let node = |field: &str| rows.contains_key(&("NodeView".to_owned(), field.to_owned()));
-    for ((name, field), kinds) in served {
-        // An explanation also has the fields of its node, and a fact has one of three value fields.
-        let inherited = (name == "ExplainView" && node(field))
-            || (name == "FactView" && ["text", "count", "at"].contains(&field.as_str()));
-        match rows.get(&(name.clone(), field.clone())) {
-            Some(documented_kinds) if kinds.is_subset(documented_kinds) => {}
-            None if inherited => {}
-            documented_kinds => wrong.push(format!(
-                "{name}.{field} is {kinds:?}, and its row says {documented_kinds:?}"
-            )),
+        // A reader supplies the kind of a file's problem, which older drivers do not send.
+        if fields.get("problem_kind").is_some_and(Value::is_null) {
+            fields["problem"] = Value::Null;
         }
+        fields
     }
-    let unserved = rows.keys().filter(|row| !served.contains_key(*row));
-    wrong.extend(unserved.map(|(name, field)| format!("{name}.{field} is not served")));
-    wrong
+}
+
+/// Asserts equality, and names the innermost field that differs.
+fn assert_same(path: &str, documented: Option<&Value>, served: Option<&Value>) {
+    if documented == served {
+        return;
+    }
+    if let (Some(ours), Some(theirs)) = (documented, served) {
+        for name in [ours, theirs].into_iter().filter_map(Value::as_object).flat_map(Map::keys) {
+            assert_same(&format!("{path}.{name}"), ours.get(name), theirs.get(name));
+        }
+        assert_same(path, ours.get(0), theirs.get(0));
+    }
+    panic!("{path}: openapi.json gives {documented:?}, but the code writes {served:?}");
+}
+
+fn round_trip(name: &str, pointer: &str, rewrite: fn(&[u8]) -> serde_json::Result<Vec<u8>>) {
+    let document: Value = std::fs::read_to_string(DOCUMENT).unwrap().parse().unwrap();
+    let mut sampler = Sampler { document: &document, random: DefaultHasher::new() };
+    for _ in 0..SAMPLES {
+        let sample = sampler.sample(document.pointer(pointer).unwrap());
+        let written = rewrite(sample.to_string().as_bytes());
+        let written = written.unwrap_or_else(|error| panic!("{name}: {error} in {sample}"));
+        assert_same(name, Some(&sample), Some(&serde_json::from_slice(&written).unwrap()));
+    }
+}
+
+fn answer<Q: Query>() {
+    let path = Q::PATH.replace('/', "~1");
+    let pointer = format!("/paths/{path}/get/responses/200/content/application~1json/schema");
+    round_trip(Q::PATH, &pointer, |body| Q::encode(&Q::decode(body)?));
+}
+
+fn component<T: Serialize + DeserializeOwned>(name: &str) {
+    round_trip(name, &format!("/components/schemas/{name}"), |body| {
+        serde_json::to_vec(&serde_json::from_slice::<T>(body)?)
+    });
 }
 
 #[test]
-fn documented_schema_matches_the_served_one() {
-    let mut env = TestEnv::new(9);
-    env.policy.restart.attempts = 1;
-    let fails = Fault::Fail(FailureClass::TimedOut);
-    env.world.script(CommandKind::CreateLease, Some("web-1"), 100, fails);
-    let run = env.drive(driver::StartMode::Driving);
-    run.edit(&env.declare(&[("api", 2), ("web", 2)]));
-    run.until("it is held", |view| !view.holds.is_empty() && view.ready == 3);
-    run.client();
-    let socket = env.paths().socket();
-    let mut served = Served::default();
-    let mut called = |name: &str, path: &str| served.record(name, &get(&socket, path).json());
-    called("HealthView", "/v1/health");
-    called("ReadyView", "/v1/ready");
-    called("RunView", "/v1/snapshot");
-    called("EventsView", "/v1/events");
-    called("OperationView", "/v1/operations");
-    eventually("its operation has steps", || {
-        get(&socket, "/v1/operations/1").json()["steps"][0]["action"].is_string()
-    });
-    called("OperationView", "/v1/operations/1");
-    called("ExplainView", "/v1/explain?subject=web");
-    let mut posted = |name: &str, path: &str, body: &Value| {
-        served.record(name, &post(&socket, path, &body.to_string()).json());
-    };
-    let more = counts(&[("api", 3)]);
-    posted("PlanView", "/v1/plan", &json!({ "edit": more }));
-    posted("PlanView", "/v1/plan", &json!({ "edit": Edit::Down }));
-    posted("ReleaseView", "/v1/release", &json!({"subject": "web-1", "confirm": null}));
-    posted("Refusal", "/v1/plan", &json!({"edit": counts(&[("nowhere", 3)])}));
-    let view = run.view();
-    run.stop();
+fn documented_answers_match_their_types() {
+    answer::<query::AccessLog>();
+    answer::<query::Explain>();
+    answer::<query::ExplainPast>();
+    answer::<query::History>();
+    answer::<query::Hosts>();
+    answer::<query::Images>();
+    answer::<query::Orphans>();
+    answer::<query::Pulls>();
+    answer::<query::Trace>();
+    answer::<query::Usage>();
+    // A status contains the answers of most other queries.
+    answer::<query::Status>();
+}
 
-    record_rare_fields(&mut served, view);
-    let wrong = differences(&documented(), &served.0);
-    assert!(wrong.is_empty(), "{wrong:#?}");
+#[test]
+fn documented_components_match_their_types() {
+    component::<Accepted>("Accepted");
+    component::<FleetEdit>("FleetEdit");
+    component::<OperationView>("OperationView");
+    component::<PrunedView>("PrunedView");
+    component::<Refusal>("Refusal");
+    component::<ReleaseView>("ReleaseView");
+    component::<StandbyHealth>("StandbyHealth");
+    component::<RunDelta>("RunDelta");
 }
