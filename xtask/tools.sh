@@ -3,7 +3,8 @@
 #
 #   tools.sh install     downloads them, unless they are there
 #   tools.sh path NAME   prints the path of etcd, etcd-current, etcdctl, promtool, cosign, uv, a
-#                        python that has opentelemetry-proto, or python-clouds, which has mypy, moto and
+#                        python that has opentelemetry-proto, python-schemas, which has validators for
+#                        JSON Schema and OpenAPI, or python-clouds, which has mypy, moto and
 #                        the clients of examples/providers; it waits for an installation that is in progress
 set -euo pipefail
 tools=${LEVELHEAD_TOOLS:-/var/tmp/levelhead-tools}
@@ -31,6 +32,7 @@ install() {
     fi
     [ -x bin/uv ] || install_uv
     [ -x bin/python-clouds ] || install_clouds
+    [ -x bin/python-schemas ] || install_schemas
     [ -x bin/etcd-current ] || install_current_etcd
 }
 
@@ -52,6 +54,13 @@ install_clouds() {
         mypy==2.5.0 botocore-stubs==1.43.126 types-boto3-lite==1.43.119 types-boto3-ec2==1.43.118
     printf '#!/bin/sh\nPYTHONPATH="%s" exec python3 "$@"\n' "$tools/clouds" >bin/python-clouds
     chmod +x bin/python-clouds
+}
+
+install_schemas() {
+    python3 -m pip install -q --disable-pip-version-check --no-warn-conflicts --upgrade \
+        --target schemas jsonschema==4.26.0 openapi-spec-validator==0.9.0
+    printf '#!/bin/sh\nPYTHONPATH="%s" exec python3 "$@"\n' "$tools/schemas" >bin/python-schemas
+    chmod +x bin/python-schemas
 }
 
 # Takes the server from Debian's unstable suite, with package lists of its own.

@@ -12,13 +12,14 @@ use crate::{
 };
 
 /// Parts of the names of the tests that run a program from `xtask/tools.sh`.
-const NEED_TOOLS: [&str; 6] = [
+const NEED_TOOLS: [&str; 7] = [
     "etcd",
     "containers::supply",
     "monitoring::alerts",
     "monitoring::export",
     "bundle::metrics",
     "ssh::clouds",
+    "cli::schemas",
 ];
 
 /// How the binaries under test are linked.

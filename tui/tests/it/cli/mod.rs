@@ -20,6 +20,7 @@ pub(crate) mod probes;
 pub(crate) mod recovery;
 pub(crate) mod releases;
 pub(crate) mod restarts;
+mod schemas;
 pub(crate) mod secrets;
 pub(crate) mod services;
 pub(crate) mod supervision;
