@@ -16,7 +16,7 @@ use reconciler_core::time::Timestamp;
 
 use super::{
     answer::{Answer, Answered, blocking, from_snapshot},
-    events,
+    console, events,
     route::route,
     source::{Inspect, Source},
 };
@@ -29,6 +29,8 @@ use crate::{
 /// `Run` and `Metrics` are not listed, because their routes add to the answer.
 pub(crate) fn routes() -> Vec<Route> {
     vec![
+        route::<console::Domains>(),
+        route::<console::Workloads>(),
         route::<query::AccessLog>(),
         route::<query::Bundles>(),
         route::<query::Cost>(),

@@ -5,6 +5,7 @@
 
 pub(crate) mod answer;
 pub(crate) mod answers;
+pub mod console;
 pub mod events;
 pub(crate) mod route;
 mod source;
