@@ -18,9 +18,9 @@ const HEIGHT: u16 = 36;
 const KEYS: usize = 200;
 const SPAN: Duration = Duration::from_secs(5);
 
-/// The selected row on the screen.
+/// The selected row of the fleet. The border to its left may have a scroll mark.
 fn selected(screen: &str) -> Option<&str> {
-    screen.lines().find(|line| line.contains("||> ") || line.contains("||>v"))
+    screen.lines().find_map(|line| Some(line.get(1..)?.split_once("|>")?.1))
 }
 
 /// Measures a console attached to a synthetic fleet of `nodes` nodes.
@@ -94,6 +94,5 @@ fn keys(pty: &mut Pty) -> io::Result<Vec<f64>> {
 }
 
 fn name(row: &str) -> String {
-    let fleet = row.split("||>").nth(1).unwrap_or_default();
-    fleet.split_whitespace().take(2).collect()
+    row.split_whitespace().take(2).collect()
 }

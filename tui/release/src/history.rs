@@ -1,11 +1,7 @@
 //! `levelhead history`: lists the releases.
 
 use clap::Args;
-use driver_protocol::{
-    history::{GroupChange, HistoryEntry},
-    query,
-};
-use reconciler_core::release::Kind;
+use driver_protocol::{history::HistoryEntry, query};
 use tui_session::{
     args::flags::FileFlag,
     context::Context,
@@ -16,9 +12,7 @@ use tui_session::{
         table::table,
     },
 };
-
-/// The number of groups that a row names for one change.
-const NAMED_MAX: usize = 4;
+use tui_text::release_text;
 
 #[derive(Debug, Args)]
 pub struct History {
@@ -40,39 +34,10 @@ pub async fn run(context: &Context) -> Outcome {
 }
 
 fn row(release: &HistoryEntry) -> Vec<String> {
-    let mut changes: Vec<(String, Vec<&str>)> = Vec::new();
-    for group in &release.groups {
-        let what = change(release.kind, group);
-        match changes.iter_mut().find(|(known, _)| *known == what) {
-            Some((_, names)) => names.push(group.group.as_str()),
-            None => changes.push((what, vec![group.group.as_str()])),
-        }
-    }
-    let changes = changes.iter().map(|(what, names)| match names.len() {
-        count if count > NAMED_MAX => format!("{count} groups: {what}"),
-        _ => format!("{}: {what}", names.join(", ")),
-    });
-    let message = release.message.iter().map(|text| format!("\"{text}\""));
-    let changes = message.chain(changes).collect::<Vec<_>>().join("; ");
+    let changes = release_text::changes(release);
     let number = release.number.to_string();
     let author = release.author.strip_prefix("op:").unwrap_or(&release.author);
     let commit = release.commit.as_deref().unwrap_or("-");
     let (time, result) = (style::time(release.at), release.result.to_string());
     [&number, &time, author, commit, &result, &changes].map(|it| escape::line(it).into()).to_vec()
-}
-
-fn change(kind: Kind, group: &GroupChange) -> String {
-    if kind != Kind::Deploy {
-        return group
-            .restores
-            .map_or("rolled back".to_owned(), |it| format!("back to release {it}"));
-    }
-    if group.from.is_none() {
-        return "new".to_owned();
-    }
-    let keys = group.keys.iter().map(|key| match (key.as_str(), group.files) {
-        ("snapshot", Some(files)) => files.to_string(),
-        _ => key.clone(),
-    });
-    keys.collect::<Vec<_>>().join(", ")
 }

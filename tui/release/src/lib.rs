@@ -4,7 +4,7 @@
 //! sends the driver their ids.
 //!
 //! May depend on: `driver-config`, `driver-protocol`, `executor-plugin`, `executor-source`,
-//! `reconciler-core`, `tui-session`.
+//! `reconciler-core`, `tui-session`, `tui-text`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod build;

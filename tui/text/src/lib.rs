@@ -8,5 +8,6 @@ pub mod explain_rows;
 pub mod help;
 pub mod node_status;
 pub mod quotes;
+pub mod release_text;
 pub mod timeline;
 pub mod usage_text;

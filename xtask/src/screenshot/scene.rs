@@ -81,7 +81,8 @@ impl Shop<'_> {
         terminal.enter(":go web")?;
         // A request fails only if the console has exited, which the wait reports.
         let visit = || drop(self.visit());
-        terminal.until("the usage", |text| text.matches('%').count() >= 6, visit)?;
+        let is_at_rest = |text: &str| text.matches('%').count() >= 5 && !text.contains('●');
+        terminal.until("nodes at rest with their usage", is_at_rest, visit)?;
         // The driver reloads the file. The ribbon of the fourth node shows every stage.
         let (file, edited) = (self.dir.join("shop.toml"), self.dir.join("edited"));
         let text = fs::read_to_string(&file)?;

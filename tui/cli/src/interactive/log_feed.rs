@@ -13,7 +13,6 @@ use tui_console::{
         buffer::{Buffer, Line},
         source::{Delivery, Request, Status},
     },
-    style::ansi::Styled,
 };
 use tui_session::output::exit::chain;
 
@@ -78,7 +77,7 @@ async fn read(
     delivery: &watch::Sender<Delivery>,
 ) -> Result<(), CallError> {
     let mut query = LogQuery::default();
-    query.subjects = vec![request.subject.name()];
+    query.subjects = request.subject.names();
     (query.tail, query.follow, query.previous) =
         (Some(request.tail), !request.previous, request.previous);
     let mut stream = link.logs(query).await?;
@@ -128,7 +127,7 @@ fn convert(
             }
         }
         let at = u64::try_from(line.time / 1_000).ok().map(Timestamp::from_millis);
-        lines.push(Line { at, content: Styled::parse(&line.text), slot: Some(line.slot) });
+        lines.push(Line::output(at, line.slot, &line.text));
     }
     lines
 }

@@ -1,34 +1,14 @@
-//! Supplies the console with the state of the optional features, and with the text of its reports.
-
-use std::time::Duration;
+//! Supplies the console with the text of its reports.
 
 use driver_protocol::{query, status::Features};
 use driver_runtime::DriverClient;
-use tokio::sync::mpsc;
 use tui_console::model::external::{Finished, Report};
 use tui_session::{
     context::Context,
-    output::{exit::Failure, features, print},
+    output::{exit::Failure, features, print, resource_text},
 };
 
 use crate::commands::{image, maintenance, supply, support};
-
-const INTERVAL: Duration = Duration::from_secs(2);
-
-/// Sends the state of the features whenever it has changed, until the console exits.
-pub(crate) async fn feed(link: DriverClient, messages: mpsc::UnboundedSender<Finished>) {
-    let mut shown = Vec::new();
-    while !messages.is_closed() {
-        // After a failure the last state stays, and the header shows that the connection is lost.
-        if let Ok(briefs) = link.query(query::Features).await.as_ref().map(features::briefs)
-            && briefs != shown
-        {
-            shown.clone_from(&briefs);
-            drop(messages.send(Finished::Features(briefs)));
-        }
-        tokio::time::sleep(INTERVAL).await;
-    }
-}
 
 pub(super) async fn read(
     context: &Context,
@@ -49,9 +29,11 @@ pub(super) async fn read(
 }
 
 async fn info(link: &DriverClient) -> Result<Vec<String>, Failure> {
-    let mut lines =
-        or(features::lines(&link.query(query::Features).await?).collect(), "none is in use");
-    let more = "See also :image, :maintenance, :metrics, :supply, :support and :trace.";
+    let status = link.query(query::Status).await?;
+    let lines = features::lines(&status.features).chain(resource_text::remarks(&status.resources));
+    let mut lines = or(lines.collect(), "none is in use");
+    let more =
+        "See also :history, :jobs, :image, :maintenance, :metrics, :supply, :support and :trace.";
     lines.extend([String::new(), more.to_owned()]);
     Ok(lines)
 }

@@ -49,6 +49,7 @@ pub(crate) static COMMANDS: LazyLock<Vec<Command>> = LazyLock::new(|| {
 });
 
 const OWN: &[Command] = &[
+    plain("all", Show(View::Log(Log::All))),
     plain("attempts", Show(View::Log(Log::Previous))),
     plain("back", Show(View::Backward)),
     plain("copy", Show(View::Copy)),
@@ -66,8 +67,11 @@ const OWN: &[Command] = &[
     with("go", SUBJECT, None),
     plain("groups", Show(View::Pane(Pane::Groups))),
     plain("help", Show(View::Help)),
+    plain("history", Show(View::Releases)),
     plain("holds", Show(View::Pane(Pane::Holds))),
     with("info", "", None),
+    plain("jobs", Show(View::Jobs)),
+    plain("json", Show(View::Log(Log::Json))),
     with("logs", SUBJECT, Some(Show(View::Log(Log::Focus)))),
     plain("match", Show(View::NextMatch)),
     plain("mouse", Show(View::Mouse)),
@@ -89,7 +93,7 @@ const OWN: &[Command] = &[
     with("resume", GROUP, None),
     plain("reverse", Show(View::Reverse)),
     with("rm", GROUP, None),
-    with("rollback", ROLLBACK, None),
+    with("rollback", ROLLBACK, Some(Edit(Verb::Rollback))),
     with("run", GROUP, None),
     plain("save", Show(View::Save)),
     with("scale", COUNT, None),

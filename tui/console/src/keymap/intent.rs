@@ -81,6 +81,10 @@ pub(crate) enum View {
     Raw,
     /// Toggles frame statistics.
     Perf,
+    /// Lists the releases.
+    Releases,
+    /// Shows the ranks, machines and outputs of jobs.
+    Jobs,
     Log(Log),
     Help,
     Quit,
@@ -95,6 +99,10 @@ pub(crate) enum Log {
     /// Toggles between the current attempt and earlier ones.
     Previous,
     Times,
+    /// Toggles between the selection and all groups.
+    All,
+    /// Toggles between formatted and raw JSON lines.
+    Json,
     /// Selects the next node or group.
     Below,
     Above,
@@ -129,6 +137,8 @@ pub(crate) enum Verb {
     Shell,
     /// Opens the cluster file in an editor.
     File,
+    /// Shows the plan that undoes the last deploy.
+    Rollback,
 }
 
 /// A response to a prompt.
@@ -188,7 +198,7 @@ pub(crate) enum Scope {
     Answer,
     /// The help screen and detail popups.
     Reading,
-    /// The list of open operations.
+    /// The lists of open operations and of releases.
     Choice,
     /// The prompt to write counts to the cluster file.
     Asked,
@@ -259,7 +269,7 @@ impl Scope {
             Self::Typed => "Confirming by name",
             Self::Answer => "Plan results",
             Self::Reading => "Help and details",
-            Self::Choice => "Open operations",
+            Self::Choice => "Open operations and releases",
             Self::Asked => "Saving counts to the cluster file",
             Self::Quit => "Quitting",
             Self::Entry => "Typing",
@@ -307,13 +317,14 @@ impl Context {
         match &model.popup {
             Some(
                 Popup::Help { .. }
+                | Popup::Jobs { .. }
                 | Popup::Detail { .. }
                 | Popup::Pass { .. }
                 | Popup::Trace { .. }
                 | Popup::Report { .. }
                 | Popup::Invalid { .. },
             ) => Self::Reading,
-            Some(Popup::Operations(_)) => Self::Choice,
+            Some(Popup::Operations(_) | Popup::Releases { .. }) => Self::Choice,
             Some(Popup::WriteBack) => Self::Asked,
             Some(Popup::Release { stage, .. }) => match stage.as_ref() {
                 ReleaseStage::Prompt(_) => Self::Typed,

@@ -71,6 +71,10 @@ const fn of_view(action: View) -> &'static str {
         View::Quit => "quit",
         View::Raw => "raw",
         View::Perf => "perf",
+        View::Releases => "history",
+        View::Jobs => "jobs",
+        View::Log(Log::All) => "all",
+        View::Log(Log::Json) => "json",
         View::Log(Log::Focus) => "logs",
         View::Log(Log::FullScreen) => "fullscreen",
         View::Log(Log::Previous) => "attempts",
@@ -101,6 +105,7 @@ const fn of_verb(verb: Verb) -> &'static str {
         Verb::Start => "start",
         Verb::Shell => "shell",
         Verb::File => "edit",
+        Verb::Rollback => "rollback",
     }
 }
 

@@ -57,7 +57,8 @@ impl<Id: Clone + PartialEq> Cursor<Id> {
         N: Fn(usize) -> Option<Id>,
     {
         match self.selected.as_ref().and_then(&items.find) {
-            Some(at) => self.at = at,
+            // The row may now have another id, as when a group has shrunk to one node.
+            Some(at) => (self.at, self.selected) = (at, (items.name)(at)),
             None if self.is_following() => self.at = 0,
             None => {
                 self.at = self.at.min(items.len.saturating_sub(1));

@@ -62,8 +62,12 @@ pub enum Finished {
     /// The trace that was asked for.
     Trace(Box<TraceView>),
     /// The report that was asked for.
-    Report { title: String, lines: Vec<String> },
-    /// The state of the optional features has changed.
+    Report {
+        title: String,
+        lines: Vec<String>,
+    },
+    Fact(super::facts::Fact),
+    /// The optional features, as earlier recordings have them.
     Features(Vec<Brief>),
     /// The edited file has these errors.
     Invalid(#[serde(skip)] Vec<String>),

@@ -6,10 +6,13 @@ pub(crate) mod cursor;
 pub(crate) mod draft;
 #[doc(hidden)]
 pub mod external;
+#[doc(hidden)]
+pub mod facts;
 pub mod filter;
 pub(crate) mod history;
 #[doc(hidden)]
 pub mod logs;
+mod motion;
 pub(crate) mod node_counts;
 pub(crate) mod popup;
 pub(crate) mod release;

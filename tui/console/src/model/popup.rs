@@ -34,6 +34,14 @@ pub(crate) enum Popup {
     },
     /// The open operations and their recovery actions.
     Operations(Box<Operations>),
+    /// The releases, with the number of the selected one. `None` selects the newest.
+    Releases {
+        chosen: Option<u64>,
+    },
+    /// The ranks, machines and outputs of jobs.
+    Jobs {
+        top: usize,
+    },
     /// The stage changes and events of one pass.
     Pass {
         pass: PassNumber,
@@ -152,6 +160,7 @@ impl Popup {
     pub(crate) const fn top_mut(&mut self) -> Option<&mut usize> {
         match self {
             Self::Help { top }
+            | Self::Jobs { top }
             | Self::Detail { top, .. }
             | Self::Plan { top, .. }
             | Self::Release { top, .. }
@@ -159,7 +168,7 @@ impl Popup {
             | Self::Trace { top, .. }
             | Self::Report { top, .. }
             | Self::Pass { top, .. } => Some(top),
-            Self::Operations(_) | Self::WriteBack | Self::Quit => None,
+            Self::Operations(_) | Self::Releases { .. } | Self::WriteBack | Self::Quit => None,
         }
     }
 }

@@ -59,6 +59,8 @@ impl RowId {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Rows {
     list: Vec<Row>,
+    /// The nodes whose row also stands for their group.
+    lone: BTreeSet<usize>,
     matching: usize,
 }
 
@@ -74,6 +76,8 @@ pub(crate) struct Criteria<'a> {
     pub(crate) usage: &'a Usage,
     /// Show only group headings.
     pub(crate) headings: bool,
+    /// Leave out the heading of a group of one node.
+    pub(crate) lone_rows: bool,
     /// The reference time for ages.
     pub(crate) now: Timestamp,
 }
@@ -102,6 +106,11 @@ impl Rows {
         let mut group_ranges = group_ranges(&view.nodes);
         for (at, group) in view.groups.iter().enumerate() {
             let own = group_ranges.remove(&group.group).unwrap_or_default();
+            if group.want == 1 && own.len() == 1 && group.orphans == 0 && criteria.lone_rows {
+                rows.lone.insert(own.start);
+                rows.add(view, own, criteria, false);
+                continue;
+            }
             let heading = rows.list.len();
             rows.list.push(Row::Group(at));
             let shown = rows.add(view, own, criteria, criteria.hides(&group.group));
@@ -122,7 +131,7 @@ impl Rows {
             nodes.filter(|(_, node)| criteria.matches(node)).collect();
         criteria.order.sort(&mut chosen, criteria.usage);
         let list: Vec<Row> = chosen.into_iter().map(|(at, _)| Row::Node(at)).collect();
-        Self { matching: list.len(), list }
+        Self { matching: list.len(), list, lone: BTreeSet::new() }
     }
 
     fn add(
@@ -167,6 +176,24 @@ impl Rows {
         self.list.get(top.min(end)..end).unwrap_or_default()
     }
 
+    /// The nodes in [`Self::window`].
+    pub(crate) fn nodes<'a>(
+        &self,
+        view: &'a RunView,
+        top: usize,
+        count: usize,
+    ) -> impl Iterator<Item = &'a NodeView> {
+        self.window(top, count).iter().filter_map(|row| match row {
+            Row::Node(at) => view.nodes.get(*at),
+            Row::Group(_) => None,
+        })
+    }
+
+    /// True if the node with this index is the only one of its group, which then has no heading.
+    pub(crate) fn is_lone(&self, node: usize) -> bool {
+        self.lone.contains(&node)
+    }
+
     /// The identity of the row at index `at`.
     pub(crate) fn id(&self, view: &RunView, at: usize) -> Option<RowId> {
         match self.list.get(at)? {
@@ -183,12 +210,16 @@ impl Rows {
         })
     }
 
-    /// The index of the row `id`.
+    /// The index of the row `id`. A group of one node has the row of that node.
     pub(crate) fn find(&self, view: &RunView, id: &RowId) -> Option<usize> {
         self.list.iter().position(|row| match (row, id) {
             (Row::Group(at), RowId::Group(group)) => is_group(view.groups.get(*at), group),
             (Row::Node(at), RowId::Node(slot)) => is_slot(view.nodes.get(*at), slot),
-            (Row::Group(_), RowId::Node(_)) | (Row::Node(_), RowId::Group(_)) => false,
+            (Row::Node(at), RowId::Group(group)) => {
+                self.is_lone(*at)
+                    && view.nodes.get(*at).is_some_and(|node| node.slot.group == *group)
+            }
+            (Row::Group(_), RowId::Node(_)) => false,
         })
     }
 }

@@ -116,29 +116,28 @@ impl Model {
         layout.list_height(pane, self.pane)
     }
 
-    /// The first visible row and the length of the focused list.
-    pub(crate) fn focus_top(&self) -> (usize, usize) {
-        let top = match self.pane {
-            Pane::Groups => self.groups.top(),
-            Pane::Fleet => self.fleet.top(),
-            Pane::Passes => self.passes.top(),
-            Pane::Events => self.events.top(),
-            Pane::Holds => self.holds.top(),
-        };
-        (top, self.focus_position().1)
+    /// The first visible row and the length of a pane's list.
+    pub(crate) fn extent(&self, pane: Pane) -> (usize, usize) {
+        let count = |of: fn(&RunView) -> usize| self.shown.as_deref().map_or(0, of);
+        match pane {
+            Pane::Groups => (self.groups.top(), count(|view| view.groups.len())),
+            Pane::Fleet => (self.fleet.top(), self.rows.len()),
+            Pane::Passes => (self.passes.top(), count(|view| view.passes.len())),
+            Pane::Events => (self.events.top(), count(|view| view.events.len())),
+            Pane::Holds => (self.holds.top(), count(|view| view.holds.len())),
+        }
     }
 
     /// The cursor index and the length of the focused list.
     pub(crate) fn focus_position(&self) -> (usize, usize) {
-        let view = self.shown.as_deref();
-        let count = |of: fn(&RunView) -> usize| view.map_or(0, of);
-        match self.pane {
-            Pane::Groups => (self.groups.at(), count(|view| view.groups.len())),
-            Pane::Fleet => (self.fleet.at(), self.rows.len()),
-            Pane::Passes => (self.passes.at(), count(|view| view.passes.len())),
-            Pane::Events => (self.events.at(), count(|view| view.events.len())),
-            Pane::Holds => (self.holds.at(), count(|view| view.holds.len())),
-        }
+        let at = match self.pane {
+            Pane::Groups => self.groups.at(),
+            Pane::Fleet => self.fleet.at(),
+            Pane::Passes => self.passes.at(),
+            Pane::Events => self.events.at(),
+            Pane::Holds => self.holds.at(),
+        };
+        (at, self.extent(self.pane).1)
     }
 }
 

@@ -6,7 +6,7 @@ use driver_protocol::{CostView, Edit, GroupView, NodeView, ResourceView, RunView
 use ratatui::layout::Rect;
 use reconciler_core::{
     hold::HoldCode,
-    id::{GroupId, LogicalNodeId, PassNumber, ResourceKind},
+    id::{GroupId, LogicalNodeId, PassNumber},
     time::{Millis, Timestamp},
 };
 
@@ -15,6 +15,7 @@ use super::{
     cursor::Cursor,
     draft::Draft,
     external::Program,
+    facts::Facts,
     filter::Filter,
     logs::pane::LogPane,
     node_counts::NodeCounts,
@@ -70,18 +71,21 @@ pub struct Model {
     pub(crate) shown: Option<Arc<RunView>>,
     /// The displayed volumes, networks and services.
     pub(crate) resources: Vec<ResourceView>,
-    /// The optional features that the run uses.
-    pub(crate) features: Vec<super::external::Brief>,
+    pub(crate) facts: Facts,
     pub(crate) usage: Usage,
     /// `None` for a run without prices or limits.
     pub(crate) cost: Option<CostView>,
     /// The leader and the standbys of a run in etcd.
     pub(crate) drivers: Option<driver_protocol::Drivers>,
     pub(crate) paused: bool,
+    /// The start of the last pause.
+    pub(crate) paused_at: Timestamp,
     /// The pass being shown in history mode.
     pub(crate) past: Option<PassNumber>,
     pub(crate) order: Order,
     pub(crate) overview: bool,
+    /// A group of one node has no heading. False only in a recording of an earlier release.
+    pub(crate) lone_rows: bool,
     /// Show the full text of the selected event.
     pub(crate) wraps: bool,
     /// Show times in UTC instead of local time.
@@ -137,14 +141,16 @@ impl Model {
             live: None,
             shown: None,
             resources: Vec::new(),
-            features: Vec::new(),
+            facts: Facts::default(),
             usage: Usage::default(),
             cost: None,
             drivers: None,
             paused: false,
+            paused_at: Timestamp::default(),
             past: None,
             order: Order::default(),
             overview: false,
+            lone_rows: true,
             wraps: false,
             utc: false,
             mouse: false,
@@ -253,7 +259,8 @@ impl Model {
             (false, _) if self.options.keys.has_tools() => Logs::Unfocused,
             (false, _) => Logs::Absent,
         };
-        Layout::of(screen).with_resources(self.resource_rows()).with_logs(logs)
+        let rows = u16::try_from(self.topics().count()).unwrap_or_default();
+        Layout::of(screen).with_resources(rows).with_logs(logs, self.events_until().is_none())
     }
 
     /// Displays the leader and the standbys.
@@ -279,17 +286,6 @@ impl Model {
             self.sync_cursors();
         }
         changes
-    }
-
-    /// The kinds of resource that the run has, services first.
-    pub(crate) fn resource_kinds(&self) -> impl Iterator<Item = ResourceKind> {
-        let kinds = ResourceKind::ALL.iter().rev().copied();
-        kinds.filter(|kind| self.resources.iter().any(|it| it.id.kind == *kind))
-    }
-
-    pub(crate) fn resource_rows(&self) -> u16 {
-        let features = u16::from(!self.features.is_empty());
-        u16::try_from(self.resource_kinds().count()).unwrap_or_default().saturating_add(features)
     }
 
     pub(crate) fn flash(&mut self, text: impl Into<String>) {
@@ -344,6 +340,8 @@ impl Model {
                 | Popup::Detail { .. }
                 | Popup::Release { .. }
                 | Popup::Operations(_)
+                | Popup::Releases { .. }
+                | Popup::Jobs { .. }
                 | Popup::Pass { .. }
                 | Popup::Trace { .. }
                 | Popup::Report { .. }
@@ -371,6 +369,7 @@ impl Model {
             order: self.order,
             usage: &self.usage,
             headings: self.overview,
+            lone_rows: self.lone_rows && !self.overview,
             now,
         };
         let shown = self.shown.as_deref();

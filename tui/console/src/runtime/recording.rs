@@ -42,6 +42,9 @@ enum Line {
         /// True if the console had a log pane and the keys of the tools.
         #[serde(default)]
         tools: bool,
+        /// True if a group of one node had one row. The recorded keys move over the same rows.
+        #[serde(default)]
+        lone_rows: bool,
     },
     /// The end of a shell or an editor.
     Finished {
@@ -115,6 +118,7 @@ impl Recorder {
             read_only,
             keys,
             tools,
+            lone_rows: true,
         })?;
         Ok(recorder)
     }
@@ -207,8 +211,15 @@ impl Player {
             }
             text.clear();
         }
-        let Some(Line::Begin { version: TAPE_VERSION, embedded, read_only, keys, tools, .. }) =
-            lines.first()
+        let Some(Line::Begin {
+            version: TAPE_VERSION,
+            embedded,
+            read_only,
+            keys,
+            tools,
+            lone_rows,
+            ..
+        }) = lines.first()
         else {
             return Err(TapeError::Unknown);
         };
@@ -216,7 +227,8 @@ impl Player {
         let keys = if *tools { keys } else { keys.without_tools() };
         // These options affect how keys are handled, so they must match the recording.
         let options = Options { embedded: *embedded, read_only: *read_only, keys, ..options };
-        let model = Model::new(options.clone(), screen.0, screen.1);
+        let model =
+            Model { lone_rows: *lone_rows, ..Model::new(options.clone(), screen.0, screen.1) };
         Ok(Self { lines, options, screen, at: 1, cut, last: None, model })
     }
 
@@ -297,7 +309,8 @@ impl Player {
         if to < self.at {
             self.at = 1;
             self.last = None;
-            self.model = Model::new(self.options.clone(), self.screen.0, self.screen.1);
+            let fresh = Model::new(self.options.clone(), self.screen.0, self.screen.1);
+            self.model = Model { lone_rows: self.model.lone_rows, ..fresh };
         }
         while self.at < to && self.forward() {}
     }
@@ -320,7 +333,8 @@ impl Player {
                 Line::Msg { msg: Msg::Snapshot(_) }
                 | Line::Snapshot { .. }
                 | Line::Delta { .. }
-                | Line::Resources { .. },
+                | Line::Resources { .. }
+                | Line::Finished { result: Finished::Fact(_) },
             ) => "snapshot".to_owned(),
             Some(Line::Finished { .. }) => "program ended".to_owned(),
             Some(Line::Msg { msg: Msg::Reply(_) }) => "reply".to_owned(),
@@ -336,7 +350,10 @@ impl Player {
 
 const fn is_event(line: &Line) -> bool {
     match line {
-        Line::Begin { .. } | Line::Usage { .. } | Line::Cost { .. } => false,
+        Line::Begin { .. }
+        | Line::Usage { .. }
+        | Line::Cost { .. }
+        | Line::Finished { result: Finished::Fact(_) } => false,
         Line::Finished { .. }
         | Line::Snapshot { .. }
         | Line::Delta { .. }

@@ -7,7 +7,6 @@ use crate::{
         Link, Model,
         popup::{PlanStage, Popup},
         release::ReleaseStage,
-        rows::Row,
     },
     style::{
         clock,
@@ -33,10 +32,33 @@ pub(crate) fn next_wake(model: &Model) -> Option<Millis> {
         Link::Connecting | Link::Live => None,
     };
     let rows = model.rows_due.map(|due| due.since(now.wall));
-    [flash, link, rows, of_header(model), of_fleet(model), of_holds(model), of_popup(model)]
-        .into_iter()
-        .flatten()
-        .min()
+    let has_events = !model.paused && model.past.is_none() && model.layout().tier == Tier::Full;
+    let quiet = model.events_until().filter(|_| has_events).map(|until| until.since(now.wall));
+    [
+        flash,
+        link,
+        rows,
+        quiet,
+        of_strip(model),
+        of_header(model),
+        of_fleet(model),
+        of_holds(model),
+        of_popup(model),
+    ]
+    .into_iter()
+    .flatten()
+    .min()
+}
+
+fn of_strip(model: &Model) -> Option<Millis> {
+    let (facts, now) = (&model.facts, model.now.wall);
+    let release =
+        facts.releases.first().filter(|_| facts.releases.len() > 1).map(|release| release.at);
+    let fetches = facts.totals.values().filter_map(|job| Some(job.fetched?.at));
+    let ages = fetches.chain(release).map(|since| clock::until_age_changes(since, now));
+    let runs = facts.schedules.iter().filter_map(|schedule| schedule.next_at);
+    let ends = facts.domains.iter().filter_map(|domain| domain.valid_until);
+    runs.chain(ends).filter_map(|due| clock::until_left_changes(due, now)).chain(ages).min()
 }
 
 fn of_header(model: &Model) -> Option<Millis> {
@@ -54,16 +76,15 @@ fn of_fleet(model: &Model) -> Option<Millis> {
         return None;
     }
     let ages = layout.tier == Tier::Full;
-    let nodes = model.rows.window(model.fleet.top(), height).iter().filter_map(|row| match row {
-        Row::Node(at) => view.nodes.get(*at),
-        Row::Group(_) => None,
-    });
+    let nodes = model.rows.nodes(view, model.fleet.top(), height);
     let now = model.now.wall;
     nodes
         .flat_map(|node| {
             let age = ages.then(|| clock::until_age_changes(node.since, now));
             let due = stage::Shown::of(node).retry_at();
-            [age, due.and_then(|due| clock::until_left_changes(due, now))]
+            let rest =
+                model.rests_from(node).filter(|from| *from > now).map(|from| from.since(now));
+            [age, rest, due.and_then(|due| clock::until_left_changes(due, now))]
         })
         .flatten()
         .min()
@@ -83,6 +104,11 @@ fn of_holds(model: &Model) -> Option<Millis> {
 
 fn of_popup(model: &Model) -> Option<Millis> {
     match model.popup.as_ref()? {
+        Popup::Releases { .. } => {
+            let times = model.facts.releases.iter().map(|release| release.at);
+            times.map(|at| clock::until_age_changes(at, model.now.wall)).min()
+        }
+        Popup::Jobs { .. } => Some(Millis::new(1_000 - model.now.wall.as_millis() % 1_000)),
         Popup::Help { .. }
         | Popup::Operations(_)
         | Popup::Pass { .. }

@@ -158,6 +158,7 @@ impl Console {
             self.show_resources();
             self.tools.want(self.model.logs.request.as_ref());
             self.paint()?;
+            self.tools.watch(self.model.interest());
             let woken = self.wait().await;
             exit = self.handle(woken)?;
             if let Some(program) = self.model.program.take().filter(|_| exit.is_none()) {
@@ -227,7 +228,10 @@ impl Console {
         match woken {
             Woken::Time => {}
             Woken::Tool(Received::Logs(delivery)) => self.model.show_logs(delivery),
-            Woken::Tool(Received::Finished(result)) => return self.finish(result),
+            Woken::Tool(Received::Finished(result)) => {
+                let exit = self.fold(Msg::Tick(self.clock.now()))?;
+                return if exit.is_some() { Ok(exit) } else { self.finish(result) };
+            }
             Woken::Usage(usage) => {
                 self.model.show_usage(usage.as_ref());
                 self.record(|recorder| recorder.note_usage(usage));

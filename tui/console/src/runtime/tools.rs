@@ -12,6 +12,7 @@ use tokio::{
 use crate::model::{
     confirm::Confirmed,
     external::{Finished, Program},
+    facts::Interest,
     logs::source::{Delivery, Request},
 };
 
@@ -26,6 +27,7 @@ pub type Launch = (Program, oneshot::Sender<Finished>);
 #[doc(hidden)]
 pub struct Tools {
     request: watch::Sender<Option<Request>>,
+    interest: watch::Sender<Option<Interest>>,
     /// A shared, bounded buffer: its writer never waits, and the console takes all of it at once.
     delivery: watch::Sender<Delivery>,
     delivered: watch::Receiver<Delivery>,
@@ -42,6 +44,7 @@ pub struct Tools {
 #[doc(hidden)]
 pub struct ToolServer {
     pub request: watch::Receiver<Option<Request>>,
+    pub interest: watch::Receiver<Option<Interest>>,
     pub delivery: watch::Sender<Delivery>,
     pub launches: mpsc::UnboundedReceiver<Launch>,
     pub confirmed: mpsc::UnboundedReceiver<Confirmed>,
@@ -59,6 +62,7 @@ pub(super) enum Received {
 impl Tools {
     pub fn new() -> (Self, ToolServer) {
         let (request, requested) = watch::channel(None);
+        let (interest, of_interest) = watch::channel(None);
         let (delivery, delivered) = watch::channel(Delivery::default());
         let (launches, queue) = mpsc::unbounded_channel();
         let (sender, messages) = mpsc::unbounded_channel();
@@ -68,6 +72,7 @@ impl Tools {
             edits: to_plan,
             confirmed: confirmations,
             request: requested,
+            interest: of_interest,
             delivery: delivery.clone(),
             launches: queue,
             messages: sender,
@@ -77,6 +82,7 @@ impl Tools {
         (
             Self {
                 request,
+                interest,
                 delivery,
                 delivered,
                 next_delivery,
@@ -105,6 +111,13 @@ impl Tools {
     pub(super) fn want(&self, request: Option<&Request>) {
         if self.request.borrow().as_ref() != request {
             self.request.send_replace(request.cloned());
+        }
+    }
+
+    /// Asks for the facts about this part of the run.
+    pub(super) fn watch(&self, interest: Option<Interest>) {
+        if *self.interest.borrow() != interest {
+            self.interest.send_replace(interest);
         }
     }
 

@@ -63,6 +63,14 @@ impl Styled {
         styled
     }
 
+    /// Appends text in one style, and interprets no sequence in it.
+    pub(crate) fn append(&mut self, style: Style, raw: &str) {
+        if self.style_at(self.text.len()) != style {
+            self.changes.push((self.text.len(), style));
+        }
+        self.push(raw);
+    }
+
     fn push(&mut self, raw: &str) {
         for c in raw.chars() {
             if self.text.len() >= LINE_MAX {

@@ -11,6 +11,9 @@ pub(crate) const MEMORY: usize = 5;
 pub(crate) const USAGE: usize = CPU + 1 + MEMORY;
 /// Fits a loopback address with any port.
 const ADDRESS: usize = "127.0.0.1:65535".len();
+/// Fits any process ID.
+const PID: usize = 7;
+const RELEASE: usize = "RELEASE".len();
 /// The narrowest table that has columns for restarts, CPU and memory.
 pub(crate) const USAGE_FROM: usize = 76;
 
@@ -18,14 +21,17 @@ pub(crate) const USAGE_FROM: usize = 76;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Columns {
     pub(crate) name: usize,
-    pub(crate) ribbon: usize,
     pub(crate) restarts: usize,
     pub(crate) age: usize,
-    /// Holds the reason instead, for a node that needs one and if there is no `info` column.
-    pub(crate) address: usize,
+    /// Holds the address, release and pid of a node at rest, or else its track, ribbon and reason.
+    pub(crate) shared: usize,
+    pub(crate) release: usize,
+    pub(crate) pid: usize,
+    pub(crate) ribbon: usize,
     pub(crate) usage: bool,
     /// True if the usage includes that of GPUs.
     pub(crate) gpus: bool,
+    /// A column of its own for the reason.
     pub(crate) info: usize,
 }
 
@@ -34,40 +40,45 @@ impl Columns {
     pub(crate) fn of(longest_name: usize, width: usize, tier: Tier, has_gpus: bool) -> Self {
         let usage = width >= USAGE_FROM;
         let gpus = has_gpus && width > USAGE_FROM + USAGE;
-        let framed = matches!(tier, Tier::Full | Tier::Compact);
         let name = longest_name.clamp(10, if width >= 100 { 24 } else { 17 });
-        let ribbon = if framed { 8 } else { 0 };
         let restarts = if usage { 3 } else { 0 };
         let age = if tier == Tier::Full { 4 } else { 0 };
-        let required = [name, STATUS, TRACK, ribbon, restarts, age, if usage { USAGE } else { 0 }];
-        let taken: usize = required.iter().filter(|it| **it > 0).map(|it| it + 1).sum();
-        // The cursor and the space after the address take one column each.
-        let mut spare = width.saturating_sub(taken + 2 + if gpus { USAGE + 1 } else { 0 });
+        let figures = (usize::from(usage) + usize::from(gpus)) * (USAGE + 1);
+        // The cursor and the space after the shared columns take one column each.
+        let mut spare = width.saturating_sub(spaced(&[name, STATUS, restarts, age]) + figures + 2);
         let mut take = |least: usize, most: usize| {
             let taken = if spare >= least { most.min(spare) } else { 0 };
             spare -= taken;
             taken
         };
-        if !framed {
-            return Self {
-                name,
-                ribbon,
-                restarts,
-                age,
-                address: take(6, width),
-                usage,
-                gpus,
-                info: 0,
-            };
-        }
-        let address = take(0, ADDRESS);
+        let shared = take(0, 44);
         let restarts = restarts + if usage { take(5, 5) } else { 0 };
-        let ribbon = ribbon + take(0, 4);
         let info = take(22, 40);
-        let address = address + take(0, 6);
-        let ribbon = ribbon + take(0, 20);
-        let rest = take(0, width);
-        let (address, info) = if info == 0 { (address + rest, 0) } else { (address, info + rest) };
-        Self { name, ribbon, restarts, age, address, usage, gpus, info }
+        let shared = shared + take(0, if info == 0 { width } else { 12 });
+        let info = info + take(0, width);
+        let fits = |widths: &[usize; 2]| ADDRESS + spaced(widths) <= shared;
+        let [release, pid] =
+            [[RELEASE, PID], [4, PID], [4, 0]].into_iter().find(fits).unwrap_or_default();
+        let ribbon = match (tier, info) {
+            (Tier::Minimal | Tier::TooSmall, _) => 0,
+            (_, 0) => shared.saturating_sub(32).clamp(8, 16),
+            (_, _) => shared.saturating_sub(spaced(&[TRACK, ADDRESS])),
+        };
+        Self { name, restarts, age, shared, release, pid, ribbon, usage, gpus, info }
     }
+
+    /// The width of the address of a node at rest.
+    pub(crate) fn address(self) -> usize {
+        self.shared.saturating_sub(spaced(&[self.release, self.pid]))
+    }
+
+    /// The width that a moving node has after its ribbon.
+    pub(crate) fn note(self) -> usize {
+        self.shared.saturating_sub(spaced(&[TRACK, self.ribbon]))
+    }
+}
+
+/// The sum of the columns that are shown, each with a space.
+fn spaced(widths: &[usize]) -> usize {
+    widths.iter().filter(|width| **width > 0).map(|width| width + 1).sum()
 }

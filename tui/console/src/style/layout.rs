@@ -86,10 +86,16 @@ pub(crate) struct Layout {
     pub(crate) resources: Rect,
     pub(crate) footer: Rect,
     logs: Logs,
+    /// True if the logs take the place of the events too.
+    is_quiet: bool,
 }
 
 const GROUPS_WIDTH: u16 = 28;
 const PASSES_WIDTH: u16 = 38;
+/// The strip grows beyond this height only if the panes keep [`BODY_KEPT`] rows.
+const STRIP_ROWS: u16 = 5;
+/// Fits a list of eight.
+const BODY_KEPT: u16 = 11;
 const FULL: (u16, u16) = (110, 30);
 const COMPACT: (u16, u16) = (60, 16);
 /// The smallest screen that shows a pane.
@@ -111,13 +117,22 @@ impl Layout {
         let (header, rest) = split(screen, head);
         let (tabs, rest) = split(rest, tab);
         let (body, footer) = split(rest, rest.height.saturating_sub(foot));
-        Self { tier, header, tabs, body, resources: Rect::default(), footer, logs: Logs::Absent }
+        Self {
+            tier,
+            header,
+            tabs,
+            body,
+            resources: Rect::default(),
+            footer,
+            logs: Logs::Absent,
+            is_quiet: false,
+        }
     }
 
     /// The same layout with a log pane. On the full screen, only the header and footer remain.
-    pub(crate) fn with_logs(self, logs: Logs) -> Self {
+    pub(crate) fn with_logs(self, logs: Logs, is_quiet: bool) -> Self {
         if logs != Logs::FullScreen {
-            return Self { logs, ..self };
+            return Self { logs, is_quiet, ..self };
         }
         let top = self.header.bottom();
         let body = Rect { y: top, height: self.footer.y.saturating_sub(top), ..self.body };
@@ -151,6 +166,7 @@ impl Layout {
     /// The same layout with `rows` of the body given to resources, if the tier has room for them.
     pub(crate) fn with_resources(self, rows: u16) -> Self {
         let rows = if matches!(self.tier, Tier::Full | Tier::Compact) { rows } else { 0 };
+        let rows = rows.min(self.body.height.saturating_sub(BODY_KEPT).max(STRIP_ROWS));
         let (body, resources) = split(self.body, self.body.height.saturating_sub(rows));
         Self { body, resources, ..self }
     }
@@ -176,7 +192,7 @@ impl Layout {
             Pane::Groups => Some(groups),
             Pane::Fleet => Some(fleet),
             Pane::Passes => (!self.tiles_logs(focus)).then_some(left),
-            Pane::Events => (focus != Pane::Holds).then_some(right),
+            Pane::Events => (focus != Pane::Holds && !right.is_empty()).then_some(right),
             Pane::Holds => (focus == Pane::Holds).then_some(right),
         }
     }
@@ -192,8 +208,9 @@ impl Layout {
             (Rect { width: left, ..area }, right)
         };
         let (groups, fleet) = across(top, GROUPS_WIDTH);
+        let logs = if self.is_quiet { width } else { width / 3 * 2 };
         let (left, right) =
-            across(bottom, if self.tiles_logs(focus) { width / 3 * 2 } else { PASSES_WIDTH });
+            across(bottom, if self.tiles_logs(focus) { logs } else { PASSES_WIDTH });
         [groups, fleet, left, right]
     }
 

@@ -53,6 +53,17 @@ pub(crate) fn fit(text: &str, width: usize) -> String {
     out
 }
 
+/// Drops leading folders of a path until it fits `width` columns, but keeps its last part.
+pub(crate) fn fit_path(path: &str, width: usize) -> String {
+    let mut shown = path.to_owned();
+    for (at, _) in path.match_indices('/') {
+        if columns(&shown) > width {
+            shown = format!("...{}", path.get(at..).unwrap_or_default());
+        }
+    }
+    shown
+}
+
 /// Truncates a slot name to `width` columns, but keeps its index so that slots stay distinct.
 pub(crate) fn fit_slot(group: &str, index: u32, width: usize) -> String {
     let number = format!("-{index}");

@@ -46,10 +46,16 @@ pub(super) fn run(model: &mut Model, text: &str) -> Vec<Cmd> {
         model.flash("loading...");
         return Vec::new();
     }
-    if command.name == "info" {
+    let has_tools = model.options.keys.has_tools();
+    if command.name == "info" || (command.name == "jobs" && !has_tools) {
         return in_shell(model, "status", "");
     }
-    if command.in_shell || (command.name == "logs" && !model.options.keys.has_tools()) {
+    let is_unsupported = match command.name {
+        "logs" => !has_tools,
+        "history" => !has_tools || !rest.is_empty(),
+        _ => false,
+    };
+    if command.in_shell || is_unsupported {
         return in_shell(model, command.name, rest);
     }
     if command.name == "trace" {
@@ -60,7 +66,6 @@ pub(super) fn run(model: &mut Model, text: &str) -> Vec<Cmd> {
     match (rest.is_empty(), command.bare, command.takes) {
         (true, Some(intent), _) if model.logs.focused => return logs::act(model, intent),
         (true, Some(intent), _) => return browse::act(model, intent),
-        (true, None, ROLLBACK) => return request(model, command.name, rest),
         (true, None, takes) => model.flash(format!("usage: {} {takes}", command.name)),
         (false, _, "") => model.flash(format!("{} takes no arguments", command.name)),
         (false, ..) => return run_with_args(model, command.name, rest),
@@ -112,7 +117,9 @@ fn run_with_args(model: &mut Model, name: &str, rest: &str) -> Vec<Cmd> {
         "go" => go(model, rest),
         "logs" => {
             go(model, rest);
-            if model.subject().is_some_and(|subject| subject.name() == rest) {
+            if model.subject().is_some_and(|row| row.name() == rest || row.group().as_str() == rest)
+            {
+                model.logs.all = false;
                 logs::open(model);
             }
         }
@@ -126,7 +133,7 @@ fn run_with_args(model: &mut Model, name: &str, rest: &str) -> Vec<Cmd> {
 }
 
 /// Requests a plan for a command such as `:stop web`.
-fn request(model: &mut Model, verb: &str, rest: &str) -> Vec<Cmd> {
+pub(super) fn request(model: &mut Model, verb: &str, rest: &str) -> Vec<Cmd> {
     let Some(edit) = action::edit(verb, rest) else {
         let takes = named(verb).map_or("", |command| command.takes);
         model.flash(format!("usage: {verb} {takes}"));

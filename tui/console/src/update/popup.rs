@@ -28,6 +28,7 @@ pub(super) fn act(model: &mut Model, intent: Intent) -> Vec<Cmd> {
         (_, Intent::View(View::Log(_))) => {
             if let Some(Popup::Detail { slot, .. }) = model.popup.take() {
                 super::command::go(model, &slot.to_string());
+                model.logs.all = false;
             }
             logs::open(model);
         }

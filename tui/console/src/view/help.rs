@@ -55,6 +55,7 @@ const LOOK: Section = (
         ("x", "only problems"),
         ("1 2", "groups, fleet"),
         ("3 4 5", "passes, events, holds"),
+        ("H O", "releases, jobs and outputs"),
         (":", "run a command"),
         ("q", "quit"),
     ],
@@ -62,8 +63,8 @@ const LOOK: Section = (
 const CHANGE: Section = (
     "Act (changes show a plan first)",
     &[
-        ("r", "restart"),
-        ("X A", "stop, start"),
+        ("r X A", "restart, stop, start"),
+        ("B", "roll back the last deploy"),
         ("+ -", "scale the draft"),
         ("p", "plan and apply the draft"),
         ("E", "edit the file in $EDITOR"),
@@ -72,7 +73,12 @@ const CHANGE: Section = (
 );
 const LOGS: Section = (
     "Logs",
-    &[("L", "go to the logs, and back"), ("F", "full screen"), ("P", "previous attempts")],
+    &[
+        ("L", "go to the logs, and back"),
+        ("F", "full screen"),
+        ("a", "all groups"),
+        ("P", "previous attempts"),
+    ],
 );
 const IN_LOGS: Section = (
     "In the logs",
@@ -84,6 +90,7 @@ const IN_LOGS: Section = (
         ("n N", "older, newer match"),
         ("x", "only matching lines"),
         ("w T", "wrap, timestamps"),
+        ("d", "raw or formatted JSON"),
         ("< >", "scroll sideways"),
         ("J K", "next, previous node"),
         ("c e", "copy, export"),
@@ -140,8 +147,8 @@ const FILTERS: &[(&str, &str)] = &[
 ];
 
 const STAGES: &[(&str, &str)] = &[
-    ("PROGRESS", "five steps: new, lease, endpoint, bootstrap, handoff"),
-    ("HISTORY", "one stage letter per pass, newest last:"),
+    ("while moving", "five steps: new, lease, endpoint, bootstrap, handoff"),
+    ("", "and one stage letter per pass, newest last:"),
     ("", "N new  L lease  E endpoint  B starting  H running"),
     ("", "d stable  F failed  ? held  X deleting"),
     ("", ". absent; an unexpected transition is underlined"),

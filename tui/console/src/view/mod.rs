@@ -2,6 +2,7 @@
 
 mod help;
 mod holds;
+mod jobs;
 mod operations;
 mod outcome;
 mod paint;
@@ -10,6 +11,7 @@ mod pass;
 mod plan;
 mod popup;
 mod release;
+mod releases;
 mod replay;
 mod screen;
 mod trace;

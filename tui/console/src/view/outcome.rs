@@ -73,7 +73,7 @@ pub(super) fn unknown(model: &Model, why: &str, width: usize) -> Content {
     Content { title: "Outcome unknown".to_owned(), body, foot: keys(model, &[("Esc", "close")]) }
 }
 
-fn wrapped(theme: Theme, role: Role, content: &str, width: usize) -> Vec<Line> {
+pub(super) fn wrapped(theme: Theme, role: Role, content: &str, width: usize) -> Vec<Line> {
     let lines = text::wrap(&theme.clean(content), width);
     lines.into_iter().map(|line| Line::of(role, line)).collect()
 }

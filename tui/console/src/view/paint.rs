@@ -49,6 +49,10 @@ impl Line {
         Self(vec![(role, text.into())])
     }
 
+    pub(super) fn width(&self) -> usize {
+        self.0.iter().map(|(_, span)| text::columns(span)).sum()
+    }
+
     /// Appends a span.
     pub(super) fn and(mut self, role: Role, text: impl Into<String>) -> Self {
         self.0.push((role, text.into()));
@@ -153,6 +157,29 @@ pub(super) fn frame(buf: &mut Buffer, theme: Theme, area: Rect, title: &str, foc
         .title(title)
         .title_style(theme.style(role))
         .render(area, buf);
+}
+
+/// Marks that there is more above or below `list`: on the right border of `frame`, or without a
+/// border at the end of its first row.
+pub(super) fn scroll_marks(
+    buf: &mut Buffer,
+    theme: Theme,
+    frame: Rect,
+    list: Rect,
+    (above, below): (bool, bool),
+) {
+    let (up, down) = if theme.glyphs.ascii { ("^", "v") } else { ("▲", "▼") };
+    let edge = frame.right().saturating_sub(1);
+    let (top, bottom) = if list.right() < frame.right() {
+        ((edge, list.y), (edge, list.bottom().saturating_sub(1)))
+    } else {
+        ((edge.saturating_sub(1), frame.y), (edge, frame.y))
+    };
+    for (is_shown, mark, (x, y)) in [(above, up, top), (below, down, bottom)] {
+        if is_shown {
+            lines(buf, theme, Rect::new(x, y, 1, 1), &[Line::of(Role::Busy, mark)]);
+        }
+    }
 }
 
 /// Clears an area.

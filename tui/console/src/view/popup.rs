@@ -3,10 +3,10 @@
 use ratatui::{buffer::Buffer, layout::Rect};
 
 use super::{
-    help, operations, outcome,
+    help, jobs, operations, outcome,
     paint::{Line, Pen, Theme, blank, frame, lines},
     panes::detail,
-    pass, plan, release,
+    pass, plan, release, releases,
 };
 use crate::{
     keymap::Context,
@@ -54,6 +54,7 @@ fn scrolled(model: &Model, width: usize, height: usize) -> usize {
     match &model.popup {
         Some(
             Popup::Help { top }
+            | Popup::Jobs { top }
             | Popup::Detail { top, .. }
             | Popup::Plan { top, .. }
             | Popup::Release { top, .. }
@@ -65,6 +66,10 @@ fn scrolled(model: &Model, width: usize, height: usize) -> usize {
         Some(Popup::Operations(list)) => {
             let chosen = operations::chosen_line(model, list, width);
             chosen.saturating_add(1).saturating_sub(height)
+        }
+        // The list starts below its heading.
+        Some(Popup::Releases { chosen }) => {
+            (model.facts.release_index(*chosen) + 2).saturating_sub(height)
         }
         Some(Popup::WriteBack | Popup::Quit) | None => 0,
     }
@@ -133,6 +138,8 @@ fn content(model: &Model, popup: &Popup, width: usize) -> Content {
             body: preformatted(model, lines, width),
             foot: keys(model, &[("Esc", "close")]),
         },
+        Popup::Releases { chosen } => releases::content(model, *chosen, width),
+        Popup::Jobs { .. } => jobs::content(model, width),
         Popup::WriteBack => write_back(model, width),
         Popup::Quit => quit(model, width),
         Popup::Plan { stage, .. } => match stage.as_ref() {

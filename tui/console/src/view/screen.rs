@@ -4,14 +4,14 @@ use ratatui::{Frame, buffer::Buffer, layout::Rect};
 
 use super::{
     holds,
-    paint::{Line, Theme, blank, frame, lines},
-    panes::{events, fleet, footer, groups, header, logs, passes, resources},
+    paint::{Line, Theme, blank, frame, lines, scroll_marks},
+    panes::{events, fleet, footer, groups, header, logs, passes, strip},
     popup,
 };
 use crate::{
     model::Model,
     style::{
-        layout::{Layout, MINIMAL, Pane, Tier},
+        layout::{Layout, MINIMAL, Pane, Tier, split},
         palette::Role,
     },
 };
@@ -38,7 +38,7 @@ fn paint(model: &Model, buf: &mut Buffer, screen: Rect) {
     if let Some(area) = layout.logs(model.pane) {
         logs::draw(model, buf, &layout, area);
     }
-    resources::draw(model, buf, layout.resources);
+    strip::draw(model, buf, layout.resources);
     if !model.is_connected() {
         for area in [layout.body, layout.resources] {
             buf.set_style(area.intersection(buf.area), theme.style(Role::Faint));
@@ -59,13 +59,17 @@ fn draw_pane(model: &Model, buf: &mut Buffer, layout: &Layout, pane: Pane, area:
         let text = if pane == Pane::Fleet { " waiting for the first snapshot" } else { "" };
         return lines(buf, theme, inside, &[Line::of(Role::Faint, text)]);
     };
+    let ((top, len), height) = (model.extent(pane), model.list_height(pane));
+    let mut more = (top > 0, top + height < len);
     match pane {
         Pane::Groups => groups::draw(model, view, buf, inside),
         Pane::Fleet => fleet::draw(model, view, buf, inside, layout.tier),
         Pane::Passes => passes::draw(model, view, buf, inside),
-        Pane::Events => events::draw(model, view, buf, inside),
+        Pane::Events => more = events::draw(model, view, buf, inside),
         Pane::Holds => holds::draw(model, view, buf, inside),
     }
+    let (list, _) = split(inside, u16::try_from(height + 1).unwrap_or(u16::MAX));
+    scroll_marks(buf, theme, area, list, more);
 }
 
 fn title(model: &Model, pane: Pane) -> String {

@@ -1,6 +1,7 @@
 //! Tests of the console, without a terminal or a driver.
 #![cfg(test)]
 
+mod density;
 mod fixture;
 mod fuzz;
 mod history;

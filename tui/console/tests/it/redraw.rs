@@ -24,7 +24,7 @@ fn tick(console: &mut Console, later: u64) -> bool {
 
 #[test]
 fn steady_fleet_is_redrawn_only_when_an_age_changes() {
-    let mut console = Console::with(options(), 120, 36, steady());
+    let mut console = Console::with(options(), 120, 36, RunView { events: Vec::new(), ..steady() });
     assert!(console.model.take_dirty());
     // The node is 2 h 11 min 40 s old.
     assert!(!tick(&mut console, 0));

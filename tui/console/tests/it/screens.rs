@@ -79,7 +79,7 @@ fn style_map(console: &Console, width: u16, height: u16) -> String {
     out
 }
 
-fn snap(name: &str, console: &Console, width: u16, height: u16) {
+pub(crate) fn snap(name: &str, console: &Console, width: u16, height: u16) {
     let screen = console.screen(width, height).backend().to_string();
     let trimmed: Vec<&str> = screen.lines().map(|line| line.trim_matches('"').trim_end()).collect();
     assert_snapshot!(format!("{name}_{width}x{height}"), trimmed.join("\n"));

@@ -1,4 +1,4 @@
-//! The columns for address and usage, sparklines, the rollout bar and the legend.
+//! The columns for address and usage, sparklines and the rollout bar.
 
 use driver_protocol::{
     RunState, UpdateView, UsageView,
@@ -62,13 +62,13 @@ fn assert_shows(screen: &str, parts: &[&str]) {
 }
 
 #[test]
-fn both_usual_sizes_show_every_column_the_rollout_and_the_legend() {
+fn both_usual_sizes_show_every_column_and_the_rollout() {
     for (width, height, age) in [(80, 24, ""), (120, 36, " 2h11")] {
         let mut console = shop(width, height);
         report(&mut console, &[("web-0", 12.34, 1_536, 7), ("web-1", 250.0, 512, 0)]);
-        let row = format!("dddddddd 7{age} 127.0.0.1:41000 12.3% 1.5G");
+        let row = format!("Running 7{age} 127.0.0.1:41000 - - 12.3% 1.5G");
         let rollout = "web: updating ###......... 10/40";
-        let parts = [&row, "CPU MEM", "250% 512M", "262% 2.0G", rollout, "N new L lease"];
+        let parts = [&row, "CPU MEM", "250% 512M", "262% 2.0G", rollout];
         assert_shows(&words(&console, width, height), &parts);
     }
 }
@@ -108,7 +108,7 @@ fn the_fleet_and_the_groups_share_their_selection() {
     console.type_in("jjj");
     assert_shows(&words(&console, 120, 36), &["|>web 40", "group web", "update ##....... 10/40"]);
     console.type_in("1k");
-    assert_eq!(console.model.selected(), Some(&RowId::Group("db".parse().unwrap())));
+    assert_eq!(console.model.selected(), Some(&RowId::Node("db-0".parse().unwrap())));
 }
 
 #[test]

@@ -17,12 +17,12 @@ fn logs_are_followed_and_searched_and_a_node_is_entered_and_stopped() {
     fs::write(script, SCRIPT.replace("say", &say(&world))).unwrap();
     let Some(terminal) = Terminal::open(&world, 120, 36) else { return };
     terminal.console(&world, "--ascii");
-    terminal.shows(&["ready 1/1", "Logs web [follow]", "web-0 | line 80.", "red end"]);
+    terminal.shows(&["ready 1/1", "Logs web-0 [follow]", "|line 80.", "red end"]);
     let coloured = terminal.output(&["capture-pane", "-p", "-e"]).stdout;
     let coloured = String::from_utf8_lossy(&coloured);
     assert!(["[31mred", "[38;5;1mred"].iter().any(|it| coloured.contains(it)), "{coloured}");
 
-    terminal.press(&["j", "L", "/"]);
+    terminal.press(&["L", "/"]);
     terminal.enter("LINE 7.");
     terminal.shows(&["Logs web-0 [paused", "|line 7."]);
     fs::write(say(&world), "news\n").unwrap();
@@ -61,9 +61,8 @@ fn rollback_without_a_group_undoes_the_last_release() {
     world.expect(0, &["up", "--yes"]);
     let Some(terminal) = Terminal::open(&world, 120, 36) else { return };
     terminal.console(&world, "");
-    terminal.shows(&["ready 1/1"]);
-    terminal.press(&[":"]);
-    terminal.enter("rollback");
+    terminal.shows(&["ready 1/1", "B roll back"]);
+    terminal.press(&["B"]);
     terminal.shows(&["It goes back to release 1", "Type web:"]);
     terminal.press(&["w", "e", "b"]);
     terminal.shows(&["[web_"]);
@@ -71,6 +70,28 @@ fn rollback_without_a_group_undoes_the_last_release() {
         terminal.press(&["Enter"]);
         world.status()["groups"][0]["command"][1] == "86401"
     });
+    terminal.shows(&["release   3", "web: back to release 1"]);
+}
+
+#[test]
+fn an_attached_console_shows_pids_and_the_json_logs_of_all_groups() {
+    let mut world = World::new(&servers("web", 1));
+    let script = world.dir().join("json.sh");
+    let text = r#"echo $$ > "$0.$1"; echo '{"level":"warn","msg":"from '$1'","ts":1800000007}'; exec sleep 86400"#;
+    fs::write(&script, text).unwrap();
+    let declared = |name| group(name, 1, &format!("['sh', '{}', '{name}']", script.display()));
+    world.write(&(declared("db") + &declared("web")).replace("30m", "100ms"));
+    world.drive();
+    world.until_state("converged");
+    let Some(terminal) = Terminal::open(&world, 120, 36) else { return };
+    terminal.console(&world, "--ascii");
+    terminal.shows(&["Logs db-0 [follow][json]", ":07 WARN  from db"]);
+    let pid = fs::read_to_string(script.with_extension("sh.db")).unwrap();
+    terminal.shows(&["RELEASE PID", &format!(" 1       {} ", pid.trim())]);
+    terminal.press(&["a"]);
+    terminal.shows(&["Logs of all groups", "db-0  | WARN  from db", "web-0 | WARN  from web"]);
+    terminal.press(&["L", "d"]);
+    terminal.shows(&[r#"|web-0 | {"level":"warn","msg":"from web""#]);
 }
 
 fn say(world: &World) -> String {

@@ -42,7 +42,7 @@ use tui_text::command_hint::CommandHints;
 
 use super::watch as watch_lines;
 use crate::interactive::{
-    accessible, feed, local_access::LocalAccess, log_feed, programs, reports,
+    accessible, fact_feed, feed, local_access::LocalAccess, log_feed, programs,
 };
 
 pub(crate) async fn run(context: &Context, flags: &ConsoleFlags) -> Outcome {
@@ -223,10 +223,11 @@ async fn shown(
     let mut feed =
         tokio::spawn(feed::feed(link.clone(), shown, shown_resources, Arc::clone(&reconnect_now)));
     let usage = UsageFeed::new(Some(Arc::new(link.clone())));
-    let (tools, ToolServer { request, delivery, launches, messages, confirmed, edits }) =
+    let (tools, ToolServer { request, delivery, launches, messages, confirmed, edits, interest }) =
         Tools::new();
     let mut logs = tokio::spawn(log_feed::feed(link.clone(), request, delivery));
-    let mut features = tokio::spawn(reports::feed(link.clone(), messages.clone()));
+    let mut features =
+        tokio::spawn(fact_feed::feed(link.clone(), interest, resources.clone(), messages.clone()));
     let local = LocalAccess::of(context);
     let mut serve = tokio::spawn(serve(
         link.clone(),

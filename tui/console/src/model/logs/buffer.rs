@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 
 use reconciler_core::{id::LogicalNodeId, time::Timestamp};
 
+use super::record::Record;
 use crate::style::ansi::Styled;
 
 const LINES_MAX: usize = 10_000;
@@ -16,11 +17,41 @@ pub struct Line {
     /// The node that wrote the line, or `None` for a note from Levelhead.
     pub slot: Option<LogicalNodeId>,
     pub content: Styled,
+    /// Set if the line is a JSON object with a message.
+    record: Option<Box<Record>>,
 }
 
 impl Line {
     pub fn note(text: &str) -> Self {
-        Self { at: None, slot: None, content: Styled::parse(&format!("--- {text} ---")) }
+        Self {
+            at: None,
+            slot: None,
+            content: Styled::parse(&format!("--- {text} ---")),
+            record: None,
+        }
+    }
+
+    pub fn output(at: Option<Timestamp>, slot: LogicalNodeId, text: &str) -> Self {
+        Self {
+            at,
+            slot: Some(slot),
+            content: Styled::parse(text),
+            record: Record::parse(text).map(Box::new),
+        }
+    }
+
+    /// The text to display. With `raw`, JSON stays as it was written.
+    pub(crate) fn shown(&self, raw: bool) -> &Styled {
+        self.record.as_ref().filter(|_| !raw).map_or(&self.content, |record| &record.content)
+    }
+
+    /// The time to display beside [`Self::shown`].
+    pub(crate) fn time(&self, raw: bool) -> Option<Timestamp> {
+        self.record.as_ref().filter(|_| !raw).and_then(|record| record.at).or(self.at)
+    }
+
+    fn size(&self) -> usize {
+        self.content.size() + self.record.as_ref().map_or(0, |record| record.content.size())
     }
 }
 
@@ -31,19 +62,23 @@ pub struct Buffer {
     lines: VecDeque<Line>,
     bytes: usize,
     dropped: usize,
-    highest_index: u32,
+    longest_name: usize,
+    has_json: bool,
 }
 
 impl Buffer {
     pub fn push(&mut self, line: Line) {
-        let index = line.slot.as_ref().map_or(0, |slot| slot.index);
-        self.highest_index = self.highest_index.max(index);
-        self.bytes += line.content.size();
+        if let Some(slot) = &line.slot {
+            let digits = slot.index.checked_ilog10().unwrap_or(0) as usize + 1;
+            self.longest_name = self.longest_name.max(slot.group.as_str().len() + 1 + digits);
+        }
+        self.has_json |= line.record.is_some();
+        self.bytes += line.size();
         self.lines.push_back(line);
         while (self.lines.len() > LINES_MAX || self.bytes > BYTES_MAX)
             && let Some(oldest) = self.lines.pop_front()
         {
-            self.bytes -= oldest.content.size();
+            self.bytes -= oldest.size();
             self.dropped += 1;
         }
     }
@@ -72,9 +107,13 @@ impl Buffer {
         self.dropped
     }
 
-    /// The highest slot index that was seen.
-    pub(crate) const fn highest_index(&self) -> u32 {
-        self.highest_index
+    /// The length of the longest node name that was seen.
+    pub(crate) const fn longest_name(&self) -> usize {
+        self.longest_name
+    }
+
+    pub(crate) const fn has_json(&self) -> bool {
+        self.has_json
     }
 
     /// The lines with numbers from `start` up to, but not including, `end`.

@@ -3,5 +3,6 @@
 #[doc(hidden)]
 pub mod buffer;
 pub(crate) mod pane;
+mod record;
 #[doc(hidden)]
 pub mod source;

@@ -9,7 +9,7 @@ use regex::{Regex, RegexBuilder};
 
 use super::{
     buffer::{Buffer, Line},
-    source::{Request, Status},
+    source::{Request, Status, Subject},
 };
 use crate::{model::RowId, style::text};
 
@@ -34,13 +34,18 @@ pub(crate) struct LogPane {
     pub(crate) focused: bool,
     pub(crate) full_screen: bool,
     pub(crate) wraps: bool,
-    pub(crate) times: bool,
+    /// The user's choice. Without one, formatted JSON lines bring up the times.
+    pub(crate) times: Option<bool>,
+    /// Show JSON lines as they were written.
+    pub(crate) raw: bool,
+    /// Show all groups, whatever is selected.
+    pub(crate) all: bool,
     pub(crate) previous: bool,
     /// Hide the lines that do not match the search.
     pub(crate) only_matches: bool,
     /// The number of columns scrolled off to the left.
     pub(crate) left: usize,
-    pub(crate) subject: Option<RowId>,
+    pub(crate) subject: Option<Subject>,
     pub(crate) request: Option<Request>,
     pub(crate) requests: u64,
     pub(crate) status: Status,
@@ -96,15 +101,29 @@ impl LogPane {
 
     /// The width of the node names. It is 0 for the logs of a single node.
     pub(crate) fn name_width(&self) -> usize {
-        let Some(RowId::Group(group)) = &self.subject else { return 0 };
-        let digits = self.lines.highest_index().checked_ilog10().unwrap_or(0) as usize + 1;
-        (group.as_str().len() + 1 + digits).min(NAME_WIDTH_MAX)
+        let is_one = matches!(self.subject, Some(Subject::Row(RowId::Node(_))));
+        if is_one { 0 } else { self.lines.longest_name().min(NAME_WIDTH_MAX) }
+    }
+
+    pub(crate) const fn formats_json(&self) -> bool {
+        !self.raw && self.lines.has_json()
+    }
+
+    pub(crate) fn shows_times(&self) -> bool {
+        self.times.unwrap_or_else(|| self.formats_json())
+    }
+
+    /// Returns whether there is more above, and whether there is more below, the `visible` rows.
+    pub(crate) fn has_more(&self, visible: &[Row<'_>], width: usize) -> (bool, bool) {
+        let above = visible.first().and_then(|row| self.upwards(row.position, width).nth(1));
+        let below = visible.last().and_then(|row| self.downwards(row.position, width).next());
+        (above.is_some(), below.is_some() || self.waiting.total() > 0)
     }
 
     /// The width of everything before a line's text.
     pub(crate) fn prefix_width(&self) -> usize {
         let name = self.name_width();
-        (if self.times { TIME_WIDTH } else { 0 }) + (if name > 0 { name + 3 } else { 0 })
+        (if self.shows_times() { TIME_WIDTH } else { 0 }) + (if name > 0 { name + 3 } else { 0 })
     }
 
     /// The lines in a range that the search does not hide.
@@ -115,7 +134,9 @@ impl LogPane {
     ) -> impl DoubleEndedIterator<Item = (usize, &Line)> {
         let filter = self.pattern.as_ref().filter(|_| self.only_matches);
         let lines = self.lines.between(start, end);
-        lines.filter(move |(_, line)| filter.is_none_or(|it| it.is_match(line.content.text())))
+        lines.filter(move |(_, line)| {
+            filter.is_none_or(|it| it.is_match(line.shown(self.raw).text()))
+        })
     }
 
     fn rows(
@@ -125,8 +146,8 @@ impl LogPane {
         width: usize,
     ) -> impl DoubleEndedIterator<Item = Row<'_>> {
         self.lines(start, end).flat_map(move |(number, line)| {
-            let whole = || std::iter::once(0..line.content.text().len()).collect();
-            let rows = if self.wraps { line.content.rows(width) } else { whole() };
+            let whole = || std::iter::once(0..line.shown(self.raw).text().len()).collect();
+            let rows = if self.wraps { line.shown(self.raw).rows(width) } else { whole() };
             let rows = rows.into_iter().enumerate();
             rows.map(move |(row, bytes)| Row { position: (number, row), line, bytes })
         })
@@ -208,9 +229,10 @@ impl LogPane {
         let (width, height) = size;
         let after_screen = self.last_row(size).0.saturating_add(1);
         let find = |(number, line): (usize, &Line)| {
-            let content = line.content.text();
+            let content = line.shown(self.raw).text();
             let at = pattern.find(content)?;
-            let row = line.content.rows(width).iter().rposition(|row| row.start <= at.start())?;
+            let row =
+                line.shown(self.raw).rows(width).iter().rposition(|row| row.start <= at.start())?;
             Some((number, row, text::columns(content.get(..at.end())?)))
         };
         let hit = if older {
@@ -263,9 +285,11 @@ mod tests {
         assert_eq!(shown(&pane), [(1, 1), (2, 0), (2, 1)]);
         pane.scroll_up(99, SIZE);
         assert_eq!(shown(&pane), [(0, 0), (0, 1), (1, 0)]);
+        assert_eq!(pane.has_more(&pane.visible(SIZE), SIZE.0), (false, true));
         pane.scroll_down(2, SIZE);
         assert_eq!(shown(&pane), [(1, 0), (1, 1), (2, 0)]);
         pane.scroll_down(1, SIZE);
         assert!(pane.is_following());
+        assert_eq!(pane.has_more(&pane.visible(SIZE), SIZE.0), (true, false));
     }
 }

@@ -11,6 +11,24 @@ pub(crate) const UNFOCUSED_NODES_MAX: usize = 200;
 /// The number of old lines to load, shared among the nodes of a group.
 const HISTORY_LINES: usize = 5_000;
 
+/// The nodes whose logs are shown.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(hidden)]
+pub enum Subject {
+    All,
+    Row(RowId),
+}
+
+impl Subject {
+    /// The subjects of a query for these logs. None means all.
+    pub fn names(&self) -> Vec<String> {
+        match self {
+            Self::All => Vec::new(),
+            Self::Row(row) => vec![row.name()],
+        }
+    }
+}
+
 /// The logs that the pane wants.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[doc(hidden)]
@@ -18,7 +36,7 @@ pub struct Request {
     #[doc(hidden)]
     pub id: u64,
     #[doc(hidden)]
-    pub subject: RowId,
+    pub subject: Subject,
     #[doc(hidden)]
     pub previous: bool,
     /// The number of old lines for each node.
@@ -58,16 +76,21 @@ impl Model {
     }
 
     /// The number of nodes that `subject` covers.
-    pub(crate) fn nodes_in(&self, subject: &RowId) -> usize {
+    pub(crate) fn nodes_in(&self, subject: &Subject) -> usize {
         match subject {
-            RowId::Node(_) => 1,
-            RowId::Group(group) => self.live_group(group).map_or(0, |it| it.want as usize),
+            Subject::All => self.live.as_ref().map_or(0, |view| view.nodes.len()),
+            Subject::Row(RowId::Node(_)) => 1,
+            Subject::Row(RowId::Group(group)) => {
+                self.live_group(group).map_or(0, |it| it.want as usize)
+            }
         }
     }
 
     /// Updates the request. Logs are read only while their pane is visible.
     pub(crate) fn sync_logs(&mut self) {
-        let subject = self.subject().filter(|_| self.layout().logs(self.pane).is_some());
+        let subject =
+            if self.logs.all { Some(Subject::All) } else { self.subject().map(Subject::Row) };
+        let subject = subject.filter(|_| self.layout().logs(self.pane).is_some());
         if subject != self.logs.subject {
             self.logs.subject.clone_from(&subject);
             self.logs.show_attempt(false);

@@ -8,6 +8,7 @@ use crate::{
     model::{
         Model,
         external::{Finished, Program},
+        facts::Fact,
         popup::Popup,
     },
 };
@@ -56,10 +57,8 @@ pub(crate) fn finished(model: &mut Model, result: Finished) -> Vec<Cmd> {
             model.flash = None;
             model.popup.get_or_insert(Popup::Report { title, lines, top: 0 });
         }
-        Finished::Features(features) => {
-            model.features = features;
-            model.sync_cursors();
-        }
+        Finished::Fact(fact) => model.show_fact(fact),
+        Finished::Features(features) => model.show_fact(Fact::Features(features)),
         Finished::Invalid(errors) => {
             model.file_diff = Some(Vec::new());
             model.popup = Some(Popup::Invalid { errors, top: 0 });

@@ -23,6 +23,7 @@ use crate::{
             plan::{self, may_edit},
             recover, release, save, tools, write_back,
         },
+        command,
         focus::{detail, focus, resort, show},
         history, popup,
     },
@@ -53,6 +54,7 @@ pub(crate) fn act(model: &mut Model, intent: Intent) -> Vec<Cmd> {
         Intent::Edit(Verb::Start) => {
             return tools::plan_for_selection(model, |subjects| Edit::Start { subjects });
         }
+        Intent::Edit(Verb::Rollback) => return command::request(model, "rollback", ""),
         Intent::Edit(Verb::Shell) => tools::shell(model),
         Intent::Edit(Verb::File) => tools::launch(model, Program::Editor { fresh: false }),
         Intent::Edit(verb) => edit(model, verb),
@@ -106,11 +108,7 @@ fn change_view(model: &mut Model, action: View) -> Vec<Cmd> {
             model.order.reversed = !model.order.reversed;
             resort(model);
         }
-        View::Overview => {
-            model.overview = !model.overview;
-            focus(model, Pane::Fleet);
-            model.rebuild_rows();
-        }
+        View::Overview => toggle_overview(model),
         View::Problems => {
             model.problems = !model.problems;
             model.rebuild_rows();
@@ -120,10 +118,22 @@ fn change_view(model: &mut Model, action: View) -> Vec<Cmd> {
         View::Raw => {}
         View::Perf => model.perf = if model.perf.is_some() { None } else { Some(Perf::default()) },
         View::Log(action) => logs::perform(model, action),
+        View::Releases => model.popup = Some(Popup::Releases { chosen: None }),
+        View::Jobs => model.popup = Some(Popup::Jobs { top: 0 }),
         View::Help => model.popup = Some(Popup::Help { top: 0 }),
         View::Quit => return popup::quit(model),
     }
     Vec::new()
+}
+
+fn toggle_overview(model: &mut Model) {
+    // The overview has no rows for nodes.
+    if let Some(row) = model.fleet.selected() {
+        model.fleet.pick(RowId::Group(row.group().clone()));
+    }
+    model.overview = !model.overview;
+    model.rebuild_rows();
+    focus(model, Pane::Fleet);
 }
 
 fn toggle_mouse(model: &mut Model) {
@@ -233,7 +243,7 @@ fn type_filter(model: &mut Model) {
 }
 
 fn pause(model: &mut Model) {
-    model.paused = !model.paused;
+    (model.paused, model.paused_at) = (!model.paused, model.now.wall);
     if !model.paused && model.past.is_none() {
         show(model, model.live.clone());
     }
@@ -267,6 +277,7 @@ fn edit(model: &mut Model, verb: Verb) {
         | Verb::Restart
         | Verb::Stop
         | Verb::Start
+        | Verb::Rollback
         | Verb::Shell
         | Verb::File => {}
     }

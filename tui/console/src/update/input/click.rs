@@ -33,7 +33,7 @@ pub(crate) fn on(model: &mut Model, column: u16, row: u16) {
     let Some(down) = row.checked_sub(list.y).filter(|down| *down > 0 && *down < list.height) else {
         return;
     };
-    let (top, len) = model.focus_top();
+    let (top, len) = model.extent(pane);
     let to = top.saturating_add(usize::from(down)).saturating_sub(1);
     if to < len {
         model.move_cursor(pane, Some(to));

@@ -47,7 +47,12 @@ pub(crate) fn of_popup(model: &mut Model) -> Vec<Cmd> {
         None => {
             let reads = matches!(
                 model.popup,
-                Some(Popup::Help { .. } | Popup::Detail { .. } | Popup::Pass { .. })
+                Some(
+                    Popup::Help { .. }
+                        | Popup::Jobs { .. }
+                        | Popup::Detail { .. }
+                        | Popup::Pass { .. }
+                )
             );
             reads.then(|| view::popup_text(model))
         }

@@ -8,7 +8,7 @@ use crate::{
     message::{Cmd, Farewell, Key, Moment},
     model::{Model, popup::Popup},
     update::{
-        change::{plan, recover, release, write_back},
+        change::{plan, recover, release, rollback, write_back},
         popup,
     },
 };
@@ -43,6 +43,9 @@ pub(crate) fn press(model: &mut Model, key: Key, at: Moment) -> Vec<Cmd> {
         Context::Entry => entry::act(model, intent),
         Context::Typed if releases => release::prompted(model, intent, at),
         Context::Answer if releases => release::answered(model, intent),
+        Context::Choice if matches!(model.popup, Some(Popup::Releases { .. })) => {
+            rollback::act(model, intent)
+        }
         Context::Choice => recover::act(model, intent),
         Context::Asked => write_back::act(model, intent),
         Context::Prompt | Context::Typed => plan::prompted(model, intent, at),

@@ -54,7 +54,12 @@ pub(crate) fn perform(model: &mut Model, action: Log) {
     if action == Log::Focus && model.logs.focused {
         return focus(model, model.pane);
     }
-    open(model);
+    let was_hidden = model.layout().logs(model.pane).is_none();
+    // A pane that is on screen needs no focus to change its subject.
+    if action != Log::All || was_hidden {
+        open(model);
+    }
+    model.logs.all &= !matches!(action, Log::Below | Log::Above);
     let (at, len) = model.focus_position();
     let step = (model.log_size().0 / 2).max(1);
     let logs = &mut model.logs;
@@ -62,7 +67,9 @@ pub(crate) fn perform(model: &mut Model, action: Log) {
         Log::Focus => {}
         Log::FullScreen => logs.full_screen ^= true,
         Log::Previous => logs.show_attempt(!logs.previous),
-        Log::Times => logs.times ^= true,
+        Log::Times => logs.times = Some(!logs.shows_times()),
+        Log::All => logs.all = was_hidden || !logs.all,
+        Log::Json => logs.raw ^= true,
         Log::Left => logs.left = logs.left.saturating_sub(step),
         Log::Right if logs.wraps => {}
         Log::Right => logs.left = logs.left.saturating_add(step),
@@ -81,6 +88,7 @@ pub(crate) fn open(model: &mut Model) {
     };
     if let Some(subject) = subject.filter(|it| !it.is_empty()).cloned() {
         go(model, &subject);
+        model.logs.all = false;
     }
     if !matches!(model.pane, Pane::Groups | Pane::Fleet) {
         focus(model, Pane::Fleet);
@@ -126,26 +134,28 @@ pub(super) fn seek(model: &mut Model, older: bool) {
     }
 }
 
-/// A line as it is shown, without colours.
-fn plain(model: &Model, line: &Line) -> String {
-    let time = line.at.filter(|_| model.logs.times).map(|at| model.zone().of_day(at) + " ");
+/// A line as it is shown, without colours. With `raw`, JSON stays as it was written.
+fn plain(model: &Model, line: &Line, raw: bool) -> String {
+    let has_time = if raw { model.logs.times == Some(true) } else { model.logs.shows_times() };
+    let time = line.time(raw).filter(|_| has_time).map(|at| model.zone().of_day(at) + " ");
     let name = line.slot.as_ref().filter(|_| model.logs.name_width() > 0);
     let name = name.map(|slot| format!("{slot} | ")).unwrap_or_default();
-    format!("{}{name}{}\n", time.unwrap_or_default(), line.content.text())
+    format!("{}{name}{}\n", time.unwrap_or_default(), line.shown(raw).text())
 }
 
 fn copy_visible(model: &mut Model) -> Vec<Cmd> {
     let mut rows = model.logs.visible(model.log_size());
     rows.dedup_by_key(|row| row.position.0);
-    let text: String = rows.iter().map(|row| plain(model, row.line)).collect();
+    let text: String = rows.iter().map(|row| plain(model, row.line, model.logs.raw)).collect();
     copy::copied(model, Some(text).filter(|text| !text.is_empty()))
 }
 
 fn save(model: &mut Model) -> Vec<Cmd> {
-    let text: String = model.logs.lines(0, usize::MAX).map(|it| plain(model, it.1)).collect();
-    let Some(subject) = model.subject().filter(|_| !text.is_empty()) else {
+    let text: String = model.logs.lines(0, usize::MAX).map(|it| plain(model, it.1, true)).collect();
+    let Some(subject) = model.logs.subject.as_ref().filter(|_| !text.is_empty()) else {
         model.flash("there are no lines to export");
         return Vec::new();
     };
-    vec![Cmd::Save { stem: format!("levelhead-{}", subject.name()), parts: vec![("log", text)] }]
+    let name = subject.names().pop().unwrap_or_else(|| "all".to_owned());
+    vec![Cmd::Save { stem: format!("levelhead-{name}"), parts: vec![("log", text)] }]
 }

@@ -151,6 +151,10 @@ fn facts(model: &Model, node: &NodeView) -> Vec<(&'static str, String)> {
     if let Some(restarts) = model.usage.restarts(&node.slot) {
         facts.insert(2, ("restarts", restarts.to_string()));
     }
+    let workload = model.facts.workload(node);
+    facts.extend(workload.release.map(|release| ("release", release.to_string())));
+    facts.extend(workload.pid.map(|pid| ("pid", pid.to_string())));
+    facts.extend(model.facts.rank(&node.slot).map(|rank| ("rank", rank.to_string())));
     if let Some(second) = &node.second {
         let kind = if second.deleting { "being replaced" } else { "replacement" };
         let stage = second.stage.as_str();

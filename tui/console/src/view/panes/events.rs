@@ -15,7 +15,8 @@ const INDENT: usize = 4;
 /// Beside the logs, a pane of less than this width has no columns.
 const NARROW: u16 = 70;
 
-pub(crate) fn draw(model: &Model, view: &RunView, buf: &mut Buffer, area: Rect) {
+/// Returns whether there are more events above, and whether there are more below.
+pub(crate) fn draw(model: &Model, view: &RunView, buf: &mut Buffer, area: Rect) -> (bool, bool) {
     let theme = Theme::of(model);
     if area.width < NARROW && model.pane != Pane::Events {
         return brief(model, view, buf, area);
@@ -38,7 +39,7 @@ pub(crate) fn draw(model: &Model, view: &RunView, buf: &mut Buffer, area: Rect) 
     let top = model.events.top().saturating_add(pushed).min(model.events.at());
     let mut line = 1_usize;
     for (at, event) in view.events.iter().enumerate().skip(top) {
-        let Some(mut pen) = Pen::new(buf, theme, area, line) else { break };
+        let Some(mut pen) = Pen::new(buf, theme, area, line) else { return (top > 0, true) };
         row(&mut pen, event, model.zone());
         line = line.saturating_add(1);
         if at != model.events.at() {
@@ -53,6 +54,7 @@ pub(crate) fn draw(model: &Model, view: &RunView, buf: &mut Buffer, area: Rect) 
             line = line.saturating_add(1);
         }
     }
+    (top > 0, false)
 }
 
 /// The wrapped text of the selected event, or nothing if wrapping is off.
@@ -65,7 +67,7 @@ fn full_text(model: &Model, view: &RunView, width: usize) -> Vec<String> {
 }
 
 /// Shows the newest events as wrapped text.
-fn brief(model: &Model, view: &RunView, buf: &mut Buffer, area: Rect) {
+fn brief(model: &Model, view: &RunView, buf: &mut Buffer, area: Rect) -> (bool, bool) {
     let (theme, width) = (Theme::of(model), usize::from(area.width).saturating_sub(10));
     let rows = view.events.iter().flat_map(|event| {
         let text = theme.clean(&format!("{} {}", event.subject, event_text(event)));
@@ -75,7 +77,9 @@ fn brief(model: &Model, view: &RunView, buf: &mut Buffer, area: Rect) {
             Line::of(Role::Faint, format!(" {time:8} ")).and(role(event), text)
         })
     });
-    lines(buf, theme, area, &rows.take(area.height.into()).collect::<Vec<_>>());
+    let rows: Vec<_> = rows.take(usize::from(area.height) + 1).collect();
+    lines(buf, theme, area, &rows);
+    (false, rows.len() > usize::from(area.height))
 }
 
 fn role(event: &EventView) -> Role {

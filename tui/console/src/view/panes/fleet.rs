@@ -1,10 +1,11 @@
-//! The Fleet pane: one row per node, with its status, stage track, ribbon, address and usage.
+//! The Fleet pane: one row per node. A moving node has its stage track and ribbon, and a node at
+//! rest has its address, release and pid in their place.
 //!
 //! Only visible rows are read, so the cost of a frame does not depend on the size of the fleet.
 
 use driver_protocol::{GroupView, NodeView, RunView, SurgeView};
 use ratatui::{buffer::Buffer, layout::Rect};
-use reconciler_core::reconcile::WaitCode;
+use reconciler_core::{observed::StageName, reconcile::WaitCode};
 use tui_text::node_status::NodeStatus;
 
 use super::{groups, legend, overview};
@@ -71,11 +72,13 @@ pub(crate) fn draw(model: &Model, view: &RunView, buf: &mut Buffer, area: Rect, 
         tier,
         model.usage.has_gpus(),
     );
-    if columns.ribbon > 0 {
+    let nodes = || model.rows.nodes(view, top, rows.len());
+    let any = |is_moving| nodes().any(|node| model.is_moving(node) == is_moving);
+    if columns.ribbon > 0 && any(true) {
         legend::draw(model, buf, area, rows.len().saturating_add(1));
     }
     if let Some(mut pen) = Pen::new(buf, theme, area, 0) {
-        heading(&mut pen, columns, model.past.is_some());
+        heading(&mut pen, columns, model.past.is_some(), (any(true), any(false)));
     }
     for (at, row) in rows.iter().enumerate() {
         let Some(mut pen) = Pen::new(buf, theme, area, at.saturating_add(1)) else { break };
@@ -89,7 +92,7 @@ pub(crate) fn draw(model: &Model, view: &RunView, buf: &mut Buffer, area: Rect, 
             }
             Row::Node(at) => {
                 if let Some(node) = view.nodes.get(*at) {
-                    node_row(&mut pen, model, node, columns);
+                    node_row(&mut pen, model, node, columns, model.rows.is_lone(*at));
                 }
             }
         }
@@ -99,15 +102,13 @@ pub(crate) fn draw(model: &Model, view: &RunView, buf: &mut Buffer, area: Rect, 
     }
 }
 
-fn heading(pen: &mut Pen<'_>, columns: Columns, past: bool) {
+fn heading(pen: &mut Pen<'_>, columns: Columns, past: bool, (any_moves, any_rests): (bool, bool)) {
     pen.put(Role::Strong, " ");
     pen.cell(Role::Strong, "NODE", columns.name);
     pen.cell(Role::Strong, if past { "STAGE" } else { "STATUS" }, STATUS);
-    pen.cell(Role::Strong, "PROGRESS", TRACK);
-    if columns.ribbon > 0 {
-        pen.cell(Role::Strong, "HISTORY", columns.ribbon);
-    }
+    let moving = [("PROGRESS", TRACK), ("HISTORY", columns.ribbon)];
     if past {
+        titles(pen, &moving);
         return pen.put(Role::Strong, "INFO");
     }
     if columns.restarts > 0 {
@@ -117,13 +118,28 @@ fn heading(pen: &mut Pen<'_>, columns: Columns, past: bool) {
     if columns.age > 0 {
         pen.number(Role::Strong, "AGE", columns.age);
     }
-    let shared = columns.info == 0 && columns.address >= "ADDRESS/INFO".len();
-    pen.cell(Role::Strong, if shared { "ADDRESS/INFO" } else { "ADDRESS" }, columns.address);
+    if any_moves && !any_rests {
+        titles(pen, &moving);
+        titles(pen, &[(if columns.info > 0 { "ADDRESS" } else { "INFO" }, columns.note())]);
+    } else {
+        let first = if any_moves { "ADDRESS/STAGE" } else { "ADDRESS" };
+        let release = if columns.release >= "RELEASE".len() { "RELEASE" } else { "REL" };
+        titles(
+            pen,
+            &[(first, columns.address()), (release, columns.release), ("PID", columns.pid)],
+        );
+    }
     if columns.usage {
         usage_heading(pen, columns.gpus);
     }
     if columns.info > 0 {
         pen.put(Role::Strong, "INFO");
+    }
+}
+
+fn titles(pen: &mut Pen<'_>, titles: &[(&str, usize)]) {
+    for (title, width) in titles.iter().filter(|(_, width)| *width > 0) {
+        pen.cell(Role::Strong, title, *width);
     }
 }
 
@@ -152,8 +168,13 @@ fn group_row(
     group: &GroupView,
     columns: Columns,
 ) {
-    let mark = if model.folded.contains(&group.group) { ">" } else { "v" };
-    pen.cell(Role::Strong, &format!("{mark} {}", group.group), columns.name);
+    let is_empty = model.counts.of(&group.group).is_empty();
+    let mark = match (is_empty, model.folded.contains(&group.group)) {
+        (true, _) => "",
+        (false, true) => "> ",
+        (false, false) => "v ",
+    };
+    pen.cell(Role::Strong, &format!("{mark}{}", group.group), columns.name);
     if model.past.is_some() {
         // Past desired counts are not recorded.
         return pen.counts(model.counts.of(&group.group));
@@ -163,6 +184,9 @@ fn group_row(
     pen.put(Role::Plain, &format!("want {}", group.want));
     pen.put(Role::Draft, &wanted);
     pen.put(Role::Plain, &format!("  ready {}", group.ready));
+    if is_empty && view.awaits_schedule(group) {
+        pen.put(Role::Faint, "  waiting for its next run");
+    }
     for (badge, count) in model.counts.of(&group.group) {
         if badge.name != NodeStatus::Running.as_str() {
             pen.put(Role::Plain, "  ");
@@ -196,26 +220,18 @@ fn revised(view: &RunView, group: &GroupView) -> bool {
     revised.map(|(name, ..)| name).any(|name| *name == group.group)
 }
 
-fn node_row(pen: &mut Pen<'_>, model: &Model, node: &NodeView, columns: Columns) {
+fn node_row(pen: &mut Pen<'_>, model: &Model, node: &NodeView, columns: Columns, is_lone: bool) {
     let past = model.past.is_some();
     let Badge { role, name: status, .. } = Badge::of(node, past);
-    let name = if moved(node) { Role::Strong } else { Role::Plain };
-    let room = columns.name.saturating_sub(1);
-    let slot = text::fit_slot(node.slot.group.as_str(), node.slot.index, room);
-    pen.cell(name, &format!(" {slot}"), columns.name);
+    let name =
+        if is_lone || (moved(node) && model.is_moving(node)) { Role::Strong } else { Role::Plain };
+    let indent = if is_lone { "" } else { " " };
+    let slot =
+        text::fit_slot(node.slot.group.as_str(), node.slot.index, columns.name - indent.len());
+    pen.cell(name, &format!("{indent}{slot}"), columns.name);
     pen.cell(role, if past { stage::Shown::of(node).word() } else { status }, STATUS);
-    let (role, track) = match replacement(node) {
-        Some(&SurgeView { stage, .. }) if !past => (
-            Role::Busy,
-            stage::Shown::of(&NodeView { stage, reached: stage, ..node.clone() }).track(),
-        ),
-        Some(_) | None => (role, stage::Shown::of(node).track()),
-    };
-    pen.cell(role, &model.glyphs().track(track), TRACK);
-    if columns.ribbon > 0 {
-        ribbon(pen, node, columns.ribbon);
-    }
     if past {
+        progress(pen, model, node, columns, role);
         return pen.put(role, &node.reason);
     }
     if columns.restarts > 0 {
@@ -230,30 +246,42 @@ fn node_row(pen: &mut Pen<'_>, model: &Model, node: &NodeView, columns: Columns)
     if columns.age > 0 {
         pen.number(Role::Faint, &clock::length(model.now.wall.since(node.since)), columns.age);
     }
-    address_and_usage(pen, model, node, columns, role);
+    shared_and_usage(pen, model, node, columns, role, is_lone);
 }
 
-/// Without an INFO column, a node that is not serving has its reason in place of the address, and
-/// of the usage too if it has none.
-fn address_and_usage(
+/// Writes the columns after the age. `is_lone` adds the draft that a heading would show.
+fn shared_and_usage(
     pen: &mut Pen<'_>,
     model: &Model,
     node: &NodeView,
     columns: Columns,
     role: Role,
+    is_lone: bool,
 ) {
-    let reading = model.usage.of(node);
+    let (role, reading) =
+        (if replacement(node).is_some() { Role::Busy } else { role }, model.usage.of(node));
+    // Without an INFO column, a node that is not serving has its reason in place of the address.
     let serves = NodeStatus::of(node) == NodeStatus::Running
         && node.hold.is_none()
         && replacement(node).is_none();
-    let address = node.endpoint.as_deref().and_then(first_address);
-    match address {
-        Some(address) if serves || columns.info > 0 => {
-            pen.cell(Role::Plain, &fit_address(address, columns.address), columns.address);
+    let explains = !serves && columns.info == 0;
+    if let Some(draft) = model.draft.get(&node.slot.group).filter(|_| is_lone) {
+        pen.cell(Role::Draft, &format!("want 1 (draft {})", draft.want), columns.shared);
+    } else {
+        let is_moving = model.is_moving(node);
+        // The ribbon is that of the serving attempt, which stands still while it is replaced.
+        let is_still = node.second.is_some() && node.stage == StageName::Dormant;
+        let columns = if is_still { Columns { ribbon: 0, ..columns } } else { columns };
+        if is_moving {
+            progress(pen, model, node, columns, role);
         }
-        None if columns.info > 0 => pen.cell(Role::Faint, "-", columns.address),
-        _ if reading.memory.is_none() => return pen.put(role, &info(model, node)),
-        _ => pen.cell(role, &info(model, node), columns.address),
+        let width = if is_moving { columns.note() } else { columns.shared };
+        match (explains, is_moving) {
+            (true, _) if reading.memory.is_none() => return pen.put(role, &info(model, node)),
+            (true, _) => pen.cell(role, &info(model, node), width),
+            (false, true) => pen.cell(Role::Plain, &address(model, node, width), width),
+            (false, false) => at_rest(pen, model, node, columns),
+        }
     }
     if columns.usage {
         usage(pen, Role::Plain, reading, columns.gpus);
@@ -261,6 +289,45 @@ fn address_and_usage(
     if columns.info > 0 {
         pen.put(role, &info(model, node));
     }
+}
+
+/// Writes the track and the ribbon. During an update the track is that of the replacement.
+fn progress(pen: &mut Pen<'_>, model: &Model, node: &NodeView, columns: Columns, role: Role) {
+    let shown = match replacement(node) {
+        Some(&SurgeView { stage, .. }) => {
+            stage::Shown::of(&NodeView { stage, reached: stage, ..node.clone() })
+        }
+        None => stage::Shown::of(node),
+    };
+    pen.cell(role, &model.glyphs().track(shown.track()), TRACK);
+    if columns.ribbon > 0 {
+        ribbon(pen, node, columns.ribbon);
+    }
+}
+
+/// Writes the address, the release and the pid.
+fn at_rest(pen: &mut Pen<'_>, model: &Model, node: &NodeView, columns: Columns) {
+    pen.cell(Role::Plain, &address(model, node, columns.address()), columns.address());
+    let workload = model.facts.workload(node);
+    for (number, width) in
+        [(workload.release, columns.release), (workload.pid.map(u64::from), columns.pid)]
+    {
+        match number {
+            _ if width == 0 => {}
+            Some(number) => pen.cell(Role::Plain, &number.to_string(), width),
+            None => pen.cell(Role::Faint, "-", width),
+        }
+    }
+}
+
+/// The node's first address. A rank comes before it, or replaces it if both do not fit.
+fn address(model: &Model, node: &NodeView, width: usize) -> String {
+    let address = node.endpoint.as_deref().and_then(first_address);
+    let Some(rank) = model.facts.rank(&node.slot) else {
+        return fit_address(address.unwrap_or("-"), width);
+    };
+    let both = format!("rank {rank} {}", address.unwrap_or_default());
+    if text::columns(&both) <= width { both } else { format!("rank {rank}") }
 }
 
 /// The attempt that an update is starting beside the node's own, which keeps serving meanwhile.

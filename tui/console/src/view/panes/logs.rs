@@ -1,4 +1,4 @@
-//! The log pane: the output of the selected node or group.
+//! The log pane: the output of the selected node or group, or of all groups.
 
 use ratatui::{buffer::Buffer, layout::Rect, style::Modifier};
 
@@ -7,7 +7,7 @@ use crate::{
         Model,
         logs::{
             pane::{LogPane, Row, TIME_WIDTH},
-            source::{Status, UNFOCUSED_NODES_MAX},
+            source::{Status, Subject, UNFOCUSED_NODES_MAX},
         },
     },
     style::{
@@ -15,7 +15,7 @@ use crate::{
         palette::Role,
         text,
     },
-    view::paint::{Line, Pen, Theme, frame, lines},
+    view::paint::{Line, Pen, Theme, frame, lines, scroll_marks},
 };
 
 pub(crate) fn draw(model: &Model, buf: &mut Buffer, layout: &Layout, area: Rect) {
@@ -43,17 +43,23 @@ pub(crate) fn draw(model: &Model, buf: &mut Buffer, layout: &Layout, area: Rect)
         content(&mut pen, theme, &model.logs, row);
     }
     lines(buf, theme, below, &problem);
+    scroll_marks(buf, theme, area, inside, model.logs.has_more(&rows, size.0));
 }
 
 fn title(model: &Model) -> String {
     let logs = &model.logs;
-    let name = logs.subject.as_ref().map(|subject| subject.name() + " ").unwrap_or_default();
+    let name = match &logs.subject {
+        Some(Subject::All) => "of all groups ".to_owned(),
+        Some(Subject::Row(row)) => row.name() + " ",
+        None => String::new(),
+    };
     let mut parts = vec![format!("[{}] Logs {name}", model.options.keys.label_of_tool("L"))];
     let below = logs.lines_below();
     let marks = [
         (logs.previous, "previous".to_owned()),
         (logs.is_following() && !logs.previous && !model.paused, "follow".to_owned()),
         (!logs.is_following() || model.paused, format!("paused, {below} below")),
+        (logs.formats_json(), "json".to_owned()),
         (logs.wraps, "wrap".to_owned()),
         (logs.left > 0, format!("column {}", logs.left + 1)),
         (logs.pattern().is_some() && logs.only_matches, format!("only /{}", logs.search())),
@@ -93,8 +99,9 @@ fn why_empty(model: &Model) -> String {
 /// Draws the time and the node's name, or spaces on the further rows of a wrapped line.
 fn prefix(pen: &mut Pen<'_>, model: &Model, row: &Row<'_>) {
     let is_first = row.position.1 == 0;
-    if model.logs.times {
-        let time = row.line.at.filter(|_| is_first).map(|at| model.zone().of_day(at));
+    if model.logs.shows_times() {
+        let time =
+            row.line.time(model.logs.raw).filter(|_| is_first).map(|at| model.zone().of_day(at));
         pen.cell(Role::Faint, &time.unwrap_or_default(), TIME_WIDTH - 1);
     }
     let width = model.logs.name_width();
@@ -104,13 +111,19 @@ fn prefix(pen: &mut Pen<'_>, model: &Model, row: &Row<'_>) {
     let slot = row.line.slot.as_ref();
     let name =
         slot.filter(|_| is_first).map(|it| text::fit_slot(it.group.as_str(), it.index, width));
-    let style = model.palette().of_node(slot.map_or(0, |slot| slot.index));
+    // With all groups, the colour tells them apart, and otherwise the nodes.
+    let groups = model.shown.as_deref().filter(|_| model.logs.all).map(|view| &view.groups);
+    let colour = slot.map_or(0, |slot| {
+        let nth = groups.map(|all| all.partition_point(|view| view.group < slot.group));
+        nth.and_then(|nth| nth.try_into().ok()).unwrap_or(slot.index)
+    });
+    let style = model.palette().of_node(colour);
     pen.styled(style, &format!("{} | ", text::cell(&name.unwrap_or_default(), width)));
 }
 
 /// Draws the text in its own colours, with the matches highlighted.
 fn content(pen: &mut Pen<'_>, theme: Theme, logs: &LogPane, row: &Row<'_>) {
-    let styled = &row.line.content;
+    let styled = row.line.shown(logs.raw);
     let matches = logs.pattern().into_iter().flat_map(|pattern| pattern.find_iter(styled.text()));
     let mut matches = matches.peekable();
     let is_current = logs.found() == Some(row.position.0);

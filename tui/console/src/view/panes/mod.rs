@@ -10,4 +10,4 @@ mod legend;
 pub(crate) mod logs;
 pub(crate) mod overview;
 pub(crate) mod passes;
-pub(crate) mod resources;
+pub(crate) mod strip;

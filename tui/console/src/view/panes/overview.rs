@@ -47,7 +47,7 @@ pub(crate) fn draw(model: &Model, view: &RunView, buf: &mut Buffer, area: Rect) 
 }
 
 /// The nodes of a group. Relies on nodes being sorted by slot.
-fn nodes_of<'a>(view: &'a RunView, group: &GroupView) -> &'a [NodeView] {
+pub(in crate::view) fn nodes_of<'a>(view: &'a RunView, group: &GroupView) -> &'a [NodeView] {
     let start = view.nodes.partition_point(|node| node.slot.group < group.group);
     let end = view.nodes.partition_point(|node| node.slot.group <= group.group);
     view.nodes.get(start..end).unwrap_or_default()

@@ -111,6 +111,10 @@ def check(options: argparse.Namespace, script: Path, expected: Path) -> bool:
     corrected = tuple(line for line in listed if line and not line.startswith("#"))
     with tempfile.TemporaryDirectory() as folder:
         steps = play(options, script, Path(folder))
+    if "config show" in patterns:
+        # It prints a list, which gains an entry with each new key binding.
+        for step in (patterns["config show"], steps["config show"][1]):
+            step["out"] = {"$includes": step["out"]}
     broken = 0
     for name, pattern in patterns.items():
         for difference in compare(pattern, steps[name][1] if name in steps else "missing"):

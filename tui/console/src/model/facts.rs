@@ -1,0 +1,187 @@
+//! The facts about a run that arrive apart from its snapshots: releases, schedules, domains, jobs,
+//! and the workloads of the nodes on screen.
+
+use std::{collections::BTreeMap, path::Path};
+
+use driver_protocol::{
+    DomainView, NodeView, RunState,
+    history::HistoryEntry,
+    status::{JobView, MachineState, ScheduleView},
+};
+use reconciler_core::{
+    id::{Generation, GroupId, LogicalNodeId, ResourceKind},
+    job::Fetched,
+    time::Timestamp,
+};
+use serde::{Deserialize, Serialize};
+
+use super::{Model, external::Brief, popup::Popup};
+
+/// The rows above the screen whose workloads are read too, so that scrolling shows no gaps.
+const ROWS_ABOVE: usize = 8;
+/// The most workloads that are read at once.
+const WORKLOADS_MAX: usize = 300;
+
+/// A new value, which replaces the last one of its kind.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Fact {
+    /// Oldest first.
+    Releases(Vec<HistoryEntry>),
+    Schedules(Vec<ScheduleView>),
+    Domains(Vec<DomainView>),
+    Jobs(Vec<JobView>),
+    /// The other optional features.
+    Features(Vec<Brief>),
+    Workloads {
+        nodes: BTreeMap<LogicalNodeId, Workload>,
+        /// The groups with `together`.
+        ranked: Vec<GroupId>,
+    },
+}
+
+/// The release and the process of one attempt.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub struct Workload {
+    pub attempt: u64,
+    pub release: Option<u64>,
+    pub pid: Option<u32>,
+}
+
+/// The part of a snapshot that facts depend on. They are read again when it changes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Interest {
+    pub phase: (Generation, RunState),
+    /// The nodes on screen, each with the start of its stage.
+    pub nodes: Vec<(LogicalNodeId, Timestamp)>,
+}
+
+/// The sums over the nodes of a job.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct JobTotals {
+    /// The folder that has a folder of outputs for each node.
+    pub(crate) folder: Option<String>,
+    /// Has the time of the latest fetch.
+    pub(crate) fetched: Option<Fetched>,
+    /// The number of machines that are billed although their job has ended.
+    pub(crate) idle: usize,
+    /// The first node that has a problem, with that problem.
+    pub(crate) problem: Option<(LogicalNodeId, String)>,
+}
+
+impl JobTotals {
+    fn add(&mut self, job: &JobView) {
+        let folder = || Some(Path::new(job.outputs.as_ref()?).parent()?.display().to_string());
+        self.folder = self.folder.take().or_else(folder);
+        self.problem =
+            self.problem.take().or_else(|| Some((job.slot.clone(), job.problem.clone()?)));
+        self.idle += usize::from(job.machine == Some(MachineState::Idle));
+        self.fetched = self.fetched.into_iter().chain(job.fetched).reduce(|sum, more| Fetched {
+            at: sum.at.max(more.at),
+            files: sum.files.saturating_add(more.files),
+            bytes: sum.bytes.saturating_add(more.bytes),
+        });
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Facts {
+    /// Newest first.
+    pub(crate) releases: Vec<HistoryEntry>,
+    pub(crate) schedules: Vec<ScheduleView>,
+    pub(crate) domains: Vec<DomainView>,
+    pub(crate) features: Vec<Brief>,
+    pub(crate) jobs: BTreeMap<LogicalNodeId, JobView>,
+    pub(crate) totals: BTreeMap<GroupId, JobTotals>,
+    pub(crate) ranked: Vec<GroupId>,
+    workloads: BTreeMap<LogicalNodeId, Workload>,
+}
+
+impl Facts {
+    /// The node's workload. It is empty until that of the node's present attempt has been read.
+    pub(crate) fn workload(&self, node: &NodeView) -> Workload {
+        let known = self.workloads.get(&node.slot).filter(|known| known.attempt == node.attempt);
+        known.copied().unwrap_or_default()
+    }
+
+    pub(crate) fn rank(&self, slot: &LogicalNodeId) -> Option<u32> {
+        self.ranked.contains(&slot.group).then_some(slot.index)
+    }
+
+    /// True for a group that has ranks, outputs or rented machines.
+    pub(crate) fn is_job(&self, group: &GroupId) -> bool {
+        self.totals.contains_key(group) || self.ranked.contains(group)
+    }
+
+    /// The index of release `number`, or else that of the newest.
+    pub(crate) fn release_index(&self, number: Option<u64>) -> usize {
+        self.releases.iter().position(|release| Some(release.number) == number).unwrap_or(0)
+    }
+}
+
+/// The subject of a row in the strip above the footer.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Topic {
+    Release,
+    Jobs,
+    Outputs,
+    Domains,
+    Schedules,
+    Resources(ResourceKind),
+    Features,
+}
+
+impl Model {
+    /// Displays `fact`.
+    #[doc(hidden)]
+    pub fn show_fact(&mut self, fact: Fact) {
+        let facts = &mut self.facts;
+        match fact {
+            Fact::Releases(releases) => facts.releases = releases.into_iter().rev().collect(),
+            Fact::Schedules(schedules) => facts.schedules = schedules,
+            Fact::Domains(domains) => facts.domains = domains,
+            Fact::Features(features) => facts.features = features,
+            Fact::Workloads { nodes, ranked } => (facts.workloads, facts.ranked) = (nodes, ranked),
+            Fact::Jobs(jobs) => {
+                facts.totals.clear();
+                for job in &jobs {
+                    facts.totals.entry(job.slot.group.clone()).or_default().add(job);
+                }
+                facts.jobs = jobs.into_iter().map(|job| (job.slot.clone(), job)).collect();
+            }
+        }
+        self.dirty = true;
+        self.sync_cursors();
+    }
+
+    /// `None` unless the screen shows the present.
+    pub(crate) fn interest(&self) -> Option<Interest> {
+        let is_live = self.is_connected() && !self.paused && self.past.is_none();
+        let view = self.shown.as_deref().filter(|_| is_live)?;
+        let count = (usize::from(self.screen.height) + ROWS_ABOVE).min(WORKLOADS_MAX);
+        let listed = self.rows.nodes(view, self.fleet.top().saturating_sub(ROWS_ABOVE), count);
+        let opened =
+            if let Some(Popup::Detail { slot, .. }) = &self.popup { self.node(slot) } else { None };
+        let nodes = listed.chain(opened).map(|node| (node.slot.clone(), node.since)).collect();
+        Some(Interest { phase: (view.generation, view.state), nodes })
+    }
+
+    /// The rows of the strip that the run has a use for.
+    pub(crate) fn topics(&self) -> impl Iterator<Item = Topic> {
+        let facts = &self.facts;
+        let first = [
+            (Topic::Release, facts.releases.len() > 1),
+            (Topic::Jobs, !facts.totals.is_empty() || !facts.ranked.is_empty()),
+            (Topic::Outputs, facts.totals.values().any(|job| job.folder.is_some())),
+            (Topic::Schedules, !facts.schedules.is_empty()),
+            (Topic::Domains, !facts.domains.is_empty()),
+        ];
+        let resources = ResourceKind::ALL.iter().rev().map(|kind| {
+            (Topic::Resources(*kind), self.resources.iter().any(|view| view.id.kind == *kind))
+        });
+        let all = first
+            .into_iter()
+            .chain(resources)
+            .chain([(Topic::Features, !facts.features.is_empty())]);
+        all.filter_map(|(topic, is_used)| is_used.then_some(topic))
+    }
+}

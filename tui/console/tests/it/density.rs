@@ -1,0 +1,183 @@
+//! Groups of one node, nodes at rest, scroll marks, and the rows and popups for releases, schedules,
+//! domains and jobs.
+
+use std::sync::Arc;
+
+use driver_protocol::{ChangeKind, Edit, RunState, released::RunView};
+use reconciler_core::{observed::StageName, time::Timestamp};
+use serde_json::{Value, json};
+use tui_console::{
+    message::{Cmd, Key, Moment, Msg},
+    model::RowId,
+    options::Options,
+    runtime::{connection::Reply, recording::Player},
+};
+
+use super::{
+    fixture::{AT, Console, ago, group, node, options, plan, run_view},
+    screens::snap,
+};
+
+const NAMES: [&str; 8] = ["api", "cache", "db", "mail", "queue", "search", "train", "web"];
+
+/// Eight groups of one node each, at rest.
+fn site() -> RunView {
+    RunView {
+        state: RunState::Converged,
+        ready: 8,
+        groups: NAMES.map(|name| group(name, 1, 1, &[])).into(),
+        nodes: NAMES.map(|name| node(&format!("{name}-0"))).into(),
+        holds: Vec::new(),
+        events: Vec::new(),
+        ..run_view()
+    }
+}
+
+fn releases(count: u64) -> Value {
+    let release = |number: u64| {
+        let web = json!({ "group": "web", "from": "a", "to": "b", "keys": ["boot.env"], "current": true });
+        json!({
+            "number": number, "at": ago(600 / number), "author": "op:ci", "commit": "4be1c07",
+            "message": "fix \u{1b}[2Jlogin", "kind": "deploy", "result": "deployed", "groups": [web],
+        })
+    };
+    json!({ "Releases": (1..=count).map(release).collect::<Value>() })
+}
+
+fn show(console: &mut Console, fact: Value) {
+    console.model.show_fact(serde_json::from_value(fact).unwrap());
+}
+
+fn with_facts(options: Options, width: u16, height: u16) -> Console {
+    let mut console = Console::with(options, width, height, site());
+    let workload = |attempt| json!({ "attempt": attempt, "release": 3, "pid": 4_194_303 });
+    // The workload of `db-0` is that of another attempt.
+    let nodes = json!({ "api-0": workload(1), "db-0": workload(2), "train-0": workload(1) });
+    let failed = json!({ "number": 4, "outcome": "failed", "skipped": 0 });
+    for fact in [
+        releases(3),
+        json!({ "Workloads": { "nodes": nodes, "ranked": ["train"] } }),
+        json!({ "Domains": [
+            { "url": "https://example.com", "valid_until": AT + 61 * 86_400_000 },
+            { "url": "https://old.example.com", "valid_until": ago(1) },
+        ] }),
+        json!({ "Schedules": [
+            { "backup": "data", "schedule": "manual", "idle": true, "runs": [] },
+            { "job": "mail", "schedule": "0 * * * *", "next_at": AT + 900_000, "idle": true, "runs": [failed] },
+        ] }),
+        json!({ "Jobs": [{
+            "slot": "train-0", "outputs": "/srv/projects/language/model/results/train-0",
+            "fetched": { "at": ago(42), "files": 3, "bytes": 5_u64 << 29 },
+            "machine": "in-use", "price_per_hour": 0.31, "until": AT + 7_200_000,
+        }] }),
+    ] {
+        show(&mut console, fact);
+    }
+    console
+}
+
+fn text(console: &Console) -> String {
+    console.screen(120, 36).backend().to_string()
+}
+
+/// Sets the clock to `seconds` after the snapshot. Returns true if that needs a redraw.
+fn advance(console: &mut Console, seconds: u64) -> bool {
+    console.model.take_dirty();
+    let wall = Timestamp::from_millis(AT + seconds * 1_000);
+    console.msg(Msg::Tick(Moment { wall, ..console.now() }));
+    console.model.take_dirty()
+}
+
+#[test]
+fn eight_groups_fit_beside_their_releases_jobs_schedules_and_domains() {
+    for (name, keys) in [("site", ""), ("releases", "Hj"), ("jobs", "O")] {
+        for (width, height) in [(120, 36), (80, 24), (40, 10)] {
+            let mut console = with_facts(options(), width, height);
+            console.type_in(keys);
+            snap(name, &console, width, height);
+        }
+    }
+}
+
+#[test]
+fn the_row_of_a_single_node_stands_for_its_group() {
+    let mut console = Console::with(options(), 120, 36, site());
+    console.type_in(":go db");
+    console.key(Key::Enter);
+    console.type_in("oo+");
+    assert_eq!(console.model.selected(), Some(&RowId::Node("db-0".parse().unwrap())));
+    assert!(text(&console).contains("want 1 (draft 2)"));
+    let counts = [("db".parse().unwrap(), 2)].into();
+    assert_eq!(Edit::from(console.ask("").1), Edit::Counts { counts });
+}
+
+#[test]
+fn an_earlier_recording_selects_the_same_rows_as_it_did() {
+    let begin = json!({
+        "line": "begin", "version": 1, "width": 80, "height": 24, "embedded": false, "read_only": false,
+    });
+    let messages = [Msg::Snapshot(Arc::new(site())), Msg::Key(Key::Down, Moment::default())];
+    let [first, second] = messages.map(|msg| json!({ "line": "msg", "msg": msg }));
+    let tape = format!("{begin}\n{first}\n{second}\n");
+    let mut player = Player::read(tape.as_bytes(), options(), (80, 24)).unwrap();
+    player.seek(usize::MAX);
+    assert_eq!(player.model().selected(), Some(&RowId::Node("api-0".parse().unwrap())));
+}
+
+#[test]
+fn the_ribbon_leaves_soon_after_the_last_step_unless_the_view_is_paused() {
+    let mut view = site();
+    let api = &mut view.nodes[0];
+    (api.stage, api.since, api.ribbon) = (StageName::HandedOff, ago(0), "NLEBH".to_owned());
+    for (keys, stays) in [("", false), (" ", true)] {
+        let mut console = Console::with(options(), 80, 24, view.clone());
+        console.type_in(keys);
+        assert!(!advance(&mut console, 4) && text(&console).contains("NLEBH"));
+        assert!(advance(&mut console, 5));
+        assert_eq!(text(&console).contains("NLEBH"), stays);
+    }
+}
+
+#[test]
+fn quiet_events_leave_the_full_width_to_the_logs() {
+    let view = RunView { events: run_view().events, ..site() };
+    let mut console = Console::with(options(), 120, 36, view);
+    assert!(!advance(&mut console, 17) && text(&console).contains("[4] Events"));
+    assert!(advance(&mut console, 18) && !text(&console).contains("[4] Events"));
+    console.key_without_frame(Key::Char('4'));
+    assert!(text(&console).contains("quota exceeded"));
+}
+
+#[test]
+fn a_list_is_marked_on_each_side_that_has_more() {
+    let mut console = with_facts(Options { ascii: false, ..options() }, 60, 16);
+    for (keys, expected) in [("", "▼"), ("jjj", "▲▼"), ("G", "▲"), ("1g", "▼"), ("3", "")]
+    {
+        console.type_in(keys);
+        let screen = console.screen(60, 16).backend().to_string();
+        assert_eq!(screen.matches(['▲', '▼']).collect::<String>(), expected, "{screen}");
+    }
+}
+
+#[test]
+fn a_chosen_release_is_restored_only_after_its_plan_is_confirmed() {
+    let mut console = with_facts(options(), 120, 36);
+    console.type_in("Hj");
+    // A new release does not move the selection.
+    show(&mut console, releases(4));
+    let [Cmd::Plan { id, .. }] = console.key(Key::Enter)[..] else { panic!("no plan request") };
+    let shown = plan(&[("web", 1, 1, &[("web-0", ChangeKind::Replace, true)])]);
+    console.msg(Msg::Reply(Reply::Plan(id, Ok(Box::new(shown)))));
+    assert!(console.key(Key::Enter).is_empty());
+    console.type_in("web");
+    let Some(Cmd::Apply(confirmed)) = console.key(Key::Enter).pop() else { panic!("not applied") };
+    assert_eq!(confirmed.into_change().0.edit, Edit::Restore { groups: Vec::new(), to: Some(2) });
+}
+
+#[test]
+fn a_read_only_console_lists_releases_but_does_not_roll_back() {
+    let mut console = with_facts(Options { read_only: true, ..options() }, 120, 36);
+    assert!(console.type_in("BHj").is_empty() && console.key(Key::Enter).is_empty());
+    let screen = text(&console);
+    assert!(screen.contains("commit 4be1c07") && screen.contains("read-only"), "{screen}");
+}
