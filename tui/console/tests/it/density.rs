@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use driver_protocol::{ChangeKind, Edit, RunState, released::RunView};
+use ratatui::style::Modifier;
 use reconciler_core::{observed::StageName, time::Timestamp};
 use serde_json::{Value, json};
 use tui_console::{
@@ -180,4 +181,19 @@ fn a_read_only_console_lists_releases_but_does_not_roll_back() {
     assert!(console.type_in("BHj").is_empty() && console.key(Key::Enter).is_empty());
     let screen = text(&console);
     assert!(screen.contains("commit 4be1c07") && screen.contains("read-only"), "{screen}");
+}
+
+#[test]
+fn the_takeover_by_a_replacement_is_not_marked_as_a_skipped_step() {
+    for (ribbon, marked) in [("dddH", 0), ("NNNH", 2)] {
+        let mut view = site();
+        let api = &mut view.nodes[0];
+        (api.stage, api.since, api.ribbon) = (StageName::HandedOff, ago(0), ribbon.to_owned());
+        let screen = Console::with(options(), 80, 24, view).screen(80, 24);
+        let cells = screen.backend().buffer().content().iter();
+        assert_eq!(
+            cells.filter(|cell| cell.modifier.contains(Modifier::UNDERLINED)).count(),
+            marked
+        );
+    }
 }

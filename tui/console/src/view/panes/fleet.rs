@@ -347,7 +347,11 @@ fn fit_address(address: &str, width: usize) -> String {
 }
 
 fn ribbon(pen: &mut Pen<'_>, node: &NodeView, width: usize) {
-    for (letter, illegal) in stage::ribbon(&node.ribbon, width) {
+    // A stable slot is running again once its replacement takes over, which is one step.
+    let checked = stage::ribbon(&node.ribbon.replace('d', "H"), width);
+    let recent = node.ribbon.chars().skip(node.ribbon.len().saturating_sub(width));
+    let letters = std::iter::repeat_n('.', width.saturating_sub(node.ribbon.len())).chain(recent);
+    for (letter, (_, illegal)) in letters.zip(checked) {
         let (role, mut bytes) = (legend::role(letter), [0; 4]);
         let letter: &str = letter.encode_utf8(&mut bytes);
         if illegal {
