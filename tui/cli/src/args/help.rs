@@ -104,7 +104,7 @@ mod tests {
     fn help(words: &str) -> String {
         let line = format!("levelhead {words}");
         let mut words = line.split(' ').map(Into::into).collect();
-        let error = command_for(&mut words).try_get_matches_from(words).unwrap_err();
+        let error = super::command_for(&mut words).try_get_matches_from(words).unwrap_err();
         assert_eq!(error.kind(), ErrorKind::DisplayHelp, "{line}: {error}");
         error.render().to_string()
     }
@@ -160,7 +160,7 @@ mod tests {
                 assert!(line.starts_with(&format!("  levelhead {}", entry.path)), "{line}");
                 let mut words = normalize(&unparsed, words.map(Into::into).collect());
                 if entry.path == "help" {
-                    command_for(&mut words);
+                    super::command_for(&mut words);
                 }
                 if let Err(error) = parser.try_get_matches_from_mut(words) {
                     assert_eq!(

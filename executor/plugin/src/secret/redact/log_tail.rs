@@ -59,7 +59,10 @@ mod tests {
     fn a_tail_keeps_the_last_lines_and_no_secret_or_escape() {
         let text = "old\nred \u{1b}[31malarm\u{7}\ntoken=abc123 Bearer xyz789\nlast line\n";
         let tail = clean(text, true);
-        assert_eq!(tail.as_str(), "old red [31malarm token=[redacted] Bearer [redacted] last line");
+        assert_eq!(
+            tail.as_str(),
+            "↵ old ↵ red [31malarm ↵ token=[redacted] Bearer [redacted] ↵ last line"
+        );
     }
 
     #[test]

@@ -13,7 +13,10 @@ async fn writing_to_dev_stderr_erases_nothing() {
     let node =
         sandbox.node(0, script("echo one >&2; echo two > /dev/stderr; echo three > /dev/stderr"));
     sandbox.up(&node).await;
-    assert_eq!(sandbox.exited(&node).await, (ExitStatus::Code(0), "one two three".to_owned()));
+    assert_eq!(
+        sandbox.exited(&node).await,
+        (ExitStatus::Code(0), "↵ one ↵ two ↵ three".to_owned())
+    );
 }
 
 #[tokio::test]

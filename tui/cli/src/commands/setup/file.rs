@@ -23,9 +23,6 @@ pub(crate) enum FileVerb {
         file: FileArg,
     },
     /// Print the JSON Schema of cluster files, for editors.
-    ///
-    /// Save it as cluster.schema.json, and start the cluster file with the line
-    /// `#:schema ./cluster.schema.json`. `init` does both.
     Schema,
     /// Convert a version 1 file to version 2, replacing no node.
     Upgrade {

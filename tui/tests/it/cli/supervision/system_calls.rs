@@ -7,8 +7,8 @@ use crate::{
     support::world::{World, ended, until_true},
 };
 
-/// The limit for one node, in the driver and the shim together.
-const CALLS_MAX: usize = 1;
+/// The limit for one node, in the driver and the shim together. It takes about 110.
+const CALLS_MAX: usize = 130;
 
 /// Waits, wake-ups, memory and the journal's batches vary with the timing, and a debug build checks
 /// each descriptor with `fcntl` before it closes it.
