@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use super::{JobChange, JobTerms, together};
 use crate::{
     cost::Gate,
-    desired::{ClusterShape, GroupKind},
+    desired::ClusterShape,
     id::{AttemptId, LogicalNodeId},
     observed::{ClusterState, GroupState, NodeRecord, NodeStage},
     time::Timestamp,
@@ -30,12 +30,13 @@ impl JobDecision {
 /// The records of jobs and of rented machines. A run of services that rents nothing has none to scan.
 pub fn concerned(observed: &ClusterState) -> impl Iterator<Item = &NodeRecord> {
     let rents = !observed.prices().providers.is_empty();
-    let is_job = |record: &NodeRecord| record.policy.kind == GroupKind::Job || record.job.is_some();
     let groups = observed.groups().map(|(_, group)| group).filter(move |group| {
-        rents || group.deleting() > 0 || group.records().next().is_some_and(|first| is_job(first))
+        rents
+            || group.deletes_job()
+            || group.records().next().is_some_and(|first| first.is_of_job())
     });
     let records = groups.flat_map(|group| group.records().map(AsRef::as_ref));
-    records.filter(move |record| is_job(record) || record.has_machine())
+    records.filter(|record| record.is_of_job() || record.has_machine())
 }
 
 pub fn decide(observed: &ClusterState, desired: &ClusterShape, now: Timestamp) -> Vec<JobDecision> {

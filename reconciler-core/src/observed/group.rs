@@ -227,6 +227,11 @@ impl GroupState {
         self.counters.get(Count::Deleting)
     }
 
+    /// True if a job, or a node on a rented machine, is being deleted.
+    pub(crate) fn deletes_job(&self) -> bool {
+        self.counters.get(Count::DeletingJob) > 0
+    }
+
     /// How many slots have an effect in flight or of unknown outcome.
     pub fn busy(&self) -> u32 {
         self.counters.get(Count::Busy)

@@ -1,6 +1,7 @@
 //! Starts one process in the shim: gives it pipes and cgroups, records it, and replies.
 
 use std::{
+    fs::File,
     io::{self, PipeReader, Read as _},
     os::fd::AsFd as _,
     path::Path,
@@ -85,17 +86,7 @@ impl Server {
 
     fn try_start(&mut self, client: Id, start: &Start) -> io::Result<()> {
         let stdin = start.launch.open_stdin.then(pipe).transpose()?.map(|(_, both)| both);
-        let (mut streams, mut outputs, mut pipes) = (Vec::new(), Vec::new(), Vec::new());
-        for name in &start.launch.logs {
-            let (read, write) = pipe()?;
-            let stream = Stream::new(read, Path::new(&start.lease).join(name), start.log_max_bytes);
-            pipes.push(stream.inode()?);
-            // If the start fails, the stream reaches end of file and is removed like any other.
-            let id = self.register(&stream)?;
-            self.streams.insert(id, stream);
-            streams.push(id);
-            outputs.push(write);
-        }
+        let (streams, outputs, pipes) = self.open_logs(start)?;
         let legacy_cgroups = self.create_legacy_cgroups(start)?;
         let unified = start.launch.quotas.iter().find(|quota| quota.is_unified);
         let spawn =
@@ -150,6 +141,22 @@ impl Server {
         }
         self.children.insert(child.process.pid, child);
         Ok(())
+    }
+
+    /// Makes a pipe for each log. Returns their streams, the child's ends, and their inodes.
+    fn open_logs(&mut self, start: &Start) -> io::Result<(Vec<Id>, Vec<File>, Vec<u64>)> {
+        let (mut streams, mut outputs, mut pipes) = (Vec::new(), Vec::new(), Vec::new());
+        for name in &start.launch.logs {
+            let (read, write) = pipe()?;
+            let stream = Stream::new(read, Path::new(&start.lease).join(name), start.log_max_bytes);
+            pipes.push(stream.inode()?);
+            // If the start fails, the stream reaches end of file and is removed like any other.
+            let id = self.register(&stream)?;
+            self.streams.insert(id, stream);
+            streams.push(id);
+            outputs.push(write);
+        }
+        Ok((streams, outputs, pipes))
     }
 
     fn create_legacy_cgroups(&mut self, start: &Start) -> io::Result<Vec<Cgroup>> {

@@ -21,6 +21,8 @@ pub(crate) enum Count {
     Held,
     /// An attempt of the slot is being deleted.
     Deleting,
+    /// That attempt is a job or has a rented machine.
+    DeletingJob,
     /// An effect is in flight, or its outcome is unknown.
     Busy,
     /// The slot has failed and is not ready again yet.
@@ -52,10 +54,17 @@ pub(crate) enum Count {
 const COUNTS: usize = Count::Stuck as usize + 1;
 
 /// The properties of a slot, one bit per [`Count`].
-fn bits(record: &NodeRecord) -> u16 {
+fn bits(record: &NodeRecord) -> u32 {
     let own = own_bits(record);
     let Some(second) = record.side(AttemptSide::Second) else { return own };
-    let shared = [Count::Held, Count::Deleting, Count::Busy, Count::Failing, Count::Doubted];
+    let shared = [
+        Count::Held,
+        Count::Deleting,
+        Count::DeletingJob,
+        Count::Busy,
+        Count::Failing,
+        Count::Doubted,
+    ];
     let shared = shared.into_iter().fold(0, |all, count| all | bit(count, true));
     own | (own_bits(second) & shared)
         | bit(Count::Seconds, true)
@@ -63,13 +72,13 @@ fn bits(record: &NodeRecord) -> u16 {
         | bit(Count::StuckSeconds, second.is_stuck())
 }
 
-const fn bit(count: Count, if_so: bool) -> u16 {
-    (if_so as u16) << (count as u8)
+const fn bit(count: Count, if_so: bool) -> u32 {
+    (if_so as u32) << (count as u8)
 }
 
 /// The properties of a single attempt.
 #[inline]
-fn own_bits(record: &NodeRecord) -> u16 {
+fn own_bits(record: &NodeRecord) -> u32 {
     let mut bits = bit(Count::Deleting, record.deletion.is_some())
         | bit(Count::Busy, record.is_open() || record.is_releasing())
         | bit(Count::Failing, is_failing(record))
@@ -81,6 +90,9 @@ fn own_bits(record: &NodeRecord) -> u16 {
         bits |= bit(Count::Ready, true)
             | bit(Count::Completed, record.is_completed() && !record.has_unfetched_outputs())
             | bit(Count::LivenessPending, record.is_liveness_pending());
+    }
+    if record.deletion.is_some() {
+        bits |= bit(Count::DeletingJob, record.is_of_job() || record.has_machine());
     }
     if record.is_cut_off() {
         bits |= bit(Count::CutOff, record.is_started());
@@ -124,7 +136,7 @@ impl RevisionCounters {
         self.counts.get(count as usize).copied().unwrap_or(0)
     }
 
-    fn step(&mut self, mut bits: u16, step: Step) {
+    fn step(&mut self, mut bits: u32, step: Step) {
         while bits != 0 {
             if let Some(count) = self.counts.get_mut(bits.trailing_zeros() as usize) {
                 *count = step(*count, 1);
@@ -139,7 +151,7 @@ impl RevisionCounters {
 pub(crate) struct Counted {
     stage: StageName,
     round: u32,
-    bits: u16,
+    bits: u32,
     share: usize,
 }
 

@@ -118,6 +118,10 @@ impl NodeRecord {
         self.lease_has(ProviderMetadata::RESTARTS_IN_PLACE) && !self.is_released()
     }
 
+    pub(crate) fn is_of_job(&self) -> bool {
+        self.policy.kind == crate::desired::GroupKind::Job || self.job.is_some()
+    }
+
     /// True for a completed job whose lease is gone, although its stage still names it.
     pub fn is_released(&self) -> bool {
         self.job().is_some_and(|job| job.release == Release::Done)

@@ -71,7 +71,7 @@ pub struct NodeRecord {
     pub served: bool,
     /// The group counters that include this record, one bit each. Derived, so not stored.
     #[serde(skip)]
-    pub(crate) counted: u16,
+    pub(crate) counted: u32,
     /// The digest of `spec`.
     pub revision: RevisionDigest,
     /// The slot.
