@@ -99,10 +99,12 @@ impl Site {
         group.set("provider", self.has_hosts().then(|| Value::text(PROVIDER)));
     }
 
-    /// Gives a group one node for each host.
+    /// Gives a group one node for each host. An open port does not show that new code keeps running,
+    /// so each new node is also watched before it takes over.
     pub(super) fn spread(&self, group: &mut Table) {
         let count = i64::try_from(self.hosts.len()).ok().filter(|count| *count > 1);
         group.set("count", count.map(Value::Number));
+        group.set("policy.update.observation", self.has_hosts().then(|| Value::text("5s")));
     }
 
     /// The service `web` in front of `group`. It listens on `listen` if there is no domain.

@@ -21,7 +21,7 @@ use super::hosts::{Host, Hosts};
 pub(super) type Arrival = (LogicalNodeId, Arc<str>);
 
 /// The least time that a slow host gets after half of the hosts have responded.
-const PATIENCE_MIN: Duration = Duration::from_secs(1);
+const PATIENCE_MIN: Duration = Duration::from_secs(3);
 
 fn crashed(host: &Host) -> Redacted {
     format!("the call to host {} crashed", host.name).into()

@@ -65,7 +65,7 @@ pub fn undeployed_lines(context: &Context, all: &[Undeployed]) -> Vec<String> {
         groups.entry(detail).or_default().push(group.as_str());
     }
     let line = |(detail, groups): (String, Vec<&str>)| {
-        let (groups, up) = (groups.join(", "), context.command("up"));
+        let (groups, up) = (groups.join(", "), context.command("up -d"));
         format!("{groups}: the working copy differs from the release ({detail}); `{up}` deploys it")
     };
     groups.into_iter().map(line).collect()

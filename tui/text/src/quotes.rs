@@ -18,6 +18,10 @@ impl Quotes {
 
     /// Breaks `message` into lines. A quote that was shown before is cut to its last line.
     pub fn unfold(&mut self, message: &str) -> String {
+        // tidy: reads the line breaks in the quoted output of a workload
+        if let Some((quoting, rest)) = message.split_once(&format!(" {LINE_BREAK}; ")) {
+            return format!("{}\n  {}", self.unfold(quoting), self.unfold(rest));
+        }
         let Some((head, quote)) = message.split_once(LINE_BREAK) else { return message.to_owned() };
         let Some((earlier, last)) = quote.rsplit_once(LINE_BREAK) else {
             return format!("{head}{}", quote.trim_start());
@@ -44,6 +48,7 @@ mod tests {
         assert_eq!(quotes.unfold(message), whole);
         assert_eq!(quotes.unfold(message), "failed: ... KeyError");
         assert_eq!(quotes.unfold("failed: ↵ once"), "failed: once");
+        assert_eq!(quotes.unfold("x: ↵ a ↵ b ↵; fix it"), "x:\n    | a\n    | b\n  fix it");
         assert_eq!(quotes.unfold("failed"), "failed");
     }
 }

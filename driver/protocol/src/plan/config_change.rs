@@ -42,6 +42,7 @@ impl ConfigChange {
 
     /// True for a key that no file has, and that follows from other changes if there are any.
     pub fn is_derived(&self) -> bool {
+        // tidy: reads a key in the released format of plans
         self.in_group().is_some_and(|(_, key)| {
             key == ROLLING_RESTART || key.split('.').take(2).eq(["boot", "services"])
         })
@@ -63,7 +64,6 @@ pub const ROLLING_RESTART: &str = "rolling restart";
 
 /// Shows the text of a spec as a file has it. A spec escapes `{{port}}` as `{brace}port}`.
 pub fn as_written(text: &str) -> String {
-    // tidy: reads the placeholders of a spec
     let mut parts = text.split("{brace}");
     let mut out = parts.next().unwrap_or_default().to_owned();
     for part in parts {

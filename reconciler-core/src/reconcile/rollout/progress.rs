@@ -139,8 +139,12 @@ fn failed(
         return None;
     };
     let short = known.target.short();
-    let progress =
-        format!("{why}; {} of {} new nodes are ready", state.ready_at(known.target), wanted.count);
+    let progress = format!(
+        "{why}{}; {} of {} new nodes are ready",
+        crate::redact::end_of_quote(&why),
+        state.ready_at(known.target),
+        wanted.count
+    );
     let fail = |code, end: &str| {
         let text = Redacted::new(&format!("the update to {short} has failed: {progress}; {end}"));
         Some(RolloutChange::Fail { code, text })

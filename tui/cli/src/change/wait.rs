@@ -24,12 +24,13 @@ use tui_session::{
 };
 
 use super::{kills::Kills, request::ChangeRequest};
+use crate::commands::inspect::status_text::{hold_advice, retry_line};
 
 /// Bounds of the poll interval. The interval is about ten times the driver's cost of building a
 /// view, so small changes finish promptly and large fleets are not polled constantly.
 const POLL_INTERVAL_RANGE: (Duration, Duration) =
     (Duration::from_millis(10), Duration::from_millis(100));
-const POLL_INTERVAL_PER_NODE: Duration = Duration::from_micros(10);
+const POLL_INTERVAL_PER_NODE: Duration = Duration::from_micros(80);
 /// The longest wait for a pass before progress is shown again. A node that hangs causes no pass.
 const REFRESH: Duration = Duration::from_secs(1);
 
@@ -308,8 +309,8 @@ pub(crate) fn problem_lines(context: &Context, view: &RunView) -> Vec<String> {
             hold.code.as_str(),
             context.hints.text(&hold.text)
         ));
-        lines.extend(crate::commands::inspect::status_text::retry_line(view, &hold.subject));
-        lines.push(format!("next: {}", context.command(&hold.way_out)));
+        lines.extend(retry_line(view, &hold.subject));
+        lines.extend(hold_advice(context, hold.code, &context.command(&hold.way_out)));
     }
     let held = |one: &&OutstandingView| {
         !one.is_rollback() && view.holds.iter().any(|hold| hold.subject == one.subject)

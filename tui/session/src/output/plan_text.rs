@@ -11,7 +11,7 @@
 //! Plan: 1 to create, 1 to replace, 0 to repair, 0 to destroy, 0 unchanged, 0 held.
 //! ```
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use driver_protocol::{ChangeKind, ChangeView, Plan, PlanGroupView, ResourceChangeView};
 use reconciler_core::{effect::ActionKind, plan::ResourceChangeKind};
@@ -29,7 +29,16 @@ pub fn lines_with(plan: &Plan, mut additions: Vec<String>) -> Vec<String> {
     paragraphs.push(resources.iter().flat_map(resource).collect());
     paragraphs.push(plan.changed_keys(None));
     // Drift that the driver repairs by itself is already listed as changes.
-    let drift = plan.drift.iter().filter(|drift| drift.needs_a_person());
+    // The faults of a node that the plan replaces are about to end.
+    let changes = plan.groups.iter().flat_map(|group| &group.changes);
+    let replaced: BTreeSet<_> = changes
+        .filter(|it| it.kind == ChangeKind::Replace && !it.ready)
+        .map(|it| it.slot.to_string())
+        .collect();
+    let drift = plan
+        .drift
+        .iter()
+        .filter(|drift| drift.needs_a_person() && !replaced.contains(&drift.subject));
     let drift = drift.map(|drift| format!("drift: {}", drift.line()));
     let window = plan.outside_window.as_ref().map(|outside| outside.summary.clone());
     paragraphs.push(

@@ -174,9 +174,10 @@ pub fn outcome(view: &RunView, is_held: bool) -> String {
     causes.into_iter().flatten().filter(|_| is_held).chain([counts]).collect::<Vec<_>>().join("; ")
 }
 
-/// The first of `all`, and the number of the others.
+/// The first few of `all`, and the number of the others.
 fn names(all: impl Iterator<Item = String>) -> Option<String> {
-    let mut all: BTreeSet<String> = all.collect();
-    let first = all.pop_first()?;
-    Some(if all.is_empty() { first } else { format!("{first} and {} more", all.len()) })
+    const SHOWN: usize = 4;
+    let mut all = all.collect::<BTreeSet<_>>().into_iter();
+    let first = all.by_ref().take(SHOWN).reduce(|list, name| list + ", " + &name)?;
+    Some(if all.len() == 0 { first } else { format!("{first} and {} more", all.len()) })
 }

@@ -50,7 +50,9 @@ impl Setbacks {
         let mut lines = Vec::new();
         for node in view.nodes.iter().filter(|node| !node.off) {
             if let Some(error) = self.first_error(node) {
-                let logs = self.hints.command(&format!("logs {}", node.slot));
+                // The node that still serves is not the one that failed.
+                let previous = if node.ready { " --previous" } else { "" };
+                let logs = self.hints.command(&format!("logs {}{previous}", node.slot));
                 lines.push(format!("{} failed: {}", node.slot, self.hints.text(error)));
                 lines.push(format!("  to see its output: {logs}"));
             }

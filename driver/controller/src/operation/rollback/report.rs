@@ -7,17 +7,44 @@ use std::sync::Arc;
 
 use checkpoint::model::record::{ShapeRow, ShapeSource};
 use driver_protocol::{OutstandingKind, OutstandingView, legacy};
-use reconciler_core::desired::ClusterShape;
+use reconciler_core::{
+    desired::ClusterShape,
+    id::GroupId,
+    release::{Kind, restore},
+};
 
 /// One outstanding item for each group that was rolled back.
 pub(crate) fn rows(shape: &ClusterShape) -> impl Iterator<Item = OutstandingView> {
     shape.failed_updates().filter_map(|(group, why)| {
-        let revision = shape.group(group)?.revision.short();
-        let why = format!(
-            "runs {revision} and not the declared revision: {why}. Fix or revert the file, code or \
-             image, then apply the file"
-        );
-        Some(OutstandingView::for_operator(group.to_string(), OutstandingKind::RolledBack, why))
+        let revision = shape.group(group)?.revision;
+let release = shape.origin().releases.number_of(group, revision, u64::MAX);
+let runs = release.map_or_else(|| revision.short(), |it| format!("release {it}"));
+let rest = left_updated(shape, group).unwrap_or_default();
+// Clients of release 0c5449bb recognise the last sentence.
+let why = format!("runs {runs} and not the declared revision: {why}{rest}. Fix or revert the file, code or \
+             image, then apply the file");
+Some(OutstandingView::for_operator(group.to_string(), OutstandingKind::RolledBack, why))
+    })
+}
+
+/// A sentence about the groups whose part of the last deploy succeeded, if `failed` was in it too.
+fn left_updated(shape: &ClusterShape, failed: &GroupId) -> Option<String> {
+    let last = shape.origin().releases.list.iter().rfind(|it| it.kind == Kind::Deploy)?;
+    last.groups.get(failed)?;
+    let has_it = |group: &&GroupId| {
+        last.groups
+            .get(*group)
+            .zip(shape.group(group))
+            .is_some_and(|(step, now)| step.to == now.revision)
+    };
+    let undone = restore(shape, &[], None).ok()?.groups.into_iter().map(|kept| &kept.group);
+    let names: Vec<_> = undone.filter(has_it).map(GroupId::as_str).collect();
+    (!names.is_empty()).then(|| {
+        format!(
+            ". Release {} still runs in {}; `levelhead rollback` undoes that too",
+            last.number,
+            names.join(", ")
+        )
     })
 }
 

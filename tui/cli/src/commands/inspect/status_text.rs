@@ -10,7 +10,7 @@ use reconciler_core::{
     desired::{RunOutcome, Scheduled},
     drift::DriftKind,
     hold::HoldCode,
-    id::GroupId,
+    id::{GroupId, PlanHash},
     observed::StageName,
 };
 use tui_session::{
@@ -47,7 +47,7 @@ pub(super) fn show(context: &Context, status: &Status, layout: Layout) {
         Some(Ok(_)) | None => None,
     };
     let driver = view.driver.as_ref().map_or_else(
-        || absence.unwrap_or("no driver is running; the nodes are not supervised").to_owned(),
+        || absence.unwrap_or(unsupervised(view)).to_owned(),
         |driver| format!("driver pid {} since {}", driver.pid, style::time(driver.since)),
     );
     print::line(format!(
@@ -75,6 +75,19 @@ pub(super) fn show(context: &Context, status: &Status, layout: Layout) {
         .chain(features::lines(&status.features))
         .chain(features::denial_lines(status.etcd_denies))
         .for_each(print::line);
+    print_summary(status, layout);
+    // An expired run without nodes needs no driver, and its next step is shown above.
+    let is_expired = view.outstanding.iter().any(OutstandingView::is_expiry);
+    let needs_driver = absence.is_none() && !(is_expired && view.nodes.is_empty());
+    if let Some(next) = obstacle.filter(|_| view.driver.is_none()) {
+        print::line(format!("next: {next}"));
+    } else if view.state == RunState::Unattended && needs_driver {
+        print::line(format!("next: {}", next_command(context, view, is_expired)));
+    }
+}
+
+fn print_summary(status: &Status, layout: Layout) {
+    let view = &status.view;
     let word = match view.state {
         RunState::Converged => "converged",
         RunState::Converging => "converging",
@@ -87,13 +100,13 @@ pub(super) fn show(context: &Context, status: &Status, layout: Layout) {
     let doubt = doubt.unwrap_or_default();
     let outcome = progress::outcome(view, view.state == RunState::Held);
     print::line(format!("{word}: {outcome}{scope}{doubt}"));
-    // An expired run without nodes needs no driver, and its next step is shown above.
-    let is_expired = view.outstanding.iter().any(OutstandingView::is_expiry);
-    let needs_driver = absence.is_none() && !(is_expired && view.nodes.is_empty());
-    if let Some(next) = obstacle.filter(|_| view.driver.is_none()) {
-        print::line(format!("next: {next}"));
-    } else if view.state == RunState::Unattended && needs_driver {
-        print::line(format!("next: {}", next_command(context, view, is_expired)));
+}
+
+fn unsupervised(view: &RunView) -> &'static str {
+    if view.nodes.is_empty() && view.orphans.is_empty() && !view.has_work() {
+        "no driver is running; the run is down"
+    } else {
+        "no driver is running; the nodes are not supervised"
     }
 }
 
@@ -250,6 +263,22 @@ pub(crate) fn retry_line(view: &RunView, subject: &str) -> Option<String> {
     Some(format!("{subject} is retried in {left} if a driver is running; release it to retry now"))
 }
 
+/// The ways out of a hold. `command` has the whole hash, which only programs need.
+pub(crate) fn hold_advice(context: &Context, code: HoldCode, command: &str) -> Vec<String> {
+    let may_be_code = [HoldCode::CrashLoop, HoldCode::Refused].contains(&code);
+    let fix = may_be_code.then(|| {
+        format!(
+            "to deploy a fix of the file or the code instead of retrying: {}",
+            context.command("up -d")
+        )
+    });
+    let short = |word: &str| {
+        word.parse::<PlanHash>().map_or_else(|_other| word.to_owned(), |hash| hash.short())
+    };
+    let words: Vec<_> = command.split(' ').map(short).collect();
+    fix.into_iter().chain([format!("next: {}", words.join(" "))]).collect()
+}
+
 /// Describes a slot's surge attempt.
 fn second(second: &SurgeView) -> String {
     let role = if second.deleting { "being replaced" } else { "replacement" };
@@ -326,7 +355,7 @@ fn remarks(context: &Context, view: &RunView) -> Vec<String> {
         if hold.code == HoldCode::Unrecognised {
             lines.push("`journal verify` finds damage, and `journal repair` fixes it".to_owned());
         }
-        lines.push(format!("next: {}", hold.way_out));
+        lines.extend(hold_advice(context, hold.code, &hold.way_out));
     }
     if let Some(file) = &view.file {
         let expired = view.outstanding.iter().filter(|one| one.is_expiry());

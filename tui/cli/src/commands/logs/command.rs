@@ -57,10 +57,7 @@ async fn show(context: &Context, args: &Logs) -> Outcome {
     while !print::is_stdout_closed()
         && let Some(batch) = stream.next().await
     {
-        let mut batch = batch?;
-        if let Some(around) = &mut around {
-            batch = around.select(&batch);
-        }
+        let mut batch = around.iter_mut().fold(batch?, |batch, around| around.select(&batch));
         has_lines |= !batch.runs().is_empty();
         if !batch.notices().is_empty() {
             let (mut notes, mut is_over) = (Vec::new(), false);

@@ -17,7 +17,7 @@ fn no_arguments_suggests_the_next_step() {
     world.write_raw("version = 1\nrun = \n");
     assert!(next(&world).contains("levelhead validate"), "{}", next(&world));
     world.write_raw(&text);
-    assert!(next(&world).contains("levelhead up cluster.toml"), "{}", next(&world));
+    assert!(next(&world).contains("levelhead up -d cluster.toml"), "{}", next(&world));
     assert!(!world.state().join("journal.db").exists(), "the suggestion writes nothing");
     world.drive();
     world.until_state("converged");

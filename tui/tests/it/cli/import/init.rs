@@ -33,6 +33,9 @@ fn every_file_that_init_writes_for_servers_is_valid() {
         let (text, validated) =
             (fs::read_to_string(world.file()).unwrap(), world.run(&["validate"]));
         assert_eq!(validated.code, 0, "{site}:\n{text}{}", validated.err);
+        if site.contains("--host") && world.dir().join("Procfile").exists() {
+            assert_has(&text, &["observation = \"5s\""]);
+        }
         for (flag, key) in [("--host", "[driver]"), ("--domain", "\"shop.test\"")] {
             if site.contains(flag) {
                 assert_has(&text, &[key]);

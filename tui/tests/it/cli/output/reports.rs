@@ -50,3 +50,22 @@ fn events_reports_the_gap_that_a_compaction_leaves() {
     assert!(after(1).contains(&format!("events 2 to {removed} are not kept")), "{}", after(1));
     assert!(!after(removed).contains("not kept"));
 }
+
+#[test]
+fn failed_deploy_names_the_groups_that_kept_it() {
+    let file = |version: u8| {
+        let group = |name, check| {
+            format!(
+                "[group.{name}]\ncount = 1\nboot.command = ['sh', '-c', '{check} && exec sleep 86398']\n\
+             boot.env.V = '{version}'\nboot.settle = '1s'\npolicy.restart.attempts = 1\n"
+            )
+        };
+        group("web", "test $V = 1") + &group("worker", "true")
+    };
+    let world = World::new(&file(1));
+    world.expect(0, &["up", "--yes"]);
+    world.write(&file(2));
+    let said = world.expect(72, &["up", "--yes"]).err;
+    assert!(said.contains("web: runs release 1"), "{said}");
+    assert!(said.contains("Release 2 still runs in worker; `levelhead rollback"), "{said}");
+}
