@@ -109,7 +109,6 @@ impl Redacted {
 
 /// The mark that ends any output that `text` quotes, before a semicolon and more of the message.
 pub(crate) fn end_of_quote(text: &str) -> &'static str {
-    // tidy: reads the line breaks in the quoted output of a workload
     if text.contains(LINE_BREAK) { " \u{21b5}" } else { "" }
 }
 

@@ -34,7 +34,8 @@ pub(crate) fn command_for(words: &mut Vec<OsString>) -> Command {
     let command = command();
     let is_help = |word: &OsString| matches!(word.to_str(), Some("help" | "--help" | "-h"));
     let is_all = |word: &OsString| matches!(word.to_str(), Some("--all" | "-a"));
-    if !words.get(1).is_some_and(is_help) || !words.iter().any(is_all) {
+    let has_verb = words.iter().skip(1).any(|word| command.find_subcommand(word).is_some());
+    if has_verb || !words.iter().any(is_help) || !words.iter().any(is_all) {
         return command;
     }
     words.splice(1.., ["--help".into()]);
@@ -125,6 +126,8 @@ mod tests {
             assert!(main.contains(&format!("\n  {verb} ")), "{verb}: {main}");
         }
         assert_eq!(help("--help --all"), main);
+        assert_eq!(help("--color never help --all"), main);
+        assert_eq!(help("status --all --help"), help("status --help"));
         let list = main.lines().take_while(|line| *line != "Options:");
         assert_eq!(list.filter(|line| line.len() > 80).collect::<Vec<_>>(), [""; 0]);
     }

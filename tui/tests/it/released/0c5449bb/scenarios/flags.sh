@@ -2,6 +2,8 @@
 # Every command keeps its subcommands, flags, variables and the values of its flags.
 names() {
     levelhead "$@" --help >/mnt/tmp/help
+    # The short help lists only the common options. The release ignores the extra flag.
+    [ $# != 0 ] || levelhead --help --all >/mnt/tmp/help
     # Only the top level lists the options that all commands share.
     [ $# = 0 ] || sed -i '/^Global options:/,/^Examples:/d' /mnt/tmp/help
     grep -Po '^ {2,6}(-\w, )?\K--[\w-]+( <)?|env: \w+|alias(es)?: [^]]+|default: [^]]+' /mnt/tmp/help
