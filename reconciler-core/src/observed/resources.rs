@@ -8,7 +8,8 @@ use alloc::{
 
 use super::cluster::ClusterState;
 use crate::{
-    id::ResourceId,
+    desired::{ClusterShape, VolumeSpec},
+    id::{ResourceId, ResourceName},
     resource::{ResourceEvent, ResourceFact, ResourceRecord},
     time::Timestamp,
 };
@@ -32,6 +33,17 @@ impl ClusterState {
     /// The record of a volume, network or service.
     pub fn resource(&self, id: &ResourceId) -> Option<&Arc<ResourceRecord>> {
         self.resources.records.get(id)
+    }
+
+    /// A volume as it is declared, or else as it last was. The rollback of an update that dropped
+    /// it brings back nodes that mount it.
+    pub(crate) fn volume<'a>(
+        &'a self,
+        shape: &'a ClusterShape,
+        name: &ResourceName,
+    ) -> Option<&'a VolumeSpec> {
+        let recorded = || self.resource(&ResourceId::volume(name.clone()))?.spec.as_volume();
+        shape.volume(name).or_else(recorded)
     }
 
     /// The records of all volumes, networks and services, in order of their ids.

@@ -126,7 +126,7 @@ impl<'a> Candidates<'a> {
             });
         }
         let (spec, domains) = (Arc::clone(spec), alloc::vec![0; values.len()]);
-        let (volumes, ports) = (data::of_volumes(shape, &spec), spec.fixed_ports());
+        let (volumes, ports) = (data::of_volumes(observed, shape, &spec), spec.fixed_ports());
         let is_unasked =
             |at: &Location| observed.gpu_surveys(&at.provider).is_some_and(BTreeMap::is_empty);
         let awaits_gpus = spec.shape.gpus.is_some()

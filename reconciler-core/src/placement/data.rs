@@ -29,8 +29,13 @@ pub(super) fn of_slot(
 }
 
 /// The sites of the volumes that a node with `spec` mounts. Abandoning one does not move it.
-pub(super) fn of_volumes(shape: &ClusterShape, spec: &NodeSpec) -> Vec<Location> {
-    let volumes = spec.volume_mounts().into_iter().filter_map(|mount| shape.volume(&mount.name));
+pub(super) fn of_volumes(
+    observed: &ClusterState,
+    shape: &ClusterShape,
+    spec: &NodeSpec,
+) -> Vec<Location> {
+    let volumes =
+        spec.volume_mounts().into_iter().filter_map(|mount| observed.volume(shape, &mount.name));
     let sites = volumes.filter(|volume| volume.site.is_some());
     let mut all: Vec<_> =
         sites.map(|it| Location::new(it.provider.clone(), it.site.clone())).collect();

@@ -138,3 +138,9 @@ fn smaller_group_starts_after_its_old_ranks_have_stopped() {
 fn old_copy_of_a_job_does_not_wait_for_a_fetch() {
     assert_invariants([1_798_459_198_281_112]);
 }
+
+/// This seed rolls back an update that dropped a shared volume, which stays undeclared.
+#[test]
+fn volume_is_still_shared_after_a_rollback() {
+    assert_invariants([1_798_459_199_283_015]);
+}

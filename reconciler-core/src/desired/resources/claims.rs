@@ -4,7 +4,7 @@
 use alloc::{format, string::String, vec::Vec};
 use core::net::IpAddr;
 
-use super::volume::VolumeAccess;
+use super::volume::{VolumeAccess, VolumeSpec};
 use crate::{
     desired::{ClusterShape, NodeSpec, PortSpec},
     id::ResourceName,
@@ -67,8 +67,15 @@ impl ClusterShape {
     /// What a node with `spec` needs for itself. An undeclared volume counts as single-writer.
     /// The ports of a rented machine are no claims, since no other node runs there.
     pub fn claims_of(&self, spec: &NodeSpec) -> Vec<Claim> {
-        let mut claims =
-            spec.claims(|name| self.volume(name).map(|volume| volume.access).unwrap_or_default());
+        self.claims_with(spec, |name| self.volume(name))
+    }
+
+    pub(crate) fn claims_with<'a>(
+        &self,
+        spec: &NodeSpec,
+        volume: impl Fn(&ResourceName) -> Option<&'a VolumeSpec>,
+    ) -> Vec<Claim> {
+        let mut claims = spec.claims(|name| volume(name).map(|it| it.access).unwrap_or_default());
         if self.run_settings().rented.contains(&spec.provider) {
             claims.retain(|claim| !matches!(claim, Claim::Port(_)));
         }

@@ -7,7 +7,7 @@
 //! The node of a one-off command may borrow the volume of a stopped or completed node, which then
 //! cannot start until the borrower is gone.
 
-use alloc::sync::Arc;
+use alloc::{sync::Arc, vec::Vec};
 
 use super::{decision::GroupContext, run_state::is_behind};
 use crate::{
@@ -27,7 +27,7 @@ pub(super) fn taken(record: &NodeRecord, group: &GroupContext<'_>) -> Option<Wai
 
 #[cold]
 fn find_holder(record: &NodeRecord, group: &GroupContext<'_>) -> Option<Wait> {
-    let ours = group.shape.claims_of(&record.spec);
+    let ours = claims_of(record, group);
     if let Some(id) = leaving_service(&ours, group) {
         return Some(Wait::Resource { id, is_known: true });
     }
@@ -45,7 +45,7 @@ fn find_holder(record: &NodeRecord, group: &GroupContext<'_>) -> Option<Wait> {
         if record.spec.is_one_off() && lends(other, group) {
             return None;
         }
-        let theirs = group.shape.claims_of(&other.spec);
+        let theirs = claims_of(other, group);
         unrelated = theirs.is_empty().then_some(&other.spec);
         let clashes = |claim: &&Claim| {
             let is_port = matches!(claim, Claim::Port(_));
@@ -65,7 +65,7 @@ pub(super) fn lent(record: &NodeRecord, group: &GroupContext<'_>) -> Option<Wait
 
 #[cold]
 fn find_borrower(record: &NodeRecord, group: &GroupContext<'_>) -> Option<Wait> {
-    let mut ours = group.shape.claims_of(&record.spec);
+    let mut ours = claims_of(record, group);
     ours.retain(|claim| matches!(claim, Claim::Volume(_)));
     if ours.is_empty() || record.spec.is_one_off() {
         return None;
@@ -73,9 +73,13 @@ fn find_borrower(record: &NodeRecord, group: &GroupContext<'_>) -> Option<Wait> 
     let everyone = group.observed.groups().flat_map(|(_, it)| it.records());
     let mut borrowers = everyone.filter(|other| other.spec.is_one_off() && holds(other));
     borrowers.find_map(|other| {
-        let claim = group.shape.claims_of(&other.spec).into_iter().find(|it| ours.contains(it))?;
+        let claim = claims_of(other, group).into_iter().find(|it| ours.contains(it))?;
         Some(Wait::for_claim(claim, other.slot.clone()))
     })
+}
+
+fn claims_of(record: &NodeRecord, group: &GroupContext<'_>) -> Vec<Claim> {
+    group.shape.claims_with(&record.spec, |name| group.observed.volume(group.shape, name))
 }
 
 /// True if nothing of `holder` runs, and nothing is about to.
