@@ -18,6 +18,9 @@ use crate::error::Problem;
 /// The delay before deletion, which leaves the CPU to the node's replacement.
 const PAUSE: Duration = Duration::from_millis(200);
 
+/// The most pauses before a sweep, while more leases keep being destroyed.
+const PAUSES_MAX: usize = 15;
+
 /// The directories that are waiting to be deleted.
 #[derive(Debug, Default)]
 pub(crate) struct Sweeper(Mutex<Queue>);
@@ -37,9 +40,20 @@ impl Sweeper {
         if !std::mem::replace(&mut queue.scheduled, true) {
             let sweeper = Arc::clone(self);
             tokio::spawn(async move {
-                tokio::time::sleep(PAUSE).await;
+                sweeper.wait_for_lull().await;
                 drop(tokio::task::spawn_blocking(move || sweeper.sweep()));
             });
+        }
+    }
+
+    async fn wait_for_lull(&self) {
+        let queued = || locked(&self.0).waiting.len();
+        for _ in 0..PAUSES_MAX {
+            let before = queued();
+            tokio::time::sleep(PAUSE).await;
+            if queued() <= before {
+                return;
+            }
         }
     }
 
