@@ -41,7 +41,7 @@ impl fmt::Display for LeaseId {
 
 /// A provider's opaque metadata for a lease or a workload. Cloning shares it.
 ///
-/// Every node keeps some for its whole life and never changes it, so it is stored as a sorted list,
+/// Every node keeps some for its whole life and rarely changes it, so it is stored as a sorted list,
 /// which is much smaller than a map.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ProviderMetadata(Option<Arc<Vec<Entry>>>);
@@ -55,6 +55,9 @@ impl ProviderMetadata {
     /// An entry that is present if the node has slot data that its spec may not show,
     /// such as the volumes of its image.
     pub const SLOT_DATA: &str = "slot-data";
+
+    /// Marks a lease whose data directory has had files, whether or not its spec names it.
+    const HAS_FILES: &str = "has-files";
     /// An entry that says how often in a row a workload that exits is restarted on this lease,
     /// before the lease is replaced. Without it, every exit replaces the lease.
     pub const RESTARTS_IN_PLACE: &str = "restarts-in-place";
@@ -87,6 +90,18 @@ impl ProviderMetadata {
         let added = added.into_iter().filter_map(|(name, n)| Some((name.into(), n?.to_string())));
         let known = self.iter().map(|(name, fact)| (name.into(), fact.into()));
         Self::new(known.chain(added).collect())
+    }
+
+    /// The same metadata, for a lease whose data directory has files.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_files(&self) -> Self {
+        let entries = self.iter().chain([(Self::HAS_FILES, "true")]);
+        Self::new(entries.map(|(name, fact)| (name.into(), fact.into())).collect())
+    }
+
+    pub(crate) fn has_files(&self) -> bool {
+        self.get(Self::HAS_FILES).is_some()
     }
 
     /// Stores the entries of `facts`.

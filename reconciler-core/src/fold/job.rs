@@ -231,22 +231,7 @@ fn started(f: &mut NodeUpdate<'_>) {
 }
 
 fn reprice(stage: &mut NodeStage, price: Option<Money>) {
-    match stage {
-        NodeStage::LeaseCreated { lease, .. }
-        | NodeStage::EndpointKnown { lease, .. }
-        | NodeStage::BootstrapRunning { lease, .. }
-        | NodeStage::SwactorJoined { lease, .. }
-        | NodeStage::HandedOff { lease, .. }
-        | NodeStage::Dormant { lease, .. }
-        | NodeStage::Failed {
-            remains: Remains::Lease { lease } | Remains::Session { lease, .. },
-            ..
-        } => {
-            *lease = lease.with_price(price);
-        }
-        NodeStage::New
-        | NodeStage::LeaseRequested
-        | NodeStage::Failed { remains: Remains::Nothing, .. }
-        | NodeStage::Destroyed { .. } => {}
+    if let Some(lease) = stage.lease_mut() {
+        *lease = lease.with_price(price);
     }
 }

@@ -43,6 +43,12 @@ impl Claims {
         self.ledgers.promote(slot, attempt);
     }
 
+    /// True if the data directory of `owner` holds anything.
+    pub(crate) fn has_files(&self, owner: &Owner) -> bool {
+        let list = |set: DataSet| self.ledgers.dir().join(set.name(&owner.slot)).read_dir().ok();
+        owner.data.and_then(list).is_some_and(|mut entries| entries.next().is_some())
+    }
+
     fn of_slot(&self, state_dir: &Path, slot: &LogicalNodeId) -> Result<Ordinals, Problem> {
         let mut leases = locked(&self.leases);
         if leases.is_none() {

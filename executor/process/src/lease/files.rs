@@ -72,6 +72,9 @@ pub(crate) struct Owner {
     pub(crate) ports: BTreeMap<String, u16>,
     /// `None` in a lease made by release 0.1, which works in its own directory.
     pub(crate) data: Option<DataSet>,
+    /// True if the data directory had files when the lease was made.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_files: bool,
 }
 
 impl Owner {
@@ -80,10 +83,11 @@ impl Owner {
 
     pub(crate) fn lease(&self) -> LeaseFacts {
         let facts = BTreeMap::from([("attempt".to_owned(), self.attempt.to_string())]);
+        let handle = ProviderMetadata::new(facts);
         LeaseFacts {
             id: LeaseId::new(&lease_name(&self.slot, self.ordinal)),
             fence: self.fence,
-            handle: ProviderMetadata::new(facts),
+            handle: if self.has_files { handle.with_files() } else { handle },
         }
     }
 

@@ -205,6 +205,9 @@ pub(crate) fn list(provider: &ProcessContext, run: Uuid) -> Listing {
             WorkloadState::Unknown
         });
         let mut lease = owner.lease();
+        if !owner.has_files && provider.data.has_files(&owner) {
+            lease.handle = lease.handle.with_files();
+        }
         lease.handle = lease.handle.listed(owner.ordinal, created_ms(&dir));
         listed.push(OwnedLease {
             site: site(&dir, &workload),

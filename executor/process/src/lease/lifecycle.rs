@@ -111,9 +111,11 @@ fn make(
         revision: Some(LeaseRevision::new(request.revision)),
         ports,
         data: None,
+        has_files: false,
     };
     let placed = data::claim(provider, ctx, request.revision, |set| {
         owner.data = Some(set);
+        owner.has_files = provider.data.has_files(&owner);
         publish(provider, dir, &owner)
     });
     placed.inspect_err(|_| provider.ports.free(&owner.ports))?;

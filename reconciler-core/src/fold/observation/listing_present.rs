@@ -47,7 +47,11 @@ impl ClusterState {
                 Some(one) if one.spec.provider != round.provider => {}
                 Some(one) => {
                     let suspected = needs_check.contains(&lease.slot.group);
+                    let has_files = lease.lease.handle.has_files();
                     self.seen(one, lease, round, suspected, now);
+                    if has_files {
+                        self.note_files(one, now);
+                    }
                 }
                 None if record
                     .iter()
@@ -178,6 +182,18 @@ impl ClusterState {
             let inspection = Inspection::Present { lease: lease.lease, endpoint, workload, hook };
             let seen = fold_inspection(f, inspection, Millis::ZERO);
             if suspected && suspect(f) == Verdict::Applied { Verdict::Applied } else { seen }
+        });
+    }
+
+    /// Records that the data directory of `record` has files, which a surge would leave behind.
+    fn note_files(&mut self, record: &NodeRecord, now: Timestamp) {
+        if record.is_open() || record.stage.lease().is_none_or(|lease| lease.handle.has_files()) {
+            return;
+        }
+        let _noted = self.with(&record.slot, record.attempt, now, |f| {
+            let Some(lease) = f.record.stage.lease_mut() else { return Verdict::Unchanged };
+            lease.handle = lease.handle.with_files();
+            Verdict::Applied
         });
     }
 

@@ -302,6 +302,25 @@ impl NodeStage {
         }
     }
 
+    pub(crate) const fn lease_mut(&mut self) -> Option<&mut LeaseFacts> {
+        match self {
+            Self::LeaseCreated { lease, .. }
+            | Self::EndpointKnown { lease, .. }
+            | Self::BootstrapRunning { lease, .. }
+            | Self::SwactorJoined { lease, .. }
+            | Self::HandedOff { lease, .. }
+            | Self::Dormant { lease, .. }
+            | Self::Failed {
+                remains: Remains::Lease { lease } | Remains::Session { lease, .. },
+                ..
+            } => Some(lease),
+            Self::New
+            | Self::LeaseRequested
+            | Self::Failed { remains: Remains::Nothing, .. }
+            | Self::Destroyed { .. } => None,
+        }
+    }
+
     /// The endpoint, in the stages that know one.
     pub const fn endpoint(&self) -> Option<&Endpoint> {
         match self {

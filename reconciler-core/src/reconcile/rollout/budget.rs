@@ -201,10 +201,15 @@ pub(super) fn excused(state: &GroupState, wanted: &RunNodeGroupSpec, limit: u32)
     if state.ready() > limit { state.cut_off_on(wanted) } else { 0 }
 }
 
-/// True if the outdated nodes have slot data. The first one with a lease stands for all.
+/// True if the outdated nodes have slot data. The first one with a lease and the next one to be
+/// replaced stand for all.
 fn has_slot_data(state: &GroupState, wanted: &RunNodeGroupSpec) -> bool {
-    let lease = state.others(wanted.revision).find_map(|record| record.stage.lease());
-    lease.is_some_and(|lease| lease.handle.get(ProviderMetadata::SLOT_DATA).is_some())
+    let outdated = || state.others(wanted.revision);
+    let first = outdated().find_map(|record| record.stage.lease());
+    let next = outdated().find(|record| is_replaceable(record)).and_then(|it| it.stage.lease());
+    first.into_iter().chain(next).any(|lease| {
+        lease.handle.get(ProviderMetadata::SLOT_DATA).is_some() || lease.handle.has_files()
+    })
 }
 
 /// True for a ready node without a surge attempt whose record can be trusted.

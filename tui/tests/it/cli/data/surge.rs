@@ -45,3 +45,19 @@ fn down_during_a_surge_keeps_the_old_data() {
     world.expect(0, &["up", "FILE", "--yes"]);
     assert_eq!(rows(&world, "db-0"), "v1 v3");
 }
+
+#[test]
+fn served_node_keeps_data_that_only_its_script_names() {
+    let world = World::new("");
+    for version in ["v1", "v2", "v3"] {
+        world.write_raw(&format!(
+            "run = 'it'\nuuid = '{}'\n[service.db]\n[group.db]\ncount = 1\n\
+             boot.command = ['sh', '-c', 'echo {version} >> $LEVELHEAD_DATA/rows; \
+             exec busybox httpd -f -p 127.0.0.1:{{port}}']\n\
+             policy.update.observation = '0s'\n",
+            world.uuid()
+        ));
+        world.expect(0, &["up", "FILE", "--yes"]);
+    }
+    until_true("all versions wrote to one directory", || rows(&world, "db-0") == "v1 v2 v3");
+}
