@@ -81,11 +81,11 @@ impl From<CallError> for io::Error {
 
 impl Session {
     pub(super) async fn open(link: &Link, mut hello: Hello) -> Result<(Self, Pump), LinkError> {
-        let binary = link.ensure_binary().await?;
+        let mut child = link.start_binary(VERB).await?;
         hello.dir = format!("{}/runs", link.root().await?);
         hello.operator = hello.operator.map(|_earlier| operator::of(link.documents()));
         let host = hello.host.clone();
-        let mut child = link.spawn(&[&binary, VERB]).await?;
+
         let last_error = tokio::spawn(last_line(child.stderr.take()));
         let start = async move {
             let (from, to) = child.stdout.take().zip(child.stdin.take()).ok_or_else(lost)?;

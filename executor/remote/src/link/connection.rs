@@ -165,7 +165,12 @@ impl Link {
     /// Runs `argv` on the host to its end. It must not exit with 255, which `ssh` uses.
     pub(crate) async fn run(&self, argv: &[&str], stdin: Stdio) -> Result<Output, LinkError> {
         self.connect(&self.0.commands).await?;
-        let output = self.session(argv).stdin(stdin).output().await.map_err(cannot_run)?;
+        self.outcome(self.session(argv).stdin(stdin).output().await)
+    }
+
+    /// Tells the end of a remote command from a failure of `ssh`.
+    pub(super) fn outcome(&self, output: io::Result<Output>) -> Result<Output, LinkError> {
+        let output = output.map_err(cannot_run)?;
         if output.status.code().is_some_and(|code| code != 255) {
             return Ok(output);
         }

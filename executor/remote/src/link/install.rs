@@ -11,6 +11,10 @@ use std::{
 };
 
 use executor_plugin::upload::{self, Progress};
+use tokio::{
+    io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader},
+    process::Child,
+};
 
 use super::{
     binary::Binary,
@@ -37,6 +41,12 @@ const SURVEY: &str = "umask 077; cd; mkdir -p -- \"$1\" && cd -- \"$1\" || exit 
     echo \"levelhead-platform $(uname -sm)\"; printf 'levelhead-root %s\\n' \"$PWD\"; \
     command -v gzip >/dev/null && echo levelhead-gzip; \
     for f in bin/*/levelhead; do test -x \"$f\" && echo \"levelhead-has $f\"; done; exit 0";
+
+/// Follows a survey whose shell waits for the path of a program to run.
+const PROMPT: &str = "levelhead-waits";
+
+/// The most output that is read before [`PROMPT`].
+const SURVEY_MAX: u64 = 1 << 20;
 
 /// Passes its input through the command `$4`. Installs the result in the directory `$1`, if it has
 /// the size `$2` and the digest `$3`.
@@ -80,15 +90,42 @@ impl Link {
         installed.unwrap_or_else(|error| Err(LinkError::unreachable(error.to_string())))
     }
 
+    /// Starts the binary with `verb`. If the host has it, the survey and the program share one
+    /// session, which saves an `ssh` process and a login shell.
+    pub(crate) async fn start_binary(&self, verb: &str) -> Result<Child, LinkError> {
+        let script = format!("({SURVEY}) && echo {PROMPT} && read -r p && exec \"$p\" \"$2\"");
+        let mut child = self.spawn(&["sh", "-c", &script, "sh", self.remote_dir(), verb]).await?;
+        if let Some(survey) = read_to_prompt(&mut child).await.and_then(|it| self.read_survey(&it))
+        {
+            let (_, dir) = self.choose_binary(survey.platform).await?;
+            let program = format!("{dir}/levelhead");
+            if survey.binaries.contains(&program)
+                && let Some(stdin) = &mut child.stdin
+                && stdin.write_all(format!("{}/{program}\n", survey.root).as_bytes()).await.is_ok()
+            {
+                return Ok(child);
+            }
+        }
+        drop(child.stdin.take());
+        self.outcome(child.wait_with_output().await)?;
+        self.spawn(&[&self.ensure_binary().await?, verb]).await
+    }
+
+    /// The binary for `platform`, and its directory below the root.
+    async fn choose_binary(&self, platform: String) -> Result<(Binary, String), LinkError> {
+        let link = self.clone();
+        let chosen = tokio::task::spawn_blocking(move || link.binary_for(&platform)).await;
+        let binary = chosen.map_err(|error| LinkError::unreachable(error.to_string()))??;
+        let dir = format!("bin/{}", binary.sha256.get(..DIGITS).unwrap_or_default());
+        Ok((binary, dir))
+    }
+
     async fn install(&self) -> Result<String, LinkError> {
         // Before the lock, so that callers share the failure of one login.
         self.connect(&self.0.commands).await?;
         let mut rejected = self.0.installing.lock().await;
         let Survey { platform, root, binaries, has_gzip } = self.survey().await?;
-        let link = self.clone();
-        let chosen = tokio::task::spawn_blocking(move || link.binary_for(&platform)).await;
-        let binary = chosen.map_err(|error| LinkError::unreachable(error.to_string()))??;
-        let dir = format!("bin/{}", binary.sha256.get(..DIGITS).unwrap_or_default());
+        let (binary, dir) = self.choose_binary(platform).await?;
         let program = format!("{dir}/levelhead");
         let installed = Ok(format!("{root}/{program}"));
         if binaries.contains(&program) {
@@ -120,26 +157,34 @@ impl Link {
         Some(file)
     }
 
-    async fn survey(&self) -> Result<Survey, LinkError> {
+    fn remote_dir(&self) -> &str {
         let dir = self.0.options.remote_dir.as_deref().unwrap_or(ROOT_DEFAULT);
-        let dir = dir.strip_prefix("~/").unwrap_or(dir);
+        dir.strip_prefix("~/").unwrap_or(dir)
+    }
+
+    async fn survey(&self) -> Result<Survey, LinkError> {
+        let dir = self.remote_dir();
         let output = self.run(&["sh", "-c", SURVEY, "sh", dir], Stdio::null()).await?;
-        let text = String::from_utf8_lossy(&output.stdout);
-        let marked = |mark: &'static str| {
-            text.lines().filter_map(move |line| line.strip_prefix(mark)).map(str::to_owned)
-        };
-        let found = marked("levelhead-platform ").zip(marked("levelhead-root ")).next();
-        let Some((platform, root)) = found else {
-            return Err(LinkError::unusable(format!(
+        self.read_survey(&output.stdout).ok_or_else(|| {
+            LinkError::unusable(format!(
                 "cannot use the directory {dir} on {} ({}); the user needs a shell, and \
                  `remote_dir` must be writable",
                 self.target(),
                 complaint(&output)
-            )));
+            ))
+        })
+    }
+
+    fn read_survey(&self, printed: &[u8]) -> Option<Survey> {
+        let text = String::from_utf8_lossy(printed);
+        let marked = |mark: &'static str| {
+            text.lines().filter_map(move |line| line.strip_prefix(mark)).map(str::to_owned)
         };
+        let (platform, root) =
+            marked("levelhead-platform ").zip(marked("levelhead-root ")).next()?;
         self.0.root.get_or_init(|| root.clone());
         let has_gzip = marked("levelhead-gzip").next().is_some();
-        Ok(Survey { platform, root, binaries: marked("levelhead-has ").collect(), has_gzip })
+        Some(Survey { platform, root, binaries: marked("levelhead-has ").collect(), has_gzip })
     }
 
     /// The first of the configured binaries that fits `platform`, or else this program.
@@ -228,6 +273,16 @@ impl Link {
             )),
         })
     }
+}
+
+/// Nothing follows the prompt until it is answered, so the buffer swallows no later output.
+async fn read_to_prompt(child: &mut Child) -> Option<Vec<u8>> {
+    let mut from = BufReader::new(child.stdout.as_mut()?.take(SURVEY_MAX));
+    let (mut printed, end) = (Vec::new(), format!("\n{PROMPT}\n"));
+    while !printed.ends_with(end.as_bytes()) {
+        from.read_until(b'\n', &mut printed).await.ok().filter(|read| *read > 0)?;
+    }
+    Some(printed)
 }
 
 /// The last line of a command's error output.
