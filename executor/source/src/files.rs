@@ -2,31 +2,32 @@
 
 use std::{
     fs::{self, File, OpenOptions},
-    io::{self, Read, Write},
+    io::{self, BufRead as _, BufReader, Read, Write},
     os::unix::fs::PermissionsExt as _,
     path::Path,
 };
 
 use executor_plugin::volume::error::if_found;
-use sha2::{Digest as _, Sha256};
+use ring::digest::{Context, SHA256, digest};
 
 /// Copies `from` to `to`, and returns the SHA-256 and the size of what it copied.
-pub(crate) fn copy_hashing(mut from: impl Read, mut to: impl Write) -> io::Result<(String, u64)> {
-    let (mut hasher, mut size, mut buffer) = (Sha256::new(), 0, vec![0; 1 << 16]);
-    loop {
-        let length = from.read(&mut buffer)?;
-        if length == 0 {
-            return Ok((hex::encode(hasher.finalize()), size));
-        }
-        hasher.update(&buffer[..length]);
-        to.write_all(&buffer[..length])?;
+pub(crate) fn copy_hashing(from: impl Read, mut to: impl Write) -> io::Result<(String, u64)> {
+    // Unlike a plain buffer, this one is not zeroed for each of many small files.
+    let mut from = BufReader::with_capacity(1 << 16, from);
+    let (mut hasher, mut size) = (Context::new(&SHA256), 0);
+    while let chunk @ [_, ..] = from.fill_buf()? {
+        hasher.update(chunk);
+        to.write_all(chunk)?;
+        let length = chunk.len();
+        from.consume(length);
         size += length as u64;
     }
+    Ok((hex::encode(hasher.finish()), size))
 }
 
 /// The first 16 digits of the SHA-256 of `content`.
 pub(crate) fn short_hash(content: impl AsRef<[u8]>) -> String {
-    hex::encode(&Sha256::digest(content)[..8])
+    hex::encode(&digest(&SHA256, content.as_ref()).as_ref()[..8])
 }
 
 /// Opens a file that exists only to be locked.

@@ -8,8 +8,8 @@ use std::{
     path::{Component, Path, PathBuf},
 };
 
+use blake3::Hasher;
 use executor_plugin::atomic_file::if_found;
-use sha2::{Digest as _, Sha256};
 
 use super::wire::{self, CHUNK, Entry, Header, Trailer, Version, Wanted, at};
 
@@ -57,7 +57,7 @@ pub(super) fn read_list(from: &mut dyn BufRead) -> io::Result<Vec<Entry>> {
 
 /// The place of one version of a file until all have arrived.
 fn staged(partial: &Path, entry: &Entry) -> PathBuf {
-    partial.join(hex::encode(Sha256::digest(serde_json::to_vec(entry).unwrap_or_default())))
+    partial.join(blake3::hash(&serde_json::to_vec(entry).unwrap_or_default()).to_string())
 }
 
 /// Gets the wanted files into `partial`. Also returns those that are intact.
@@ -101,7 +101,7 @@ fn download_file(
 ) -> io::Result<bool> {
     let mut file = File::options().create(true).read(true).append(true).open(path)?;
     file.set_len(offset.min(file.metadata()?.len()))?;
-    let mut hash = Sha256::new();
+    let mut hash = Hasher::new();
     wire::copy(&mut BufReader::with_capacity(CHUNK, &file), &mut io::sink(), offset, &mut hash)?;
     let mut done = offset;
     while done < version.size {
@@ -110,7 +110,7 @@ fn download_file(
         rustix::fs::fadvise(&file, done, None, rustix::fs::Advice::DontNeed).unwrap_or_default();
         done += length;
     }
-    if wire::read::<Trailer>(from)? != Some(hex::encode(hash.finalize())) {
+    if wire::read::<Trailer>(from)? != Some(hash.finalize().to_string()) {
         return fs::remove_file(path).map(|()| false);
     }
     if version.is_executable {

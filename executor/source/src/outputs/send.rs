@@ -9,8 +9,8 @@ use std::{
     time::{Duration, SystemTime},
 };
 
+use blake3::Hasher;
 use executor_plugin::atomic_file::if_found;
-use sha2::{Digest as _, Sha256};
 
 use super::wire::{self, CHUNK, Entry, Header, Trailer, Version, Wanted, at};
 
@@ -70,11 +70,11 @@ fn send_file(file: &File, version: Version, offset: u64, to: &mut dyn Write) -> 
     wire::write(to, &Some((version, offset)))?;
     // A file that shrinks is filled up, and its trailer then withdraws it.
     let mut bytes = BufReader::with_capacity(CHUNK, file.chain(io::repeat(0)).take(version.size));
-    let mut hash = Sha256::new();
+    let mut hash = Hasher::new();
     wire::copy(&mut bytes, &mut io::sink(), offset, &mut hash)?;
     wire::copy(&mut bytes, to, version.size - offset, &mut hash)?;
     let trailer: Trailer =
-        (Version::of(&file.metadata()?) == version).then(|| hex::encode(hash.finalize()));
+        (Version::of(&file.metadata()?) == version).then(|| hash.finalize().to_string());
     wire::write(to, &trailer)
 }
 

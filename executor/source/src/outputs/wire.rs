@@ -8,8 +8,8 @@ use std::{
     time::SystemTime,
 };
 
+use blake3::Hasher;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
-use sha2::{Digest as _, Sha256};
 
 /// The longest message. It has room for the list of about a million files.
 const MESSAGE_MAX: u64 = 512 << 20;
@@ -21,7 +21,7 @@ pub(super) type Entry = (OsString, Version);
 pub(super) type Wanted = (usize, u64);
 /// The version that follows and its first byte. `None` if the file is gone or is being written.
 pub(super) type Header = Option<(Version, u64)>;
-/// The hash of the whole file. `None` if the file has changed while it was read.
+/// The BLAKE3 hash of the whole file. `None` if the file has changed while it was read.
 pub(super) type Trailer = Option<String>;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -60,7 +60,7 @@ pub(super) fn copy(
     from: &mut dyn BufRead,
     to: &mut dyn Write,
     length: u64,
-    hash: &mut Sha256,
+    hash: &mut Hasher,
 ) -> io::Result<()> {
     let mut from = from.take(length);
     while let chunk @ [_, ..] = from.fill_buf()? {
