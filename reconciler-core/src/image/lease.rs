@@ -50,7 +50,7 @@ impl ImageLease {
         let purpose = match self.reason {
             LeaseReason::Wanted | LeaseReason::Nodes | LeaseReason::Release => return None,
             LeaseReason::Rollback => "a rollback",
-            LeaseReason::Operation => "an open operation",
+            LeaseReason::Operation => "an unfinished change",
         };
         Some(alloc::format!("{} is kept for {purpose} of {}", self.image, self.group))
     }

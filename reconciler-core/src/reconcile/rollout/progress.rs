@@ -138,7 +138,6 @@ fn failed(
     } else {
         return None;
     };
-    let short = known.target.short();
     let progress = format!(
         "{why}{}; {} of {} new nodes are ready",
         crate::redact::end_of_quote(&why),
@@ -146,7 +145,7 @@ fn failed(
         wanted.count
     );
     let fail = |code, end: &str| {
-        let text = Redacted::new(&format!("the update to {short} has failed: {progress}; {end}"));
+        let text = Redacted::new(&format!("the update has failed: {progress}; {end}"));
         Some(RolloutChange::Fail { code, text })
     };
     let hold = |end| fail(HoldCode::UpdateStalled, end);
@@ -170,7 +169,7 @@ fn failed(
                 );
                 return fail(HoldCode::IrreversibleHook, &end);
             }
-            let text = format!("the update to {short} has failed: {progress}");
+            let text = format!("the update has failed: {progress}");
             let to = Box::new(prior.clone());
             Some(RolloutChange::Revert { to, text: Redacted::new(&text) })
         }

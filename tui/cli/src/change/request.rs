@@ -39,9 +39,12 @@ impl<'c> ChangeRequest<'c> {
         }
     }
 
-    /// `words` with the override, which a suggested command needs as well.
+    /// `words` with the flags that a suggested command needs as well.
     pub(crate) fn words(&self, words: &str) -> String {
-        let Some(reason) = &self.flags.override_maintenance else { return words.to_owned() };
+        // `--logs` implies `--detach`, and cannot be combined with it.
+        let detaches = self.flags.detach && !words.split(' ').any(|word| word == "--logs");
+        let words = format!("{words}{}", if detaches { " --detach" } else { "" });
+        let Some(reason) = &self.flags.override_maintenance else { return words };
         let reason = tui_text::command_hint::quoted(std::path::Path::new(reason));
         format!("{words} --override-maintenance={reason}")
     }

@@ -96,7 +96,7 @@ pub(crate) async fn run(
                     resources = final_resources(session, edit, view.state, deadline.until()) => resources,
                     reason = stops.requested() => return Ok(exit_of(reason)),
                 };
-                show_jobs(context, session, &view).await;
+                show_jobs(context, &session.link, &view).await;
                 return summary(context, session, edit, &view, &context.hints.resources(resources));
             }
             // A pending inspection can leave the run held without another pass, so do not wait for
@@ -138,9 +138,13 @@ async fn final_resources(
 }
 
 /// Says where the results of jobs are, and what their machines still cost.
-async fn show_jobs(context: &Context, session: &Session, view: &RunView) {
+pub(crate) async fn show_jobs(
+    context: &Context,
+    link: &driver_runtime::DriverClient,
+    view: &RunView,
+) {
     let has_jobs = view.groups.iter().any(|group| group.completed.is_some());
-    if has_jobs && let Ok(features) = session.link.query(driver_protocol::query::Features).await {
+    if has_jobs && let Ok(features) = link.query(driver_protocol::query::Features).await {
         for line in tui_session::output::job_text::lines(&features.jobs) {
             print::note(context.hints.text(&line));
         }

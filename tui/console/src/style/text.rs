@@ -17,7 +17,11 @@ pub(super) fn plain(c: char, ascii: bool) -> Option<char> {
     if c.is_control() || is_joiner(c) || c.width().is_none_or(|width| width == 0) {
         return None;
     }
-    if ascii && !c.is_ascii() { Some('?') } else { Some(c) }
+    Some(match c {
+        '↵' if ascii => '|',
+        _ if ascii && !c.is_ascii() => '?',
+        _ => c,
+    })
 }
 
 /// True for characters that some terminals combine with their neighbour.

@@ -64,7 +64,8 @@ fn head(model: &Model, view: &RunView, age: usize) -> Vec<Line> {
 
 fn moved(moved: &StageChange) -> Line {
     let StageChange { slot, before, after } = moved;
-    let legal = stage::legal(*before, *after);
+    // In a surge, a ready successor takes over the slot of a stable node.
+    let legal = stage::legal(*before, *after) || (*before, *after) == ('d', 'H');
     let role = if legal { Role::Plain } else { Role::Bad };
     let note = if legal { "" } else { "  more than one step" };
     Line::of(Role::Strong, format!("  {slot}")).and(

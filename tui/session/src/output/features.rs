@@ -6,12 +6,7 @@ use driver_protocol::{
     BundleView, Drivers, MaintenanceView, Member, RestartBudgetView, TraceExportView,
     status::{Features, ScheduleView},
 };
-use reconciler_core::{
-    desired::{RunOutcome, Scheduled},
-    image::ImageLease,
-    leadership::Obstacle,
-    supply::ImageVerdict,
-};
+use reconciler_core::{image::ImageLease, leadership::Obstacle, supply::ImageVerdict};
 use tui_console::model::external::Brief;
 
 use super::{escape, style};
@@ -35,25 +30,14 @@ impl Entry {
 
 /// The lines of `status`.
 pub fn lines(features: &Features) -> impl Iterator<Item = String> + use<> {
-    entries(features).flat_map(|entry| entry.lines)
+    let mut lines: Vec<_> = features.schedules.iter().flat_map(schedule).collect();
+    lines.extend(super::job_text::lines(&features.jobs));
+    lines.into_iter().chain(entries(features).flat_map(|entry| entry.lines))
 }
 
-/// The entries of the console's row.
+/// The entries of the console's row. Jobs and schedules are shown with their groups instead.
 pub fn briefs(features: &Features) -> Vec<Brief> {
     entries(features).map(|entry| entry.brief).collect()
-}
-
-fn jobs(jobs: &[driver_protocol::status::JobView]) -> Option<Entry> {
-    let problems = jobs.iter().filter(|job| super::job_text::is_problem(job)).count();
-    let files: u64 = jobs.iter().filter_map(|job| Some(job.fetched?.files)).sum();
-    let text = if problems > 0 {
-        format!("{problems} node(s) idle or unfetched")
-    } else if jobs.iter().any(|job| job.outputs.is_some()) {
-        format!("outputs: {files} file(s)")
-    } else {
-        format!("{} rented", jobs.iter().filter(|job| job.price_per_hour.is_some()).count())
-    };
-    (!jobs.is_empty()).then(|| Entry::new(super::job_text::lines(jobs), text, problems > 0))
 }
 
 fn entries(features: &Features) -> impl Iterator<Item = Entry> + use<> {
@@ -61,7 +45,6 @@ fn entries(features: &Features) -> impl Iterator<Item = Entry> + use<> {
         Entry::new([format!("retention: {limits}")], "retention set".to_owned(), false)
     });
     let entries = [
-        jobs(&features.jobs),
         features.maintenance.as_ref().map(maintenance),
         features.limits.restart_budget.as_ref().map(restart_budget),
         supply(&features.supply, features.is_supply_unchecked),
@@ -70,11 +53,10 @@ fn entries(features: &Features) -> impl Iterator<Item = Entry> + use<> {
         bundles(&features.support_bundles),
         retention,
     ];
-    let schedules: Vec<_> = features.schedules.iter().map(schedule).collect();
-    schedules.into_iter().chain(entries.into_iter().flatten())
+    entries.into_iter().flatten()
 }
 
-fn schedule(view: &ScheduleView) -> Entry {
+fn schedule(view: &ScheduleView) -> Vec<String> {
     let next = view.next.as_ref().map(|at| format!(", next run {at}")).unwrap_or_default();
     let head = format!("schedule: {}: {}{next}", view.of, view.schedule);
     let runs = view.runs.iter().take(RUNS_SHOWN).map(|run| {
@@ -83,17 +65,7 @@ fn schedule(view: &ScheduleView) -> Entry {
             .then(|| format!(" ({} skipped)", counted(run.skipped as usize, "firing")));
         format!("  {at}{}{}", escape::line(&run.summary()), skipped.unwrap_or_default())
     });
-    let name = match &view.of {
-        Scheduled::Job(group) => group.to_string(),
-        Scheduled::Backup(volume) => format!("{volume} backup"),
-    };
-    let last = view.runs.first().map(|run| run.outcome);
-    let state = last.map(|last| format!(" {},", last.map_or("running", RunOutcome::as_str)));
-    let next =
-        view.next.as_ref().map_or_else(|| "on request".to_owned(), |at| format!("next {at}"));
-    let has_failed = view.runs.iter().find_map(|run| run.outcome) == Some(RunOutcome::Failed);
-    let brief = format!("{name}{} {next}", state.unwrap_or_default());
-    Entry::new([head].into_iter().chain(runs), brief, has_failed)
+    [head].into_iter().chain(runs).collect()
 }
 
 fn maintenance(view: &MaintenanceView) -> Entry {

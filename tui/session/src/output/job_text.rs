@@ -14,7 +14,7 @@ pub fn lines(jobs: &[JobView]) -> Vec<String> {
 }
 
 /// True if a person should look.
-pub fn is_problem(job: &JobView) -> bool {
+fn is_problem(job: &JobView) -> bool {
     job.problem.is_some() || (job.machine == Some(MachineState::Idle) && job.until.is_none())
 }
 

@@ -129,8 +129,10 @@ impl Deletion {
         }
         match others.len() {
             0 => {}
-            1 => print::note("deleted 1 data directory or volume"),
-            count => print::note(format!("deleted {count} data directories or volumes")),
+            1 => print::note("deleted the slot data in 1 directory or volume"),
+            count => {
+                print::note(format!("deleted the slot data in {count} directories or volumes"));
+            }
         }
         Ok(())
     }

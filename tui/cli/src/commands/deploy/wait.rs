@@ -18,7 +18,10 @@ use tui_session::{
     signals::{StopSignals, exit_of},
 };
 
-use crate::{change::deadline::Deadline, commands::inspect::status};
+use crate::{
+    change::{deadline::Deadline, wait::show_jobs},
+    commands::inspect::status,
+};
 
 /// Interval between attempts to reach the driver.
 const RETRY_PERIOD: Duration = Duration::from_millis(100);
@@ -74,6 +77,9 @@ async fn wait_for(context: &Context, condition: &WaitCondition, deadline: Deadli
                     progress.show(&view);
                 }
                 if let Some(outcome) = verdict(context, condition, &view) {
+                    if *condition != WaitCondition::Driver && !context.global.json {
+                        drop(timeout_at(until, show_jobs(context, &link, &view)).await);
+                    }
                     return outcome;
                 }
                 if last.is_none() {
