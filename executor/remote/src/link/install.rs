@@ -81,6 +81,11 @@ impl Link {
         }
     }
 
+    /// True once the host has answered a survey, although an upload may still be in progress.
+    pub(crate) fn has_answered(&self) -> bool {
+        self.0.root.get().is_some()
+    }
+
     /// Uploads the binary unless the host has it, and returns its absolute path there.
     ///
     /// The upload continues if the future is dropped, so a slow link gets there after some retries.

@@ -82,11 +82,11 @@ impl RentedMachines for Leases {
             };
             let Some(period) = period else { return Ok(None) };
             let attempt = node.request.attempt.uuid;
-            // Until a login has worked, the address may still lead to the previous tenant.
-            let machine = self
-                .machines
-                .get(attempt)
-                .filter(|_| !locked(&self.booting).contains_key(&attempt));
+            // Until a login has worked, the address may still lead to the previous tenant. After it,
+            // the machine must hear from the driver, or it would stop itself during a slow upload.
+            let machine = self.machines.get(attempt).filter(|it| {
+                it.connection.link.has_answered() || !locked(&self.booting).contains_key(&attempt)
+            });
             let machine = machine.ok_or_else(|| not_prepared().message)?;
             // A driver that keeps in contact has the time to fetch the outputs.
             let least =

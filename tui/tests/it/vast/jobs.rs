@@ -79,6 +79,7 @@ fn machine_stops_itself_after_its_job_and_the_next_driver_fetches() {
     until_true("it runs", || world.status()["ready"] == 1);
     world.end_driver(Signal::KILL);
     fs::write(world.dir().join("gate"), "").unwrap();
+    assert_eq!(vast.instances().len(), 1, "the first machine outlasts its setup");
     until_true("it has stopped", || vast.instances()[0]["state"] == "stopped");
     until_true("its ttl has passed", || {
         world.expect(0, &["status"]).out.contains("ttl was reached")
