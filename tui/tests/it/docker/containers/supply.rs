@@ -68,7 +68,8 @@ impl Rig {
 
     /// Moves the tag to a new image, and returns the name with its digest.
     fn push(&mut self, text: &str) -> String {
-        let words = format!("push {} {text}", self.port);
+        // Tests share the engine, so one that ends must not remove an image with another's id.
+        let words = format!("push {} {}-{text}", self.port, self.fleet.world.uuid());
         let digest = registry::run(self.fleet.world.program("sh"), &words);
         self.pushed.push(format!("127.0.0.1:{}/app@{digest}", self.port));
         self.pushed.last().unwrap().clone()
@@ -300,7 +301,7 @@ fn an_automatic_rollback_waits_for_its_image_to_pass() {
     });
     assert_eq!(
         world.expect(0, &["exec", "web-0", "--", "/busybox", "cat", "/index.html"]).out,
-        "old"
+        format!("{}-old", world.uuid())
     );
     down(&rig.fleet);
 }
