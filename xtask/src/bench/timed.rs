@@ -40,7 +40,8 @@ pub(crate) fn run(shell: &Shell, name: Option<&str>, binary: Option<&Path>) -> R
         "--binary applies only to {}",
         OF_A_BINARY.join(", ")
     );
-    let names: Vec<_> = BENCHES.iter().map(|(name, ..)| *name).chain(OF_A_BINARY).collect();
+    let names: Vec<_> =
+        BENCHES.iter().map(|(name, ..)| *name).chain(OF_A_BINARY).chain(["rebuild"]).collect();
     if let Some(name) = name {
         ensure!(names.contains(&name), "no benchmark `{name}`; choose from {}", names.join(", "));
     }
@@ -52,6 +53,9 @@ pub(crate) fn run(shell: &Shell, name: Option<&str>, binary: Option<&Path>) -> R
     {
         let script = Cmd::new(&format!("python3 xtask/bench/{case}.py"));
         shell.run(&script.args([shell.levelhead(binary, "release")?.display()]))?;
+    }
+    if name.is_none_or(|name| name == "rebuild") {
+        shell.run(&Cmd::new("python3 xtask/bench/rebuild.py"))?;
     }
     if name.is_none_or(|name| name == "service") {
         service::run(shell, binary)?;
