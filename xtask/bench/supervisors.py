@@ -1,6 +1,7 @@
 """Measures idle processes under Levelhead, daemontools and Nomad, which take turns.
 
-Usage: supervisors.py LEVELHEAD. It needs root, cc and svscan. Nomad is measured if it is on PATH.
+Usage: supervisors.py LEVELHEAD. It needs root, cc and svscan. Nomad is measured if it is on PATH
+and LEVELHEAD_BENCH_NODES is at most 100, because it takes tens of megabytes for each process.
 Each turn is process 1 of new namespaces, so it reaches nothing else and leaves no process behind.
 """
 
@@ -169,7 +170,7 @@ def time_three_syncs(path: Path) -> float:
 def compare(work: Path) -> None:
     script = Path(__file__).resolve()
     subprocess.run(["cc", "-O2", "-static", "-o", work / "node", script.with_name("node.c")], check=True)
-    names = [name for name in SUPERVISORS if name != "Nomad" or shutil.which("nomad")]
+    names = [name for name in SUPERVISORS if name != "Nomad" or (shutil.which("nomad") and NODES <= 100)]
     turns: dict[str, list[dict[str, float]]] = {name: [] for name in names}
     isolated = ["unshare", "--net", "--pid", "--kill-child", "--mount-proc", sys.executable, str(script)]
     for name in names * ROUNDS:
