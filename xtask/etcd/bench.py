@@ -107,13 +107,16 @@ class Machine:
         self.command = [LEVELHEAD, "--state-dir", str(home / "state")]
 
     def start(self) -> None:
-        (self.home / "listed").unlink(missing_ok=True)
+        (self.home / "driver.log").unlink(missing_ok=True)
         self.driver = spawn(self.stack, [*self.command, "driver"], self.home / "driver.log")
 
     def has(self, name: str) -> bool:
         if self.driver.poll() is not None:
             sys.exit(f"the driver exited:\n{(self.home / 'driver.log').read_text()}")
         return (self.home / name).exists()
+
+    def leads(self) -> bool:
+        return self.has("driver.log") and "supervising the run" in (self.home / "driver.log").read_text()
 
     def run(self, words: str) -> None:
         done = subprocess.run(
@@ -124,16 +127,16 @@ class Machine:
 
 
 def fail_over(leader: Machine, standby: Machine, how: int, nodes: int) -> tuple[float, float]:
-    """The seconds until the standby lists the provider, and until it has grown to `nodes`."""
+    """The seconds until the standby supervises the run, and until it has grown to `nodes`."""
     standby.start()
     until("the standby's copy", lambda: standby.has("state/journal.db"))
     # Gives a restarted standby time to join and to catch up.
     time.sleep(3)
-    if standby.has("listed"):
+    if standby.leads():
         sys.exit("the standby took over too early; is the machine overloaded?")
     began = time.monotonic()
     leader.driver.send_signal(how)
-    until("the takeover", lambda: standby.has("listed"))
+    until("the takeover", standby.leads)
     supervising = time.monotonic() - began
     standby.run(f"scale web={nodes} --yes")
     grown = time.monotonic() - began
@@ -148,7 +151,7 @@ def measure(stack: ExitStack, root: Path, nodes: int) -> None:
     file = FILE.format(uuid=uuid.uuid4(), endpoints=endpoints, provider=PROVIDER, nodes=nodes)
     leader, standby = (Machine(stack, root / name, file) for name in "ab")
     leader.start()
-    until("the leases", lambda: leader.has("listed") and len(os.listdir(leases)) >= nodes, 0.5)
+    until("the leases", lambda: leader.leads() and len(os.listdir(leases)) >= nodes, 0.5)
     leader.run(f"wait --timeout {PATIENCE_SECONDS}s")
     known = set(os.listdir(leases))
     for how in signal.SIGTERM, signal.SIGKILL:

@@ -18,7 +18,6 @@ store() {
 field call
 call=$value
 if [ "$call" = list-owned ]; then
-    : >listed
     owned=$(find ../leases -type f -exec tail -qn1 {} + | paste -sd,)
     printf '{"ok":{"complete":true,"owned":[%s]}}\n' "$owned"
     exit
