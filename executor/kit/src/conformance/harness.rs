@@ -30,8 +30,14 @@ use super::{
     report::{Verdict, failed, skipped},
 };
 
-/// The delay between polls.
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// The shortest and the longest delay between polls.
+const POLL_MIN: Duration = Duration::from_millis(20);
+const POLL_MAX: Duration = Duration::from_secs(5);
+
+/// Waits before the next poll. The delay grows, because a cloud limits the rate of requests.
+pub(super) async fn pause(begun: Instant) {
+    tokio::time::sleep((begun.elapsed() / 10).clamp(POLL_MIN, POLL_MAX)).await;
+}
 
 /// One test attempt.
 #[derive(Clone, Debug)]
@@ -197,16 +203,16 @@ impl Harness {
         what: &str,
         wanted: impl Fn(&Inspection) -> bool,
     ) -> Verdict<Inspection> {
-        let end = Instant::now() + self.options.bound;
+        let begun = Instant::now();
         loop {
             let inspection = self.inspect(node, lease).await?;
             if wanted(&inspection) {
                 return Ok(inspection);
             }
-            if Instant::now() >= end {
+            if begun.elapsed() >= self.options.bound {
                 return failed(format!("inspect should show {what}; it showed {inspection:?}"));
             }
-            tokio::time::sleep(POLL_INTERVAL).await;
+            pause(begun).await;
         }
     }
 
@@ -229,16 +235,16 @@ impl Harness {
         wanted: impl Fn(&[OwnedLease]) -> bool,
     ) -> Verdict<Vec<OwnedLease>> {
         let timeout = self.options.bound.max(self.provider.capabilities().visibility);
-        let end = Instant::now() + timeout;
+        let begun = Instant::now();
         loop {
             let listed = self.list().await?;
             if wanted(&listed) {
                 return Ok(listed);
             }
-            if Instant::now() >= end {
+            if begun.elapsed() >= timeout {
                 return failed(format!("list_owned should show {what}; it showed {listed:?}"));
             }
-            tokio::time::sleep(POLL_INTERVAL).await;
+            pause(begun).await;
         }
     }
 

@@ -8,7 +8,7 @@ use reconciler_core::{
 };
 
 use super::{
-    harness::{Harness, Node, Observed, count, describe, must},
+    harness::{Harness, Node, Observed, count, describe, must, pause},
     report::{Verdict, failed, skipped},
 };
 
@@ -75,11 +75,15 @@ impl Harness {
         observed: &mut Observed,
     ) -> Verdict {
         let lease = observed.lease()?.clone();
-        let end = std::time::Instant::now() + self.options.bound;
+        let begun = std::time::Instant::now();
         loop {
             let ctx = self.context(node, CommandKind::LookupEndpoint, self.options.fence);
             let call = self.provider.lookup_endpoint(&ctx, &lease);
             let answer = self.bounded("lookup_endpoint", call).await?;
+            // A machine that still boots refuses logins, and a driver would try again too.
+            let may_pass = answer.as_ref().is_err_and(|it| it.class == FailureClass::Unavailable);
+            let is_late = begun.elapsed() >= self.options.bound;
+            let answer = if may_pass && !is_late { Ok(None) } else { answer };
             if let Some(endpoint) = must("lookup_endpoint", answer)? {
                 if endpoint.host.is_empty() {
                     return failed("lookup_endpoint returned an endpoint without a host");
@@ -87,10 +91,10 @@ impl Harness {
                 observed.endpoint = Some(endpoint);
                 return Ok(());
             }
-            if std::time::Instant::now() >= end {
+            if is_late {
                 return failed("lookup_endpoint never returned an endpoint");
             }
-            tokio::time::sleep(std::time::Duration::from_millis(20)).await;
+            pause(begun).await;
         }
     }
 

@@ -1,6 +1,6 @@
 //! The example `exec` program, which only rents, with the SSH bootstrap.
 
-use std::fs;
+use std::{fs, thread, time::Duration};
 
 use super::support::Rig;
 use crate::{
@@ -120,4 +120,24 @@ fn machine_runs_its_shutdown_command_at_its_ttl_without_a_driver() {
     world.write_raw(&file.replace("[group.web]", "[group.web]\nttl = '40s'"));
     world.expect(0, &["up", "--yes"]);
     until_true("it has shut down", || off.exists());
+}
+
+#[test]
+fn doctor_waits_for_a_machine_that_boots_for_over_a_minute() {
+    let Some(rig) = Rig::start(2) else { return };
+    let world = prepare(&rig, 2, "");
+    rig.stop_sshd(1);
+    thread::scope(|scope| {
+        scope.spawn(|| {
+            until_true("it is rented", || {
+                world.dir().join("rented").exists() && rented(&world) == 1
+            });
+            thread::sleep(Duration::from_secs(65));
+            rig.start_sshd(1);
+        });
+        follow(&world, "$ levelhead doctor --provider mine", |_, text| {
+            assert!(text.contains("passed the conformance checks"), "{text}");
+        });
+    });
+    assert_eq!(rented(&world), 0);
 }

@@ -1,12 +1,15 @@
 //! `levelhead doctor`: checks the local setup, or runs the conformance suite on a provider.
 
-use std::{io, path::Path};
+use std::{io, path::Path, time::Duration};
 
 use checkpoint::{etcd::Denials, local::check_modes, store::OpenError};
 use driver_runtime::{Offline, StartError};
 use executor_kit::conformance::{self, Outcome as CheckOutcome, Report, SuiteOptions};
 use executor_plugin::{ProviderEnv, secret::Secrets};
-use reconciler_core::id::{GroupId, ProviderName, Uuid};
+use reconciler_core::{
+    desired::Timeouts,
+    id::{GroupId, ProviderName, Uuid},
+};
 use rustix::{
     fs::{Access, access, statvfs},
     io::Errno,
@@ -154,8 +157,11 @@ async fn run_conformance(context: &Context, name: &str) -> Outcome {
     let image = groups().find_map(|group| group.spec.shape.image.clone());
     // A group's table for this kind of provider says which machines may be rented.
     let example = groups().find(|group| group.spec.provider_settings(&decl.kind).next().is_some());
-    let (mut options, mut declared) = (SuiteOptions::new(name, group, run), decl.options.clone());
-    options.bound += factory.boot_time(&declared).unwrap_or_default();
+    let (mut options, mut declared) =
+        (SuiteOptions::new(name.clone(), group, run), decl.options.clone());
+    let timeouts = groups().map(|group| &group.policy.timeouts);
+    let boot = factory.runs_on_hosts(&declared).then(|| time_for_machine(timeouts));
+    options.bound += factory.boot_time(&declared).or(boot).unwrap_or_default();
     if let Some(example) = example.filter(|_| factory.rents_machines(&declared)) {
         options.shape = example.spec.shape.clone();
         options.shape.labels.retain(|name, _| name.contains(&format!(".for.{}.", decl.kind)));
@@ -178,6 +184,12 @@ async fn run_conformance(context: &Context, name: &str) -> Outcome {
         print::note(format!("warning: cannot delete the data of the test nodes: {error}"));
     }
     show(context, &report)
+}
+
+/// How long a machine may take to boot and receive the binary: as long as a driver would wait.
+fn time_for_machine<'a>(of_groups: impl Iterator<Item = &'a Timeouts>) -> Duration {
+    let longest = of_groups.map(|timeouts| timeouts.endpoint).max();
+    Duration::from_millis(longest.unwrap_or_else(|| Timeouts::default().endpoint).get())
 }
 
 fn show(context: &Context, report: &Report) -> Outcome {
