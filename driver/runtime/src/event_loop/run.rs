@@ -17,6 +17,8 @@ use crate::{autoscale::Sampler, journal_writer::journal_refusal};
 
 /// How long a stopping driver waits for effects in flight. The next driver inspects the rest.
 const STOP_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long the providers of a run that is down may clean up. No later driver would finish that.
+const CLEANUP_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long clients may take to read their last response before the socket is closed.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// How often the config file is read if it cannot be watched, such as at the limit of inotify.
@@ -175,7 +177,10 @@ impl EventLoop {
         }
         // The dispatcher closes the providers, so the calls for resources end first.
         let unfinished_resources = self.resources.shutdown(STOP_TIMEOUT).await;
-        let unfinished = self.cx.dispatcher.shutdown(STOP_TIMEOUT).await;
+        self.inventory.retain_images(&self.cx);
+        let is_last = reason == StopReason::Done && self.is_down();
+        let limit = if is_last { CLEANUP_TIMEOUT } else { STOP_TIMEOUT };
+        let unfinished = self.cx.dispatcher.shutdown(limit).await;
         self.cx.controller.stop_driving();
         let deadline = Instant::now() + STOP_TIMEOUT;
         loop {
@@ -201,6 +206,13 @@ impl EventLoop {
                 self.handle_while_stopping(message);
             }
         }
+    }
+
+    /// True if `down` has removed every node.
+    fn is_down(&self) -> bool {
+        let controller = &self.cx.controller;
+        let mut records = controller.cluster().groups().flat_map(|(_, group)| group.records());
+        controller.shape().origin().down && !records.any(|record| record.may_own())
     }
 
     /// Refuses every request that still waits, with the journal's error if there is one.

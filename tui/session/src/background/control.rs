@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// Well above the time that a graceful shutdown takes.
-const STOP_TIMEOUT: Duration = Duration::from_secs(15);
+const STOP_TIMEOUT: Duration = Duration::from_secs(45);
 const POLL_PERIOD: Duration = Duration::from_millis(10);
 
 /// A request to a background driver. Each is one byte.

@@ -1,6 +1,6 @@
 //! An image's own command, health check, tag and architecture.
 
-use std::{io::Write as _, process::Command};
+use std::{io::Write as _, process::Command, time::Duration};
 
 use bollard::{
     models::{ContainerConfig, ContainerCreateBody, HealthConfig},
@@ -11,7 +11,10 @@ use serde_json::json;
 
 use super::{
     engine::remove,
-    support::fleet::{Fleet, IMAGE, sleepers},
+    support::{
+        fleet::{Fleet, IMAGE, sleepers},
+        tls_proxy::TlsProxy,
+    },
 };
 use crate::support::world::{until, until_true};
 
@@ -147,6 +150,17 @@ fn moved_tag_is_reported_and_the_old_image_is_kept_until_it_is_rolled_out() {
     fleet.world.expect(0, &DOWN);
     fleet.assert_cleaned_up();
     fleet.untag(&image);
+}
+
+#[test]
+fn down_waits_for_a_busy_engine_to_release_the_locked_images() {
+    let proxy = TlsProxy::with_slow_images("/var/run/docker.sock".into(), Duration::from_secs(4));
+    let file = sleepers(1).replace("init", &format!("{}\ninit", proxy.options()));
+    let Some(fleet) = Fleet::new(&file) else { return };
+    fleet.world.expect(0, &["up", "FILE", "--yes", "-d"]);
+    until_true("the image is locked", || fleet.pins().len() == 1);
+    fleet.world.expect(0, &DOWN);
+    assert_eq!(fleet.pins().len(), 0);
 }
 
 /// Loads an image without layers that is built for `linux/s390x`.

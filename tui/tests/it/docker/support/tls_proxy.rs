@@ -5,12 +5,13 @@ use std::{
     net::SocketAddr,
     path::{Path, PathBuf},
     sync::Arc,
+    time::Duration,
 };
 
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 use tempfile::TempDir;
 use tokio::{
-    io::copy_bidirectional,
+    io::{AsyncReadExt as _, AsyncWriteExt as _, copy, split},
     net::{TcpListener, TcpStream, UnixStream},
     runtime::Runtime,
 };
@@ -33,6 +34,11 @@ pub(crate) struct TlsProxy {
 impl TlsProxy {
     /// Starts a proxy that forwards to `socket`.
     pub(crate) fn open(socket: PathBuf) -> Self {
+        Self::with_slow_images(socket, Duration::ZERO)
+    }
+
+    /// Like [`Self::open`], for a busy engine that needs `delay` to list its images.
+    pub(crate) fn with_slow_images(socket: PathBuf, delay: Duration) -> Self {
         let certificates = tempfile::tempdir().unwrap();
         let tls = TlsAcceptor::from(Arc::new(issue(&certificates)));
         let runtime = Runtime::new().unwrap();
@@ -42,7 +48,7 @@ impl TlsProxy {
             while let Ok((stream, _)) = listener.accept().await {
                 let (tls, socket) = (tls.clone(), socket.clone());
                 // Ignore clients that present no certificate or disconnect.
-                tokio::spawn(async move { drop(pass(stream, tls, socket).await) });
+                tokio::spawn(async move { drop(pass(stream, tls, socket, delay).await) });
             }
         });
         Self { address, certificates, _runtime: runtime }
@@ -66,11 +72,29 @@ impl TlsProxy {
     }
 }
 
-async fn pass(stream: TcpStream, tls: TlsAcceptor, socket: PathBuf) -> io::Result<()> {
-    let mut stream = tls.accept(stream).await?;
-    let mut engine = UnixStream::connect(socket).await?;
-    copy_bidirectional(&mut stream, &mut engine).await?;
-    Ok(())
+async fn pass(
+    stream: TcpStream,
+    tls: TlsAcceptor,
+    socket: PathBuf,
+    delay: Duration,
+) -> io::Result<()> {
+    let (mut from_client, mut to_client) = split(tls.accept(stream).await?);
+    let (mut from_engine, mut to_engine) = UnixStream::connect(socket).await?.into_split();
+    let requests = async {
+        let mut buffer = vec![0; 1 << 16];
+        while let count @ 1.. = from_client.read(&mut buffer).await? {
+            if String::from_utf8_lossy(&buffer[..count]).contains("/images/json") {
+                tokio::time::sleep(delay).await;
+            }
+            to_engine.write_all(&buffer[..count]).await?;
+        }
+        to_engine.shutdown().await
+    };
+    let responses = async {
+        copy(&mut from_engine, &mut to_client).await?;
+        to_client.shutdown().await
+    };
+    tokio::try_join!(requests, responses).map(drop)
 }
 
 /// Creates a CA, writes the client's certificates, and returns the server's TLS config.
