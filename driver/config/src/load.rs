@@ -263,7 +263,8 @@ fn root_settings(
     let shape = shape.map(|shape| resources.into_iter().fold(shape.with_origin(origin), declare));
     if let Ok(shape) = &shape {
         let support = ProviderSupport::new(&providers.valid, registry);
-        provider_errors::report(root, claims::conflicts(shape, &support), out);
+        let conflicts = claims::conflicts(shape, &support, |spec| shape.claims_of(spec));
+        provider_errors::report(root, conflicts, out);
         provider_errors::report(root, support.overflow_problems(shape, agents.is_loopback()), out);
     }
     match shape.map(|shape| initial.apply(shape)) {

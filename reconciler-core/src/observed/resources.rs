@@ -8,7 +8,7 @@ use alloc::{
 
 use super::cluster::ClusterState;
 use crate::{
-    desired::{ClusterShape, VolumeSpec},
+    desired::{Claim, ClusterShape, NodeSpec, VolumeSpec},
     id::{ResourceId, ResourceName},
     resource::{ResourceEvent, ResourceFact, ResourceRecord},
     time::Timestamp,
@@ -44,6 +44,12 @@ impl ClusterState {
     ) -> Option<&'a VolumeSpec> {
         let recorded = || self.resource(&ResourceId::volume(name.clone()))?.spec.as_volume();
         shape.volume(name).or_else(recorded)
+    }
+
+    /// Like [`ClusterShape::claims_of`], but an undeclared volume keeps the access that it had.
+    #[doc(hidden)]
+    pub fn claims_of(&self, shape: &ClusterShape, spec: &NodeSpec) -> Vec<Claim> {
+        shape.claims_with(spec, |name| self.volume(shape, name))
     }
 
     /// The records of all volumes, networks and services, in order of their ids.

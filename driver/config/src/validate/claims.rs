@@ -7,7 +7,9 @@ use std::{
 };
 
 use executor_plugin::OptionProblem;
-use reconciler_core::desired::{Claim, ClusterShape, Location, PortSpec, RunNodeGroupSpec};
+use reconciler_core::desired::{
+    Claim, ClusterShape, Location, NodeSpec, PortSpec, RunNodeGroupSpec,
+};
 
 use super::provider_support::ProviderSupport;
 
@@ -15,13 +17,14 @@ use super::provider_support::ProviderSupport;
 pub fn conflicts<'s>(
     shape: &'s ClusterShape,
     providers: &ProviderSupport,
+    claims_of: impl Fn(&NodeSpec) -> Vec<Claim>,
 ) -> Vec<(&'s RunNodeGroupSpec, OptionProblem)> {
     let mut holders: BTreeMap<String, Vec<(&RunNodeGroupSpec, Claim)>> = BTreeMap::new();
     let mut found = Vec::new();
     // A one-off node only borrows a volume, and the reconciler makes its owner wait.
     for group in shape.groups().filter(|group| group.count > 0 && !group.spec.is_one_off()) {
         let mut first = None;
-        for claim in shape.claims_of(&group.spec) {
+        for claim in claims_of(&group.spec) {
             let others = holders.entry(claim.describe()).or_default();
             first = first
                 .or_else(|| within_group(shape, group, &claim))

@@ -92,7 +92,7 @@ impl Controller {
             let refusal = refusal(RefusalKind::Forbidden, message, hint);
             return Err(refusal.with_code(RefusalCode::Expired));
         }
-        for claim in shape.claims_of(&group.spec) {
+        for claim in self.cluster.claims_of(shape, &group.spec) {
             let what = claim.describe();
             let (message, hint) = if matches!(claim, Claim::SlotVolume(_)) {
                 let message = format!("each node of `{name}` has its own copy of {what}");
@@ -114,7 +114,8 @@ impl Controller {
     fn writer_of(&self, claim: &Claim) -> Option<&RunNodeGroupSpec> {
         let is_writer = |group: &&RunNodeGroupSpec| {
             let completed = self.cluster.group(&group.group).map_or(0, |it| it.completed());
-            group.count_on() > completed && self.shape().claims_of(&group.spec).contains(claim)
+            group.count_on() > completed
+                && self.cluster.claims_of(self.shape(), &group.spec).contains(claim)
         };
         let groups = self.shape().groups().filter(|_| matches!(claim, Claim::Volume(_)));
         groups.map(AsRef::as_ref).find(is_writer)

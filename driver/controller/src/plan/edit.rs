@@ -126,7 +126,9 @@ impl StateRef<'_> {
             .problems(others.into_iter().chain(growing).map(Arc::as_ref), false);
         let found = found.into_iter().chain(self.providers.fit().overflow_problems(target, false));
         let mut found = found.filter(|(group, _)| grows_or_changes(group));
-        let conflict = || claims::conflicts(target, self.providers.fit()).into_iter().next();
+        let claims_of = |spec: &_| self.cluster.claims_of(target, spec);
+        let conflict =
+            || claims::conflicts(target, self.providers.fit(), claims_of).into_iter().next();
         let Some((group, problem)) = found.next().or_else(conflict) else {
             return Ok(());
         };

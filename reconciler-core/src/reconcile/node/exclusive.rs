@@ -79,7 +79,7 @@ fn find_borrower(record: &NodeRecord, group: &GroupContext<'_>) -> Option<Wait> 
 }
 
 fn claims_of(record: &NodeRecord, group: &GroupContext<'_>) -> Vec<Claim> {
-    group.shape.claims_with(&record.spec, |name| group.observed.volume(group.shape, name))
+    group.observed.claims_of(group.shape, &record.spec)
 }
 
 /// True if nothing of `holder` runs, and nothing is about to.

@@ -106,3 +106,21 @@ fn each_slot_keeps_its_copy_and_a_backup_carries_it_to_another_run() {
     run(&other, 0, "down --yes");
     assert_eq!(tree(&here), content);
 }
+
+#[test]
+fn shared_volume_is_still_shared_after_the_rollback_of_an_update_that_dropped_it() {
+    let world = World::new("");
+    let write = |keys: &str| {
+        let uuid = world.uuid();
+        world.write_raw(&format!("run = 'it'\nuuid = '{uuid}'\n[group.web]\ncount = 2\n{keys}"));
+    };
+    write(
+        "boot.command = 'sleep 3600'\nboot.volumes = ['files']\n[volume.files]\naccess = 'shared'",
+    );
+    world.expect(0, &["up", "--yes"]);
+    write("boot.command = 'false'\nboot.settle = '3s'");
+    world.expect(72, &["up", "--yes"]);
+    let scaled = world.run(&["scale", "web=3", "--yes"]);
+    assert!(!scaled.err.contains("cannot share"), "{scaled:?}");
+    assert_eq!(world.status()["want"], 3, "{scaled:?}");
+}
