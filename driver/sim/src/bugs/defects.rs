@@ -80,6 +80,8 @@ pub enum Defect {
     CanaryIgnored,
     /// A fixed port is read as `"auto"`.
     PortIgnored,
+    /// A default surge is taken for one that the user asked for.
+    FilesIgnored,
 }
 
 impl Defect {
@@ -114,6 +116,7 @@ impl Defect {
             Self::TrialSkipped => "first-node-survives",
             Self::CanaryIgnored => "canary-pauses",
             Self::PortIgnored => "port-once-per-host",
+            Self::FilesIgnored => "no-surge-over-data",
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Invariants of volumes and networks.
+//! Invariants of volumes, slot data and networks.
 
 use checkpoint::store::ResourceStore as _;
 use reconciler_core::{
@@ -7,7 +7,10 @@ use reconciler_core::{
     resource::{ResourceAction, ResourceRecord, ResourceState},
 };
 
-use super::registry::{CheckResult, unless};
+use super::{
+    commits::each,
+    registry::{CheckResult, unless},
+};
 use crate::{scenario::event::Event, simulation::Simulation};
 
 fn stored(sim: &Simulation, id: &ResourceId) -> Option<ResourceRecord> {
@@ -78,6 +81,18 @@ pub(crate) fn data_kept(sim: &Simulation, event: &Event<'_>) -> CheckResult {
         unless(record.deletion.is_some() && !had_deletion(&record.id) && !by_operator, || {
             format!("no operator confirmed the deletion of {}", record.id)
         })
+    })
+}
+
+pub(crate) fn no_surge_over_data(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    each(event, |slot, before, after| {
+        let has_files = sim.setup().is_some_and(|setup| setup.has_files(slot));
+        let was_alone = before.is_some_and(|record| record.second.is_none());
+        let Some(record) = after.filter(|_| has_files && was_alone) else { return Ok(()) };
+        // Files do not follow a migration.
+        let stays = record.attempts().all(|it| it.spec.provider_generation().is_none());
+        let is_update = record.attempts().any(|it| it.revision != record.revision);
+        unless(stays && is_update, || format!("the successor of {slot} starts without its files"))
     })
 }
 

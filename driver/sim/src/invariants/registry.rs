@@ -178,7 +178,7 @@ pub const INVARIANTS: [Invariant; 25] = [
 ];
 
 /// The invariants of volumes and networks. The length of [`INVARIANTS`] is part of its released type.
-const OF_RESOURCES: [Invariant; 6] = [
+const OF_RESOURCES: [Invariant; 7] = [
     invariant(
         "resource-intent-first",
         "durability",
@@ -208,6 +208,12 @@ const OF_RESOURCES: [Invariant; 6] = [
         "ownership",
         "a volume is removed or created again only after a confirmed deletion",
         attachments::data_kept,
+    ),
+    invariant(
+        "no-surge-over-data",
+        "ownership",
+        "a default surge never replaces a node that has files in its data",
+        attachments::no_surge_over_data,
     ),
     invariant(
         "resources-accounted",

@@ -43,6 +43,8 @@ impl Script {
         }
         let watched = Some(rng.pick(groups)).filter(|it| it.kind == GroupKind::Service);
         setup.canary = watched.filter(|_| rng.one_in(3)).map(|it| (it.name.clone(), 1));
+        let surging = groups.iter().find(|it| it.kind == GroupKind::Service && it.surge == 1);
+        setup.keeps_files = surging.filter(|_| rng.one_in(2)).map(|it| it.name.clone());
         inputs.sort_by_key(|timed| timed.at);
         script.actions.sort_by_key(|(at, _)| *at);
         Self { setup: Some(setup), ..script }

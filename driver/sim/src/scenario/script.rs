@@ -2,6 +2,7 @@
 //!
 //! The text is that of the scenario, followed by a line for the setup, the defect and each action.
 
+use reconciler_core::id::LogicalNodeId;
 use serde::{Deserialize, Serialize};
 
 use super::model::{Input, Scenario, ScenarioError, line};
@@ -55,6 +56,14 @@ pub struct Setup {
     pub schedule: Option<Schedule>,
     /// A service, and the number of new nodes after which its updates pause.
     pub canary: Option<(String, u32)>,
+    /// A group that surges only by default, as behind a service. Its odd slots have files.
+    pub keeps_files: Option<String>,
+}
+
+impl Setup {
+    pub(crate) fn has_files(&self, slot: &LogicalNodeId) -> bool {
+        self.keeps_files.as_deref() == Some(slot.group.as_str()) && slot.index % 2 == 1
+    }
 }
 
 /// The schedule of the job `cron`. It ends after the scenario's first minutes, so that the run can

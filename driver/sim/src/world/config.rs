@@ -101,7 +101,15 @@ impl ConfigFile {
                 error.to_views().into_iter().next().map_or_else(String::new, |view| view.message)
             })?;
         self.providers.clone_from(&resolved.loaded.providers);
-        Ok(resolved.shape_to_apply(&inputs))
+        let shape = resolved.shape_to_apply(&inputs);
+        // A service would set this, but its proxy is a process.
+        let served = self.setup.keeps_files.as_ref().and_then(|name| name.parse().ok());
+        let Some(name) = served.filter(|name| shape.group(name).is_some()) else {
+            return Ok(shape);
+        };
+        let mut settings = shape.settings(&name).cloned().unwrap_or_default();
+        settings.surge_unless_data = self.defect != Some(Defect::FilesIgnored);
+        Ok(shape.with_settings(&name, settings))
     }
 
     fn text(&self) -> String {

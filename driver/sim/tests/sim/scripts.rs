@@ -72,6 +72,24 @@ fn a_fixed_port_is_on_each_host_once() {
 }
 
 #[test]
+fn a_default_surge_spares_the_nodes_with_files() {
+    let (group, setup) = (json!({"count": 4, "surge": 1}), json!({"keeps-files": "web"}));
+    let steps = json!([[20, {"revise": ["web", 1]}], [22, crash()]]);
+    assert_found("files-ignored", script(&group, &setup, &steps));
+}
+
+#[test]
+fn an_update_that_cannot_surge_past_an_orphan_waits_instead_of_failing() {
+    let setup = json!({"keeps-files": "web", "autoscale": ["web", 6]});
+    let steps =
+        json!([[15, {"foreign": ["web", 1]}], [175, {"revise": ["web", 3]}], [180, {"load": 6}]]);
+    let outcome = play(&script(&json!({"count": 2, "surge": 1}), &setup, &steps));
+    assert_eq!(outcome.broken, None, "{}", outcome.trace);
+    assert!(outcome.trace.contains("an operator removes foreign-web-1"), "{}", outcome.trace);
+    assert!(!outcome.trace.contains("restored-health"), "{}", outcome.trace);
+}
+
+#[test]
 fn defects_that_duplicate_a_node_are_found() {
     let steps = json!([[10, {"host-down": "a"}], [11, {"command": {"cordon": "a"}}], [150, {"host-up": "a"}]]);
     let hosts = json!({"host-nodes": 2});

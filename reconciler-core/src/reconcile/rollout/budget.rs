@@ -79,7 +79,7 @@ impl Budget {
             ..Self::default()
         };
         if settings.is_some_and(|it| it.surge_unless_data)
-            && (has_gpus || has_slot_data(state, wanted))
+            && (has_gpus || has_slot_data(state, wanted, &budget.occupied))
         {
             (budget.surge_max, budget.unavailable_max) = (0, budget.unavailable_max.max(1));
         }
@@ -137,6 +137,11 @@ impl Budget {
         let records = state.records().take_while(|record| record.slot.index < wanted.count);
         let outdated = records.filter(|record| record.revision != wanted.revision);
         self.replace = outdated.map(|record| record.slot.index).collect();
+    }
+
+    /// False if the policy has no surge, or if slot data or GPUs rule it out.
+    pub(crate) const fn allows_surge(&self) -> bool {
+        self.surge_max > 0
     }
 
     /// True if a ready node is replaced in this pass.
@@ -203,12 +208,17 @@ pub(super) fn excused(state: &GroupState, wanted: &RunNodeGroupSpec, limit: u32)
 
 /// True if the outdated nodes have slot data. The first one with a lease and the next one to be
 /// replaced stand for all.
-fn has_slot_data(state: &GroupState, wanted: &RunNodeGroupSpec) -> bool {
+fn has_slot_data(state: &GroupState, wanted: &RunNodeGroupSpec, occupied: &[u32]) -> bool {
     let outdated = || state.others(wanted.revision);
-    let first = outdated().find_map(|record| record.stage.lease());
-    let next = outdated().find(|record| is_replaceable(record)).and_then(|it| it.stage.lease());
-    first.into_iter().chain(next).any(|lease| {
-        lease.handle.get(ProviderMetadata::SLOT_DATA).is_some() || lease.handle.has_files()
+    let first = outdated().find(|record| record.stage.lease().is_some());
+    let mut free = outdated().filter(|it| occupied.binary_search(&it.slot.index).is_err());
+    let next = free.find(|record| is_replaceable(record));
+    first.into_iter().chain(next).any(|record| {
+        let Some(handle) = record.stage.lease().map(|lease| &lease.handle) else { return false };
+        // Files do not follow a migration, so stopping the node first would gain nothing.
+        let migrates = record.spec.provider != wanted.spec.provider
+            && record.spec.provider_generation() != wanted.spec.provider_generation();
+        handle.get(ProviderMetadata::SLOT_DATA).is_some() || (handle.has_files() && !migrates)
     })
 }
 

@@ -3,6 +3,7 @@
 //! The deadline judges the new revision, so it does not run while something else keeps that
 //! revision from being tried. `progress` handles an expired deadline.
 
+use super::budget::Budget;
 use crate::{
     desired::{GroupKind, RunNodeGroupSpec},
     fold::RolloutChange,
@@ -54,7 +55,7 @@ fn is_blocked_by_orphan(
     state: &GroupState,
     wanted: &RunNodeGroupSpec,
 ) -> bool {
-    let can_surge = group.spare > 0 && group.budget.is_some();
+    let can_surge = group.spare > 0 && group.budget.as_ref().is_some_and(Budget::allows_surge);
     let full = group.orphans > 0 && group.room == 0 && !can_surge;
     let mut named = state.occupied_slots().filter_map(|index| state.record(index));
     full || named.any(|record| record.revision != wanted.revision || !record.may_own())
