@@ -84,6 +84,13 @@ impl ImageChecks {
         withholds(ImageCheck::Restart(group.clone())).then_some(Withheld::Restarts)
     }
 
+    /// True while an update of `group` waits for a check, whatever its revision.
+    pub(crate) fn withholds_update(&self, group: &GroupId) -> bool {
+        self.0.iter().any(|(check, progress)| {
+            matches!(check, ImageCheck::Update(of, _) if of == group) && progress.withholds()
+        })
+    }
+
     pub(crate) fn next_due(&self) -> Option<Timestamp> {
         let due = |entry: (&ImageCheck, &Progress)| match entry {
             (ImageCheck::Restart(_), Progress::Refused { at, .. }) => Some(at.after(RECHECK)),

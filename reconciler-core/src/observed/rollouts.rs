@@ -87,10 +87,13 @@ impl ClusterState {
         self
     }
 
-    /// The earliest deadline of any update.
+    /// The earliest deadline of any update that a pass can act on.
     pub(super) fn rollout_due(&self) -> Option<Timestamp> {
         let free = |name: &GroupId| self.group(name).is_none_or(|group| group.hold().is_none());
-        let running = self.rollouts.iter().filter(|(name, _)| free(name));
+        let running = self
+            .rollouts
+            .iter()
+            .filter(|(name, _)| free(name) && !self.image_checks.withholds_update(name));
         running.filter_map(|(_, rollout)| rollout.deadline).min()
     }
 

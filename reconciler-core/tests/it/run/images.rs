@@ -100,6 +100,23 @@ fn only_a_change_that_stops_a_node_to_start_another_is_checked() {
     }
 }
 
+/// A deadline that stayed due would keep the driver from ever running the check.
+#[test]
+fn the_deadline_of_an_update_is_not_due_while_its_rollback_is_checked() {
+    let (mut state, back) = (running(["v2", "v1"]), at_image("v1", 2));
+    for (group, change) in reconcile(&state, &at_image("v2", 2), T0).rollouts {
+        let _begun = state.fold(Fact::Rollout { group, change }, T0);
+    }
+    let deadline = state.rollout(&group("web")).and_then(|it| it.deadline).expect("a deadline");
+    state.mark_due(deadline);
+    assert_eq!(state.next_due(), Some(deadline));
+
+    follow(&mut state, &back, deadline);
+    assert_eq!(state.next_due(), None);
+    state.fold_verdicts(&update_to(&back), &[verdict(true)], deadline);
+    assert_eq!(state.next_due(), Some(deadline));
+}
+
 #[test]
 fn a_withheld_slot_is_explained_and_its_plan_assumes_that_the_check_passes() {
     let (mut state, shape) = (running(["v1", "v1"]), at_image("v2", 2));
