@@ -78,7 +78,10 @@ fn cargo(shell: &Shell, subcommand: &str, linking: Linking, package: Option<&str
     let cmd = Cmd::new(&format!("cargo {subcommand} {scope} --all-features"));
     Ok(match linking {
         Linking::Dynamic => cmd,
-        Linking::Static => cmd.args(["--target", &shell.host()?]).env("RUSTFLAGS", STATIC_FLAGS),
+        // Relocating the unoptimized binary would take half of each of its many starts.
+        Linking::Static => cmd
+            .args(["--target", &shell.host()?])
+            .env("RUSTFLAGS", format!("{STATIC_FLAGS} -C relocation-model=static")),
     })
 }
 
