@@ -64,6 +64,9 @@ fn guide_works_and_the_provider_conforms() {
             shows(&world, 0, "exec train-0 -- printenv HF_TOKEN", "replace-with-your-own");
             fs::write(world.dir().join("gate"), "").unwrap();
         }
+        "levelhead wait --timeout 1m" => {
+            assert!(text.contains("results/train-1, fetched"), "{text}")
+        }
         "cat results/train-0/model.txt" => {
             assert_eq!(text, "trained\n");
             until_true("nothing is rented", || vast.live().is_empty());

@@ -65,9 +65,10 @@ fn changes_are_refused_deferred_cancelled_and_overridden() {
 
     world.drive();
     world.expect(71, &["up", "--yes", "FILE"]);
-    let plan = world.expect(0, &["up", "--dry-run", "--override-maintenance", "costs", "FILE"]);
+    let plan = world
+        .expect(0, &["up", "--dry-run", "--detach", "--override-maintenance", "costs", "FILE"]);
     let next = plan.out.lines().find_map(|line| line.strip_prefix("next: ")).unwrap();
-    assert_has(next, "up --override-maintenance=costs --confirm");
+    assert_has(next, "up --detach --override-maintenance=costs --confirm");
     world.expect(0, &["up", "--yes", "--override-maintenance", "it costs too much", "FILE"]);
     assert!(deferred(&world).is_null());
     let events = world.events_of("maintenance", "run");
