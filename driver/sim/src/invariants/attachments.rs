@@ -91,7 +91,8 @@ pub(crate) fn no_surge_over_data(sim: &Simulation, event: &Event<'_>) -> CheckRe
         let Some(record) = after.filter(|_| has_files && was_alone) else { return Ok(()) };
         // Files do not follow a migration.
         let stays = record.attempts().all(|it| it.spec.provider_generation().is_none());
-        let is_update = record.attempts().any(|it| it.revision != record.revision);
+        let is_update =
+            record.attempts().any(|it| it.revision != record.revision && it.deletion.is_none());
         unless(stays && is_update, || format!("the successor of {slot} starts without its files"))
     })
 }

@@ -196,7 +196,12 @@ pub(crate) fn migration_commits_last(sim: &Simulation, event: &Event<'_>) -> Che
         let left = sim.resources.leases.values().filter(|_| is_committed).find(|lease| {
             let is_old = lease.provider != group.spec.provider.as_str()
                 && !(overflows && lease.provider == RENTED);
-            is_old && lease.slot.group == group.group && lease.origin == Origin::Ours
+            // The journal keeps a copy on an unreachable host, and destroys it when that returns.
+            let life = sim.truth.lives.get(&lease.attempt);
+            is_old
+                && !life.is_some_and(|life| life.was_left_behind)
+                && lease.slot.group == group.group
+                && lease.origin == Origin::Ours
         });
         left.map_or(Ok(()), |left| {
             Err(format!("the migration is committed while {} is on {}", left.slot, left.provider))

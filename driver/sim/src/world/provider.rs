@@ -400,7 +400,13 @@ impl Provider for SimProvider {
 fn ended(sim: &mut Simulation, process: usize, id: &str, session: u64) -> Option<ExitStatus> {
     let resource = sim.resources.leases.get(id).filter(|it| !sim.resources.is_down(it.host()))?;
     let status = resource.exit.clone().filter(|_| resource.session == Some(session))?;
-    sim.truth.report_unready(resource.attempt, process, sim.now());
+    let attempt = resource.attempt;
+    sim.truth.report_unready(attempt, process, sim.now());
+    // After an exit, it no longer matters whether the start was confirmed.
+    let last = sim.history.calls.iter().rfind(|call| call.attempt.uuid == attempt);
+    if last.is_some_and(|call| call.kind == CommandKind::BootstrapConvergenceObserved) {
+        sim.history.ambiguous_since.remove(&attempt);
+    }
     Some(status)
 }
 

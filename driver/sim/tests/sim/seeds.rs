@@ -144,3 +144,15 @@ fn old_copy_of_a_job_does_not_wait_for_a_fetch() {
 fn volume_is_still_shared_after_a_rollback() {
     assert_invariants([1_798_459_199_283_015]);
 }
+
+/// In these seeds a host goes down between the failure of a node and its destruction.
+#[test]
+fn failed_node_on_a_lost_host_uses_the_restart_budget() {
+    assert_invariants([576, 1_264]);
+}
+
+/// In these seeds a host is down during an update, a migration and the confirmation of a start.
+#[test]
+fn old_copies_are_settled_when_their_host_returns() {
+    assert_invariants([266, 724, 1_014]);
+}

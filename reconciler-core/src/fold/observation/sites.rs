@@ -221,6 +221,13 @@ fn end_without_site(f: &mut NodeUpdate<'_>) -> Option<NodeRecord> {
     old.deletion.get_or_insert(Deletion { reason: DeleteReason::Superseded, since: now });
     f.record.served |= matches!(f.record.stage, NodeStage::Dormant { completed: None, .. });
     (f.record.deletion, f.record.outage) = (None, None);
-    f.enter(NodeStage::Destroyed { at: now, failure: None });
+    // The successor of a workload that failed is a restart, wherever it runs.
+    let has_run = f.record.next_session.get() > 1;
+    let failure = if let NodeStage::Failed { failure, .. } = &f.record.stage {
+        has_run.then(|| failure.clone())
+    } else {
+        None
+    };
+    f.enter(NodeStage::Destroyed { at: now, failure });
     may_own.then_some(old)
 }
