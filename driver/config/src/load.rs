@@ -263,9 +263,7 @@ fn root_settings(
     let shape = shape.map(|shape| resources.into_iter().fold(shape.with_origin(origin), declare));
     if let Ok(shape) = &shape {
         let support = ProviderSupport::new(&providers.valid, registry);
-        let conflicts = claims::conflicts(shape, &support, |spec| shape.claims_of(spec));
-        provider_errors::report(root, conflicts, out);
-        provider_errors::report(root, support.overflow_problems(shape, agents.is_loopback()), out);
+        check_fit(root, shape, &support, agents.is_loopback(), out);
     }
     match shape.map(|shape| initial.apply(shape)) {
         Ok(shape) => {
@@ -284,6 +282,18 @@ fn root_settings(
             None
         }
     }
+}
+
+/// Reports the groups whose ports or volumes clash, or that a provider of theirs cannot run.
+fn check_fit(
+    root: &Section<'_>,
+    shape: &ClusterShape,
+    support: &ProviderSupport,
+    agents_on_loopback: bool,
+    out: &mut Report,
+) {
+    provider_errors::report(root, claims::conflicts(shape, support, |it| shape.claims_of(it)), out);
+    provider_errors::report(root, support.overflow_problems(shape, agents_on_loopback), out);
 }
 
 /// The run's UUID, and whether the caller supplied it.

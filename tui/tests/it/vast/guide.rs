@@ -65,7 +65,7 @@ fn guide_works_and_the_provider_conforms() {
             fs::write(world.dir().join("gate"), "").unwrap();
         }
         "levelhead wait --timeout 1m" => {
-            assert!(text.contains("results/train-1, fetched"), "{text}")
+            assert!(text.contains("results/train-1, fetched"), "{text}");
         }
         "cat results/train-0/model.txt" => {
             assert_eq!(text, "trained\n");
