@@ -78,10 +78,7 @@ fn cargo(shell: &Shell, subcommand: &str, linking: Linking, package: Option<&str
     let cmd = Cmd::new(&format!("cargo {subcommand} {scope} --all-features"));
     Ok(match linking {
         Linking::Dynamic => cmd,
-        // Relocating the unoptimized binary would take half of each of its many starts.
-        Linking::Static => cmd
-            .args(["--target", &shell.host()?])
-            .env("RUSTFLAGS", format!("{STATIC_FLAGS} -C relocation-model=static")),
+        Linking::Static => cmd.args(["--target", &shell.host()?]).env("RUSTFLAGS", STATIC_FLAGS),
     })
 }
 
