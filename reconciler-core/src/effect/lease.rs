@@ -104,6 +104,11 @@ impl ProviderMetadata {
         self.get(Self::HAS_FILES).is_some()
     }
 
+    /// True if the lease has slot data, whether or not the spec of its node shows that.
+    pub(crate) fn reports_data(&self) -> bool {
+        self.get(Self::SLOT_DATA).is_some() || self.has_files()
+    }
+
     /// Stores the entries of `facts`.
     pub fn new(facts: HandleFacts) -> Self {
         let facts = facts.into_iter().map(|(name, fact)| (name.into(), fact.into()));

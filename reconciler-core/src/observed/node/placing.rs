@@ -40,7 +40,7 @@ impl NodeRecord {
     pub(crate) fn reported_data(&self) -> bool {
         let handle = self.stage.lease().map(|lease| &lease.handle);
         self.placing.as_ref().is_some_and(|placing| placing.data)
-            || handle.is_some_and(|handle| handle.get(ProviderMetadata::SLOT_DATA).is_some())
+            || handle.is_some_and(ProviderMetadata::reports_data)
     }
 
     /// The locations that reported no capacity since the slot last got a lease.

@@ -5,7 +5,7 @@ use alloc::{string::String, vec::Vec};
 use crate::{
     desired::{Claim, ClusterShape, NetworkAttachment, ResourceSpec, RunNodeGroupSpec},
     id::{ProviderName, ResourceId, ResourceName},
-    observed::{ClusterState, NodeRecord, ProviderMetadata},
+    observed::{ClusterState, NodeRecord},
     reconcile::explain::converged::group_converged,
     redact::Redacted,
 };
@@ -60,9 +60,8 @@ pub fn check_migration(
     let (spec, state) = (&group.spec, observed.group(&group.group));
     let attempts = || state.into_iter().flat_map(|it| it.records()).flat_map(|it| it.attempts());
     let volumes: Vec<_> = spec.volume_mounts().into_iter().map(|mount| mount.name).collect();
-    let reports_data = |one: &NodeRecord| {
-        one.stage.lease().is_some_and(|it| it.handle.get(ProviderMetadata::SLOT_DATA).is_some())
-    };
+    let reports_data =
+        |one: &NodeRecord| one.stage.lease().is_some_and(|it| it.handle.reports_data());
     let declared = shape.placement().providers_of(&group.group, spec);
     let mut sides = declared.iter().chain(attempts().map(|one| &one.spec.provider)).chain([to]);
     let unlisted = |name: &ProviderName| {

@@ -60,3 +60,18 @@ fn drain_keeps_update_limits_and_leaves_data_in_place() {
     world.expect(0, &["host", "drain", &first, "--yes"]);
     assert_eq!(running_on(&rig, &world, 2), ["store-0"]);
 }
+
+#[test]
+fn drain_refuses_data_that_only_a_script_names() {
+    let Some(rig) = Rig::start(2) else { return };
+    let world = rig.world(&(rig.provider("own") + &group("db", 1, STATELESS)));
+    world.expect(0, &["up", "--yes"]);
+    let first = Rig::address(1);
+    world.expect(0, &["host", "drain", &first, "--dry-run"]);
+    world.expect(0, &["exec", "db-0", "--", "sh", "-c", "touch \"${LEVELHEAD_DATA:?}/precious\""]);
+    let refused = world.expect(71, &["host", "drain", &first, "--yes"]);
+    assert!(refused.err.contains("has the data of db-0"), "{refused:?}");
+    assert_eq!(running_on(&rig, &world, 1), ["db-0"]);
+    world.expect(0, &["host", "drain", &first, "--abandon-data", "--yes"]);
+    assert_eq!(running_on(&rig, &world, 2), ["db-0"]);
+}
