@@ -6,7 +6,6 @@ use driver_protocol::{Change, Dollars, Edit, Refusal, RefusalCode, RefusalKind, 
 use reconciler_core::{
     cost::keeping_expiry,
     desired::{ClusterShape, Expiry},
-    id::GroupId,
     time::Timestamp,
 };
 
@@ -76,10 +75,21 @@ impl StateRef<'_> {
             return Err(with_hint(message, clear_command(true)));
         }
         let Edit::Counts { counts } = &change.edit else { return Ok(()) };
-        let expired = |name: &GroupId| Some((name.clone(), budget.expiry.groups.get(name)?.cause));
+
         let mut wanted = counts.iter().filter(|(_, count)| **count > 0);
-        let Some((name, cause)) = wanted.find_map(|(name, _)| expired(name)) else { return Ok(()) };
-        let message = format!("group `{name}` is expired: it reached {}", cause.as_str());
+        let first =
+            wanted.find_map(|(name, count)| Some((name, count, budget.expiry.groups.get(name)?)));
+        let Some((name, count, expired)) = first else { return Ok(()) };
+        let fewer = if *count < expired.count {
+            format!(
+                "; clearing brings back {} nodes, unless you scale it to 0 first",
+                expired.count
+            )
+        } else {
+            String::new()
+        };
+        let message =
+            format!("group `{name}` is expired: it reached {}{fewer}", expired.cause.as_str());
         Err(with_hint(message, clear_command(is_spent)))
     }
 }
