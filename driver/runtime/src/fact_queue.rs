@@ -5,7 +5,8 @@
 
 use std::time::Duration;
 
-use reconciler_core::{fold::Fact, id::ResourceId, resource::ResourceFact};
+use driver_controller::clock::millis;
+use reconciler_core::{fold::Fact, id::ResourceId, resource::ResourceFact, time::Millis};
 use tokio::time::Instant;
 
 /// How long progress may wait. It is too short for a person to notice.
@@ -18,7 +19,8 @@ const FACTS_MAX: usize = 1_000;
 /// Facts that are not folded yet, in order of arrival.
 #[derive(Debug)]
 pub(crate) struct FactQueue {
-    facts: Vec<Fact>,
+    /// An inspection comes with the time of its request.
+    facts: Vec<(Fact, Option<Instant>)>,
     resource_facts: Vec<(ResourceId, ResourceFact)>,
     due: Option<Instant>,
     /// The cause of the next pass, for the history.
@@ -70,12 +72,17 @@ impl FactQueue {
 
     /// Adds a fact that needs a pass now.
     pub(crate) fn push(&mut self, fact: Fact) {
-        self.add(fact, Instant::now());
+        self.add(fact, None, Instant::now());
+    }
+
+    /// Adds the result of an inspection. It needs a pass now.
+    pub(crate) fn push_inspection(&mut self, fact: Fact, asked_at: Option<Instant>) {
+        self.add(fact, asked_at, Instant::now());
     }
 
     /// Adds a fact that can wait to be batched with others.
     pub(crate) fn push_batched(&mut self, fact: Fact) {
-        self.add(fact, Instant::now() + BATCH_DELAY);
+        self.add(fact, None, Instant::now() + BATCH_DELAY);
     }
 
     /// Adds a fact about a volume, network or service. It needs a pass now.
@@ -89,8 +96,8 @@ impl FactQueue {
         std::mem::take(&mut self.resource_facts)
     }
 
-    fn add(&mut self, fact: Fact, due: Instant) {
-        self.facts.push(fact);
+    fn add(&mut self, fact: Fact, asked_at: Option<Instant>, due: Instant) {
+        self.facts.push((fact, asked_at));
         self.due = Some(self.due.map_or(due, |known| known.min(due)));
     }
 
@@ -107,8 +114,20 @@ impl FactQueue {
     pub(crate) fn take(&mut self) -> Vec<Fact> {
         let rest = self.facts.split_off(self.facts.len().min(FACTS_MAX));
         self.due = self.due.filter(|_| !rest.is_empty());
-        std::mem::replace(&mut self.facts, rest)
+        let oldest = std::mem::replace(&mut self.facts, rest);
+        oldest.into_iter().map(|(fact, asked_at)| with_age(fact, asked_at)).collect()
     }
+}
+
+/// Adds the age of an inspection to its visibility delay. An absence is judged when it is folded,
+/// and behind a slow provider or disk a new lease may have become visible since the request.
+pub(crate) fn with_age(mut fact: Fact, asked_at: Option<Instant>) -> Fact {
+    if let (Fact::Looked { visibility, .. }, Some(asked_at)) = (&mut fact, asked_at)
+        && *visibility > Millis::ZERO
+    {
+        *visibility = millis(Duration::from_millis(visibility.get()) + asked_at.elapsed());
+    }
+    fact
 }
 
 #[cfg(test)]

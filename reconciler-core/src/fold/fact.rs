@@ -155,7 +155,8 @@ pub enum Fact {
         attempt: AttemptId,
         /// The result.
         look: Inspection,
-        /// How long a new resource may stay invisible at this provider.
+        /// How long a new resource may stay invisible at this provider. Unless that is zero, add
+        /// the time since the inspection was requested.
         visibility: Millis,
         /// The value of `NodeRecord::idle_before` when the inspection was requested.
         idle: Option<SessionId>,

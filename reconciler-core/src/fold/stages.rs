@@ -75,7 +75,7 @@ pub(super) fn without_workload(stage: NodeStage) -> NodeStage {
 pub(super) fn lease_gone(f: &mut NodeUpdate<'_>, stage: NodeStage) {
     if f.record.is_releasing() {
         let job = f.record.job_mut();
-        (job.release, job.stop) = (Release::Done, None);
+        (job.release, job.stop, job.switched_at) = (Release::Done, None, f.now);
         f.record.hold = None;
     } else {
         f.enter(without_lease(stage));

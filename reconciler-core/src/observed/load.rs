@@ -79,10 +79,10 @@ impl ClusterState {
         reading: LoadReading,
         now: Timestamp,
     ) -> Option<LoadReading> {
-        let (group, settings) = desired.group(name).zip(desired.autoscale_in_force(name))?;
         let is_starting = self.awaits_first_node(name);
         let gauges = Arc::make_mut(&mut self.gauges);
         gauges.retain(|known, _| desired.autoscale_in_force(known).is_some());
+        let (group, settings) = desired.group(name).zip(desired.autoscale_in_force(name))?;
         let old = gauges.remove(name).filter(|old| old.is_current(group.count, settings, now));
         let previous = old.as_ref().map(|old| old.last.clone());
         let (began, since, mut peaks) =

@@ -212,10 +212,16 @@ impl<'a> Placer<'a> {
 
     /// True if the site at `location` has room only after the nodes that leave it are gone.
     pub(crate) fn is_crowded(&self, location: &Location) -> bool {
+        // A slot whose room was given away may be wanted again before its node is gone.
+        let is_being_left = || {
+            let groups = self.observed.groups().filter(|(_, it)| it.deleting() > 0);
+            let mut all = groups.flat_map(|(_, it)| it.records()).flat_map(|it| it.attempts());
+            all.any(|it| it.deletion.is_some() && it.spec.location().as_ref() == Some(location))
+        };
         self.shape.placement().site(location).is_some_and(|site| site.capacity.is_some())
             && self.with_books(|Books { usage, .. }| {
                 let account = usage.account(location);
-                usage.is_crowded(account)
+                usage.is_crowded(account) || (usage.is_overbooked(account) && is_being_left())
             })
     }
 }

@@ -194,6 +194,13 @@ impl<'a> Usage<'a> {
         })
     }
 
+    /// True if the slots that stay at a site need more than its capacity.
+    pub(super) fn is_overbooked(&self, account: Account) -> bool {
+        self.loads.get(account.own).is_some_and(|load| {
+            load.capacity.is_some_and(|it| it.lacks(&Demand::default(), &load.used).is_some())
+        })
+    }
+
     /// True if a site holds more than its capacity until the nodes that leave it are gone.
     pub(super) fn is_crowded(&self, account: Account) -> bool {
         self.loads.get(account.own).is_some_and(|load| {

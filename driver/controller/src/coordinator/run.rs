@@ -29,6 +29,10 @@ impl Controller {
     /// Empties the groups that have reached a limit, and returns the commit that journals that.
     pub fn expire_groups(&mut self, now: Timestamp) -> Option<Commit> {
         self.follow(RunRule::Expiry, now).into_iter().find_map(|decision| {
+            if let RunDecision::RetryCleanup(slot) = &decision {
+                // The record has changed outside a pass.
+                self.mark_unwritten(slot.clone());
+            }
             let RunDecision::Expire(expiration) = decision else { return None };
             Some(self.expire(&expiration, now))
         })

@@ -119,9 +119,13 @@ pub(crate) async fn inspect(
     {
         sites.locate(attempt, site);
     }
+    let asked_at = tokio::time::Instant::now();
     let look = provider.inspect(options.uuid, &slot, attempt, record.stage.lease()).await;
     let look = options.secrets.redact_inspection(&slot.group, look);
-    Fact::Looked { slot, attempt, look, visibility, idle }
+    crate::fact_queue::with_age(
+        Fact::Looked { slot, attempt, look, visibility, idle },
+        Some(asked_at),
+    )
 }
 
 /// Sends each of `requests` to its provider.

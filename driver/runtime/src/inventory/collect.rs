@@ -35,8 +35,8 @@ pub(crate) struct Inventory {
     /// The standby provider, until the run uses it.
     unused: Option<ProviderName>,
     /// The attempts that are being inspected. Each maps to the session that its record was idle
-    /// before when the inspection was requested.
-    inspections: BTreeMap<(LogicalNodeId, AttemptId), Option<SessionId>>,
+    /// before when the inspection was requested, and to that time.
+    inspections: BTreeMap<(LogicalNodeId, AttemptId), (Option<SessionId>, Instant)>,
     /// True if a listing has arrived since the last pass.
     listed: bool,
     warnings: Warnings,
@@ -143,13 +143,14 @@ impl Inventory {
         target: (LogicalNodeId, AttemptId),
         look: Inspection,
     ) {
-        let idle = self.inspections.remove(&target).flatten();
+        let (idle, asked_at) = self.inspections.remove(&target).unzip();
         let (slot, attempt) = target;
         self.listings.note_inspected(attempt);
         let visibility =
             cx.controller.providers().visibility(cx.controller.cluster(), &slot, attempt);
         cx.facts.set_trigger("look");
-        cx.facts.push(Fact::Looked { slot, attempt, look, visibility, idle });
+        let fact = Fact::Looked { slot, attempt, look, visibility, idle: idle.flatten() };
+        cx.facts.push_inspection(fact, asked_at);
     }
 
     /// Lists every provider now.
@@ -210,7 +211,7 @@ impl Inventory {
             cx.controller.cluster().record(slot).and_then(|record| record.of_attempt(attempt));
         let Some(record) = record else { return };
         if let Entry::Vacant(entry) = self.inspections.entry((slot.clone(), attempt)) {
-            entry.insert(record.idle_before());
+            entry.insert((record.idle_before(), Instant::now()));
             let provider = record.spec.provider.clone();
             let lease = record.stage.lease().cloned();
             if lease.is_none()

@@ -20,7 +20,7 @@ use crate::{
     },
     hold::{HoldCode, forbids_everything},
     id::{AttemptId, GroupId, LogicalNodeId, ProviderName},
-    observed::{ClusterState, GroupState, NodeRecord, NodeStage},
+    observed::{ClusterState, GroupState, NodeRecord, NodeStage, node::job::Release},
     redact::{Redacted, identifier},
     time::{Millis, Timestamp},
 };
@@ -49,6 +49,7 @@ impl ClusterState {
                     let suspected = needs_check.contains(&lease.slot.group);
                     let has_files = lease.lease.handle.has_files();
                     self.seen(one, lease, round, suspected, now);
+                    self.release_again(one, round, now);
                     if has_files {
                         self.note_files(one, now);
                     }
@@ -183,6 +184,17 @@ impl ClusterState {
             let seen = fold_inspection(f, inspection, Millis::ZERO);
             if suspected && suspect(f) == Verdict::Applied { Verdict::Applied } else { seen }
         });
+    }
+
+    /// Repeats the release of a completed job whose machine is listed again, as after a late create.
+    fn release_again(&mut self, record: &NodeRecord, round: &ListingContext, now: Timestamp) {
+        let job = record.job().filter(|_| record.is_released() && record.is_completed());
+        if job.is_some_and(|job| round.asked_at.since(job.switched_at) > round.grace) {
+            let _due = self.with(&record.slot, record.attempt, now, |f| {
+                f.record.job_mut().release = Release::Due;
+                Verdict::Applied
+            });
+        }
     }
 
     /// Records that the data directory of `record` has files, which a surge would leave behind.

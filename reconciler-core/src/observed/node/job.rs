@@ -36,7 +36,7 @@ pub struct JobFacts {
     pub kept_until: Option<Timestamp>,
     pub(crate) release: Release,
     pub(crate) stop: Option<Stop>,
-    /// When the driver last stopped or started the machine. Older listings say nothing about that.
+    /// When the driver last stopped, started or released the machine. Older listings do not show that.
     pub(crate) switched_at: Timestamp,
     /// When the machine destroys itself.
     pub(crate) destroys_at: Option<Timestamp>,

@@ -7,6 +7,7 @@ use alloc::vec::Vec;
 
 use crate::{
     id::LogicalNodeId,
+    limits,
     observed::{ClusterState, NodeRecord, NodeStage},
     time::{Millis, Timestamp},
 };
@@ -47,7 +48,8 @@ fn postpone(record: &mut NodeRecord, gap: Millis, updating: bool, now: Timestamp
     if let Some(second) = &mut record.second {
         postpone(&mut second.record, gap, updating, now);
     }
-    let end = |at: &mut Timestamp| *at = at.after(gap);
+    // A stall during an outage of the journal is skipped twice.
+    let end = |at: &mut Timestamp, length| *at = at.after(gap).min(now.after(length)).max(*at);
     let start = |at: &mut Timestamp| *at = at.after(gap).min(now).max(*at);
     // An observation window counts from when the node became ready. One that was over before the
     // gap stays over.
@@ -58,11 +60,13 @@ fn postpone(record: &mut NodeRecord, gap: Millis, updating: bool, now: Timestamp
     match &mut record.stage {
         NodeStage::LeaseCreated { endpoint: None, probe_at, .. } => {
             start(&mut record.since);
-            probe_at.iter_mut().for_each(end);
+            if let Some(at) = probe_at {
+                end(at, limits::ENDPOINT_PROBE);
+            }
         }
         NodeStage::BootstrapRunning { settle_at, .. } => {
             start(&mut record.since);
-            end(settle_at);
+            end(settle_at, record.policy.settle);
         }
         NodeStage::HandedOff { member, .. } | NodeStage::Dormant { member, .. } if observed => {
             start(&mut member.ready_at);
@@ -81,7 +85,7 @@ fn postpone(record: &mut NodeRecord, gap: Millis, updating: bool, now: Timestamp
         | NodeStage::Destroyed { .. } => {}
     }
     if let Some(pending) = &mut record.pending {
-        end(&mut pending.deadline);
+        end(&mut pending.deadline, pending.command.timeout(&record.policy));
     }
     // Absence is proven by two observations some time apart, and that time must really have passed.
     record.missing_since.iter_mut().for_each(start);

@@ -53,6 +53,11 @@ pub fn resource_demand<'a>(
         return ResourceDemand::new(wanted, in_use);
     }
     let mut in_use = false;
+    // An empty group may get nodes again, and only the record still has the spec of its network.
+    if !desired.origin().down && !record.holds_data() && desired.groups().any(|it| lists(&it.spec))
+    {
+        return ResourceDemand::new(Some(&record.spec), true);
+    }
     for group in desired.groups().filter(|group| group.count > 0) {
         let prior = observed.rollout(&group.group).and_then(|rollout| rollout.prior.as_ref());
         let for_rollback = prior.is_some_and(|prior| lists(&prior.spec));

@@ -119,14 +119,22 @@ fn new_attempts<'a>(
     records.flat_map(|record| record.attempts()).filter(|one| one.revision == wanted.revision)
 }
 
+/// The health check of an image is a probe that the file does not show.
+fn is_probed(record: &NodeRecord) -> bool {
+    ProbeKind::ALL.into_iter().any(|kind| record.has_probe(kind))
+}
+
+/// True if a new node counts for the trial. One that is being restarted has its trial afterwards.
+fn is_tried(record: &NodeRecord) -> bool {
+    record.is_ready() && (!record.is_stopping() || is_probed(record))
+}
+
 /// The trial, unless a node has passed it.
 fn trial(state: &GroupState, wanted: &RunNodeGroupSpec, now: Timestamp) -> Option<Trial> {
     let mut first: Option<Timestamp> = None;
-    for one in new_attempts(state, wanted).filter(|one| one.is_ready()) {
-        // The health check of an image is a probe that the file does not show.
-        let is_probed = ProbeKind::ALL.into_iter().any(|kind| one.has_probe(kind));
+    for one in new_attempts(state, wanted).filter(|one| is_tried(one)) {
         let ends = one.running_since().map(|since| since.after(TRIAL));
-        let ends = ends.filter(|at| *at > now && !is_probed)?;
+        let ends = ends.filter(|at| *at > now && !is_probed(one))?;
         first = Some(first.map_or(ends, |first| first.min(ends)));
     }
     Some(Trial { ends: first })
@@ -150,7 +158,7 @@ fn begun(state: &GroupState, wanted: &RunNodeGroupSpec, with_unplaced: bool) -> 
 
 /// The slots to decide again when the trial ends. No timer of their records covers that.
 pub(crate) fn on_trial(state: &GroupState, wanted: &RunNodeGroupSpec) -> Vec<LogicalNodeId> {
-    let ready = new_attempts(state, wanted).filter(|one| one.is_ready());
+    let ready = new_attempts(state, wanted).filter(|one| is_tried(one));
     ready.map(|one| one.slot.clone()).collect()
 }
 

@@ -14,6 +14,10 @@ use super::{
 
 const TRIAL_MS: u64 = 5_000;
 
+fn is_probed(record: &NodeRecord) -> bool {
+    ProbeKind::ALL.into_iter().any(|kind| record.has_probe(kind))
+}
+
 /// When a ready node passes the trial. `None` if it needs no more time for that.
 fn passes_at(record: &NodeRecord) -> Option<Timestamp> {
     let (NodeStage::HandedOff { member, .. } | NodeStage::Dormant { member, completed: None, .. }) =
@@ -21,10 +25,9 @@ fn passes_at(record: &NodeRecord) -> Option<Timestamp> {
     else {
         return None;
     };
-    let is_probed = ProbeKind::ALL.into_iter().any(|kind| record.has_probe(kind));
     let settle = if record.spec.join == JoinMode::Probe { 0 } else { record.policy.settle.get() };
     let started = member.joined_at.as_millis().saturating_sub(settle);
-    (!is_probed && !record.is_stopping()).then(|| Timestamp::from_millis(started + TRIAL_MS))
+    (!is_probed(record)).then(|| Timestamp::from_millis(started + TRIAL_MS))
 }
 
 impl<'a> GroupView<'a> {
@@ -54,7 +57,8 @@ impl<'a> GroupView<'a> {
         let new = attempts.filter(|r| r.slot.index < spec.count && r.revision == spec.revision);
         let open =
             |r: &NodeRecord| Some((r.slot.clone(), passes_at(r).filter(|at| *at > self.now)?));
-        new.filter(|record| serves(record)).map(open).collect()
+        let restarts = |record: &NodeRecord| record.is_stopping() && !is_probed(record);
+        new.filter(|record| serves(record) && !restarts(record)).map(open).collect()
     }
 
     pub(super) fn trial_ends(&self) -> Option<Timestamp> {

@@ -210,7 +210,10 @@ impl<'a> Hosts<'a> {
         }
         let here = here?;
         let is_over = self.count(|one| one.at == here) > self.capacity(&here)?;
-        let will_ease = self.count(|one| one.at == here && one.leaves) > 0;
+        let goes =
+            |one: &NodeRecord| is_deleting(one) && one.spec.location().as_ref() == Some(&here);
+        let will_ease =
+            self.count(|one| one.at == here && one.leaves) > 0 || attempts(self.state).any(goes);
         (is_over && will_ease).then(|| awaits(Cause::Crowded(here), None))
     }
 }
