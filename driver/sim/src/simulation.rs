@@ -12,7 +12,7 @@ use driver_runtime::event_loop::EventLoop;
 use reconciler_core::{
     effect::ExitStatus,
     observed::ClusterState,
-    reconcile::{WaitsFor, resource_outlook, standing},
+    reconcile::{Rule, WaitsFor, Why, outlook, resource_outlook, standing},
     time::Timestamp,
 };
 use tokio::{sync::mpsc::UnboundedSender, time::Instant};
@@ -93,6 +93,12 @@ impl RunStatus {
         let plan = reconciler_core::reconcile::reconcile(cluster, shape, wall);
         let resources = resource_outlook(cluster, shape, wall).into_iter();
         let blocked = resources.filter(|one| one.waits_for != WaitsFor::Itself);
+        // The count of gated groups leaves out updates and reruns.
+        let is_gated = quiescent
+            && outlook(cluster, shape, &plan, wall)
+                .outstanding
+                .iter()
+                .any(|one| matches!(one.why, Why::Rung(Rule::Gate(_))) && one.way_out.is_some());
         Self {
             at: 0,
             blocked: blocked.map(|one| format!("{}: {}", one.id, one.why)).collect(),
@@ -102,7 +108,7 @@ impl RunStatus {
             held: held(cluster),
             paused: paused.map(|(group, _)| group.to_string()).collect(),
             off: off.map(|group| group.group.to_string()).collect(),
-            gated: standing(cluster, shape).gated,
+            gated: standing(cluster, shape).gated.max(is_gated.into()),
             orphans: orphans.map(|(_, orphan)| orphan.lease.id.to_string()).collect(),
             reasons: plan.reasons.iter().map(|(slot, why)| format!("{slot}: {why}")).collect(),
         }

@@ -82,6 +82,8 @@ pub enum Defect {
     PortIgnored,
     /// A default surge is taken for one that the user asked for.
     FilesIgnored,
+    /// A provider does not report the files of a node.
+    FilesUnreported,
 }
 
 impl Defect {
@@ -117,6 +119,7 @@ impl Defect {
             Self::CanaryIgnored => "canary-pauses",
             Self::PortIgnored => "port-once-per-host",
             Self::FilesIgnored => "no-surge-over-data",
+            Self::FilesUnreported => "stays-with-files",
         }
     }
 }

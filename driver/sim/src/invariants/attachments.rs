@@ -10,6 +10,7 @@ use reconciler_core::{
 use super::{
     commits::each,
     registry::{CheckResult, unless},
+    truth::commands_of,
 };
 use crate::{scenario::event::Event, simulation::Simulation};
 
@@ -76,7 +77,8 @@ pub(crate) fn data_kept(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let had_deletion = |id: &ResourceId| {
         written.resources.iter().any(|before| before.id == *id && before.deletion.is_some())
     };
-    let by_operator = written.commit.used_plan.is_some() && !sim.requests.is_empty();
+    let by_operator =
+        written.commit.used_plan.is_some() && commands_of(sim, written).next().is_some();
     sim.disk.recovered_resources().iter().try_for_each(|record| {
         unless(record.deletion.is_some() && !had_deletion(&record.id) && !by_operator, || {
             format!("no operator confirmed the deletion of {}", record.id)
@@ -94,6 +96,21 @@ pub(crate) fn no_surge_over_data(sim: &Simulation, event: &Event<'_>) -> CheckRe
         let is_update =
             record.attempts().any(|it| it.revision != record.revision && it.deletion.is_none());
         unless(stays && is_update, || format!("the successor of {slot} starts without its files"))
+    })
+}
+
+pub(crate) fn stays_with_files(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    each(event, |slot, before, after| {
+        let has_files = sim.setup().is_some_and(|setup| setup.has_files(slot));
+        let Some((old, new)) = before.zip(after).filter(|_| has_files) else { return Ok(()) };
+        let has_run = sim.truth.lives.get(&old.attempt.uuid).is_some_and(|life| life.has_run);
+        let Some(host) = old.spec.site().filter(|_| has_run) else { return Ok(()) };
+        let mut successors = new
+            .attempts()
+            .filter(|it| old.of_attempt(it.attempt).is_none() && it.deletion.is_none());
+        unless(successors.any(|it| it.spec.site().is_some_and(|other| other != host)), || {
+            format!("{slot} leaves its files on {host}")
+        })
     })
 }
 

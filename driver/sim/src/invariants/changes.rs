@@ -10,7 +10,7 @@ use reconciler_core::{
 use super::{
     commits::each,
     registry::{CheckResult, unless},
-    truth::{Life, healthy},
+    truth::{Life, commands_of, healthy},
 };
 use crate::{
     scenario::{event::Event, model::Input, script::Command},
@@ -31,13 +31,16 @@ pub(crate) fn disrupts_in_window(sim: &Simulation, event: &Event<'_>) -> CheckRe
     let Some((start, length)) = sim.setup().and_then(|setup| setup.window) else { return Ok(()) };
     let minute = written.commit.at.as_millis() / 60_000;
     let is_open = (FIRST_MINUTE + start..FIRST_MINUTE + start + length).contains(&minute);
-    let is_rollback = matches!(
-        sim.requests.front(),
-        Some(Command::Plain(Input::Rollback(_)) | Command::Restore(_))
-    );
+
+    let may_disrupt = commands_of(sim, written).any(|it| {
+        matches!(
+            it,
+            Command::Plain(Input::Rollback(_)) | Command::Restore(_) | Command::Override(_)
+        )
+    });
     let is_exempt = row.source == ShapeSource::Driver
         || super::autoscale::decision(sim, written).is_some()
-        || (row.source == ShapeSource::Cli && (is_rollback || sim.overrides_maintenance()));
+        || (row.source == ShapeSource::Cli && (may_disrupt || sim.overrides_maintenance()));
     let lives = sim.disk.records().filter_map(|record| healthy(sim, record.attempt.uuid));
     // The node of a one-off command goes when that has ended, at any time.
     let mut protected = lives.filter(|life| !is_open && !is_exempt && !life.spec.is_one_off());

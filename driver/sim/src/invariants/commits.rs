@@ -82,7 +82,9 @@ pub(crate) fn backoff_kept(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let wall = sim.wall();
     each(event, |slot, before, after| {
         let (Some(before), Some(after)) = (before, after) else { return Ok(()) };
-        let (was, is) = (&before.backoff, &after.backoff);
+        // A promoted candidate has a backoff of its own.
+        let (was, is) =
+            (&before.of_attempt(after.attempt).unwrap_or(before).backoff, &after.backoff);
         let Some(due) = was.not_before.filter(|due| *due > wall) else { return Ok(()) };
         let nearer = is.not_before.is_none_or(|now| now < due);
         unless(nearer && is.failures >= was.failures, || {
@@ -217,10 +219,21 @@ fn opened(
     condition: GateCondition,
 ) -> (u32, u32) {
     let want = shape.group(on).map_or(0, |group| group.count);
-    let there = |record: &NodeRecord| match condition {
+    let meets = |record: &NodeRecord| match condition {
         GateCondition::Started => record.is_started(),
         GateCondition::Ready => record.is_ready(),
         GateCondition::Completed => record.is_completed(),
+    };
+    // A node can meet the condition and begin to go in one pass, which decides all slots at once.
+    let there = |record: &NodeRecord| {
+        let old = written.before.get(&record.slot).and_then(Option::as_deref);
+        let begins_to_go = record.deletion.is_some() && old.is_some_and(|it| it.deletion.is_none());
+        meets(record)
+            || (begins_to_go && {
+                let mut as_decided = record.clone();
+                as_decided.deletion = None;
+                meets(&as_decided)
+            })
     };
     let before = written.all.iter().map(AsRef::as_ref);
     let after = sim.disk.records().map(AsRef::as_ref);

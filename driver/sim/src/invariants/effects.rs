@@ -163,7 +163,8 @@ pub(crate) fn one_lease(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let shape = sim.disk.shape().map(|row| &row.shape);
     let group = shape.and_then(|shape| shape.group(&call.slot.group));
     // The count may have dropped to zero since the intent was written.
-    let surges = group.is_some_and(|group| group.policy.update.surge(group.count.max(1)) > 0);
+    let surges = group.is_some_and(|group| group.policy.update.surge(group.count.max(1)) > 0)
+        || sim.history.surging.contains(&call.step);
     unless(mine > 1 + usize::from(surges), || format!("{} has {mine} leases", call.slot))
 }
 
@@ -171,8 +172,13 @@ pub(crate) fn within_count(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Some(call) = created(sim, event) else { return Ok(()) };
     let leases = sim.resources.leases.values();
     let of_group = leases.filter(|t| t.slot.group == call.slot.group && sim.truth.counts(t));
-    // The count may have changed since the intent was written, so allow the larger limit.
-    let then = sim.history.bounds.get(&call.step).copied().unwrap_or(0);
+    // The count may have changed since the intent was written, so allow the largest limit.
+    let since = sim
+        .history
+        .intents
+        .iter()
+        .filter(|it| it.step >= call.step && it.slot.group == call.slot.group);
+    let then = since.filter_map(|it| sim.history.bounds.get(&it.step)).copied().max().unwrap_or(0);
     let shape = sim.disk.shape().map(|row| &row.shape);
     let group = shape.and_then(|shape| shape.group(&call.slot.group));
     let now = group.map_or(0, |g| g.count + g.policy.update.surge(g.count));

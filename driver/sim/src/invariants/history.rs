@@ -69,6 +69,8 @@ pub(crate) struct History {
     pub(crate) open: BTreeMap<Uuid, BTreeSet<StepId>>,
     /// The size limit of the group when each step was journaled.
     pub(crate) bounds: BTreeMap<StepId, u32>,
+    /// The steps whose group allowed a surge when they were journaled.
+    pub(crate) surging: BTreeSet<StepId>,
     /// Every intent, in order.
     pub(crate) intents: Vec<Intent>,
     /// The highest attempt number of each slot for which a lease was requested.
@@ -177,6 +179,9 @@ impl History {
             let group = shape.and_then(|shape| shape.group(&intent.slot.group));
             let most = group.map_or(0, |g| g.count + g.policy.update.surge(g.count));
             self.bounds.insert(intent.step, most);
+            if group.is_some_and(|g| most > g.count) {
+                self.surging.insert(intent.step);
+            }
             self.intents.push(intent.clone());
         }
         for step in commit.steps.iter().filter(|step| step.finished_at.is_some()) {

@@ -195,13 +195,21 @@ fn lift_limits(sim: &mut Simulation, round: u32) {
     let hosts = HOSTS.into_iter().filter(|_| setup.host_nodes.is_some());
     let mut commands: Vec<_> = hosts.map(|(host, _)| Command::Uncordon(host.to_owned())).collect();
     commands.extend([Command::Up, Command::ClearExpiry]);
+    let expired =
+        sim.disk.shape().map(|row| row.shape.budget().expiry.groups.clone()).unwrap_or_default();
     sim.edit_config(|config| {
         let setup = &mut config.setup;
         (setup.max_per_hour, setup.max_total, setup.ttl) = (None, None, None);
         for (group, _) in &mut config.groups {
             if is_last_resort || setup.writer.as_ref() == Some(&group.name) {
                 group.count = group.count.min(1);
-                commands.insert(0, Command::Plain(Input::Scale(group.name.clone(), group.count)));
+                let scale = |count| Command::Plain(Input::Scale(group.name.clone(), count));
+                if expired.keys().any(|name| name.as_str() == group.name) {
+                    commands.insert(0, scale(0));
+                    commands.push(scale(group.count));
+                } else {
+                    commands.insert(0, scale(group.count));
+                }
             }
         }
     });

@@ -1,6 +1,10 @@
 //! Invariants of where nodes run: capacities, fixed ports, labels, unreachable and closed hosts, and volumes.
 
-use reconciler_core::{desired::GroupKind, effect::CommandKind, id::GroupId};
+use reconciler_core::{
+    desired::GroupKind,
+    effect::CommandKind,
+    id::{GroupId, LogicalNodeId},
+};
 
 use super::{
     effects::created,
@@ -29,6 +33,10 @@ fn original(group: &GroupId) -> Option<&str> {
 fn is_writer(sim: &Simulation, group: &GroupId) -> bool {
     let name = original(group).unwrap_or(group.as_str());
     sim.setup().is_some_and(|setup| setup.writer.as_deref() == Some(name))
+}
+
+fn has_data(sim: &Simulation, slot: &LogicalNodeId) -> bool {
+    is_writer(sim, &slot.group) || sim.setup().is_some_and(|setup| setup.has_files(slot))
 }
 
 pub(crate) fn one_off_removed(sim: &Simulation, event: &Event<'_>) -> CheckResult {
@@ -101,7 +109,7 @@ pub(crate) fn closed_host_unused(sim: &Simulation, event: &Event<'_>) -> CheckRe
         let Some(host) = host.filter(|host| sim.truth.closed.contains_key(*host)) else {
             return Ok(());
         };
-        unless(!is_writer(sim, &intent.slot.group), || {
+        unless(!has_data(sim, &intent.slot), || {
             format!("{} goes to the closed host {host}", intent.slot)
         })
     })
@@ -111,8 +119,8 @@ pub(crate) fn drained_host_empty(sim: &Simulation, event: &Event<'_>) -> CheckRe
     let Event::Settled { driver } = event else { return Ok(()) };
     sim.resources.leases.values().filter(|it| it.runs()).try_for_each(|lease| {
         let group = driver.controller().shape().group(&lease.slot.group);
-        let stays = is_writer(sim, &lease.slot.group)
-            || group.is_some_and(|it| it.policy.kind == GroupKind::Job);
+        let stays =
+            has_data(sim, &lease.slot) || group.is_some_and(|it| it.policy.kind == GroupKind::Job);
         let host = lease.host().filter(|host| !stays && sim.truth.closed.get(*host) == Some(&true));
         host.map_or(Ok(()), |host| {
             Err(format!("{} still runs on the drained host {host}", lease.slot))

@@ -156,8 +156,9 @@ fn differs(known: Option<&Shared<NodeRecord>>, stored: Option<&Shared<NodeRecord
     };
     let fields = |record| serde_json::to_value(record).unwrap_or_default();
     let (one, other) = (fields(known.as_ref()), fields(stored.as_ref()));
-    let names = one.as_object().into_iter().flatten().map(|(name, _)| name);
-    let differing = names.filter(|name| one.get(name) != other.get(name));
+    let names = [&one, &other].into_iter().filter_map(|it| it.as_object()).flat_map(|it| it.keys());
+    let names: std::collections::BTreeSet<_> = names.collect();
+    let differing = names.into_iter().filter(|name| one.get(name) != other.get(name));
     let texts = differing.map(|name| format!("{name}: {} / {}", one[name], other[name]));
     let texts: Vec<String> = texts.collect();
     format!("{} differs between memory and the journal: {}", known.slot, texts.join("; "))

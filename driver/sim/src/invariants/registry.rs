@@ -178,7 +178,7 @@ pub const INVARIANTS: [Invariant; 25] = [
 ];
 
 /// The invariants of volumes and networks. The length of [`INVARIANTS`] is part of its released type.
-const OF_RESOURCES: [Invariant; 7] = [
+const OF_RESOURCES: [Invariant; 8] = [
     invariant(
         "resource-intent-first",
         "durability",
@@ -214,6 +214,12 @@ const OF_RESOURCES: [Invariant; 7] = [
         "ownership",
         "a default surge never replaces a node that has files in its data",
         attachments::no_surge_over_data,
+    ),
+    invariant(
+        "stays-with-files",
+        "ownership",
+        "a node that has files in its data does not move to another host",
+        attachments::stays_with_files,
     ),
     invariant(
         "resources-accounted",

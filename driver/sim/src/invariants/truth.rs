@@ -115,6 +115,8 @@ pub(crate) struct Truth {
     pub(crate) last_settled: Option<Generation>,
     /// The generation in which the run had settled before its last failover.
     pub(crate) settled_at: Option<Generation>,
+    /// The last command that was answered before it could be stored, with the generation then.
+    pub(crate) unstored: Option<(Generation, Command)>,
 }
 
 /// A node that gets traffic.
@@ -193,6 +195,10 @@ pub(crate) fn healthy(sim: &Simulation, attempt: Uuid) -> Option<&Life> {
 
 /// Records an effect that was applied.
 pub(crate) fn applied(sim: &mut Simulation, call: &Call, is_new: bool) {
+    if call.deadline < sim.now() {
+        // A late effect unsettles the run, also after its failover.
+        sim.truth.settled_at = None;
+    }
     let is_faked = sim.defect == Some(Defect::StartFaked) && call.provider == RENTED;
     if call.kind == CommandKind::StartBootstrap && !is_faked {
         let now = sim.now();
@@ -262,6 +268,16 @@ pub(crate) fn sent(sim: &mut Simulation, command: &Command) {
     } else if let Command::Cordon(host) = command {
         sim.truth.closed.entry(host.clone()).and_modify(|is_drained| *is_drained = false);
     }
+}
+
+/// The operator's commands that a commit may come from.
+pub(crate) fn commands_of<'a>(
+    sim: &'a Simulation,
+    written: &Written<'_>,
+) -> impl Iterator<Item = &'a Command> {
+    let before = written.shape.map(|shape| shape.generation);
+    let unstored = sim.truth.unstored.as_ref().filter(|(from, _)| Some(*from) == before);
+    sim.requests.front().into_iter().chain(unstored.map(|(_, command)| command))
 }
 
 /// Records that the command in progress was confirmed.

@@ -146,10 +146,12 @@ impl SharedSim {
             let now = sim.now();
             let Some(call) = sim.history.calls.get_mut(at) else { return };
             call.answered = true;
+            // A successor learns nothing from the answer to an earlier driver.
+            let is_current = call.process + 1 == sim.processes.len();
             let (attempt, slot, kind) = (call.attempt.uuid, call.slot.clone(), call.kind);
             let Err(failure) = result else { return };
             sim.history.causes.insert(attempt);
-            if failure.certainty == Certainty::Ambiguous {
+            if failure.certainty == Certainty::Ambiguous && is_current {
                 sim.history.doubt(attempt, now);
             }
             let (class, certainty) = (failure.class, failure.certainty);

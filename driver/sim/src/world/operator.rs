@@ -132,6 +132,12 @@ impl Operator {
         if refusal.code == RefusalCode::OutcomeUnknown && refusal.kind == RefusalKind::Unavailable {
             return;
         }
+        if refusal.code == RefusalCode::OutcomeUnknown {
+            self.shared.with(|sim| {
+                let generation = sim.disk.shape().map(|row| row.shape.generation);
+                sim.truth.unstored = generation.zip(sim.requests.front().cloned());
+            });
+        }
         self.tries += 1;
         if refusal.kind == RefusalKind::Stale && self.tries < TRIES {
             return;

@@ -94,8 +94,10 @@ impl SimProvider {
                 facts.insert(ProviderMetadata::RESTARTS_IN_PLACE.into(), "2".into());
             }
         }
-        let has_files =
-            self.shared.with(|sim| sim.setup().is_some_and(|it| it.has_files(&request.slot)));
+        let has_files = self.shared.with(|sim| {
+            sim.defect != Some(Defect::FilesUnreported)
+                && sim.setup().is_some_and(|it| it.has_files(&request.slot))
+        });
         let handle = ProviderMetadata::new(facts);
         if has_files { handle.with_files() } else { handle }
     }

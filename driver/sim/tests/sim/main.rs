@@ -4,4 +4,5 @@ mod bugs;
 mod handover;
 mod scripts;
 mod seeds;
+mod stories;
 mod text;

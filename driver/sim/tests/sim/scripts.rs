@@ -79,6 +79,19 @@ fn a_default_surge_spares_the_nodes_with_files() {
 }
 
 #[test]
+fn a_node_stays_with_its_files() {
+    let group = json!({"provider": "own", "count": 2});
+    let setup = json!({"keeps-files": "web", "host-nodes": 2, "replace-after": 20});
+    let outage = json!([[20, {"host-down": "b"}], [120, {"host-up": "b"}]]);
+    for steps in [outage, json!([[20, {"command": {"drain": "b"}}]])] {
+        assert_found("files-unreported", script(&group, &setup, &steps));
+    }
+    let outcome =
+        play(&script(&group, &setup, &json!([[20, {"command": {"migrate": ["web", "strict"]}}]])));
+    assert!(outcome.trace.contains("slot data"), "{}", outcome.trace);
+}
+
+#[test]
 fn an_update_that_cannot_surge_past_an_orphan_waits_instead_of_failing() {
     let setup = json!({"keeps-files": "web", "autoscale": ["web", 6]});
     let steps =

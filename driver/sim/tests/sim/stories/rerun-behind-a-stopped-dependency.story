@@ -1,0 +1,3 @@
+{"story":1,"seed":12815,"bug":null,"groups":[{"name":"app","count":1,"provider":"lax","kind":"service","surge":1,"after":null},{"name":"web","count":1,"provider":"lax","kind":"job","surge":1,"after":["app","started"]}]}
+{"at":116235,"input":{"stop":"app"}}
+{"at":231830,"input":{"restart":"web"}}
