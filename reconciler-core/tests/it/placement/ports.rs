@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 use reconciler_core::{
-    desired::{ClusterShape, SiteMark},
+    desired::{ClusterShape, SiteMark, UpdateMode},
     reconcile::standing,
 };
 
@@ -148,6 +148,26 @@ fn a_host_that_two_providers_list_has_the_port_once() {
     assert_eq!(fleet.layout(), "a -");
 }
 
+#[test]
+fn groups_that_exchange_ports_are_blocked_by_their_budgets_until_one_is_recreated() {
+    let other = |group, count| Group::new(group, count).on_port("81:80");
+    let mut fleet = Fleet::up(HOSTS, &[fixed("api", 2), other("web", 2)]);
+    let exchanged = fleet.target(&file(HOSTS, &[other("api", 2), fixed("web", 3)]));
+    assert!(!fleet.plan(&exchanged).0.blocked.is_empty());
+
+    let recreated = other("api", 2).with(|it| it.policy.update.mode = UpdateMode::Recreate);
+    fleet.apply(&file(HOSTS, &[recreated, fixed("web", 3)]));
+    assert!(is_converged(&fleet));
+}
+
+/// True if each group wants the port that the other has.
+fn exchanges_ports(before: &ClusterShape, after: &ClusterShape) -> bool {
+    let ports = |shape: &ClusterShape| -> Vec<_> {
+        shape.groups().map(|group| group.spec.fixed_ports()).filter(|it| !it.is_empty()).collect()
+    };
+    matches!((&ports(before)[..], &ports(after)[..]), ([a, b], [c, d]) if a != b && a == d && b == c)
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(40))]
 
@@ -161,7 +181,9 @@ proptest! {
                 updated(Group::new(name, count).on_port([PORT, "81:80", "auto"][port]), version)
             };
             let target = fleet.target(&file(HOSTS, &[group("api", api), group("web", web)]));
-            if fleet.plan(&target).1.unplaced.is_empty() {
+            let (plan, forecast) = fleet.plan(&target);
+            let is_blocked = exchanges_ports(&fleet.shape, &target) && !plan.blocked.is_empty();
+            if forecast.unplaced.is_empty() && !is_blocked {
                 fleet.change(target);
                 let slots: Vec<_> = fleet.records().map(|it| fleet.explain(&it.slot.to_string())).collect();
                 prop_assert!(is_converged(&fleet), "{}", slots.join("\n"));
