@@ -2,7 +2,7 @@
 //!
 //! Such a slot has a lease only during a run. Between runs it has no record, or a destroyed one
 //! that keeps its attempt numbers and with them its logs apart. An attempt belongs to the run
-//! whose number is its round, and keeps its revision until that run ends.
+//! whose number is its round, and once the run has begun it keeps its revision until the end.
 
 use alloc::sync::Arc;
 
@@ -55,10 +55,29 @@ pub(super) fn need(
         let reason = if has_failed { DeleteReason::Failed } else { DeleteReason::Rerun };
         return Need::Decided(Decision::Move(Transition::BeginDelete(reason)));
     }
+    if is_current && record.revision != wanted.revision && !has_begun(record.round, group) {
+        // The run may have waited for the very fix that the new revision brings.
+        if record.is_destroyed() {
+            return Need::Rules(in_round(wanted, record.round));
+        }
+        if record.deletion.is_none() {
+            return Need::Decided(Decision::Move(Transition::BeginDelete(DeleteReason::Replaced)));
+        }
+    }
     Need::Rules(RunNodeGroupSpec {
         spec: record.spec.declared(),
         revision: record.revision,
         policy: replace::policy_for(record, wanted),
         ..in_round(wanted, record.round)
+    })
+}
+
+/// True if a node of the run with the number `round` has, or may have had, a lease.
+fn has_begun(round: u32, group: &GroupContext<'_>) -> bool {
+    let records = group.observed.group(&group.name).into_iter().flat_map(|seen| seen.records());
+    records.filter(|record| record.round == round).any(|record| {
+        let has_none =
+            matches!(record.stage, NodeStage::New | NodeStage::Destroyed { failure: None, .. });
+        !has_none || record.is_open() || record.backoff.failures > 0
     })
 }
