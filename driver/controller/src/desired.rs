@@ -152,10 +152,12 @@ impl Desired {
 
     /// Copies the failed updates that `edit` does not resolve to `target`.
     fn keeping_failed_updates(&self, edit: &Edit, target: ClusterShape) -> ClusterShape {
-        let is_file = matches!(edit, Edit::File { .. });
+        // Whoever takes the whole run back accepts the groups that the driver took back before.
+        let resolves_all = matches!(edit, Edit::File { .. })
+            || matches!(edit, Edit::Restore { groups, .. } if groups.is_empty());
         let kept = self.shape.failed_updates();
-        let kept =
-            kept.filter(|(group, _)| !is_file && self.shape.group(group) == target.group(group));
+        let kept = kept
+            .filter(|(group, _)| !resolves_all && self.shape.group(group) == target.group(group));
         let kept: Vec<_> = kept.map(|(group, why)| (group.clone(), why.clone())).collect();
         target.with_failed_updates(kept)
     }

@@ -3,7 +3,8 @@
 //!
 //! A new revision may rely on new behaviour of its dependencies, so for it only their nodes at the
 //! desired revision count. A revision that has run before accepts nodes of any revision. A service
-//! node that is being repaired does not wait for jobs again.
+//! node that is being repaired does not wait for jobs again, and a group that was rolled back does
+//! not wait for a job of the later release that has failed.
 
 use alloc::{collections::BTreeSet, sync::Arc, vec::Vec};
 use core::fmt;
@@ -137,12 +138,18 @@ pub(super) fn unmet(
         let have = seen.map_or(0, |seen| {
             reached(seen, *condition, only).saturating_sub(surplus(seen, wanted, *condition, only))
         });
-        (have < wanted.count).then(|| Lack {
+        let held = seen.map_or(0, GroupState::held);
+        let is_excused = || {
+            *condition == GateCondition::Completed
+                && held > 0
+                && desired.origin().releases.went_back_without(&spec.group, on)
+        };
+        (have < wanted.count && !is_excused()).then(|| Lack {
             group: on.clone(),
             condition: *condition,
             have,
             want: wanted.count,
-            held: seen.map_or(0, GroupState::held),
+            held,
             off: wanted.power.off_count(wanted.count),
             outdated: seen.zip(only).map_or(0, |(seen, only)| seen.outdated(only).0),
         })

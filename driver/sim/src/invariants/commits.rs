@@ -149,7 +149,14 @@ pub(crate) fn gates_shut(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     for intent in intents {
         let Some(group) = row.shape.group(&intent.slot.group) else { continue };
         for (on, condition) in &group.policy.after {
-            if *condition == GateCondition::Completed && is_repaired(sim, &intent.slot) {
+            let is_left_behind = || {
+                let both = written.all.iter().chain(sim.disk.records());
+                both.filter(|it| it.slot.group == *on).any(|it| it.hold.is_some())
+                    && super::releases::went_back_without(sim, &group.group, on)
+            };
+            if *condition == GateCondition::Completed
+                && (is_repaired(sim, &intent.slot) || is_left_behind())
+            {
                 continue;
             }
             let (have, want) = opened(sim, written, &row.shape, on, *condition);

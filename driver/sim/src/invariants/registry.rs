@@ -396,7 +396,7 @@ const OF_SETUP: [Invariant; 22] = [
 ];
 
 /// The invariants of releases, schedules and cautious updates, which need a setup too.
-const OF_RELEASES: [Invariant; 6] = [
+const OF_RELEASES: [Invariant; 8] = [
     invariant(
         "releases-recorded",
         "releases",
@@ -408,6 +408,18 @@ const OF_RELEASES: [Invariant; 6] = [
         "releases",
         "a rollback gives groups the revisions of an earlier release, and runs no job",
         releases::rollback_restores,
+    ),
+    invariant(
+        "rollback-unblocks",
+        "releases",
+        "a group that a person rolled back does not wait for the failed job of the later release",
+        releases::rollback_unblocks,
+    ),
+    invariant(
+        "run-starts-current",
+        "schedules",
+        "a run starts with the desired revision, however long it has waited",
+        schedules::run_starts_current,
     ),
     invariant(
         "firing-runs-once",

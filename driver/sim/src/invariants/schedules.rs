@@ -36,6 +36,20 @@ pub(crate) fn firing_runs_once(sim: &Simulation, event: &Event<'_>) -> CheckResu
     unless(ran >= runs, || format!("{} starts workload {} for {runs} runs", call.slot, ran + 1))
 }
 
+pub(crate) fn run_starts_current(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let (Event::Written(written), Some(row)) = (event, sim.disk.shape()) else { return Ok(()) };
+    let mut creates = written.commit.intents.iter().filter(|intent| {
+        intent.action.kind() == CommandKind::CreateLease && intent.slot.group.as_str() == CRON
+    });
+    creates.try_for_each(|intent| {
+        let first_try = sim.disk.record(&intent.slot).filter(|it| it.backoff.failures == 0);
+        let both = first_try.zip(row.shape.group(&intent.slot.group));
+        unless(both.is_some_and(|(record, group)| record.revision != group.revision), || {
+            format!("{} starts a run with a revision that was replaced", intent.slot)
+        })
+    })
+}
+
 pub(crate) fn firing_not_missed(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Stepped { process, driver } = event else { return Ok(()) };
     let handled = sim.truth.firings.last().filter(|_| sim.truth.is_firing && !sim.history.jumped);

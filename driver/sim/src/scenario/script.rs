@@ -77,6 +77,8 @@ pub struct Schedule {
     pub replaces: bool,
     /// In seconds.
     pub time_limit: Option<u64>,
+    /// True if it waits for the first group to complete, as for a migration.
+    pub waits: bool,
 }
 
 /// An operator action or a fault that needs a [`Setup`].

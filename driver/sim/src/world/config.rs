@@ -9,7 +9,7 @@ use executor_plugin::{
 };
 use reconciler_core::{
     cost::Money,
-    desired::{ClusterShape, GroupKind, NodeSpec},
+    desired::{ClusterShape, GateCondition, GroupKind, NodeSpec},
     id::ProviderName,
     ownership::Capacity,
 };
@@ -60,13 +60,16 @@ impl ConfigFile {
             Arc::new(Factory { kind, nodes, has_files: setup.training.is_some(), defect })
                 as Arc<dyn ProviderFactory>
         };
-        let cron = setup.schedule.map(|_| Group {
+        let cron = setup.schedule.map(|schedule| Group {
             name: CRON.to_owned(),
             count: 1,
             provider: "strict".to_owned(),
             kind: GroupKind::Job,
             surge: 0,
-            after: None,
+            after: groups
+                .first()
+                .filter(|_| schedule.waits)
+                .map(|first| (first.name.clone(), GateCondition::Completed)),
             probed: false,
         });
         let train = setup.training.clone().map(training::group);
@@ -194,7 +197,7 @@ impl ConfigFile {
     }
 }
 
-fn schedule_text(Schedule { every, replaces, time_limit }: Schedule) -> String {
+fn schedule_text(Schedule { every, replaces, time_limit, .. }: Schedule) -> String {
     let (hour, first) = (FIRST_MINUTE / 60 % 24, FIRST_MINUTE % 60);
     let (day, last) = (FIRST_MINUTE / 1_440 + 1, first + LAST_CRON_MINUTE);
     let overlap = if replaces { "replace" } else { "skip" };

@@ -253,6 +253,31 @@ fn defects_of_schedules_are_found() {
     assert_found("missed-firing-dropped", script(&plain, &setup, &steps));
 }
 
+/// Steps in which the job `web` and the scheduled job get new code, and `web` then fails for good.
+fn failed_migration(then: &Value) -> Script {
+    let mut steps = json!([[5, {"exit": ["web-0", 0]}], [8, {"revise": ["web", 1]}], [9, {"revise": ["cron", 1]}]]);
+    let all = steps.as_array_mut().unwrap();
+    all.extend((10..40).map(|at| json!([at, {"exit": ["web-0", 1]}])));
+    all.extend(then.as_array().unwrap().clone());
+    script(&json!({"kind": "job"}), &json!({"schedule": {"every": 20, "waits": true}}), &steps)
+}
+
+#[test]
+fn a_run_that_waited_for_a_fix_starts_with_it() {
+    let fix = json!([[50, {"revise": ["cron", 2]}], [51, {"revise": ["web", 2]}], [60, {"exit": ["web-0", 0]}]]);
+    let outcome = play(&failed_migration(&fix));
+    assert_eq!(outcome.broken, None, "{}", outcome.trace);
+    assert!(outcome.trace.contains("restart.crash-loop"), "{}", outcome.trace);
+}
+
+#[test]
+fn a_rollback_lets_a_schedule_go_on_beside_a_failed_job() {
+    let outcome =
+        play(&failed_migration(&json!([[50, {"command": {"restore": 1}}], [55, crash()]])));
+    assert_eq!(outcome.broken, None, "{}", outcome.trace);
+    assert!(outcome.trace.contains("confirmed: Restore"), "{}", outcome.trace);
+}
+
 #[test]
 fn clock_that_goes_back_repeats_no_firing() {
     let exit = json!({"exit": ["cron-0", 0]});

@@ -52,6 +52,13 @@ impl Releases {
         last.groups.get(group)?.from.filter(|_| last.kind == Kind::Rollback)
     }
 
+    /// True if a person rolled `group` back, and neither it nor `job` has had a release since.
+    pub(crate) fn went_back_without(&self, group: &GroupId, job: &GroupId) -> bool {
+        let mut latest = self.list.iter().rev();
+        let last = latest.find(|it| it.groups.contains_key(group) || it.groups.contains_key(job));
+        last.is_some_and(|it| it.kind == Kind::Rollback && !it.groups.contains_key(job))
+    }
+
     /// The number of the last deploy up to release `until` that gave `group` this revision.
     pub fn number_of(&self, group: &GroupId, revision: RevisionDigest, until: u64) -> Option<u64> {
         let earlier = self.list.iter().rev().filter(|release| release.number <= until);

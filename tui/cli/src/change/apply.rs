@@ -215,7 +215,7 @@ async fn apply_and_wait(
     let ships = matches!(&edit, Edit::File { shape, .. }
         if shape.groups().any(|it| it.spec.source().is_some() || it.spec.is_built()));
     let awaited = if ships {
-        "the setup of the machines".to_owned()
+        "the code to be unpacked and set up".to_owned()
     } else {
         context.waiting_for("the driver's acceptance")
     };

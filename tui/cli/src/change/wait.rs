@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use driver_controller::StartMode;
+use driver_controller::{StartMode, clock::millis};
 use driver_protocol::{
     Edit, FileProblemKind, OutstandingKind, OutstandingView, ResourceView, RunState, RunView,
     UpdateView, WaitsForView, status::Status,
@@ -18,7 +18,7 @@ use tui_session::{
         exit::{Exit, Failure, Outcome},
         print,
         progress::{self, Progress},
-        resource_text,
+        resource_text, style,
     },
     signals::{StopSignals, exit_of},
 };
@@ -33,6 +33,9 @@ const POLL_INTERVAL_RANGE: (Duration, Duration) =
 const POLL_INTERVAL_PER_NODE: Duration = Duration::from_micros(80);
 /// The longest wait for a pass before progress is shown again. A node that hangs causes no pass.
 const REFRESH: Duration = Duration::from_secs(1);
+
+/// After this time, a person is told how to leave a command that still waits.
+const LONG_WAIT: Duration = Duration::from_secs(45);
 
 /// The longest wait for certificates. A driver goes on ordering them.
 const DOMAINS_WAIT: Duration = Duration::from_mins(3);
@@ -49,6 +52,7 @@ pub(crate) async fn run(
     let ChangeRequest { context, flags, deadline, .. } = request;
     let (mut rolled_back, mut seen, mut problems) = (false, None, Vec::new());
     let mut progress = Progress::new(&context.hints);
+    let mut reassure_at = (!request.is_step).then(|| Instant::now() + LONG_WAIT);
     loop {
         let view = tokio::select! {
             view = session.link.run_view(seen) => view,
@@ -78,6 +82,10 @@ pub(crate) async fn run(
         if !request.is_step {
             progress.show(&view);
         }
+        if reassure_at.take_if(|at| *at <= Instant::now()).is_some() {
+            print::note(still_waiting(context, deadline.until()));
+            progress.keep_screen();
+        }
         problems = timeout_details(context, &view);
         let latest = view.requested.unwrap_or(view.generation);
         if latest > generation && is_rolled_back(&view) {
@@ -106,6 +114,12 @@ pub(crate) async fn run(
         }
         tokio::time::sleep(poll_interval(view.nodes.len())).await;
     }
+}
+
+fn still_waiting(context: &Context, until: Instant) -> String {
+    let left = style::length(millis(until.saturating_duration_since(Instant::now())).get());
+    let status = context.command("status");
+    format!("waiting for up to {left} more; Ctrl-C undoes nothing, and `{status}` gives reasons")
 }
 
 /// The resources for the summary. After a file has converged, it waits until each domain is served or
@@ -153,8 +167,10 @@ pub(crate) async fn show_jobs(
 
 /// Says who replaced the change with a rollback or an expiry.
 fn note_takeover(view: &RunView) {
-    let who = view.changed_who.as_deref().unwrap_or("the driver");
     let is_expiry = view.outstanding.iter().any(OutstandingView::is_expiry);
+    // The summary quotes the failure, which may be a whole traceback.
+    let is_explained = view.outstanding.iter().any(OutstandingView::is_rollback);
+    let who = view.changed_who.as_deref().filter(|_| !is_explained).unwrap_or("the driver");
     print::note(format!("{} started by {who}", if is_expiry { "teardown" } else { "rollback" }));
 }
 
@@ -236,6 +252,21 @@ fn is_done_in_pause(edit: &Edit, view: &RunView) -> bool {
         && view.outstanding.iter().all(|one| one.kind == OutstandingKind::UpdatePaused)
 }
 
+/// The jobs on hold, if a rollback has finished and nothing else remains. It leaves jobs alone.
+fn jobs_left_by_rollback<'a>(edit: &Edit, view: &'a RunView) -> Option<Vec<&'a str>> {
+    let is_held_job = |subject: &str| {
+        let node = view.nodes.iter().find(|it| it.hold.is_some() && it.slot.to_string() == subject);
+        let group = node.and_then(|node| view.groups.iter().find(|it| it.group == node.slot.group));
+        group.is_some_and(|group| group.completed.is_some())
+    };
+    let held: Vec<_> = view.holds.iter().map(|hold| hold.subject.as_str()).collect();
+    let open = view.outstanding.iter().map(|one| one.subject.as_str());
+    let is_done = matches!(edit, Edit::Restore { .. })
+        && !held.is_empty()
+        && held.iter().copied().chain(open).all(is_held_job);
+    is_done.then_some(held)
+}
+
 fn summary(
     context: &Context,
     session: &Session,
@@ -246,7 +277,8 @@ fn summary(
     if context.global.json {
         print::json(&Status::new(context.hints.run_view(view.clone()), resources.to_vec()))?;
     }
-    let done = is_done_in_pause(edit, view);
+    let left = jobs_left_by_rollback(edit, view);
+    let done = is_done_in_pause(edit, view) || left.is_some();
     let held = view.state == RunState::Held && !done;
     let word = if held {
         "held"
@@ -280,7 +312,13 @@ fn summary(
         let words = if *edit == Edit::Down { "down --volumes" } else { "volume prune" };
         print::note(format!("to delete the kept volumes: {}", context.command(words)));
     }
-    problem_lines(context, view).iter().for_each(print::note);
+    match left {
+        Some(jobs) => print::note(format!(
+            "on hold until you deploy a fix, because a rollback runs no job: {}",
+            jobs.join(", ")
+        )),
+        None => problem_lines(context, view).iter().for_each(print::note),
+    }
     if let Edit::RollingRestart { subjects: groups } = edit
         && view.outstanding.iter().any(OutstandingView::is_rollback)
     {
