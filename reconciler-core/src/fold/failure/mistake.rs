@@ -28,8 +28,8 @@ pub(crate) fn fail(
     remains: Remains,
     is_usable: bool,
 ) {
-    // The same revision has worked before, so the cause may pass.
-    let has_worked = f.record.served || f.record.restarts > 0;
+    // This is not the first try of the revision, so the cause may pass.
+    let has_worked = f.record.served || f.record.backoff.failures > 0;
     if !may_be_one(f.record, failure.class) || has_worked {
         return classify::fail(f, failure, remains);
     }

@@ -142,6 +142,20 @@ fn mistake_in_a_setup_or_a_hook_costs_one_machine_which_stays_for_a_look() {
 }
 
 #[test]
+fn mistake_costs_one_machine_also_after_an_earlier_job_has_crashed() {
+    let Some(vast) = Vast::start() else { return };
+    let world = vast.world();
+    fs::create_dir(world.dir().join("app")).unwrap();
+    fs::write(world.dir().join("app/install"), "echo no such package; exit 1").unwrap();
+    vast.write(&world, "", &job("exit 3", "policy.restart.attempts = 2"));
+    shows(&world, 72, "up --yes", "2 failures in a row");
+    let rented = vast.instances().len();
+    vast.write(&world, "", &job("true", "boot.source = 'app'\nboot.setup = 'sh install'"));
+    shows(&world, 72, "up --yes", "no such package");
+    assert_eq!((vast.instances().len(), vast.live().len()), (rented + 1, 1));
+}
+
+#[test]
 fn group_that_fails_for_good_brings_its_logs_and_outputs_and_rents_nothing() {
     let Some(vast) = Vast::start() else { return };
     let world = vast.world();
