@@ -7,7 +7,7 @@ use reconciler_core::{
     desired::{ClusterShape, SiteMark},
     id::{GroupId, LogicalNodeId, ProviderName},
     observed::{ClusterState, NodeRecord},
-    placement::has_data,
+    placement::has_slot_data,
     time::Timestamp,
 };
 
@@ -33,7 +33,7 @@ pub(crate) fn attempts_on<'a>(
     attempts.filter(move |one| one.is_on(provider, host) && !one.is_destroyed())
 }
 
-/// Drops the attempts on the hosts that `change` forgets. Returns their slots.
+/// Drops the attempts and kept volumes on the hosts that `change` forgets. Returns the slots.
 pub(crate) fn forget(
     cluster: &mut ClusterState,
     shape: &ClusterShape,
@@ -44,7 +44,11 @@ pub(crate) fn forget(
         return Vec::new();
     };
     let named = declared(shape).filter(|(_, host)| hosts.iter().any(|name| name == host));
-    named.flat_map(|(provider, host)| cluster.forget_site(provider, host, now)).collect()
+    let forget = |(provider, host)| {
+        cluster.forget_volumes(shape, provider, host, now);
+        cluster.forget_site(provider, host, now)
+    };
+    named.flat_map(forget).collect()
 }
 
 /// Warns in a plan about the nodes that [`forget`] drops.
@@ -147,7 +151,8 @@ impl StateRef<'_> {
     fn refuse_data(&self, host: (&ProviderName, &str)) -> Result<(), Refusal> {
         let records = self.cluster.groups().flat_map(|(_, group)| group.records());
         let wanted = records.filter(|record| self.shape.wanted(&record.slot).is_some());
-        let there = wanted.filter(|it| it.is_on(host.0, host.1) && has_data(self.shape, it));
+        // The file has already moved the volumes that a node still mounts there.
+        let there = wanted.filter(|it| it.is_on(host.0, host.1) && has_slot_data(self.shape, it));
         let named = named(there.map(|record| &record.slot));
         if named.is_empty() {
             return Ok(());

@@ -106,7 +106,7 @@ pub(super) fn with_notes(
     for (group, places) in by_group(&forecast.left_behind) {
         add(
             group,
-            format!("These nodes move and start without their data, which stays behind: {places}"),
+            format!("These nodes move, and the data that they have now stays behind: {places}"),
         );
     }
     for one in &forecast.unplaced {

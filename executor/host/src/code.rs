@@ -134,6 +134,10 @@ pub(super) async fn prepare(host: &Host, request: &Preparation, sender: &Sender)
         found.map_err(|it| failed(it.message))?;
         let repository = image.rsplit_once(':').map_or(image, |(repository, _)| repository);
         drop(host.loader()?.untag_others(repository, &request.images).await);
+    } else if let Some(image) = &spec.shape.image {
+        host.loader()?.has(image).await.map_err(|failure| {
+            failed(format_args!("{}; a group with an image needs Docker there", failure.message))
+        })?;
     } else if spec.source().is_some()
         && let Some(able) = runner.provider().map_err(failed)?.abilities().prepare
     {

@@ -74,7 +74,11 @@ impl Hosts {
             EffectFailure {
                 certainty: Certainty::Definite,
                 class: FailureClass::Unavailable,
-                message: format!("host {name} is no longer in `hosts`; add it again").into(),
+                message: format!(
+                    "host {name} is no longer in `hosts`; add it again, and if it is lost, then \
+                     run `levelhead host forget {name}`"
+                )
+                .into(),
             }
         })
     }

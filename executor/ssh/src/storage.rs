@@ -88,7 +88,14 @@ impl ResourceHandler for Storage {
         &'a self,
         call: &'a ResourceCall,
     ) -> BoxFuture<'a, Result<ProviderMetadata, EffectFailure>> {
-        Box::pin(async move { self.holder(call)?.ensure(call).await })
+        Box::pin(async move {
+            let site = call.record.spec.as_volume().and_then(|spec| spec.site.as_deref());
+            let host = self.0.named(site)?;
+            host.remote.ensure(call).await.map_err(|failure| EffectFailure {
+                message: on(host, failure.message.as_str()).into(),
+                ..failure
+            })
+        })
     }
 
     fn inspect<'a>(&'a self, call: &'a ResourceCall) -> BoxFuture<'a, ResourceInspection> {

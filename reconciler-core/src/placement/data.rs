@@ -10,10 +10,15 @@ use crate::{
 
 /// True if the slot of `record` may have slot data or a volume at the attempt's location.
 pub fn has_data(shape: &ClusterShape, record: &NodeRecord) -> bool {
+    has_slot_data(shape, record)
+        || (record.has_been_there() && !record.spec.volume_mounts().is_empty())
+}
+
+/// Like [`has_data`], without volumes.
+pub fn has_slot_data(shape: &ClusterShape, record: &NodeRecord) -> bool {
     let rules = shape.placement().groups.get(&record.slot.group);
     let keeps = rules.is_some_and(|rules| rules.data_on.contains(&record.spec.provider));
-    record.has_been_there()
-        && (keeps || record.reported_data() || !record.spec.volume_mounts().is_empty())
+    record.has_been_there() && (keeps || record.reported_data())
 }
 
 /// Where `slot` has its data. `record` is its current attempt.

@@ -19,7 +19,7 @@ mod placer;
 mod report;
 mod usage;
 
-pub use data::{has_data, remember_data};
+pub use data::{has_data, has_slot_data, remember_data};
 pub(crate) use eligibility::is_misplaced;
 pub use eligibility::misplaced;
 pub use forecast::{Forecast, Unplaced};

@@ -49,12 +49,15 @@ pub enum ResourceFact {
     Retry,
     /// The driver decided to drop the record; see [`ResourceStep::Forget`](super::ResourceStep).
     Forgotten,
+    /// A person gave up the host that has it, so the record is dropped whatever its state.
+    GivenUp,
 }
 
 impl ResourceRecord {
     /// The record after one fact, or `None` if it is dropped.
     pub(crate) fn after(&self, fact: ResourceFact, now: Timestamp) -> Option<Self> {
-        if fact == ResourceFact::Forgotten && self.is_gone() && self.pending.is_none() {
+        let is_over = fact == ResourceFact::Forgotten && self.is_gone() && self.pending.is_none();
+        if is_over || fact == ResourceFact::GivenUp {
             return None;
         }
         let mut next = self.clone();
@@ -85,7 +88,7 @@ impl ResourceRecord {
                 (self.deletion, self.failure) = (action, None);
             }
             ResourceFact::Retry => self.failure = None,
-            ResourceFact::Deletion(_) | ResourceFact::Forgotten => {}
+            ResourceFact::Deletion(_) | ResourceFact::Forgotten | ResourceFact::GivenUp => {}
         }
     }
 

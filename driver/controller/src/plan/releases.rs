@@ -90,7 +90,7 @@ pub(super) fn rollback_notes(
     returns.chain(jobs).chain(newer).collect::<BTreeMap<_, _>>().into_iter().collect()
 }
 
-/// One request for each machine that will run new code of a group.
+/// One request for each machine that will run new code of a group, or a first container of it.
 pub(super) fn preparations(
     [base, target]: [&ClusterShape; 2],
     placed: Option<&Forecast>,
@@ -101,7 +101,13 @@ pub(super) fn preparations(
     let is_shipped = |group: &&Arc<RunNodeGroupSpec>| {
         let spec = &group.spec;
         let before = base.group(&group.group);
-        (spec.source().is_some()
+        // A host without an engine must show before the nodes of other groups are replaced.
+        let needs_engine = spec.shape.image.is_some()
+            && before.is_none_or(|before| before.spec.shape.image.is_none())
+            && target.placement().pools.get(&spec.provider).is_some_and(|it| !it.sites.is_empty())
+            && base.groups().any(|it| it.count > 0);
+        (needs_engine
+            || spec.source().is_some()
             || spec.unpushed_image().is_some()
             || spec.files().next().is_some())
             && group.count > 0
@@ -137,6 +143,8 @@ pub fn check_prepared(failures: Vec<(Preparation, EffectFailure)>) -> Result<(),
     let place = site.map(|host| format!(" on host {host}")).unwrap_or_default();
     let message = format!("cannot deploy {group}{place}: {}", failure.message);
     let has_setup = request.spec.source().is_some_and(|source| !source.setup.is_empty());
-    let hint = has_setup.then(|| format!("`levelhead logs {group}` shows the output of the setup"));
+    let hint = has_setup.then(|| {
+        format!("`levelhead logs {group}` shows the output of the setup, which has no `boot.env`")
+    });
     Err(Refusal { hint, ..refuse(RefusalKind::Forbidden, message) })
 }

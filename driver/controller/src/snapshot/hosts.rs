@@ -1,6 +1,6 @@
 //! Builds the view of each host, and the texts about unreachable ones.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use driver_protocol::{HostPlacement, HostView, UnreachableHost, utc_second};
 use reconciler_core::{
@@ -49,7 +49,9 @@ impl Snapshot {
         if declared(&self.shape).next().is_none() {
             return hosts;
         }
-        for ((provider, host), outage) in self.cluster.outages() {
+        let known: BTreeSet<_> = declared(&self.shape).collect();
+        let outages = self.cluster.outages().into_iter().filter(|(host, _)| known.contains(host));
+        for ((provider, host), outage) in outages {
             let why = outage.why.as_str().replace('\n', " ");
             let host = UnreachableHost { host: host.to_owned(), since: outage.since, why };
             hosts.entry(provider).or_default().push(host);

@@ -4,6 +4,7 @@ use alloc::{boxed::Box, collections::BTreeMap, format, string::String, sync::Arc
 
 use super::listing::ListingContext;
 use crate::{
+    desired::{ClusterShape, VolumeSpec},
     effect::OwnedLease,
     fold::{EventKind, StepEnd, Verdict, node_update::NodeUpdate},
     id::{LogicalNodeId, ProviderName},
@@ -12,6 +13,7 @@ use crate::{
         SurgeAttempt,
     },
     redact::Redacted,
+    resource::ResourceFact,
     time::Timestamp,
 };
 
@@ -58,6 +60,24 @@ impl ClusterState {
             });
         }
         slots
+    }
+
+    /// Forgets the volumes on a site that will never return, unless `shape` still declares them.
+    #[doc(hidden)]
+    pub fn forget_volumes(
+        &mut self,
+        shape: &ClusterShape,
+        provider: &ProviderName,
+        site: &str,
+        now: Timestamp,
+    ) {
+        let is_there =
+            |it: &VolumeSpec| it.provider == *provider && it.site.as_deref() == Some(site);
+        let there = self.resources().filter(|it| it.spec.as_volume().is_some_and(is_there));
+        let kept = there.filter(|it| !shape.resources().contains_key(&it.id));
+        for id in kept.map(|record| record.id.clone()).collect::<Vec<_>>() {
+            self.fold_resource(&id, ResourceFact::GivenUp, now);
+        }
     }
 
     /// The slots that have a matching attempt, including those that were left behind.

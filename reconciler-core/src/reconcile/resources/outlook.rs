@@ -40,7 +40,7 @@ pub fn resource_outlook(
     let row = |(id, step): (ResourceId, ResourceStep)| {
         let is_declared = declared(desired, &id).is_some();
         let (why, waits_for, way_out) = match observed.resource(&id) {
-            Some(record) => explain(record, &step, is_declared, || {
+            Some(record) => explain(record, &step, (is_declared, desired.origin().down), || {
                 resource_demand(observed, desired, &id).in_use
             }),
             None => ("creating".into(), WaitsFor::Itself, None),
@@ -53,11 +53,11 @@ pub fn resource_outlook(
 fn explain(
     record: &ResourceRecord,
     step: &ResourceStep,
-    is_declared: bool,
+    (is_declared, is_down): (bool, bool),
     in_use: impl FnOnce() -> bool,
 ) -> (String, WaitsFor, Option<String>) {
     let person = |why: &str, way_out| (why.to_string(), WaitsFor::Person, way_out);
-    let again = if is_declared { "levelhead up" } else { "levelhead down" };
+    let again = if is_down { "levelhead down" } else { "levelhead up" };
     let doing = match step {
         ResourceStep::NeedsOperator if record.state == ResourceState::Lost => {
             let name = &record.id.name;

@@ -61,6 +61,65 @@ fn a_volume_ties_its_group_to_its_host_and_can_be_restored_from_another_machine(
     assert_eq!(left(), "");
 }
 
+#[test]
+fn a_lost_host_is_forgotten_with_its_volume_once_that_has_a_successor() {
+    let Some(mut rig) = Rig::start(2) else { return };
+    let (mut world, dead) = (rig.world(""), Rig::address(2));
+    let body = |volume: &str, host: usize| {
+        format!(
+            "{}[volume.{volume}]\nhost = '{}'\n[group.db]\nprovider = 'own'\n[group.db.boot]\n\
+             command = 'sleep 3600'\nvolumes = ['{volume}']\nenv.DIR = '{{volume:{volume}}}'\nsettle = '50ms'\n",
+            rig.provider("own"),
+            Rig::address(host)
+        )
+    };
+    let (before, after) = (body("old", 2), body("new", 1));
+    write_v2(&world, &before);
+    world.use_config_copy();
+    world.drive();
+    world.until_state("converged");
+    world.expect(0, &["exec", "db-0", "--", "sh", "-c", "echo saved >$DIR/row"]);
+    world.expect(0, &["volume", "backup", "old", "db.tar"]);
+    rig.power_off(2);
+    world.until_state("held");
+
+    write_v2(&world, &after);
+    world.expect(72, &["up", "--yes"]);
+    world.expect(0, &["volume", "restore", "new", "db.tar", "--stop", "--yes"]);
+    world.expect(0, &["host", "forget", &dead, "--yes"]);
+    assert_eq!(world.expect(0, &["exec", "db-0", "--", "sh", "-c", "cat $DIR/row"]).out, "saved\n");
+    write_v2(&world, &after.replace(&format!(", \"{}\"", Rig::target(2)), ""));
+    assert!(!world.expect(0, &["up", "--yes"]).err.contains("volume prune"));
+    let status = world.expect(0, &["status"]).out;
+    assert!(!status.contains(&dead) && !status.contains("old"), "{status}");
+    world.stop_drivers();
+    world.expect(0, &["down", "--volumes", "--yes"]);
+}
+
+#[cfg(feature = "docker")]
+#[test]
+fn a_first_container_on_a_host_without_an_engine_is_refused_before_any_node_changes() {
+    let Some(rig) = Rig::start(1) else { return };
+    let world = rig.world("");
+    let body = |seconds: u32| {
+        format!(
+            "{}docker = {{ pull = 'never', host = 'unix:///nonexistent/docker.sock' }}\n\
+             [group.web]\nprovider = 'own'\nboot = {{ command = 'sleep {seconds}', settle = '50ms' }}\n",
+            rig.provider("own")
+        )
+    };
+    write_v2(&world, &body(3600));
+    world.expect(0, &["up", "--yes"]);
+    let pids = world.pids();
+    write_v2(&world, &(body(3601) + "[group.db]\nprovider = 'own'\nshape.image = 'db:1'\n"));
+    let refused = world.expect(71, &["up", "--yes"]).err;
+    assert!(
+        refused.contains("db on host 10.77.0.11") && refused.contains("needs Docker"),
+        "{refused}"
+    );
+    assert_eq!(world.pids(), pids);
+}
+
 #[cfg(feature = "docker")]
 #[test]
 fn a_group_with_an_image_runs_as_containers_beside_processes() {

@@ -98,7 +98,7 @@ fn labels_steer_nodes_and_mistakes_are_reported() {
     assert_eq!(locations(&world), json!({ "web-0": "near", "web-1": "far", "web-2": "far" }));
     world.write(&web(2, "provider = \"near\""));
     let plan = world.expect(0, &["up", "--yes", "FILE"]).err;
-    assert_has(&plan, &["web-1 on near", "start without their data"]);
+    assert_has(&plan, &["web-1 on near", "the data that they have now stays behind"]);
 
     for (keys, words) in [
         (format!("{both}\nprovider = \"near\""), "both `provider` and `providers`"),
