@@ -307,7 +307,7 @@ fn push_announced<'a>(out: &mut String, word: &'a str) -> (&'a str, Next) {
         out.push_str(word);
         return ("", Next::Free);
     }
-    if word == "{" || is_reference(word) {
+    if word == "{" || is_reference(word) || reads_variable(word) {
         out.push_str(word);
         return ("", Next::Free);
     }
@@ -328,6 +328,16 @@ fn is_reference(word: &str) -> bool {
     let quoted = word.trim_end_matches(['`', ',']).strip_suffix('"');
     let name = quoted.and_then(|it| it.strip_prefix("\"file:").or(it.strip_prefix("\"env:")));
     name.is_some_and(|it| it.chars().all(|c| c.is_ascii_alphabetic() || "._/".contains(c)))
+}
+
+/// Whether a word is code that only reads a variable, as the line of a traceback that lacks it.
+fn reads_variable(word: &str) -> bool {
+    const READERS: [&str; 6] =
+        ["os.environ[", "os.environ.get(", "os.getenv(", "ENV[", "ENV.fetch(", "env("];
+    let name = READERS.iter().find_map(|reader| word.strip_prefix(reader));
+    let name = name.and_then(|it| it.trim_end_matches([',', ';']).strip_suffix([']', ')']));
+    let name = name.and_then(|it| it.strip_prefix(['"', '\''])?.strip_suffix(['"', '\'']));
+    name.is_some_and(|it| it.chars().all(|c| c.is_ascii_uppercase() || c == '_'))
 }
 
 /// The offset after the quote that closes a value.

@@ -161,12 +161,15 @@ fn workload_output_loses_only_explicit_secrets() {
         "src/auth.rs:12:5\ttokenizer.py:33",
         "Basic configuration loaded from https://example.org",
         "PASS: 401 Unauthorized: ann@example.org is locked",
+        r#"app.secret_key = os.environ["SECRET_KEY"]"#,
+        "connect(password=os.getenv('DB_PASSWORD'), user=name)",
     ] {
         assert_eq!(output_line(line), line);
     }
     for (line, shown) in [
         ("a\tDB_PASS=hunter2 b", "a\tDB_PASS=[redacted] b"),
         ("--api-key hunter2", "--api-key [redacted]"),
+        (r#"token = os.getenv("TOKEN","hunter2")"#, "token = [redacted]"),
         ("Authorization: Basic hunter2", "Authorization: Basic [redacted]"),
         ("to postgres://ann:hunter2@db/x", "to postgres://[redacted]@db/x"),
     ] {
