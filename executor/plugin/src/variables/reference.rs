@@ -33,6 +33,11 @@ impl EnvReference {
         Self { environment_wins: false, ..Self::to(variables, name) }
     }
 
+    /// The files that the text after `env:` names.
+    pub fn files_of(text: &str) -> Vec<String> {
+        Self::parse(text).into_iter().flat_map(|it| it.files).map(|(file, _)| file).collect()
+    }
+
     /// Parses a reference that names files.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let (name, files) = text.split_once(['@', '#'])?;

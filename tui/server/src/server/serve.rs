@@ -14,7 +14,7 @@ use driver_config::{ProviderRegistry, delivered::SecretValues};
 use executor_plugin::{atomic_file::PRIVATE, volume::create_private_dir};
 use executor_remote::link::{Route, Target};
 use executor_source::Store;
-use reconciler_core::id::RevisionDigest;
+use reconciler_core::{desired::GroupKind, id::RevisionDigest};
 use rustix::process::Signal;
 use tokio::runtime::Runtime;
 use tui_session::{
@@ -304,7 +304,8 @@ impl Server<'_> {
         if visit.release.is_some() {
             super::project::check_env_files(&self.home, &visit)?;
             let kept = SecretValues::kept_in(&self.home.project()).unwrap_or_default();
-            visit.notes.extend(secret_notes(&visit.secrets, &kept.unwrap_or_default()));
+            let notes = secret_notes(&visit, &kept.unwrap_or_default());
+            visit.notes.extend(notes);
         }
         write_json(&self.dir.join(VISIT), &visit)?;
         (self.visit, self.is_open) = (Some(visit), true);
@@ -409,11 +410,21 @@ impl Server<'_> {
     }
 }
 
-/// Says what happens to the secrets that the checkout has `sent`.
-fn secret_notes(sent: &SecretValues, kept: &SecretValues) -> Vec<String> {
+/// Says what happens to the secrets that the checkout has sent.
+fn secret_notes(visit: &Visit, kept: &SecretValues) -> Vec<String> {
+    let sent = &visit.secrets;
     let list = |all: Vec<_>| all.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
     let (changed, new): (Vec<_>, Vec<_>) = sent.differing(kept).partition(|it| kept.has(it));
     let unread = sent.references().filter(|it| !sent.has(it) && kept.has(it)).collect();
+    let groups = visit.release.iter().flat_map(|shape| shape.groups()).filter(|group| {
+        group.policy.kind == GroupKind::Service
+            && group.spec.all_secrets().secret_env.values().any(|it| changed.contains(&it))
+    });
+    let names = groups.map(|it| it.group.to_string()).reduce(|all, name| all + " " + &name);
+    let restart = names.map(|names| {
+        let command = visit.typed.hints().command(&format!("restart --rolling {names}"));
+        format!("note: for nodes that keep running, then run: {command}")
+    });
     let count = sent.references().count();
     let all = format!(
         "note: {count} secret(s) are read on this machine, and kept on the server in a file of \
@@ -426,5 +437,5 @@ fn secret_notes(sent: &SecretValues, kept: &SecretValues) -> Vec<String> {
     ];
     let lines = lines.into_iter().filter(|(_, all)| !all.is_empty());
     let lines = lines.map(|(what, all)| format!("{what}: {}", list(all)));
-    (count > 0).then_some(all).into_iter().chain(lines).collect()
+    (count > 0).then_some(all).into_iter().chain(lines).chain(restart).collect()
 }

@@ -204,3 +204,56 @@ fn mistakes_in_source_and_build_are_explained() {
         assert!(done.err.contains(expected), "{keys}: {done:?}");
     }
 }
+
+#[test]
+fn a_rollback_after_a_failed_migration_frees_the_groups_that_wait_for_it() {
+    let mut world = project();
+    world.expect(0, &["up", "--yes"]);
+    world.drive();
+    put(&world, "app/node.sh", &format!("[ $LEVELHEAD_SLOT != migrate-0 ] || exit 3\n{NODE}"));
+    put(&world, "app/version", "2");
+    world.expect(72, &["up", "--yes"]);
+    let command = world.expect(0, &["run", "web", "--", "cat", "version"]);
+    assert!(
+        command.out == "2" && command.err.contains("which 0 of its 1 nodes run"),
+        "{command:?}"
+    );
+
+    let back = world.expect(0, &["rollback", "--yes"]);
+    assert!(back.err.contains("a rollback runs no job: migrate-0"), "{back:?}");
+    world.expect(0, &["scale", "web=2", "--yes", "--detach"]);
+    until_started(&world, "web-1 1made a");
+    assert_eq!(read(&world, "starts").matches("migrate-0").count(), 1);
+}
+
+#[test]
+fn a_rollback_of_the_rest_of_a_failed_release_converges() {
+    let world = project();
+    let worker = "\n[group.worker]\nboot = { source = 'app', command = 'sleep 600', settle = '50ms' }\n\
+                  policy.update.observation = '0s'";
+    world.write_raw(&(read(&world, "cluster.toml") + worker));
+    world.expect(0, &["up", "--yes"]);
+    put(&world, "app/node.sh", "[ $LEVELHEAD_SLOT = migrate-0 ]");
+    let failed = world.expect(72, &["up", "--yes"]);
+    assert!(failed.err.contains("`levelhead rollback"), "{failed:?}");
+    let back = world.expect(0, &["rollback", "--yes"]);
+    assert!(back.err.contains("converged: 3 of 3"), "{back:?}");
+}
+
+#[test]
+fn up_names_the_groups_that_started_before_their_secrets_changed() {
+    let world = World::new("");
+    let group = |name: &str, key: &str| {
+        format!("[group.{name}]\nboot = {{ command = 'sleep 600', settle = '50ms', {key} }}\n")
+    };
+    let groups = group("web", "env_file = 'vars'") + &group("other", "env.A = 'b'");
+    world.write_raw(&format!("run = 'it'\nuuid = '{}'\n{groups}", world.uuid()));
+    put(&world, "vars", "SECRET_KEY=first-7f3a");
+    let note = "vars changed after nodes had read their secrets";
+    assert!(!world.expect(0, &["up", "--yes"]).err.contains(note));
+    put(&world, "vars", "SECRET_KEY=second-9b2e");
+    let said = world.expect(0, &["up", "--yes"]).err;
+    assert!(said.contains(note) && said.contains("restart --rolling web --"), "{said}");
+    world.expect(0, &["restart", "web", "--yes"]);
+    assert!(!world.expect(0, &["up", "--yes"]).err.contains(note));
+}
