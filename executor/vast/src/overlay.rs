@@ -83,7 +83,7 @@ impl Machines {
         let Some(&cheapest) = fitting.first() else {
             let text = format!(
                 "no cluster of Vast.ai has {count} matching machines for at most {} an hour each; \
-                 `levelhead offers` lists the clusters",
+                 `levelhead offers GROUP` lists the clusters",
                 wanted.max_price
             );
             return Err(ApiError::new(Kind::NoOffer, text));

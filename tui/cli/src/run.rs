@@ -25,7 +25,7 @@ use tui_text::command_hint::CommandHints;
 use super::{
     args::{
         commands::{Cli, RunVerb, StandaloneVerb, Verb},
-        file_option, forwarding, help,
+        file_option, forwarding, habits, help,
     },
     commands::inspect::{InspectVerb, export},
     commands::{
@@ -190,11 +190,14 @@ fn usage(error: &clap::Error) -> ExitCode {
     // The error quotes the arguments, which may contain anything, so parse escaped copies again.
     let words = std::env::args_os()
         .map(|word| escape::line(&excerpt(&word.to_string_lossy())).into_owned().into());
-    let again = parse(words.collect()).err();
+    let words: Vec<OsString> = words.collect();
+    let again = parse(words.clone()).err();
     let error = again.as_ref().unwrap_or(error);
     // Values from environment variables are still quoted unescaped.
     let plain = error.render().to_string();
-    if plain.lines().all(|line| escape::line(line) == line) {
+    if let Some(advice) = habits::advice(error, &words) {
+        print::notes(&format!("{}\nnext: {advice}", plain.lines().next().unwrap_or_default()));
+    } else if plain.lines().all(|line| escape::line(line) == line) {
         // A failed write to stderr cannot be reported.
         drop(error.print());
     } else {

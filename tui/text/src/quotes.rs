@@ -36,6 +36,13 @@ impl Quotes {
     }
 }
 
+/// `message` on one line, with only the last line of the output that it quotes.
+pub fn brief(message: &str) -> String {
+    let mut quotes = Quotes::new();
+    quotes.unfold(message);
+    quotes.unfold(message).replace("\n  ", "; ")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -50,5 +57,6 @@ mod tests {
         assert_eq!(quotes.unfold("failed: ↵ once"), "failed: once");
         assert_eq!(quotes.unfold("x: ↵ a ↵ b ↵; fix it"), "x:\n    | a\n    | b\n  fix it");
         assert_eq!(quotes.unfold("failed"), "failed");
+        assert_eq!(brief(message), "failed: ... KeyError");
     }
 }

@@ -47,7 +47,7 @@ pub fn start(
         let is_awaited = query.follow && subject.parse::<LogicalNodeId>().is_ok();
         if !is_group && !is_awaited && slots(snapshot, std::slice::from_ref(subject)).is_empty() {
             return Err(invalid(
-                format!("there is no slot or group `{subject}`"),
+                format!("there is no node or group `{subject}`"),
                 "levelhead status",
             ));
         }

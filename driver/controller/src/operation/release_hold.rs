@@ -108,7 +108,7 @@ impl StateRef<'_> {
         match text.parse::<LogicalNodeId>() {
             Ok(slot) if self.cluster.record(&slot).is_some() => Ok(ReleaseTarget::Slot(slot)),
             Ok(_) | Err(_) => {
-                let message = format!("there is no slot or group `{text}`");
+                let message = format!("there is no node or group `{text}`");
                 let hint = Some("run `levelhead status` to list them".to_owned());
                 Err(Refusal { hint, ..refuse(RefusalKind::Invalid, message) })
             }

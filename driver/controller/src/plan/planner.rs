@@ -261,6 +261,7 @@ impl PlanJob {
         let goes_back = self.goes_back || !self.restores.is_empty();
         run_notes::add_timing(&mut view, &self.base, &self.target, goes_back, self.now);
         run_notes::add_autoscale(&mut view, &self.base, &self.target);
+        run_notes::add_expired(&mut view, &self.target);
         run_notes::leave_out_scheduled(&mut view, &self.target);
         run_notes::add_new_sources(&mut view, &self.base, &self.target);
         run_notes::add_callers(&mut view, &self.base, &self.target);

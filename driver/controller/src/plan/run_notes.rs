@@ -79,6 +79,15 @@ pub(super) fn add_autoscale(plan: &mut Plan, base: &ClusterShape, target: &Clust
     }
 }
 
+/// Says why a group that the file gives nodes gets none.
+pub(super) fn add_expired(plan: &mut Plan, target: &ClusterShape) {
+    for (name, expired) in target.budget().expiry.withheld() {
+        let limit = expired.cause.as_str();
+        let note = format!("It reached {limit}, and has no nodes until `levelhead budget clear`.");
+        add_note(plan, name, note);
+    }
+}
+
 /// A scheduled job has no nodes that a plan could leave unchanged.
 pub(super) fn leave_out_scheduled(plan: &mut Plan, target: &ClusterShape) {
     for group in plan.groups.iter_mut().filter(|it| target.schedule(&it.group).is_some()) {

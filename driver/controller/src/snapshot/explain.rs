@@ -86,7 +86,7 @@ impl Snapshot {
                 let refusal = refuse(RefusalKind::Invalid, expired.line());
                 return Err(Refusal { hint: expired.way_out, ..refusal });
             }
-            let message = format!("there is no slot or group `{subject}`");
+            let message = format!("there is no node or group `{subject}`");
             let hint = Some("run `levelhead status` to list them".to_owned());
             return Err(Refusal { hint, ..refuse(RefusalKind::Invalid, message) });
         }

@@ -285,8 +285,10 @@ fn disruption(plan: &Plan, ready: usize) -> String {
         let empties = plan.groups.iter().any(|group| group.to == 0 && group.from > 0);
         return if empties { "Scales a group to zero." } else { "Removes resources." }.to_owned();
     }
-    let end = if plan.destroy.max(plan.replace) > 0 || plan.deletes_volumes() {
+    let end = if plan.destroy > 0 || plan.deletes_volumes() {
         "this cannot be undone"
+    } else if plan.replace > 0 {
+        "new nodes take their place"
     } else {
         "leases are kept"
     };

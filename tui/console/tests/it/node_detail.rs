@@ -98,10 +98,10 @@ fn lost_request_is_resent_after_reconnecting() {
     assert!(!text(&console).contains("rule"), "that was an answer to the lost question");
     let refusal = Refusal {
         kind: RefusalKind::Invalid,
-        message: "there is no slot or group `db-replica-0`".to_owned(),
+        message: "there is no node or group `db-replica-0`".to_owned(),
         moved: Vec::new(),
         hint: None,
     };
     console.msg(Msg::Reply(Reply::Explained(*second, Err(refusal))));
-    assert!(text(&console).contains("there is no slot or group `db-replica-0`"));
+    assert!(text(&console).contains("there is no node or group `db-replica-0`"));
 }

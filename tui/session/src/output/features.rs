@@ -8,6 +8,7 @@ use driver_protocol::{
 };
 use reconciler_core::{image::ImageLease, leadership::Obstacle, supply::ImageVerdict};
 use tui_console::model::external::Brief;
+use tui_text::quotes;
 
 use super::{escape, style};
 
@@ -63,7 +64,11 @@ fn schedule(view: &ScheduleView) -> Vec<String> {
         let at = run.started_at.map(|at| format!("{}  ", style::time(at))).unwrap_or_default();
         let skipped = (run.skipped > 0)
             .then(|| format!(" ({} skipped)", counted(run.skipped as usize, "firing")));
-        format!("  {at}{}{}", escape::line(&run.summary()), skipped.unwrap_or_default())
+        format!(
+            "  {at}{}{}",
+            escape::line(&quotes::brief(&run.summary())),
+            skipped.unwrap_or_default()
+        )
     });
     [head].into_iter().chain(runs).collect()
 }

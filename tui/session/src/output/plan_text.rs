@@ -29,10 +29,10 @@ pub fn lines_with(plan: &Plan, mut additions: Vec<String>) -> Vec<String> {
     paragraphs.push(resources.iter().flat_map(resource).collect());
     paragraphs.push(plan.changed_keys(None));
     // Drift that the driver repairs by itself is already listed as changes.
-    // The faults of a node that the plan replaces are about to end.
+    // The faults of a node that the plan replaces or destroys are about to end.
     let changes = plan.groups.iter().flat_map(|group| &group.changes);
     let replaced: BTreeSet<_> = changes
-        .filter(|it| it.kind == ChangeKind::Replace && !it.ready)
+        .filter(|it| matches!(it.kind, ChangeKind::Replace | ChangeKind::Destroy) && !it.ready)
         .map(|it| it.slot.to_string())
         .collect();
     let drift = plan

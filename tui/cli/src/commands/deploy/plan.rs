@@ -34,6 +34,11 @@ pub(crate) async fn run(context: &Context, offline: bool, detailed: bool) -> Out
         context.command(&format!("apply {}", plan_text::confirmation(&plan)))
     };
     show(context, &plan, &next)?;
+    if !(offline || plan.empty || context.global.json || context.is_driven().unwrap_or(true))
+        && visit::terminals().1
+    {
+        print::note(format!("or, to also supervise the nodes: {}", context.command("up -d")));
+    }
     Ok(if detailed && !plan.empty { Exit::Changes } else { Exit::Done })
 }
 

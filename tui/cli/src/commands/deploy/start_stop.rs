@@ -12,7 +12,7 @@ use tui_session::{
     },
 };
 
-use crate::{change::entry, commands::inspect::status};
+use crate::{args::habits::COMMAND_AFTER_DASHES, change::entry, commands::inspect::status};
 
 /// The groups and nodes that `stop`, `start` and `restart` act on.
 #[derive(Debug, Args)]
@@ -92,7 +92,17 @@ pub(crate) async fn run(context: &Context, action: Action, change: &ChangeFlags)
                 (words("restart", &subjects), Edit::Restart { subjects })
             }
         }
-        Action::Run(groups) => (words("run", &groups), Edit::Run { groups }),
+        Action::Run(groups) => {
+            let is_known = |group| context.loaded.shape.group(group).is_some();
+            let looks_like_command =
+                matches!(&groups[..], [first, second, ..] if is_known(first) && !is_known(second));
+            let (words, edit) = (words("run", &groups), Edit::Run { groups });
+            let outcome = entry::run(context, edit, &words, &change.how, &change.flags).await;
+            return outcome.map_err(|failure| {
+                let is_misread = looks_like_command && failure.exit == Exit::Invalid;
+                if is_misread { failure.hint(COMMAND_AFTER_DASHES) } else { failure }
+            });
+        }
         Action::Remove(groups, data) => {
             let (words, edit) = (words("rm", &groups), Edit::Remove { groups });
             return entry::removing(context, edit, &words, data, &change.how, &change.flags).await;

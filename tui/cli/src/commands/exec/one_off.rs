@@ -65,6 +65,7 @@ impl OneOff {
         let turn = take_turn(context).await?;
         let _log = context.log()?;
         let mut session = Session::open(context, StartMode::Waiting, flags.pace).await?;
+        note_other_release(&session.link, group).await;
         let opened = session.link.exec(request).await;
         drop(turn);
         let outcome = match opened {
@@ -77,6 +78,18 @@ impl OneOff {
         let _turn = outlast_others(context, &session.link).await?;
         let closed = session.close(StopReason::Done).await;
         outcome.and_then(|code| closed.map(|_| code))
+    }
+}
+
+/// Says so if the command gets a release that the group's nodes have not all reached.
+async fn note_other_release(link: &DriverClient, group: &GroupId) {
+    let Ok(view) = link.run_view(None).await else { return };
+    let Some(group) = view.groups.iter().find(|it| it.group == *group) else { return };
+    if let Some(update) = group.update.as_ref().filter(|it| !it.reverts && it.ready < group.want) {
+        print::note(format!(
+            "note: the command gets the newest release of {}, which {} of its {} nodes run so far",
+            group.group, update.ready, group.want
+        ));
     }
 }
 

@@ -59,16 +59,16 @@ pub(crate) async fn run(context: &Context, args: &Offers) -> Outcome {
         let offers: Vec<_> = shown.iter().map(as_json).collect();
         print::json(&json!({"group": group.group, "offers": offers}))?;
     } else if offers.is_empty() {
-        let names_gpu = group.spec.provider_settings("vast").any(|(key, _)| key == "gpu");
-        let gpu = if names_gpu {
-            "check the name in `vast.gpu` (without that key, this command lists the models), "
-        } else {
-            ""
-        };
-        print::note(format!(
-            "no offer matches group `{}`; {gpu}raise its `max_price`, or ask for less",
-            group.group
-        ));
+        let has = |name| group.spec.provider_settings("vast").any(|(key, _)| key == name);
+        print::note(format!("no offer matches group `{}`; things to try:", group.group));
+        let advice = [
+            has("gpu").then_some("leave out `vast.gpu`, so that this command lists the models"),
+            has("region")
+                .then_some("leave out `vast.region`, which takes countries such as \"DE\""),
+            Some("raise `vast.max_price`"),
+            Some("ask for fewer `gpus`, or less `memory` or `disk`"),
+        ];
+        advice.into_iter().flatten().for_each(|line| print::note(format!("  {line}")));
     } else {
         table(shown);
         if group.spec.is_together() {

@@ -82,7 +82,7 @@ pub(super) fn show(context: &Context, status: &Status, layout: Layout) {
     if let Some(next) = obstacle.filter(|_| view.driver.is_none()) {
         print::line(format!("next: {next}"));
     } else if view.state == RunState::Unattended && needs_driver {
-        print::line(format!("next: {}", next_command(context, view, is_expired)));
+        print::line(format!("next: {}", next_command(context, status, is_expired)));
     }
 }
 
@@ -111,7 +111,8 @@ fn unsupervised(view: &RunView) -> &'static str {
 }
 
 /// The command to suggest for a run without a driver.
-fn next_command(context: &Context, view: &RunView, is_expired: bool) -> String {
+fn next_command(context: &Context, status: &Status, is_expired: bool) -> String {
+    let view = &status.view;
     // Starting a driver neither undoes `down` nor retries a rolled-back update.
     let is_down =
         !view.has_work() && !is_expired && view.file.iter().any(|file| !file.differs.is_empty());
@@ -120,6 +121,9 @@ fn next_command(context: &Context, view: &RunView, is_expired: bool) -> String {
         context.command("orphans list")
     } else if needs_up {
         context.command("up -d")
+    } else if !status.undeployed.is_empty() {
+        // `up` would also deploy the edited code, and so end a job that is still to be fetched.
+        context.command("driver -d")
     } else {
         context.supervise_command()
     }
@@ -240,7 +244,10 @@ fn reason(view: &RunView, node: &NodeView) -> String {
         };
         return format!("crash loop, {next}: {error}");
     }
-    let wait = left.map(|left| format!(" ({left} left)"));
+    // A machine that boots is only asked again by then.
+    let wait = left
+        .filter(|_| node.stage != StageName::LeaseCreated)
+        .map(|left| format!(" ({left} left)"));
 
     // Without a driver no event reports the failure, so show its cause here.
     let is_dead = node.hold.is_none()

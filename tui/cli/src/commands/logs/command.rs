@@ -7,7 +7,7 @@ use std::time::Duration;
 use driver_controller::StartMode;
 use driver_protocol::{LogBatch, LogNotice, LogNoticeKind, LogQuery};
 use driver_runtime::{LogStream, Offline};
-use reconciler_core::id::LogicalNodeId;
+use reconciler_core::{desired::GroupKind, id::LogicalNodeId};
 use tui_session::{
     context::Context,
     output::{
@@ -65,7 +65,7 @@ async fn show(context: &Context, args: &Logs) -> Outcome {
                 let is_missing = notice.kind == LogNoticeKind::Missing;
                 let is_fatal =
                     single.is_some() && (!query.follow || notice.kind == LogNoticeKind::Withheld);
-                match failure(notice).filter(|_| single.is_some() || !is_missing) {
+                match failure(context, notice).filter(|_| single.is_some() || !is_missing) {
                     Some(failure) if is_fatal => (problem, is_over) = (Some(failure), true),
                     Some(failure) => {
                         notes.push(notice.clone());
@@ -138,13 +138,23 @@ pub(crate) async fn open(
     })
 }
 
-fn failure(notice: &LogNotice) -> Option<Failure> {
+fn failure(context: &Context, notice: &LogNotice) -> Option<Failure> {
+    let may_be_stopped = || {
+        let mut groups = context.loaded.shape.groups();
+        groups.any(|it| {
+            it.policy.kind == GroupKind::Job && it.spec.provider_settings("vast").next().is_some()
+        }) && !context.is_driven().unwrap_or(true)
+    };
     let (exit, hint) = match notice.kind {
         LogNoticeKind::Skipped => return None,
         LogNoticeKind::Missing => (Exit::Invalid, "levelhead status"),
         LogNoticeKind::Withheld => {
             (Exit::Refused, "run this command where the secret is available")
         }
+        LogNoticeKind::Failed if may_be_stopped() => (
+            Exit::Unavailable,
+            "a rented machine stops itself after its job; `levelhead driver -d` fetches its results",
+        ),
         LogNoticeKind::Failed => (Exit::Unavailable, "levelhead doctor"),
     };
     Some(Failure::new(exit, notice.text.clone()).hint(hint))
@@ -162,7 +172,7 @@ async fn conclude(
             _ if query.grep.is_some() || query.since.is_some() => "no line matches".to_owned(),
             _ if query.previous => "there is no output of a previous attempt".to_owned(),
             Some(slot) => format!("{slot} has written nothing"),
-            None => "no node has written anything".to_owned(),
+            None => "there is no output; a node that is removed takes its logs along".to_owned(),
         });
     }
     if query.previous || context.global.json || (single.is_none() && has_lines) {

@@ -1,7 +1,9 @@
 //! The popup with the details of one node.
 
+use std::collections::BTreeSet;
+
 use driver_protocol::NodeView;
-use reconciler_core::{id::LogicalNodeId, time::Timestamp};
+use reconciler_core::{id::LogicalNodeId, observed::StageName, time::Timestamp};
 use tui_text::{explain_rows, node_status::NodeStatus};
 
 use crate::{
@@ -126,7 +128,7 @@ fn facts(model: &Model, node: &NodeView) -> Vec<(&'static str, String)> {
     let mut facts = vec![
         ("status", NodeStatus::of(node).to_string()),
         ("reason", model.options.place.text(&node.reason)),
-        ("stage", format!("{track}  {} (reached {})", node.stage.as_str(), node.reached.as_str())),
+        ("stage", format!("{track}  {}", stage_text(node))),
         (
             "since",
             format!(
@@ -136,7 +138,7 @@ fn facts(model: &Model, node: &NodeView) -> Vec<(&'static str, String)> {
                 clock::length(now.since(node.since))
             ),
         ),
-        ("history", node.ribbon.clone()),
+        ("passes", if is_at_rest(node) { "no change".to_owned() } else { node.ribbon.clone() }),
         ("ready", yes(node.ready)),
         ("deleting", yes(node.deleting)),
         ("hold", node.hold.map_or_else(nothing, |code| code.as_str().to_owned())),
@@ -162,4 +164,21 @@ fn facts(model: &Model, node: &NodeView) -> Vec<(&'static str, String)> {
         facts.push(("surge", text));
     }
     facts
+}
+
+/// True if a running node has had the same stage in all recent passes.
+fn is_at_rest(node: &NodeView) -> bool {
+    let letters: BTreeSet<char> = node.ribbon.trim().chars().collect();
+    node.stage == StageName::Dormant && letters.len() == 1
+}
+
+fn stage_text(node: &NodeView) -> String {
+    let stage = node.stage.as_str();
+    if node.stage != node.reached {
+        format!("{stage} (reached {})", node.reached.as_str())
+    } else if node.stage == StageName::Dormant {
+        format!("{stage} (no step is left)")
+    } else {
+        stage.to_owned()
+    }
 }

@@ -127,3 +127,20 @@ fn traceback_keeps_its_lines() {
         assert!(!text.contains("hunter2") && !text.contains('↵'), "{text}");
     }
 }
+
+#[test]
+fn flags_of_other_tools_get_the_form_that_works_here() {
+    let world = World::new(&servers("web", 1));
+    for (code, line, advice) in [
+        (64, "build", "`levelhead up -d` always builds"),
+        (64, "up -d --build", "`levelhead up -d` always builds"),
+        (64, "up -d --scale web=3", "levelhead scale GROUP=N"),
+        (64, "run --rm web ls", "always removed"),
+        (64, "run web ./manage.py check", "goes after `--`"),
+        (65, "run web flask routes", "goes after `--`"),
+        (64, "logs --grep x -A 3", "-C N"),
+    ] {
+        let done = world.expect(code, &line.split(' ').collect::<Vec<_>>());
+        assert!(done.next().contains(advice) && !done.err.contains("tip:"), "{line}: {done:?}");
+    }
+}

@@ -67,7 +67,7 @@ fn slot_is_explained_briefly_and_in_full() {
     let stage = view["facts"].as_array().unwrap().iter().find(|fact| fact["name"] == "stage");
     assert_eq!(stage.unwrap()["text"], "handed-off");
     let unknown = world.expect(65, &["explain", "wbe-0", "--file", "FILE"]);
-    assert!(unknown.err.contains("there is no slot or group `wbe-0`"), "{unknown:?}");
+    assert!(unknown.err.contains("there is no node or group `wbe-0`"), "{unknown:?}");
     let status = world.expect(0, &["status", "FILE"]);
     assert!(
         status.out.contains("no driver is running") && !status.out.contains("drift:"),

@@ -123,6 +123,7 @@ fn max_total_counts_time_without_a_driver_and_destroys_only_rented_nodes() {
     let (total, created) = (spent(&world), account.requests("create-lease").len());
     let up = world.expect(72, &UP);
     assert_has(&up.err, "gpu: expired: the run reached budget.max_total");
+    assert_has(&up.err, "and has no nodes until `levelhead budget clear");
     let scale = world.expect(71, &["scale", "gpu=1", "--file", "FILE", "--yes"]);
     assert_has(&scale.err, "group `gpu` is expired");
     assert_has(&scale.err, "brings back 2 nodes, unless you scale it to 0 first");
