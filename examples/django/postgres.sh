@@ -1,8 +1,9 @@
 #!/bin/sh
-# Creates a database cluster in the slot's data directory on the first start, then runs PostgreSQL in the foreground.
+# Creates a database cluster on the first start, then runs PostgreSQL in the foreground.
+# The cluster is in the directory of the first argument, or else in the slot's data directory.
 set -eu
 bin=$(printf '%s\n' /usr/lib/postgresql/*/bin | sort -V | tail -n 1)
-cd "$LEVELHEAD_DATA"
+cd "${1:-$LEVELHEAD_DATA}"
 if [ ! -d pgdata ]; then
     # The rename comes last, so an interrupted initdb is simply repeated.
     rm -rf pgdata.new
