@@ -100,12 +100,7 @@ pub(crate) async fn run(
             RunState::Converged if request.is_step && !rolled_back => return Ok(Exit::Done),
             RunState::Converged | RunState::Held => {
                 let view = if rolled_back { as_held(view) } else { view };
-                let resources = tokio::select! {
-                    resources = final_resources(session, edit, view.state, deadline.until()) => resources,
-                    reason = stops.requested() => return Ok(exit_of(reason)),
-                };
-                show_jobs(context, &session.link, &view).await;
-                return summary(context, session, edit, &view, &context.hints.resources(resources));
+                return conclude(request, session, edit, &view, stops).await;
             }
             // A pending inspection can leave the run held without another pass, so do not wait for
             // one.
@@ -114,6 +109,22 @@ pub(crate) async fn run(
         }
         tokio::time::sleep(poll_interval(view.nodes.len())).await;
     }
+}
+
+/// Prints the results of a run that has converged or is held.
+async fn conclude(
+    ChangeRequest { context, deadline, .. }: &ChangeRequest<'_>,
+    session: &Session,
+    edit: &Edit,
+    view: &RunView,
+    stops: &mut StopSignals,
+) -> Outcome {
+    let resources = tokio::select! {
+        resources = final_resources(session, edit, view.state, deadline.until()) => resources,
+        reason = stops.requested() => return Ok(exit_of(reason)),
+    };
+    show_jobs(context, &session.link, view).await;
+    summary(context, session, edit, view, &context.hints.resources(resources))
 }
 
 fn still_waiting(context: &Context, until: Instant) -> String {
@@ -267,6 +278,22 @@ fn jobs_left_by_rollback<'a>(edit: &Edit, view: &'a RunView) -> Option<Vec<&'a s
     is_done.then_some(held)
 }
 
+fn warn_of_unused_file(context: &Context, edit: &Edit, view: &RunView) {
+    let file = view
+        .file
+        .as_ref()
+        .filter(|file| file.problem_kind == Some(FileProblemKind::ProvidersChanged));
+    let problem = file.and_then(|file| file.problem.as_deref());
+    if let (Some(problem), Edit::File { .. }) = (problem, edit) {
+        print::note(
+            context.hints.text(&format!("warning: the file is not fully in use: {problem}")),
+        );
+        print::note(
+            "`up` renews only a driver on its own machine, and not a console or an earlier release",
+        );
+    }
+}
+
 fn summary(
     context: &Context,
     session: &Session,
@@ -293,19 +320,7 @@ fn summary(
         view.generation,
         view.pass
     ));
-    let file = view
-        .file
-        .as_ref()
-        .filter(|file| file.problem_kind == Some(FileProblemKind::ProvidersChanged));
-    let problem = file.and_then(|file| file.problem.as_deref());
-    if let (Some(problem), Edit::File { .. }) = (problem, edit) {
-        print::note(
-            context.hints.text(&format!("warning: the file is not fully in use: {problem}")),
-        );
-        print::note(
-            "`up` renews only a driver on its own machine, and not a console or an earlier release",
-        );
-    }
+    warn_of_unused_file(context, edit, view);
     resource_text::outcome(edit, resources).iter().for_each(print::note);
     let has_kept = resources.iter().any(|it| it.status == ResourceStatus::Kept);
     if has_kept && matches!(edit, Edit::Down | Edit::File { .. }) {

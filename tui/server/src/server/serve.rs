@@ -14,7 +14,10 @@ use driver_config::{ProviderRegistry, delivered::SecretValues};
 use executor_plugin::{atomic_file::PRIVATE, volume::create_private_dir};
 use executor_remote::link::{Route, Target};
 use executor_source::Store;
-use reconciler_core::{desired::GroupKind, id::RevisionDigest};
+use reconciler_core::{
+    desired::{ClusterShape, GroupKind},
+    id::RevisionDigest,
+};
 use rustix::process::Signal;
 use tokio::runtime::Runtime;
 use tui_session::{
@@ -416,7 +419,7 @@ fn secret_notes(visit: &Visit, kept: &SecretValues) -> Vec<String> {
     let list = |all: Vec<_>| all.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
     let (changed, new): (Vec<_>, Vec<_>) = sent.differing(kept).partition(|it| kept.has(it));
     let unread = sent.references().filter(|it| !sent.has(it) && kept.has(it)).collect();
-    let groups = visit.release.iter().flat_map(|shape| shape.groups()).filter(|group| {
+    let groups = visit.release.iter().flat_map(ClusterShape::groups).filter(|group| {
         group.policy.kind == GroupKind::Service
             && group.spec.all_secrets().secret_env.values().any(|it| changed.contains(&it))
     });

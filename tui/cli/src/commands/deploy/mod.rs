@@ -7,7 +7,6 @@ pub(crate) mod migrate;
 pub(crate) mod node;
 pub(crate) mod plan;
 pub(crate) mod scale;
-mod secrets;
 pub(crate) mod start_stop;
 pub(crate) mod up;
 pub(crate) mod update;
