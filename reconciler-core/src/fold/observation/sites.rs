@@ -62,7 +62,7 @@ impl ClusterState {
         slots
     }
 
-    /// Forgets the volumes on a site that will never return, unless `shape` still declares them.
+    /// Forgets the volumes on a site that will never return, unless `shape` still has a use for them.
     #[doc(hidden)]
     pub fn forget_volumes(
         &mut self,
@@ -74,7 +74,10 @@ impl ClusterState {
         let is_there =
             |it: &VolumeSpec| it.provider == *provider && it.site.as_deref() == Some(site);
         let there = self.resources().filter(|it| it.spec.as_volume().is_some_and(is_there));
-        let kept = there.filter(|it| !shape.resources().contains_key(&it.id));
+        // After a rollback, a group can mount a volume that is not declared.
+        let is_mounted = |id| shape.groups().any(|group| group.spec.resources().contains(id));
+        let kept =
+            there.filter(|it| !shape.resources().contains_key(&it.id) && !is_mounted(&it.id));
         for id in kept.map(|record| record.id.clone()).collect::<Vec<_>>() {
             self.fold_resource(&id, ResourceFact::GivenUp, now);
         }
