@@ -34,7 +34,7 @@ const POLL_INTERVAL_PER_NODE: Duration = Duration::from_micros(80);
 /// The longest wait for a pass before progress is shown again. A node that hangs causes no pass.
 const REFRESH: Duration = Duration::from_secs(1);
 
-/// After this time, a person is told how to leave a command that still waits.
+/// After this time, a command that still waits prints its deadline and that Ctrl-C is safe.
 const LONG_WAIT: Duration = Duration::from_secs(45);
 
 /// The longest wait for certificates. A driver goes on ordering them.
