@@ -25,7 +25,10 @@
 //!
 //! Time is always an argument called `now`, so the same inputs always give the same plan.
 //!
-//! May depend on: no other crate of the workspace.
+//! This crate is a facade over the internal crates in its folder.
+//!
+//! May depend on: `reconciler-fixture`, `reconciler-plan`, `reconciler-rules`, `reconciler-spec`,
+//! `reconciler-state`.
 //!
 //! ```
 //! # use reconciler_core::{desired::*, observed::ClusterState, reconcile::*, time::Timestamp};
@@ -55,47 +58,190 @@
 //! The journal, the providers and the event loop are in the `checkpoint`, `executor` and `driver`
 //! crates.
 #![no_std]
-#![deny(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
-extern crate alloc;
-#[cfg(test)]
-extern crate std;
-
-pub mod canonical;
-#[doc(hidden)]
-pub mod certificate;
-pub mod checkpoint;
-mod compat;
-pub mod cost;
-pub mod desired;
-pub mod drift;
-pub mod durable;
-pub mod effect;
 #[cfg(feature = "fixture")]
-pub mod fixture;
-pub mod fold;
-pub mod hold;
-pub mod id;
-pub mod image;
+#[doc(inline)]
+pub use reconciler_fixture::fixture;
+#[doc(inline)]
+pub use reconciler_plan::{drift, orphan, plan, run};
+#[doc(inline)]
+pub use reconciler_rules::{cost, image, node_manager, ownership};
 #[doc(hidden)]
-pub mod job;
+pub use reconciler_rules::{job, leadership, release};
+#[doc(inline)]
+pub use reconciler_spec::{canonical, checkpoint, durable, limits, resource, time};
 #[doc(hidden)]
-pub mod leadership;
-pub mod limits;
-mod money;
-pub mod node_manager;
-pub mod observed;
-pub mod orphan;
-pub mod ownership;
-pub mod placement;
-pub mod plan;
-pub mod reconcile;
-pub mod redact;
-#[doc(hidden)]
-pub mod release;
-pub mod resource;
-pub mod run;
-pub mod saga;
-pub mod supply;
-pub mod time;
-mod util;
+pub use reconciler_state::certificate;
+#[doc(inline)]
+pub use reconciler_state::saga;
+
+// These modules list their items, because the internal crates share further ones with each other.
+
+pub mod desired {
+    //! Desired state: the declared shape, its groups, and their specs and policies.
+
+    pub use reconciler_rules::maintenance::{Opening, Schedule};
+    #[doc(hidden)]
+    pub use reconciler_spec::desired::{
+        Acme, Autoscale, Deed, HttpRoute, Ingress, Notify, NotifyEvent, Power, ScaleLimit, Scaling,
+        Tls, Webhook,
+    };
+    pub use reconciler_spec::desired::{
+        Amount, AppliedInputs, ApplyOptions, Backup, BackupFile, BootSpec, Budget, Claim,
+        ClusterShape, ContainerMount, ContainerSettings, Cron, DeclaredGroup, DefaultsByProvider,
+        DeferredFile, Demand, DesiredNodeShape, DesiredRunState, Disruption, Disruptions, DnsSpec,
+        EffectLimits, Entrypoint, ExpiredGroup, Expiry, ExpiryCause, Firings, GateCondition,
+        GateError, Gates, GroupKind, GroupSettings, GuardedAction, Guardrail, HealthCheck, Hook,
+        HookPoint, Hooks, JobSchedule, JoinMode, Labels, LivenessBudget, Location, LogicalNodeSpec,
+        Maintenance, Migration, Migrations, MountSource, NetworkAttachment, NetworkSpec,
+        NodeSettings, NodeSpec, OnFailure, Origin, Overlap, Placement, PlacementRules, Policy,
+        Pool, PortSpec, PortSpecError, Probe, ProbeCheck, ProbeKind, ProbeOptions, Probes,
+        ProviderDefaults, Reclaim, ResourceSpec, Resources, RestartBudget, RestartPolicy,
+        Retention, RetentionLimit, RunEnd, RunNodeGroupSpec, RunOutcome, RunSettings, Scheduled,
+        ScheduledRun, SecretRef, SecretRefError, ServiceSpec, ShapeError, Site, SiteMark,
+        StopSignal, StopTarget, Timeouts, UpdateMode, UpdatePolicy, UpdateWatch, VerifyCommand,
+        VolumeAccess, VolumeMount, VolumeSpec, Window, expand_node_group, find_cycle,
+        is_variable_name,
+    };
+
+    pub mod revision {
+        //! The version of the revision digest.
+
+        pub use reconciler_spec::desired::revision::VERSION;
+    }
+}
+
+pub mod effect {
+    //! Commands sent to a provider, and their results.
+
+    pub use reconciler_spec::effect::{
+        Action, ActionKind, Certainty, CommandKind, EffectFailure, EffectOutcome, EffectReport,
+        EffectResult, ExitStatus, FailureClass, FailureKind, HandleFacts, HookRun, HookSight,
+        HookState, Inspection, Intent, LeaseRevision, Listing, NoRevision, NodeManagerCommand,
+        NodeRequest, OwnedLease, Site, UnknownFailure, WorkloadState, idempotency_key,
+    };
+    #[doc(hidden)]
+    pub use reconciler_spec::effect::{Look, MadeOf};
+}
+
+pub mod fold {
+    //! The fold applies facts to the observed state. Nothing else writes that state.
+    //!
+    //! A fact about an earlier attempt, an earlier step or a closed session changes nothing, and its
+    //! [`Verdict`] says so. The fold also collects a [`Settlement`] for each step that ends and an
+    //! [`Event`] for everything worth reporting.
+
+    pub use reconciler_state::fold::{
+        About, Event, EventKind, Fact, Returned, RolloutChange, Settlement, StepEnd, Transition,
+        Verdict,
+    };
+    #[doc(hidden)]
+    pub use reconciler_state::fold::{Note, NoteKind};
+}
+
+pub mod hold {
+    //! Holds: a hold stops a slot or group until an operator or an observation resolves its cause.
+
+    pub use reconciler_spec::hold::{Hold, HoldCode};
+}
+
+pub mod id {
+    //! Identifiers.
+
+    pub use reconciler_spec::id::{
+        AgentSeal, AttemptId, AttemptOrdinal, Fence, Generation, GroupId, IdError, IdempotencyKey,
+        LogicalNodeId, OperationId, PassNumber, PlanHash, PlanSerial, ProviderName, ResourceId,
+        ResourceKind, ResourceName, RevisionDigest, RunName, SessionId, StepId, Uuid,
+    };
+}
+
+pub mod observed {
+    //! Observed state: a record for each slot, and the groups and providers that they belong to.
+
+    pub use reconciler_state::observed::{
+        About, Admission, AgentFacts, AgentNews, Ambiguity, AttemptSide, Backoff, ClusterState,
+        DeadlinePause, DeleteReason, Deletion, Endpoint, Event, EventKind, Failing, FailureFacts,
+        Fleet, Freeze, GroupState, Health, HookFacts, HookMark, Hooked, LeaseFacts, LeaseId,
+        MemberFacts, NodeRecord, NodeStage, Outage, Pending, Prices, Prior, ProbeAnswer,
+        ProbeStatus, ProbeVerdict, ProviderMetadata, ProviderState, Remains, Retry,
+        RollbackUnavailable, Rollout, SessionFacts, SessionStage, Settlement, Shared, Slots,
+        StageName, StepEnd, SurgeAttempt, next_due,
+    };
+    #[doc(hidden)]
+    pub use reconciler_state::observed::{
+        GpuSurvey, GpuSurveys, Handle, LoadReading, NoWayBack, Note, NoteKind, Respite, Second,
+        Side, Trial,
+    };
+}
+
+pub mod placement {
+    //! Chooses the provider and the site of each new attempt.
+    //!
+    //! The choice is a pure function of the shape and the observed state. It is stored in the attempt's
+    //! spec, so it is in the journal before the pass that creates the lease. The dry run of a plan makes
+    //! the same choices, and [`Forecast`] reports them.
+    //!
+    //! A location is a candidate if its provider is in the group's list. Candidates are rejected for
+    //! their labels, their state and their capacity, or because the slot's data is elsewhere. The best
+    //! of the others is the one that spreads the group most evenly, then the one of the earliest
+    //! provider, then the emptiest. A machine with free GPUs comes before one on which the node would
+    //! have to wait for them.
+
+    pub use reconciler_rules::placement::{
+        Forecast, Unplaced, has_data, has_slot_data, misplaced, remember_data,
+    };
+}
+
+pub mod reconcile {
+    //! The reconciler: compares observed with desired state and decides at most one step per attempt.
+    //!
+    //! It is pure and level-triggered: the same state, shape and time give the same plan, whatever
+    //! triggered the pass. [`decide`] decides every slot. [`decide_some`] decides only the given
+    //! slots, and a property test checks that the two agree. Both return a [`Pass`]: the steps, and a
+    //! typed [`Wait`] for each node that waits for something outside itself. [`reconcile`] and
+    //! [`reconcile_some`] return only the steps.
+
+    pub use reconciler_rules::reconcile::{
+        Blocker, ConvergenceStatus, Decision, Explanation, HostNeed, HostWait, Known, Lack,
+        MigrationObstacle, MoneyWait, Outlook, Outstanding, OutstandingResource, Parked, Parking,
+        Pass, PlaceWait, Reason, ReconcilePlan, RolloutChange, Rule, Shutdown, Start, Wait,
+        WaitCode, Waits, WaitsFor, Why, check_migration, completes_canary, connection_wait, decide,
+        decide_some, explain, group_converged, held_back, is_migrated, is_unproven, lacks,
+        nodes_converged, outlook, ready_on, reconcile, reconcile_node, reconcile_some,
+        resource_demand, resource_outlook, resource_steps, serving, standing,
+    };
+    #[doc(hidden)]
+    pub use reconciler_rules::reconcile::{Rung, Standing};
+}
+
+pub mod redact {
+    //! Sanitises free text before it is stored or shown.
+    //!
+    //! A [`Redacted`] can only be created here. Control characters and direction marks are removed, the
+    //! values of secret keys and the credentials in headers and URLs are replaced, and the length is
+    //! bounded. Redaction is idempotent, so stored text reads back unchanged.
+    //!
+    //! Known secret values must be removed earlier, by the caller that resolved them.
+
+    #[doc(hidden)]
+    pub use reconciler_spec::redact::LINE_BREAK;
+    pub use reconciler_spec::redact::{
+        MARK, Redacted, arguments, ends_as_secret, excerpt, is_secret_key, output_line, shows,
+        without_brackets,
+    };
+}
+
+pub mod supply {
+    //! Supply-chain checks: the policy for images, and the judgement of evidence against it.
+    //!
+    //! The caller collects the [`Evidence`], and has already verified its signatures. This module
+    //! decides whether that evidence is about the right image and is enough.
+
+    pub use reconciler_rules::supply::{
+        awaits_restart, groups_to_verify, replacing_groups, restarting_groups,
+    };
+    pub use reconciler_spec::supply::{
+        Claim, Evidence, Exception, Finding, Identity, ImageVerdict, SbomFormat, Scan, Severity,
+        SignedBy, Statement, Supply, VulnerabilityLimit,
+    };
+}

@@ -1,0 +1,17 @@
+//! Internal: plans, drift, and the decisions about a whole run and its orphans.
+//!
+//! May depend on: `reconciler-rules`, `reconciler-spec`, `reconciler-state`.
+#![no_std]
+#![deny(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
+
+extern crate alloc;
+
+mod compat;
+pub mod drift;
+pub mod orphan;
+pub mod plan;
+pub mod run;
+
+use reconciler_rules::{cost, placement, reconcile, supply};
+use reconciler_spec::{canonical, desired, effect, hold, id, limits, redact, resource, time, util};
+use reconciler_state::{fold, observed};

@@ -1,0 +1,26 @@
+//! Internal: the rules that decide the next step of each node, and its placement and cost.
+//!
+//! May depend on: `reconciler-spec`, `reconciler-state`.
+#![no_std]
+#![deny(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
+
+extern crate alloc;
+
+mod compat;
+pub mod cost;
+pub mod image;
+#[doc(hidden)]
+pub mod job;
+#[doc(hidden)]
+pub mod leadership;
+pub mod maintenance;
+pub mod node_manager;
+pub mod ownership;
+pub mod placement;
+pub mod reconcile;
+#[doc(hidden)]
+pub mod release;
+pub mod supply;
+
+use reconciler_spec::{desired, effect, hold, id, limits, money, redact, resource, time, util};
+use reconciler_state::{fold, observed, saga};

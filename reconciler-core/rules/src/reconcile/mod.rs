@@ -1,0 +1,41 @@
+//! The reconciler: compares observed with desired state and decides at most one step per attempt.
+
+mod blocked;
+mod budget;
+mod dependencies;
+mod explain;
+pub(crate) mod node;
+mod pass;
+mod resources;
+mod restart_budget;
+mod rollout;
+mod shutdown;
+mod wait;
+
+pub use blocked::{Parked, Parking};
+pub use dependencies::DependencyStatus;
+pub use dependencies::{Lack, held_back, lacks};
+pub use explain::{
+    blockers::Blocker,
+    cluster::{Outlook, Outstanding, WaitsFor, Why, outlook},
+    converged::{ConvergenceStatus, group_converged, nodes_converged, ready_on, standing},
+    inputs::Known,
+    node::{Explanation, explain},
+    reason::{Reason, Rule},
+};
+pub use node::rules::reconcile_node;
+pub use pass::{Pass, ReconcilePlan, Start, decide, decide_some, reconcile, reconcile_some};
+pub use resources::{
+    demand::{resource_demand, resource_steps},
+    outlook::{OutstandingResource, resource_outlook},
+    routing::{connection_wait, serving},
+};
+pub use rollout::caution::{completes_canary, is_unproven};
+pub use rollout::migration::{MigrationObstacle, check_migration, is_migrated};
+pub use rollout::progress::next_update_change;
+pub use shutdown::Shutdown;
+pub use wait::{HostNeed, HostWait, PlaceWait, Wait, WaitCode, Waits};
+
+#[doc(hidden)]
+pub use crate::compat::reconcile::*;
+pub use crate::{compat::Decision, cost::gate::MoneyWait, fold::RolloutChange};

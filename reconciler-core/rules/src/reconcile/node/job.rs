@@ -1,0 +1,188 @@
+//! The rules for nodes that need their peers, have outputs, or are on a stopped machine.
+//!
+//! They act on what [`crate::job`] has marked in the records. A dry run makes no such marks, so it
+//! waits for none.
+#![allow(missing_docs, reason = "internal")]
+
+use core::fmt;
+
+use super::{
+    decision::{Decision, GroupContext, wait},
+    run_state::{is_behind, stop},
+    together::Unit,
+};
+use crate::{
+    cost::Gate,
+    desired::{HookPoint, RunNodeGroupSpec},
+    effect::{CommandKind, NodeManagerCommand},
+    id::LogicalNodeId,
+    observed::NodeRecord,
+    reconcile::{
+        explain::reason::Rule,
+        wait::{Obstacle, Wait},
+    },
+    redact::Redacted,
+    time::Timestamp,
+};
+
+/// A text is the reason why the awaited thing keeps failing.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum JobWait {
+    /// This node of `{nodes:…}` has no address.
+    Address(LogicalNodeId),
+    /// With `together`: this node is not as far. Without one, the next pass lets the group go on.
+    Peer(Option<LogicalNodeId>),
+    Preparation(Option<Redacted>),
+    Outputs(Option<Redacted>),
+    Machine(Option<Redacted>),
+}
+
+impl JobWait {
+    pub(crate) const fn ends_by_itself(&self) -> bool {
+        matches!(
+            self,
+            Self::Peer(None) | Self::Preparation(None) | Self::Outputs(None) | Self::Machine(None)
+        )
+    }
+}
+
+impl fmt::Display for JobWait {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (what, why) = match self {
+            Self::Address(slot) => return write!(f, "the address of {slot}"),
+            Self::Peer(Some(slot)) => {
+                return write!(f, "{slot}, because the group starts together");
+            }
+            Self::Peer(None) => ("the rest of its group", &None),
+            Self::Preparation(why) => ("the folder of its outputs", why),
+            Self::Outputs(why) => ("its outputs to be fetched", why),
+            Self::Machine(why) => ("its stopped machine to start", why),
+        };
+        f.write_str(what)?;
+        why.iter().try_for_each(|why| write!(f, ": {why}"))
+    }
+}
+
+#[inline]
+pub(super) fn decide(
+    record: &NodeRecord,
+    wanted: Option<&RunNodeGroupSpec>,
+    group: &GroupContext<'_>,
+    now: Timestamp,
+) -> Option<Decision> {
+    let job = record.job()?;
+    if record.deletion.is_some() {
+        let until = job.kept_until.filter(|until| *until > now && !record.may_run())?;
+        let is_unchanged =
+            |it: &RunNodeGroupSpec| it.revision == record.revision && !is_behind(record, it);
+        let hold = record.hold.as_deref().filter(|_| wanted.is_some_and(is_unchanged))?;
+        return Some(wait(Rule::Held(hold.code, hold.text.clone()), Some(until)));
+    }
+    if record.is_releasing() && !record.has_unfetched_outputs() {
+        let lease = record.stage.lease()?.clone();
+        return Some(Decision::Command(NodeManagerCommand::DestroyLease(lease)));
+    }
+    let awaits = |what: fn(_) -> JobWait| {
+        Some(wait(Wait::Job(what(record.lasting_setback().cloned())), None))
+    };
+    let is_off = !record.may_run() && wanted.is_some_and(|it| it.power.is_off(record.slot.index));
+    if group.observed.is_dry_run() {
+        None
+    } else if record.awaits_last_fetch() {
+        awaits(JobWait::Outputs)
+    } else if record.is_machine_stopped() && !record.is_completed() && !is_off {
+        awaits(JobWait::Machine)
+    } else if record.spec.is_together() && job.launch.is_none() && record.stage.has_workload() {
+        stop(record, group.shape.uuid)
+    } else {
+        None
+    }
+}
+
+/// The wait that blocks `step`, if any.
+#[inline]
+pub(super) fn obstacle(
+    step: &Decision,
+    record: &NodeRecord,
+    group: &GroupContext<'_>,
+) -> Option<Obstacle> {
+    if group.observed.is_dry_run() {
+        return None;
+    }
+    let (job, setback) = (record.job(), || record.lasting_setback().cloned());
+    let unit = || {
+        group.desired.filter(|_| record.spec.is_together()).map(|it| Unit::of(group.observed, it))
+    };
+    let kind = match step {
+        Decision::Command(command) => command.kind(),
+        Decision::Hook(hook) if hook.point == HookPoint::PreStart => {
+            return missing_address(record, &hook.hook.argv, group).map(|it| Wait::Job(it).into());
+        }
+        Decision::Hook(_)
+        | Decision::Steady
+        | Decision::Wait(..)
+        | Decision::Start(_)
+        | Decision::Move(_) => return None,
+    };
+    let wait = match kind {
+        CommandKind::CreateLease => {
+            let unit = unit().filter(|_| job.is_none_or(|job| job.admitted.is_none()))?;
+            let refusal = unit.refusal(Gate::of(group.observed, group.shape).as_mut());
+            return Some(refusal.unwrap_or(Wait::Job(JobWait::Peer(None))).into());
+        }
+        CommandKind::StartBootstrap if record.awaits_preparation() => {
+            JobWait::Preparation(setback())
+        }
+        CommandKind::StartBootstrap => {
+            match unit().filter(|_| job.and_then(|job| job.launch) != Some(record.next_session)) {
+                Some(unit) => JobWait::Peer(unit.laggard()),
+                None => missing_address(record, &[], group)?,
+            }
+        }
+        CommandKind::DestroyLease if record.has_unfetched_outputs() => JobWait::Outputs(setback()),
+        CommandKind::DestroyLease
+        | CommandKind::LookupEndpoint
+        | CommandKind::BootstrapConvergenceObserved
+        | CommandKind::CancelBootstrap => return None,
+    };
+    Some(Wait::Job(wait).into())
+}
+
+/// The first node that `{nodes:…}` lists for `record` or in `argv`, and that has no address.
+fn missing_address(
+    record: &NodeRecord,
+    argv: &[alloc::string::String],
+    group: &GroupContext<'_>,
+) -> Option<JobWait> {
+    let names = record.spec.boot.texts().chain(argv).flat_map(|text| listed_groups(text));
+    let mut listed = names.filter_map(|name| group.shape.group(&name.parse().ok()?));
+    listed.find_map(|peers| {
+        let (ours, theirs) = (record.spec.network_attachments(), peers.spec.network_attachments());
+        // On one network the names are known in advance. A group that waits for this one never gets
+        // its addresses first, and the start reports that.
+        let are_named = ours.iter().any(|ours| theirs.iter().any(|it| it.name == ours.name));
+        if (are_named && record.spec.site().is_none())
+            || peers.policy.after.contains_key(&group.name)
+        {
+            return None;
+        }
+        let state = group.observed.group(&peers.group);
+        let lacks = |index: &u32| {
+            let mut attempts =
+                state.and_then(|it| it.record(*index)).into_iter().flat_map(|it| it.attempts());
+            !peers.power.is_off(*index) && attempts.all(|it| it.stage.endpoint().is_none())
+        };
+        let index = (0..peers.count).find(lacks)?;
+        Some(JobWait::Address(LogicalNodeId::new(peers.group.clone(), index)))
+    })
+}
+
+/// The names in the placeholders `{nodes:NAME}` and `{nodes:NAME:PORT}` of `text`.
+fn listed_groups(text: &str) -> impl Iterator<Item = &str> {
+    text.match_indices('{').filter_map(|(at, _)| {
+        let (before, rest) = text.split_at_checked(at)?;
+        let (inside, after) = rest.strip_prefix("{nodes:")?.split_once('}')?;
+        let is_text = before.ends_with('$') || (before.ends_with('{') && after.starts_with('}'));
+        inside.split([':', '.']).next().filter(|_| !is_text)
+    })
+}

@@ -1,0 +1,266 @@
+//! The firings of all schedules.
+//!
+//! They are journaled with the shape, but are not part of its content. A firing therefore keeps the
+//! generation, and neither supersedes a command that waits nor makes a plan stale.
+
+use alloc::{collections::BTreeMap, string::String, sync::Arc, vec::Vec};
+use core::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use super::settings::{Cron, JobSchedule};
+use crate::{
+    desired::{ClusterShape, compact_serde::is_default},
+    id::{GroupId, ResourceName},
+    redact::Redacted,
+    time::Timestamp,
+};
+
+/// The number of runs that a schedule remembers.
+const RUNS_KEPT: usize = 5;
+
+/// Something that has a schedule.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Scheduled {
+    /// A job.
+    Job(GroupId),
+    /// The backups of a volume.
+    Backup(ResourceName),
+}
+
+impl fmt::Display for Scheduled {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Job(group) => write!(f, "job {group}"),
+            Self::Backup(volume) => write!(f, "backup of {volume}"),
+        }
+    }
+}
+
+/// The firings of one schedule.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Firings {
+    /// The schedule that `next` belongs to. `None` while nothing fires by itself.
+    pub cron: Option<Cron>,
+    /// The time of the next firing.
+    pub next: Option<Timestamp>,
+    /// Every firing up to this time has been handled.
+    pub handled: Timestamp,
+    /// The latest runs, oldest first. Only the last one can be open.
+    pub runs: Vec<ScheduledRun>,
+    /// The archives that `keep` may delete, oldest first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub archives: Vec<BackupFile>,
+}
+
+/// One run of a scheduled job, or one backup.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct ScheduledRun {
+    /// Counts the runs from 1. The attempts of a job have it as their round.
+    pub number: u32,
+    /// The time of its firing, or `None` if an operator asked for it.
+    pub due: Option<Timestamp>,
+    /// When a driver began it.
+    pub started: Option<Timestamp>,
+    /// The number of firings that were skipped because it was still running.
+    #[serde(skip_serializing_if = "is_default")]
+    pub skipped: u32,
+    /// Its end, or `None` while it is open.
+    pub end: Option<RunEnd>,
+}
+
+/// The end of a run.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct RunEnd {
+    /// When it ended.
+    pub at: Timestamp,
+    /// How it ended.
+    pub outcome: RunOutcome,
+    /// The cause of a failure, or the archive of a backup.
+    pub detail: Option<Redacted>,
+}
+
+impl RunEnd {
+    /// Describes the end of a run.
+    pub const fn new(at: Timestamp, outcome: RunOutcome, detail: Option<Redacted>) -> Self {
+        Self { at, outcome, detail }
+    }
+}
+
+/// How a run ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum RunOutcome {
+    /// Every node exited with status 0, or the archive was written.
+    Succeeded,
+    /// It failed, and has no attempts left.
+    Failed,
+    /// A newer run took its place.
+    Replaced,
+    /// Its group was stopped or emptied.
+    Stopped,
+}
+
+impl RunOutcome {
+    /// The stable name.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Succeeded => "succeeded",
+            Self::Failed => "failed",
+            Self::Replaced => "replaced",
+            Self::Stopped => "stopped",
+        }
+    }
+}
+
+/// An archive that a scheduled backup wrote.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct BackupFile {
+    /// Its absolute path.
+    pub path: String,
+    /// Its length. A file with another length is not this archive any more.
+    pub bytes: u64,
+}
+
+impl BackupFile {
+    /// Describes an archive.
+    pub const fn new(path: String, bytes: u64) -> Self {
+        Self { path, bytes }
+    }
+}
+
+impl Firings {
+    /// The run that has not ended yet, if there is one.
+    pub fn open(&self) -> Option<&ScheduledRun> {
+        self.runs.last().filter(|run| run.end.is_none())
+    }
+
+    /// Ends the open run, and returns it.
+    pub fn end(&mut self, end: RunEnd) -> Option<&ScheduledRun> {
+        let run = self.open_mut()?;
+        run.end = Some(end);
+        Some(run)
+    }
+
+    #[doc(hidden)]
+    pub fn open_mut(&mut self) -> Option<&mut ScheduledRun> {
+        self.runs.last_mut().filter(|run| run.end.is_none())
+    }
+
+    /// The number of the latest run, or 0.
+    #[doc(hidden)]
+    pub fn latest(&self) -> u32 {
+        self.runs.last().map_or(0, |run| run.number)
+    }
+
+    /// Opens the next run. The previous one must have ended.
+    #[doc(hidden)]
+    pub fn begin(&mut self, due: Option<Timestamp>) {
+        let number = self.latest().saturating_add(1);
+        self.runs.push(ScheduledRun { number, due, ..ScheduledRun::default() });
+        self.runs.drain(..self.runs.len().saturating_sub(RUNS_KEPT));
+    }
+}
+
+/// The firings of every schedule of a shape.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[doc(hidden)]
+pub struct Timetable {
+    jobs: BTreeMap<GroupId, Arc<Firings>>,
+    backups: BTreeMap<ResourceName, Arc<Firings>>,
+}
+
+impl Timetable {
+    pub(crate) const NONE: Self = Self { jobs: BTreeMap::new(), backups: BTreeMap::new() };
+
+    /// Everything that has firings, whether or not it still has a schedule.
+    pub fn subjects(&self) -> impl Iterator<Item = Scheduled> {
+        let jobs = self.jobs.keys().cloned().map(Scheduled::Job);
+        jobs.chain(self.backups.keys().cloned().map(Scheduled::Backup))
+    }
+
+    /// The earliest next firing.
+    pub fn next(&self) -> Option<Timestamp> {
+        self.jobs.values().chain(self.backups.values()).filter_map(|it| it.next).min()
+    }
+
+    #[doc(hidden)]
+    pub fn of_job(&self, group: &GroupId) -> Option<&Firings> {
+        self.jobs.get(group).map(Arc::as_ref)
+    }
+}
+
+impl ClusterShape {
+    /// The schedule of a group, if it is a scheduled job.
+    pub fn schedule(&self, group: &GroupId) -> Option<&JobSchedule> {
+        self.settings(group)?.schedule.as_ref()
+    }
+
+    /// Everything that has a schedule: the jobs, and then the volumes.
+    pub fn scheduled(&self) -> impl Iterator<Item = Scheduled> {
+        let jobs = self.settings.declared.iter().filter(|(_, it)| it.schedule.is_some());
+        let backups = self.run_settings().backups.keys().cloned().map(Scheduled::Backup);
+        jobs.map(|(name, _)| Scheduled::Job(name.clone())).chain(backups)
+    }
+
+    /// The firings of a schedule, once a driver has seen it.
+    pub fn firings(&self, of: &Scheduled) -> Option<&Firings> {
+        match of {
+            Scheduled::Job(group) => self.timetable.of_job(group),
+            Scheduled::Backup(volume) => self.timetable.backups.get(volume).map(Arc::as_ref),
+        }
+    }
+
+    /// The same content and generation with other firings for one schedule.
+    #[must_use]
+    pub fn with_firings(mut self, of: &Scheduled, firings: Option<Firings>) -> Self {
+        fn set<K: Clone + Ord>(map: &mut BTreeMap<K, Arc<Firings>>, key: &K, to: Option<Firings>) {
+            match to {
+                Some(firings) => map.insert(key.clone(), Arc::new(firings)),
+                None => map.remove(key),
+            };
+        }
+        match of {
+            Scheduled::Job(group) => set(&mut self.timetable.jobs, group, firings),
+            Scheduled::Backup(volume) => set(&mut self.timetable.backups, volume, firings),
+        }
+        self
+    }
+
+    /// The same content and generation with the firings of `live`.
+    ///
+    /// Every shape that does not derive from the live one needs this before it becomes live.
+    /// Otherwise runs are forgotten, or repeated.
+    #[must_use]
+    pub fn with_firings_of(mut self, live: &Self) -> Self {
+        self.timetable = live.timetable.clone();
+        self
+    }
+
+    /// The same content and generation, in which an operator has asked a scheduled job for a run.
+    /// That replaces an open one.
+    #[must_use]
+    pub fn with_run_requested(self, group: &GroupId) -> Self {
+        let mut firings = self.timetable.of_job(group).cloned().unwrap_or_default();
+        // An edit has no time. The rule that begins the new run corrects this one.
+        firings.end(RunEnd::new(Timestamp::ZERO, RunOutcome::Replaced, None));
+        firings.begin(None);
+        self.with_firings(&Scheduled::Job(group.clone()), Some(firings))
+    }
+
+    /// The open run of a scheduled job, if slot `index` takes part in it.
+    #[doc(hidden)]
+    pub fn open_run(&self, group: &GroupId, index: u32) -> Option<&ScheduledRun> {
+        self.group(group).filter(|spec| index < spec.count && !spec.power.is_off(index))?;
+        self.timetable.of_job(group)?.open()
+    }
+}

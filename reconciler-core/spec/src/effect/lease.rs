@@ -1,0 +1,164 @@
+//! A lease, its endpoint, and the metadata that its provider needs to find it again.
+
+use alloc::{
+    boxed::Box,
+    collections::BTreeMap,
+    string::{String, ToString as _},
+    sync::Arc,
+    vec::Vec,
+};
+use core::fmt;
+
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use crate::id::{AttemptOrdinal, Fence};
+
+/// A provider's metadata as a map. Only the provider interprets it.
+pub type HandleFacts = BTreeMap<String, String>;
+
+/// The provider's id for a lease.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct LeaseId(Arc<str>);
+
+impl LeaseId {
+    /// Wraps a provider's id.
+    pub fn new(text: &str) -> Self {
+        Self(text.into())
+    }
+
+    /// The id as text.
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+}
+
+impl fmt::Display for LeaseId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(&self.0)
+    }
+}
+
+/// A provider's opaque metadata for a lease or a workload. Cloning shares it.
+///
+/// Every node keeps some for its whole life and rarely changes it, so it is stored as a sorted list,
+/// which is much smaller than a map.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ProviderMetadata(Option<Arc<Vec<Entry>>>);
+
+/// A name and its value.
+type Entry = (Box<str>, Box<str>);
+
+impl ProviderMetadata {
+    /// An entry that is read outside the provider: the lease's mounts, one per line.
+    pub const MOUNTS: &str = "mounts";
+    /// An entry that is present if the node has slot data that its spec may not show,
+    /// such as the volumes of its image.
+    pub const SLOT_DATA: &str = "slot-data";
+    /// The entry that a lease has if its engine checks its health.
+    pub const HEALTH_CHECKED: &str = "health-checked";
+
+    /// Marks a lease whose data directory has had files, whether or not its spec names it.
+    const HAS_FILES: &str = "has-files";
+    /// An entry that says how often in a row a workload that exits is restarted on this lease,
+    /// before the lease is replaced. Without it, every exit replaces the lease.
+    pub const RESTARTS_IN_PLACE: &str = "restarts-in-place";
+    /// An entry with the reason why the machine still exists but cannot run a workload.
+    ///
+    /// It counts in an inspection or listing that shows the workload as exited. The attempt then
+    /// fails in any stage, and its lease is destroyed.
+    pub const LOST: &str = "machine-lost";
+    /// Marks a listed machine that is stopped and keeps its disk. Its price is then that of the disk.
+    #[doc(hidden)]
+    pub const STOPPED: &str = "machine-stopped";
+    /// Marks the lease of a machine that can be stopped and started again.
+    #[doc(hidden)]
+    pub const STOPPABLE: &str = "machine-stoppable";
+    /// The time at which the owner of a rented machine takes it back, in milliseconds since 1970.
+    #[doc(hidden)]
+    pub const ENDS_AT: &str = "machine-ends-at";
+    /// The name of the site that the lease is on, for a provider that has sites.
+    pub const SITE: &str = "site";
+
+    /// An entry of a listed lease: the number of its attempt.
+    pub const ORDINAL: &str = "attempt-ordinal";
+    /// An entry of a listed lease: when it was created, in milliseconds since 1970.
+    pub const CREATED: &str = "created-at-ms";
+
+    /// The same metadata with what a listing adds, in case the lease is an orphan.
+    #[must_use]
+    pub fn listed(&self, ordinal: AttemptOrdinal, created_ms: Option<u64>) -> Self {
+        let added = [(Self::ORDINAL, Some(ordinal.get())), (Self::CREATED, created_ms)];
+        let added = added.into_iter().filter_map(|(name, n)| Some((name.into(), n?.to_string())));
+        let known = self.iter().map(|(name, fact)| (name.into(), fact.into()));
+        Self::new(known.chain(added).collect())
+    }
+
+    /// The same metadata, for a lease whose data directory has files.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_files(&self) -> Self {
+        let entries = self.iter().chain([(Self::HAS_FILES, "true")]);
+        Self::new(entries.map(|(name, fact)| (name.into(), fact.into())).collect())
+    }
+
+    #[doc(hidden)]
+    pub fn has_files(&self) -> bool {
+        self.get(Self::HAS_FILES).is_some()
+    }
+
+    /// True if the lease has slot data, whether or not the spec of its node shows that.
+    #[doc(hidden)]
+    pub fn reports_data(&self) -> bool {
+        self.get(Self::SLOT_DATA).is_some() || self.has_files()
+    }
+
+    /// Stores the entries of `facts`.
+    pub fn new(facts: HandleFacts) -> Self {
+        let facts = facts.into_iter().map(|(name, fact)| (name.into(), fact.into()));
+        Self((facts.len() > 0).then(|| Arc::new(facts.collect())))
+    }
+
+    /// The value of one entry.
+    pub fn get(&self, name: &str) -> Option<&str> {
+        self.iter().find_map(|(known, fact)| (known == name).then_some(fact))
+    }
+
+    /// All entries, in name order.
+    pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.0.iter().flat_map(|facts| facts.iter()).map(|(name, fact)| (&**name, &**fact))
+    }
+}
+
+/// Serialises as a map.
+impl Serialize for ProviderMetadata {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_map(self.iter())
+    }
+}
+
+impl<'de> Deserialize<'de> for ProviderMetadata {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        HandleFacts::deserialize(deserializer).map(Self::new)
+    }
+}
+
+/// The resources that a provider allocated for an attempt.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LeaseFacts {
+    /// The provider's id for the lease.
+    pub id: LeaseId,
+    /// The fence under which the lease was created. It records the origin and is not a lock.
+    pub fence: Fence,
+    /// The metadata that the provider needs to find the lease again.
+    pub handle: ProviderMetadata,
+}
+
+/// Where a node is reached.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Endpoint {
+    /// A host name or address.
+    pub host: Arc<str>,
+    /// Port numbers by name.
+    pub ports: Arc<BTreeMap<String, u16>>,
+}

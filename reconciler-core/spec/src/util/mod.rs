@@ -1,0 +1,5 @@
+//! Helpers with no domain knowledge.
+
+pub(crate) mod excerpt;
+pub mod hex;
+pub mod list;

@@ -1,0 +1,23 @@
+//! Internal: the observed state, and the fold that changes it.
+//!
+//! The fields of the state are private to this crate, and no method lends a record or a group
+//! mutably. The crates above it can therefore change the state only by folding.
+//!
+//! May depend on: `reconciler-spec`.
+#![no_std]
+#![deny(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
+
+extern crate alloc;
+#[cfg(test)]
+extern crate std;
+
+#[doc(hidden)]
+pub mod certificate;
+mod compat;
+pub mod fold;
+pub mod observed;
+pub mod saga;
+
+use reconciler_spec::{
+    checkpoint, desired, effect, hold, id, limits, money, redact, resource, supply, time, util,
+};

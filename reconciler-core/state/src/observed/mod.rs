@@ -1,0 +1,54 @@
+//! Observed state: a record for each slot, and the groups and providers that they belong to.
+
+mod access;
+mod clamp_times;
+mod clock;
+mod cluster;
+#[cfg(feature = "fixture")]
+pub mod draft;
+mod event;
+mod gpus;
+mod group;
+pub mod image_checks;
+pub(crate) mod index;
+pub mod load;
+pub mod node;
+mod outage;
+mod prices;
+mod resources;
+mod retries;
+mod rollout;
+mod rollouts;
+mod scheduled;
+mod sighting;
+
+pub use cluster::{ClusterState, ProviderState};
+pub use event::{About, Event, EventKind, Settlement, StepEnd};
+#[doc(hidden)]
+pub use gpus::{GpuSurvey, GpuSurveys};
+pub use group::GroupState;
+pub use index::{node_map::Fleet, shared::Shared, slot_set::Slots};
+#[doc(hidden)]
+pub use load::LoadReading;
+pub use node::{
+    agent::{AgentFacts, AgentNews},
+    agent_admission::Admission,
+    deletion::{DeleteReason, Deletion},
+    due::next_due,
+    effects::{Ambiguity, Backoff, Pending, Retry},
+    facts::{MemberFacts, SessionFacts, SessionStage},
+    health::{Health, ProbeAnswer, ProbeStatus, ProbeVerdict},
+    hooks::{HookFacts, HookMark},
+    record::{AttemptSide, NodeRecord, SurgeAttempt},
+    stage::{FailureFacts, NodeStage, Remains, StageName},
+};
+pub use outage::Outage;
+pub(crate) use outage::Outages;
+pub use prices::Prices;
+pub(crate) use retries::{Retries, RetryProviders, delay, is_outage};
+pub use rollout::{DeadlinePause, Failing, Freeze, Hooked, Prior, RollbackUnavailable, Rollout};
+pub(crate) use sighting::Sighting;
+
+#[doc(hidden)]
+pub use crate::compat::observed::*;
+pub use crate::effect::lease::{Endpoint, LeaseFacts, LeaseId, ProviderMetadata};

@@ -1,0 +1,201 @@
+//! What a record knows of its group's common start, of its outputs and of its rented machine.
+#![allow(missing_docs, reason = "internal")]
+
+use serde::{Deserialize, Serialize};
+
+use super::{deletion::DeleteReason, record::NodeRecord};
+use crate::{
+    desired::{
+        Location,
+        settings::job::{JobTerms, Outputs},
+    },
+    effect::lease::ProviderMetadata,
+    id::SessionId,
+    limits,
+    money::Money,
+    redact::Redacted,
+    time::Timestamp,
+};
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct JobFacts {
+    /// A copy of its group's, which may be gone before the node is.
+    pub terms: JobTerms,
+    /// With `together`: the group as it was when this attempt was allowed a lease.
+    #[doc(hidden)]
+    pub admitted: Option<Roster>,
+    /// With `together`: the only session that may start or run.
+    #[doc(hidden)]
+    pub launch: Option<SessionId>,
+    /// When the folder of the outputs was made, with any checkpoint in it.
+    #[doc(hidden)]
+    pub prepared_at: Option<Timestamp>,
+    pub fetched: Option<Fetched>,
+    /// The outputs need no fetch for as long as this is the next session.
+    pub(crate) is_final_before: Option<SessionId>,
+    pub setback: Option<Setback>,
+    /// The end of the time for which the machine of a failed attempt is kept.
+    pub kept_until: Option<Timestamp>,
+    #[doc(hidden)]
+    pub release: Release,
+    #[doc(hidden)]
+    pub stop: Option<Stop>,
+    /// When the driver last stopped, started or released the machine. Older listings do not show that.
+    #[doc(hidden)]
+    pub switched_at: Timestamp,
+    /// When the machine destroys itself.
+    pub(crate) destroys_at: Option<Timestamp>,
+}
+
+/// The facts about a group that a container gets when it is created.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Roster {
+    #[doc(hidden)]
+    pub size: u32,
+    #[doc(hidden)]
+    pub first: Option<Location>,
+}
+
+/// The last fetch of the outputs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Fetched {
+    pub at: Timestamp,
+    pub files: u64,
+    pub bytes: u64,
+}
+
+/// The chores that have failed in a row.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Setback {
+    pub(crate) tries: u32,
+    #[doc(hidden)]
+    pub at: Timestamp,
+    pub why: Redacted,
+}
+
+/// The return of the machine of a completed job.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[doc(hidden)]
+pub enum Release {
+    #[default]
+    No,
+    Due,
+    Done,
+}
+
+/// The last time that the machine was found stopped.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct Stop {
+    pub(crate) noticed_at: Timestamp,
+    /// The next session at that time.
+    pub before: SessionId,
+    /// The hourly prices while it runs and while it is stopped.
+    pub(crate) prices: (Option<Money>, Option<Money>),
+    pub(crate) is_over: bool,
+}
+
+#[doc(hidden)]
+impl NodeRecord {
+    pub fn job(&self) -> Option<&JobFacts> {
+        self.job.as_deref()
+    }
+
+    pub(crate) fn job_mut(&mut self) -> &mut JobFacts {
+        self.job.get_or_insert_default()
+    }
+
+    /// What outlasts its lease: where its outputs are, if any were fetched.
+    pub(crate) fn job_without_lease(&self) -> Option<alloc::boxed::Box<JobFacts>> {
+        let job = self.job().filter(|job| job.fetched.is_some())?;
+        Some(
+            JobFacts { terms: job.terms.clone(), fetched: job.fetched, ..JobFacts::default() }
+                .into(),
+        )
+    }
+
+    pub fn outputs(&self) -> Option<&Outputs> {
+        self.job()?.terms.outputs.as_ref()
+    }
+
+    #[doc(hidden)]
+    pub fn lease_has(&self, entry: &str) -> bool {
+        self.stage.lease().is_some_and(|lease| lease.handle.get(entry).is_some())
+    }
+
+    /// True while it has a machine of its own, on which Levelhead runs the workload.
+    pub fn has_machine(&self) -> bool {
+        self.lease_has(ProviderMetadata::RESTARTS_IN_PLACE) && !self.is_released()
+    }
+
+    #[doc(hidden)]
+    pub fn is_of_job(&self) -> bool {
+        self.policy.kind == crate::desired::GroupKind::Job || self.job.is_some()
+    }
+
+    /// True for a completed job whose lease is gone, although its stage still names it.
+    pub fn is_released(&self) -> bool {
+        self.job().is_some_and(|job| job.release == Release::Done)
+    }
+
+    #[doc(hidden)]
+    pub fn is_releasing(&self) -> bool {
+        self.job().is_some_and(|job| job.release == Release::Due) && self.is_completed()
+    }
+
+    pub const fn is_machine_stopped(&self) -> bool {
+        matches!(&self.job, Some(job) if matches!(job.stop, Some(Stop { is_over: false, .. })))
+    }
+
+    pub fn has_run(&self) -> bool {
+        self.next_session.get() > 1
+    }
+
+    /// True if its lease may hold outputs that are nowhere else.
+    pub fn has_unfetched_outputs(&self) -> bool {
+        let Some(job) = self.job().filter(|job| job.terms.outputs.is_some()) else { return false };
+        // A later attempt owns the slot's results.
+        let is_superseded = self.deletion.is_some_and(|it| it.reason == DeleteReason::Superseded);
+        let has_lease = self.stage.lease().is_some() && !self.is_released();
+        let is_final = job.is_final_before == Some(self.next_session);
+        self.has_run() && has_lease && !is_final && !is_superseded
+    }
+
+    /// True if it has ended, and only the last fetch of its outputs is missing.
+    pub fn awaits_last_fetch(&self) -> bool {
+        self.has_unfetched_outputs()
+            && (self.is_completed() || (self.deletion.is_some() && !self.may_run()))
+    }
+
+    #[doc(hidden)]
+    pub fn awaits_preparation(&self) -> bool {
+        let is_unprepared =
+            |job: &JobFacts| job.terms.outputs.is_some() && job.prepared_at.is_none();
+        self.job().is_some_and(is_unprepared) && !self.has_run()
+    }
+
+    /// The reason why its chores keep failing, if they do.
+    pub fn lasting_setback(&self) -> Option<&Redacted> {
+        let setback = self.job()?.setback.as_ref()?;
+        (setback.tries >= limits::EFFECT_TRIES_MAX).then_some(&setback.why)
+    }
+
+    /// True if its machine is stopped, and may stay so for a long time.
+    #[doc(hidden)]
+    pub fn is_stranded(&self) -> bool {
+        self.is_machine_stopped() && self.lasting_setback().is_some()
+    }
+
+    /// True for a job that expects to be run again after an interruption.
+    pub(crate) fn is_resumable(&self) -> bool {
+        self.spec.is_together() || self.outputs().is_some_and(|outputs| outputs.every.is_some())
+    }
+
+    /// The failures in a row, without the creates that found no machine.
+    #[doc(hidden)]
+    pub fn own_failures(&self) -> u32 {
+        self.backoff.failures.saturating_sub(self.retries.as_ref().map_or(0, |it| it.outages))
+    }
+}
