@@ -3,7 +3,7 @@
 //! The driver writes every decision here before it acts on it, so that it can resume after a crash.
 //! It collects the writes of one pass in a [`Commit`](store::Commit) and submits that to a
 //! [`Store`](store::Store). Once the commit is synced to disk, the store returns its intents as
-//! [`Durable`](reconciler_core::durable::Durable) values. Only those can be dispatched to a
+//! `Durable` values. Only those can be dispatched to a
 //! provider.
 //!
 //! ```text
@@ -23,17 +23,26 @@
 //! - [`memory`]: a store for tests and the simulator.
 //! - [`local`]: the state directory, its permissions and its file locks.
 //!
-//! May depend on: `reconciler-core`.
-#![deny(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
+//! This crate is a facade over the internal crates in its folder.
+//!
+//! May depend on: `checkpoint-etcd`, `checkpoint-journal`.
 
-mod compat;
-pub mod etcd;
-pub mod local;
-pub mod memory;
-pub mod model;
-pub mod sqlite;
-pub mod store;
-
+#[doc(inline)]
+pub use checkpoint_etcd::etcd;
 #[doc(hidden)]
-pub use crate::compat::root::*;
-pub use crate::sqlite::backend::read_journal;
+pub use checkpoint_journal::compat::root::*;
+#[doc(inline)]
+pub use checkpoint_journal::{local, memory, model, sqlite::backend::read_journal, store};
+
+pub mod sqlite {
+    //! The journal on disk, in an `SQLite` database.
+    //!
+    //! [`Journal`] is the driver's store, [`reader`] gives read-only access, [`handoff`] transfers an
+    //! operation to another controller, and [`maintenance`] verifies, backs up and restores.
+
+    #[doc(hidden)]
+    pub use checkpoint_journal::sqlite::documents;
+    pub use checkpoint_journal::sqlite::{
+        Journal, JournalLimits, SqliteBackend, handoff, maintenance, reader,
+    };
+}

@@ -10,15 +10,16 @@ pub(crate) const TABLE: &str = "replica";
 
 /// A point in the history of a replicated journal.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Position {
+#[doc(hidden)]
+pub struct Position {
     /// Identifies the journal. It is set once, when the journal is first stored.
-    pub(crate) lineage: u64,
+    pub lineage: u64,
     /// Increases whenever the content is replaced as a whole.
-    pub(crate) epoch: u64,
+    pub epoch: u64,
     /// The number of log entries in this epoch.
-    pub(crate) seq: u64,
+    pub seq: u64,
     /// A digest of all those entries.
-    pub(crate) digest: String,
+    pub digest: String,
 }
 
 /// The prefix and position of a copy. `None` for a journal that is no copy.

@@ -13,7 +13,8 @@ use crate::{
 };
 
 /// Writes the copy in `from` to `to`, without its mark.
-pub(crate) fn duplicate(from: &StatePaths, to: &StatePaths) -> Result<(), OpenError> {
+#[doc(hidden)]
+pub fn duplicate(from: &StatePaths, to: &StatePaths) -> Result<(), OpenError> {
     let (source, mut target) = (open_reading(from)?, open_writing(to)?);
     let mut write = || {
         rusqlite::backup::Backup::new(&source, &mut target)?.step(-1)?;
@@ -23,7 +24,8 @@ pub(crate) fn duplicate(from: &StatePaths, to: &StatePaths) -> Result<(), OpenEr
 }
 
 /// Moves the journal's files to a new directory in the quarantine, and returns that.
-pub(crate) fn set_aside(paths: &StatePaths) -> Result<Option<PathBuf>, OpenError> {
+#[doc(hidden)]
+pub fn set_aside(paths: &StatePaths) -> Result<Option<PathBuf>, OpenError> {
     if paths.current_journal().is_none() {
         return Ok(None);
     }

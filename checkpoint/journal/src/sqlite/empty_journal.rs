@@ -8,7 +8,8 @@ use crate::{
 
 /// The way in which a journal is absent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum NoJournal {
+#[doc(hidden)]
+pub enum NoJournal {
     /// There is no file.
     Gone,
     /// The file has no tables.
@@ -21,7 +22,8 @@ impl NoJournal {
     /// # Errors
     ///
     /// Reports damage if there used to be a journal. Fails if the lock file cannot be read.
-    pub(crate) fn is_new(self, paths: &StatePaths) -> Result<(), OpenError> {
+    #[doc(hidden)]
+    pub fn is_new(self, paths: &StatePaths) -> Result<(), OpenError> {
         match RunLock::was_used(&paths.lock()) {
             Ok(false) => Ok(()),
             Ok(true) => {

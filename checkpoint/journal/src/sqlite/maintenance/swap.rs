@@ -25,7 +25,8 @@ use crate::{
 
 /// Finishes a pending swap, and returns where the old journal went. The caller must hold the run
 /// lock.
-pub(crate) fn finish(paths: &StatePaths) -> Result<Option<PathBuf>, OpenError> {
+#[doc(hidden)]
+pub fn finish(paths: &StatePaths) -> Result<Option<PathBuf>, OpenError> {
     finish_with_progress(paths, &mut |_step| {})
 }
 

@@ -116,7 +116,8 @@ fn held_by(owner: Option<&OwnerRecord>) -> String {
 }
 
 impl OpenError {
-    pub(crate) fn io(path: &Path, source: io::Error) -> Self {
+    #[doc(hidden)]
+    pub fn io(path: &Path, source: io::Error) -> Self {
         Self::Io { path: path.to_owned(), source: Box::new(source) }
     }
 }

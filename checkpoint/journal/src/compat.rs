@@ -17,7 +17,8 @@ impl Reader {
     }
 }
 
-pub(crate) mod root {
+#[doc(hidden)]
+pub mod root {
     /// The owner of a run.
     pub mod owner {
         pub use crate::{

@@ -43,7 +43,8 @@ fn machine_name(text: &str) -> Option<String> {
 
 /// The lock of a run, released on drop.
 #[derive(Debug)]
-pub(crate) struct RunLock {
+#[doc(hidden)]
+pub struct RunLock {
     file: File,
 }
 

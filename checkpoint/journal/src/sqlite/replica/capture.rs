@@ -13,7 +13,8 @@ use super::{
 };
 
 /// The log that decides whether a transaction of the leader's copy has happened.
-pub(crate) trait Log: Send {
+#[doc(hidden)]
+pub trait Log: Send {
     /// Makes `rows` the entry after `last`, and returns its position. It retries for as long as
     /// that can succeed and `closing` is false. `None` means that the entry may or may not be
     /// stored, and that nothing more can be.
@@ -21,12 +22,13 @@ pub(crate) trait Log: Send {
 }
 
 /// The leader's link from its copy to the log.
-pub(crate) struct Replication {
-    pub(crate) log: Box<dyn Log>,
+#[doc(hidden)]
+pub struct Replication {
+    pub log: Box<dyn Log>,
     /// True until this process may have lost the leadership.
-    pub(crate) is_leader: Arc<dyn Fn() -> bool + Send + Sync>,
+    pub is_leader: Arc<dyn Fn() -> bool + Send + Sync>,
     /// The lowest fence that the new owner may take.
-    pub(crate) lowest_fence: Fence,
+    pub lowest_fence: Fence,
 }
 
 /// Starts noting the changes that `conn` makes.

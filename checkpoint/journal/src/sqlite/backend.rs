@@ -30,7 +30,7 @@ use crate::{
 
 /// Opens the journal in the state directory `dir` for reading, without using the network.
 ///
-/// For a run in etcd this is the local copy, which [`catch_up`](crate::etcd::Cluster::catch_up)
+/// For a run in etcd this is the local copy, which `Cluster::catch_up`
 /// brings up to date.
 ///
 /// # Errors

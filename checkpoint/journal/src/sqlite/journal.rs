@@ -119,7 +119,8 @@ impl Journal {
     }
 
     /// Like [`open`](Self::open), for the leader's up-to-date copy of a replicated journal.
-    pub(crate) fn open_replicated(
+    #[doc(hidden)]
+    pub fn open_replicated(
         dir: &Path,
         claim: &OwnerClaim,
         replication: Replication,
@@ -330,7 +331,8 @@ impl Drop for Journal {
 }
 
 /// Takes the run lock, or reports who holds it.
-pub(crate) fn lock(paths: &StatePaths) -> Result<RunLock, OpenError> {
+#[doc(hidden)]
+pub fn lock(paths: &StatePaths) -> Result<RunLock, OpenError> {
     let path = paths.lock();
     permissions::check_own(&path, false)?;
     let taken = RunLock::take(&path).map_err(|error| OpenError::io(&path, error))?;

@@ -15,8 +15,8 @@ use crate::{
     },
     local::paths::StatePaths,
     sqlite::{
+        finish_swap,
         journal::lock,
-        maintenance::swap,
         replica::{
             copy::{self, Local, Update},
             position::Position,
@@ -44,7 +44,7 @@ impl Leadership {
     pub fn move_to_etcd(&self) -> Result<(), EtcdError> {
         let (cluster, writer) = (self.cluster(), self.writer());
         let _lock = lock(cluster.paths())?;
-        swap::finish(cluster.paths())?;
+        finish_swap(cluster.paths())?;
         if matches!(copy::inspect(cluster.paths())?, Local::Primary | Local::Absent) {
             let stored = cluster.stored()?;
             if stored.run.as_ref().is_some_and(|(run, _)| run.stage == Stage::Active) {

@@ -81,7 +81,8 @@ pub(crate) fn all(conn: &Connection) -> rusqlite::Result<Vec<u8>> {
 }
 
 /// Encodes the rows that `writes` change.
-pub(crate) fn of_documents(writes: &[DocumentWrite]) -> Vec<u8> {
+#[doc(hidden)]
+pub fn of_documents(writes: &[DocumentWrite]) -> Vec<u8> {
     let mut changes = Changes::new();
     for write in writes {
         let key = document::key(&write.name);
@@ -103,7 +104,8 @@ pub(super) fn clear(conn: &Connection) -> rusqlite::Result<()> {
 }
 
 /// The schema version under which `bytes` were encoded.
-pub(crate) fn schema_of(mut bytes: &[u8]) -> Option<u32> {
+#[doc(hidden)]
+pub fn schema_of(mut bytes: &[u8]) -> Option<u32> {
     u32::try_from(next(&mut bytes).ok()?.as_i64().ok()?).ok()
 }
 

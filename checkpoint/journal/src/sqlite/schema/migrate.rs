@@ -50,7 +50,8 @@ pub(crate) enum SchemaError {
 }
 
 /// The newest schema version.
-pub(crate) fn known() -> u32 {
+#[doc(hidden)]
+pub fn known() -> u32 {
     u32::try_from(MIGRATIONS.len()).unwrap_or(u32::MAX)
 }
 

@@ -25,7 +25,8 @@ use crate::{
 
 /// The journal that a state directory holds.
 #[derive(Debug)]
-pub(crate) enum Local {
+#[doc(hidden)]
+pub enum Local {
     /// None, or one that no driver has written.
     Absent,
     /// A journal of its own.
@@ -35,7 +36,8 @@ pub(crate) enum Local {
 }
 
 /// Finds out which kind of journal `paths` holds.
-pub(crate) fn inspect(paths: &StatePaths) -> Result<Local, OpenError> {
+#[doc(hidden)]
+pub fn inspect(paths: &StatePaths) -> Result<Local, OpenError> {
     let Some(path) = paths.current_journal() else { return Ok(Local::Absent) };
     let mut conn = open_reading(paths)?;
     let sql = |error| OpenError::sql(&path, error);
@@ -51,17 +53,19 @@ pub(crate) fn inspect(paths: &StatePaths) -> Result<Local, OpenError> {
 }
 
 /// The rows that bring a copy up to date.
-pub(crate) struct Update {
+#[doc(hidden)]
+pub struct Update {
     /// The position of the copy that it applies to.
-    pub(crate) from: Option<Position>,
+    pub from: Option<Position>,
     /// True if the first of `rows` is a snapshot.
-    pub(crate) replaces: bool,
-    pub(crate) rows: Vec<Vec<u8>>,
-    pub(crate) to: Position,
+    pub replaces: bool,
+    pub rows: Vec<Vec<u8>>,
+    pub to: Position,
 }
 
 /// Applies `update` in one transaction. Returns false if another process changed the copy first.
-pub(crate) fn update(paths: &StatePaths, prefix: &str, update: &Update) -> Result<bool, OpenError> {
+#[doc(hidden)]
+pub fn update(paths: &StatePaths, prefix: &str, update: &Update) -> Result<bool, OpenError> {
     make_dir(paths.dir())?;
     let path = paths.journal();
     let sql = |error| OpenError::sql(&path, error);
@@ -111,7 +115,8 @@ fn set_aside(conn: &Connection, paths: &StatePaths, at: &Position) -> Result<(),
 }
 
 /// The position and all rows of a copy, from one snapshot.
-pub(crate) fn snapshot(paths: &StatePaths) -> Result<(Position, Vec<u8>), OpenError> {
+#[doc(hidden)]
+pub fn snapshot(paths: &StatePaths) -> Result<(Position, Vec<u8>), OpenError> {
     let mut conn = open_reading(paths)?;
     let mut read = || {
         let tx = conn.transaction()?;
@@ -122,7 +127,8 @@ pub(crate) fn snapshot(paths: &StatePaths) -> Result<(Position, Vec<u8>), OpenEr
 
 /// The owner and all rows of any journal, with a fence of at least `lowest`. The file is migrated,
 /// and otherwise unchanged.
-pub(crate) fn export(
+#[doc(hidden)]
+pub fn export(
     paths: &StatePaths,
     lowest: Fence,
 ) -> Result<(Option<OwnerRecord>, Vec<u8>), OpenError> {
@@ -144,18 +150,21 @@ pub(crate) fn export(
 }
 
 /// The rows of a journal that no driver has written.
-pub(crate) fn empty() -> Vec<u8> {
+#[doc(hidden)]
+pub fn empty() -> Vec<u8> {
     rows::Changes::new().into_bytes()
 }
 
 /// The fence in the journal, or the lowest one if it cannot be read.
-pub(crate) fn fence(paths: &StatePaths) -> Fence {
+#[doc(hidden)]
+pub fn fence(paths: &StatePaths) -> Fence {
     let owner = open_reading(paths).ok().and_then(|conn| OwnerRecord::find(&conn).ok()?);
     owner.map(|owner| owner.fence).unwrap_or_default()
 }
 
 /// Durably makes the journal a copy of `of`, or with `None` a journal of its own.
-pub(crate) fn convert(paths: &StatePaths, of: Option<(&str, &Position)>) -> Result<(), OpenError> {
+#[doc(hidden)]
+pub fn convert(paths: &StatePaths, of: Option<(&str, &Position)>) -> Result<(), OpenError> {
     let mut conn = open_existing(paths)?;
     let mut write = || {
         let tx = conn.transaction_with_behavior(TransactionBehavior::Immediate)?;

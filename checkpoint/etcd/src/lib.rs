@@ -1,0 +1,8 @@
+//! Internal: the election, and the log in etcd that each copy of the journal follows.
+//!
+//! May depend on: `checkpoint-journal`, `reconciler-core`.
+#![deny(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
+
+pub mod etcd;
+
+use checkpoint_journal::{local, model, sqlite, store};
