@@ -12,13 +12,11 @@
 //! | `operation::table::Operations` | Open operations and their steps |
 //! | `recorder::Recorder` | Events, history and metrics |
 //!
-//! May depend on: `checkpoint`, `driver-config`, `driver-documents`, `driver-protocol`,
+//! May depend on: `checkpoint`, `driver-backend`, `driver-config`, `driver-protocol`,
 //! `executor-dispatch`, `executor-os`, `executor-plugin`, `executor-proxy`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
-pub mod backend;
 pub mod capacity;
-pub mod clock;
 mod compat;
 mod coordinator;
 pub mod desired;
@@ -30,7 +28,6 @@ pub mod metrics;
 mod moves;
 pub mod notifications;
 pub mod operation;
-pub mod options;
 pub mod past;
 mod permit_queue;
 mod placement;
@@ -48,6 +45,7 @@ pub mod worklist;
 pub use backend::ConfirmedBackend;
 pub use clock::{Clock, system_clock};
 pub use coordinator::{Confirming, Controller, Pass, Setup};
+pub use driver_backend::{backend, clock, options};
 pub use options::{ConfigWatch, Content, Load, Options, OptionsBuilder, StartMode};
 pub use past::{explain::explain_past, trace::read_trace};
 pub use snapshot::published::Snapshot;

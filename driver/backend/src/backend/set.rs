@@ -118,7 +118,8 @@ impl ProviderGuards {
     }
 
     /// Like `check`, for a reload. After a refusal, `reload_is_due` says when to retry.
-    pub(crate) fn check_reload(&self, cluster: &ClusterState) -> Result<(), Refusal> {
+    #[doc(hidden)]
+    pub fn check_reload(&self, cluster: &ClusterState) -> Result<(), Refusal> {
         self.check(cluster).map_err(|refusal| {
             self.refused_reload.store(true, Ordering::Relaxed);
             Refusal { message: one_line(&refusal), ..refusal }

@@ -1,0 +1,9 @@
+//! Internal: the options of a driver, and its providers, each tied to the backend of its leases.
+//!
+//! May depend on: `checkpoint`, `driver-config`, `driver-documents`, `driver-protocol`,
+//! `executor-plugin`, `reconciler-core`.
+#![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
+
+pub mod backend;
+pub mod clock;
+pub mod options;
