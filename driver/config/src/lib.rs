@@ -4,7 +4,8 @@
 //! module that parses the user's TOML. `reconciler-core` decides what a shape means, and the event
 //! loop decides when to apply it.
 //!
-//! May depend on: `checkpoint`, `executor-plugin`, `executor-source`, `reconciler-core`.
+//! May depend on: `checkpoint`, `driver-syntax`, `executor-plugin`, `executor-source`,
+//! `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod applied;
@@ -16,12 +17,10 @@ pub mod cron;
 mod declared;
 mod defaults;
 pub mod delivered;
-mod diagnostics;
 pub mod driver_host;
 pub mod inputs;
 mod load;
 mod orphans;
-pub mod parse;
 mod private_files;
 mod registry;
 mod replace_after;
@@ -35,6 +34,8 @@ pub mod validate;
 pub mod watch_file;
 mod writeback;
 
+use driver_syntax::diagnostics;
+
 pub use applied::{absolute_path, keeping_release};
 pub use compare::{differs, file_revisions, revised, revisions};
 pub use convert::{
@@ -46,6 +47,7 @@ pub use diagnostics::{
     render::{ConfigError, PlaceView, ProblemView, Problems, SHOWN_MAX},
     suggest::nearest,
 };
+pub use driver_syntax::parse;
 pub use inputs::Inputs;
 pub use load::{
     Confirm, FORMAT_VERSION, Loaded, OnEdit, Resolved, check, identify, identify_with, load,

@@ -12,7 +12,6 @@ pub(crate) mod group;
 pub(crate) mod guardrail;
 pub(crate) mod hooks;
 pub(crate) mod job;
-pub(crate) mod keys;
 pub(crate) mod limits;
 pub(crate) mod maintenance;
 pub(crate) mod notify;
@@ -29,3 +28,5 @@ pub(crate) mod shape;
 pub(crate) mod store;
 pub(crate) mod supply;
 pub(crate) mod update;
+
+pub(crate) use driver_syntax::keys;

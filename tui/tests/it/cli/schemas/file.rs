@@ -179,7 +179,7 @@ fn schema_has_exactly_the_keys_that_providers_accept() {
         assert_eq!(
             keys.map(String::as_str).collect::<BTreeSet<_>>(),
             listed.chain(shared.iter().copied()).collect(),
-            "update `{definition}` in driver/config/src/sections/keys/providers.rs"
+            "update `{definition}` in driver/syntax/src/keys/providers.rs"
         );
     };
     let definitions = schema["definitions"].as_object().unwrap().keys();

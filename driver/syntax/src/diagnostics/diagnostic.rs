@@ -85,33 +85,33 @@ fn sanitize(text: &str) -> Redacted {
 
 /// The checks that a file can relax. The default is the strictness of version 1.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Rules {
+pub struct Rules {
     /// A literal credential is only a warning.
-    pub(crate) warn_credentials: bool,
+    pub warn_credentials: bool,
     /// A word in braces that is no placeholder is text.
-    pub(crate) lenient_placeholders: bool,
+    pub lenient_placeholders: bool,
 }
 
 /// All problems found in one file.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Report {
+pub struct Report {
     list: Vec<Diagnostic>,
     warnings: Vec<Diagnostic>,
-    pub(crate) rules: Rules,
+    pub rules: Rules,
 }
 
 impl Report {
-    pub(crate) fn with_rules(rules: Rules) -> Self {
+    pub fn with_rules(rules: Rules) -> Self {
         Self { rules, ..Self::default() }
     }
 
     /// Adds a problem that leaves the file valid.
-    pub(crate) fn warn(&mut self, diagnostic: Diagnostic) {
+    pub fn warn(&mut self, diagnostic: Diagnostic) {
         self.warnings.push(diagnostic);
     }
 
     /// Reports a literal credential, as an error or a warning.
-    pub(crate) fn credential(&mut self, diagnostic: Diagnostic) {
+    pub fn credential(&mut self, diagnostic: Diagnostic) {
         let mut found = diagnostic.label("value hidden").secret();
         if self.rules.warn_credentials {
             found.message = format!("{} and will be stored in the journal", found.message).into();
@@ -122,36 +122,37 @@ impl Report {
     }
 
     /// Adds the warnings of `other`, and those of its errors that `edit` returns.
-    pub(crate) fn absorb(&mut self, other: Self, edit: impl Fn(Diagnostic) -> Option<Diagnostic>) {
+    pub fn absorb(&mut self, other: Self, edit: impl Fn(Diagnostic) -> Option<Diagnostic>) {
         self.list.extend(other.list.into_iter().filter_map(edit));
         self.warnings.extend(other.warnings);
     }
 
     /// A report whose errors are the warnings of this one.
-    pub(crate) fn into_warnings(self) -> Self {
+    #[must_use]
+    pub fn into_warnings(self) -> Self {
         Self { list: self.warnings, ..Self::default() }
     }
 
-    pub(crate) fn iter(&self) -> impl Iterator<Item = &Diagnostic> {
+    pub fn iter(&self) -> impl Iterator<Item = &Diagnostic> {
         self.list.iter()
     }
 
-    pub(crate) fn push(&mut self, diagnostic: Diagnostic) {
+    pub fn push(&mut self, diagnostic: Diagnostic) {
         self.list.push(diagnostic);
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.list.is_empty()
     }
 
     /// The number of problems. Readers compare it before and after a table to learn whether the
     /// table is valid.
-    pub(crate) fn len(&self) -> usize {
+    pub fn len(&self) -> usize {
         self.list.len()
     }
 
     /// Returns all problems sorted by position, except those that a syntax error may have caused.
-    pub(crate) fn finish(self, lines: &Lines, syntax: Vec<Diagnostic>) -> Vec<Diagnostic> {
+    pub fn finish(self, lines: &Lines, syntax: Vec<Diagnostic>) -> Vec<Diagnostic> {
         let broken: BTreeSet<_> = syntax.iter().map(|d| lines.number(d.span.start)).collect();
         let follows = |d: &Diagnostic| {
             !broken.is_empty() && (d.doubtful || broken.contains(&lines.number(d.span.start)))

@@ -2,36 +2,36 @@
 
 /// The schema of one table.
 #[derive(Debug)]
-pub(crate) struct TableSchema {
+pub struct TableSchema {
     /// The name of its constant, which is unique.
-    pub(crate) id: &'static str,
+    pub id: &'static str,
     /// The table's name in error messages.
-    pub(crate) what: &'static str,
+    pub what: &'static str,
     /// The table's header, for hints.
-    pub(crate) header: &'static str,
-    pub(crate) keys: &'static [Key],
+    pub header: &'static str,
+    pub keys: &'static [Key],
 }
 
 impl TableSchema {
-    pub(crate) fn names(&self) -> impl Iterator<Item = &'static str> + Clone + use<> {
+    pub fn names(&self) -> impl Iterator<Item = &'static str> + Clone + use<> {
         self.keys.iter().map(|key| key.name)
     }
 
-    pub(crate) fn allows(&self, key: &str) -> bool {
+    pub fn allows(&self, key: &str) -> bool {
         self.names().any(|name| name == key)
     }
 }
 
 #[derive(Debug)]
-pub(crate) struct Key {
-    pub(crate) name: &'static str,
-    pub(crate) value: Type,
-    pub(crate) description: &'static str,
+pub struct Key {
+    pub name: &'static str,
+    pub value: Type,
+    pub description: &'static str,
 }
 
 /// The spellings of a value. A string with `${NAME}` may replace any that is not a table or array.
 #[derive(Debug)]
-pub(crate) enum Type {
+pub enum Type {
     Text,
     Flag,
     Number,
@@ -73,7 +73,7 @@ macro_rules! tables {
     ($($id:ident($what:literal $(, $header:literal)?) {
         $($(#[doc = $doc:literal])+ $key:ident: $value:expr,)+
     })+) => {$(
-        pub(crate) const $id: super::TableSchema = super::TableSchema {
+        pub const $id: super::TableSchema = super::TableSchema {
             id: stringify!($id),
             what: $what,
             header: [$($header,)? $what][0],

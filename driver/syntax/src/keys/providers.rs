@@ -12,7 +12,7 @@ use super::{
 };
 
 /// The options of each kind, in addition to `PROVIDER` and `LABELLED`.
-pub(crate) const KINDS: [(&str, &[&super::TableSchema]); 6] = [
+pub const KINDS: [(&str, &[&super::TableSchema]); 6] = [
     ("docker", &[&DOCKER]),
     ("exec", &[&EXEC, &LINK, &LOGIN, &RENTED]),
     ("kubernetes", &[&KUBERNETES]),

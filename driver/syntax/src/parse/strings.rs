@@ -3,7 +3,7 @@
 use toml::de::{DeTable, DeValue};
 
 /// The strings below the entries of `table` that `is_read` selects, each with its innermost key.
-pub(crate) fn strings<'d>(
+pub fn strings<'d>(
     table: &'d DeTable<'d>,
     is_read: impl Fn(&str) -> bool,
 ) -> Vec<(&'d str, &'d str)> {

@@ -14,7 +14,8 @@ pub enum FileVersion {
 
 impl FileVersion {
     /// Reads the `version` key.
-    pub(crate) fn read(root: &Section<'_>, out: &mut Report) -> Self {
+    #[doc(hidden)]
+    pub fn read(root: &Section<'_>, out: &mut Report) -> Self {
         let Some(found) = root.whole("version", 0..=u32::MAX, out) else { return Self::V2 };
         if !matches!(found.value, 1 | 2) {
             let message = format!("format version {} is not supported", found.value);
@@ -26,7 +27,7 @@ impl FileVersion {
 
 /// Reads `credentials` and `placeholders`, whose defaults depend on the version. A literal
 /// credential is always an error on etcd, where other people may read the journal.
-pub(crate) fn rules(root: &Section<'_>, version: FileVersion, out: &mut Report) -> Rules {
+pub fn rules(root: &Section<'_>, version: FileVersion, out: &mut Report) -> Rules {
     let store = root.sub_free("store", "", &mut Report::default());
     let is_shared = store.text("kind", &mut Report::default()).is_some_and(|it| it.value == "etcd");
     let mut is_new = |key, old: &str, new: &str| {

@@ -9,9 +9,9 @@ use reconciler_core::{cost::Money, time::Millis};
 
 /// A parse error with a suggested fix.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct BadQuantity {
-    pub(crate) message: String,
-    pub(crate) hint: String,
+pub struct BadQuantity {
+    pub message: String,
+    pub hint: String,
 }
 
 const DURATION_HINT: &str =
@@ -85,7 +85,7 @@ pub fn show(length: Millis) -> String {
 }
 
 /// Parses an amount in dollars.
-pub(crate) fn money(text: &str) -> Result<Money, BadQuantity> {
+pub fn money(text: &str) -> Result<Money, BadQuantity> {
     let hint = "use dollars, such as 2, 0.35 or \"$0.35\"";
     no_comma(text, hint)?;
     Money::parse(text).ok_or_else(|| bad(format!("`{text}` is not an amount of money"), hint))
@@ -118,7 +118,7 @@ pub(crate) fn bytes(text: &str) -> Result<u64, BadQuantity> {
 }
 
 /// Parses a memory or disk size into MiB, rounding up.
-pub(crate) fn mebibytes(text: &str) -> Result<u64, BadQuantity> {
+pub fn mebibytes(text: &str) -> Result<u64, BadQuantity> {
     let size = bytes(text)?;
     if size < MIB {
         return Err(bad(format!("`{text}` is less than 1 MiB"), SIZE_HINT));
@@ -127,7 +127,7 @@ pub(crate) fn mebibytes(text: &str) -> Result<u64, BadQuantity> {
 }
 
 /// Parses a CPU count into thousandths: `2`, `0.5` or `500m`.
-pub(crate) fn millicpus(text: &str) -> Result<u32, BadQuantity> {
+pub fn millicpus(text: &str) -> Result<u32, BadQuantity> {
     no_comma(text, CPUS_HINT)?;
     let malformed = || bad(format!("`{text}` is not a valid CPU count"), CPUS_HINT);
     let number = Number::parse(text).ok_or_else(malformed)?;

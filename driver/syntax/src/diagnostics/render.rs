@@ -127,14 +127,16 @@ impl From<Problems> for ConfigError {
 }
 
 impl Problems {
-    pub(crate) fn new(files: Files, report: Report, syntax: Vec<Diagnostic>) -> Self {
+    #[doc(hidden)]
+    pub fn new(files: Files, report: Report, syntax: Vec<Diagnostic>) -> Self {
         let lines = Lines::of(files.text());
         let broken = !syntax.is_empty();
         let list = report.finish(&lines, syntax);
         Self { path: files.at(0).0.to_owned(), files, lines, list, broken }
     }
 
-    pub(crate) fn views(&self) -> Vec<ProblemView> {
+    #[doc(hidden)]
+    pub fn views(&self) -> Vec<ProblemView> {
         self.list.iter().map(|diagnostic| self.view(diagnostic)).collect()
     }
 

@@ -15,12 +15,12 @@ const TABLES: [&TableSchema; 16] = [
 ];
 
 /// Returns true if any table allows `key`.
-pub(crate) fn is_known(key: &str) -> bool {
+pub fn is_known(key: &str) -> bool {
     TABLES.iter().any(|schema| schema.allows(key))
 }
 
 /// Returns a hint for `key`, which `schema` does not allow.
-pub(crate) fn advice(schema: &TableSchema, key: &str) -> String {
+pub fn advice(schema: &TableSchema, key: &str) -> String {
     if let Some(ours) = foreign_keys::advice(schema.header, key) {
         return ours.to_owned();
     }

@@ -16,7 +16,7 @@ use crate::diagnostics::diagnostic::Diagnostic;
 const TRACED_MAX: usize = 16;
 
 /// Returns the parsed tree and the syntax errors.
-pub(crate) fn parse(text: &str) -> (Spanned<DeTable<'_>>, Vec<Diagnostic>) {
+pub fn parse(text: &str) -> (Spanned<DeTable<'_>>, Vec<Diagnostic>) {
     // tidy: reads the errors of the TOML parser
     let (tree, errors) = DeTable::parse_recoverable(text);
     let mut twice: Vec<Vec<String>> = Vec::new();

@@ -36,7 +36,7 @@ const TEXTS: [&[&str]; 4] =
 const QUOTED_MAX: usize = 200;
 
 /// Rewrites `root` in place, and reports the command strings that cannot be split.
-pub(crate) fn normalize(root: &mut DeTable<'_>, version: FileVersion, out: &mut Report) {
+pub fn normalize(root: &mut DeTable<'_>, version: FileVersion, out: &mut Report) {
     if let Some(providers) = root.get_mut("provider") {
         visit(providers, &["*", "program"], &mut |value| command(value, version, out));
     }

@@ -179,12 +179,12 @@ fn not_utf8(path: &Path, error: &std::string::FromUtf8Error) -> ReadError {
 
 /// The offsets at which the lines of a text start.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Lines {
+pub struct Lines {
     starts: Vec<usize>,
 }
 
 impl Lines {
-    pub(crate) fn of(text: &str) -> Self {
+    pub fn of(text: &str) -> Self {
         let starts = text.match_indices('\n').map(|(at, _)| at + 1);
         Self { starts: std::iter::once(0).chain(starts).collect() }
     }

@@ -10,18 +10,18 @@ use super::source::Source;
 
 /// Files whose texts follow each other. The config file is the first.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Files {
+pub struct Files {
     text: String,
     parts: Vec<(PathBuf, Range<usize>)>,
 }
 
 impl Files {
-    pub(crate) fn new(source: &Source) -> Self {
+    pub fn new(source: &Source) -> Self {
         Self { text: source.text.clone(), parts: vec![(source.path.clone(), 0..source.text.len())] }
     }
 
     /// Appends a file and returns its span. A file that must not be quoted is added without text.
-    pub(crate) fn add(&mut self, path: &Path, text: &str) -> Range<usize> {
+    pub fn add(&mut self, path: &Path, text: &str) -> Range<usize> {
         self.text.push('\n');
         let start = self.text.len();
         self.text.push_str(text);
@@ -29,12 +29,12 @@ impl Files {
         start..self.text.len()
     }
 
-    pub(crate) fn text(&self) -> &str {
+    pub fn text(&self) -> &str {
         &self.text
     }
 
     /// The path and the span of the file that contains `offset`.
-    pub(crate) fn at(&self, offset: usize) -> (&Path, Range<usize>) {
+    pub fn at(&self, offset: usize) -> (&Path, Range<usize>) {
         let part = self.parts.iter().rfind(|(_, span)| span.start <= offset);
         part.map_or((Path::new(""), 0..0), |(path, span)| (path, span.clone()))
     }

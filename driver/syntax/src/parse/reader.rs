@@ -14,39 +14,35 @@ use toml::{
 use super::quantity::{self, BadQuantity};
 use crate::{
     diagnostics::diagnostic::{Diagnostic, Report},
-    sections::keys::{self, TableSchema},
+    keys::{self, TableSchema},
 };
 
 /// A value with its location in the file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct At<T> {
-    pub(crate) value: T,
-    pub(crate) span: Range<usize>,
+pub struct At<T> {
+    pub value: T,
+    pub span: Range<usize>,
 }
 
 /// A table of the config file.
 #[derive(Clone, Debug)]
-pub(crate) struct Section<'d> {
+pub struct Section<'d> {
     table: Option<&'d DeTable<'d>>,
     at_top: bool,
     /// The location of the table, or of its parent if the table is missing.
-    pub(crate) span: Range<usize>,
+    pub span: Range<usize>,
 }
 
 impl<'d> Section<'d> {
     /// Opens `value` as a table and reports keys that `schema` does not allow.
-    pub(crate) fn open(
-        value: &'d Spanned<DeValue<'d>>,
-        schema: &TableSchema,
-        out: &mut Report,
-    ) -> Self {
+    pub fn open(value: &'d Spanned<DeValue<'d>>, schema: &TableSchema, out: &mut Report) -> Self {
         let section = Self::free(value, &format!("for {}", schema.what), out);
         section.check_keys(schema, out);
         section
     }
 
     /// Opens `value` as a table that allows any key.
-    pub(crate) fn free(value: &'d Spanned<DeValue<'d>>, what: &str, out: &mut Report) -> Self {
+    pub fn free(value: &'d Spanned<DeValue<'d>>, what: &str, out: &mut Report) -> Self {
         let table = value.get_ref().as_table();
         if table.is_none() {
             out.push(wrong_type(value, &format!("a table {what}")));
@@ -55,7 +51,7 @@ impl<'d> Section<'d> {
     }
 
     /// Opens the top-level table.
-    pub(crate) fn root(table: &'d DeTable<'d>, out: &mut Report) -> Self {
+    pub fn root(table: &'d DeTable<'d>, out: &mut Report) -> Self {
         let section = Self { table: Some(table), at_top: true, span: 0..0 };
         section.check_keys(&keys::ROOT, out);
         section
@@ -74,7 +70,7 @@ impl<'d> Section<'d> {
         }
     }
 
-    pub(crate) fn entries(
+    pub fn entries(
         &self,
     ) -> impl Iterator<Item = (At<&'d str>, &'d Spanned<DeValue<'d>>)> + use<'d> {
         self.table
@@ -84,17 +80,19 @@ impl<'d> Section<'d> {
     }
 
     /// Returns the unparsed value of `key`.
-    pub(crate) fn raw(&self, key: &str) -> Option<&'d Spanned<DeValue<'d>>> {
+    pub fn raw(&self, key: &str) -> Option<&'d Spanned<DeValue<'d>>> {
         self.table.and_then(|table| table.get(key))
     }
 
     /// Opens the table under `key`.
-    pub(crate) fn sub(&self, key: &str, schema: &TableSchema, out: &mut Report) -> Self {
+    #[expect(clippy::return_self_not_must_use, reason = "it also reports unknown keys")]
+    pub fn sub(&self, key: &str, schema: &TableSchema, out: &mut Report) -> Self {
         self.raw(key).map_or_else(|| self.absent(), |value| Self::open(value, schema, out))
     }
 
     /// Opens the table under `key`, allowing any key in it.
-    pub(crate) fn sub_free(&self, key: &str, what: &str, out: &mut Report) -> Self {
+    #[must_use]
+    pub fn sub_free(&self, key: &str, what: &str, out: &mut Report) -> Self {
         self.raw(key).map_or_else(|| self.absent(), |value| Self::free(value, what, out))
     }
 
@@ -103,7 +101,7 @@ impl<'d> Section<'d> {
     }
 
     /// Reports an error if the table exists and `key` is missing.
-    pub(crate) fn require(&self, key: &str, hint: &str, out: &mut Report) {
+    pub fn require(&self, key: &str, hint: &str, out: &mut Report) {
         if self.table.is_some_and(|table| !table.contains_key(key)) {
             let missing = Diagnostic::new(self.span.clone(), format!("`{key}` is missing"));
             out.push(missing.hint(hint).doubtful());
@@ -111,12 +109,12 @@ impl<'d> Section<'d> {
     }
 
     /// Reads a string.
-    pub(crate) fn text(&self, key: &str, out: &mut Report) -> Option<At<&'d str>> {
+    pub fn text(&self, key: &str, out: &mut Report) -> Option<At<&'d str>> {
         text(self.raw(key)?, "a string", out)
     }
 
     /// Reads an integer that must be within `range`.
-    pub(crate) fn whole(
+    pub fn whole(
         &self,
         key: &str,
         range: std::ops::RangeInclusive<u32>,
@@ -140,18 +138,18 @@ impl<'d> Section<'d> {
     }
 
     /// Reads a duration. A number counts seconds.
-    pub(crate) fn duration(&self, key: &str, out: &mut Report) -> Option<At<Millis>> {
+    pub fn duration(&self, key: &str, out: &mut Report) -> Option<At<Millis>> {
         self.quantity(key, "a duration such as \"10s\"", quantity::duration, out)
     }
 
     /// Reads a duration after which something is destroyed. A number alone is refused, because it
     /// would count seconds.
-    pub(crate) fn lifetime(&self, key: &str, out: &mut Report) -> Option<At<Millis>> {
+    pub fn lifetime(&self, key: &str, out: &mut Report) -> Option<At<Millis>> {
         self.quantity(key, "a duration such as \"8h\"", quantity::duration_with_unit, out)
     }
 
     /// Reads a duration that has a unit and is more than zero.
-    pub(crate) fn period(&self, key: &str, out: &mut Report) -> Option<Millis> {
+    pub fn period(&self, key: &str, out: &mut Report) -> Option<Millis> {
         let wanted = "a duration such as \"10m\"";
         let period = self.quantity(key, wanted, quantity::duration_with_unit, out)?;
         if period.value == Millis::ZERO {
@@ -162,12 +160,12 @@ impl<'d> Section<'d> {
     }
 
     /// Reads a size in bytes.
-    pub(crate) fn size(&self, key: &str, out: &mut Report) -> Option<At<u64>> {
+    pub fn size(&self, key: &str, out: &mut Report) -> Option<At<u64>> {
         self.quantity(key, "a size such as \"512M\"", quantity::bytes, out)
     }
 
     /// Reads a number or a string with `read`.
-    pub(crate) fn quantity<T>(
+    pub fn quantity<T>(
         &self,
         key: &str,
         wanted: &str,
@@ -188,7 +186,7 @@ impl<'d> Section<'d> {
     }
 
     /// Reads an array of strings.
-    pub(crate) fn texts(&self, key: &str, out: &mut Report) -> Option<At<Vec<At<&'d str>>>> {
+    pub fn texts(&self, key: &str, out: &mut Report) -> Option<At<Vec<At<&'d str>>>> {
         let value = self.raw(key)?;
         let DeValue::Array(items) = value.get_ref() else {
             let mut wrong = wrong_type(value, "an array of strings");
@@ -205,7 +203,7 @@ impl<'d> Section<'d> {
     }
 
     /// Reads a table of strings.
-    pub(crate) fn text_map(&self, key: &str, out: &mut Report) -> Vec<(At<&'d str>, At<&'d str>)> {
+    pub fn text_map(&self, key: &str, out: &mut Report) -> Vec<(At<&'d str>, At<&'d str>)> {
         let map = self.sub_free(key, "with string values", out);
         map.entries()
             .filter_map(|(name, value)| Some((name, text(value, "a string", out)?)))
@@ -214,7 +212,7 @@ impl<'d> Section<'d> {
 }
 
 /// Parses a string with `read` and reports a failure.
-pub(crate) fn quantity<T>(
+pub fn quantity<T>(
     text: At<&str>,
     read: impl FnOnce(&str) -> Result<T, BadQuantity>,
     out: &mut Report,
@@ -229,7 +227,7 @@ pub(crate) fn quantity<T>(
 }
 
 /// Reads a string. NUL is rejected, because it cannot be passed to a process.
-pub(crate) fn text<'d>(
+pub fn text<'d>(
     value: &'d Spanned<DeValue<'d>>,
     wanted: &str,
     out: &mut Report,
@@ -247,7 +245,7 @@ pub(crate) fn text<'d>(
 }
 
 /// Builds the diagnostic for a value of the wrong type.
-pub(crate) fn wrong_type(value: &Spanned<DeValue<'_>>, wanted: &str) -> Diagnostic {
+pub fn wrong_type(value: &Spanned<DeValue<'_>>, wanted: &str) -> Diagnostic {
     let found = match value.get_ref() {
         DeValue::String(_) => "a string",
         DeValue::Integer(_) => "an integer",

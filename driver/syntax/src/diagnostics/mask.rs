@@ -5,9 +5,10 @@
 
 use std::ops::Range;
 
+use executor_plugin::secret::credential;
 use reconciler_core::redact::is_secret_key;
 
-use crate::{sections::keys, validate::credential};
+use crate::keys;
 
 /// Returns `text` with the `known` spans and the values of secret-looking keys masked.
 pub(crate) fn mask(text: &str, known: impl IntoIterator<Item = Range<usize>>) -> String {
