@@ -31,7 +31,26 @@ pub mod command_hint {
 /// The full-screen console, for watching a run and for planning and applying changes to it.
 pub mod console {
     pub use tui_console::{Confirmed, ConfirmedRelease, ConsoleError, replay, run};
-    pub use tui_console::{key, keymap, message, model, options, runtime, style, update, view};
+    pub use tui_console::{key, message, model, options, runtime, update, view};
+
+    /// Key bindings. One table drives key handling, the footer hints and the help screen.
+    pub mod keymap {
+        pub use tui_console::keymap::{Keymap, Remap, RemapError};
+    }
+
+    /// Layout, colours and text.
+    pub mod style {
+        #[doc(hidden)]
+        pub use tui_console::style::ansi;
+
+        /// The words and symbols for the stages of a node.
+        pub mod stage {
+            pub use tui_console::style::stage::{
+                Place, legal, letter, letter_name, letter_of, name_of, retry_at, ribbon, track,
+                word, word_of,
+            };
+        }
+    }
 
     #[doc(hidden)]
     pub use crate::compat::console::*;

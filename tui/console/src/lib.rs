@@ -5,17 +5,13 @@
 //! I/O is in [`runtime`] and the `terminal` module. The driver is reached through a
 //! [`runtime::connection::ConsoleLink`], and is polled through the protocol's queries.
 //!
-//! May depend on: `driver-protocol`, `reconciler-core`, `tui-text`.
+//! May depend on: `driver-protocol`, `reconciler-core`, `tui-kit`, `tui-text`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod compat;
-pub mod key;
-pub mod keymap;
 pub mod message;
 pub mod model;
-pub mod options;
 pub mod runtime;
-pub mod style;
 mod terminal;
 pub mod update;
 pub mod view;
@@ -28,3 +24,4 @@ pub use runtime::backoff::Backoff;
 #[doc(hidden)]
 pub use runtime::run::run_with_resources;
 pub use runtime::{error::ConsoleError, replay::replay, run::run};
+pub use tui_kit::{key, keymap, options, style};

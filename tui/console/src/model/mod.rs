@@ -10,6 +10,7 @@ pub mod external;
 pub mod facts;
 pub mod filter;
 pub(crate) mod history;
+mod key_context;
 #[doc(hidden)]
 pub mod logs;
 mod motion;

@@ -12,7 +12,7 @@ use crate::{
 };
 
 pub(super) fn content(model: &Model, width: usize) -> Content {
-    let here = Context::of_pane(model).scopes();
+    let here = model.pane_context().scopes();
     let rest = Scope::ALL.iter().filter(|scope| !here.contains(scope));
     let mut body = everyday(model, width);
     let mut before = "";

@@ -8,7 +8,6 @@ use super::{
     popup::Content,
 };
 use crate::{
-    keymap::Context,
     model::{
         Model, action,
         confirm::{Button, Confirmation, Prompt},
@@ -233,7 +232,7 @@ fn foot(model: &Model, prompt: &Prompt, width: usize) -> Vec<Line> {
 }
 
 fn key_of(model: &Model, usual: &str) -> String {
-    model.options.keys.label(Context::of(model), usual)
+    model.options.keys.label(model.key_context(), usual)
 }
 
 fn demand(model: &Model, prompt: &Prompt) -> String {

@@ -9,7 +9,6 @@ use super::{
     pass, plan, release, releases,
 };
 use crate::{
-    keymap::Context,
     model::{
         Model,
         popup::{PlanStage, Popup},
@@ -229,7 +228,7 @@ pub(crate) struct Content {
 /// A blank line followed by key hints. Pass the default keys; overrides are applied here.
 pub(super) fn keys(model: &Model, keys: &[(&str, &str)]) -> Vec<Line> {
     let mut line = Line::default();
-    let context = Context::of(model);
+    let context = model.key_context();
     for (key, what) in keys {
         let key = model.options.keys.label(context, key);
         line = line.and(Role::Strong, key).and(Role::Plain, format!(" {what}   "));

@@ -4,7 +4,7 @@ use driver_protocol::{Edit, Plan, Refusal, RefusalKind};
 use reconciler_core::{id::Generation, limits::GROUP_COUNT_MAX};
 
 use crate::{
-    keymap::{Context, Intent, Response, Typing, View},
+    keymap::{Intent, Response, Typing, View},
     message::{Cmd, Moment},
     model::{
         Model, action,
@@ -166,7 +166,7 @@ fn confirm(model: &mut Model, press: Press, at: Moment) -> Vec<Cmd> {
 }
 
 fn demand(model: &Model, confirmation: &Confirmation) -> String {
-    let key = |usual| model.options.keys.label(Context::of(model), usual);
+    let key = |usual| model.options.keys.label(model.key_context(), usual);
     match confirmation {
         Confirmation::Nothing => "there is nothing to apply".to_owned(),
         Confirmation::Press => {

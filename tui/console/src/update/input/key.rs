@@ -23,7 +23,7 @@ const PASTE_GAP: Millis = Millis::new(50);
 /// Handles a key press.
 pub(crate) fn press(model: &mut Model, key: Key, at: Moment) -> Vec<Cmd> {
     let before = model.last_key.replace(at.mono);
-    let context = Context::of(model);
+    let context = model.key_context();
     let Some(intent) = model.options.keys.intent(context, key) else { return Vec::new() };
     if let Intent::App(app) = intent {
         return match app {

@@ -168,7 +168,7 @@ const SEARCH_HINTS: &[(&str, &str)] = &[
 
 /// The keys and their hints in the current context, the most useful first.
 fn hints(model: &Model) -> Vec<(String, &'static str)> {
-    let (keys, context) = (&model.options.keys, Context::of(model));
+    let (keys, context) = (&model.options.keys, model.key_context());
     if context == Context::Logs {
         let hints = if model.logs.search().is_empty() { LOG_HINTS } else { SEARCH_HINTS };
         return hints.iter().map(|(key, hint)| (keys.label(context, key), *hint)).collect();
@@ -181,7 +181,7 @@ fn hints(model: &Model) -> Vec<(String, &'static str)> {
 
 /// The line of key hints. Those that do not fit in `width` are left out, but help and quit stay.
 fn keys(model: &Model, width: usize) -> Line {
-    let is_pane = matches!(Context::of(model), Context::Browse(_) | Context::Logs);
+    let is_pane = matches!(model.key_context(), Context::Browse(_) | Context::Logs);
     let (last, mut first): (Vec<_>, Vec<_>) =
         hints(model).into_iter().partition(|(_, hint)| is_pane && ["help", "quit"].contains(hint));
     let columns = |(key, hint): &(String, &str)| text::columns(key) + hint.len() + 3;

@@ -5,7 +5,6 @@ use ratatui::{buffer::Buffer, layout::Rect};
 
 use super::fleet;
 use crate::{
-    keymap::Context,
     model::Model,
     style::{
         chart,
@@ -108,7 +107,7 @@ fn explain(model: &Model, group: Option<&GroupView>, width: usize) -> Vec<Line> 
         out.extend([Line::of(Role::Faint, " no draft"), Line::default()]);
     } else {
         let plural = if edits == 1 { "edit" } else { "edits" };
-        let key = |usual| model.options.keys.label(Context::of(model), usual);
+        let key = |usual| model.options.keys.label(model.key_context(), usual);
         let (plan, undo, discard) = (key("p"), key("u"), key("U"));
         let first = format!(" {edits} {plural}: {plan} plan");
         let second = format!(" {undo} undo  {discard} discard");

@@ -5,7 +5,7 @@
 use unicode_width::UnicodeWidthChar;
 
 /// Removes control characters, direction marks and characters of ambiguous width.
-pub(crate) fn clean(text: &str, ascii: bool) -> String {
+pub fn clean(text: &str, ascii: bool) -> String {
     text.chars().filter_map(|c| plain(c, ascii)).collect()
 }
 
@@ -32,12 +32,12 @@ fn is_joiner(c: char) -> bool {
 }
 
 /// The display width of sanitised text.
-pub(crate) fn columns(text: &str) -> usize {
+pub fn columns(text: &str) -> usize {
     text.chars().map(|c| c.width().unwrap_or(0)).fold(0, usize::saturating_add)
 }
 
 /// Truncates sanitised text to `width` columns, marking the cut with `~`.
-pub(crate) fn fit(text: &str, width: usize) -> String {
+pub fn fit(text: &str, width: usize) -> String {
     if columns(text) <= width {
         return text.to_owned();
     }
@@ -58,7 +58,7 @@ pub(crate) fn fit(text: &str, width: usize) -> String {
 }
 
 /// Drops leading folders of a path until it fits `width` columns, but keeps its last part.
-pub(crate) fn fit_path(path: &str, width: usize) -> String {
+pub fn fit_path(path: &str, width: usize) -> String {
     let mut shown = path.to_owned();
     for (at, _) in path.match_indices('/') {
         if columns(&shown) > width {
@@ -69,14 +69,14 @@ pub(crate) fn fit_path(path: &str, width: usize) -> String {
 }
 
 /// Truncates a slot name to `width` columns, but keeps its index so that slots stay distinct.
-pub(crate) fn fit_slot(group: &str, index: u32, width: usize) -> String {
+pub fn fit_slot(group: &str, index: u32, width: usize) -> String {
     let number = format!("-{index}");
     let room = width.saturating_sub(number.len());
     format!("{}{number}", fit(group, room))
 }
 
 /// Truncates or pads to exactly `width` columns.
-pub(crate) fn cell(text: &str, width: usize) -> String {
+pub fn cell(text: &str, width: usize) -> String {
     let mut out = fit(text, width);
     let missing = width.saturating_sub(columns(&out));
     out.extend(std::iter::repeat_n(' ', missing));
@@ -84,7 +84,7 @@ pub(crate) fn cell(text: &str, width: usize) -> String {
 }
 
 /// Like [`cell`], but right-aligned.
-pub(crate) fn right(text: &str, width: usize) -> String {
+pub fn right(text: &str, width: usize) -> String {
     let cut = fit(text, width);
     let missing = width.saturating_sub(columns(&cut));
     let mut out = " ".repeat(missing);
@@ -93,7 +93,7 @@ pub(crate) fn right(text: &str, width: usize) -> String {
 }
 
 /// Wraps sanitised text to `width` columns, at spaces where possible.
-pub(crate) fn wrap(text: &str, width: usize) -> Vec<String> {
+pub fn wrap(text: &str, width: usize) -> Vec<String> {
     let width = width.max(1);
     let mut lines = Vec::new();
     let mut line = String::new();

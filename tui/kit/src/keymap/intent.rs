@@ -1,17 +1,10 @@
 //! The actions that keys can be bound to, and the contexts in which bindings apply.
 
-use crate::{
-    model::{
-        Model,
-        popup::{PlanStage, Popup},
-        release::ReleaseStage,
-    },
-    style::layout::Pane,
-};
+use crate::style::layout::Pane;
 
 /// The action that a key is bound to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Intent {
+pub enum Intent {
     /// Moves the cursor or scrolls.
     Move(Move),
     /// Changes the view.
@@ -27,7 +20,7 @@ pub(crate) enum Intent {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Move {
+pub enum Move {
     Up,
     Down,
     PageUp,
@@ -40,7 +33,7 @@ pub(crate) enum Move {
 
 /// An action that changes only the view.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum View {
+pub enum View {
     Pane(Pane),
     NextPane,
     PreviousPane,
@@ -92,7 +85,7 @@ pub(crate) enum View {
 
 /// An action of the log pane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Log {
+pub enum Log {
     /// Gives the pane focus, or leaves it.
     Focus,
     FullScreen,
@@ -112,7 +105,7 @@ pub(crate) enum Log {
 
 /// An action that edits the draft or leads to a change of the run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Verb {
+pub enum Verb {
     /// Adds this number to the count.
     Adjust(i32),
     /// Prompts for a count.
@@ -143,7 +136,7 @@ pub(crate) enum Verb {
 
 /// A response to a prompt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Response {
+pub enum Response {
     Apply,
     Yes,
     /// Enter: submits the text or presses the focused button.
@@ -156,7 +149,7 @@ pub(crate) enum Response {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Typing {
+pub enum Typing {
     Char(char),
     /// Deletes the last character.
     Erase,
@@ -168,7 +161,7 @@ pub(crate) enum Typing {
 
 /// An action that is available in every context.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum App {
+pub enum App {
     Redraw,
     Suspend,
     /// Quits if pressed twice.
@@ -177,7 +170,7 @@ pub(crate) enum App {
 
 /// A set of bindings that are active together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Scope {
+pub enum Scope {
     /// The logs and the editor, which can be opened from all panes and from details.
     Tools,
     /// The panes in which a node or group is selected.
@@ -214,7 +207,7 @@ pub(crate) enum Scope {
 }
 
 impl Scope {
-    pub(crate) const ALL: [Self; 17] = [
+    pub const ALL: [Self; 17] = [
         Self::Tools,
         Self::Nodes,
         Self::Logs,
@@ -235,7 +228,7 @@ impl Scope {
     ];
 
     /// The scope's name in the key binding settings.
-    pub(crate) const fn name(self) -> &'static str {
+    pub const fn name(self) -> &'static str {
         match self {
             Self::Tools => "tools",
             Self::Nodes => "nodes",
@@ -258,7 +251,7 @@ impl Scope {
     }
 
     /// The scope's heading in the help screen.
-    pub(crate) const fn title(self) -> &'static str {
+    pub const fn title(self) -> &'static str {
         match self {
             Self::Tools | Self::Nodes => "Nodes and the file",
             Self::Logs => "Logs",
@@ -281,7 +274,7 @@ impl Scope {
 
 /// The part of the screen that has keyboard focus. Variants match the [`Scope`] of the same name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Context {
+pub enum Context {
     Browse(Pane),
     Logs,
     Entry,
@@ -312,50 +305,9 @@ impl Context {
         Self::Quit,
     ];
 
-    /// Returns the context that currently has focus.
-    pub(crate) fn of(model: &Model) -> Self {
-        match &model.popup {
-            Some(
-                Popup::Help { .. }
-                | Popup::Jobs { .. }
-                | Popup::Detail { .. }
-                | Popup::Pass { .. }
-                | Popup::Trace { .. }
-                | Popup::Report { .. }
-                | Popup::Invalid { .. },
-            ) => Self::Reading,
-            Some(Popup::Operations(_) | Popup::Releases { .. }) => Self::Choice,
-            Some(Popup::WriteBack) => Self::Asked,
-            Some(Popup::Release { stage, .. }) => match stage.as_ref() {
-                ReleaseStage::Prompt(_) => Self::Typed,
-                ReleaseStage::Inspecting { .. }
-                | ReleaseStage::Waiting { .. }
-                | ReleaseStage::Refused(_)
-                | ReleaseStage::Unknown(_) => Self::Answer,
-            },
-            Some(Popup::Quit) => Self::Quit,
-            Some(Popup::Plan { stage, .. }) => match stage.as_ref() {
-                PlanStage::Prompt(prompt) if prompt.wants_name() => Self::Typed,
-                PlanStage::Prompt(_) => Self::Prompt,
-                PlanStage::Requested { .. }
-                | PlanStage::Waiting { .. }
-                | PlanStage::Stale(_)
-                | PlanStage::Refused(_)
-                | PlanStage::Failed(_)
-                | PlanStage::Unknown { .. } => Self::Answer,
-            },
-            None if model.entry.is_some() => Self::Entry,
-            None => Self::of_pane(model),
-        }
-    }
-
-    /// Returns the context of the focused pane, whether or not a popup covers it.
-    pub(crate) const fn of_pane(model: &Model) -> Self {
-        if model.logs.focused { Self::Logs } else { Self::Browse(model.pane) }
-    }
-
     /// The scopes that are active in this context, most specific first.
-    pub(crate) const fn scopes(self) -> &'static [Scope] {
+    #[doc(hidden)]
+    pub const fn scopes(self) -> &'static [Scope] {
         use Scope::{
             Always, Answer, Asked, Browse, Choice, Counts, Entry, Holds, Letters, Logs, Nodes,
             Prompt, Quit, Reading, Scroll, Tools, Typed,

@@ -9,7 +9,7 @@ use crate::options::Color;
 
 /// The purpose of a piece of text, which determines its style.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Role {
+pub enum Role {
     Plain,
     /// A heading, or something that just changed.
     Strong,
@@ -30,11 +30,12 @@ pub(crate) enum Role {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Palette(pub(crate) Color);
+pub struct Palette(pub Color);
 
 impl Palette {
     /// The style of a node's name before its log lines.
-    pub(crate) const fn of_node(self, index: u32) -> Style {
+    #[doc(hidden)]
+    pub const fn of_node(self, index: u32) -> Style {
         self.of_output(Style::new().fg(match index % 5 {
             0 => Ansi::Cyan,
             1 => Ansi::Yellow,
@@ -45,11 +46,13 @@ impl Palette {
     }
 
     /// The style that a node has chosen for its output, as far as the palette allows it.
-    pub(crate) const fn of_output(self, style: Style) -> Style {
+    #[doc(hidden)]
+    pub const fn of_output(self, style: Style) -> Style {
         if matches!(self.0, Color::Mono) { Style { fg: None, bg: None, ..style } } else { style }
     }
 
-    pub(crate) const fn of(self, role: Role) -> Style {
+    #[doc(hidden)]
+    pub const fn of(self, role: Role) -> Style {
         let plain = Style::new();
         let colored = matches!(self.0, Color::Sixteen | Color::Blind);
         let blind = matches!(self.0, Color::Blind);

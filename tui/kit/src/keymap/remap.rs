@@ -8,7 +8,7 @@ use super::{
     table::{Binding, TABLE},
     tools::TOOLS,
 };
-use crate::message::Key;
+use crate::key::Key;
 
 /// An override of the keys for one action.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -64,7 +64,8 @@ impl Styled {
     }
 
     /// Appends text in one style, and interprets no sequence in it.
-    pub(crate) fn append(&mut self, style: Style, raw: &str) {
+    #[doc(hidden)]
+    pub fn append(&mut self, style: Style, raw: &str) {
         if self.style_at(self.text.len()) != style {
             self.changes.push((self.text.len(), style));
         }
@@ -95,18 +96,21 @@ impl Styled {
     }
 
     /// The bytes that the text and its styles occupy.
-    pub(crate) fn size(&self) -> usize {
+    #[doc(hidden)]
+    pub fn size(&self) -> usize {
         self.text.capacity() + self.changes.capacity() * size_of::<(usize, Style)>()
     }
 
     /// The style of the character at byte offset `at`.
-    pub(crate) fn style_at(&self, at: usize) -> Style {
+    #[doc(hidden)]
+    pub fn style_at(&self, at: usize) -> Style {
         let after = self.changes.partition_point(|(from, _)| *from <= at);
         after.checked_sub(1).and_then(|last| self.changes.get(last)).map_or(Style::new(), |it| it.1)
     }
 
     /// Splits the text into at least one row of at most `width` columns.
-    pub(crate) fn rows(&self, width: usize) -> Vec<Range<usize>> {
+    #[doc(hidden)]
+    pub fn rows(&self, width: usize) -> Vec<Range<usize>> {
         let (mut rows, mut start, mut used) = (Vec::new(), 0, 0);
         for (at, c) in self.text.char_indices() {
             let columns = c.width().unwrap_or(0);

@@ -3,41 +3,41 @@
 use super::layout::Tier;
 
 /// Fits the longest status, `Terminating`.
-pub(crate) const STATUS: usize = 11;
-pub(crate) const TRACK: usize = 9;
-pub(crate) const CPU: usize = 5;
-pub(crate) const MEMORY: usize = 5;
+pub const STATUS: usize = 11;
+pub const TRACK: usize = 9;
+pub const CPU: usize = 5;
+pub const MEMORY: usize = 5;
 /// The width of the CPU and memory columns, with the space between them.
-pub(crate) const USAGE: usize = CPU + 1 + MEMORY;
+pub const USAGE: usize = CPU + 1 + MEMORY;
 /// Fits a loopback address with any port.
 const ADDRESS: usize = "127.0.0.1:65535".len();
 /// Fits any process ID.
 const PID: usize = 7;
 const RELEASE: usize = "RELEASE".len();
 /// The narrowest table that has columns for restarts, CPU and memory.
-pub(crate) const USAGE_FROM: usize = 76;
+pub const USAGE_FROM: usize = 76;
 
 /// The widths that depend on the table's. A column of width zero is left out.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Columns {
-    pub(crate) name: usize,
-    pub(crate) restarts: usize,
-    pub(crate) age: usize,
+pub struct Columns {
+    pub name: usize,
+    pub restarts: usize,
+    pub age: usize,
     /// Holds the address, release and pid of a node at rest, or else its track, ribbon and reason.
-    pub(crate) shared: usize,
-    pub(crate) release: usize,
-    pub(crate) pid: usize,
-    pub(crate) ribbon: usize,
-    pub(crate) usage: bool,
+    pub shared: usize,
+    pub release: usize,
+    pub pid: usize,
+    pub ribbon: usize,
+    pub usage: bool,
     /// True if the usage includes that of GPUs.
-    pub(crate) gpus: bool,
+    pub gpus: bool,
     /// A column of its own for the reason.
-    pub(crate) info: usize,
+    pub info: usize,
 }
 
 impl Columns {
     /// Divides `width`. The required columns come first, and then each in turn may grow.
-    pub(crate) fn of(longest_name: usize, width: usize, tier: Tier, has_gpus: bool) -> Self {
+    pub fn of(longest_name: usize, width: usize, tier: Tier, has_gpus: bool) -> Self {
         let usage = width >= USAGE_FROM;
         let gpus = has_gpus && width > USAGE_FROM + USAGE;
         let name = longest_name.clamp(10, if width >= 100 { 24 } else { 17 });
@@ -68,12 +68,12 @@ impl Columns {
     }
 
     /// The width of the address of a node at rest.
-    pub(crate) fn address(self) -> usize {
+    pub fn address(self) -> usize {
         self.shared.saturating_sub(spaced(&[self.release, self.pid]))
     }
 
     /// The width that a moving node has after its ribbon.
-    pub(crate) fn note(self) -> usize {
+    pub fn note(self) -> usize {
         self.shared.saturating_sub(spaced(&[TRACK, self.ribbon]))
     }
 }

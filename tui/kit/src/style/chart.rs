@@ -1,7 +1,7 @@
 //! Sparklines and progress bars.
 
 /// One character per value, scaled so that `top` is the tallest.
-pub(crate) fn sparkline(values: &[u64], top: u64, ascii: bool) -> String {
+pub fn sparkline(values: &[u64], top: u64, ascii: bool) -> String {
     let levels = if ascii { "_.,-=+*#" } else { "▁▂▃▄▅▆▇█" };
     let level = |value: &u64| {
         let level = value.saturating_mul(7).div_ceil(top.max(1)).min(7);
@@ -11,7 +11,7 @@ pub(crate) fn sparkline(values: &[u64], top: u64, ascii: bool) -> String {
 }
 
 /// The filled and the empty part of a bar. It is full only when everything is done.
-pub(crate) fn bar(done: u32, all: u32, width: usize, ascii: bool) -> (String, String) {
+pub fn bar(done: u32, all: u32, width: usize, ascii: bool) -> (String, String) {
     let [done, all] = [done, all].map(|count| usize::try_from(count).unwrap_or(usize::MAX));
     let filled = done.saturating_mul(width).checked_div(all).unwrap_or(width).min(width);
     let (full, empty) = if ascii { ("#", ".") } else { ("█", "░") };

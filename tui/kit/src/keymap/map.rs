@@ -9,16 +9,16 @@ use super::{
     table::{Binding, TABLE},
     tools::TOOLS,
 };
-use crate::message::Key;
+use crate::key::Key;
 
 /// A binding with overrides applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Bound {
+pub struct Bound {
     /// The entry in the default table.
-    pub(crate) of: &'static Binding,
-    pub(crate) keys: Vec<Key>,
+    pub of: &'static Binding,
+    pub keys: Vec<Key>,
     /// The keys as shown in the help, including those of bindings that share its help line.
-    pub(crate) shown: String,
+    pub shown: String,
 }
 
 impl Bound {
@@ -71,11 +71,14 @@ impl Keymap {
     }
 
     /// The same keymap without the keys for logs, shells and the editor, for a console that has none.
-    pub(crate) fn without_tools(&self) -> Self {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn without_tools(&self) -> Self {
         Self::build(&self.remaps, false)
     }
 
-    pub(crate) const fn has_tools(&self) -> bool {
+    #[doc(hidden)]
+    pub const fn has_tools(&self) -> bool {
         self.has_tools
     }
 
@@ -127,7 +130,8 @@ impl Keymap {
     }
 
     /// Looks up the action of `key` in `context`.
-    pub(crate) fn intent(&self, context: Context, key: Key) -> Option<Intent> {
+    #[doc(hidden)]
+    pub fn intent(&self, context: Context, key: Key) -> Option<Intent> {
         let scopes = context.scopes().iter();
         let bound = scopes.flat_map(|scope| self.of_scope(*scope));
         let bound = bound.into_iter().find(|bound| bound.keys.contains(&key));
@@ -139,17 +143,20 @@ impl Keymap {
     }
 
     /// The bindings of a scope in table order. With `read_only`, those that edit are left out.
-    pub(crate) fn bindings(&self, scope: Scope, read_only: bool) -> impl Iterator<Item = &Bound> {
+    #[doc(hidden)]
+    pub fn bindings(&self, scope: Scope, read_only: bool) -> impl Iterator<Item = &Bound> {
         self.of_scope(scope).filter(move |bound| !(read_only && bound.of.edits))
     }
 
     /// Like [`Self::label`], for the keys of the log pane.
-    pub(crate) fn label_of_tool(&self, usual: &str) -> String {
+    #[doc(hidden)]
+    pub fn label_of_tool(&self, usual: &str) -> String {
         self.label(Context::Logs, usual)
     }
 
     /// Translates default key names such as `j k` to the keys that are bound in `context`.
-    pub(crate) fn label(&self, context: Context, usual: &str) -> String {
+    #[doc(hidden)]
+    pub fn label(&self, context: Context, usual: &str) -> String {
         if self.remaps.is_empty() {
             return usual.to_owned();
         }

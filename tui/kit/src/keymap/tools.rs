@@ -7,7 +7,7 @@ use super::{
     intent::{Intent, Log, Scope as S, Verb, View},
     table::{Binding, bind},
 };
-use crate::message::Key::Char;
+use crate::key::Key::Char;
 
 const fn log(action: Log) -> Intent {
     Intent::View(View::Log(action))

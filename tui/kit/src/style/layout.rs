@@ -19,10 +19,11 @@ pub enum Pane {
 
 impl Pane {
     /// All panes, in the order of their numbers.
-    pub(crate) const ALL: [Self; 5] =
-        [Self::Groups, Self::Fleet, Self::Passes, Self::Events, Self::Holds];
+    #[doc(hidden)]
+    pub const ALL: [Self; 5] = [Self::Groups, Self::Fleet, Self::Passes, Self::Events, Self::Holds];
 
-    pub(crate) const fn title(self) -> &'static str {
+    #[doc(hidden)]
+    pub const fn title(self) -> &'static str {
         match self {
             Self::Groups => "Groups",
             Self::Fleet => "Fleet",
@@ -33,7 +34,8 @@ impl Pane {
     }
 
     /// The key that selects the pane, from 1 to 5.
-    pub(crate) const fn number(self) -> usize {
+    #[doc(hidden)]
+    pub const fn number(self) -> usize {
         match self {
             Self::Groups => 1,
             Self::Fleet => 2,
@@ -44,7 +46,9 @@ impl Pane {
     }
 
     /// The pane `by` positions later, wrapping around.
-    pub(crate) fn step(self, by: usize) -> Self {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn step(self, by: usize) -> Self {
         let at = self.number().saturating_sub(1).saturating_add(by) % Self::ALL.len();
         Self::ALL.get(at).copied().unwrap_or(self)
     }
@@ -52,7 +56,7 @@ impl Pane {
 
 /// The layout variant for a terminal size.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Tier {
+pub enum Tier {
     /// Four panes at once.
     Full,
     /// One pane in a frame, with tabs.
@@ -65,7 +69,7 @@ pub(crate) enum Tier {
 
 /// How much of the screen the logs claim.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Logs {
+pub enum Logs {
     /// The console has no log pane.
     Absent,
     /// The place of the Passes pane, if the tier has room for several panes.
@@ -76,15 +80,15 @@ pub(crate) enum Logs {
 
 /// The areas of a screen.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Layout {
-    pub(crate) tier: Tier,
-    pub(crate) header: Rect,
+pub struct Layout {
+    pub tier: Tier,
+    pub header: Rect,
     /// Empty in the tiers that have no tab bar.
-    pub(crate) tabs: Rect,
-    pub(crate) body: Rect,
+    pub tabs: Rect,
+    pub body: Rect,
     /// Empty if the run has no resources.
-    pub(crate) resources: Rect,
-    pub(crate) footer: Rect,
+    pub resources: Rect,
+    pub footer: Rect,
     logs: Logs,
     /// True if the logs take the place of the events too.
     is_quiet: bool,
@@ -99,11 +103,11 @@ const BODY_KEPT: u16 = 11;
 const FULL: (u16, u16) = (110, 30);
 const COMPACT: (u16, u16) = (60, 16);
 /// The smallest screen that shows a pane.
-pub(crate) const MINIMAL: (u16, u16) = (40, 10);
+pub const MINIMAL: (u16, u16) = (40, 10);
 
 impl Layout {
     /// Computes the layout for a screen.
-    pub(crate) fn of(screen: Rect) -> Self {
+    pub fn of(screen: Rect) -> Self {
         let fits = |(width, height)| screen.width >= width && screen.height >= height;
         let (tier, head, tab, foot) = if fits(FULL) {
             (Tier::Full, 2, 0, 2)
@@ -130,7 +134,8 @@ impl Layout {
     }
 
     /// The same layout with a log pane. On the full screen, only the header and footer remain.
-    pub(crate) fn with_logs(self, logs: Logs, is_quiet: bool) -> Self {
+    #[must_use]
+    pub fn with_logs(self, logs: Logs, is_quiet: bool) -> Self {
         if logs != Logs::FullScreen {
             return Self { logs, is_quiet, ..self };
         }
@@ -145,7 +150,7 @@ impl Layout {
     }
 
     /// The area of the log pane, or `None` if it is hidden while `focus` has focus.
-    pub(crate) fn logs(&self, focus: Pane) -> Option<Rect> {
+    pub fn logs(&self, focus: Pane) -> Option<Rect> {
         if self.logs_fill_body() {
             return (self.tier != Tier::TooSmall).then_some(self.body);
         }
@@ -154,7 +159,7 @@ impl Layout {
 
     /// The area for text in the log pane. On the full screen it has a title but no border, so that
     /// lines can be selected with the mouse.
-    pub(crate) fn log_text(&self, frame: Rect) -> Rect {
+    pub fn log_text(&self, frame: Rect) -> Rect {
         let is_bare = self.logs == Logs::FullScreen || self.tier == Tier::Minimal;
         if is_bare { split(frame, 1).1 } else { self.inside(frame) }
     }
@@ -164,7 +169,8 @@ impl Layout {
     }
 
     /// The same layout with `rows` of the body given to resources, if the tier has room for them.
-    pub(crate) fn with_resources(self, rows: u16) -> Self {
+    #[must_use]
+    pub fn with_resources(self, rows: u16) -> Self {
         let rows = if matches!(self.tier, Tier::Full | Tier::Compact) { rows } else { 0 };
         let rows = rows.min(self.body.height.saturating_sub(BODY_KEPT).max(STRIP_ROWS));
         let (body, resources) = split(self.body, self.body.height.saturating_sub(rows));
@@ -172,7 +178,7 @@ impl Layout {
     }
 
     /// The area of a pane, or `None` if it is hidden while `focus` has focus.
-    pub(crate) fn pane(&self, pane: Pane, focus: Pane) -> Option<Rect> {
+    pub fn pane(&self, pane: Pane, focus: Pane) -> Option<Rect> {
         self.place(pane, focus).filter(|_| !self.logs_fill_body())
     }
 
@@ -215,7 +221,7 @@ impl Layout {
     }
 
     /// The area inside a pane's border. The minimal tier has no borders.
-    pub(crate) fn inside(&self, frame: Rect) -> Rect {
+    pub fn inside(&self, frame: Rect) -> Rect {
         if self.tier == Tier::Minimal {
             return frame;
         }
@@ -228,14 +234,14 @@ impl Layout {
     }
 
     /// The number of visible rows in a pane's list, excluding the column headings.
-    pub(crate) fn list_height(&self, pane: Pane, focus: Pane) -> usize {
+    pub fn list_height(&self, pane: Pane, focus: Pane) -> usize {
         let inside = self.place(pane, focus).map(|frame| self.inside(frame)).unwrap_or_default();
         usize::from(list_part(pane, inside).0.height.saturating_sub(1))
     }
 }
 
 /// Splits a pane into its list and the details of the selection below it.
-pub(crate) fn list_part(pane: Pane, inside: Rect) -> (Rect, Rect) {
+pub fn list_part(pane: Pane, inside: Rect) -> (Rect, Rect) {
     let below = match pane {
         Pane::Groups if inside.height >= 14 => 9,
         Pane::Holds if inside.height >= 6 => (inside.height / 2).min(6),
@@ -245,12 +251,12 @@ pub(crate) fn list_part(pane: Pane, inside: Rect) -> (Rect, Rect) {
 }
 
 /// Splits the overview into the group list and the node map.
-pub(crate) fn overview(inside: Rect) -> (Rect, Rect) {
+pub fn overview(inside: Rect) -> (Rect, Rect) {
     split(inside, (inside.height / 3).clamp(3, 12))
 }
 
 /// Splits off the first `height` rows.
-pub(crate) fn split(area: Rect, height: u16) -> (Rect, Rect) {
+pub fn split(area: Rect, height: u16) -> (Rect, Rect) {
     let height = height.min(area.height);
     let upper = Rect { height, ..area };
     let lower = Rect {
@@ -262,7 +268,7 @@ pub(crate) fn split(area: Rect, height: u16) -> (Rect, Rect) {
 }
 
 /// Centres a box of at most the given size, with a margin if the screen has room for one.
-pub(crate) fn centred(screen: Rect, width: u16, height: u16) -> Rect {
+pub fn centred(screen: Rect, width: u16, height: u16) -> Rect {
     let (across, down) = match Layout::of(screen).tier {
         Tier::Full => (4, 2),
         Tier::Compact => (0, 2),

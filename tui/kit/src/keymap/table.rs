@@ -1,19 +1,19 @@
 //! The default key bindings.
 
 use super::intent::{App, Intent, Move, Response, Scope, Typing, Verb, View};
-use crate::{message::Key, style::layout::Pane};
+use crate::{key::Key, style::layout::Pane};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Binding {
+pub struct Binding {
     pub(crate) scope: Scope,
     pub(crate) keys: &'static [Key],
     /// The label for the keys, or empty if the previous binding's label covers them.
     pub(crate) shown: &'static str,
     pub(crate) intent: Intent,
     /// The description in the help screen, or empty if the previous binding's covers it.
-    pub(crate) what: &'static str,
+    pub what: &'static str,
     /// The hint in the footer, or empty for none.
-    pub(crate) hint: &'static str,
+    pub hint: &'static str,
     /// True if the action changes something. A read-only console hides it.
     pub(crate) edits: bool,
 }

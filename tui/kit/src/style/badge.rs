@@ -7,20 +7,20 @@ use super::{palette::Role, stage};
 
 /// A node's status, or in history mode its stage, as it is displayed.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Badge {
+pub struct Badge {
     /// The sort position, below [`Self::RANKS`]. The states that need most attention come first.
-    pub(crate) rank: usize,
-    pub(crate) name: &'static str,
+    pub rank: usize,
+    pub name: &'static str,
     /// The character for the node in the overview map.
-    pub(crate) symbol: char,
-    pub(crate) role: Role,
+    pub symbol: char,
+    pub role: Role,
 }
 
 impl Badge {
-    pub(crate) const RANKS: usize = 10;
+    pub const RANKS: usize = 10;
 
     /// Returns the badge of `node`. Past passes record only stages, so `past` selects those.
-    pub(crate) fn of(node: &NodeView, past: bool) -> Self {
+    pub fn of(node: &NodeView, past: bool) -> Self {
         if past {
             Self::of_letter(stage::Shown::of(node).letter())
         } else {

@@ -5,13 +5,13 @@ use ratatui::symbols::border;
 use super::stage::Place;
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Glyphs {
+pub struct Glyphs {
     /// Connects the steps of a stage track.
-    pub(crate) joint: char,
+    pub joint: char,
     /// The border of a pane.
-    pub(crate) frame: border::Set<'static>,
+    pub frame: border::Set<'static>,
     /// True if only ASCII may be drawn.
-    pub(crate) ascii: bool,
+    pub ascii: bool,
 }
 
 const ASCII_FRAME: border::Set<'static> = border::Set {
@@ -26,7 +26,7 @@ const ASCII_FRAME: border::Set<'static> = border::Set {
 };
 
 impl Glyphs {
-    pub(crate) const fn new(ascii: bool) -> Self {
+    pub const fn new(ascii: bool) -> Self {
         if ascii {
             Self { joint: '-', frame: ASCII_FRAME, ascii }
         } else {
@@ -35,7 +35,7 @@ impl Glyphs {
     }
 
     /// The glyph for one step of a stage track.
-    pub(crate) const fn step(&self, step: Place) -> char {
+    pub const fn step(&self, step: Place) -> char {
         match (self.ascii, step) {
             (true, Place::Done) => '#',
             (true, Place::Current) => '@',
@@ -50,7 +50,7 @@ impl Glyphs {
     }
 
     /// Renders a stage track.
-    pub(crate) fn track(&self, steps: [Place; 5]) -> String {
+    pub fn track(&self, steps: [Place; 5]) -> String {
         let mut out = String::new();
         for (at, step) in steps.into_iter().enumerate() {
             if at > 0 {

@@ -8,7 +8,7 @@ mod remap;
 mod table;
 mod tools;
 
-pub(crate) use command::{COMMANDS, COUNT, GROUP, ROLLBACK, SUBJECT, UPDATE, named};
-pub(crate) use intent::{App, Context, Intent, Log, Move, Response, Scope, Typing, Verb, View};
+pub use command::{COMMANDS, COUNT, GROUP, ROLLBACK, SUBJECT, UPDATE, named};
+pub use intent::{App, Context, Intent, Log, Move, Response, Scope, Typing, Verb, View};
 pub use map::Keymap;
 pub use remap::{Remap, RemapError};

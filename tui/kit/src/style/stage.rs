@@ -69,7 +69,7 @@ pub enum Place {
 
 /// The facts of a node that its stage is displayed from.
 #[derive(Clone, Copy)]
-pub(crate) struct Shown {
+pub struct Shown {
     stage: StageName,
     reached: StageName,
     is_held: bool,
@@ -79,7 +79,7 @@ pub(crate) struct Shown {
 }
 
 impl Shown {
-    pub(crate) const fn of(node: &NodeView) -> Self {
+    pub const fn of(node: &NodeView) -> Self {
         let NodeView { stage, reached, hold, deleting, failures, due, .. } = *node;
         Self { stage, reached, is_held: hold.is_some(), is_deleting: deleting, failures, due }
     }
@@ -89,7 +89,7 @@ impl Shown {
         Self { stage, reached, is_held: hold.is_some(), is_deleting: deleting, failures, due }
     }
 
-    pub(crate) const fn word(self) -> &'static str {
+    pub const fn word(self) -> &'static str {
         if self.is_held {
             "HOLD"
         } else if self.is_deleting {
@@ -99,7 +99,7 @@ impl Shown {
         }
     }
 
-    pub(crate) const fn letter(self) -> char {
+    pub const fn letter(self) -> char {
         if self.is_held {
             '?'
         } else if self.is_deleting {
@@ -109,7 +109,7 @@ impl Shown {
         }
     }
 
-    pub(crate) fn track(self) -> [Place; 5] {
+    pub fn track(self) -> [Place; 5] {
         let far = step_index(self.stage).or_else(|| step_index(self.reached)).unwrap_or(0);
         let here = if self.is_held {
             Place::Held
@@ -129,7 +129,7 @@ impl Shown {
         })
     }
 
-    pub(crate) fn retry_at(self) -> Option<Timestamp> {
+    pub fn retry_at(self) -> Option<Timestamp> {
         let failed = matches!(self.stage, StageName::Failed | StageName::Destroyed);
         self.due.filter(|_| failed && self.failures > 0)
     }

@@ -8,7 +8,7 @@ const HOUR: u64 = 60 * MINUTE;
 const DAY: u64 = 24 * HOUR;
 
 /// Formats a duration in at most five columns: `48s`, `3m`, `2h11`, `9d`.
-pub(crate) fn length(length: Millis) -> String {
+pub fn length(length: Millis) -> String {
     let ms = length.get();
     match ms {
         0..MINUTE => format!("{}s", ms / SECOND),
@@ -20,7 +20,7 @@ pub(crate) fn length(length: Millis) -> String {
 
 /// Parses a duration with the units `d`, `h`, `m` and `s`, largest first. Also accepts the `2h11`
 /// form that [`length`] produces.
-pub(crate) fn read_length(text: &str) -> Option<Millis> {
+pub fn read_length(text: &str) -> Option<Millis> {
     let (mut sum, mut number, mut least) = (0_u64, None::<u64>, u64::MAX);
     for c in text.chars() {
         if let Some(digit) = c.to_digit(10) {
@@ -50,7 +50,7 @@ pub(crate) fn read_length(text: &str) -> Option<Millis> {
 }
 
 /// Formats the time until `due`, rounded up so that it never shows zero early.
-pub(crate) fn left(due: Timestamp, now: Timestamp) -> Option<String> {
+pub fn left(due: Timestamp, now: Timestamp) -> Option<String> {
     let ms = due.since(now).get();
     (ms > 0 && due != Timestamp::MAX).then(|| length(Millis::new(rounded_up(ms))))
 }
@@ -61,17 +61,19 @@ const fn rounded_up(ms: u64) -> u64 {
 
 /// A time zone, as an offset from UTC in seconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Zone(pub(crate) i32);
+pub struct Zone(pub i32);
 
 impl Zone {
     /// Formats the time of day as `HH:MM:SS`.
-    pub(crate) fn of_day(self, at: Timestamp) -> String {
+    #[doc(hidden)]
+    pub fn of_day(self, at: Timestamp) -> String {
         let secs = (at.as_millis() / SECOND).saturating_add_signed(i64::from(self.0));
         format!("{:02}:{:02}:{:02}", secs / 3_600 % 24, secs / 60 % 60, secs % 60)
     }
 
     /// `UTC`, or an offset such as `+05:30`.
-    pub(crate) fn name(self) -> String {
+    #[doc(hidden)]
+    pub fn name(self) -> String {
         if self.0 == 0 {
             return "UTC".to_owned();
         }
@@ -93,7 +95,7 @@ const fn unit(ms: u64) -> u64 {
 }
 
 /// The time until the displayed age changes.
-pub(crate) const fn until_age_changes(since: Timestamp, now: Timestamp) -> Millis {
+pub const fn until_age_changes(since: Timestamp, now: Timestamp) -> Millis {
     let ms = now.since(since).get();
     let unit = unit(ms);
     let ahead = since.since(now).get();
@@ -101,7 +103,7 @@ pub(crate) const fn until_age_changes(since: Timestamp, now: Timestamp) -> Milli
 }
 
 /// The time until the displayed countdown changes, or `None` once it has expired.
-pub(crate) fn until_left_changes(due: Timestamp, now: Timestamp) -> Option<Millis> {
+pub fn until_left_changes(due: Timestamp, now: Timestamp) -> Option<Millis> {
     let ms = due.since(now).get();
     if ms == 0 || due == Timestamp::MAX {
         return None;

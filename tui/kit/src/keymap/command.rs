@@ -11,14 +11,14 @@ use super::{
 use crate::style::layout::Pane;
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Command {
-    pub(crate) name: &'static str,
+pub struct Command {
+    pub name: &'static str,
     /// The argument syntax, or empty if the command takes no arguments.
-    pub(crate) takes: &'static str,
+    pub takes: &'static str,
     /// The action when no arguments are given, or `None` if they are required.
-    pub(crate) bare: Option<Intent>,
+    pub bare: Option<Intent>,
     /// True for commands whose command line is copied instead of run, unless they only show a report.
-    pub(crate) in_shell: bool,
+    pub in_shell: bool,
 }
 
 const fn plain(name: &'static str, intent: Intent) -> Command {
@@ -33,15 +33,15 @@ const fn shell(name: &'static str) -> Command {
     Command { name, takes: "", bare: None, in_shell: true }
 }
 
-pub(crate) const SUBJECT: &str = "GROUP|NODE";
-pub(crate) const GROUP: &str = "GROUP";
-pub(crate) const COUNT: &str = "GROUP N";
-pub(crate) const ROLLBACK: &str = "[GROUP] [--to N]";
-pub(crate) const UPDATE: &str = "GROUP pause|resume|rollback";
+pub const SUBJECT: &str = "GROUP|NODE";
+pub const GROUP: &str = "GROUP";
+pub const COUNT: &str = "GROUP N";
+pub const ROLLBACK: &str = "[GROUP] [--to N]";
+pub const UPDATE: &str = "GROUP pause|resume|rollback";
 
 /// All commands, sorted by name. A verb of the command line that the console does not have is
 /// copied for a shell.
-pub(crate) static COMMANDS: LazyLock<Vec<Command>> = LazyLock::new(|| {
+pub static COMMANDS: LazyLock<Vec<Command>> = LazyLock::new(|| {
     let others = help::verbs().filter(|verb| OWN.iter().all(|own| own.name != *verb));
     let mut all: Vec<_> = OWN.iter().copied().chain(others.map(shell)).collect();
     all.sort_by_key(|command| command.name);
@@ -116,7 +116,7 @@ const OWN: &[Command] = &[
 ];
 
 /// Finds a command by its full name or a unique prefix.
-pub(crate) fn named(word: &str) -> Option<&'static Command> {
+pub fn named(word: &str) -> Option<&'static Command> {
     let begins = || COMMANDS.iter().filter(|command| command.name.starts_with(word));
     let whole = begins().find(|command| command.name == word);
     whole.or_else(|| {
