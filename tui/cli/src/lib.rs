@@ -5,17 +5,18 @@
 //! `tui/text/src/help.txt`, and implement it under `commands/`.
 //!
 //! May depend on: `checkpoint`, `driver-api`, `driver-config`, `driver-controller`,
-//! `driver-import`, `driver-protocol`, `driver-runtime`, `executor-agent`, `executor-dispatch`,
-//! `executor-kit`, `executor-plugin`, `executor-proxy`, `executor-source`, `reconciler-core`,
-//! `tui-console`,
-//! `tui-journal`, `tui-release`, `tui-server`, `tui-session`, `tui-systemd`, `tui-text`.
+//! `driver-import`, `driver-protocol`, `driver-runtime`, `executor-agent`, `executor-kit`,
+//! `executor-plugin`, `executor-proxy`, `executor-source`, `reconciler-core`, `tui-change`,
+//! `tui-console`, `tui-journal`, `tui-release`, `tui-server`, `tui-session`, `tui-systemd`,
+//! `tui-text`, `tui-volume`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod args;
-mod change;
 mod commands;
 mod interactive;
 mod run;
 mod verbs;
+
+use tui_change::change;
 
 pub use run::{ServeHost, main};

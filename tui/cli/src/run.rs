@@ -12,7 +12,7 @@ use driver_config::ProviderRegistry;
 use reconciler_core::{id::GroupId, redact::excerpt};
 use tui_server::{Checkout, CommandLine, Forwarded};
 use tui_session::{
-    args::{global::OutputFormat, habits},
+    args::global::OutputFormat,
     output::{
         escape,
         exit::{Exit, Failure, Outcome},
@@ -25,7 +25,7 @@ use tui_text::command_hint::CommandHints;
 use super::{
     args::{
         commands::{Cli, RunVerb, StandaloneVerb, Verb},
-        file_option, forwarding, help,
+        file_option, forwarding, habits, help,
     },
     commands::inspect::{InspectVerb, export},
     commands::{

@@ -10,11 +10,9 @@
 mod build;
 mod git;
 pub mod history;
-mod secrets;
 mod ship;
 mod undeployed;
 mod working_copy;
 
-pub use secrets::note_old_secrets;
 pub use ship::{Intent, file_edit};
 pub use undeployed::{undeployed, undeployed_lines};

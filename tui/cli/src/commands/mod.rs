@@ -15,4 +15,5 @@ pub(crate) mod repair;
 pub(crate) mod setup;
 pub(crate) mod supply;
 pub(crate) mod support;
-pub(crate) mod volume;
+
+pub(crate) use tui_volume::volume;

@@ -2,7 +2,6 @@
 
 pub mod flags;
 pub mod global;
-pub mod habits;
 pub mod hash;
 pub mod inputs;
 pub mod selection;

@@ -5,11 +5,12 @@ pub(crate) mod down;
 pub(crate) mod init;
 pub(crate) mod migrate;
 pub(crate) mod node;
-pub(crate) mod plan;
 pub(crate) mod scale;
+mod secrets;
 pub(crate) mod start_stop;
 pub(crate) mod up;
 pub(crate) mod update;
 pub(crate) mod validate;
-pub(crate) mod volumes;
 pub(crate) mod wait;
+
+pub(crate) use tui_change::plan;

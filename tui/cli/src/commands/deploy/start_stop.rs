@@ -4,10 +4,7 @@ use clap::Args;
 use driver_protocol::{Edit, GroupView};
 use reconciler_core::id::GroupId;
 use tui_session::{
-    args::{
-        flags::{ChangeFlags, Volumes},
-        habits::COMMAND_AFTER_DASHES,
-    },
+    args::flags::{ChangeFlags, Volumes},
     context::Context,
     output::{
         exit::{Exit, Failure, Outcome},
@@ -15,7 +12,7 @@ use tui_session::{
     },
 };
 
-use crate::{change::entry, commands::inspect::status};
+use crate::{args::habits::COMMAND_AFTER_DASHES, change::entry, commands::inspect::status};
 
 /// The groups and nodes that `stop`, `start` and `restart` act on.
 #[derive(Debug, Args)]

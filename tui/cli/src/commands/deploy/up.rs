@@ -95,7 +95,7 @@ async fn apply(
     let edit = tui_release::file_edit(context, intent)?;
     let applied = entry::run(context, edit.clone(), &words.concat(), how, flags).await?;
     if applied == Exit::Done && !how.dry_run && !flags.detach {
-        Box::pin(tui_release::note_old_secrets(context)).await;
+        Box::pin(super::secrets::note_old_secrets(context)).await;
     }
     if !(background || logs) || how.dry_run || !matches!(applied, Exit::Done | Exit::Partial) {
         return Ok(applied);

@@ -11,7 +11,6 @@ pub(crate) mod offers;
 pub(crate) mod port;
 pub(crate) mod status;
 pub(crate) mod status_all;
-pub(crate) mod status_text;
 pub(crate) mod top;
 pub(crate) mod trace;
 pub(crate) mod watch;
@@ -19,6 +18,7 @@ pub(crate) mod watch;
 use std::time::Duration;
 
 use clap::Subcommand;
+pub(crate) use tui_change::status_text;
 use tui_session::{
     args::{
         flags::{FileArg, FileFlag},

@@ -1,6 +1,7 @@
 //! Verbs that repair a run.
 
 pub(crate) mod ownership;
-pub(crate) mod provider;
 pub(crate) mod recovery;
 pub(crate) mod release;
+
+pub(crate) use tui_change::provider;

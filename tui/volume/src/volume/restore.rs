@@ -27,7 +27,7 @@ use super::{
 use crate::change::prompt;
 
 #[derive(Debug, Args)]
-pub(crate) struct RestoreArgs {
+pub struct RestoreArgs {
     #[command(flatten)]
     pub(super) of: TargetArgs,
     /// The name of one of the volume's snapshots, or the path of a backup.

@@ -21,7 +21,7 @@ use super::{
 };
 
 #[derive(Debug, Args)]
-pub(crate) struct SnapshotArgs {
+pub struct SnapshotArgs {
     #[command(flatten)]
     pub(super) of: TargetArgs,
     /// The name of the snapshot, by default `snapshot-N`.
@@ -29,7 +29,7 @@ pub(crate) struct SnapshotArgs {
 }
 
 #[derive(Debug, Args)]
-pub(crate) struct BackupArgs {
+pub struct BackupArgs {
     #[command(flatten)]
     pub(super) of: TargetArgs,
     /// The archive to create, such as `data.tar`. It must not exist.
@@ -123,7 +123,7 @@ pub(super) fn describe(manifest: Option<&Manifest>) -> String {
 }
 
 /// A number of bytes in short form, such as `1.5 MiB`.
-pub(crate) fn size(bytes: u64) -> String {
+pub fn size(bytes: u64) -> String {
     let units = [(40, "TiB"), (30, "GiB"), (20, "MiB"), (10, "KiB")];
     let Some((shift, unit)) = units.into_iter().find(|(shift, _)| bytes >> shift > 0) else {
         return format!("{bytes} B");

@@ -10,7 +10,7 @@ use tui_session::{
 use super::{delete, list, restore, save};
 
 #[derive(Debug, Subcommand)]
-pub(crate) enum VolumeVerb {
+pub enum VolumeVerb {
     /// List volumes with their users, sizes and snapshots.
     #[command(alias = "ls")]
     List {
@@ -30,7 +30,7 @@ pub(crate) enum VolumeVerb {
     Prune(ChangeFlags),
 }
 
-pub(crate) async fn run(context: &Context, verb: VolumeVerb) -> Outcome {
+pub async fn run(context: &Context, verb: VolumeVerb) -> Outcome {
     match verb {
         VolumeVerb::List { .. } => list::run(context).await,
         VolumeVerb::Snapshot(args) => save::snapshot(context, args).await,

@@ -13,10 +13,10 @@ use tui_session::{
 };
 
 use super::{apply, request::ChangeRequest};
-use crate::commands::deploy::{plan, volumes::Deletion};
+use crate::{plan, volumes::Deletion};
 
 /// Shows or applies `edit`. `words` is the verb with its arguments, for hints.
-pub(crate) async fn run(
+pub async fn run(
     context: &Context,
     edit: Edit,
     words: &str,
@@ -27,7 +27,7 @@ pub(crate) async fn run(
 }
 
 /// Like [`run`], for a request with options.
-pub(crate) async fn run_request(
+pub async fn run_request(
     request: ChangeRequest<'_>,
     edit: Edit,
     words: &str,
@@ -47,7 +47,7 @@ pub(crate) async fn run_request(
 }
 
 /// Like [`run`], for an edit that removes slots, whose data `--volumes` deletes.
-pub(crate) async fn removing(
+pub async fn removing(
     context: &Context,
     edit: Edit,
     words: &str,

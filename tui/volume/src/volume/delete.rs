@@ -15,7 +15,7 @@ use tui_session::{
 use crate::change::{entry, request::ChangeRequest};
 
 #[derive(Debug, Args)]
-pub(crate) struct DeleteArgs {
+pub struct DeleteArgs {
     /// The volumes to delete. No node may use them.
     #[arg(value_name = "NAME", required = true)]
     names: Vec<ResourceName>,

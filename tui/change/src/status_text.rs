@@ -24,15 +24,15 @@ use tui_text::node_status::NodeStatus;
 
 /// Chooses the rows and columns.
 #[derive(Clone, Copy)]
-pub(super) struct Layout {
+pub struct Layout {
     /// Hide healthy nodes and resources.
-    pub(super) problems: bool,
-    pub(super) wide: bool,
+    pub problems: bool,
+    pub wide: bool,
     /// The view has only some of the run's groups or nodes.
-    pub(super) is_part: bool,
+    pub is_part: bool,
 }
 
-pub(super) fn show(context: &Context, status: &Status, layout: Layout) {
+pub fn show(context: &Context, status: &Status, layout: Layout) {
     let Status { view, resources, .. } = status;
     let drivers = status.drivers.as_ref().map(Ok).or(status.drivers_problem.as_ref().map(Err));
     let is_leaderless = matches!(drivers, Some(Ok(it)) if it.leader.is_none());
@@ -263,7 +263,7 @@ fn next_retry(node: &NodeView) -> Option<reconciler_core::time::Timestamp> {
 }
 
 /// Describes the next retry of a held node, if one is scheduled.
-pub(crate) fn retry_line(view: &RunView, subject: &str) -> Option<String> {
+pub fn retry_line(view: &RunView, subject: &str) -> Option<String> {
     let mut held = view.nodes.iter().filter(|node| node.hold.is_some());
     let at = next_retry(held.find(|node| node.slot.to_string() == subject)?)?;
     let left = style::length(at.since(view.at).get());

@@ -32,7 +32,7 @@ pub(super) async fn report(link: &DriverClient) -> Infallible {
 }
 
 /// Prints the state of an upload of the binary that this process makes.
-pub(crate) fn report_upload(Progress { host, sent, total }: Progress<'_>) {
+pub fn report_upload(Progress { host, sent, total }: Progress<'_>) {
     let (sent, total) = (megabytes(sent), megabytes(total));
     print::note(format!("uploading Levelhead to {host}: {sent} of {total} MB"));
 }

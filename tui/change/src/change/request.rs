@@ -5,22 +5,22 @@ use reconciler_core::plan::DeleteVolumes;
 use tui_session::{args::flags::ApplyFlags, context::Context, output::exit::Failure};
 
 use super::deadline::Deadline;
-use crate::commands::deploy::plan;
+use crate::plan;
 
 /// A change in progress, with its flags and deadline.
-pub(crate) struct ChangeRequest<'c> {
-    pub(crate) context: &'c Context,
-    pub(crate) flags: &'c ApplyFlags,
-    pub(crate) deadline: Deadline,
+pub struct ChangeRequest<'c> {
+    pub context: &'c Context,
+    pub flags: &'c ApplyFlags,
+    pub deadline: Deadline,
     /// The declared volumes that the change deletes.
-    pub(crate) delete_volumes: &'c DeleteVolumes,
+    pub delete_volumes: &'c DeleteVolumes,
     /// True for a step of another command, which prints neither a plan nor a summary of success.
-    pub(crate) is_step: bool,
+    pub is_step: bool,
 }
 
 impl<'c> ChangeRequest<'c> {
     /// Starts the `--timeout` clock.
-    pub(crate) fn new(context: &'c Context, flags: &'c ApplyFlags) -> Self {
+    pub fn new(context: &'c Context, flags: &'c ApplyFlags) -> Self {
         Self {
             context,
             flags,
@@ -31,7 +31,7 @@ impl<'c> ChangeRequest<'c> {
     }
 
     /// `edit` with the options of this request.
-    pub(crate) fn change(&self, edit: &Edit) -> Change {
+    pub fn change(&self, edit: &Edit) -> Change {
         Change {
             edit: edit.clone(),
             delete_volumes: self.delete_volumes.clone(),
@@ -72,7 +72,7 @@ impl<'c> ChangeRequest<'c> {
     }
 
     /// Plans `edit` within the deadline.
-    pub(crate) async fn planned(&self, edit: &Edit) -> Result<Plan, Failure> {
+    pub async fn planned(&self, edit: &Edit) -> Result<Plan, Failure> {
         let change = self.change(edit);
         let planned = plan::dry_run(self.context, &change);
         self.deadline.wait(&self.context.waiting_for("a plan"), planned).await?

@@ -19,7 +19,7 @@ use tui_session::{
 };
 
 /// Shows the plan for the file. With `offline`, no provider is contacted.
-pub(crate) async fn run(context: &Context, offline: bool, detailed: bool) -> Outcome {
+pub async fn run(context: &Context, offline: bool, detailed: bool) -> Outcome {
     let edit = tui_release::file_edit(context, tui_release::Intent::Plan)?;
     let plan = if offline {
         plan_offline(context, &edit.into())?
@@ -54,7 +54,7 @@ fn plan_offline(context: &Context, change: &Change) -> Result<Plan, Failure> {
 pub(crate) async fn dry_run(context: &Context, change: &Change) -> Result<Plan, Failure> {
     // Without a driver, the plan below makes this check.
     if context.is_driven()? {
-        crate::commands::repair::provider::check(context).await?;
+        crate::provider::check(context).await?;
     }
     if let Some(plan) = plan_by_driver(context, change).await? {
         return Ok(context.hints.proposed(plan));

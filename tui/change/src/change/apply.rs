@@ -21,7 +21,7 @@ use tui_session::{
 };
 
 use super::{kills::Kills, prompt::ask, renew::Renewed, request::ChangeRequest, wait};
-use crate::commands::deploy::{plan, volumes::Deletion};
+use crate::{plan, volumes::Deletion};
 
 /// The plan that the user confirmed. With `since` (set by `--yes`), a newer plan for the same edit
 /// is confirmed too, as long as the run is still at that generation.
@@ -38,7 +38,7 @@ struct ConfirmedPlan {
 ///
 /// The plan is made without locking the run, so a declined change writes nothing and its hash stays
 /// valid. With `--yes`, a stale plan is made again until the timeout.
-pub(crate) async fn change(
+pub async fn change(
     mut request: ChangeRequest<'_>,
     edit: Edit,
     words: &str,
@@ -129,9 +129,9 @@ pub(crate) async fn confirmed_by_prefix(
 }
 
 /// Applies `edit` if `hash` is the hash of its plan.
-pub(crate) async fn confirmed(request: &ChangeRequest<'_>, edit: Edit, hash: PlanHash) -> Outcome {
+pub async fn confirmed(request: &ChangeRequest<'_>, edit: Edit, hash: PlanHash) -> Outcome {
     request.context.migrate_journal()?;
-    crate::commands::repair::provider::check(request.context).await?;
+    crate::provider::check(request.context).await?;
     let change = request.change(&edit);
     let done = plan::is_done(request.context, &change, hash);
     if request.deadline.wait(&request.context.waiting_for("a plan"), done).await?? {

@@ -24,7 +24,7 @@ use tui_session::{
 };
 
 use super::{kills::Kills, request::ChangeRequest};
-use crate::commands::inspect::status_text::{hold_advice, retry_line};
+use crate::{status_text::hold_advice, status_text::retry_line};
 
 /// Bounds of the poll interval. The interval is about ten times the driver's cost of building a
 /// view, so small changes finish promptly and large fleets are not polled constantly.
@@ -41,7 +41,7 @@ const LONG_WAIT: Duration = Duration::from_secs(45);
 const DOMAINS_WAIT: Duration = Duration::from_mins(3);
 
 /// Shows progress until the run converges, is held, or the deadline passes.
-pub(crate) async fn run(
+pub async fn run(
     request: &ChangeRequest<'_>,
     session: &mut Session,
     edit: &Edit,
@@ -163,11 +163,7 @@ async fn final_resources(
 }
 
 /// Says where the results of jobs are, and what their machines still cost.
-pub(crate) async fn show_jobs(
-    context: &Context,
-    link: &driver_runtime::DriverClient,
-    view: &RunView,
-) {
+pub async fn show_jobs(context: &Context, link: &driver_runtime::DriverClient, view: &RunView) {
     let has_jobs = view.groups.iter().any(|group| group.completed.is_some());
     if has_jobs && let Ok(features) = link.query(driver_protocol::query::Features).await {
         for line in tui_session::output::job_text::lines(&features.jobs) {
@@ -357,7 +353,7 @@ fn summary(
 }
 
 /// The holds and outstanding work, each with its reason and the command that resolves it.
-pub(crate) fn problem_lines(context: &Context, view: &RunView) -> Vec<String> {
+pub fn problem_lines(context: &Context, view: &RunView) -> Vec<String> {
     let mut lines = Vec::new();
     for hold in &view.holds {
         lines.push(format!(

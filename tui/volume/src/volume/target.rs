@@ -20,10 +20,7 @@ use tui_session::{
 };
 
 use super::known::{self, blocking};
-use crate::{
-    change::{entry, request::ChangeRequest},
-    commands::repair::provider,
-};
+use crate::{change::entry, change::request::ChangeRequest, provider};
 
 /// The longest wait for nodes to stop or to start.
 const POWER_TIMEOUT: Duration = Duration::from_mins(10);

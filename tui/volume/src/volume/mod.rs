@@ -8,7 +8,7 @@ mod restore;
 mod save;
 mod target;
 
-pub(crate) use args::VolumeVerb;
-pub(crate) use args::run;
-pub(crate) use known::note_snapshots;
-pub(crate) use save::size;
+pub use args::VolumeVerb;
+pub use args::run;
+pub use known::note_snapshots;
+pub use save::size;

@@ -87,7 +87,7 @@ pub(super) fn snapshots(
 }
 
 /// Says that a deletion leaves the snapshots, if there are any.
-pub(crate) fn note_snapshots(context: &Context) {
+pub fn note_snapshots(context: &Context) {
     if context.remote.is_none() && snapshots(context).is_ok_and(|all| !all.is_empty()) {
         print::note(format!("snapshots are kept; `{}` shows them", context.command("volume list")));
     }

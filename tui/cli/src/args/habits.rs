@@ -4,7 +4,7 @@ use std::ffi::OsString;
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 
-pub const COMMAND_AFTER_DASHES: &str =
+pub(crate) const COMMAND_AFTER_DASHES: &str =
     "a command goes after `--`, as in `levelhead run web -- ls -l`";
 const BUILDS: &str =
     "`levelhead up -d` always builds, and `levelhead plan` builds without deploying";
@@ -29,7 +29,7 @@ const ADVICE: [(&str, &str, &str); 14] = [
 ];
 
 /// The advice that replaces the parser's guess for the command line `words`.
-pub fn advice(error: &clap::Error, words: &[OsString]) -> Option<&'static str> {
+pub(crate) fn advice(error: &clap::Error, words: &[OsString]) -> Option<&'static str> {
     let has = |verb: &str| words.iter().any(|word| word == verb);
     let is_verb = error.kind() == ErrorKind::InvalidSubcommand;
     let kind = if is_verb { ContextKind::InvalidSubcommand } else { ContextKind::InvalidArg };

@@ -30,7 +30,7 @@ pub(crate) async fn ask(plan: &Plan, deletes_data: bool) -> Result<Option<String
 }
 
 /// True if the user answers `question` with `yes`.
-pub(crate) async fn ask_yes(question: &str) -> Result<bool, Failure> {
+pub async fn ask_yes(question: &str) -> Result<bool, Failure> {
     let answer = read(question.to_owned()).await?;
     Ok(answer.is_some_and(|answer| answer.trim().eq_ignore_ascii_case("yes")))
 }

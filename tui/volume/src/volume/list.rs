@@ -20,7 +20,7 @@ use super::{
     known::{self, Known, blocking},
     save::{describe, size},
 };
-use crate::commands::repair::provider;
+use crate::provider;
 
 /// One volume. Of a deleted one, only the snapshots are left.
 #[derive(Serialize)]

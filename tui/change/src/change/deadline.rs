@@ -15,22 +15,22 @@ const FOREVER: Duration = Duration::from_hours(24 * 365 * 10);
 
 /// The moment at which a `--timeout` expires.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Deadline {
+pub struct Deadline {
     timeout: Duration,
     until: Instant,
 }
 
 impl Deadline {
     /// Starts the timeout now.
-    pub(crate) fn of(timeout: Duration) -> Self {
+    pub fn of(timeout: Duration) -> Self {
         Self { timeout, until: later(Instant::now(), timeout) }
     }
 
-    pub(crate) const fn until(&self) -> Instant {
+    pub const fn until(&self) -> Instant {
         self.until
     }
 
-    pub(crate) fn is_over(&self) -> bool {
+    pub fn is_over(&self) -> bool {
         self.until <= Instant::now()
     }
 
@@ -44,11 +44,7 @@ impl Deadline {
     /// # Errors
     ///
     /// Fails when the deadline passes.
-    pub(crate) async fn wait<T>(
-        &self,
-        what: &str,
-        future: impl Future<Output = T>,
-    ) -> Result<T, Failure> {
+    pub async fn wait<T>(&self, what: &str, future: impl Future<Output = T>) -> Result<T, Failure> {
         let mut future = pin!(future);
         let notice_at = later(Instant::now(), NOTICE_AFTER).min(self.until);
         tokio::select! {

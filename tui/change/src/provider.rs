@@ -18,7 +18,7 @@ use tui_session::{
 
 /// The subcommands of `levelhead provider`.
 #[derive(Debug, Subcommand)]
-pub(crate) enum ProviderVerb {
+pub enum ProviderVerb {
     /// Confirm that a provider still points to the backend that has its nodes.
     Confirm {
         /// The provider, as in `[provider.NAME]`.
@@ -33,7 +33,7 @@ pub(crate) enum ProviderVerb {
 }
 
 /// Confirms the backend of a provider.
-pub(crate) async fn run(context: &Context, verb: &ProviderVerb) -> Outcome {
+pub async fn run(context: &Context, verb: &ProviderVerb) -> Outcome {
     let ProviderVerb::Confirm { name, force, .. } = verb;
     context.migrate_journal()?;
     let _shared = context.edit_shared()?;
@@ -51,13 +51,13 @@ pub(crate) async fn run(context: &Context, verb: &ProviderVerb) -> Outcome {
 }
 
 /// Fails if a provider with leases is missing from the file or points to another backend.
-pub(crate) async fn check(context: &Context) -> Result<(), Failure> {
+pub async fn check(context: &Context) -> Result<(), Failure> {
     Ok(check_backends(context).await?)
 }
 
 /// Like [`check`], for a driver that acts without a plan. Also fails if another journal holds the
 /// run on a host.
-pub(crate) async fn check_before_driving(context: &Context) -> Result<(), Failure> {
+pub async fn check_before_driving(context: &Context) -> Result<(), Failure> {
     check(context).await?;
     let Ok(offline) = Offline::open(&context.paths) else { return Ok(()) };
     Ok(offline.check_hosts(&context.options(StartMode::Waiting, Duration::ZERO)).await?)
@@ -74,7 +74,7 @@ async fn check_backends(context: &Context) -> Result<(), Refusal> {
 }
 
 /// Like [`check`], but only warns. For commands that only read.
-pub(crate) async fn warn(context: &Context) {
+pub async fn warn(context: &Context) {
     if let Err(refusal) = check_backends(context).await {
         print::note(format!("warning: {}", refusal.message));
     }

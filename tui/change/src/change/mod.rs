@@ -1,0 +1,12 @@
+//! Plan, confirm, apply and wait: shared by every verb that changes a run.
+
+pub mod apply;
+pub mod deadline;
+pub mod entry;
+pub(crate) mod kills;
+pub mod prompt;
+pub mod pulls;
+mod renew;
+pub mod request;
+mod runs;
+pub mod wait;

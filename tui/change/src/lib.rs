@@ -1,0 +1,14 @@
+//! Internal: plans a change, asks for confirmation, applies it and waits for its result.
+//!
+//! It also has the checks and the text that this flow shares with `plan`, `provider` and `status`.
+//!
+//! May depend on: `checkpoint`, `driver-api`, `driver-controller`, `driver-protocol`,
+//! `driver-runtime`, `executor-dispatch`, `executor-plugin`, `reconciler-core`, `tui-release`,
+//! `tui-server`, `tui-session`, `tui-text`.
+#![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
+
+pub mod change;
+pub mod plan;
+pub mod provider;
+pub mod status_text;
+mod volumes;
