@@ -49,7 +49,7 @@ pub(crate) enum Verb {
     },
     /// Run cargo-mutants on the core, to find code that no test checks
     Mutants {
-        /// Files to mutate, such as reconciler-core/src/time.rs [default: the whole core]
+        /// Files to mutate, such as reconciler-core/spec/src/time.rs [default: the whole core]
         files: Vec<String>,
     },
     /// Run the core's property tests with many new random cases
@@ -62,8 +62,7 @@ pub(crate) enum Verb {
     },
     /// Compare the public Rust API with each release
     ///
-    /// cargo-semver-checks judges reconciler-core and checkpoint. It cannot follow the re-exports of the facades executor,
-    /// driver and tui, so only the compile test `released_api` covers those.
+    /// This compiles the lists of public items in `tui/tests/released_api`.
     Semver,
     /// Start real servers with each release, and check that this build adopts them and works with their drivers
     Upgrade,

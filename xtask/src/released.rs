@@ -7,21 +7,12 @@ use crate::shell::{Cmd, Shell};
 
 const RELEASES: [&str; 2] = ["7a3f68c", LATEST];
 const LATEST: &str = "0c5449bb";
-/// cargo-semver-checks takes a re-export from another crate for a removal, so it cannot judge the facades.
-const LIBRARIES: [&str; 2] = ["reconciler-core", "checkpoint"];
 const CURRENT: &str = "target/debug/levelhead";
 /// The scenarios in which commands talk to a driver.
 const DRIVEN: [&str; 6] = ["changes", "hosts", "limits", "resources", "routes", "trouble"];
 
 /// Fails if the public Rust API has changed in a way that breaks callers of a release.
 pub(crate) fn semver(shell: &Shell) -> Result<()> {
-    shell.require_cargo("semver-checks")?;
-    for release in RELEASES {
-        // The version number is the same on both sides, so the kind of release has to be named.
-        let check =
-            Cmd::new("cargo semver-checks --release-type minor --baseline-rev").args([release]);
-        shell.run(&check.args(LIBRARIES.map(|name| format!("--package={name}"))))?;
-    }
     let lists =
         "cargo check --workspace --all-features --test released_api --test released_feature";
     shell.run(&Cmd::new(lists))

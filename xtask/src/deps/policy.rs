@@ -45,12 +45,12 @@ pub(super) const BARRIERS: [Barrier; 5] = [
     },
     Barrier {
         from: &["executor"],
-        to: &["checkpoint"],
+        to: &["checkpoint", "checkpoint-journal"],
         reason: "effects reach the journal only through the driver",
     },
     Barrier {
-        from: &["tui-console", "tui-text"],
-        to: &["driver-api", "driver-controller", "driver-runtime"],
+        from: &["tui-console", "tui-kit", "tui-text"],
+        to: &["driver-api", "driver-backend", "driver-controller", "driver-runtime"],
         reason: "the console reaches a driver only through `driver-protocol`",
     },
     Barrier {

@@ -20,7 +20,11 @@ pub(crate) fn fuzz(shell: &Shell, cases: u32, names: &[String]) -> Result<()> {
 /// Runs cargo-mutants on `files`, or on the whole core. Its reports go to `target/mutants.out`.
 pub(crate) fn mutants(shell: &Shell, files: &[String]) -> Result<()> {
     shell.require_cargo("mutants")?;
-    let cmd = Cmd::new("cargo mutants -p reconciler-core --all-features --output target");
+    // The code is in the nested crates, and most of its tests are in the facade.
+    let packages = ["core", "fixture", "plan", "rules", "spec", "state"];
+    let cmd = Cmd::new("cargo mutants --all-features --output target")
+        .args(packages.map(|name| format!("--package=reconciler-{name}")))
+        .args(packages.map(|name| format!("--test-package=reconciler-{name}")));
     shell.run(&cmd.args(files.iter().map(|file| format!("--file={file}"))))
 }
 

@@ -90,6 +90,7 @@ fn packages(shell: &Shell) -> Result<Vec<String>> {
 /// The package that `word` names, by its name or by its folder.
 fn package_named<'a>(packages: &'a [String], word: &str) -> Option<&'a str> {
     let name = word.trim_start_matches("./").trim_end_matches('/').replace('/', "-");
+    let name = name.replace("reconciler-core-", "reconciler-");
     packages.iter().map(String::as_str).find(|package| *package == name)
 }
 
@@ -104,5 +105,7 @@ mod tests {
             assert_eq!(package_named(&packages, word), Some("driver-import"), "{word}");
         }
         assert_eq!(package_named(&packages, "import"), None);
+        let nested = ["reconciler-state".to_owned()];
+        assert_eq!(package_named(&nested, "reconciler-core/state"), Some("reconciler-state"));
     }
 }

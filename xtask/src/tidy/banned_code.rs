@@ -13,18 +13,27 @@ struct Ban {
     reason: &'static str,
 }
 
+const CORE_SOURCES: &[&str] = &[
+    "reconciler-core/fixture/",
+    "reconciler-core/plan/",
+    "reconciler-core/rules/",
+    "reconciler-core/spec/",
+    "reconciler-core/src/",
+    "reconciler-core/state/",
+];
+
 const BANS: [Ban; 10] = [
     Ban {
-        within: &["reconciler-core/src/"],
+        within: CORE_SOURCES,
         except: &[],
         tests_too: false,
         patterns: &["std", "static", "async", "core::sync"],
         reason: "decisions in the core depend only on their arguments",
     },
     Ban {
-        within: &["reconciler-core/src/"],
+        within: CORE_SOURCES,
         // The groups of one pass share its reservations, which end with the pass.
-        except: &["reconciler-core/src/placement/placer.rs"],
+        except: &["reconciler-core/rules/src/placement/placer.rs"],
         tests_too: false,
         patterns: &["core::cell"],
         reason: "decisions in the core depend only on their arguments",
@@ -43,18 +52,18 @@ const BANS: [Ban; 10] = [
     },
     Ban {
         within: &[""],
-        except: &["checkpoint/src/store/seal.rs"],
+        except: &["checkpoint/journal/src/store/seal.rs"],
         tests_too: false,
         patterns: &["Durable::seal"],
         reason: "only the journal may mark an intent as durable",
     },
     Ban {
-        within: &["checkpoint/src/"],
+        within: &["checkpoint/etcd/", "checkpoint/journal/"],
         // The released error types of `store` carry a `rusqlite::Error`.
-        except: &["checkpoint/src/sqlite/", "checkpoint/src/store/error.rs"],
+        except: &["checkpoint/journal/src/sqlite/", "checkpoint/journal/src/store/error.rs"],
         tests_too: false,
         patterns: &["rusqlite"],
-        reason: "SQL belongs in checkpoint/src/sqlite/",
+        reason: "SQL belongs in checkpoint/journal/src/sqlite/",
     },
     Ban {
         within: &["driver/"],
@@ -71,8 +80,8 @@ const BANS: [Ban; 10] = [
     },
     Ban {
         within: &["driver/controller/"],
-        // These wrap providers, or read them for a client.
-        except: &["driver/controller/src/backend/", "driver/controller/src/snapshot/"],
+        // This reads providers for a client.
+        except: &["driver/controller/src/snapshot/"],
         tests_too: false,
         patterns: &["async"],
         reason: "the controller is synchronous; waiting belongs in driver/runtime/",
@@ -122,7 +131,7 @@ pub(super) fn check(files: &[File]) -> Vec<String> {
 mod tests {
     use super::{File, check};
 
-    const CORE: &str = "reconciler-core/src/fold/apply.rs";
+    const CORE: &str = "reconciler-core/state/src/fold/apply.rs";
     const PASS: &str = "driver/controller/src/pass.rs";
     const LOOP: &str = "driver/runtime/src/run.rs";
 
@@ -139,8 +148,12 @@ mod tests {
             ("use core::{fmt, cell::Cell};", CORE, PASS),
             ("async fn f() {}", PASS, LOOP),
             ("#[expect(unsafe_code)] fn f() {}", CORE, "executor/os/src/sys/a.rs"),
-            ("fn f() { vec![Durable::seal(a)]; }", PASS, "checkpoint/src/store/seal.rs"),
-            ("use rusqlite::Row;", "checkpoint/src/model/a.rs", "checkpoint/src/sqlite/a.rs"),
+            ("fn f() { vec![Durable::seal(a)]; }", PASS, "checkpoint/journal/src/store/seal.rs"),
+            (
+                "use rusqlite::Row;",
+                "checkpoint/journal/src/model/a.rs",
+                "checkpoint/journal/src/sqlite/a.rs",
+            ),
             ("use tokio::{time, spawn as go};", PASS, LOOP),
             ("fn f() { tokio::select! {} }", PASS, LOOP),
             ("fn f() { println!(); }", "tui/console/src/a.rs", "tui/session/src/output/a.rs"),

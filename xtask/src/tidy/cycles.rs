@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use super::{files::File, uses};
 
-/// The crates whose modules are layers. Each of the others has one subject, and cargo keeps the
-/// crates themselves from depending on each other.
+/// The crates, with their nested ones, whose modules are layers. Each of the others has one subject,
+/// and cargo keeps the crates themselves from depending on each other.
 const LAYERED: [&str; 4] = ["checkpoint", "executor/plugin", "reconciler-core", "xtask"];
 
 pub(super) fn check(files: &[File]) -> Vec<String> {
@@ -13,7 +13,7 @@ pub(super) fn check(files: &[File]) -> Vec<String> {
     let mut imports = BTreeMap::new();
     for file in files {
         let Some((name, rest)) = file.path.split_once("/src/") else { continue };
-        if !LAYERED.contains(&name) {
+        if !LAYERED.iter().any(|folder| name.starts_with(folder)) {
             continue;
         }
         let module = rest.split(['/', '.']).next().unwrap_or(rest);

@@ -10,7 +10,7 @@ const LINES_MAX: usize = 700;
 const FILES_PER_FOLDER_MAX: usize = 24;
 /// This `mod.rs` also declares the verb of each module, so that a new verb is listed in one file.
 const VERB_INDEX: &str = "tui/cli/src/commands/inspect/mod.rs";
-/// Source lines of a crate. The core is exempt, because its rules read one state.
+/// Source lines of a crate. At the limit, cut the crate along its folders.
 const CRATE_LINES_MAX: usize = 15_500;
 
 pub(super) fn check(files: &[File]) -> Vec<String> {
@@ -55,7 +55,7 @@ fn large_crates(files: &[File]) -> impl Iterator<Item = String> {
             *lines.entry(name).or_default() += file.text.lines().count();
         }
     }
-    lines.retain(|name, count| *name != "reconciler-core" && *count > CRATE_LINES_MAX);
+    lines.retain(|_, count| *count > CRATE_LINES_MAX);
     lines.into_iter().map(|(name, count)| {
         format!("{name}: {count} source lines, limit {CRATE_LINES_MAX}; split the crate")
     })
@@ -90,13 +90,13 @@ mod tests {
     }
 
     #[test]
-    fn large_crate_is_found_unless_it_is_the_core() {
+    fn large_crate_is_found() {
         let count = |name: &str| {
             let text = "//! A.\n".repeat(LINES_MAX);
             let file = |n| File::new(&format!("{name}/src/{n}/a.rs"), &text).unwrap();
             check(&(0..=CRATE_LINES_MAX / LINES_MAX).map(file).collect::<Vec<_>>()).len()
         };
-        assert_eq!((count("driver/api"), count("reconciler-core")), (1, 0));
+        assert_eq!((count("driver/api"), count("reconciler-core/state")), (1, 1));
     }
 
     #[test]
