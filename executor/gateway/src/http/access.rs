@@ -30,7 +30,7 @@ const FILE_MAX: u64 = 32 << 20;
 const WAITING_MAX: usize = 16 << 20;
 /// The most lines of one reply.
 const LINES_MAX: usize = 10_000;
-/// The bytes of a path that are logged.
+/// The bytes of a path that are logged. Readers rely on it to redact a path that was cut.
 const PATH_MAX: usize = 512;
 /// The status of a request whose client left before the response, as in nginx.
 const CLIENT_LEFT: u16 = 499;

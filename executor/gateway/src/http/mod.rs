@@ -3,6 +3,7 @@
 pub(crate) mod access;
 mod bodies;
 pub(crate) mod connection;
+mod dots;
 mod headers;
 mod request;
 pub(crate) mod routes;

@@ -73,8 +73,13 @@ async fn route(
         return own(StatusCode::NOT_FOUND, "No service has this domain and path.\n");
     };
     let (service, tls_port) = (Arc::clone(&target.service), target.tls_port);
+    let may_leave = routes.may_leave(&host, path, target);
     drop(routes);
     let mut visit = Visit::new(client, &service, &request, authority);
+    if may_leave {
+        let text = "The path has a dot segment that may lead out of its service.\n";
+        return visit.of(own(StatusCode::BAD_REQUEST, text));
+    }
     if let Some(port) = tls_port.filter(|_| !is_tls) {
         return visit.of(redirect(&host, port, &request));
     }

@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use rustls::sign::CertifiedKey;
 
+use super::dots::Dots;
 use crate::{
     protocol::Ingress,
     share::{Service, Share},
@@ -66,6 +67,22 @@ impl Routes {
         })
     }
 
+    /// True if a node may resolve `path`, for which `target` was found, to a path that is not its
+    /// service's.
+    pub(super) fn may_leave(&self, host: &str, path: &str, target: &Target) -> bool {
+        let has_inner_service = of_host(&self.targets, host).into_iter().flatten().any(|other| {
+            other.path.strip_prefix(&target.path).is_some_and(|rest| rest.starts_with('/'))
+        });
+        if target.path.is_empty() && !has_inner_service {
+            return false;
+        }
+        match Dots::of(path.strip_prefix(&target.path).unwrap_or(path)) {
+            Dots::Absent => false,
+            Dots::Inside => has_inner_service,
+            Dots::Outside => true,
+        }
+    }
+
     pub(super) fn certificate(&self, host: &str) -> Option<Arc<CertifiedKey>> {
         of_host(&self.certificates, host).cloned()
     }
@@ -93,6 +110,24 @@ mod tests {
 
     fn joined(segments: &[String]) -> String {
         segments.iter().flat_map(|it| ["/", it]).collect()
+    }
+
+    #[test]
+    fn dot_segments_pass_only_if_they_stay_with_their_service() {
+        let rules = [("whole", ""), ("part", "/public"), ("both", ""), ("both", "/admin")];
+        let table = routes(rules.map(|(domain, path)| (domain.to_owned(), path.to_owned())));
+        for (host, path, leaves) in [
+            ("whole", "/../a", false),
+            ("part", "/public", false),
+            ("part", "/public/a/../b", false),
+            ("part", "/public/../internal", true),
+            ("both", "/a/../admin", true),
+            ("both", "/admin/%2e%2e/a", true),
+            ("both", "/admin/a/../b", false),
+        ] {
+            let target = table.find(host, path).unwrap();
+            assert_eq!(table.may_leave(host, path, target), leaves, "{host}{path}");
+        }
     }
 
     proptest! {
